@@ -16,29 +16,30 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A backup is a checkpoint of the state at one index, streamed from a folder of its own that
+// backupDir holds the checkpoint of the state while a backup or an export streams it. The directory
 // is removed afterwards.
 const backupDir = "backup" + tmpSuffix
 
-// A restored folder has this sealed file until its only member is known under the address of the
-// transport that opens the folder.
+// A directory that Restore created contains the sealed file RESTORED until Node.rehome has recorded
+// the transport's address for the group's only member.
 const (
 	restoredMagic = "mkvrest\x01"
 	restoredName  = "RESTORED"
 )
 
-// Checkpointed is what a checkpoint holds.
+// Checkpointed describes the contents of a checkpoint of the metadata.
 type Checkpointed struct {
 	Index, Term uint64
 	Layout      *metapb.Layout
 	Stats       *metapb.StatsAnswer
 	Outer       meta.Outer
-	Loss        *Loss // only from Export
+	Loss        *Loss // set only by Export
 }
 
-// Backup gives f a checkpoint that holds everything acknowledged before the call, as a tar
-// stream; writes go on meanwhile. Only the leader can: errs.NotLeader, errs.Unavailable.
-// errs.Conflict: one is being made.
+// Backup calls f with a tar stream of a checkpoint that contains every write acknowledged before
+// the call. Writes continue during the backup. It returns errs.NotLeader or errs.Unavailable unless
+// a majority confirms that this node is the leader, and errs.Conflict if another backup is in
+// progress.
 func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader) error) error {
 	const op = "consensus.Backup"
 	if !n.backupMu.TryLock() {
@@ -53,7 +54,7 @@ func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader
 	if err := fs.RemoveAll(dir); err != nil {
 		return errs.Wrap(op, err)
 	}
-	defer fs.RemoveAll(dir) // what is left goes with the next one or at the next start
+	defer fs.RemoveAll(dir) // on failure, the next backup or start removes the directory
 	if err := n.state.checkpoint(dir); err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -73,7 +74,7 @@ func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader
 	return f(at, tar)
 }
 
-// checkpoint makes dir a copy of the state of now.
+// checkpoint writes a copy of the current state to dir.
 func (s *state) checkpoint(dir string) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -83,8 +84,8 @@ func (s *state) checkpoint(dir string) error {
 	return s.db.Checkpoint(dir)
 }
 
-// describe opens a store that no one else has open, lets change have it, if not nil,
-// and says what it holds.
+// describe opens the database in dir, which must not be in use, and returns a summary of its
+// contents. If change is not nil, it is first called to modify the database.
 func describe(fs vfs.FS, dir string, o kv.Options, change func(*kv.DB) error) (at Checkpointed, err error) {
 	db, err := kv.Open(markerFS{fs}, dir, o)
 	if err != nil {
@@ -121,9 +122,9 @@ func describe(fs vfs.FS, dir string, o kv.Options, change func(*kv.DB) error) (a
 	return at, err
 }
 
-// Restore makes dir, which must not exist, the folder of a coordinator that is alone in a new group
-// and stands where the tar stream of a backup does. change may change the rows. All of it is there
-// at the end, or nothing.
+// Restore creates a coordinator's directory from the tar stream of a backup. dir must not exist.
+// The coordinator is the only member of a new Raft group, and starts at the backup's index. change,
+// if not nil, may modify the restored rows. The directory appears completely or not at all.
 func Restore(fs vfs.FS, dir string, tar io.Reader, o kv.Options, change func(*kv.DB) error) (at Checkpointed, err error) {
 	const op = "consensus.Restore"
 	if _, err := fs.Stat(dir); !vfs.IsNotExist(err) {
@@ -182,10 +183,10 @@ func restoreInto(fs vfs.FS, dir string, tar io.Reader, o kv.Options, change func
 	return at, writeSealed(fs, fs.PathJoin(dir, restoredName), restoredMagic, nil)
 }
 
-// forgetSnapshot removes the row that says which snapshot the rows cover, since it is one of the
-// group that the backup was made in. Its index may be above the last entry that changed a row,
-// where the new group's log begins. The new group's first entries would then be taken for known
-// ones.
+// forgetSnapshot clears the row that records which snapshot the database covers, because that
+// snapshot belongs to the group in which the backup was made. Its index may be above the applied
+// index, where the new group's log begins. The new group's first entries would then be skipped as
+// already applied.
 func forgetSnapshot(db *kv.DB) error {
 	b := db.NewBatch()
 	if err := b.SetLocal(snapshotRow, nil); err != nil {
@@ -195,7 +196,8 @@ func forgetSnapshot(db *kv.DB) error {
 	return b.Commit()
 }
 
-// restoredSnapshot makes the store in dir the first snapshot of a group of one.
+// restoredSnapshot turns the database in dir into the first snapshot of a group whose only member
+// is self.
 func restoredSnapshot(snaps *snapshotStore, dir string, o kv.Options, at Checkpointed, self raft.Server) error {
 	db, err := kv.Open(markerFS{snaps.fs}, dir, o)
 	if err != nil {
@@ -214,8 +216,8 @@ func restoredSnapshot(snaps *snapshotStore, dir string, o kv.Options, at Checkpo
 	return err
 }
 
-// restoredTerm makes a log that is empty and in a term, so that nothing that follows has a lower
-// one.
+// restoredTerm creates an empty log with the given current term, so that no later entry has a lower
+// term than the backup.
 func restoredTerm(fs vfs.FS, dir string, term uint64) error {
 	var failed error
 	log, err := openLog(logOptions{
@@ -233,12 +235,13 @@ func restoredTerm(fs vfs.FS, dir string, term uint64) error {
 	return err
 }
 
-// rehome gives the only member of a restored group the address that it has now. Without the file it
-// does nothing; a crash in between is repeated.
+// rehome records addr as the address of the only member of a restored group. It does nothing unless
+// the file RESTORED exists. That file is removed last, so the next start repeats an interrupted
+// call.
 func (n *Node) rehome(addr raft.ServerAddress) error {
 	const op = "consensus.rehome"
 	name := n.opts.FS.PathJoin(n.opts.Dir, restoredName)
-	if _, err := n.opts.FS.Stat(name); vfs.IsNotExist(err) { // it has no content that could be damaged
+	if _, err := n.opts.FS.Stat(name); vfs.IsNotExist(err) { // only the existence of the file matters
 		return nil
 	} else if err != nil {
 		return errs.Wrap(op, err)
@@ -251,7 +254,9 @@ func (n *Node) rehome(addr raft.ServerAddress) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if last == 0 && len(ids) == 1 { // else Raft has begun, and the file is what a crash left
+	// If the log has entries or there are more snapshots, Raft has already run, and RESTORED is left
+	// over from a crash.
+	if last == 0 && len(ids) == 1 {
 		server := raft.Server{Suffrage: raft.Voter, ID: n.id, Address: addr}
 		if err := n.snaps.setMembers(ids[0], server); err != nil {
 			return errs.Wrap(op, err)
@@ -263,7 +268,7 @@ func (n *Node) rehome(addr raft.ServerAddress) error {
 	return errs.Wrap(op, vfs.SyncDir(n.opts.FS, n.opts.Dir))
 }
 
-// removeBackup removes what a crash left of a backup.
+// removeBackup removes the checkpoint that an interrupted backup left behind.
 func (n *Node) removeBackup() error {
 	names, err := n.opts.FS.List(n.opts.Dir)
 	if err != nil {

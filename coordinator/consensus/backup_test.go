@@ -8,16 +8,16 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestRestoredGroupAppliesItsFirstCommands: Raft counts entries that never reach the state
-// machine, so the rows of a backup may say of a snapshot above the last entry that changed
-// them. The restored log goes on behind that one; else its first entries would be taken for
-// known ones and left out.
+// TestRestoredGroupAppliesItsFirstCommands restores a backup whose recorded snapshot index is above
+// its applied index. That happens because some Raft entries never reach the state machine. The
+// restored log continues after the applied index, and its first entries must not be skipped as
+// already applied.
 func TestRestoredGroupAppliesItsFirstCommands(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	n := openNode(t, o)
 	awaitReady(t, n)
 	foundCluster(t, n)
-	for range 3 { // each term begins with such entries
+	for range 3 { // each term begins with entries that bypass the state machine
 		must(t, n.Close())
 		n = openNode(t, o)
 		awaitReady(t, n)

@@ -11,15 +11,15 @@ import (
 type confirmedKey struct{ of *reads }
 
 // CurrentTerm returns this coordinator's incarnation and term. A follower sends them along with the
-// reads that it forwards, and must call this only after those reads have arrived.
+// reads that it forwards, and must call CurrentTerm only after those reads have arrived.
 func (n *Node) CurrentTerm() (incarnation string, term uint64) {
 	return string(n.id), n.raft.CurrentTerm()
 }
 
-// ConfirmedBy takes what CurrentTerm returned on the coordinator that forwarded some reads. If that
-// voter and this leader are a majority in the same term, they have confirmed it as a round would
-// (C6): ConfirmedBy then returns true, and a context with which Read needs no round. That context
-// must be used for those reads only.
+// ConfirmedBy takes the results of CurrentTerm on the coordinator that forwarded some reads. If
+// that voter and this leader form a majority and are in the same term, the term is confirmed as if
+// by a round of confirmations (C6). ConfirmedBy then returns true, and a context with which Read
+// skips the round. The context must be used only for those reads.
 func (n *Node) ConfirmedBy(ctx context.Context, incarnation string, term uint64) (context.Context, bool) {
 	return n.reads.confirmedBy(ctx, raft.ServerID(incarnation), term)
 }

@@ -13,7 +13,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// cutOffLeader leads term 5, and reaches none of the other voters.
+// cutOffLeader returns the read path of a leader in term 5 that cannot reach any other voter.
 func cutOffLeader(self raft.ServerID, voters int) (*reads, *fakeView) {
 	v := &fakeView{state: raft.Leader, term: 5, n: voters}
 	r := &reads{self: self, raft: v, confirmer: confirmFunc(func(context.Context, raft.Server, uint64) error {
@@ -23,7 +23,8 @@ func cutOffLeader(self raft.ServerID, voters int) (*reads, *fakeView) {
 	return r, v
 }
 
-// A caller's term replaces a round only if the caller and the leader are a majority (C6, I14).
+// The term of a forwarding coordinator replaces a round of confirmations only if that coordinator
+// and the leader form a majority (C6, I14).
 func TestTheCallersTermConfirmsAMajorityOnly(t *testing.T) {
 	for _, c := range []struct {
 		name         string
@@ -90,7 +91,7 @@ func TestRoundsAskTheFastestVoter(t *testing.T) {
 		require.Equal(t, ms, read(2*ms, ms))
 		require.Equal(t, askOthersAfter+9*ms, read(9*ms, time.Hour))
 		require.Equal(t, 9*ms, read(9*ms, ms))
-		time.Sleep(askAllEvery) // of the bubble
+		time.Sleep(askAllEvery) // simulated time
 		require.Equal(t, ms, read(9*ms, ms))
 		require.Equal(t, ms, read(9*ms, ms))
 	})

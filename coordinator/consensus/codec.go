@@ -13,31 +13,35 @@ import (
 	"minikv/internal/errs"
 )
 
-// Layout of one entry in the Raft log, big endian:
+// An entry of the Raft log has this layout, with big-endian numbers:
 //
 //	byte 0         1      2       10     18             26         30         34
 //	     | version | type | index | term | appended, ns | data len | ext. len | data | extensions | CRC32C of all before |
 //	     | 1       | 1    | 8     | 8    | 8            | 4        | 4        |      |            | 4                    |
 //
-// The appended time is Unix nanoseconds; 0: not set. It is only for metrics.
+// The appended time is in Unix nanoseconds, or 0 if it is not set. Coordinators compare the
+// appended time of each term's first entry to detect diverged logs; see history.go.
 const (
 	codecVersion = 1
 	codecHeader  = 34
 	codecTrailer = 4
-	// codecID names this layout in segment headers and in the log's own state: "minikv", then the
-	// version.
+	// codecID identifies the entry layout in segment headers and in the log's META file. It is
+	// "minikv" followed by the version.
 	codecID uint64 = 0x6d696e696b760000 | codecVersion
 
-	entryDataBytesMax = 32 << 20 // above the largest group of commands; below raft-wal's bound of 64 MiB
+	// entryDataBytesMax is above the size of the largest group of commands, and below raft-wal's limit
+	// of 64 MiB.
+	entryDataBytesMax = 32 << 20
 )
 
-// codec is raft-wal's Codec with a checksum, since raft-wal checks none when it reads.
+// codec is a raft-wal Codec that adds a checksum to each entry, because raft-wal verifies no
+// checksum when it reads.
 type codec struct{}
 
-// ID is the layout's number.
+// ID returns the number that identifies the entry layout.
 func (codec) ID() uint64 { return codecID }
 
-// Encode writes l.
+// Encode writes the encoding of l to w.
 func (codec) Encode(l *raft.Log, w io.Writer) error {
 	if len(l.Data) > entryDataBytesMax || len(l.Extensions) > entryDataBytesMax {
 		return fmt.Errorf("a log entry of %d bytes is too large", len(l.Data)+len(l.Extensions))
@@ -65,7 +69,8 @@ func (codec) Encode(l *raft.Log, w io.Writer) error {
 	return err
 }
 
-// Decode reads an entry into l, which keeps no reference to b. Any deviation is errs.Corrupt.
+// Decode decodes an entry into l, which keeps no reference to b. It returns errs.Corrupt if the
+// entry is malformed, and errs.Unsupported if it has an unknown version.
 func (codec) Decode(b []byte, l *raft.Log) error {
 	const op = "consensus.Decode"
 	if len(b) < codecHeader+codecTrailer {

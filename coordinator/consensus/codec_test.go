@@ -21,7 +21,7 @@ func encode(t testing.TB, l *raft.Log) []byte {
 	return b.Bytes()
 }
 
-// TestCodecGolden holds version 1 of the layout.
+// TestCodecGolden pins the bytes of version 1 of the entry layout.
 func TestCodecGolden(t *testing.T) {
 	l := &raft.Log{Index: 0x0102, Term: 3, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("x"), AppendedAt: time.Unix(0, 0x0a0b)}
 	const want = "0105" + "0000000000000102" + "0000000000000003" + "0000000000000a0b" + "00000004" + "00000001" + "64617461" + "78" + "774f9a1b"
@@ -58,7 +58,8 @@ func TestCodecKeepsEveryField(t *testing.T) {
 	})
 }
 
-// TestCodecDetectsEveryFlippedBit (C1).
+// TestCodecDetectsEveryFlippedBit checks that an entry with any flipped bit, or a truncated entry,
+// fails to decode (C1).
 func TestCodecDetectsEveryFlippedBit(t *testing.T) {
 	b := encode(t, &raft.Log{Index: 7, Term: 2, Data: []byte("some data"), Extensions: []byte("more")})
 	for i := range len(b) * 8 {
@@ -75,7 +76,7 @@ func TestCodecDetectsEveryFlippedBit(t *testing.T) {
 	}
 }
 
-// FuzzRaftLogDecode: what decodes encodes to the same bytes.
+// FuzzRaftLogDecode checks that any input that decodes is encoded to the same bytes again.
 func FuzzRaftLogDecode(f *testing.F) {
 	f.Add(encode(f, &raft.Log{Index: 1, Term: 1, Data: []byte("x")}))
 	f.Add(encode(f, &raft.Log{Index: 9, Term: 1, Type: raft.LogNoop, AppendedAt: time.Unix(1, 0)}))
@@ -91,8 +92,8 @@ func FuzzRaftLogDecode(f *testing.F) {
 	})
 }
 
-// FuzzEntryDecode: no bytes make the command decoder panic, and what decodes survives another
-// round.
+// FuzzEntryDecode checks that no input makes the command decoder panic, and that a valid entry can
+// be encoded and decoded again.
 func FuzzEntryDecode(f *testing.F) {
 	p := newProposer(nil, func() bool { return true }, func() time.Time { return time.UnixMilli(5) }, nil)
 	defer p.close(0)

@@ -7,8 +7,9 @@ import (
 	"minikv/internal/integrity"
 )
 
-// Combine is the integrity.Combiner of a coordinator's directory. It puts a segment of the Raft log
-// together from the intact batches of its copies, in which they are at the same offsets.
+// Combine is the integrity.Combiner of a coordinator's directory. It reassembles a segment of the
+// Raft log from the intact batches of its damaged copies. A batch has the same offset in every
+// copy.
 func Combine(name string, copies []integrity.File, synced uint64) []byte {
 	var base, id uint64
 	if _, err := fmt.Sscanf(path.Base(name), segmentNameFormat, &base, &id); err != nil || path.Dir(name) != logDir {
@@ -17,7 +18,8 @@ func Combine(name string, copies []integrity.File, synced uint64) []byte {
 	var scans []*segmentScan
 	size := int64(0)
 	for _, f := range copies {
-		s, _ := readSegment(f.FS, f.Path, base) // what cannot be read is in no intact batch
+		// A read error can be ignored, because an unreadable part is never in an intact batch.
+		s, _ := readSegment(f.FS, f.Path, base)
 		scans = append(scans, s)
 		if info, err := f.FS.Stat(f.Path); err == nil {
 			size = max(size, info.Size())

@@ -14,8 +14,8 @@ import (
 	"minikv/internal/pace"
 )
 
-// Digest stands for the state machine's rows as they were after an entry. Replicas have the same
-// one of the same entry.
+// Digest is a hash of the state machine's rows after the entry at Index. All replicas must have the
+// same Hash for the same Index.
 type Digest struct {
 	Index uint64
 	Hash  [32]byte
@@ -23,24 +23,28 @@ type Digest struct {
 
 const (
 	digestsKept = 4
-	// digestShare of one processor's time goes into a digest at most; a million objects take 0.8 s
-	// of it.
-	digestShare    = 10
-	digestPauseMax = time.Second // at once; a process may have stood still
+	// digestShare limits hashing to 1/digestShare of one processor's time.
+	digestShare = 10
+	// digestPauseMax bounds a single pause. The pause is proportional to the time spent hashing, which
+	// includes any time for which the process was suspended.
+	digestPauseMax = time.Second
 )
 
-// digests are made in the background, one at a time, of the entries that meta.Compared names.
+// digests computes and keeps the digests of the state after the entries that meta.Compared selects.
+// It computes one digest at a time, in the background.
 type digests struct {
 	log     *zap.Logger
-	enabled bool // there may be other coordinators to compare with
+	enabled bool // set if there may be other coordinators to compare with
 
-	mu     sync.Mutex // guards what follows
-	newest []Digest   // last comes first
+	mu     sync.Mutex // guards the fields below
+	newest []Digest   // newest first
 	cancel context.CancelFunc
-	done   chan struct{} // closed when the running one has ended; nil: none runs
+	// done is closed when the running computation ends. It is nil if none is running.
+	done chan struct{}
 }
 
-// begin makes the digest of db as it is, unless the one before still takes its time.
+// begin starts to compute the digest of db's current state, unless the previous computation is
+// still running.
 func (d *digests) begin(db *kv.DB, index uint64) {
 	if !d.enabled {
 		return
@@ -71,7 +75,8 @@ func (d *digests) begin(db *kv.DB, index uint64) {
 	}()
 }
 
-// digestThrottle rests for the greater part of the time.
+// digestThrottle returns a function that sleeps in proportion to the time since its previous call,
+// to limit hashing to the share that digestShare allows.
 func digestThrottle(ctx context.Context) func() error {
 	began := time.Now()
 	return func() error {
@@ -81,7 +86,8 @@ func digestThrottle(ctx context.Context) func() error {
 	}
 }
 
-// reset ends what reads the state, which is about to be closed, and drops what was said of it.
+// reset cancels the running computation, waits for it, and drops all digests. It must be called
+// before the database is closed.
 func (d *digests) reset() {
 	d.mu.Lock()
 	done := d.done

@@ -8,9 +8,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestDigestsDetectDivergedReplicas: each tick of the epoch leaves a digest of the same entry at
-// every coordinator, also when other entries were applied together with it. They are equal until a
-// row differs.
+// TestDigestsDetectDivergedReplicas checks that each epoch tick produces a digest of the same entry
+// on every coordinator, even if other entries are applied together with it. The digests are equal
+// until a row differs.
 func TestDigestsDetectDivergedReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, first, second := twoVoters(t)
@@ -41,8 +41,8 @@ func TestDigestsDetectDivergedReplicas(t *testing.T) {
 	})
 }
 
-// TestDigestPauseIsBoundedAfterSuspension: a process that stood still for an hour owes no rest for
-// it.
+// TestDigestPauseIsBoundedAfterSuspension checks that an hour of suspension does not count as
+// hashing time that requires a long pause.
 func TestDigestPauseIsBoundedAfterSuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rest := digestThrottle(t.Context())

@@ -11,9 +11,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// The documents in sealed files are structs of this package, though they look like those of the
-// libraries: a field that a library renames must not make stores unreadable. Converting one into
-// the other fails to compile when they differ.
+// These structs define the JSON documents in sealed files. They mirror structs of raft and
+// raft-wal, but are declared here so that a library that renames a field cannot make stores
+// unreadable. The conversion between the two fails to compile if they differ.
 type (
 	segmentDoc struct {
 		ID         uint64    `json:"ID"`
@@ -48,14 +48,14 @@ type (
 		Servers []memberDoc `json:"Servers"`
 	}
 	memberDoc struct {
-		Suffrage raft.ServerSuffrage `json:"Suffrage"` // 0: a voter
+		Suffrage raft.ServerSuffrage `json:"Suffrage"` // 0 means voter
 		ID       raft.ServerID       `json:"ID"`
 		Address  raft.ServerAddress  `json:"Address"`
 	}
 )
 
-// decodeDoc reads a document. errs.Unsupported: it has a field that only a newer minikv knows, and
-// would lose it.
+// decodeDoc decodes a JSON document. It returns errs.Unsupported if the document has an unknown
+// field, because a newer minikv wrote that field and this release would lose it.
 func decodeDoc[T any](name string, b []byte) (doc T, err error) {
 	const op = "consensus.decodeDoc"
 	d := json.NewDecoder(bytes.NewReader(b))

@@ -14,15 +14,17 @@ import (
 	"minikv/internal/vfs"
 )
 
-// eraseWaitMax bounds each wait of Erase for something that others do.
+// eraseWaitMax bounds each wait of Erase and AwaitApplied for the leader or for other goroutines.
 const eraseWaitMax = 30 * time.Second
 
-// AwaitApplied waits until this node has applied an entry. errs.Timeout: it is too far behind.
+// AwaitApplied waits until this node has applied the entry at index. It returns errs.Timeout if the
+// node has not caught up after eraseWaitMax.
 func (n *Node) AwaitApplied(ctx context.Context, index uint64) error {
 	return await(ctx, "it has not caught up with the leader", func() (bool, error) { return n.Applied() >= index, nil })
 }
 
-// Search lets f read the leader's state machine, with everything that was acknowledged before.
+// Search calls f with the leader's state machine for reading. The state includes every write that
+// was acknowledged before the call.
 func (n *Node) Search(ctx context.Context, f func(*meta.Machine) error) error {
 	if err := n.reads.confirm(ctx); err != nil {
 		return err
@@ -35,7 +37,7 @@ func (n *Node) Search(ctx context.Context, f func(*meta.Machine) error) error {
 	return f(n.state.machine)
 }
 
-// StateBytes is the size of the database's files.
+// StateBytes returns the size of the database's files.
 func (n *Node) StateBytes() uint64 {
 	n.state.mu.RLock()
 	defer n.state.mu.RUnlock()
@@ -46,11 +48,11 @@ func (n *Node) StateBytes() uint64 {
 }
 
 // Erase replaces every file that may hold a row that was deleted before the call. It copies the
-// rows to a new database, because a compaction would leave keys in the MANIFEST and skip tables.
-// A snapshot of that database then replaces the older ones and the log's segments. Each step leaves
-// a directory that a start accepts.
+// rows to a new database, because a compaction would leave keys in the MANIFEST and skip tables. A
+// snapshot of that database then replaces the older snapshots and the log's segments. Each step
+// leaves a directory that Open accepts.
 //
-// The leader must go on appending entries meanwhile: only an append ends a segment.
+// The leader must keep appending entries during the call, because only an append ends a segment.
 func (n *Node) Erase(ctx context.Context) error {
 	const op = "consensus.Erase"
 	n.repairMu.Lock()
@@ -71,7 +73,8 @@ func (n *Node) Erase(ctx context.Context) error {
 	if err == nil {
 		err = n.awaitBackup(ctx)
 	}
-	for _, dir := range []string{stateDir, snapshotDir, logDir, "."} { // or a power failure brings files back
+	// Sync the directories, so that a power failure cannot bring the removed files back.
+	for _, dir := range []string{stateDir, snapshotDir, logDir, "."} {
 		if err == nil {
 			err = vfs.SyncDir(n.opts.FS, n.opts.FS.PathJoin(n.opts.Dir, dir))
 		}
@@ -79,7 +82,8 @@ func (n *Node) Erase(ctx context.Context) error {
 	return errs.Wrap(op, err)
 }
 
-// await polls until done reports true.
+// await polls until done reports true. After eraseWaitMax, it returns errs.Timeout with the message
+// otherwise.
 func await(ctx context.Context, otherwise string, done func() (bool, error)) error {
 	for late := time.Now().Add(eraseWaitMax); ; {
 		if ok, err := done(); ok || err != nil {
@@ -94,15 +98,15 @@ func await(ctx context.Context, otherwise string, done func() (bool, error)) err
 	}
 }
 
-// endSegment has the log continue in a new segment, and waits until an entry of that is applied.
-// It returns the id and the last entry of the segment that has ended.
+// endSegment makes the log continue in a new segment, and waits until an entry of the new segment
+// is applied. It returns the ID and the last index of the segment that has ended.
 func (n *Node) endSegment(ctx context.Context) (segment, last uint64, err error) {
 	tail := n.log.filer.sealSoon()
 	err = await(ctx, "it gets no entries from the leader", func() (bool, error) {
 		if sealed := n.log.filer.sealed.Load(); last == 0 && sealed != nil && sealed.segment >= tail {
 			segment, last = sealed.segment, sealed.index
 		}
-		if last == 0 && n.log.filer.tail.Load() > tail { // the log was cut or emptied instead
+		if last == 0 && n.log.filer.tail.Load() > tail { // the tail was truncated or the log emptied instead
 			tail = n.log.filer.sealSoon()
 		}
 		return last > 0 && n.Applied() > last, nil
@@ -120,11 +124,11 @@ func (n *Node) renewState(ctx context.Context) error {
 	}
 	n.state.mu.RLock()
 	defer n.state.mu.RUnlock()
-	return n.state.removeOthers() // rebuildState reports no failure to remove the old one
+	return n.state.removeOthers() // rebuildState ignores a failure to remove the old database
 }
 
-// renewSnapshots takes a snapshot beyond an entry, and removes all that were there before, also
-// those that were set aside.
+// renewSnapshots takes a snapshot whose index is above beyond, and removes all earlier snapshots,
+// including quarantined ones.
 func (n *Node) renewSnapshots(ctx context.Context, beyond uint64) error {
 	s := n.snaps
 	old, err := s.fs.List(s.dir)
@@ -145,7 +149,7 @@ func (n *Node) renewSnapshots(ctx context.Context, beyond uint64) error {
 	if len(ids) == 0 || isOld(ids[0]) {
 		return errs.E("", errs.Conflict, "no new snapshot could be taken")
 	}
-	m, r, err := s.Open(ids[0]) // verifies it
+	m, r, err := s.Open(ids[0]) // Open verifies the snapshot
 	if err != nil {
 		return err
 	}
@@ -159,7 +163,9 @@ func (n *Node) renewSnapshots(ctx context.Context, beyond uint64) error {
 			switch {
 			case name == idOf(name):
 				s.discard(name)
-			case strings.HasSuffix(name, badSuffix) && idOf(name) > m.ID: // it may have entries that the store lacks
+			// A quarantined snapshot that is newer than the new snapshot may have entries that the store
+			// lacks.
+			case strings.HasSuffix(name, badSuffix) && idOf(name) > m.ID:
 				return false, errs.E("", errs.Conflict, "%s is newer than the metadata: remove it if the store lacks nothing", s.fs.PathJoin(s.dir, name))
 			default:
 				err = errors.Join(err, s.fs.RemoveAll(s.fs.PathJoin(s.dir, name)))
@@ -169,8 +175,9 @@ func (n *Node) renewSnapshots(ctx context.Context, beyond uint64) error {
 	})
 }
 
-// dropSegments removes the segments up to one, whose entries a snapshot covers. A follower that
-// still needs them gets that snapshot.
+// dropSegments removes the log entries up to last, which a snapshot covers, and waits until the
+// files of all segments up to the given ID are gone. A follower that still needs those entries
+// receives the snapshot.
 func (n *Node) dropSegments(ctx context.Context, segment, last uint64) error {
 	if err := n.log.dropCovered(last); err != nil {
 		return err
@@ -186,7 +193,8 @@ func (n *Node) dropSegments(ctx context.Context, segment, last uint64) error {
 	})
 }
 
-// awaitBackup waits for the end of a backup, whose checkpoint may link to the old tables.
+// awaitBackup waits until no backup is running, because a backup's checkpoint may have hard links
+// to the old tables.
 func (n *Node) awaitBackup(ctx context.Context) error {
 	return await(ctx, "a backup is in progress", func() (bool, error) {
 		if !n.backupMu.TryLock() {

@@ -21,14 +21,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Export gives f what the folder of a stopped coordinator holds, as Backup does: its state, and
-// every entry of its log. That includes entries of which it never heard that they were decided: a
-// lost majority may have acknowledged them. written is when the last entry was appended.
+// Export calls f with a tar stream like that of Backup, but reads the directory of a stopped
+// coordinator. The exported state includes every entry of the log, even entries that the
+// coordinator does not know to be committed, because a lost majority may have acknowledged them.
+// written is the time at which the last entry was appended.
 //
-// Export also takes a damaged folder, and changes none of its files. It starts from the intact
-// database or snapshot that loses least, and applies every entry that it can read, also those
-// behind an unreadable one. If no database is intact, it starts from the readable rows of one.
-// Checkpointed.Loss says what is left out.
+// Export also accepts a damaged directory, and changes none of its files. It starts from the intact
+// database or snapshot that loses least, and applies every entry that it can read, even after an
+// unreadable one. If no database is intact, it starts from the readable rows of a damaged one.
+// Checkpointed.Loss describes what is missing.
 func Export(fs vfs.FS, dir string, f func(at Checkpointed, written time.Time, tar io.Reader) error) (err error) {
 	const op = "consensus.Export"
 	defer func() { err = errs.Wrap(op, err) }()
@@ -39,7 +40,7 @@ func Export(fs vfs.FS, dir string, f func(at Checkpointed, written time.Time, ta
 	if !in.has(nodeName) && !in.has(logDir) {
 		return errs.E("", errs.Invalid, "%s is not a coordinator's directory", dir)
 	}
-	// What was not decided must not get into the coordinator's own state.
+	// Work on a copy, because uncommitted entries must not get into the coordinator's own state.
 	copied := &state{fs: fs, dir: in.path(backupDir), opts: kv.Options{OnFatal: func(string) {}}}
 	defer func() { err = cmp.Or(err, fs.RemoveAll(copied.dir)) }()
 	if err := errors.Join(fs.RemoveAll(copied.dir), fs.MkdirAll(copied.dir, 0o700)); err != nil {
@@ -70,23 +71,31 @@ func Export(fs vfs.FS, dir string, f func(at Checkpointed, written time.Time, ta
 	return f(at, written, tar)
 }
 
-// Loss is what Export could not read.
+// Loss describes the data that Export could not read.
 type Loss struct {
-	Damage    []integrity.Finding
-	Entries   uint64    // of the log, each with one or more writes
-	After     time.Time // when the last entry before the first lost one was appended; zero: unknown
-	Refused   uint64    // later commands that fail, because they depend on a lost one or have failed before
-	RowRanges int       // ranges of keys that are missing from the database
-	// Copies names, as BUCKET/KEY, the targets of later copies and renames. They have what was left
-	// of their source, which is older data if a write of that source is lost.
+	Damage  []integrity.Finding
+	Entries uint64 // unreadable log entries, each with one or more writes
+	// After is the time at which the last entry before the first lost entry was appended. It is zero
+	// if that time is unknown.
+	After time.Time
+	// Refused counts the commands after a lost entry that fail, either because they depend on a lost
+	// command or because they also failed originally.
+	Refused   uint64
+	RowRanges int // ranges of keys that are missing from the database
+	// Copies lists, as BUCKET/KEY, the targets of copies and renames that follow a loss. Such a target
+	// gets the surviving version of its source, which is older data if a write of that source was
+	// lost.
 	Copies []string
-	// Unchanged names, as BUCKET/KEY, the objects that the refused commands were to write.
+	// Unchanged lists, as BUCKET/KEY, the objects that the refused commands would have written.
 	Unchanged []string
-	// EndUnknown says that the end of the log is gone, so any number of later entries may be lost.
+	// EndUnknown is set if the end of the log is missing, so that any number of later entries may be
+	// lost.
 	EndUnknown bool
 }
 
-// salvageInto fills the first database of s.
+// salvageInto builds database number 1 of s from the best available database and the readable log
+// entries, and records in loss what is missing. It returns the time at which the last readable
+// entry was appended.
 func (in *inspection) salvageInto(s *state, loss *Loss) (written time.Time, err error) {
 	base, intact := in.bestStore()
 	if intact && base != "" {
@@ -130,7 +139,7 @@ func (in *inspection) salvageInto(s *state, loss *Loss) (written time.Time, err 
 	return written, err
 }
 
-// noteReplayed records the commands of an entry on which an earlier loss may have had an effect.
+// noteReplayed records the commands of an entry that an earlier loss may have affected.
 func (loss *Loss) noteReplayed(l *raft.Log, results []*metapb.Result) error {
 	if loss.Entries == 0 && loss.RowRanges == 0 {
 		return nil
@@ -150,7 +159,7 @@ func (loss *Loss) noteReplayed(l *raft.Log, results []*metapb.Result) error {
 	return nil
 }
 
-// copyTargets returns the objects to which a command gives the data of others, as BUCKET/KEY.
+// copyTargets returns, as BUCKET/KEY, the objects that a command copies or moves data to.
 func copyTargets(c *metapb.Command) (targets []string) {
 	add := func(bucket *metapb.BucketRef, key string) { targets = append(targets, bucket.GetName()+"/"+key) }
 	switch op := c.Op.(type) {
@@ -170,7 +179,7 @@ func copyTargets(c *metapb.Command) (targets []string) {
 	return targets
 }
 
-// writeTargets returns the objects that a command of a client writes, as BUCKET/KEY.
+// writeTargets returns, as BUCKET/KEY, the objects that a client's command writes.
 func writeTargets(c *metapb.Command) (targets []string) {
 	add := func(bucket *metapb.BucketRef, key string) { targets = append(targets, bucket.GetName()+"/"+key) }
 	switch op := c.Op.(type) {
@@ -196,8 +205,9 @@ func writeTargets(c *metapb.Command) (targets []string) {
 	return targets
 }
 
-// reopenSessions makes lost, which stands in for an unreadable entry, open the sessions that the
-// entries up to last use. Otherwise, a lost entry that opened one would take all its writes along.
+// reopenSessions turns lost, the placeholder for an unreadable entry, into an entry that opens the
+// gateway sessions that the entries up to last use. Otherwise, losing the entry that opened a
+// session would make all of that session's writes fail.
 func (s *salvagedLog) reopenSessions(lost *raft.Log, last uint64) (err error) {
 	opens, seen := &metapb.Entry{Level: 1}, map[string]bool{"": true}
 	var l raft.Log
@@ -226,13 +236,14 @@ func (s *salvagedLog) reopenSessions(lost *raft.Log, last uint64) (err error) {
 	return err
 }
 
-// bestStore returns the database to start from: the newest intact one that the log continues, ""
-// for an empty one, or else a damaged one.
+// bestStore returns the database from which an export starts. It prefers the intact database that
+// covers the most entries, and falls back to a damaged one. An empty name with intact set means
+// that the export starts from an empty database.
 func (in *inspection) bestStore() (name string, intact bool) {
 	var all []store
 	if in.state.name != "" {
 		all = append(all, in.state)
-	} else { // CURRENT is damaged
+	} else { // CURRENT is damaged or missing
 		for _, dir := range pathsIn(in.fs, in.path(stateDir), currentName, tmpSuffix) {
 			s := store{name: path.Join(stateDir, in.fs.PathBase(dir))}
 			s.covered, s.intact = in.checkStore(s.name, true)
@@ -283,7 +294,7 @@ func (s *salvagedLog) read(index uint64, l *raft.Log) error {
 			return raft.ErrLogNotFound
 		}
 		s.segment = &s.in.segments[i]
-		s.scan, _ = readSegment(s.in.fs, s.in.path(path.Join(logDir, segment.FileName(s.segment.SegmentInfo))), s.segment.BaseIndex) // the inspection has the error
+		s.scan, _ = readSegment(s.in.fs, s.in.path(path.Join(logDir, segment.FileName(s.segment.SegmentInfo))), s.segment.BaseIndex) // the inspection has already recorded any error
 	}
 	i, found := slices.BinarySearchFunc(s.scan.entries, index, func(e entryFrame, index uint64) int { return cmp.Compare(e.index, index) })
 	if !found {
@@ -294,7 +305,8 @@ func (s *salvagedLog) read(index uint64, l *raft.Log) error {
 
 func isTable(name string) bool { return strings.HasSuffix(name, ".sst") }
 
-// cloneStore copies a database that nobody writes to. Its tables are linked where that is possible.
+// cloneStore copies a database that is not being written to. It hard-links the tables where
+// possible.
 func cloneStore(fs vfs.FS, from, to string) error {
 	names, err := dirFiles(fs, from)
 	if err == nil {

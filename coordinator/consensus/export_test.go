@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A copy names its source by key. Behind a lost write of that key, it takes the previous object.
+// A copy names its source by key, so after a lost write of that key it copies the previous object.
 func TestExportNamesTheCopiesAfterALostEntry(t *testing.T) {
 	live := vfs.NewMem()
 	n := openNode(t, testOptions(t, live, testDir))

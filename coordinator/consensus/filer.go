@@ -11,10 +11,13 @@ import (
 	"minikv/internal/vfs/walfs"
 )
 
-// filer is raft-wal's segment filer on our file system, with three repairs: headers name the true
-// codec; it knows when a sealed tail waits to be rotated, since raft-wal may cut the log in that
-// moment and then seal the wrong segment; and it reads segments that raft-wal sealed without an
-// index, when it cut the tail off the log.
+// filer is raft-wal's segment filer on a vfs.FS, with three workarounds:
+//
+//   - It writes the correct codec ID into segment headers.
+//   - It tracks when a sealed tail is waiting for its rotation, because raft-wal seals the wrong
+//     segment if the log is truncated at that moment.
+//   - It reads segments without an index, which raft-wal leaves when it truncates the end of the
+//     log.
 type filer struct {
 	*segment.Filer
 	fs     vfs.FS
@@ -25,12 +28,14 @@ type filer struct {
 
 	mu       sync.Mutex // guards rotating
 	rotated  *sync.Cond
-	rotating bool // the tail is sealed and its successor not yet made
+	rotating bool // the tail is sealed, and its successor is not yet created
 	closed   bool
 
-	sealUpTo atomic.Uint64              // a tail whose id is below it is sealed by its next append
-	tail     atomic.Uint64              // the id of the tail
-	sealed   atomic.Pointer[syncedMark] // the newest sealed segment with its last entry; nil: none since the start
+	sealUpTo atomic.Uint64 // the next append seals a tail whose ID is below this
+	tail     atomic.Uint64 // the ID of the tail segment
+	// sealed is the newest sealed segment with its last index, or nil if no segment was sealed since
+	// the log was opened.
+	sealed atomic.Pointer[syncedMark]
 }
 
 var _ types.SegmentFiler = (*filer)(nil)
@@ -42,7 +47,7 @@ func newFiler(fs vfs.FS, dir string, fatal func(error)) *filer {
 	return f
 }
 
-// Create makes the next tail.
+// Create creates the next tail segment.
 func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	info.Codec = codecID
 	w, err := f.Filer.Create(info)
@@ -55,7 +60,7 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	return &tailWriter{w, f, info.ID}, nil
 }
 
-// RecoverTail opens the tail after repairTail has made it whole.
+// RecoverTail opens the tail segment, which repairTail has already repaired.
 func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	w, err := f.Filer.RecoverTail(info)
 	if err != nil {
@@ -80,7 +85,7 @@ func (f *filer) setRotating(v bool) {
 	f.rotated.Broadcast()
 }
 
-// awaitRotation returns when no tail waits for its successor.
+// awaitRotation blocks while a sealed tail is waiting for its successor.
 func (f *filer) awaitRotation() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,7 +94,7 @@ func (f *filer) awaitRotation() {
 	}
 }
 
-// close frees whoever waits, and ends the filling of the spare.
+// close wakes the callers of awaitRotation, and stops filling the spare segment.
 func (f *filer) close() {
 	f.spare.close()
 	f.mu.Lock()
@@ -98,13 +103,15 @@ func (f *filer) close() {
 	f.rotated.Broadcast()
 }
 
+// tailWriter wraps the writer of the tail segment, to update SYNCED and to track when the segment
+// is sealed.
 type tailWriter struct {
 	types.SegmentWriter
 	f  *filer
 	id uint64 // of the segment
 }
 
-// Append writes and syncs a batch, and then notes its last entry in SYNCED.
+// Append writes and syncs a batch, and then records its last index in the file SYNCED.
 func (w *tailWriter) Append(entries []types.LogEntry) error {
 	err := w.SegmentWriter.Append(entries)
 	if err == nil && len(entries) > 0 {
@@ -113,15 +120,16 @@ func (w *tailWriter) Append(entries []types.LogEntry) error {
 	return err
 }
 
-// sealSoon has the next append end the tail, and returns the id of that segment.
+// sealSoon makes the next append seal the tail segment, and returns that segment's ID.
 func (f *filer) sealSoon() uint64 {
 	id := f.tail.Load()
 	f.sealUpTo.Store(id + 1)
 	return id
 }
 
-// Sealed is asked after every append; a sealed tail is rotated next. One that is sealed early gets
-// no index, like one whose end was cut off.
+// Sealed reports whether the segment is sealed. raft-wal calls it after every append, and then
+// rotates a sealed tail. A segment that sealSoon seals early gets no index, like a segment whose
+// end was truncated.
 func (w *tailWriter) Sealed() (bool, uint64, error) {
 	sealed, indexStart, err := w.SegmentWriter.Sealed()
 	if sealed = sealed || w.id < w.f.sealUpTo.Load(); sealed && err == nil {

@@ -8,15 +8,20 @@ import (
 	"minikv/internal/vfs"
 )
 
-// firstSegment is the first segment of a new log, before which no spare could be made. A start does
-// not wait until it is filled with zeros: they are written later, where nothing was appended yet.
+// firstSegment is the first segment file of a new log, for which no zero-filled spare exists yet.
+// So that the start does not wait, the part that appends have not reached is filled with zeros
+// later.
 type firstSegment struct {
 	types.WritableFile
 
-	sem     chan struct{} // full while something is written; a mutex would stop simulated time
-	written int64         // up to here
+	// sem is held during each write and sync. It is a channel because waiting for a mutex would stop
+	// the simulated clock in tests.
+	sem     chan struct{}
+	written int64 // the end of the appended data or zeros, as a file offset
 	closed  bool
-	failed  error // of a sync; the system tells it once, and it may be of what others wrote
+	// failed is the error of the first failed sync. It is kept because the kernel reports the error
+	// only once, and it may concern data that another goroutine wrote.
+	failed error
 }
 
 func newFirstSegment(f types.WritableFile) *firstSegment {
@@ -43,7 +48,7 @@ func (f *firstSegment) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Sync makes durable what was appended, or fails if any sync before it has.
+// Sync makes the appended data durable. It fails if any earlier sync of the file has failed.
 func (f *firstSegment) Sync() error {
 	f.lock()
 	defer f.unlock()
@@ -58,12 +63,12 @@ func (f *firstSegment) sync() error {
 }
 
 const (
-	firstFillAfter = time.Second // the first requests are not to wait for it
-	firstFillStep  = 256 << 10   // nor is any later one, for long
+	firstFillAfter = time.Second // so that the first requests do not wait for the filling
+	firstFillStep  = 256 << 10   // small, so that no append waits long for one step
 )
 
-// fill writes zeros up to size. rest waits, and says whether to go on. After an error nobody knows
-// what is on disk, as after one of an append.
+// fill writes zeros up to size. It calls rest to pause before each step, and stops if rest returns
+// false. After an error, the contents of the file are unknown, as after a failed append.
 func (f *firstSegment) fill(size int64, rest func(time.Duration) bool) error {
 	zeros := vfs.AlignedBuffer(firstFillStep)
 	for wait := firstFillAfter; rest(wait); wait = time.Millisecond {
@@ -83,7 +88,7 @@ func (f *firstSegment) step(zeros []byte, size int64) (done bool, err error) {
 	n, err := f.WritableFile.WriteAt(zeros[:min(size-f.written, int64(len(zeros)))], f.written)
 	f.written += int64(n)
 	if vfs.IsNoSpace(err) {
-		return true, nil // nothing is lost: appends find out for themselves
+		return true, nil // no data is lost, and appends detect the full disk themselves
 	}
 	if err == nil {
 		err = f.sync()

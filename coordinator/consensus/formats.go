@@ -8,16 +8,16 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TICK belongs to package coordinator. Version 1 of it is 16 bytes without a seal; a newer one is
-// sealed as every other file, with this magic and its version.
+// The file TICK belongs to package coordinator. Its version 1 is 16 bytes without a magic or
+// checksum. Any later version must be a sealed file with this magic and its own version number.
 const (
 	tickName  = "TICK"
 	tickMagic = "mkvtick\x01"
 )
 
-// checkFormats refuses a coordinator's folder with errs.Unsupported when a newer minikv wrote any
-// of it, before anything is changed: the newer one then goes on where it was. Every other fault is
-// left to whoever needs the file.
+// checkFormats returns errs.Unsupported if a newer minikv wrote any file in a coordinator's
+// directory. It runs before anything is changed, so that the newer release can continue where it
+// stopped. All other errors are left to the code that needs the file.
 func checkFormats(fs vfs.FS, dir string) error {
 	checkVersion := func(path, magic string, decode func(name string, b []byte) error) error {
 		b, err := readSealed(fs, path, magic)
@@ -62,7 +62,8 @@ func checkFormats(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// pathsIn are the paths of what is in dir, but for names with one of the suffixes.
+// pathsIn returns the paths of the entries of dir, except those with one of the given suffixes. It
+// ignores an error in listing dir.
 func pathsIn(fs vfs.FS, dir string, skipSuffixes ...string) (paths []string) {
 	names, _ := fs.List(dir)
 names:

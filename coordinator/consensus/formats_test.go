@@ -13,7 +13,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// contents are the files below dir.
+// contents returns the contents of all files below dir, by path.
 func contents(t testing.TB, fs vfs.FS, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -34,7 +34,7 @@ func contents(t testing.TB, fs vfs.FS, dir string) map[string]string {
 	return files
 }
 
-// onlyFile is the one file below dir whose path holds all parts.
+// onlyFile returns the only file below dir whose path contains all parts.
 func onlyFile(t testing.TB, fs vfs.FS, dir string, parts ...string) string {
 	t.Helper()
 	found := ""
@@ -56,7 +56,8 @@ files:
 	return found
 }
 
-// shiftVersion makes a sealed file one of the next version, or puts it back.
+// shiftVersion returns a function that adds by to the version of a sealed file and updates its
+// checksum.
 func shiftVersion(by int) func([]byte) {
 	return func(b []byte) {
 		b[7] += byte(by)
@@ -64,7 +65,8 @@ func shiftVersion(by int) func([]byte) {
 	}
 }
 
-// TestNewerFormatsAreRefused with nothing changed, so that the newer program goes on where it was.
+// TestNewerFormatsAreRefused checks that Open refuses each file of a newer format and changes
+// nothing, so that the newer release can continue where it stopped.
 func TestNewerFormatsAreRefused(t *testing.T) {
 	fs, _, _, h := leaderWithSnapshot(t)
 	must(t, writeSealed(fs, fs.PathJoin(testDir, restoredName), restoredMagic, nil))

@@ -19,8 +19,8 @@ func bucketEntry(t testing.TB, index uint64, op *metapb.Command) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: b}
 }
 
-// TestEntriesAreAppliedOnce (C2): what Raft applies again after a start is skipped, and the applied
-// index never goes back.
+// TestEntriesAreAppliedOnce checks that entries that Raft applies again after a restart are
+// skipped, and that the applied index never decreases (C2).
 func TestEntriesAreAppliedOnce(t *testing.T) {
 	n := openNode(t, testOptions(t, vfs.NewMem(), testDir))
 	awaitReady(t, n)

@@ -9,18 +9,18 @@ import (
 	"minikv/internal/errs"
 )
 
-// futures owns the goroutines that wait for Raft. While Raft runs, and its disk does, it answers
-// everything. After it has shut down it may leave questions without an answer. So Close waits for
-// them first, as long as its grace lasts.
+// futures tracks the goroutines that wait for Raft futures. Raft resolves every future while it
+// runs and its disk responds, but may leave futures unresolved once it has shut down. Node.Close
+// therefore waits for these goroutines, for a grace period, before it shuts Raft down.
 type futures struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	pending int
-	drained chan struct{} // closed when n is 0 and the node closes
+	drained chan struct{} // closed when closing is set and pending is 0
 	closing bool
 }
 
-// wait asks Raft and gives the answer when it comes. Once the node closes nothing is asked:
-// raft.ErrRaftShutdown.
+// wait calls start on a new goroutine, and returns a channel that receives the error of its future.
+// Once the node is closing, start is not called and the channel receives raft.ErrRaftShutdown.
 func (f *futures) wait(start func() raft.Future) <-chan error {
 	done := make(chan error, 1)
 	f.mu.Lock()
@@ -45,7 +45,7 @@ func (f *futures) ended() {
 	}
 }
 
-// close lets no more begin and waits for those that wait, at most for the grace.
+// close refuses new futures, and waits up to grace for the pending ones.
 func (f *futures) close(grace time.Duration) {
 	f.mu.Lock()
 	f.closing, f.drained = true, make(chan struct{})

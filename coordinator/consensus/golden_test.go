@@ -14,7 +14,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// golden is a file as commit 1df4e69 wrote it.
+// golden returns a file from testdata that commit 1df4e69 wrote.
 func golden(t testing.TB, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", "1df4e69", name))
@@ -22,8 +22,8 @@ func golden(t testing.TB, name string) []byte {
 	return b
 }
 
-// TestGoldenLog: the log of the first release is read, and its commands, of levels 1 to 3, make the
-// rows that they made then.
+// TestGoldenLog checks that a log of the first release can be read, and that its commands, of
+// format levels 1 to 3, produce the same rows as in that release.
 func TestGoldenLog(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, vfs.MkdirAll(fs, fs.PathJoin(testDir, logDir), 0o700))
@@ -45,7 +45,8 @@ func TestGoldenLog(t *testing.T) {
 	createBucket(t, n, "goes-on")
 }
 
-// TestGoldenDocuments are written as they were, and refused when they say more.
+// TestGoldenDocuments checks that the META documents of the first release are encoded to the same
+// bytes again, and that a document with an unknown field is refused.
 func TestGoldenDocuments(t *testing.T) {
 	for name, again := range map[string]func(b []byte) ([]byte, error){
 		"log.META": func(b []byte) ([]byte, error) {

@@ -15,14 +15,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// group is several coordinators in one process, joined by memory.
+// group is a Raft group of several coordinators in one process, connected by in-memory transports.
 type group struct {
 	mu    sync.Mutex
 	nodes map[raft.ServerID]*Node
 	trans map[raft.ServerID]*raft.InmemTransport
 }
 
-// Confirm answers as a peer would: with its own term.
+// Confirm implements Confirmer by checking the peer's current term directly.
 func (g *group) Confirm(_ context.Context, s raft.Server, term uint64) error {
 	g.mu.Lock()
 	n := g.nodes[s.ID]
@@ -33,11 +33,11 @@ func (g *group) Confirm(_ context.Context, s raft.Server, term uint64) error {
 	return nil
 }
 
-// groupTimeout is of a bubble: Raft's leases and elections go by the clock, and a machine that
-// stalls would end them.
+// groupTimeout is the election timeout of test groups. It is meant for the simulated time of
+// synctest, because in real time a stalled machine would expire Raft's leases and elections.
 const groupTimeout = 500 * time.Millisecond
 
-// twoVoters is a group of two, the first of whom leads.
+// twoVoters starts a group of two voters, of which first is the leader.
 func twoVoters(t *testing.T) (g *group, first, second *Node) {
 	t.Helper()
 	g = &group{nodes: map[raft.ServerID]*Node{}, trans: map[raft.ServerID]*raft.InmemTransport{}}
@@ -53,7 +53,7 @@ func (g *group) open(t *testing.T, bootstrap bool) *Node {
 	return g.openOn(t, vfs.NewMem(), bootstrap, func(tr *raft.InmemTransport) raft.Transport { return tr })
 }
 
-// openOn opens a member whose messages go through what wrap makes.
+// openOn opens a member on fs. Its messages pass through the transport that wrap returns.
 func (g *group) openOn(t *testing.T, fs vfs.FS, bootstrap bool, wrap func(*raft.InmemTransport) raft.Transport) *Node {
 	t.Helper()
 	o := testOptions(t, fs, testDir)
@@ -76,7 +76,7 @@ func (g *group) openOn(t *testing.T, fs vfs.FS, bootstrap bool, wrap func(*raft.
 	return n
 }
 
-// stop ends a node as a crash would: no one hears of it.
+// stop disconnects a node and then closes it, so that to the other nodes it looks like a crash.
 func (g *group) stop(t *testing.T, n *Node) {
 	t.Helper()
 	g.mu.Lock()
@@ -92,7 +92,7 @@ func (g *group) stop(t *testing.T, n *Node) {
 	must(t, n.Close())
 }
 
-// leader waits until one of the nodes is ready.
+// leader waits until one of the nodes is a ready leader, and returns that node.
 func (g *group) leader(t *testing.T) *Node {
 	t.Helper()
 	deadline := time.After(20 * time.Second)
@@ -130,8 +130,8 @@ func awaitApplied(t *testing.T, n *Node, index uint64) {
 	}
 }
 
-// TestThreeCoordinators: one joins by snapshot, the leader dies, a minority answers nothing (I13,
-// I14).
+// TestThreeCoordinators checks that a node can join through a snapshot, that a new leader takes
+// over when the leader dies (I13), and that a minority serves neither reads nor writes (I14).
 func TestThreeCoordinators(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &group{nodes: map[raft.ServerID]*Node{}, trans: map[raft.ServerID]*raft.InmemTransport{}}
@@ -147,7 +147,7 @@ func TestThreeCoordinators(t *testing.T) {
 		c.TrailingLogs = 1
 		must(t, first.raft.ReloadConfig(c))
 		must(t, first.Snapshot(t.Context()))
-		third := g.open(t, false) // its log must come as a snapshot: the entries are gone
+		third := g.open(t, false) // the log is compacted, so this node needs a snapshot
 		must(t, first.raft.AddVoter(third.ID(), raft.ServerAddress(third.ID()), 0, 10*time.Second).Error())
 		createBucket(t, first, "after-the-snapshot")
 		applied := first.Status().AppliedIndex

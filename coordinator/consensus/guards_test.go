@@ -21,10 +21,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The guards that have no other test; doc.go lists all.
+// This file tests the safety rules that have no other test. doc.go lists all rules.
 
-// TestANewLeaderHasAppliedAllBeforeItIsReady: after a crash the state is behind the log, and what
-// was acknowledged is applied again only when a leader has committed an entry of its own term.
+// TestANewLeaderHasAppliedAllBeforeItIsReady reads right after a crash, when the state is behind
+// the log. The acknowledged entries are applied again only once the leader has committed an entry
+// of its own term.
 func TestANewLeaderHasAppliedAllBeforeItIsReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
@@ -56,10 +57,11 @@ func TestANewLeaderHasAppliedAllBeforeItIsReady(t *testing.T) {
 	})
 }
 
-// plainTransport hides what a transport may do besides.
+// plainTransport hides the optional interfaces of a transport, such as pre-vote.
 type plainTransport struct{ raft.Transport }
 
-// TestATransportWithoutPreVoteIsRefused at the start, and so is a log that would leave gaps.
+// TestATransportWithoutPreVoteIsRefused checks that a start refuses a transport without pre-vote, a
+// transport without the message guards, and a log store that allows gaps.
 func TestATransportWithoutPreVoteIsRefused(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	o.Transport = func(id raft.ServerID) (raft.Transport, error) {
@@ -85,13 +87,13 @@ func TestATransportWithoutPreVoteIsRefused(t *testing.T) {
 	}
 }
 
-// nonMonotonicLog is a log store that says that it may have gaps.
+// nonMonotonicLog is a log store that allows gaps between indexes.
 type nonMonotonicLog struct{ raft.LogStore }
 
 func (nonMonotonicLog) IsMonotonic() bool { return false }
 
-// TestFrequentLeadershipChangesDoNotBlockRaft: Raft's main loop waits until its news of leadership
-// are taken, which no slow barrier may hold up.
+// TestFrequentLeadershipChangesDoNotBlockRaft checks that NotifyCh is always drained. Raft's main
+// loop blocks on that channel, so a slow barrier must not delay reading it.
 func TestFrequentLeadershipChangesDoNotBlockRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, first, second := twoVoters(t)
@@ -102,7 +104,7 @@ func TestFrequentLeadershipChangesDoNotBlockRaft(t *testing.T) {
 		for i := range changes {
 			leader := g.leader(t)
 			if err := leader.StepDown(); err != nil {
-				t.Logf("change %d: %v", i, err) // the other was not ready for it: it is asked again
+				t.Logf("change %d: %v", i, err) // the other voter was not ready; the next iteration retries
 			}
 			g.leader(t)
 		}
@@ -115,8 +117,8 @@ func TestFrequentLeadershipChangesDoNotBlockRaft(t *testing.T) {
 	})
 }
 
-// TestAnotherIncarnationConfirmsNothing: a wiped coordinator at the old address must not
-// count for what it was.
+// TestAnotherIncarnationConfirmsNothing checks that a wiped coordinator at the old address cannot
+// confirm a term for its former incarnation.
 func TestAnotherIncarnationConfirmsNothing(t *testing.T) {
 	n := openNode(t, testOptions(t, vfs.NewMem(), testDir))
 	awaitReady(t, n)
@@ -130,8 +132,8 @@ func TestAnotherIncarnationConfirmsNothing(t *testing.T) {
 	}
 }
 
-// TestDirectoryWithoutIncarnationIsRefused: a coordinator that lost its incarnation's file would
-// come back as another one with old votes.
+// TestDirectoryWithoutIncarnationIsRefused checks that a coordinator that has lost its NODE file
+// does not start. It would otherwise get a new identity while it keeps its old votes.
 func TestDirectoryWithoutIncarnationIsRefused(t *testing.T) {
 	fs, _, _, _ := leaderWithSnapshot(t)
 	must(t, fs.Remove(fs.PathJoin(testDir, nodeName)))
@@ -140,7 +142,8 @@ func TestDirectoryWithoutIncarnationIsRefused(t *testing.T) {
 	}
 }
 
-// TestALogThatBeginsTooLateIsRefused: the snapshot that held what came before is gone.
+// TestALogThatBeginsTooLateIsRefused removes the snapshot that covers the entries before the log's
+// first entry.
 func TestALogThatBeginsTooLateIsRefused(t *testing.T) {
 	fs := vfs.NewMem()
 	n := openNode(t, testOptions(t, fs, testDir))
@@ -164,7 +167,7 @@ func TestALogThatBeginsTooLateIsRefused(t *testing.T) {
 	}
 }
 
-// TestAGroupIsFormedOnce: a coordinator that belongs to a group never begins another.
+// TestAGroupIsFormedOnce checks that a coordinator that belongs to a group cannot form another one.
 func TestAGroupIsFormedOnce(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	o.Bootstrap = false
@@ -180,8 +183,8 @@ func TestAGroupIsFormedOnce(t *testing.T) {
 	}
 }
 
-// TestAWipedCoordinatorHasNoVote until it is promoted: it comes back under the old address, its old
-// entry goes, and it counts for no majority.
+// TestAWipedCoordinatorHasNoVote admits a new incarnation at a voter's address. The old member is
+// removed, and the new one does not count toward a majority until it is promoted.
 func TestAWipedCoordinatorHasNoVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, first, second := twoVoters(t)
@@ -196,7 +199,7 @@ func TestAWipedCoordinatorHasNoVote(t *testing.T) {
 				t.Fatalf("%+v", members)
 			}
 		}
-		must(t, first.Admit("incarnation-new", string(second.ID()))) // asked again
+		must(t, first.Admit("incarnation-new", string(second.ID()))) // a retry changes nothing
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		if _, err := first.Read(ctx, new(metapb.Query)); errs.Is(err, errs.Unavailable) {
@@ -205,11 +208,13 @@ func TestAWipedCoordinatorHasNoVote(t *testing.T) {
 	})
 }
 
-// silenceFile may know how long a leader is silent: it only has Raft look, which decides by itself.
+// silenceFile is the only file that may call LastContact. It only prompts Raft to check for a
+// timeout, and Raft makes the decision itself.
 const silenceFile = "silence.go"
 
-// TestUnsafeRaftMethodsAreNotCalled: VerifyLeader may count an answer that was sent before the
-// read, AppliedIndex counts entries that are queued, and a lease trusts clocks.
+// TestUnsafeRaftMethodsAreNotCalled scans the package's source for methods that would break
+// linearizable reads. VerifyLeader may count a response that was sent before the read, AppliedIndex
+// counts entries that are only queued, and a lease based on LastContact relies on clocks.
 func TestUnsafeRaftMethodsAreNotCalled(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	must(t, err)

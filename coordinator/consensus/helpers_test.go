@@ -18,10 +18,10 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// smallKV keeps tests light.
+// smallKV keeps the memory use of tests low.
 var smallKV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10}
 
-// testOptions are those of a single voter on fs.
+// testOptions returns the options of a single voter on fs.
 func testOptions(t testing.TB, fs vfs.FS, dir string) Options {
 	return Options{
 		FS: fs, Dir: dir, Log: zap.NewNop(), KV: smallKV, Bootstrap: true, SegmentBytes: 256 << 10, AppendHangMax: time.Minute,

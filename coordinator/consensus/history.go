@@ -9,30 +9,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A coordinator whose folder was put back from a copy has forgotten for whom it voted, and a term
-// may get a second leader. Entries of the two can have the same index and term and other contents;
-// Raft takes them for equal. But every copy of an entry says when its leader stored it, to the
-// nanosecond. So coordinators tell each other when the terms of their logs began: one term with two
-// beginnings is two histories.
+// A coordinator whose directory was restored from a copy has forgotten its vote, so a term may get
+// a second leader. The two leaders can write different entries with the same index and term, which
+// Raft treats as equal. However, every copy of an entry records when its leader stored it, in
+// nanoseconds. Coordinators therefore send each other the times at which the terms of their logs
+// began. Two different times for one term mean that the logs have diverged.
 
-// termsKept bounds what is told and kept of a history.
+// termsKept is the maximum number of terms that a history stores and sends.
 const termsKept = 64
 
-// history is the terms of a log. It is not changed once it is made.
+// history lists where and when the terms of a Raft log began. It is immutable.
 type history struct {
-	completeAfter uint64 // no later term is missing here that the log has, or had before it was cut
+	// completeAfter is the term after which terms is complete: it has every later term that is in the
+	// log, or was in it before compaction.
+	completeAfter uint64
 	terms         []termStart
-	encoded       []byte // it, encoded
-	encodedLast   []byte // its last term, encoded
+	encoded       []byte // the whole history, as it is sent
+	encodedLast   []byte // only the last term, as it is sent
 }
 
-// termStart is the first entry of a term, and when its leader stored it, Unix ns.
+// termStart is the first entry of a term, with the time at which its leader stored it, in Unix
+// nanoseconds.
 type termStart struct {
 	term, index uint64
 	at          int64
 }
 
-// termStarts are those of terms that began in the entries.
+// termStarts returns the terms that begin in logs. A leader's first entry in its term is a no-op.
 func termStarts(logs []*raft.Log) (terms []termStart) {
 	for _, l := range logs {
 		if l.Type == raft.LogNoop && !l.AppendedAt.IsZero() {
@@ -42,7 +45,8 @@ func termStarts(logs []*raft.Log) (terms []termStart) {
 	return terms
 }
 
-// newHistory takes terms in any order. Of a term that is there twice the first counts.
+// newHistory creates a history from terms in any order. If a term occurs twice, the first
+// occurrence counts. Only the newest termsKept terms are kept.
 func newHistory(completeAfter uint64, terms []termStart) *history {
 	terms = slices.Clone(terms)
 	byTerm := func(a, b termStart) int { return cmp.Compare(a.term, b.term) }
@@ -58,7 +62,8 @@ func newHistory(completeAfter uint64, terms []termStart) *history {
 	return h
 }
 
-// The first byte tells a history from an address, which programs without one send in its place.
+// The first byte of historyMagic distinguishes a history from the address that releases without
+// histories send in the same field.
 const (
 	historyMagic   = "\x00h"
 	historyHeader  = len(historyMagic) + 8
@@ -76,7 +81,7 @@ func encodeHistory(completeAfter uint64, terms []termStart) []byte {
 	return b
 }
 
-// decodeHistory gives nothing for what is no history.
+// decodeHistory decodes the result of encodeHistory. ok is false if b is not an encoded history.
 func decodeHistory(b []byte) (completeAfter uint64, terms []termStart, ok bool) {
 	if len(b) < historyHeader || string(b[:len(historyMagic)]) != historyMagic || (len(b)-historyHeader)%termStartBytes != 0 {
 		return 0, nil, false
@@ -88,7 +93,8 @@ func decodeHistory(b []byte) (completeAfter uint64, terms []termStart, ok bool) 
 	return completeAfter, terms, true
 }
 
-// firstConflict is the first term that has another beginning here; 0: none.
+// firstConflict returns the lowest of the given terms that began at a different time in h, or 0 if
+// there is none.
 func (h *history) firstConflict(terms []termStart) (first uint64) {
 	for _, t := range terms {
 		i, found := h.find(t.term)
@@ -99,15 +105,16 @@ func (h *history) firstConflict(terms []termStart) (first uint64) {
 	return first
 }
 
-// firstMissing is the first entry up to the given one that surely is not in the log; 0: there may
-// be none.
+// firstMissing checks whether the log that h describes can contain the entry with the given index
+// and term. If it cannot, firstMissing returns the lowest index up to index at which that log
+// certainly differs. It returns 0 if the log may contain the entry.
 func (h *history) firstMissing(index, term uint64) uint64 {
 	i, found := h.find(term)
 	if found {
 		i++
 	}
 	switch {
-	case term < h.completeAfter: // nobody knows when the next one began
+	case term < h.completeAfter: // h may not know where the following term began
 	case i < len(h.terms) && h.terms[i].index <= index:
 		return h.terms[i].index
 	case !found && term > h.completeAfter:
@@ -120,10 +127,10 @@ func (h *history) find(term uint64) (int, bool) {
 	return slices.BinarySearchFunc(h.terms, term, func(t termStart, term uint64) int { return cmp.Compare(t.term, term) })
 }
 
-// The history of a log is that of what was cut off, which stays as it was, and that of the entries
-// that are there.
+// The history of a log has two parts. The terms of compacted entries are saved under keyHistory and
+// are not affected by truncation. The other terms are derived from the entries in the log.
 
-// addTerms adds terms that begin in new entries.
+// addTerms adds the terms that begin in newly appended entries to the history.
 func (s *logStore) addTerms(terms []termStart) {
 	if len(terms) == 0 {
 		return
@@ -135,7 +142,8 @@ func (s *logStore) addTerms(terms []termStart) {
 	s.history.Store(newHistory(h.completeAfter, append(slices.Clone(h.terms), terms...)))
 }
 
-// dropTerms drops terms that began in entries from one on, which gave way to others.
+// dropTerms removes the terms that began at or after the index from. It is called when those
+// entries are truncated.
 func (s *logStore) dropTerms(from uint64) {
 	s.historyMu.Lock()
 	defer s.historyMu.Unlock()
@@ -146,7 +154,8 @@ func (s *logStore) dropTerms(from uint64) {
 	}
 }
 
-// cutHistory is for entries up to one that a snapshot covers.
+// cutHistory saves the history of the entries up to the index to, which a snapshot covers, before
+// they are compacted.
 func (s *logStore) cutHistory(to uint64) error {
 	s.historyMu.Lock()
 	defer s.historyMu.Unlock()
@@ -154,8 +163,8 @@ func (s *logStore) cutHistory(to uint64) error {
 	return s.saveHistory()
 }
 
-// replaceHistory is for a snapshot that takes the place of the log up to an entry. The terms are
-// those of a leader, and may go on behind it.
+// replaceHistory saves the history of a leader's snapshot that replaces the log up to the index to.
+// terms is the leader's history, and may extend beyond that index.
 func (s *logStore) replaceHistory(to, completeAfter uint64, terms []termStart) error {
 	s.historyMu.Lock()
 	defer s.historyMu.Unlock()
@@ -173,7 +182,8 @@ func (s *logStore) replaceHistory(to, completeAfter uint64, terms []termStart) e
 	return s.saveHistory()
 }
 
-// keyHistory is where the log notes the last entry that was cut off, and the history up to there.
+// keyHistory is the key in the stable store for the last compacted index and the history up to that
+// index.
 var keyHistory = []byte("History")
 
 func (s *logStore) saveHistory() error {
@@ -182,8 +192,9 @@ func (s *logStore) saveHistory() error {
 	return s.wal.Set(keyHistory, append(binary.BigEndian.AppendUint64(nil, s.compactedTo), encodeHistory(h.completeAfter, terms)...))
 }
 
-// loadHistory is for the start. terms began in the log, which follows the snapshot if it is
-// empty. An older program may have cut it since its history was noted.
+// loadHistory rebuilds the history when the log is opened. terms are the terms that begin in the
+// log's entries. An empty log is taken to follow the snapshot. An older release may have compacted
+// the log since the history was saved, in which case the history is incomplete.
 func (s *logStore) loadHistory(terms []termStart, snapshot, snapshotTerm uint64) error {
 	b, err := s.wal.Get(keyHistory)
 	if err != nil {
@@ -213,7 +224,9 @@ func (s *logStore) loadHistory(terms []termStart, snapshot, snapshotTerm uint64)
 	return nil
 }
 
-// rangeFromTerm is where the log comes to a term, or begins if that is later; 0: it is empty.
+// rangeFromTerm returns the index range from the first entry with at least the given term to the
+// end of the log. If there is no such entry, the range is the last entry. Both results are 0 if the
+// log is empty.
 func (s *logStore) rangeFromTerm(term uint64) (first, last uint64, err error) {
 	if first, err = s.wal.FirstIndex(); err != nil || first == 0 {
 		return 0, 0, err

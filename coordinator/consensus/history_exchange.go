@@ -9,19 +9,21 @@ import (
 	"minikv/internal/errs"
 )
 
-// Histories travel in the fields of Raft's messages that once held the sender's address: Raft reads
-// them only when there is no other, and so do programs that know nothing of histories.
-//
+// Histories are sent in the deprecated fields of Raft's messages that are meant for the sender's
+// address. Raft reads those fields only if the message header has no address, so releases that know
+// nothing of histories ignore them.
 //lint:file-ignore SA1019 these fields are free because they are deprecated
 
-// snapshotAsEntry asks for the last entry of a snapshot as a message without new ones does.
+// snapshotAsEntry returns an AppendEntries request without entries that tests whether the follower
+// has the snapshot's last entry.
 func snapshotAsEntry(m *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: m.RPCHeader, Term: m.Term, Leader: m.Leader, PrevLogEntry: m.LastLogIndex, PrevLogTerm: m.LastLogTerm,
 	}
 }
 
-// attachHistory has a leader's message say what its log is.
+// attachHistory returns a copy of the leader's request that carries the history of its log. A
+// heartbeat is returned unchanged.
 func (g messageGuard) attachHistory(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
 		return a // a heartbeat
@@ -29,26 +31,27 @@ func (g messageGuard) attachHistory(a *raft.AppendEntriesRequest) *raft.AppendEn
 	b, h := *a, g.log.history.Load()
 	b.Leader = h.encoded
 	if a.PrevLogTerm == a.Term {
-		b.Leader = h.encodedLast // all that came before was compared
+		b.Leader = h.encodedLast // the follower has already compared the earlier terms
 	}
 	return &b
 }
 
-// RequestVote is raft.Transport's.
+// RequestVote implements raft.Transport. It attaches the history of the candidate's log.
 func (t *safeTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, v *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
 	b := *v
 	b.Candidate = t.guard.log.history.Load().encoded
 	return t.Transport.RequestVote(id, to, &b, r)
 }
 
-// InstallSnapshot is raft.Transport's.
+// InstallSnapshot implements raft.Transport. It attaches the history of the leader's log.
 func (t *safeTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, s *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
 	b := *s
 	b.Leader = t.guard.log.history.Load().encoded
 	return t.Transport.InstallSnapshot(id, to, &b, r, data)
 }
 
-// compare refuses what a leader of another history sends, with errs.Conflict; see lost.go.
+// compare returns errs.Conflict if the history of the leader that sent a has diverged from this
+// node's history. The node then keeps its own entries; see keep_committed.go.
 func (g messageGuard) compare(a *raft.AppendEntriesRequest) error {
 	h, terms := g.log.history.Load(), termStarts(a.Entries)
 	if len(terms) == 0 && bytes.Equal(a.Leader, h.encodedLast) {
@@ -60,7 +63,7 @@ func (g messageGuard) compare(a *raft.AppendEntriesRequest) error {
 		return nil
 	}
 	if now, err := g.log.term(); err != nil || a.Term < now {
-		return err // of a leader that was replaced: Raft refuses it
+		return err // Raft itself refuses a request from a deposed leader
 	}
 	first, last, err := g.log.rangeFromTerm(term)
 	if err != nil {
@@ -74,11 +77,11 @@ func (g messageGuard) compare(a *raft.AppendEntriesRequest) error {
 	return errs.E("consensus.compare", errs.Conflict, "term %d had two leaders: a coordinator's directory was restored from a copy", term)
 }
 
-// adopt takes over the history that belongs to a snapshot. errs.Conflict: it would take the place
-// of what was committed.
+// adopt takes over the history that was sent with a leader's snapshot. It returns errs.Conflict if
+// the snapshot would replace committed entries that it does not contain.
 func (g messageGuard) adopt(m *raft.InstallSnapshotRequest) error {
 	if now, err := g.log.term(); err != nil || m.Term < now {
-		return err // Raft refuses it
+		return err // Raft itself refuses a snapshot from a deposed leader
 	}
 	completeAfter, terms, ok := decodeHistory(m.Leader)
 	if !ok {
@@ -95,10 +98,10 @@ func (g messageGuard) adopt(m *raft.InstallSnapshotRequest) error {
 	return g.log.replaceHistory(m.LastLogIndex, completeAfter, terms)
 }
 
-// screenVoteRequest keeps Raft from voting for a candidate of another history, or for one that
-// lacks what was committed though its last term is later. Raft compares last entries only, which
-// tells nothing of two histories. It is shown an empty log, so that it refuses and still hears of
-// the term.
+// screenVoteRequest keeps Raft from voting for a candidate whose history has diverged, or that
+// lacks committed entries although its last term is later. Raft compares only the last entries,
+// which does not reveal either case. For such a candidate, screenVoteRequest returns a request that
+// claims an empty log, so that Raft refuses the vote but still learns the candidate's term.
 func (g messageGuard) screenVoteRequest(v *raft.RequestVoteRequest) *raft.RequestVoteRequest {
 	completeAfter, terms, ok := decodeHistory(v.Candidate)
 	if !ok {

@@ -12,15 +12,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestDivergedHistoriesAreDetected: one of three coordinators is away, a second one is put back
-// from a copy, and both go on without the third. Its leaders had the same terms as theirs, or later
-// ones. It may have more entries than they, or fewer. What they acknowledged stays, and what it has
-// is kept and told.
+// TestDivergedHistoriesAreDetected lets two of three coordinators commit writes while the third is
+// down. One of the two is then restored from an older copy, and continues with the third while the
+// coordinator that has the writes is down. The cases vary the terms and the lengths of the two
+// histories. When the last coordinator returns, it must keep its entries and report them in Status,
+// and the other two must keep their own acknowledged writes.
 func TestDivergedHistoriesAreDetected(t *testing.T) {
 	for _, how := range []struct {
 		elections, before, after int
 		killed                   bool
-		compacted, snapshot      bool // the log of the third; those of the others
+		// compacted compacts the log of the coordinator that has the lost writes, and snapshot compacts
+		// the logs of the other two.
+		compacted, snapshot bool
 	}{
 		{elections: 1, before: 20, after: 5},
 		{elections: 1, before: 5, after: 20},
@@ -116,8 +119,9 @@ func bucketExists(t *testing.T, n *Node, name string) bool {
 	return err == nil && len(a.GetBucket().GetId()) > 0
 }
 
-// TestTruncatedTermsLeaveTheHistory: a leader that nobody followed began a term, and gave its
-// entries up for those of an earlier term. Nobody may think that its log lacks these.
+// TestTruncatedTermsLeaveTheHistory simulates a leader that began a term without followers, and
+// whose entry was then replaced by one of an earlier term. The history must not claim that the log
+// lacks the replacing entry.
 func TestTruncatedTermsLeaveTheHistory(t *testing.T) {
 	fs := vfs.NewMem()
 	s, err := openLog(logOpts(fs, func(err error) { t.Errorf("fatal: %v", err) }))

@@ -10,16 +10,17 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The incarnation is 16 random bytes, drawn when a coordinator's folder is made. It is the server's
-// id in Raft: a wiped coordinator has a new one and can't pass for the old, which may have voted or
-// acknowledged what it no longer knows.
+// A coordinator's incarnation is 16 random bytes that are chosen when its directory is created. The
+// incarnation is the server ID in Raft. A wiped coordinator thus has a new ID and cannot be
+// mistaken for its former self, whose votes and acknowledged entries it has lost.
 const (
 	nodeMagic        = "mkvnode\x01"
 	nodeName         = "NODE"
 	incarnationBytes = 16
 )
 
-// openIncarnation reads the folder's incarnation, drawing it when the folder is empty.
+// openIncarnation reads the incarnation of the coordinator in dir, or creates one if the directory
+// is new.
 func openIncarnation(fs vfs.FS, dir string) (raft.ServerID, error) {
 	const op = "consensus.openIncarnation"
 	if err := vfs.MkdirAll(fs, dir, 0o700); err != nil {

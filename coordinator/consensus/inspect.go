@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	// startTableBytesMax bounds the database whose tables every start verifies, to about 50 ms. The
-	// scrub verifies a larger one soon afterwards.
+	// startTableBytesMax is the size of the largest database whose tables are verified at every start,
+	// which takes about 50 ms. The scrub verifies a larger database soon after the start.
 	startTableBytesMax = 64 << 20
-	// deepCheckName is an empty file that has the next start verify all tables, whatever their size.
+	// deepCheckName is an empty file that makes the next start verify all tables, whatever their size.
 	deepCheckName = "CHECK"
-	// runningPasses is how often a file of a running coordinator must fail in a row. It may have been
-	// removed or appended to during one pass.
+	// runningPasses is the number of consecutive passes in which a file of a running coordinator must
+	// fail to count as damaged. The coordinator may remove or append to a file during a pass.
 	runningPasses = 3
 )
 
@@ -45,15 +45,15 @@ func Inspect(fs vfs.FS, dir string, mode integrity.Mode) (*integrity.Report, err
 	return &in.Report, nil
 }
 
-// inspection is a report, and what a repair needs to know beyond it.
+// inspection is an integrity.Report with the additional details that a repair or an export needs.
 type inspection struct {
 	integrity.Report
 	fs     vfs.FS
 	dir    string
 	deep   bool
 	opened bool          // a coordinator has the directory open, so it is not a new one
-	tables map[any]error // the results so far, by tableKey
-	err    error         // the first one that is not damage
+	tables map[any]error // the result for each table verified so far, by tableKey
+	err    error         // the first error that does not indicate damage
 
 	state     store
 	snapshots []store // newest first
@@ -61,21 +61,23 @@ type inspection struct {
 	segments  []segmentReport
 }
 
-// store is the live database or a snapshot.
+// store describes an inspected database: the live database or a snapshot.
 type store struct {
-	name    string // relative to the coordinator's directory; "" if there is no live database
-	covered uint64 // the entry up to which it needs none of the log
-	intact  bool   // as far as it was verified
+	// name is the path relative to the coordinator's directory. It is empty if there is no live
+	// database.
+	name    string
+	covered uint64 // the database contains all log entries up to this index
+	intact  bool   // no damage was found in the parts that were verified
 
-	// Of a snapshot.
+	// The remaining fields are set only for a snapshot.
 	index, term uint64
-	listed      bool // its META is intact
+	listed      bool // the snapshot's META file is intact
 }
 
 type segmentReport struct {
 	types.SegmentInfo
 	damaged bool
-	last    uint64 // its newest intact entry; 0: it has none
+	last    uint64 // the index of the newest intact entry, or 0 if there is none
 }
 
 func inspect(fs vfs.FS, dir string, mode integrity.Mode) (*inspection, error) {
@@ -102,14 +104,15 @@ func inspect(fs vfs.FS, dir string, mode integrity.Mode) (*inspection, error) {
 	return in, errs.Wrap("consensus.Inspect", in.err)
 }
 
-// worthDeepCheck reports whether the database is small, or the last run has found damage in it.
+// worthDeepCheck reports whether a start should verify all tables, because the database is small or
+// the previous run found damage in it.
 func worthDeepCheck(fs vfs.FS, dir string) bool {
 	if _, err := fs.Stat(fs.PathJoin(dir, deepCheckName)); err == nil {
 		return true
 	}
 	total := int64(0)
 	for _, db := range pathsIn(fs, fs.PathJoin(dir, stateDir)) {
-		size, _ := tarSize(fs, db) // the inspection reports what cannot be read
+		size, _ := tarSize(fs, db) // the inspection itself reports unreadable files
 		total += size
 	}
 	return total <= startTableBytesMax
@@ -122,7 +125,7 @@ func (in *inspection) has(name string) bool {
 	return !vfs.IsNotExist(err)
 }
 
-// record records the result of checking a file, and reports whether the file is intact.
+// record adds the result of checking a file to the report, and reports whether the file is intact.
 func (in *inspection) record(file string, err error) bool {
 	switch {
 	case err == nil:
@@ -138,8 +141,8 @@ func (in *inspection) record(file string, err error) bool {
 	return err == nil
 }
 
-// run reads the files in the opposite order of that in which a coordinator lets one depend on
-// another, so that it also works beside a running one.
+// run checks the database, then the snapshots, then the log. A coordinator writes them in the
+// opposite order, so the inspection also works while the coordinator is running.
 func (in *inspection) run() {
 	in.Intact = map[string]bool{}
 	in.checkState()
@@ -154,7 +157,7 @@ func (in *inspection) run() {
 
 func (in *inspection) checkNode() {
 	if !in.opened && !in.has(nodeName) && !in.has(logDir) && !in.has(stateDir) && !in.has(snapshotDir) {
-		return // a new directory
+		return // the directory is new
 	}
 	b, err := readSealed(in.fs, in.path(nodeName), nodeMagic)
 	if in.record(nodeName, err) {
@@ -175,7 +178,8 @@ func (in *inspection) checkState() {
 	}
 }
 
-// checkStore verifies a database. Only a live one can have been torn by a crash.
+// checkStore verifies a database, and returns the index up to which it covers the log. Only a live
+// database can have been torn by a crash.
 func (in *inspection) checkStore(name string, live bool) (at uint64, intact bool) {
 	before := len(in.Damage)
 	for _, f := range kv.Check(in.fs, in.path(name), func(db *kv.DB) {
@@ -213,13 +217,14 @@ func (in *inspection) checkTable(name string, size int64) {
 			in.tables[key] = kv.CheckTable(in.fs, in.path(name))
 		}
 		if err = in.tables[key]; vfs.IsNotExist(err) {
-			delete(in.tables, key) // another link to it may be left
+			delete(in.tables, key) // another hard link to the table may still exist
 		}
 	}
 	in.record(name, err)
 }
 
-// tableKey is the same for all hard links to a table, so that snapshots cost few reads.
+// tableKey returns a key that is the same for all hard links to a table, so that a table that
+// snapshots share is read only once.
 func tableKey(name string, info vfs.FileInfo) any {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return [3]any{path.Base(name), st.Ino, info.Size()}
@@ -227,7 +232,8 @@ func tableKey(name string, info vfs.FileInfo) any {
 	return name
 }
 
-// verifyStore returns errs.Corrupt if a database that nobody writes to is damaged.
+// verifyStore returns errs.Corrupt if the database in dir is damaged. The database must not be
+// written to during the call.
 func verifyStore(fs vfs.FS, dir string) error {
 	in := &inspection{fs: fs, dir: dir, deep: true, tables: map[any]error{}}
 	in.Intact = map[string]bool{}
@@ -250,7 +256,8 @@ func (in *inspection) checkSnapshots() {
 func (in *inspection) checkSnapshot(folder, id string) store {
 	snaps := &snapshotStore{fs: in.fs, dir: in.path(snapshotDir)}
 	s := store{name: path.Join(snapshotDir, folder)}
-	_, _ = fmt.Sscanf(id, "%d-%d-", &s.index, &s.term) // another name has no intact META
+	// If the name does not parse, the check of META below fails.
+	_, _ = fmt.Sscanf(id, "%d-%d-", &s.index, &s.term)
 	m, err := snaps.readMetaIn(folder, id)
 	s.listed = in.record(path.Join(s.name, snapshotMeta), err)
 	s.intact = s.listed
@@ -259,7 +266,9 @@ func (in *inspection) checkSnapshot(folder, id string) store {
 	}
 	db := path.Join(s.name, snapshotDB)
 	if s.covered, s.intact = in.checkStore(db, false); s.intact && s.listed {
-		if err := snaps.checkSize(folder, m); err != nil { // Intact lists only files
+		// A size mismatch is recorded for the directory, but a match is not, because Report.Intact lists
+		// only files.
+		if err := snaps.checkSize(folder, m); err != nil {
 			s.intact = in.record(db, err)
 		}
 	}
@@ -280,7 +289,7 @@ func (in *inspection) checkLog() {
 	if err != nil {
 		meta = walState{Segments: in.segmentsByName()}
 		if vfs.IsNotExist(err) && !in.opened && len(meta.Segments)+len(in.snapshots) == 0 && !in.has(currentFile) {
-			return // a new directory
+			return // the directory is new
 		}
 	}
 	if in.record(logMetaFile, err) {
@@ -309,7 +318,8 @@ func (r *segmentReport) holds(index uint64) bool {
 	return index >= r.MinIndex && (r.MaxIndex == 0 || index <= r.MaxIndex)
 }
 
-// segmentsByName describes the segments without META. Each ends where a later one begins.
+// segmentsByName derives the list of segments from their file names, for a log whose META cannot be
+// read. Each segment ends where the next one begins.
 func (in *inspection) segmentsByName() (all []types.SegmentInfo) {
 	for _, name := range pathsIn(in.fs, in.path(logDir)) {
 		var info types.SegmentInfo
@@ -321,7 +331,7 @@ func (in *inspection) segmentsByName() (all []types.SegmentInfo) {
 	slices.SortFunc(all, func(a, b types.SegmentInfo) int { return cmp.Compare(a.ID, b.ID) })
 	for i := len(all) - 2; i >= 0; i-- {
 		if all[i].MaxIndex = all[i+1].BaseIndex - 1; all[i].MaxIndex < all[i].BaseIndex {
-			all = slices.Delete(all, i, i+1) // the log was cut before it
+			all = slices.Delete(all, i, i+1) // the log was truncated to before this segment
 		}
 	}
 	return all
@@ -335,13 +345,13 @@ func stableNumber(m walState, key string) uint64 {
 	return 0
 }
 
-// usable reports whether Raft can start from a snapshot: the live database has all that it has, or
-// can be restored from it.
+// usable reports whether Raft can start from the snapshot s. That requires an intact META, and
+// either an intact snapshot database or a live database that already covers the snapshot.
 func (in *inspection) usable(s store) bool {
 	return s.listed && (s.intact || in.state.intact && in.state.covered >= s.index)
 }
 
-// base returns the last entry of the newest usable snapshot, or 0.
+// base returns the index of the newest usable snapshot, or 0 if there is none.
 func (in *inspection) base() uint64 {
 	if i := slices.IndexFunc(in.snapshots, in.usable); i >= 0 {
 		return in.snapshots[i].index
@@ -349,7 +359,7 @@ func (in *inspection) base() uint64 {
 	return 0
 }
 
-// keptSegments returns the segments behind the last damaged one.
+// keptSegments returns the segments after the last damaged one.
 func (in *inspection) keptSegments() []segmentReport {
 	for i, s := range slices.Backward(in.segments) {
 		if s.damaged {
@@ -359,15 +369,15 @@ func (in *inspection) keptSegments() []segmentReport {
 	return in.segments
 }
 
-// decideUsable decides whether a usable snapshot and the intact end of the log together hold every
-// entry. The live database is derived from them.
+// decideUsable sets Usable if a usable snapshot and the intact end of the log together hold every
+// entry. The live database can be rebuilt from those two.
 func (in *inspection) decideUsable() {
 	kept := in.keptSegments()
 	if in.Usable = in.has(nodeName) == (in.ID != "") && !in.damaged(nodeName) && !in.damaged(logMetaFile) &&
 		(len(kept) > 0 || len(in.segments) == 0); !in.Usable {
 		return
 	}
-	first, last := uint64(0), uint64(0) // of the log; 0: it is empty
+	first, last := uint64(0), uint64(0) // the log's range; 0 if the log is empty
 	for _, s := range kept {
 		if s.last > 0 {
 			first, last = cmp.Or(first, s.MinIndex), s.last
@@ -389,8 +399,8 @@ func (in *inspection) decideUsable() {
 }
 
 // logIsOutdated reports whether the database has entries that neither the log nor a snapshot has.
-// No crash leaves that (C2). The database of a leader's snapshot can be ahead of the snapshot's
-// index, so nothing is known while one cannot be read.
+// No crash can cause that state (C2). The database in a leader's snapshot can be ahead of the
+// snapshot's index, so the result is false if any snapshot is damaged or quarantined.
 func (in *inspection) logIsOutdated() bool {
 	if !in.state.intact || in.state.covered <= in.LogIndex {
 		return false
@@ -403,7 +413,7 @@ func (in *inspection) logIsOutdated() bool {
 	return !slices.ContainsFunc(pathsIn(in.fs, in.path(snapshotDir)), func(name string) bool { return strings.HasSuffix(name, badSuffix) })
 }
 
-// endIsUnknown reports whether the log may have had entries of which nothing is left.
+// endIsUnknown reports whether the log may have had later entries of which no trace is left.
 func (in *inspection) endIsUnknown() bool {
 	if in.Usable {
 		return false
@@ -416,7 +426,8 @@ func (in *inspection) endIsUnknown() bool {
 	return gone || in.state.covered > in.Synced && in.logIsOutdated()
 }
 
-// quarantinedBase is base for the snapshots that were set aside and are intact: see takeBack.
+// quarantinedBase returns the index of the newest quarantined snapshot that is intact, or 0 if
+// there is none. snapshotStore.takeBack can return such a snapshot to the store.
 func (in *inspection) quarantinedBase() (index uint64) {
 	quiet := &inspection{fs: in.fs, dir: in.dir, deep: true, tables: in.tables}
 	quiet.Intact = map[string]bool{}
@@ -430,7 +441,7 @@ func (in *inspection) quarantinedBase() (index uint64) {
 	return index
 }
 
-// damaged reports whether a file is damaged, or one below a directory.
+// damaged reports whether the named file, or any file below the named directory, is damaged.
 func (in *inspection) damaged(name string) bool {
 	return slices.ContainsFunc(in.Damage, func(d integrity.Damage) bool { return d.File == name || strings.HasPrefix(d.File, name+"/") })
 }

@@ -22,14 +22,15 @@ import (
 	"minikv/internal/vfs"
 )
 
-// agedOptions make small segments, and keep few entries behind a snapshot.
+// agedOptions returns options with small segments and few trailing entries.
 func agedOptions(t testing.TB, fs vfs.FS) Options {
 	o := testOptions(t, fs, testDir)
 	o.SegmentBytes, o.TrailingEntries = 4<<10, 80
 	return o
 }
 
-// agedNode runs a node that has two snapshots, and sealed segments before and behind the newer.
+// agedNode runs a node that has two snapshots, and sealed segments both before and after the newer
+// snapshot.
 func agedNode(t *testing.T, fs vfs.FS) *Node {
 	n := openNode(t, agedOptions(t, fs))
 	awaitReady(t, n)
@@ -58,8 +59,8 @@ func filesBelow(t *testing.T, fs vfs.FS, dir string) map[string][]byte {
 	return all
 }
 
-// eachBadSector calls f for a sector at the start, in the middle and at the end of each file, and
-// for one that cannot be read.
+// eachBadSector calls f with damaged copies of base. For each file, it zeroes a sector at the
+// start, in the middle and at the end, and finally makes reads of the file fail with EIO.
 func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, name string)) {
 	for name, content := range filesBelow(t, base, testDir) {
 		written := len(bytes.TrimRight(content, "\x00"))
@@ -74,7 +75,7 @@ func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, 
 			})
 		}
 		t.Run(name+"@EIO", func(t *testing.T) {
-			var gone atomic.Bool // with the file, the bad sector goes
+			var gone atomic.Bool // set once the file is rewritten or removed, which ends the EIO
 			f(t, vfs.NewInject(base.CrashClone(vfs.Survival{Percent: 100}), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
 				switch {
 				case op.Kind.Changes() && strings.HasPrefix(name, strings.TrimSuffix(op.Path, tmpSuffix)) && op.Kind != vfs.OpSync && op.Kind != vfs.OpMkdir:
@@ -88,7 +89,7 @@ func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, 
 	}
 }
 
-// Package disks copies what is reported as intact, and can copy only files.
+// Package disks copies the paths that an inspection reports as intact, and can copy only files.
 func TestOnlyFilesAreReportedAsIntact(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, agedNode(t, fs).Close())
@@ -102,8 +103,9 @@ func TestOnlyFilesAreReportedAsIntact(t *testing.T) {
 	}
 }
 
-// TestABadSectorLosesNothingUnnoticed (C8, I29, I32): a start has every write, or is refused, names
-// the file and changes nothing. Export then recovers all that it does not report as lost.
+// TestABadSectorLosesNothingUnnoticed checks that a start either has every write, or is refused
+// with the name of the file and changes nothing (C8, I29, I32). After a refusal, Export recovers
+// everything that it does not report as lost.
 func TestABadSectorLosesNothingUnnoticed(t *testing.T) {
 	live := vfs.NewMem()
 	n := agedNode(t, live)
@@ -140,7 +142,8 @@ func TestABadSectorLosesNothingUnnoticed(t *testing.T) {
 	require.Greater(t, min(started, refused), 20)
 }
 
-// TestARunningNodeRepairsItsFiles (I31), except a table that all its databases share.
+// TestARunningNodeRepairsItsFiles damages each file and checks that Repair replaces it (I31). It
+// skips tables, which the live database and the snapshots may all share.
 func TestARunningNodeRepairsItsFiles(t *testing.T) {
 	base := vfs.NewMem()
 	must(t, agedNode(t, base).Close())
@@ -152,7 +155,7 @@ func TestARunningNodeRepairsItsFiles(t *testing.T) {
 			fs := base.CrashClone(vfs.Survival{Percent: 100})
 			n := openNode(t, agedOptions(t, fs))
 			awaitReady(t, n)
-			if kind, _, numbered := strings.Cut(name, "-0"); numbered && strings.Contains(name, stateDir) { // a start renames them
+			if kind, _, numbered := strings.Cut(name, "-0"); numbered && strings.Contains(name, stateDir) { // each start gives Pebble's numbered files new numbers
 				name = ""
 				for other := range filesBelow(t, fs, testDir) {
 					if strings.HasPrefix(other, kind) {
@@ -207,8 +210,9 @@ func TestARunningNodeRepairsADeletedFile(t *testing.T) {
 	}
 }
 
-// TestASnapshotIsRepairedWithoutAMajority (I31): a leader may have to send its snapshot before
-// anything can be committed, and Raft takes no new one until then. The clock may have gone back.
+// TestASnapshotIsRepairedWithoutAMajority checks that a damaged snapshot is replaced while nothing
+// can be committed, even if the clock has gone back (I31). A leader may have to send its snapshot
+// before it can commit, and Raft takes no new snapshot until then.
 func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, first, second := twoVoters(t)
@@ -235,7 +239,8 @@ func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
 	})
 }
 
-// A write behind the snapshot keeps the last segment in the log, so the repair needs another one.
+// A write during the snapshot keeps the last segment in the log, so the repair needs a second
+// snapshot.
 func TestLastSegmentIsRepairedDuringAWrite(t *testing.T) {
 	fs := vfs.NewMem()
 	n := openNode(t, testOptions(t, fs, testDir))
@@ -255,7 +260,8 @@ func TestLastSegmentIsRepairedDuringAWrite(t *testing.T) {
 	requireRepaired(t, n, nil)
 }
 
-// TestAFailedWriteOfSyncedIsCounted: writes go on, but the operator must learn of it.
+// TestAFailedWriteOfSyncedIsCounted checks that writes continue if SYNCED cannot be written, and
+// that Status reports the failure.
 func TestAFailedWriteOfSyncedIsCounted(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
 		if op.Kind == vfs.OpWrite && path.Base(op.Path) == syncedName {
@@ -280,12 +286,13 @@ func requireRepaired(t *testing.T, n *Node, fetch Fetch) {
 	require.Empty(t, r.Damage)
 }
 
-// TestDamageDoesNotLeaveANode (I31), neither in a snapshot nor in a backup.
+// TestDamageDoesNotLeaveANode checks that a damaged table is sent neither in a snapshot nor in a
+// backup (I31).
 func TestDamageDoesNotLeaveANode(t *testing.T) {
 	fs := vfs.NewMem()
 	n := agedNode(t, fs)
 	must(t, n.Snapshot(t.Context()))
-	hash(t, n) // the node has all blocks in its cache
+	hash(t, n) // loads all blocks into the node's cache
 	ids, err := n.snaps.ids()
 	must(t, err)
 	for name := range filesBelow(t, fs, path.Join(testDir, snapshotDir, ids[0])) {
@@ -299,7 +306,8 @@ func TestDamageDoesNotLeaveANode(t *testing.T) {
 	require.ErrorContains(t, n.Backup(t.Context(), func(Checkpointed, io.Reader) error { return errors.New("it was sent") }), "does not match its checksum")
 }
 
-// TestInspectionDuringWritesFindsNoDamage: appends, rotations, flushes and snapshots are no damage.
+// TestInspectionDuringWritesFindsNoDamage checks that concurrent appends, rotations, flushes and
+// snapshots are not mistaken for damage.
 func TestInspectionDuringWritesFindsNoDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	n := agedNode(t, fs)
@@ -325,7 +333,8 @@ func TestInspectionDuringWritesFindsNoDamage(t *testing.T) {
 	}
 }
 
-// TestSyncedNamesTheLastBatch (I29): after kill -9, damage in it is no torn write.
+// TestSyncedNamesTheLastBatch checks that, after kill -9, damage in the last batch is not mistaken
+// for a torn write (I29).
 func TestSyncedNamesTheLastBatch(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openTestLog(t, fs)
@@ -336,7 +345,8 @@ func TestSyncedNamesTheLastBatch(t *testing.T) {
 	require.ErrorContains(t, err, "entries up to 20 were synced")
 }
 
-// TestOpenSyncsAnUnsyncedBatch: else a power failure could tear it behind a later one.
+// TestOpenSyncsAnUnsyncedBatch checks that opening the log syncs a batch that a killed process had
+// only written. Otherwise a power failure could tear that batch after a later one was written.
 func TestOpenSyncsAnUnsyncedBatch(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
@@ -353,8 +363,8 @@ func TestOpenSyncsAnUnsyncedBatch(t *testing.T) {
 	checkEntries(t, openTestLog(t, mem.CrashClone(vfs.Survival{})), 1, 6)
 }
 
-// TestTornBatchesAreNeverDamage (I29): any subset of the sectors of the last batch may be missing,
-// also if its entries hold pieces of the log itself.
+// TestTornBatchesAreNeverDamage checks that the last batch counts as torn whichever of its sectors
+// are missing, even if its entries contain pieces of the log itself (I29).
 func TestTornBatchesAreNeverDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	o := logOpts(fs, func(error) {})
@@ -367,7 +377,7 @@ func TestTornBatchesAreNeverDamage(t *testing.T) {
 	must(t, err)
 	end := usedEnd(before)
 	var batch []*raft.Log
-	for i := range uint64(8) { // at every alignment
+	for i := range uint64(8) { // embed a copy of the log at every alignment
 		batch = append(batch, &raft.Log{Index: 21 + i, Term: 1, Data: append(make([]byte, i), before[:end]...)})
 	}
 	must(t, s.StoreLogs(batch))
@@ -410,8 +420,8 @@ func exportedLoss(t *testing.T, fs vfs.FS) (loss Loss) {
 	return loss
 }
 
-// TestALogThatIsOlderThanTheDatabaseIsRefused (C2, I29): new entries would get the indexes of
-// applied ones.
+// TestALogThatIsOlderThanTheDatabaseIsRefused matters because new entries would otherwise reuse the
+// indexes of applied entries (C2, I29).
 func TestALogThatIsOlderThanTheDatabaseIsRefused(t *testing.T) {
 	fs, log := vfs.NewMem(), path.Join(testDir, logDir)
 	n := agedNode(t, fs)
@@ -428,7 +438,8 @@ func TestALogThatIsOlderThanTheDatabaseIsRefused(t *testing.T) {
 	require.True(t, exportedLoss(t, fs).EndUnknown)
 }
 
-// TestExportSaysThatTheEndOfTheLogIsUnknown: without the log, nothing tells how much is lost.
+// TestExportSaysThatTheEndOfTheLogIsUnknown checks that Export sets EndUnknown if the whole log is
+// missing, but not if only its META file is.
 func TestExportSaysThatTheEndOfTheLogIsUnknown(t *testing.T) {
 	fs := vfs.NewMem()
 	agedNode(t, fs)
@@ -439,7 +450,8 @@ func TestExportSaysThatTheEndOfTheLogIsUnknown(t *testing.T) {
 	require.True(t, exportedLoss(t, fs).EndUnknown)
 }
 
-// TestRunningNodeDetectsMissingDirectories (I31): they do not pass for those of a new coordinator.
+// TestRunningNodeDetectsMissingDirectories checks that an inspection does not mistake a running
+// node whose directories were deleted for a new coordinator (I31).
 func TestRunningNodeDetectsMissingDirectories(t *testing.T) {
 	fs := vfs.NewMem()
 	n := agedNode(t, fs)
@@ -454,10 +466,11 @@ func TestRunningNodeDetectsMissingDirectories(t *testing.T) {
 	require.True(t, r.Damaged())
 	require.Error(t, n.Repair(t.Context(), nil))
 	require.Empty(t, pathsIn(fs, testDir), "a start must not find half a coordinator")
-	must(t, fs.MkdirAll(path.Join(testDir, logDir), 0o700)) // for Close
+	must(t, fs.MkdirAll(path.Join(testDir, logDir), 0o700)) // Close needs the directory
 }
 
-// TestAFlushThatCannotSucceedStartsARepair (I31): a backup fails instead of waiting for it.
+// TestAFlushThatCannotSucceedStartsARepair checks that a backup fails instead of waiting for such a
+// flush, and that the node signals Suspect (I31).
 func TestAFlushThatCannotSucceedStartsARepair(t *testing.T) {
 	fs := vfs.NewMem()
 	n := agedNode(t, fs)
@@ -469,7 +482,8 @@ func TestAFlushThatCannotSucceedStartsARepair(t *testing.T) {
 	require.NoError(t, backup())
 }
 
-// TestSegmentsAreCombinedFromTheirCopies (I29), unless a batch is damaged in all of them.
+// TestSegmentsAreCombinedFromTheirCopies checks that Combine rebuilds a segment from damaged
+// copies, unless the same batch is damaged in all of them (I29).
 func TestSegmentsAreCombinedFromTheirCopies(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, agedNode(t, fs).Close())

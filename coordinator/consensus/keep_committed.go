@@ -11,14 +11,16 @@ import (
 	"minikv/internal/errs"
 )
 
-// Raft has a follower drop the end of its log when the leader has other entries there. They never
-// were committed, unless other coordinators have forgotten what they had acknowledged: their
-// folders were put back from older copies. Then what is to be dropped may be the last that is left
-// of acknowledged writes, and is kept: this coordinator stands still and says so.
+// Raft makes a follower truncate its log where the leader has different entries. Normally the
+// truncated entries were never committed. But if other coordinators were restored from older copies
+// of their directories, they have forgotten entries that they acknowledged, and this follower may
+// have the last copy of acknowledged writes. The follower then keeps those entries, stops following
+// the leader, and logs an error.
 
-// lastCertainCommit is the newest entry from low to high that was committed for certain; 0: none
-// was. What was applied from this log is. And a leader proposes no further group of commands while
-// groupsInFlight are undecided, so all but the last so many of a term are.
+// lastCertainCommit returns the highest index from low to high that was certainly committed, or 0
+// if there is none. An entry is certainly committed if it was applied from this log. Also, a leader
+// proposes no further group of commands while groupsInFlight groups are undecided, so all but the
+// last groupsInFlight command entries of a term are committed.
 func (s *logStore) lastCertainCommit(low, high uint64) (uint64, error) {
 	if at := s.applied(); low <= at {
 		return min(high, at), nil
@@ -43,7 +45,8 @@ func (s *logStore) lastCertainCommit(low, high uint64) (uint64, error) {
 	return 0, nil
 }
 
-// keepCommitted refuses to drop the end of the log from low on when that was committed.
+// keepCommitted returns errs.Conflict if deleting the entries from low to high would drop committed
+// entries that no snapshot covers.
 func (s *logStore) keepCommitted(low, high uint64) error {
 	if s.applied == nil {
 		return nil
@@ -54,12 +57,12 @@ func (s *logStore) keepCommitted(low, high uint64) error {
 	}
 	if low <= first {
 		covered, _, err := s.covered()
-		if err != nil || low <= covered { // the beginning goes, into a snapshot
+		if err != nil || low <= covered { // this is a compaction of entries that a snapshot covers
 			return err
 		}
 	}
 	last, err := s.wal.LastIndex()
-	if err != nil || last < low { // Raft believes in entries of a log that was emptied
+	if err != nil || last < low { // Raft deletes entries of a log that was already emptied
 		return err
 	}
 	if last, err = s.lastCertainCommit(low, min(last, high)); err != nil || last == 0 {
@@ -69,11 +72,12 @@ func (s *logStore) keepCommitted(low, high uint64) error {
 	return errs.E("consensus.keepCommitted", errs.Conflict, "entries %d to %d were committed, but the leader has different ones", low, last)
 }
 
-// keyKept is where the log notes what it keeps, so that no start forgets it: the leader may have
-// nothing but a snapshot to send by then.
+// keyKept is the key in the stable store for logStore.keptFrom. The value must survive a restart,
+// because by then the leader may send only a snapshot.
 var keyKept = []byte("KeptFrom")
 
-// markKept notes what the leader has lost. A failure of the log's store ends the process.
+// markKept records that this node keeps the committed entries from first to last, which the leader
+// has lost. It ignores a write error, because walMeta has already treated that error as fatal.
 func (s *logStore) markKept(first, last uint64) {
 	if s.keptFrom.Swap(first) == first {
 		return
@@ -82,7 +86,7 @@ func (s *logStore) markKept(first, last uint64) {
 	s.onKept(first, last)
 }
 
-// loadKept is for the start.
+// loadKept restores keptFrom from the stable store when the node starts.
 func (s *logStore) loadKept() error {
 	first, err := s.wal.GetUint64(keyKept)
 	if err != nil || first == 0 {
@@ -94,7 +98,8 @@ func (s *logStore) loadKept() error {
 	return err
 }
 
-// clearKept ends the keeping: a leader that has it all sends more.
+// clearKept resets keptFrom and candidateLacksFrom after an append, which shows that the current
+// leader has all of this node's committed entries.
 func (s *logStore) clearKept() error {
 	s.candidateLacksFrom.Store(0)
 	if s.keptFrom.Load() == 0 {
@@ -107,7 +112,8 @@ func (s *logStore) clearKept() error {
 
 func (s *logStore) term() (uint64, error) { return s.GetUint64(keyCurrentTerm) }
 
-// mayReplace refuses a snapshot in the place of what keepCommitted keeps.
+// mayReplace returns errs.Conflict while the log keeps committed entries that the leader lacks, so
+// that no snapshot replaces them.
 func (s *logStore) mayReplace() error {
 	if low := s.keptFrom.Load(); low > 0 {
 		return errs.E("consensus.mayReplace", errs.Conflict, "entries from %d on were committed, but the leader has different ones", low)
@@ -120,8 +126,9 @@ func (n *Node) logKept(first, last uint64) {
 		zap.Uint64("from_entry", first), zap.Uint64("to_entry", last))
 }
 
-// recordRefusedVote is for a candidate that gets no vote. While no one leads it is as if the leader
-// lacked the entries.
+// recordRefusedVote records and logs that the candidate id was refused a vote because it lacks
+// committed entries, starting at the index from. While there is no leader, Status reports this as
+// if the leader lacked the entries.
 func (n *Node) recordRefusedVote(id string, from uint64) {
 	n.log.candidateLacksFrom.Store(from)
 	const msg = "refusing to vote for a coordinator whose log lacks or contradicts acknowledged writes; its directory may have been restored from a copy"
@@ -130,7 +137,8 @@ func (n *Node) recordRefusedVote(id string, from uint64) {
 	}
 }
 
-// keptFrom is the first entry that the leader lacks, or a candidate while there is none; 0: none.
+// keptFrom returns the index of the first committed entry that the leader lacks or, while there is
+// no leader, that a refused candidate lacked. It returns 0 if there is none.
 func (n *Node) keptFrom() uint64 {
 	if _, leader := n.raft.LeaderWithID(); leader != "" {
 		return n.log.keptFrom.Load()
@@ -138,7 +146,7 @@ func (n *Node) keptFrom() uint64 {
 	return cmp.Or(n.log.keptFrom.Load(), n.log.candidateLacksFrom.Load())
 }
 
-// committed is the newest entry that was committed for certain; 0: none was.
+// committed returns the newest entry that was certainly committed, or zeros if there is none.
 func (s *logStore) committed() (index, term uint64, err error) {
 	covered, coveredTerm, err := s.covered()
 	if err != nil {
@@ -161,11 +169,13 @@ func (s *logStore) committed() (index, term uint64, err error) {
 	return index, l.Term, err
 }
 
-// keyDecided is where the log notes the newest entry that was applied from it, and its term: after
-// a crash nothing else tells whether the last ones were committed.
+// keyDecided is the key in the stable store for the index and term of the newest entry that was
+// applied from the log. After a crash, nothing else shows whether the last entries of the log were
+// committed.
 var keyDecided = []byte("Decided")
 
-// saveDecided is for quiet moments, and for the end.
+// saveDecided stores the newest entry that was applied from the log under keyDecided. It is called
+// by watchDecided and at shutdown.
 func (n *Node) saveDecided() {
 	var l raft.Log
 	at := n.fsm.lastFromLog.Load()
@@ -177,7 +187,8 @@ func (n *Node) saveDecided() {
 	}
 }
 
-// loadDecided is for the start; 0: the log does not have that entry.
+// loadDecided returns the index that is stored under keyDecided, or 0 if the log does not contain
+// that entry.
 func (s *logStore) loadDecided() (uint64, error) {
 	b, err := s.wal.Get(keyDecided)
 	if err != nil || len(b) != 16 {
@@ -199,9 +210,9 @@ func (s *logStore) loadDecided() (uint64, error) {
 	return at, nil
 }
 
-// watchDecided notes it when nothing was applied for a second: of entries that follow closely the
-// log tells by itself, see surely. Where something is applied every second it is noted now and
-// then.
+// watchDecided calls saveDecided when no entry was applied for a second, and in any case every
+// saveAnywayTicks seconds. Saving more often is unnecessary, because lastCertainCommit can infer
+// from later entries that an entry was committed.
 func (n *Node) watchDecided() {
 	t := time.NewTicker(saveEvery)
 	defer t.Stop()

@@ -14,9 +14,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestCommittedEntriesLostByOthersAreKept: while one of three coordinators was away, the folder of
-// a second is put back from an older copy, and these two go on without the third. It still has what
-// was acknowledged; when it is back it keeps that and says so, however it had ended.
+// TestCommittedEntriesLostByOthersAreKept lets two of three coordinators commit writes while the
+// third is down. One of the two is then restored from an older copy, and continues with the third.
+// When the coordinator that has the writes returns, it must keep them and report them in Status,
+// whether it was stopped or killed.
 func TestCommittedEntriesLostByOthersAreKept(t *testing.T) {
 	for name, how := range map[string]struct{ killed, snapshot bool }{
 		"stopped": {}, "killed": {killed: true}, "with a snapshot": {snapshot: true}, "with a snapshot, killed": {true, true},
@@ -45,7 +46,9 @@ func TestCommittedEntriesLostByOthersAreKept(t *testing.T) {
 				for i := range 9 {
 					createBucket(t, all[0], fmt.Sprintf("bucket-%d", i))
 				}
-				if how.snapshot { // its log no longer reaches back to where those of the others end
+				// After the compaction, this node's log no longer reaches back to the end of the other nodes'
+				// logs.
+				if how.snapshot {
 					compact(t, all[0])
 				}
 				last := all[0].Applied()
@@ -90,7 +93,7 @@ func TestCommittedEntriesLostByOthersAreKept(t *testing.T) {
 	}
 }
 
-// compact takes a snapshot that leaves next to nothing of the log.
+// compact takes a snapshot that leaves only one trailing entry in the log.
 func compact(t *testing.T, n *Node) {
 	t.Helper()
 	c := n.raft.ReloadableConfig()
@@ -99,8 +102,9 @@ func compact(t *testing.T, n *Node) {
 	must(t, n.Snapshot(t.Context()))
 }
 
-// TestCommittedEntriesAfterASnapshotAreKept: the leader has lost what is behind a snapshot, which
-// is all of the log. One that was replaced and tells of what it has there has lost nothing.
+// TestCommittedEntriesAfterASnapshotAreKept checks that a follower keeps its whole log, which
+// begins right after a snapshot, if a new leader lacks those entries. Conflicting entries from a
+// deposed leader must not be reported as a loss.
 func TestCommittedEntriesAfterASnapshotAreKept(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -128,8 +132,8 @@ func TestCommittedEntriesAfterASnapshotAreKept(t *testing.T) {
 	})
 }
 
-// TestFailedCompactionIsNotReportedAsLostWrites: whether a snapshot covers its beginning could not
-// be read.
+// TestFailedCompactionIsNotReportedAsLostWrites makes the snapshot directory unreadable during a
+// compaction. DeleteRange must fail without setting KeptFrom.
 func TestFailedCompactionIsNotReportedAsLostWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
@@ -151,8 +155,8 @@ func TestFailedCompactionIsNotReportedAsLostWrites(t *testing.T) {
 	})
 }
 
-// TestSavingDecidedIndexOnFullDiskIsNotFatal: what it notes of decided entries can wait for
-// room.
+// TestSavingDecidedIndexOnFullDiskIsNotFatal checks that an idle coordinator survives a full disk,
+// and saves its applied index once there is space again.
 func TestSavingDecidedIndexOnFullDiskIsNotFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})

@@ -14,9 +14,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// isRoutine says that a warning or error of Raft's belongs to coordinators that start, stop, elect
-// a leader or catch up. Such messages are logged at level debug. watchPeers logs instead that a
-// peer cannot be reached, once and with the cause, which is kept here.
+// isRoutine reports whether a warning or error from Raft is expected when coordinators start, stop,
+// elect a leader or catch up. Such messages are logged at debug level. For a message about an
+// unreachable peer, isRoutine saves the cause, which watchPeers logs once instead.
 func (n *logFilter) isRoutine(msg string, args []any) bool {
 	switch msg {
 	case "appendEntries rejected, sending older logs",
@@ -25,12 +25,12 @@ func (n *logFilter) isRoutine(msg string, args []any) bool {
 		"rejecting vote request since our last index is greater", "rejecting pre-vote request since our last index is greater",
 		"duplicate requestVote from", "new leader elected, stepping down", "peer has newer term, stopping replication", "no known peers, aborting election":
 		return true
-	case "heartbeat timeout reached, starting election": // there was none: the group begins
+	case "heartbeat timeout reached, starting election": // routine if there was no leader before, as in a new group
 		return fmt.Sprint(argOf(args, "last-leader-addr")) == ""
-	case "failed to get previous log": // a follower that has to catch up
+	case "failed to get previous log": // routine for a follower that has to catch up
 		err, _ := argOf(args, "error").(error)
 		return errors.Is(err, raft.ErrLogNotFound)
-	case "failed to take snapshot": // this coordinator stops
+	case "failed to take snapshot": // routine while this coordinator is shutting down
 		return strings.Contains(fmt.Sprint(argOf(args, "error")), kv.Closing)
 	case "failed to contact":
 		return n.isDown(fmt.Sprint(argOf(args, "server-id")))
@@ -46,8 +46,8 @@ func (n *logFilter) isRoutine(msg string, args []any) bool {
 	return false
 }
 
-// unreachable says that an error comes from the way to a peer, or from a peer that is shutting
-// down, and is no answer of the peer.
+// unreachable reports whether err means that a peer could not be reached or is shutting down, as
+// opposed to an error with which a working peer responded.
 func unreachable(err error) bool {
 	if err == nil {
 		return false
@@ -65,7 +65,7 @@ func unreachable(err error) bool {
 	if errors.As(err, &timeout) && timeout.Timeout() {
 		return true
 	}
-	// What a peer answers arrives as text.
+	// A peer's error arrives as text, so errors.Is cannot match it.
 	return errs.Is(err, errs.Unavailable) || err.Error() == raft.ErrRaftShutdown.Error() || err.Error() == raft.ErrTransportShutdown.Error()
 }
 
@@ -87,7 +87,7 @@ func (n *logFilter) setCause(peer string, err error) {
 	n.causes[peer] = err.Error()
 }
 
-// cause is why a peer could last not be reached.
+// cause returns the text of the latest error in reaching a peer.
 func (n *logFilter) cause(peer string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

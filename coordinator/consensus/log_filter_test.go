@@ -20,8 +20,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestRoutineMessagesAreLoggedAtDebugLevel: what each start, stop and election brings; causes that
-// an operator has to look after stay loud.
+// TestRoutineMessagesAreLoggedAtDebugLevel checks that the messages of every start, stop and
+// election are demoted, while those that need an operator's attention remain errors.
 func TestRoutineMessagesAreLoggedAtDebugLevel(t *testing.T) {
 	peer := raft.Server{ID: "1", Address: "a"}
 	refused := errs.Wrap("raftnet.Dial", &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)})
@@ -60,8 +60,8 @@ func TestRoutineMessagesAreLoggedAtDebugLevel(t *testing.T) {
 	}
 }
 
-// TestAPeerThatResetsIsUnreachable: a peer that stops while it is asked, whichever part of
-// its answer had arrived.
+// TestAPeerThatResetsIsUnreachable checks that a peer that stops during a request counts as
+// unreachable, however much of its response has arrived.
 func TestAPeerThatResetsIsUnreachable(t *testing.T) {
 	for name, end := range map[string]func(*net.TCPConn) error{
 		"reset": func(c *net.TCPConn) error { return c.SetLinger(0) },
@@ -102,10 +102,10 @@ func TestAPeerThatResetsIsUnreachable(t *testing.T) {
 	}
 }
 
-// TestCauseOfUnreachablePeerIsLoggedOnce, by whoever tells that the peer is down, and what follows
-// from it is not told any more.
+// TestCauseOfUnreachablePeerIsLoggedOnce checks that the cause appears in the one message that
+// reports the peer as down, and that Raft's resulting messages are demoted until the peer is back.
 func TestCauseOfUnreachablePeerIsLoggedOnce(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	core, logs := observer.New(zap.InfoLevel)
 	_, nodes := threeVoters(t)
 	id := nodes[1].ID()

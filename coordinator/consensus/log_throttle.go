@@ -9,28 +9,29 @@ import (
 	"go.uber.org/zap"
 )
 
-// Bounds of what is said again.
+// These constants limit the logging of repeated messages.
 const (
-	logRepeatEvery      = time.Minute // the same of the same peer
-	logFilterEntriesMax = 512         // remembered; beyond that all is forgotten and said again
+	logRepeatEvery      = time.Minute // the minimum interval between equal messages about one peer
+	logFilterEntriesMax = 512         // a map of this size is cleared, so its messages are logged again
 )
 
-// logFilter lets the first of many equal messages pass and then one a minute, which says how many
-// were left out: Raft reports each failed heartbeat and each failed append of a peer that is
-// down, some two a second.
+// logFilter rate-limits log messages. It allows the first of many equal messages, and then one a
+// minute with a count of the suppressed ones. Without it, Raft would log every failed heartbeat and
+// append to a peer that is down, about two a second.
 type logFilter struct {
 	now func() time.Time
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	seen map[string]*loggedMessage
 
-	causes map[string]string // by address: why a peer could last not be reached
-	down   map[string]bool   // ids of the members that watchPeers has told of
+	causes map[string]string // the latest connection error of each peer, by address
+	down   map[string]bool   // IDs of the members that watchPeers has logged as unreachable
 }
 
+// loggedMessage records when a message about a peer was last logged.
 type loggedMessage struct {
 	at         time.Time
-	suppressed int // out since
+	suppressed int // the number of equal messages dropped since at
 	peer       string
 }
 
@@ -38,8 +39,8 @@ func newLogFilter() *logFilter {
 	return &logFilter{now: time.Now, seen: map[string]*loggedMessage{}, causes: map[string]string{}, down: map[string]bool{}}
 }
 
-// allow says whether to log a message, and how many equal ones were left out since the last time.
-// args are names and values.
+// allow reports whether to log a message, and how many equal messages were suppressed since it was
+// last logged. args are alternating keys and values.
 func (n *logFilter) allow(msg string, args []any) (ok bool, suppressed int) {
 	peer := peerOf(args)
 	key := msg + "\x00" + peer
@@ -62,7 +63,7 @@ func (n *logFilter) allow(msg string, args []any) (ok bool, suppressed int) {
 	return true, suppressed
 }
 
-// resetPeer forgets what was said of a peer: its next failure is news.
+// resetPeer forgets the messages about a peer, so that its next failure is logged immediately.
 func (n *logFilter) resetPeer(peer string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,7 +74,8 @@ func (n *logFilter) resetPeer(peer string) {
 	}
 }
 
-// peerOf is the address of the peer that a message of Raft is about; empty: of none.
+// peerOf returns the address or ID of the peer in the arguments of a Raft log message, or "" if
+// they name no peer.
 func peerOf(args []any) string {
 	for i := 0; i+1 < len(args); i += 2 {
 		switch args[i] {
@@ -89,7 +91,8 @@ func peerOf(args []any) string {
 	return ""
 }
 
-// watchPeers says when the leader no longer hears of a member, and when it does again: once each.
+// watchPeers logs one message when the leader loses contact with a member, and one when contact
+// resumes.
 func (n *Node) watchPeers() {
 	seen := make(chan raft.Observation, 64)
 	o := raft.NewObserver(seen, false, func(o *raft.Observation) bool {

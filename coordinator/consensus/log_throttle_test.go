@@ -9,8 +9,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestRepeatedMessagesAreSuppressed, of the same peer; another one's, and the first after
-// it was back, are news.
+// TestRepeatedMessagesAreSuppressed checks that only repetitions about the same peer are
+// suppressed. A message about another peer is logged, and so is the first message after a peer has
+// recovered.
 func TestRepeatedMessagesAreSuppressed(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	now := time.Unix(1000, 0)
@@ -40,9 +41,10 @@ func TestRepeatedMessagesAreSuppressed(t *testing.T) {
 	}
 }
 
-// TestUnreachablePeerIsLoggedOnce, and once when it is back.
+// TestUnreachablePeerIsLoggedOnce checks that each outage of a peer is logged once, and so is each
+// recovery.
 func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	core, logs := observer.New(zap.InfoLevel)
 	_, nodes := threeVoters(t)
 	id := nodes[1].ID()

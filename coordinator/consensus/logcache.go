@@ -6,11 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// logCacheBytesMax bounds the newest entries that are kept in memory for followers and for Apply.
+// logCacheBytesMax is the default size of the cache of recent log entries, which serves replication
+// to followers and Apply.
 const logCacheBytesMax = 32 << 20
 
-// logCache is a run of consecutive entries, the newest ones, bounded by their bytes. Entries are
-// shared with Raft, which never changes them once stored.
+// logCache holds the newest consecutive log entries, up to a limit in bytes. Their data is shared
+// with Raft, which never changes an entry once it is stored.
 type logCache struct {
 	mu    sync.RWMutex
 	first uint64 // index of entries[0]
@@ -23,7 +24,7 @@ func newLogCache(max int) *logCache { return &logCache{max: max} }
 
 func logBytes(l *raft.Log) int { return len(l.Data) + len(l.Extensions) + 128 }
 
-// get copies the entry with the index, if it is here.
+// get copies the entry at index to out, and reports whether it was cached.
 func (c *logCache) get(index uint64, out *raft.Log) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -34,7 +35,7 @@ func (c *logCache) get(index uint64, out *raft.Log) bool {
 	return true
 }
 
-// add appends consecutive entries that are durable.
+// add appends consecutive entries, which must already be durable.
 func (c *logCache) add(logs []*raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -43,7 +44,7 @@ func (c *logCache) add(logs []*raft.Log) {
 			c.resetLocked()
 			c.first = l.Index
 		}
-		kept := *l // the caller's may be part of something larger
+		kept := *l // copied, because l may point into a larger allocation
 		c.logs = append(c.logs, &kept)
 		c.bytes += logBytes(l)
 	}
@@ -60,7 +61,7 @@ func (c *logCache) shrinkLocked() {
 	c.logs, c.first = c.logs[drop:], c.first+uint64(drop)
 }
 
-// remove forgets entries low to high.
+// remove evicts the entries from low to high.
 func (c *logCache) remove(low, high uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,7 +69,7 @@ func (c *logCache) remove(low, high uint64) {
 		return
 	}
 	if low > c.first || high+1 >= c.first+uint64(len(c.logs)) {
-		c.resetLocked() // a tail, a middle or all of it: rare
+		c.resetLocked() // removing anything but a prefix is rare, so drop everything
 		return
 	}
 	n := int(high + 1 - c.first)

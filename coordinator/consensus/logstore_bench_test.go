@@ -9,8 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// BenchmarkLogAppend is one durable entry in a segment that was filled with zeros before, and in
-// one that was only reserved.
+// BenchmarkLogAppend measures the durable append of one entry, to segments that are filled with
+// zeros beforehand and to segments whose space is only reserved.
 func BenchmarkLogAppend(b *testing.B) {
 	for _, filled := range []bool{true, false, false, true} {
 		name := map[bool]string{true: "filled", false: "reserved"}[filled]

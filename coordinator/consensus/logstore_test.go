@@ -20,7 +20,7 @@ import (
 
 const testLogDir = "/log"
 
-// fatals counts what would have ended the process.
+// fatals counts the fatal errors that would have ended the process.
 type fatals struct {
 	n    atomic.Int64
 	last atomic.Pointer[error]
@@ -68,8 +68,8 @@ func checkEntries(t testing.TB, s *logStore, from, to uint64) {
 	}
 }
 
-// TestLogReopens through rotations, with its stable values. raft-wal alone refuses to open segments
-// of a foreign codec again.
+// TestLogReopens checks that entries and stable values survive rotations and restarts. Unmodified
+// raft-wal refuses to reopen segments that were written with a custom codec.
 func TestLogReopens(t *testing.T) {
 	fs := vfs.NewMem()
 	next := uint64(1)
@@ -88,8 +88,8 @@ func TestLogReopens(t *testing.T) {
 	}
 }
 
-// TestLogSurvivesPowerCutsAtEveryOperation: what StoreLogs acknowledged is there, what was cut off
-// at the tail stays off (I1).
+// TestLogSurvivesPowerCutsAtEveryOperation checks that every entry that StoreLogs acknowledged
+// survives a power failure, and that the repaired log survives a second one (I1).
 func TestLogSurvivesPowerCutsAtEveryOperation(t *testing.T) {
 	mem := vfs.NewMem()
 	type cut struct {
@@ -146,8 +146,8 @@ func TestLogSurvivesPowerCutsAtEveryOperation(t *testing.T) {
 	}
 }
 
-// TestASealedTailIsRotatedAtTheStart: the power fails between the append that fills a segment and
-// the rotation. raft-wal alone would refuse every later append.
+// TestASealedTailIsRotatedAtTheStart simulates a power failure between the append that fills a
+// segment and the rotation. Unmodified raft-wal would refuse every later append.
 func TestASealedTailIsRotatedAtTheStart(t *testing.T) {
 	mem := vfs.NewMem()
 	var at *vfs.Mem
@@ -185,7 +185,8 @@ func tailFile(t testing.TB, fs vfs.FS) string {
 	return fs.PathJoin(testLogDir, newest)
 }
 
-// modifyFile rewrites a file's content behind the back of everyone.
+// modifyFile lets f change a file's content in place, without the knowledge of the code that has
+// the file open.
 func modifyFile(t testing.TB, fs vfs.FS, name string, f func(b []byte)) {
 	t.Helper()
 	b, err := vfs.ReadFile(fs, name, 1<<30)
@@ -199,8 +200,8 @@ func modifyFile(t testing.TB, fs vfs.FS, name string, f func(b []byte)) {
 	must(t, w.Close())
 }
 
-// TestDamageHalts (C1, I9): a flipped byte anywhere among acknowledged entries is an error at the
-// start, never a shorter log.
+// TestDamageHalts checks that a flipped bit among acknowledged entries fails the start or is
+// harmless, and never shortens the log (C1, I9).
 func TestDamageHalts(t *testing.T) {
 	base := vfs.NewMem()
 	s := openTestLog(t, base)
@@ -222,7 +223,7 @@ func TestDamageHalts(t *testing.T) {
 			modifyFile(t, fs, full, func(b []byte) { b[off] ^= 0x10 })
 			again, err := openLog(logOpts(fs, func(error) {}))
 			if err == nil {
-				// A damaged length of padding or an unused field may be harmless; the entries are not.
+				// Damage in padding or an unused field may be harmless, but all entries must then be intact.
 				checkEntries(t, again, 1, 60)
 				again.wal.Close()
 				continue
@@ -235,13 +236,13 @@ func TestDamageHalts(t *testing.T) {
 	}
 }
 
-// TestTornWritesAreDistinguishedFromDamage is a table of what a crash may leave at the end of the
-// log.
+// TestTornWritesAreDistinguishedFromDamage checks that a torn last batch is dropped, while damage
+// in an earlier batch fails the start.
 func TestTornWritesAreDistinguishedFromDamage(t *testing.T) {
 	for name, x := range map[string]struct {
-		change func(b []byte, end int) // b up to end is in use
-		last   uint64                  // of 20 entries
-		kind   errs.Kind               // or refused
+		change func(b []byte, end int) // damages the segment b, whose data ends at end
+		last   uint64                  // the expected last index, of 20 entries written
+		kind   errs.Kind               // the expected error, if the log must be refused
 	}{
 		"nothing":                                          {func([]byte, int) {}, 20, 0},
 		"a byte of the last batch":                         {func(b []byte, end int) { b[end-20] ^= 1 }, 19, 0},
@@ -264,8 +265,8 @@ func TestTornWritesAreDistinguishedFromDamage(t *testing.T) {
 			must(t, err)
 			appendEntries(t, s, 1, 20)
 			s.filer.close()
-			must(t, s.wal.Close())                                  // not certified: as after a crash
-			must(t, fs.Remove(fs.PathJoin(testLogDir, syncedName))) // a power failure may leave it behind
+			must(t, s.wal.Close())                                  // closed without recording the last index, as in a crash
+			must(t, fs.Remove(fs.PathJoin(testLogDir, syncedName))) // after a power failure, SYNCED may be out of date
 			modifyFile(t, fs, tailFile(t, fs), func(b []byte) { x.change(b, usedEnd(b)) })
 			s, err = openLog(o)
 			if x.kind != 0 {
@@ -292,7 +293,8 @@ func TestTornWritesAreDistinguishedFromDamage(t *testing.T) {
 
 func usedEnd(b []byte) int { return scanSegment(b, 1).end }
 
-// TestACleanlyClosedLogMayNotShrink: the last batch is damage then, not a tear.
+// TestACleanlyClosedLogMayNotShrink checks that, after a clean close, a bad last batch counts as
+// damage and not as a torn write.
 func TestACleanlyClosedLogMayNotShrink(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openTestLog(t, fs)
@@ -304,7 +306,8 @@ func TestACleanlyClosedLogMayNotShrink(t *testing.T) {
 	}
 }
 
-// TestSegmentsWithoutStateAreRefused: raft-wal would delete them.
+// TestSegmentsWithoutStateAreRefused checks that a log without its META file is not opened, because
+// raft-wal would delete the segments.
 func TestSegmentsWithoutStateAreRefused(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openTestLog(t, fs)
@@ -316,7 +319,7 @@ func TestSegmentsWithoutStateAreRefused(t *testing.T) {
 	}
 }
 
-// TestAMismatchWhileRunningIsFatal: an entry goes bad after the start.
+// TestAMismatchWhileRunningIsFatal corrupts an entry after the log was opened.
 func TestAMismatchWhileRunningIsFatal(t *testing.T) {
 	fs := vfs.NewMem()
 	var f fatals
@@ -335,7 +338,7 @@ func TestAMismatchWhileRunningIsFatal(t *testing.T) {
 	}
 }
 
-// TestAFailedAppendIsFatal (I12).
+// TestAFailedAppendIsFatal checks that a failed write or sync of a segment is fatal (I12).
 func TestAFailedAppendIsFatal(t *testing.T) {
 	for _, kind := range []vfs.OpKind{vfs.OpWrite, vfs.OpSync} {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
@@ -351,7 +354,7 @@ func TestAFailedAppendIsFatal(t *testing.T) {
 	}
 }
 
-// TestHungAppendIsFatal: an append that hangs is fatal while it hangs.
+// TestHungAppendIsFatal checks that fatal is called while the append is still blocked.
 func TestHungAppendIsFatal(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 	fatal := make(chan error, 1)
@@ -381,7 +384,8 @@ func TestHungAppendIsFatal(t *testing.T) {
 	must(t, <-done)
 }
 
-// TestDeleteRangeTruncatesBothEnds at both ends, also while a rotation is on its way.
+// TestDeleteRangeTruncatesBothEnds removes entries from the head and the tail of the log, also
+// while a rotation is pending.
 func TestDeleteRangeTruncatesBothEnds(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openTestLog(t, fs)
@@ -413,7 +417,7 @@ func TestDeleteRangeTruncatesBothEnds(t *testing.T) {
 	s = openTestLog(t, fs)
 	check()
 	appendEntries(t, s, 91, 120)
-	for i := uint64(121); i < 400; i += 20 { // the whole log, in the moment in which its tail may be sealed
+	for i := uint64(121); i < 400; i += 20 { // delete the whole log at moments when its tail may just be sealed
 		appendEntries(t, s, i, i+19)
 		first, _ := s.FirstIndex()
 		must(t, s.DeleteRange(first, i+19))

@@ -6,5 +6,5 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain: no goroutine outlives the node that began it.
+// TestMain checks that no goroutine outlives the node that started it.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,12 +11,13 @@ import (
 	"minikv/internal/errs"
 )
 
-// Changes of the group. Only the leader makes them, each judged by the latest configuration and
-// made before the next is judged (Node.changing), so that two at once do not add up to what neither
-// was allowed to do. Raft could be told the index of the configuration that a change was judged by,
-// but does not tell it: the index of GetConfiguration is always 0 (raft 1.8).
+// Only the leader changes the membership of the group. It validates each change against the latest
+// configuration and completes it before it validates the next (Node.membersMu), so that two
+// concurrent changes cannot together do what neither was allowed to do. Raft's own compare-and-swap
+// on the configuration index cannot be used, because GetConfiguration always returns index 0 (raft
+// 1.8).
 
-// configuration is the latest one.
+// configuration returns the servers of the latest Raft configuration.
 func (n *Node) configuration() ([]raft.Server, error) {
 	f := n.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
@@ -25,10 +26,10 @@ func (n *Node) configuration() ([]raft.Server, error) {
 	return f.Configuration().Servers, nil
 }
 
-// Remove takes a member out of the group. answers says whether a member is up now: errs.Conflict
-// when the voters that would remain and answer are not a majority of those that would remain,
-// since then nothing could be decided any more. errs.NotLeader: only the leader can, and not
-// itself; see StepDown.
+// Remove removes a member from the group. isUp reports whether a member is currently reachable.
+// Remove returns errs.Conflict unless a majority of the remaining voters is reachable, since the
+// group could not commit anything otherwise. It returns errs.NotLeader if this node is not the
+// leader or is the member to be removed; see StepDown.
 func (n *Node) Remove(id string, isUp func(Member) bool) error {
 	const op = "consensus.Remove"
 	n.membersMu.Lock()
@@ -52,7 +53,7 @@ func (n *Node) Remove(id string, isUp func(Member) bool) error {
 	return classifyChangeError(op, n.raft.RemoveServer(servers[i].ID, 0, memberChangeTimeout).Error())
 }
 
-// mayLose says whether the voters can do without one of them.
+// mayLose returns errs.Conflict if the group would have no reachable majority without the voter id.
 func mayLose(servers []raft.Server, id raft.ServerID, isUp func(Member) bool) error {
 	const op = "consensus.mayLose"
 	left, up := 0, 0
@@ -81,9 +82,10 @@ func memberOf(s raft.Server) Member {
 	return Member{string(s.ID), string(s.Address), s.Suffrage == raft.Voter}
 }
 
-// TransferTo hands leadership to a voter and returns when that one was told to take over, at most
-// some seconds later; an empty id is the voter whose log is longest. errs.Conflict: it can't;
-// errs.NotLeader: this node does not lead.
+// TransferTo transfers leadership to the voter id, or to the voter with the longest log if id is
+// empty. It returns when that voter has been asked to take over, or after transferTimeout. It
+// returns errs.Conflict if the member is not a voter or there is no other voter, and errs.NotLeader
+// if this node is not the leader.
 func (n *Node) TransferTo(id string) error {
 	const op = "consensus.TransferTo"
 	if !n.Leads() {
@@ -122,7 +124,8 @@ func voters(servers []raft.Server) (n int) {
 
 var errTimedOut = errors.New("the operation timed out")
 
-// waitFuture waits for a future, which goes on by itself when it is late.
+// waitFuture waits up to d for the future that f returns. After a timeout, the operation continues
+// in the background.
 func (n *Node) waitFuture(d time.Duration, f func() raft.Future) error {
 	done := n.futures.wait(f)
 	late := time.NewTimer(d)
@@ -135,7 +138,8 @@ func (n *Node) waitFuture(d time.Duration, f func() raft.Future) error {
 	}
 }
 
-// classifyChangeError classifies what Raft said of a change.
+// classifyChangeError gives Raft's error for a membership change or leadership transfer its
+// errs.Kind.
 func classifyChangeError(op string, err error) error {
 	switch {
 	case err == nil:

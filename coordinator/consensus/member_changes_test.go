@@ -13,7 +13,7 @@ func newGroup() *group {
 	return &group{nodes: map[raft.ServerID]*Node{}, trans: map[raft.ServerID]*raft.InmemTransport{}}
 }
 
-// threeVoters is a group of three, of which the first one given leads.
+// threeVoters starts a group of three voters. The first returned node is the leader.
 func threeVoters(t *testing.T) (*group, []*Node) {
 	t.Helper()
 	g := newGroup()
@@ -51,7 +51,8 @@ func wantKind(t *testing.T, want errs.Kind, err error) {
 
 var allUp = func(Member) bool { return true }
 
-// TestStepDownChoosesAReachableVoter: the voter that Raft would choose has just gone.
+// TestStepDownChoosesAReachableVoter checks that StepDown succeeds if the voter that Raft would
+// choose has just stopped.
 func TestStepDownChoosesAReachableVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for gone := 1; gone <= 2; gone++ {
@@ -68,8 +69,8 @@ func TestStepDownChoosesAReachableVoter(t *testing.T) {
 	})
 }
 
-// TestStepDownWithoutReachableVotersIsNoError: nothing is wrong with a node that is the last to
-// end.
+// TestStepDownWithoutReachableVotersIsNoError checks that the last node of a cluster to shut down
+// reports no error.
 func TestStepDownWithoutReachableVotersIsNoError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, nodes := threeVoters(t)
@@ -83,7 +84,8 @@ func TestStepDownWithoutReachableVotersIsNoError(t *testing.T) {
 	})
 }
 
-// TestAMemberVotesOnceItIsPromoted, and not before; a replaced one loses its place.
+// TestAMemberVotesOnceItIsPromoted checks that an admitted member has no vote until Promote, and
+// that a new incarnation at the same address replaces it.
 func TestAMemberVotesOnceItIsPromoted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup()
@@ -92,7 +94,7 @@ func TestAMemberVotesOnceItIsPromoted(t *testing.T) {
 		second := g.open(t, false)
 		id := string(second.ID())
 		must(t, first.Admit(id, id))
-		must(t, first.Admit(id, id)) // twice is once
+		must(t, first.Admit(id, id)) // Admit is idempotent
 		if voter, member := memberIDs(t, first)[id]; voter || !member {
 			t.Fatalf("voter %v, member %v after Admit", voter, member)
 		}
@@ -107,7 +109,7 @@ func TestAMemberVotesOnceItIsPromoted(t *testing.T) {
 		wantKind(t, errs.NotLeader, second.Admit("x", "x"))
 		wantKind(t, errs.Conflict, first.Promote(Member{ID: "unknown", Address: "unknown"}))
 
-		// The same address with another incarnation: it was wiped.
+		// Another incarnation at the same address means that the coordinator was wiped.
 		must(t, first.Admit("another", id))
 		got := memberIDs(t, first)
 		if _, still := got[id]; still || len(got) != 2 || got["another"] {
@@ -116,7 +118,8 @@ func TestAMemberVotesOnceItIsPromoted(t *testing.T) {
 	})
 }
 
-// TestRemoveKeepsAQuorum.
+// TestRemoveKeepsAQuorum checks that a voter can be removed only if a majority of the remaining
+// voters is up.
 func TestRemoveKeepsAQuorum(t *testing.T) {
 	server := func(id string, s raft.ServerSuffrage) raft.Server {
 		return raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id), Suffrage: s}
@@ -162,7 +165,7 @@ func TestRemoveMembersAndTransferLeadership(t *testing.T) {
 		wantKind(t, errs.Conflict, leader.Remove(ids[2], func(m Member) bool { return m.ID != ids[1] }))
 		wantKind(t, errs.NotLeader, leader.Remove(ids[0], allUp))
 		wantKind(t, errs.NotLeader, second.TransferTo(ids[2]))
-		must(t, leader.TransferTo(ids[0])) // it leads already
+		must(t, leader.TransferTo(ids[0])) // a transfer to the leader itself does nothing
 
 		must(t, leader.TransferTo(ids[1]))
 		awaitReady(t, second)
@@ -170,7 +173,7 @@ func TestRemoveMembersAndTransferLeadership(t *testing.T) {
 		if got := memberIDs(t, second); len(got) != 2 {
 			t.Fatalf("members %v", got)
 		}
-		// A non-voter goes whoever is down, and can't lead.
+		// A non-voter cannot become the leader, and can be removed even while voters are down.
 		must(t, second.Admit(ids[0], ids[0]))
 		wantKind(t, errs.Conflict, second.TransferTo(ids[0]))
 		must(t, second.Remove(ids[0], func(m Member) bool { return m.ID == ids[1] }))
@@ -187,8 +190,8 @@ func TestRemoveMembersAndTransferLeadership(t *testing.T) {
 	})
 }
 
-// TestMembershipChangesAreSerialized: of four voters of which one is down, any other may go, but
-// not two.
+// TestMembershipChangesAreSerialized uses four voters, of which one is down. Any one of the others
+// may be removed, but not two, so the check and the change must be atomic.
 func TestMembershipChangesAreSerialized(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, nodes := threeVoters(t)
@@ -199,7 +202,7 @@ func TestMembershipChangesAreSerialized(t *testing.T) {
 		judged := 0
 		must(t, leader.Remove(string(nodes[1].ID()), func(m Member) bool {
 			judged++
-			if leader.membersMu.TryLock() { // nothing may get in between this judgement and this change
+			if leader.membersMu.TryLock() { // the lock must be held from the check until the change is made
 				leader.membersMu.Unlock()
 				t.Error("another change may be judged meanwhile")
 			}

@@ -10,31 +10,34 @@ import (
 	"minikv/internal/errs"
 )
 
-// memberChangeTimeout bounds one change of members.
+// memberChangeTimeout bounds the wait for Raft to accept a membership change.
 const memberChangeTimeout = 5 * time.Second
 
 // Member is a member of the Raft group.
 type Member struct {
-	ID      string // its incarnation
+	ID      string // the coordinator's incarnation
 	Address string // as in Raft's configuration
 	Voter   bool
 }
 
-// At is where people find it: the first of its addresses, if there are several.
+// At returns the member's address for use in messages. If it has several addresses, At returns the
+// first.
 func (m Member) At() string {
 	at, _, _ := strings.Cut(m.Address, ",")
 	return at
 }
 
-// Formed says whether this node has been part of a Raft group, or may have been: it has a log, a
-// snapshot, or has heard of an election. One that is not formed has promised nothing to anyone.
+// Formed reports whether this node has been, or may have been, part of a Raft group: it has log
+// entries or a snapshot, or has seen an election. A node that is not formed has neither voted nor
+// acknowledged an entry.
 func (n *Node) Formed() bool {
 	return n.raft.LastIndex() > 0 || n.newestSnapshot() > 0 || n.raft.CurrentTerm() > 1
 }
 
-// Form makes a node that is not formed the first of a group of the given voters, of which it is
-// one. Only one node of a new group may do so: two first configurations that differ would be two
-// groups. The others learn it from this one.
+// Form bootstraps a new Raft group of the given voters, which must include this node. It returns
+// errs.Conflict if the node is already formed. Only one node of a new group may call Form, because
+// two different initial configurations would be two groups. The other voters receive the
+// configuration from this node.
 func (n *Node) Form(voters []Member) error {
 	const op = "consensus.Form"
 	if n.Formed() {
@@ -47,8 +50,9 @@ func (n *Node) Form(voters []Member) error {
 	return errs.Wrap(op, n.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error())
 }
 
-// Stand has this node ask for votes at once, as if the lead was handed over to it. Raft would first
-// wait for the heartbeat of a leader, which the first node of a group knows that there can't be.
+// Stand makes this node start an election immediately, as if leadership had been transferred to it.
+// Raft would otherwise first wait for a leader's heartbeat, although the first node of a group
+// knows that there is no leader.
 func (n *Node) Stand() {
 	n.trans.deliver(raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
@@ -56,7 +60,7 @@ func (n *Node) Stand() {
 	})
 }
 
-// Members are those of the latest configuration.
+// Members returns the members of the latest Raft configuration.
 func (n *Node) Members() ([]Member, error) {
 	servers, err := n.configuration()
 	if err != nil {
@@ -69,7 +73,8 @@ func (n *Node) Members() ([]Member, error) {
 	return all, nil
 }
 
-// Confirm returns nil when this node is of the incarnation and its current term is the given one.
+// Confirm returns nil if this node has the given incarnation and its current term is term. A leader
+// calls it remotely before it serves reads; see Confirmer.
 func (n *Node) Confirm(incarnation string, term uint64) error {
 	const op = "consensus.Confirm"
 	if incarnation != string(n.id) {
@@ -81,9 +86,9 @@ func (n *Node) Confirm(incarnation string, term uint64) error {
 	return nil
 }
 
-// Admit adds a coordinator that does not vote. A member with the same address and another
-// incarnation is this coordinator before it lost its folder, and is removed first. Only the leader
-// can.
+// Admit adds a coordinator as a non-voting member. A member with the same address and a different
+// incarnation is the same coordinator before it lost its directory, and is removed first. Only the
+// leader can admit members.
 func (n *Node) Admit(id, addr string) error {
 	const op = "consensus.Admit"
 	n.membersMu.Lock()
@@ -105,8 +110,9 @@ func (n *Node) Admit(id, addr string) error {
 	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error())
 }
 
-// Promote makes a member a voter; one that is no member any more stays out: errs.Conflict. Only the
-// leader can; the member should have caught up.
+// Promote makes a non-voting member a voter. The member should have caught up. Promote returns
+// errs.Conflict if m is no longer a member or is already a voter. Only the leader can promote
+// members.
 func (n *Node) Promote(m Member) error {
 	const op = "consensus.Promote"
 	n.membersMu.Lock()
@@ -121,8 +127,8 @@ func (n *Node) Promote(m Member) error {
 	return classifyChangeError(op, n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, memberChangeTimeout).Error())
 }
 
-// Readdress gives a member another address; one that votes still does. errs.Conflict: it is no
-// member any more, or another one has that address. Only the leader can.
+// Readdress changes a member's address. A voter remains a voter. It returns errs.Conflict if id is
+// no longer a member or the address is in use. Only the leader can change addresses.
 func (n *Node) Readdress(id, addr string) error {
 	const op = "consensus.Readdress"
 	n.membersMu.Lock()
@@ -139,5 +145,5 @@ func (n *Node) Readdress(id, addr string) error {
 			return errs.E(op, errs.Conflict, "%s is at %s", s.ID, addr)
 		}
 	}
-	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error()) // takes no vote from a voter
+	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error()) // AddNonvoter does not demote a voter
 }

@@ -22,8 +22,8 @@ func TestSingleVoterLeadsAndReopens(t *testing.T) {
 	}
 }
 
-// TestASingleVoterWaitsForItsDisk: an append that takes much longer than a leader among others may
-// take is done in the end, and one that never ends is fatal here, too.
+// TestASingleVoterWaitsForItsDisk checks that a single voter tolerates an append that takes far
+// longer than appendHangMax, but that an append of more than a minute is still fatal.
 func TestASingleVoterWaitsForItsDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
@@ -39,7 +39,7 @@ func TestASingleVoterWaitsForItsDisk(t *testing.T) {
 		}{{50 * time.Second, 0}, {70 * time.Second, 1}} {
 			fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 				if log(op) {
-					time.Sleep(c.hang) // a bubble's
+					time.Sleep(c.hang) // simulated time
 				}
 				return vfs.Fault{}
 			}})

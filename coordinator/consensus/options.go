@@ -12,48 +12,58 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Times and bounds of Raft.
+// These are the timeouts and limits of Raft.
 const (
 	electionTimeout       = time.Second
 	electionTimeoutSingle = 50 * time.Millisecond
-	leaseTimeout          = 500 * time.Millisecond // a leader that hears no majority for so long steps down
+	leaseTimeout          = 500 * time.Millisecond // a leader steps down after this long without contact to a majority
 	appendEntriesMax      = 16
 	snapshotEveryBytes    = 64 << 20
-	snapshotEveryEntries  = 65536 // looked at every few minutes; bytes come first under load
-	trailingBytes         = 64 << 20
-	trailingEntriesMax    = 10240
-	trailingEntriesMin    = 64
-	watchEvery            = 100 * time.Millisecond
-	saveEvery             = time.Second // without a decision the newest is noted: a small write
-	saveAnywayTicks       = 10          // times so long
-	confirmTimeout        = 2 * time.Second
-	closeGrace            = 5 * time.Second
-	settleTimeout         = 5 * time.Second // for the state's last flush; containers get 10 s to stop
+	// snapshotEveryEntries is Raft's own snapshot threshold, which it checks every few minutes. Under
+	// load, snapshotEveryBytes is reached first.
+	snapshotEveryEntries = 65536
+	trailingBytes        = 64 << 20
+	trailingEntriesMax   = 10240
+	trailingEntriesMin   = 64
+	watchEvery           = 100 * time.Millisecond
+	// saveEvery is the interval at which SYNCED is synced and, if the node is idle, the newest applied
+	// index is saved.
+	saveEvery       = time.Second
+	saveAnywayTicks = 10 // a busy node saves its applied index every this many intervals
+	confirmTimeout  = 2 * time.Second
+	closeGrace      = 5 * time.Second
+	// settleTimeout bounds the last flush of the state at shutdown. Containers get 10 s to stop.
+	settleTimeout = 5 * time.Second
 )
 
-// Options of a Node. FS, Dir and Fatal must be set; the rest has defaults.
+// Options configures a Node. FS, Dir and Fatal are required, and the other fields have defaults.
 type Options struct {
 	FS  vfs.FS
-	Dir string // the coordinator's own folder
+	Dir string // the coordinator's own directory
 	Log *zap.Logger
 	KV  kv.Options
-	// Fatal is told what makes going on unsafe. In a server it ends the process; where it returns, the
-	// node refuses all work.
+	// Fatal is called with any error after which it is unsafe to continue. In a server it ends the
+	// process. If it returns, the node refuses all further work.
 	Fatal func(error)
-	// Transport carries Raft between coordinators; nil: a single voter in this process.
+	// Transport creates the transport for Raft's messages between coordinators. If it is nil, the node
+	// is a single voter without a network.
 	Transport func(id raft.ServerID) (raft.Transport, error)
+	// Confirmer asks the other voters to confirm the leader's term before a read. A single voter does
+	// not need it.
 	Confirmer Confirmer
-	// Bootstrap makes an empty folder a cluster of one voter.
+	// Bootstrap makes a node with an empty directory the only voter of a new group.
 	Bootstrap bool
 
-	Now                func() time.Time // of the leader's stamps; nil: time.Now
-	SnapshotEveryBytes uint64           // of log; 0: 64 MiB
-	SegmentBytes       int              // of the log's files; 0: 16 MiB
-	LogCacheBytes      int              // 0: 32 MiB
-	AppendHangMax      time.Duration    // 0: 5 s, for a single voter 1 min
-	ElectionTimeout    time.Duration    // 0: 1 s, for a single voter 50 ms
-	TrailingEntries    uint64           // that stay behind a snapshot; 0: as many as 64 MiB hold
-	Witness            Witness          // nil: none
+	Now                func() time.Time // the clock for the timestamps of commands; default time.Now
+	SnapshotEveryBytes uint64           // log bytes between snapshots; default 64 MiB
+	SegmentBytes       int              // size of a log segment; default 16 MiB
+	LogCacheBytes      int              // default 32 MiB
+	AppendHangMax      time.Duration    // default 5 s, or 1 min for a single voter
+	ElectionTimeout    time.Duration    // default 1 s, or 50 ms for a single voter
+	// TrailingEntries is the number of entries that stay in the log after a snapshot. By default,
+	// about 64 MiB of entries stay.
+	TrailingEntries uint64
+	Witness         Witness // may be nil
 }
 
 func (o *Options) setDefaults() error {

@@ -6,12 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline is the append pipeline of a proven transport. It closes itself after the first append
-// that failed.
+// pipeline is the append pipeline of a safeTransport. It closes itself after the first append that
+// fails.
 //
 // hashicorp/raft stops reading responses after a refusal, a newer term or a network error, but its
 // sender may still start more appends. The second of those would wait forever for the unread
-// response of the first: the leader would never replicate to that follower again, and
+// response of the first. The leader would then never replicate to that follower again, and
 // raft.Shutdown would never return. A closed pipeline fails the append instead, and Raft falls back
 // to single calls.
 type pipeline struct {
@@ -33,7 +33,8 @@ func newPipeline(inner raft.AppendPipeline, guard messageGuard) *pipeline {
 	return p
 }
 
-// forward passes responses to Raft, up to the last one that Raft reads.
+// forward passes responses to Raft, up to and including the first failure, after which Raft stops
+// reading.
 func (p *pipeline) forward() {
 	for {
 		var f raft.AppendFuture
@@ -49,19 +50,19 @@ func (p *pipeline) forward() {
 			return
 		}
 		if failed {
-			_ = p.close() // Raft closes it too, and gets the same result
+			_ = p.close() // Raft closes the pipeline too, and gets the same result
 			return
 		}
 	}
 }
 
-// AppendEntries is raft.AppendPipeline's.
+// AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	return p.AppendPipeline.AppendEntries(p.guard.attachHistory(clampCommitIndex(a)), r)
 }
 
-// Consumer is raft.AppendPipeline's.
+// Consumer implements raft.AppendPipeline.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
-// Close is raft.AppendPipeline's. It is safe to call again.
+// Close implements raft.AppendPipeline. It is safe to call more than once.
 func (p *pipeline) Close() error { return p.close() }

@@ -19,33 +19,37 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of a group: what one entry may hold. A single command may be larger, up to
-// commandBytesMax: 1,000 keys of 1,024 bytes.
+// These limits apply to a group, which is the commands in one log entry. A single command may
+// exceed groupBytesMax, up to commandBytesMax, which is enough for 1,000 keys of 1,024 bytes.
 const (
 	groupCommandsMax = 512
 	groupBytesMax    = 256 << 10
 	groupWeightMax   = 2048 // see meta.Weight
 	commandBytesMax  = 2 << 20
-	groupsInFlight   = 2    // of a term; never more: see surely
-	proposalsMax     = 4096 // waiting to be grouped
-	enqueueTimeout   = 5 * time.Second
+	// groupsInFlight is the maximum number of undecided groups in a term. logStore.lastCertainCommit
+	// relies on it, so it must never be exceeded.
+	groupsInFlight = 2
+	proposalsMax   = 4096 // the maximum number of commands that wait to be grouped
+	enqueueTimeout = 5 * time.Second
 )
 
-// stampLeadMax is how far stamps may be ahead of the clock, so that a small correction of the clock
-// does not make them run backwards. A larger lead means that the clock was wrong.
+// stampLeadMax is how far the timestamps of commands may be ahead of the clock, so that a small
+// correction of the clock does not make them run backwards. A larger lead means that the clock was
+// wrong, and the timestamps then follow it back.
 const stampLeadMax = 5 * time.Second
 
-// proposal is a command on its way. Its encoding is made by the caller, in parallel; the leader
-// only appends its stamp: in protobuf a field that comes again replaces the earlier one.
+// proposal is a command that waits to be applied. Callers encode their commands in parallel, and
+// the proposer only appends the timestamp. That works because in protobuf a later occurrence of a
+// field replaces the earlier one.
 type proposal struct {
 	raw    []byte
 	level  uint32
 	weight int
 	state  atomic.Int32
-	done   chan outcome // 1: never blocks
+	done   chan outcome // capacity 1, so a send never blocks
 	span   tracing.Span
-	queued time.Time   // only if the span is recording
-	before []*proposal // go into the same entry, directly before this one
+	queued time.Time   // set only if the span is recording
+	before []*proposal // proposals that directly precede this one in the same entry
 }
 
 type outcome struct {
@@ -59,36 +63,40 @@ const (
 	proposalWithdrawn = 2
 )
 
-// proposer groups commands into entries: while groupsInFlight are on their way, the next group
-// gathers. There is no timer. A coordinator that is alone has one entry on its way: nothing is
-// gained by storing one while the other is applied, as both keep the same cores busy, and groups of
-// twice the size cost less (PUT 1 KiB, 16 clients, 2 cores: 2.7 K/s with two, 3.3 K/s with one).
+// proposer batches commands into log entries. While groupsInFlight entries are in flight, the next
+// group accumulates. There is no timer, because even a wait of 100 to 400 µs for larger groups,
+// here or in the volume's log, lowers the throughput of small PUTs. So does letting only one of the
+// two logs sync at a time, since syncs are not the bottleneck.
 //
-// Waiting 100 to 400 µs for larger groups, here or in the volume's log, costs 15 to 30 % of small
-// PUTs. So does letting only one of the two logs sync at a time: syncs are not what limits them.
+// A coordinator that is the only member of its Raft group has just one entry in flight. Storing one
+// entry while another is applied gains nothing there, because both keep the same cores busy, and
+// groups of twice the size are cheaper.
 type proposer struct {
 	apply    func(entry []byte) applyFuture
 	isLeader func() bool
 	now      func() time.Time
-	alone    func() bool  // no one else has to store an entry; nil: never
-	appends  *appendTimes // for spans; may be nil
+	// alone reports whether this node is the only member of the Raft group. A nil function means that
+	// it never is.
+	alone   func() bool
+	appends *appendTimes // for spans; may be nil
 
 	queue  chan *proposal
 	slots  chan struct{}
-	stop   chan struct{} // closed: take nothing more
-	killed chan struct{} // closed: wait for nothing more
+	stop   chan struct{} // closed when no more proposals are accepted
+	killed chan struct{} // closed when callers must stop waiting for results
 	loop   sync.WaitGroup
 	once   sync.Once
 	kill   sync.Once
 
-	lastMS int64 // only the loop
+	lastMS int64 // the latest timestamp; used only by run
 
-	// For Status: commands, and the entries that they went in; commands whose entries have ended;
-	// and among these, commands of which nobody knows whether they will take effect.
+	// These counters are for Status. proposed counts commands, and entries counts the log entries that
+	// contain them. ended counts the commands whose entries have completed, and unknown counts those
+	// among them with an indeterminate result.
 	proposed, entries, ended, unknown atomic.Uint64
 }
 
-// applyFuture is the part of raft.ApplyFuture that is used.
+// applyFuture is the part of raft.ApplyFuture that the proposer uses.
 type applyFuture interface {
 	Error() error
 	Response() any
@@ -104,9 +112,10 @@ func newProposer(apply func([]byte) applyFuture, isLeader func() bool, now func(
 	return p
 }
 
-// propose gives the result that the command has once it is applied. errs.NotLeader,
-// errs.NotProposed: it surely never will be. errs.LimitExceeded: it is too large, and was not
-// proposed. errs.IndeterminateResult: it may be applied, now or later.
+// propose returns the result of the command once it is applied. After errs.NotLeader or
+// errs.NotProposed, the command will certainly never be applied. errs.LimitExceeded means that it
+// is too large and was not proposed. After errs.IndeterminateResult, it may have been applied or
+// may be applied later.
 func (p *proposer) propose(ctx context.Context, c *metapb.Command) (_ *metapb.Result, err error) {
 	const op = "consensus.Propose"
 	_, span := tracing.Start(ctx, "raft.propose")
@@ -125,9 +134,9 @@ func (p *proposer) propose(ctx context.Context, c *metapb.Command) (_ *metapb.Re
 	return p.enqueue(ctx, q)
 }
 
-// proposeTogether is propose for several commands, which get an entry of their own. They are
-// applied in order, and no reader or crash sees a state between them. One that is refused does not
-// keep the others from taking effect.
+// proposeTogether is like propose for several commands, which get an entry of their own. They are
+// applied in order, and no reader or crash sees a state between them. A command that is refused
+// does not keep the others from taking effect.
 func (p *proposer) proposeTogether(ctx context.Context, commands []*metapb.Command) ([]*metapb.Result, error) {
 	const op = "consensus.Propose"
 	if !p.isLeader() {
@@ -151,7 +160,7 @@ func (p *proposer) proposeTogether(ctx context.Context, commands []*metapb.Comma
 		return nil, err
 	}
 	var results []*metapb.Result
-	for _, q := range last.before { // their outcomes were sent first
+	for _, q := range last.before { // their outcomes were sent before the outcome of last
 		results = append(results, (<-q.done).result)
 	}
 	return append(results, result), nil
@@ -197,7 +206,8 @@ func (p *proposer) wait(ctx context.Context, q *proposal) (*metapb.Result, error
 	}
 }
 
-// Numbers of the fields of Command and Entry that are written by hand.
+// These are the protobuf field numbers of Command and Entry that are encoded by hand, and the sizes
+// of the added fields.
 const (
 	fieldCommandLevel  = 1
 	fieldCommandTime   = 5
@@ -208,8 +218,8 @@ const (
 	seedBytes          = 16
 )
 
-// encodeCommand encodes c, leaving room for the stamp, with level and seed where c has none. It
-// also gives the level.
+// encodeCommand encodes c with spare capacity for the timestamp, and adds a format level and a seed
+// if c has none. It also returns the format level that c needs.
 func encodeCommand(c *metapb.Command) (b []byte, level uint32, err error) {
 	const op = "consensus.encodeCommand"
 	if level, err = checkCommand(c); err != nil {
@@ -234,7 +244,8 @@ func encodeCommand(c *metapb.Command) (b []byte, level uint32, err error) {
 	return b, level, nil
 }
 
-// checkCommand keeps out what would stop every replica, and gives the command's level.
+// checkCommand refuses a command that this release cannot apply, since it would stop every replica.
+// It returns the format level that the command needs.
 func checkCommand(c *metapb.Command) (level uint32, err error) {
 	level, err = meta.CheckFields(c)
 	if err != nil {
@@ -246,7 +257,8 @@ func checkCommand(c *metapb.Command) (level uint32, err error) {
 	return level, nil
 }
 
-// appendSeed draws from the runtime's ChaCha8: seeds make ids that need to be unique, not secret.
+// appendSeed appends a random seed from the runtime's ChaCha8 generator. The IDs that are derived
+// from seeds must be unique, but need not be secret.
 func appendSeed(b []byte) []byte {
 	for range seedBytes / 8 {
 		b = binary.LittleEndian.AppendUint64(b, rand.Uint64())
@@ -254,7 +266,7 @@ func appendSeed(b []byte) []byte {
 	return b
 }
 
-// run gathers groups until stop.
+// run gathers and sends groups of commands until p.stop is closed.
 func (p *proposer) run() {
 	var carried *proposal
 	for {
@@ -287,7 +299,8 @@ func (p *proposer) run() {
 	}
 }
 
-// acquire takes n slots; only the loop does, until close. false: stop.
+// acquire takes n slots for entries in flight, and returns false if the proposer stops first. Only
+// run calls it.
 func (p *proposer) acquire(n int) bool {
 	for i := range n {
 		select {
@@ -306,7 +319,8 @@ func (p *proposer) release(n int) {
 	}
 }
 
-// gather takes what is waiting, as far as it fits; the first that does not is carried over.
+// gather builds a group from first and the queued proposals. It returns the first proposal that
+// does not fit as carried, to begin the next group.
 func (p *proposer) gather(first *proposal) (group []*proposal, carried *proposal) {
 	bytes, weight := 0, 0
 	for q := first; ; {
@@ -328,7 +342,8 @@ func (p *proposer) gather(first *proposal) (group []*proposal, carried *proposal
 	}
 }
 
-// send proposes a group; a goroutine waits for its entry and hands out the results.
+// send proposes a group as one entry, and starts a goroutine that waits for the entry and delivers
+// the results.
 func (p *proposer) send(group []*proposal, slots int) {
 	p.proposed.Add(uint64(len(group)))
 	p.entries.Add(1)
@@ -353,14 +368,14 @@ func (p *proposer) send(group []*proposal, slots int) {
 	}()
 }
 
-// inFlight are the commands in entries that are not decided yet.
+// inFlight returns the number of commands in entries that are not decided yet.
 func (p *proposer) inFlight() uint64 {
-	ended := p.ended.Load() // first: it never overtakes what was proposed
+	ended := p.ended.Load() // loaded first, so that the difference cannot be negative
 	return p.proposed.Load() - ended
 }
 
-// encodeEntry frames the commands, under the highest of their levels, and stamps them with the
-// leader's time.
+// encodeEntry encodes the group as one entry with the highest format level of its commands, and
+// stamps each command with the leader's time.
 func (p *proposer) encodeEntry(group []*proposal) []byte {
 	if now := p.now().UnixMilli(); now > p.lastMS || p.lastMS-now > stampLeadMax.Milliseconds() {
 		p.lastMS = now
@@ -429,7 +444,7 @@ func (p *proposer) refuseQueued() {
 	}
 }
 
-// close takes nothing more and waits up to grace for what is on its way.
+// close refuses new proposals, and waits up to grace for the entries in flight.
 func (p *proposer) close(grace time.Duration) {
 	p.once.Do(func() { close(p.stop) })
 	p.loop.Wait()

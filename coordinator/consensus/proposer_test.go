@@ -18,14 +18,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// sizedCommand is a command with a key and about so many bytes.
+// sizedCommand returns a command for the key with approximately the given size in bytes.
 func sizedCommand(key string, bytes int) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{
 		Key: key, Tags: []*metapb.Pair{{Name: "t", Value: strings.Repeat("x", bytes)}},
 	}}}
 }
 
-// fakeFuture is an entry that ends when the test says so.
+// fakeFuture is the future of an entry, which completes when the test closes ready.
 type fakeFuture struct {
 	ready chan struct{}
 	err   error
@@ -35,7 +35,8 @@ type fakeFuture struct {
 func (f *fakeFuture) Error() error  { <-f.ready; return f.err }
 func (f *fakeFuture) Response() any { return f.res }
 
-// fakeRaft collects entries; each is answered with its commands' keys once released.
+// fakeRaft records proposed entries. The result of each command is its key. While held is set, the
+// test must complete the futures itself.
 type fakeRaft struct {
 	mu      sync.Mutex
 	entries []*metapb.Entry
@@ -69,8 +70,8 @@ func (r *fakeRaft) apply(b []byte) applyFuture {
 
 func always() bool { return true }
 
-// TestCommandsAreBatchedWhileTwoEntriesAreInFlight: the third waits, and takes along all
-// that came meanwhile.
+// TestCommandsAreBatchedWhileTwoEntriesAreInFlight checks that the third command waits, and shares
+// its entry with all commands that arrive during that wait.
 func TestCommandsAreBatchedWhileTwoEntriesAreInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
@@ -105,7 +106,8 @@ func TestCommandsAreBatchedWhileTwoEntriesAreInFlight(t *testing.T) {
 	})
 }
 
-// TestCommandsProposedTogether get one entry, which no other command shares.
+// TestCommandsProposedTogether checks that the commands of proposeTogether get one entry, which no
+// other command shares.
 func TestCommandsProposedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
@@ -145,7 +147,8 @@ func TestCommandsProposedTogether(t *testing.T) {
 	})
 }
 
-// TestSingleMemberHasOneEntryInFlight, until others have to store entries too.
+// TestSingleMemberHasOneEntryInFlight checks that only one entry is in flight until the group gets
+// more members.
 func TestSingleMemberHasOneEntryInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
@@ -163,7 +166,7 @@ func TestSingleMemberHasOneEntryInFlight(t *testing.T) {
 		if len(r.entries) != 1 {
 			t.Fatalf("%d entries are on their way", len(r.entries))
 		}
-		together.Store(true) // the loop has asked already for the one that waits
+		together.Store(true) // run has already called alone for the group that is waiting
 		close(r.futures[0].ready)
 		synctest.Wait()
 		wg.Go(func() { _, _ = p.propose(t.Context(), sizedCommand("more", 10)) })
@@ -182,8 +185,8 @@ func TestSingleMemberHasOneEntryInFlight(t *testing.T) {
 	})
 }
 
-// TestGroupsAreBounded by commands and by bytes; one large command goes alone; a
-// larger one is refused.
+// TestGroupsAreBounded checks the limits on a group's commands and bytes. A large command gets its
+// own entry, and a command above commandBytesMax is refused.
 func TestGroupsAreBounded(t *testing.T) {
 	for _, x := range []struct {
 		name             string
@@ -233,9 +236,9 @@ func TestGroupsAreBounded(t *testing.T) {
 	}
 }
 
-// TestUnknownCommandsAreNotProposed: a field or an operation of a newer program comes as
-// an unknown field of the command itself, or of what it holds, and is refused before it is in the
-// log, whether the command names its level or not.
+// TestUnknownCommandsAreNotProposed uses fields and operations of a newer release, which arrive as
+// unknown fields of the command or of a nested message. Such a command would stop every replica, so
+// it must be refused before it enters the log, whichever format level it declares.
 func TestUnknownCommandsAreNotProposed(t *testing.T) {
 	r := &fakeRaft{}
 	p := newProposer(r.apply, always, time.Now, nil)
@@ -258,8 +261,9 @@ func TestUnknownCommandsAreNotProposed(t *testing.T) {
 	}
 }
 
-// TestStampsNeverRunBackwards, whatever the clock does; level and seed are filled in.
-// TestStampsFollowTheClock: they wait for one that was corrected a little, but not for a year.
+// TestStampsFollowTheClock checks that timestamps do not run backwards after a small correction of
+// the clock, but do follow a correction of a year. It also checks that the level and the seed are
+// filled in.
 func TestStampsFollowTheClock(t *testing.T) {
 	var now atomic.Int64
 	r := new(fakeRaft)
@@ -268,7 +272,7 @@ func TestStampsFollowTheClock(t *testing.T) {
 	for _, ms := range []int64{100, 50, 200, 150, 365 * 86400_000, 300} {
 		now.Store(ms)
 		c := sizedCommand("k", 1)
-		c.TimeMs = 7 // a client's stamp does not count
+		c.TimeMs = 7 // the proposer must override the client's timestamp
 		if _, err := p.propose(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
@@ -281,7 +285,8 @@ func TestStampsFollowTheClock(t *testing.T) {
 	}
 }
 
-// TestFailuresAreClassified (C5, I3).
+// TestFailuresAreClassified checks which of Raft's errors mean that a command was not proposed, and
+// which leave its result indeterminate (C5, I3).
 func TestFailuresAreClassified(t *testing.T) {
 	for err, want := range map[error]errs.Kind{
 		raft.ErrNotLeader:                    errs.NotLeader,
@@ -305,7 +310,8 @@ func TestFailuresAreClassified(t *testing.T) {
 	}
 }
 
-// TestCommandCanceledInQueueIsNotProposed; who gives up later does not know.
+// TestCommandCanceledInQueueIsNotProposed checks that a caller that cancels while its command is
+// queued gets errs.NotProposed, and one that cancels later gets errs.IndeterminateResult.
 func TestCommandCanceledInQueueIsNotProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
@@ -317,7 +323,8 @@ func TestCommandCanceledInQueueIsNotProposed(t *testing.T) {
 				_, err := p.propose(ctx, sizedCommand("k", 1))
 				errors <- err
 			}()
-			synctest.Wait() // the first two fill the slots, the third is in hand, the rest wait
+			// The first two commands fill the slots, the third waits for a slot, and the rest are queued.
+			synctest.Wait()
 		}
 		cancel()
 		synctest.Wait()
@@ -339,8 +346,8 @@ func TestCommandCanceledInQueueIsNotProposed(t *testing.T) {
 	})
 }
 
-// TestCloseAbandonsEntriesAfterGracePeriod: entries that Raft never answers are given up after the
-// grace.
+// TestCloseAbandonsEntriesAfterGracePeriod checks that close does not wait forever for entries that
+// Raft never completes.
 func TestCloseAbandonsEntriesAfterGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
@@ -368,7 +375,7 @@ func TestCloseAbandonsEntriesAfterGracePeriod(t *testing.T) {
 		if _, err := p.propose(t.Context(), sizedCommand("k", 1)); !errs.Is(err, errs.NotProposed) {
 			t.Errorf("after closing: %v", err)
 		}
-		for _, f := range r.futures { // so that the bubble ends
+		for _, f := range r.futures { // lets the remaining goroutines end, as synctest requires
 			close(f.ready)
 		}
 	})

@@ -9,11 +9,13 @@ import (
 	"minikv/internal/vfs"
 )
 
-// quarantine takes a damaged snapshot out of the list, and keeps it for people.
+// quarantine renames a damaged snapshot, so that the store no longer lists it but an operator can
+// still examine it.
 func (s *snapshotStore) quarantine(id string) error { return s.rename(id, id+badSuffix) }
 
-// takeBack puts snapshots that are whole back into the list, and says whether there were any. The
-// first release set aside what it could not read for whatever reason, such as a newer format.
+// takeBack returns quarantined snapshots to the store if their META is intact and their size
+// matches, and reports whether there were any. Such snapshots exist because the first release
+// quarantined every snapshot that it could not read, for example because of a newer format.
 func (s *snapshotStore) takeBack() (bool, error) {
 	const op = "consensus.takeBack"
 	names, err := s.fs.List(s.dir)
@@ -44,7 +46,8 @@ func (s *snapshotStore) takeBack() (bool, error) {
 	return found, nil
 }
 
-// checkSize says errs.Corrupt when files of the snapshot in the folder are missing or cut.
+// checkSize returns errs.Corrupt if the snapshot's files do not have the total size that m records,
+// as when files are missing or truncated.
 func (s *snapshotStore) checkSize(folder string, m *raft.SnapshotMeta) error {
 	size, err := tarSize(s.fs, s.fs.PathJoin(s.dir, folder, snapshotDB))
 	if err == nil && size != m.Size {

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// compactedStore is a closed node whose log begins behind its older snapshot, with the ids of both
-// and the state's hash.
+// compactedStore returns the files of a closed node with two snapshots, whose log begins after the
+// older snapshot. It also returns the snapshots' IDs and the hash of the state.
 func compactedStore(t testing.TB) (fs *vfs.Mem, ids []string, h [32]byte) {
 	t.Helper()
 	fs, _, _, _ = leaderWithSnapshot(t)
@@ -28,8 +28,9 @@ func compactedStore(t testing.TB) (fs *vfs.Mem, ids []string, h [32]byte) {
 	return fs, ids, h
 }
 
-// TestDamagedSnapshotsAreQuarantined if the log reaches back to an older one. Without any, the
-// start is refused and changes nothing (C4).
+// TestDamagedSnapshotsAreQuarantined checks that a start quarantines a damaged snapshot if the log
+// can replace it. If no usable snapshot connects to the log, the start is refused and changes
+// nothing (C4).
 func TestDamagedSnapshotsAreQuarantined(t *testing.T) {
 	fs, meta, _, h := leaderWithSnapshot(t)
 	modifyFile(t, fs, fs.PathJoin(testDir, snapshotDir, meta.ID, snapshotMeta), func(b []byte) { b[20] ^= 1 })
@@ -56,7 +57,8 @@ func TestDamagedSnapshotsAreQuarantined(t *testing.T) {
 	}
 }
 
-// TestUnreadableSnapshotIsNotQuarantined: the disk's errors say nothing about it.
+// TestUnreadableSnapshotIsNotQuarantined checks that a permission error fails the start, but does
+// not count as damage to the snapshot.
 func TestUnreadableSnapshotIsNotQuarantined(t *testing.T) {
 	for _, name := range []string{snapshotMeta, "*.sst"} {
 		fs, ids, h := compactedStore(t)
@@ -80,7 +82,8 @@ func TestUnreadableSnapshotIsNotQuarantined(t *testing.T) {
 	}
 }
 
-// TestIntactSnapshotsLeaveQuarantine, with the state and without.
+// TestIntactSnapshotsLeaveQuarantine checks that a start uses intact snapshots that were
+// quarantined needlessly, both with and without a live database.
 func TestIntactSnapshotsLeaveQuarantine(t *testing.T) {
 	for _, lost := range []string{"nothing", stateDir} {
 		fs, ids, h := compactedStore(t)

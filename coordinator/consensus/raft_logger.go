@@ -10,15 +10,15 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// raftLogger gives Raft's messages to zap, from level warn on. A single voter's warnings are left
-// out: that it heard from no leader and elected itself is how it starts. What is ordinary is told
-// at level debug, and what is said again and again is left out, see noise.
+// raftLogger is an hclog.Logger that passes Raft's warnings and errors to zap. It drops the
+// warnings of a single voter, for which a heartbeat timeout and an election are the normal way to
+// start. With a logFilter, it logs routine messages at debug level and suppresses repeated ones.
 type raftLogger struct {
 	z      *zap.Logger
 	single bool
 	name   string
 	args   []any
-	filter *logFilter // nil: everything is said
+	filter *logFilter // if nil, no message is demoted or suppressed
 }
 
 var _ hclog.Logger = (*raftLogger)(nil)
@@ -29,7 +29,7 @@ func newRaftLogger(z *zap.Logger, single bool) *raftLogger {
 
 var zapLevels = map[hclog.Level]zapcore.Level{hclog.Warn: zapcore.WarnLevel, hclog.Error: zapcore.ErrorLevel}
 
-// Log drops what is below warn.
+// Log logs a warning or an error, and drops messages of lower levels.
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	zl, ok := zapLevels[level]
 	if !ok || (l.single && level < hclog.Error) {

@@ -12,58 +12,62 @@ import (
 	"minikv/internal/errs"
 )
 
-// Confirmer asks other coordinators whether a term is still theirs.
+// Confirmer asks other coordinators to confirm that the leader's term is still their current term.
 type Confirmer interface {
-	// Confirm returns nil when the server is of the incarnation that its id names and its current
-	// term is term. Asked only of voters other than ourselves, and only after the reads that wait
-	// for it have arrived.
+	// Confirm returns nil if the server has the incarnation in its ID and its current term is term. It
+	// is called only for other voters, and only after the reads that depend on the result have
+	// arrived.
 	Confirm(ctx context.Context, server raft.Server, term uint64) error
 }
 
-// readRaft is what reads need of Raft.
+// readRaft is the part of Raft that the type reads uses.
 type readRaft interface {
 	State() raft.RaftState
 	CurrentTerm() uint64
-	voters() ([]raft.Server, error) // of the latest configuration
+	voters() ([]raft.Server, error) // the voters of the latest configuration
 }
 
-// reads lets a leader answer reads linearizably: a round of confirmations serves all reads that
-// wait when it begins (C6).
+// reads lets a leader serve linearizable reads. In a round of confirmations, the leader asks a
+// majority of the voters to confirm its term. One round serves all reads that are waiting when it
+// begins (C6).
 type reads struct {
 	self      raft.ServerID
 	raft      readRaft
-	confirmer Confirmer // nil: a single voter only
+	confirmer Confirmer // may be nil for a single voter
 
-	readCount, roundCount atomic.Uint64 // reads, and the rounds of questions that served them; for Status
+	readCount, roundCount atomic.Uint64 // the numbers of reads and of rounds, for Status
 
-	// Only rounds use these, one at a time.
+	// Only the running round uses the next two fields, so they need no lock.
 	fastest  []raft.ServerID // the voters that confirmed the last round
 	askedAll time.Time       // when a round last began by asking every voter
 
-	wg sync.WaitGroup // rounds and questions
+	wg sync.WaitGroup // the goroutines of rounds and their Confirm calls
 
-	mu          sync.Mutex // guards what follows, and what is added to wg from outside of it
-	ready       uint64     // term whose barrier was applied; 0: none
-	waiting     *round     // the next to begin
+	// mu guards the fields below, and additions to wg from goroutines that wg does not track.
+	mu          sync.Mutex
+	ready       uint64 // the term whose barrier was applied, or 0
+	waiting     *round // the round that begins next
 	running     bool
-	cancelRound context.CancelFunc // ends the running round's questions
+	cancelRound context.CancelFunc // cancels the Confirm calls of the running round
 	closed      bool
 }
 
 // round is one round of confirmations.
 type round struct {
 	done chan struct{}
-	err  error // once done
+	err  error // valid once done is closed
 }
 
-// setReady says that everything before the term was applied here.
+// setReady records that this node has applied all entries from before term. A term of 0 means that
+// the node is not ready.
 func (r *reads) setReady(term uint64) {
 	r.mu.Lock()
 	r.ready = term
 	r.mu.Unlock()
 }
 
-// leading is the term that this node leads with its barrier behind it.
+// leading returns the current term if this node is the leader and has applied that term's barrier.
+// Otherwise it returns errs.NotLeader.
 func (r *reads) leading() (uint64, error) {
 	const op = "consensus.Read"
 	r.mu.Lock()
@@ -75,7 +79,8 @@ func (r *reads) leading() (uint64, error) {
 	return ready, nil
 }
 
-// confirm returns nil when everything that was acknowledged before the call can be read here now.
+// confirm returns nil once this node's state is known to include every write that was acknowledged
+// before the call.
 func (r *reads) confirm(ctx context.Context) error {
 	r.readCount.Add(1)
 	term, err := r.leading()
@@ -90,7 +95,8 @@ func (r *reads) confirm(ctx context.Context) error {
 		return errs.WrapKind("consensus.Read", errs.Unavailable, err)
 	}
 	if len(voters) == 1 && voters[0].ID == r.self {
-		// No one else can have been elected; leading was checked after the read arrived.
+		// No other node can have been elected, so it is enough to check leadership after the read has
+		// arrived.
 		_, err := r.leading()
 		return err
 	}
@@ -103,7 +109,7 @@ func (r *reads) confirm(ctx context.Context) error {
 	}
 }
 
-// join waits for the next round that begins from now on.
+// join returns the next round that has not begun yet, and makes sure that it will run.
 func (r *reads) join() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,7 +131,7 @@ func (r *reads) join() *round {
 
 var errReadsClosed = errs.E("consensus.Read", errs.Unavailable, "shutting down")
 
-// close ends the round that runs and waits for its goroutines. Reads are refused from now on.
+// close cancels the running round and waits for its goroutines. Later rounds fail.
 func (r *reads) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -136,7 +142,7 @@ func (r *reads) close() {
 	r.wg.Wait()
 }
 
-// rounds runs while someone waits.
+// rounds runs one round after another for as long as reads are waiting.
 func (r *reads) rounds() {
 	for {
 		r.mu.Lock()
@@ -153,7 +159,8 @@ func (r *reads) rounds() {
 	}
 }
 
-// oneRound returns as soon as a majority confirmed or can't any more.
+// oneRound runs a round of confirmations. It returns as soon as a majority has confirmed the term
+// or can no longer do so.
 func (r *reads) oneRound() error {
 	const op = "consensus.Read"
 	r.roundCount.Add(1)
@@ -177,7 +184,7 @@ func (r *reads) oneRound() error {
 	return err
 }
 
-// begin gives a round's context, which ends with close too.
+// begin returns the context for a round, which ends after confirmTimeout or when close is called.
 func (r *reads) begin() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
 	r.mu.Lock()
@@ -190,15 +197,16 @@ func (r *reads) begin() (context.Context, context.CancelFunc) {
 }
 
 const (
-	// askOthersAfter is how long a round waits for the voters that it asked first. It is what a
-	// voter that stops responding adds to the reads of one round.
+	// askOthersAfter is how long a round waits for the voters that it asked first before it asks the
+	// rest. A voter that stops responding delays the reads of one round by this much.
 	askOthersAfter = 25 * time.Millisecond
-	// askAllEvery is how often a round asks every voter at once, to find the fastest ones.
+	// askAllEvery is how often a round begins by asking every voter, to find the fastest ones.
 	askAllEvery = 250 * time.Millisecond
 )
 
-// majority asks only as many voters as it needs, and the others once one refuses or is late. Time
-// decides who is asked, never whether the term is confirmed (I15).
+// majority returns nil once a majority of the voters has confirmed term. It asks only as many
+// voters as it needs, and asks the rest when one of them refuses or is late. Time decides which
+// voters are asked, but never whether the term is confirmed (I15).
 func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64) error {
 	type answer struct {
 		from raft.ServerID

@@ -60,8 +60,8 @@ func TestReadsNeedTheBarrierOfTheTerm(t *testing.T) {
 	}
 }
 
-// TestOnlyVotersCount: a leader that is no voter (it removed itself) needs all the others'
-// majority.
+// TestOnlyVotersCount checks that a leader that is not a voter, because it removed itself, does not
+// count toward the majority that confirms a read.
 func TestOnlyVotersCount(t *testing.T) {
 	v := &fakeView{state: raft.Leader, term: 1, n: 1}
 	r := &reads{self: "gone", raft: v}
@@ -71,7 +71,8 @@ func TestOnlyVotersCount(t *testing.T) {
 	}
 }
 
-// TestReadsDuringARoundWaitForTheNextRound, and share it.
+// TestReadsDuringARoundWaitForTheNextRound checks that the reads that arrive during a round all
+// share the following round.
 func TestReadsDuringARoundWaitForTheNextRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &fakeView{state: raft.Leader, term: 1, n: 3}
@@ -95,12 +96,12 @@ func TestReadsDuringARoundWaitForTheNextRound(t *testing.T) {
 		for range 10 {
 			read()
 		}
-		if n := asked.Load(); n != 2 { // the first round, of one read
+		if n := asked.Load(); n != 2 { // the first round serves one read and asks both peers
 			t.Fatalf("%d questions", n)
 		}
-		gate <- struct{}{} // one peer is a majority with ourselves
+		gate <- struct{}{} // one peer and the leader are a majority
 		synctest.Wait()
-		if n := asked.Load(); n != 3 { // the second round, of nine, asks only the peer that was faster
+		if n := asked.Load(); n != 3 { // the second round serves nine reads and asks only the faster peer
 			t.Fatalf("%d questions", n)
 		}
 		close(gate)
@@ -132,7 +133,8 @@ func TestAMinorityDoesNotConfirm(t *testing.T) {
 	}
 }
 
-// TestATermThatEndsDuringTheRoundConfirmsNothing (C6).
+// TestATermThatEndsDuringTheRoundConfirmsNothing checks that a read fails if the leader's term
+// changes during its round (C6).
 func TestATermThatEndsDuringTheRoundConfirmsNothing(t *testing.T) {
 	v := &fakeView{state: raft.Leader, term: 1, n: 3}
 	r := &reads{self: "0", raft: v, confirmer: confirmFunc(func(context.Context, raft.Server, uint64) error {
@@ -147,7 +149,8 @@ func TestATermThatEndsDuringTheRoundConfirmsNothing(t *testing.T) {
 	}
 }
 
-// TestClosingEndsTheRound at once, with all of its questions, and refuses what comes later.
+// TestClosingEndsTheRound checks that close immediately cancels the running round with all its
+// Confirm calls, and that later reads fail.
 func TestClosingEndsTheRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &fakeView{state: raft.Leader, term: 1, n: 3}
@@ -162,7 +165,7 @@ func TestClosingEndsTheRound(t *testing.T) {
 		first, next := make(chan error, 1), make(chan error, 1)
 		go func() { first <- r.confirm(t.Context()) }()
 		synctest.Wait()
-		go func() { next <- r.confirm(t.Context()) }() // it waits for the round after
+		go func() { next <- r.confirm(t.Context()) }() // this read waits for the next round
 		synctest.Wait()
 		began := time.Now()
 		r.close()
@@ -177,14 +180,15 @@ func TestClosingEndsTheRound(t *testing.T) {
 	})
 }
 
-// TestFuturesAreWaitedFor when a node closes, as long as its grace lasts.
+// TestFuturesAreWaitedFor checks that close waits for pending futures, but no longer than the grace
+// period.
 func TestFuturesAreWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f futures
 		gate := make(chan struct{})
 		done := f.wait(func() raft.Future { return gatedFuture{gate: gate} })
 		go func() {
-			time.Sleep(time.Second) // of the bubble
+			time.Sleep(time.Second) // simulated time
 			close(gate)
 		}()
 		began := time.Now()

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// recover brings the state up to the newest snapshot (C4) and checks that the log
-// continues from there.
+// recover brings the state up to the newest snapshot (C4), and checks that the log continues from
+// that snapshot.
 func (n *Node) recover() error {
 	const op = "consensus.recover"
 	newest, err := n.restoreNewest()
@@ -21,7 +21,7 @@ func (n *Node) recover() error {
 	if err != nil {
 		return err
 	}
-	if first > newest+1 || first+newest == 0 { // a snapshot is missing, or this is a new folder
+	if first > newest+1 || first+newest == 0 { // a snapshot is missing, or the directory is new
 		if found, err := n.snaps.takeBack(); err != nil {
 			return err
 		} else if found {
@@ -49,10 +49,10 @@ func (n *Node) recover() error {
 	return nil
 }
 
-// restoreNewest restores the newest snapshot if the state is behind it, and gives its index.
-// Damaged snapshots are set aside; Raft then takes the next older one for its own, so the log must
-// reach back to that. Any other failure, such as a full disk or a file that may not be read, says
-// nothing about the snapshot and ends the start.
+// restoreNewest restores the newest snapshot if the state is behind it, and returns the snapshot's
+// index. It quarantines damaged snapshots. Raft then uses the next older snapshot, so the log must
+// reach back to that one. Any other failure, such as a full disk or a permission error, does not
+// mean that the snapshot is damaged, and aborts the start.
 func (n *Node) restoreNewest() (uint64, error) {
 	const op = "consensus.recover"
 	at, err := n.state.covered()
@@ -94,9 +94,9 @@ func (n *Node) restoreOne(m *raft.SnapshotMeta) error {
 	return n.state.restore(r, m.Index)
 }
 
-var keyCurrentTerm = []byte("CurrentTerm") // as raft names it
+var keyCurrentTerm = []byte("CurrentTerm") // the key that hashicorp/raft uses
 
-// bootstrap makes this node the only voter, once.
+// bootstrap makes this node the only voter of a new group, unless it already has Raft state.
 func (n *Node) bootstrap(conf *raft.Config, trans raft.Transport) error {
 	if err := n.forgetUnusedTerm(); err != nil {
 		return err
@@ -110,9 +110,9 @@ func (n *Node) bootstrap(conf *raft.Config, trans raft.Transport) error {
 	})
 }
 
-// forgetUnusedTerm undoes the first half of a bootstrap: Raft stores term 1 before the entry that
-// names the voters, and a crash in between leaves a folder that Raft takes for a used one, though
-// nothing ever happened in it.
+// forgetUnusedTerm undoes an interrupted bootstrap. Raft stores term 1 before the entry that names
+// the voters, and after a crash between the two writes it would treat the unused directory as
+// initialized.
 func (n *Node) forgetUnusedTerm() error {
 	last, err := n.log.LastIndex()
 	if err != nil || last > 0 || n.newestSnapshot() > 0 {

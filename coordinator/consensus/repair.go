@@ -19,8 +19,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// discardDamage verifies the directory before anything in it is changed. It refuses one that may
-// lack an acknowledged entry, and removes from any other what is damaged and can be rebuilt.
+// discardDamage inspects the directory before anything in it is changed. It refuses a directory
+// that may lack an acknowledged entry. Otherwise it discards the damaged parts, which can be
+// rebuilt.
 func (n *Node) discardDamage() error {
 	fs, dir := n.opts.FS, n.opts.Dir
 	in, err := inspect(fs, dir, integrity.Start)
@@ -42,20 +43,20 @@ func (n *Node) discardDamage() error {
 			}
 		}
 	}
-	if kept := in.keptSegments(); len(kept) < len(in.segments) { // raft-wal removes the files
+	if kept := in.keptSegments(); len(kept) < len(in.segments) { // raft-wal deletes segment files that META does not list
 		next := *in.meta
 		next.Segments = next.Segments[len(in.segments)-len(kept):]
 		if err := (&walMeta{fs: fs, name: in.path(logMetaFile), fatal: func(error) {}}).replaceLocked(next); err != nil {
 			return err
 		}
 	}
-	if !in.state.intact { // openState then starts an empty database
+	if !in.state.intact { // without CURRENT, openState creates an empty database
 		if err := errors.Join(fs.RemoveAll(in.path(currentFile)), vfs.SyncDir(fs, in.path(stateDir))); err != nil {
 			return err
 		}
 	}
 	if in.Damaged() {
-		n.suspectDamage() // a snapshot may be left that only Repair can replace
+		n.suspectDamage() // a damaged snapshot may remain that only Repair can replace
 	}
 	if in.has(deepCheckName) {
 		return fs.Remove(in.path(deepCheckName))
@@ -63,12 +64,14 @@ func (n *Node) discardDamage() error {
 	return nil
 }
 
-// requestDeepCheck has the next start verify all tables. The process is about to end.
+// requestDeepCheck makes the next start verify all tables. It is called when the process is about
+// to end because of damage.
 func (n *Node) requestDeepCheck() {
-	_ = vfs.AtomicWriteFile(n.opts.FS, n.opts.FS.PathJoin(n.opts.Dir, deepCheckName), nil, 0o600) // else the scrub finds the damage
+	_ = vfs.AtomicWriteFile(n.opts.FS, n.opts.FS.PathJoin(n.opts.Dir, deepCheckName), nil, 0o600) // if this fails, the scrub finds the damage
 }
 
-// Suspect receives when the node has come across damage that it can go on with.
+// Suspect returns a channel that receives a value when the node has found signs of damage that is
+// not fatal. The caller should then inspect and repair the directory.
 func (n *Node) Suspect() <-chan struct{} { return n.suspect }
 
 func (n *Node) suspectDamage() {
@@ -78,13 +81,13 @@ func (n *Node) suspectDamage() {
 	}
 }
 
-// Fetch passes the tar stream of the leader's Backup to read.
+// Fetch requests a backup from the leader (Node.Backup), and calls read with its tar stream.
 type Fetch func(ctx context.Context, read func(tar io.Reader) error) error
 
-// Repair replaces the damaged files of a running coordinator. It writes the small files again from
+// Repair replaces the damaged files of a running coordinator. It rewrites the small files from
 // memory. It rebuilds the database from an intact snapshot and the log, or else from the leader's
-// database, if fetch is not nil. A new snapshot then takes the place of damaged snapshots and
-// segments. Only another inspection shows whether all damage is gone.
+// database, if fetch is not nil. A new snapshot then replaces damaged snapshots and segments. Only
+// another inspection shows whether all damage is gone.
 func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 	const op = "consensus.Repair"
 	n.repairMu.Lock()
@@ -93,7 +96,7 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 	if err == nil {
 		err = n.rewriteSmallFiles(in)
 	}
-	if err == nil && in.damaged(currentFile) { // the database was not verified without it
+	if err == nil && in.damaged(currentFile) { // the first inspection could not find the database without CURRENT
 		in, err = inspect(n.opts.FS, n.opts.Dir, integrity.Running)
 	}
 	if err == nil && in.state.name != "" && in.damaged(in.state.name) {
@@ -134,9 +137,10 @@ func (n *Node) supersedeDamage(ctx context.Context) error {
 	return nil
 }
 
-// replaceSnapshot takes a snapshot, also if Raft has applied nothing since the start and so refuses
-// to. A leader in that state may need one to bring up the follower that gives it a majority. The
-// new snapshot then has the index of the newest, and its database may be ahead of that, like any.
+// replaceSnapshot takes a snapshot, even if Raft refuses to because it has applied nothing since
+// the start. A leader in that state may need a snapshot to catch up the follower that it needs for
+// a majority. The new snapshot then has the same index as the newest existing one. As with any
+// snapshot, its database may be ahead of that index.
 func (n *Node) replaceSnapshot(ctx context.Context) error {
 	if err := n.takeSnapshot(ctx); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
@@ -150,7 +154,7 @@ func (n *Node) replaceSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if at, err := n.state.covered(); err != nil || at < m.Index { // it is about to be restored
+	if at, err := n.state.covered(); err != nil || at < m.Index { // the newest snapshot is about to be restored
 		return err
 	}
 	sink, err := n.snaps.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, nil)
@@ -215,18 +219,20 @@ func (n *Node) replaceState(ctx context.Context, in *inspection, fetch Fetch) er
 	return err
 }
 
-// catchUpMax bounds the wait of a follower for the entries that the leader's database has.
+// catchUpMax bounds how long a follower waits to apply the entries that a database fetched from the
+// leader already contains.
 const catchUpMax = 30 * time.Second
 
-// catchUpRounds is how often a new database applies what came meanwhile, before writes wait for it.
+// catchUpRounds is how many times a rebuilt database replays newly applied entries before
+// rebuildState blocks writes for the final replay.
 const catchUpRounds = 3
 
-// rebuildState has fill make a database, applies the rest of the log to it, and makes it the live
-// one. Reads and Apply wait only for the last entries.
+// rebuildState calls fill to create a database, applies the rest of the log to it, and makes it the
+// live database. Reads and Apply are blocked only while the last entries are replayed.
 func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (err error) {
 	live := n.state
 	next := &state{fs: live.fs, dir: live.fs.PathJoin(live.dir, "rebuilt"+tmpSuffix), opts: live.opts}
-	defer live.fs.RemoveAll(next.dir) // or the next start does
+	defer live.fs.RemoveAll(next.dir) // on failure, the next start removes the directory
 	live.mu.RLock()
 	restores := live.restores
 	live.mu.RUnlock()
@@ -264,7 +270,8 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 	if err := catchUp(); err != nil {
 		return err
 	}
-	// Without the note, a start would take the database for older than the newest snapshot (C4).
+	// Without noteSnapshot, the next start would treat the database as older than the newest snapshot
+	// (C4).
 	if err = errors.Join(noteSnapshot(next.db, noted), next.db.Flush(), next.close(), live.fs.RemoveAll(live.path(live.number+1))); err != nil {
 		return err
 	}
@@ -290,7 +297,7 @@ func (s *state) rewrite(ctx context.Context, dir string) error {
 	return errors.Join(s.db.CopyTo(ctx, to), to.Flush(), to.Close())
 }
 
-// readEntry is GetLog for a log that may be damaged: no error is fatal.
+// readEntry is like GetLog, but for a log that may be damaged, so no error is fatal.
 func (s *logStore) readEntry(index uint64, l *raft.Log) error {
 	if s.cache.get(index, l) {
 		return nil
@@ -301,8 +308,8 @@ func (s *logStore) readEntry(index uint64, l *raft.Log) error {
 	return s.wal.GetLog(index, l)
 }
 
-// dropCovered removes all entries up to one that a snapshot covers, without the trailing entries
-// that Raft keeps. A segment's file goes with its last entry.
+// dropCovered removes all entries up to the index covered, which a snapshot must cover. Unlike
+// Raft, it keeps no trailing entries. A segment's file is deleted with its last entry.
 func (s *logStore) dropCovered(covered uint64) error {
 	first, err := s.wal.FirstIndex()
 	if err != nil || first == 0 || first > covered {
@@ -316,8 +323,9 @@ func (s *logStore) dropCovered(covered uint64) error {
 	return s.wal.DeleteRange(first, covered)
 }
 
-// hasNoCommands reports whether the entries from first to last are in the log and have no commands.
-// That is not so while a leader's snapshot is stored and not yet restored.
+// hasNoCommands reports whether the entries from first to last are all in the log and none of them
+// is a command. For the entries between the applied index and the newest snapshot, it is false
+// while a leader's snapshot is stored but not yet restored.
 func (s *logStore) hasNoCommands(first, last uint64) bool {
 	var l raft.Log
 	for i := first; i <= last; i++ {

@@ -8,16 +8,18 @@ import (
 	"minikv/internal/errs"
 )
 
-// messageGuard is what a node has.
+// messageGuard gives the transport access to this node's log and snapshots, to check Raft's
+// messages against them and to attach the log's history.
 type messageGuard struct {
 	log     *logStore
-	covered func() (index, term uint64) // the last entry of the newest snapshot, 0 without any
-	// onVoteRefused is told of a candidate that lacks committed entries, or has others in their place.
+	covered func() (index, term uint64) // returns the newest snapshot's last entry, or zeros
+	// onVoteRefused is called for a candidate that lacks committed entries, or has different entries
+	// in their place, starting at the index from.
 	onVoteRefused func(id string, from uint64)
 }
 
-// receive hands what comes to Raft, one after the other, so that nothing comes between a question
-// and what follows from its answer.
+// receive checks incoming messages and passes them to Raft. It handles one message at a time, so
+// that no other message gets between a check and the action that depends on it.
 func (t *safeTransport) receive() {
 	for {
 		select {
@@ -48,6 +50,7 @@ func (t *safeTransport) receive() {
 	}
 }
 
+// deliver passes rpc to Raft, and returns false if the transport is closed first.
 func (t *safeTransport) deliver(rpc raft.RPC) bool {
 	select {
 	case t.toRaft <- rpc:
@@ -57,10 +60,12 @@ func (t *safeTransport) deliver(rpc raft.RPC) bool {
 	}
 }
 
-// checkable leaves out what a snapshot of this node covers, when the log no longer reaches back to
-// it: that is committed, so the leader has the same. Raft would look for the entry before the first
-// new one in the log, refuse, and be sent older ones, and then a snapshot. errs.Conflict: the
-// leader has others there; see lost.go.
+// checkable returns a request that Raft can check against its log. If the log no longer reaches
+// back to the request's previous entry, checkable strips the entries that this node's snapshot
+// covers. Those are committed, so the leader should have the same ones. Raft would otherwise fail
+// to find the previous entry and refuse the request, and the leader would send older entries and
+// finally a snapshot. checkable returns errs.Conflict if the leader's entries conflict with
+// committed ones; see keep_committed.go.
 func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
 	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
 		return a, nil // a heartbeat
@@ -69,11 +74,11 @@ func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntri
 		return nil, err
 	}
 	if first, err := g.log.FirstIndex(); err != nil || first > 0 && a.PrevLogEntry >= first {
-		return a, nil // Raft can look
+		return a, nil // Raft can look up the previous entry in the log
 	}
 	covered, term := g.covered()
 	if a.PrevLogEntry > covered {
-		return a, nil // it refuses
+		return a, nil // there is a gap, so Raft refuses the request
 	}
 	known := a.Entries[:min(uint64(len(a.Entries)), covered-a.PrevLogEntry)]
 	at := a.PrevLogEntry
@@ -84,7 +89,7 @@ func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntri
 	}
 	if lost {
 		if now, err := g.log.term(); err != nil || a.Term < now {
-			return a, err // of a leader that was replaced: Raft refuses it
+			return a, err // Raft itself refuses a request from a deposed leader
 		}
 		g.log.markKept(at, covered)
 		return nil, errs.E("consensus.checkable", errs.Conflict, "entries %d to %d were committed, but the leader has different ones", at, covered)
@@ -95,15 +100,18 @@ func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntri
 	return &b, nil
 }
 
-// conflictsWithSnapshot says that an entry can't be in a log that has the covered one at or behind
-// it: terms never fall along a log.
+// conflictsWithSnapshot reports whether an entry, whose index is at most covered, cannot be in the
+// same log as the snapshot's last entry (covered, coveredTerm). It relies on terms never decreasing
+// along a log.
 func conflictsWithSnapshot(index, term, covered, coveredTerm uint64) bool {
 	return term > coveredTerm || index == covered && term != coveredTerm
 }
 
-// skipRedundantSnapshot says yes to a snapshot of which this node has every entry, and leaves the
-// rest to Raft. Raft would go back to the snapshot and forget all that came later, though it has
-// acknowledged it and the leader counts on it. The paper keeps it (figure 13, step 6).
+// skipRedundantSnapshot acknowledges a snapshot without installing it if this node already has all
+// of its entries, and refuses one that conflicts with committed entries. It reports whether it has
+// handled the request. hashicorp/raft would go back to a redundant snapshot and forget all later
+// entries, although it has acknowledged them and the leader counts on them. The Raft paper retains
+// them (figure 13, step 6).
 func (t *safeTransport) skipRedundantSnapshot(rpc raft.RPC, m *raft.InstallSnapshotRequest) bool {
 	probe, err := t.guard.checkable(snapshotAsEntry(m))
 	if err != nil {
@@ -124,7 +132,8 @@ func (t *safeTransport) skipRedundantSnapshot(rpc raft.RPC, m *raft.InstallSnaps
 	if a == nil {
 		return false
 	}
-	// A snapshot of our own may have cut the log between the two looks.
+	// This node may have taken a snapshot and compacted its log between the check above and Raft's own
+	// lookup.
 	if covered, _ := t.guard.covered(); !a.Success && covered < m.LastLogIndex {
 		return false
 	}
@@ -133,6 +142,6 @@ func (t *safeTransport) skipRedundantSnapshot(rpc raft.RPC, m *raft.InstallSnaps
 }
 
 func (t *safeTransport) respondToSnapshot(rpc raft.RPC, r *raft.InstallSnapshotResponse, err error) {
-	_, _ = io.Copy(io.Discard, rpc.Reader) // the connection goes on behind it
+	_, _ = io.Copy(io.Discard, rpc.Reader) // drain the snapshot, because the connection is reused
 	rpc.Respond(r, err)
 }

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// scriptedFollower is a voter that hears only what a test tells it in the name of leaders.
+// scriptedFollower is a voter that receives only the messages that a test sends it on behalf of
+// leaders and candidates.
 type scriptedFollower struct {
 	t *testing.T
 	*Node
@@ -23,7 +24,7 @@ type scriptedFollower struct {
 func openScriptedFollower(t *testing.T, fs vfs.FS) *scriptedFollower {
 	p := &scriptedFollower{t: t}
 	o := testOptions(t, fs, testDir)
-	o.Bootstrap, o.ElectionTimeout = false, time.Hour // it never asks for votes itself
+	o.Bootstrap, o.ElectionTimeout = false, time.Hour // the node never starts an election itself
 	o.Transport = func(id raft.ServerID) (raft.Transport, error) {
 		_, p.trans = raft.NewInmemTransport("voter")
 		return p.trans, nil
@@ -41,7 +42,8 @@ func (p *scriptedFollower) leader(name string) (*raft.InmemTransport, raft.RPCHe
 	return tr, raft.RPCHeader{ProtocolVersion: 3, ID: []byte(name), Addr: []byte(name)}
 }
 
-// sendEntries tells of those behind after, up to last, all of one term.
+// sendEntries sends the entries from after+1 to last, all with the term lastTerm, and reports
+// whether the follower accepted them.
 func (p *scriptedFollower) sendEntries(leader string, term, after, afterTerm, last, lastTerm, commit uint64) bool {
 	p.t.Helper()
 	tr, head := p.leader(leader)
@@ -65,8 +67,9 @@ func (p *scriptedFollower) sendSnapshot(leader string, term uint64, meta *raft.S
 	return err == nil && r.Success
 }
 
-// TestFollowerClampsCommitIndexOfOlderLeader: its message names a commit index beyond
-// the last entry that it compares. What is behind that may never have been committed.
+// TestFollowerClampsCommitIndexOfOlderLeader sends a request as an older release would, with a
+// commit index beyond the request's last entry. The follower's later entries may never have been
+// committed, so it must not commit them.
 func TestFollowerClampsCommitIndexOfOlderLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openScriptedFollower(t, vfs.NewMem())
@@ -79,8 +82,9 @@ func TestFollowerClampsCommitIndexOfOlderLeader(t *testing.T) {
 	})
 }
 
-// TestRedundantSnapshotKeepsLaterEntries: it is late, or an answer was lost. The leader counts on
-// what was acknowledged behind it.
+// TestRedundantSnapshotKeepsLaterEntries sends a snapshot of entries that the follower already has,
+// as happens after a delay or a lost response. The follower must keep its later entries, because it
+// has acknowledged them.
 func TestRedundantSnapshotKeepsLaterEntries(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -97,8 +101,9 @@ func TestRedundantSnapshotKeepsLaterEntries(t *testing.T) {
 	})
 }
 
-// TestSnapshotReplacesConflictingLog: the follower has entries of an old leader where the snapshot
-// ends. Afterwards it takes new ones, also if the power went at any step.
+// TestSnapshotReplacesConflictingLog sends a snapshot to a follower that has an old leader's entry
+// at the snapshot's last index. The follower must accept new entries afterwards, even after a crash
+// at any step.
 func TestSnapshotReplacesConflictingLog(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -135,8 +140,9 @@ func TestSnapshotReplacesConflictingLog(t *testing.T) {
 	})
 }
 
-// TestASnapshotThatIsNotRestoredCoversNothing: the disk was full when the state was to be replaced.
-// The snapshot is there, and the leader must not hear that the follower has what it holds.
+// TestASnapshotThatIsNotRestoredCoversNothing makes the disk full while the state is being
+// replaced. The snapshot is then stored but not restored, and the follower must not treat it as
+// redundant when the leader sends it again.
 func TestASnapshotThatIsNotRestoredCoversNothing(t *testing.T) {
 	_, meta, stream, h := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {

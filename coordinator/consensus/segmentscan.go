@@ -12,11 +12,13 @@ import (
 	"minikv/internal/vfs"
 )
 
-// A segment of raft-wal is a header and batches. A batch is a frame for each entry, perhaps one
-// with the index of the segment, and a commit frame with the CRC32C of the batch. Frames begin at
-// multiples of 8 with a header: | type | 3 zeros | length or CRC32C, little endian |.
+// A segment file of raft-wal consists of a header and batches. A batch has a frame for each entry,
+// optionally a frame with the segment's index, and a commit frame with the CRC32C of the batch.
+// Frames begin at multiples of 8 bytes, with this header:
+//
+//	| type | 3 zeros | length or CRC32C, little endian |
 const (
-	segmentNameFormat = "%020d-%016x.wal" // of its first entry and its id
+	segmentNameFormat = "%020d-%016x.wal" // the index of the first entry, and the segment's ID
 
 	walFileHeader  = 32
 	walFrameHeader = 8
@@ -24,34 +26,37 @@ const (
 	walEntryBytesMin = walFrameHeader + (codecHeader+codecTrailer+7)/8*8
 )
 
-// entryFrame is an entry that matches its own checksum.
+// entryFrame is the position of a log entry in a segment file.
 type entryFrame struct {
 	index, term uint64
-	at, end     int // of its frame
+	at, end     int // the offsets of the frame's start and end
 }
 
-// segmentScan is what a segment holds.
+// segmentScan is the result of parsing a segment file, which may be torn or damaged.
 type segmentScan struct {
-	data []byte // the file without the zeros at its end, but for a few
-	base uint64 // the index of its first entry
+	data []byte // the file without most of its trailing zeros
+	base uint64 // the index of the segment's first entry
 
-	// The whole batches from the beginning of the file on.
-	whole      int    // entries
-	end        int    // behind the last of them
-	indexStart uint64 // of the index array, if one of them holds it
+	// The next three fields describe the complete batches at the beginning of the file, up to the
+	// first torn or damaged one.
+	whole      int    // the number of entries in the complete batches
+	end        int    // the offset after the last complete batch
+	indexStart uint64 // the offset of the segment's index array, or 0 if it has none
 
-	// entries are those of the whole batches, and then the intact ones that follow anywhere.
+	// entries holds the entries of the complete batches, followed by all intact entries that were
+	// found in the rest of the file.
 	entries []entryFrame
-	// synced is the last entry that a later batch follows. raft-wal writes a batch only after the
-	// one before is synced. If it is above last, the batch at end is damaged and not torn.
+	// synced is the index of the last entry that is followed by a later batch. raft-wal writes a batch
+	// only after the previous one is synced. If synced is above last(), the batch at end is therefore
+	// damaged, not torn.
 	synced uint64
 }
 
-// last is the last entry of the whole batches.
+// last returns the index of the last entry of the complete batches.
 func (s *segmentScan) last() uint64 { return s.base + uint64(s.whole) - 1 }
 
-// readSegment scans a file. After an error it also returns what it could read around the
-// unreadable parts, if it could open the file.
+// readSegment reads and scans a segment file. The scan is never nil. After a read error, it holds
+// the data around the unreadable parts.
 func readSegment(fs vfs.FS, name string, base uint64) (*segmentScan, error) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -62,8 +67,8 @@ func readSegment(fs vfs.FS, name string, base uint64) (*segmentScan, error) {
 	return scanSegment(data, base), err
 }
 
-// readWritten reads a file up to its last byte that is not zero. Most of a new segment is zeros,
-// which need no memory.
+// readWritten reads a file, except for most of its trailing zeros, so that a mostly empty segment
+// needs little memory. It returns unreadable pages as zeros, together with the first read error.
 func readWritten(f vfs.File) (data []byte, err error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -143,7 +148,7 @@ type batch struct {
 	end        int
 }
 
-// batchAt returns the batch that begins at an offset, if it matches its checksum. The first one
+// batchAt returns the batch that begins at an offset, if it matches its checksum. The first batch
 // includes the header of the file.
 func (s *segmentScan) batchAt(start int) (b batch, ok bool) {
 	for at := max(start, walFileHeader); ; {
@@ -165,19 +170,19 @@ func (s *segmentScan) batchAt(start int) (b batch, ok bool) {
 	}
 }
 
-// searchRest finds the intact entries behind the whole batches, and the batches that begin with
-// one of them. An entry counts only if its index fits its offset, because the data of a small
-// object may be a piece of another log.
+// searchRest finds the intact entries after the complete batches, and raises synced if such an
+// entry begins a batch. An entry counts only if its index is plausible for its offset, because the
+// data of an inline object may itself be a piece of a Raft log.
 func (s *segmentScan) searchRest() {
 	next := s.last() + 1
-	afterCommit := -1 // where the batch of the previous entry ends, if that entry is its last
+	afterCommit := -1 // the end of the latest commit frame that follows an intact entry
 	for at := max(s.end, walFileHeader); at < len(s.data); at += walFrameHeader {
 		e, ok := s.entryAt(at)
 		if !ok || e.index < next || e.index > next+uint64((at-s.end)/walEntryBytesMin) || !checksumMatches(s.encoded(e)) {
 			continue
 		}
 		for len(s.entries) > s.whole && s.entries[len(s.entries)-1].index >= e.index {
-			s.entries = s.entries[:len(s.entries)-1] // it was within the data of a damaged entry
+			s.entries = s.entries[:len(s.entries)-1] // the dropped frame lay within the data of a damaged entry
 		}
 		follows := len(s.entries) > s.whole && s.entries[len(s.entries)-1].end == at
 		if at == afterCommit || !follows && e.index > next && s.beginsBatch(at) {

@@ -9,25 +9,32 @@ import (
 	"go.uber.org/zap"
 )
 
-// Raft looks at its last contact with the leader at random times only: one to three election
-// timeouts after the leader has gone silent. If followers look as soon as the timeout is over, one
-// after the other, an election takes little more than one timeout, and ties are rare.
+// Raft checks its last contact with the leader only at random times, so a follower notices a silent
+// leader after one to three election timeouts. If the followers check as soon as the timeout has
+// passed, one after the other, an election takes little more than one timeout, and split votes are
+// rare.
 const (
-	silenceTicks     = 20 // looks in an election timeout
-	rankDelayDivisor = 10 // a follower gives each one before it an election timeout over this
+	silenceTicks = 20 // the number of checks per election timeout
+	// Each follower waits an extra ElectionTimeout/rankDelayDivisor for every voter that ranks before
+	// it.
+	rankDelayDivisor = 10
 )
 
-// watchSilence has Raft look at once when the leader has been silent for the election timeout. Raft
-// decides as ever: it looks at its contact itself, and asks the others by pre-vote whether they
-// miss the leader too. The first to ask often hears that the others do not miss it yet, and the
-// next may lack entries that the first one has. So candidates ask again after half the time. The
-// election that follows has all of the timeout: votes are synced, and a disk may be busy.
+// watchSilence makes Raft check for a heartbeat timeout as soon as the leader has been silent for
+// the election timeout. Raft still makes the decision: it checks its last contact itself, and asks
+// the other voters by pre-vote whether they have lost the leader too.
+//
+// The first candidate is often refused because the others have not timed out yet, and the next may
+// lack entries that the first has. Candidates therefore repeat the pre-vote after half the timeout.
+// The election that follows gets the full timeout, because votes are synced and a disk may be busy.
 func (n *Node) watchSilence() {
 	timeout := n.opts.ElectionTimeout
 	t := time.NewTicker(timeout / silenceTicks)
 	defer t.Stop()
 	s := silence{timeout: timeout}
-	term := n.raft.CurrentTerm() // that of a candidate who asks; one who was told yes is in a later one
+	// A candidate stays in this term during its pre-vote, and is in a later term once the pre-vote has
+	// succeeded.
+	term := n.raft.CurrentTerm()
 	for {
 		select {
 		case <-t.C:
@@ -55,8 +62,9 @@ func (n *Node) watchSilence() {
 	}
 }
 
-// forceTimeoutCheck sets the timeouts and has Raft notice: it does when they become shorter. A
-// follower looks at its last contact, a candidate begins its time anew.
+// forceTimeoutCheck sets Raft's timeouts to d and makes Raft react immediately. Raft does so only
+// when the timeouts become shorter, so they are raised first. A follower then checks its last
+// contact with the leader, and a candidate restarts its election timer.
 func (n *Node) forceTimeoutCheck(d time.Duration) error {
 	return errors.Join(n.setTimeouts(d+time.Millisecond), n.setTimeouts(d))
 }
@@ -72,15 +80,16 @@ func (n *Node) setTimeouts(d time.Duration) error {
 	return n.raft.ReloadConfig(c)
 }
 
-// silence of one leader, as a follower hears it.
+// silence tracks for how long a follower has had no contact with the leader.
 type silence struct {
 	timeout time.Duration
-	seen    time.Time // the last contact that was too long ago at the last look
+	seen    time.Time // the last contact, once a check has found it older than timeout
 }
 
-// timedOut says that two looks in a row found the last contact too long ago. One look is not
-// enough: a process that stood still first hears what waited for it. It is said once of each
-// contact.
+// timedOut reports whether two consecutive checks have found the last contact older than the
+// timeout, and the delay for this node's rank has passed. One check is not enough, because a
+// process that was suspended must first receive its pending heartbeats. timedOut returns true at
+// most once for each value of last.
 func (s *silence) timedOut(last time.Time, rank func() int) bool {
 	if last.IsZero() || time.Since(last) < s.timeout {
 		return false
@@ -89,7 +98,7 @@ func (s *silence) timedOut(last time.Time, rank func() int) bool {
 		if time.Since(last) < s.timeout+time.Duration(rank())*s.timeout/rankDelayDivisor {
 			return false
 		}
-		s.seen = last.Add(-1) // neither this contact again, nor another one
+		s.seen = last.Add(-1) // marks this contact as reported; equals no real contact time
 		return true
 	}
 	if !s.seen.Equal(last.Add(-1)) {
@@ -98,7 +107,7 @@ func (s *silence) timedOut(last time.Time, rank func() int) bool {
 	return false
 }
 
-// rank is this node's place among the voters.
+// rank returns this node's position among the voters, sorted by ID.
 func (n *Node) rank() int {
 	voters, err := raftView{n.raft}.voters()
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFollowersTimeOutInRankOrder: each once, a little later than the one before it, and not when
-// the leader is heard.
+// TestFollowersTimeOutInRankOrder checks that each follower times out once, slightly later than the
+// follower that ranks before it, and not while the leader sends heartbeats.
 func TestFollowersTimeOutInRankOrder(t *testing.T) {
 	for rank, want := range []time.Duration{time.Second, 1100 * time.Millisecond, 1200 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
@@ -18,7 +18,7 @@ func TestFollowersTimeOutInRankOrder(t *testing.T) {
 			heard := begin
 			var looks []time.Duration
 			for time.Since(begin) < 10*time.Second {
-				time.Sleep(50 * time.Millisecond) // a bubble's
+				time.Sleep(50 * time.Millisecond) // simulated time
 				if time.Since(begin) < 5*time.Second {
 					heard = time.Now()
 				}
@@ -33,12 +33,13 @@ func TestFollowersTimeOutInRankOrder(t *testing.T) {
 	}
 }
 
-// TestFirstCheckAfterSuspensionDoesNotTimeOut: the first look after a long pause says nothing.
+// TestFirstCheckAfterSuspensionDoesNotTimeOut checks that a process that was suspended gets time to
+// receive pending heartbeats.
 func TestFirstCheckAfterSuspensionDoesNotTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := silence{timeout: time.Second}
 		heard := time.Now()
-		time.Sleep(time.Minute) // a bubble's
+		time.Sleep(time.Minute) // simulated time
 		first := func() int { return 0 }
 		require.False(t, s.timedOut(heard, first))
 		require.False(t, s.timedOut(time.Now(), first), "a heartbeat had waited")

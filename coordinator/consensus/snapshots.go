@@ -15,14 +15,14 @@ import (
 	"minikv/internal/vfs"
 )
 
-// A snapshot is a folder:
+// A snapshot is a directory:
 //
-//	<index, 20 digits>-<term, 20 digits>-<made, ms>/
+//	<index, 20 digits>-<term, 20 digits>-<creation time, ms>/
 //	    META   sealed JSON, see snapshotDoc
-//	    db/    a store of its own, its tables hard links to those of the live one
+//	    db/    a complete database, whose tables are hard links to those of the live database
 //
-// It is made as "<id>.tmp" and renamed when all of it is durable. META.Size is the length of the
-// tar stream that carries db/.
+// It is created as "<id>.tmp" and renamed when all its files are durable. META.Size is the length
+// of the tar stream of db/.
 const (
 	snapshotMagic   = "mkvsnap\x01"
 	snapshotMeta    = "META"
@@ -32,22 +32,26 @@ const (
 	snapshotsRetain = 2
 )
 
-// snapshotStore is Raft's SnapshotStore.
+// snapshotStore implements raft.SnapshotStore with one directory for each snapshot.
 type snapshotStore struct {
-	fs        vfs.FS
-	dir       string
-	now       func() time.Time
-	mayCreate func() error // take another snapshot; nil: always
+	fs  vfs.FS
+	dir string
+	now func() time.Time
+	// mayCreate, if not nil, is called by Create, and can refuse the new snapshot by returning an
+	// error.
+	mayCreate func() error
 	// onDamage, if not nil, is called when a snapshot has failed its verification.
 	onDamage func()
 
-	mu   sync.Mutex // guards open and the folder's entries
+	mu sync.Mutex // guards open and the removal of snapshots
+	// the number of readers of each snapshot, by ID
 	open map[string]int
 }
 
 var _ raft.SnapshotStore = (*snapshotStore)(nil)
 
-// openSnapshots opens the folder and removes what a crash left half-made.
+// openSnapshots opens the snapshot directory, and removes incomplete snapshots that a crash left
+// behind.
 func openSnapshots(fs vfs.FS, dir string) (*snapshotStore, error) {
 	const op = "consensus.openSnapshots"
 	if err := vfs.MkdirAll(fs, dir, 0o700); err != nil {
@@ -67,7 +71,8 @@ func openSnapshots(fs vfs.FS, dir string) (*snapshotStore, error) {
 	return &snapshotStore{fs: fs, dir: dir, now: time.Now, open: map[string]int{}}, nil
 }
 
-// Create begins a snapshot. Raft's FSM fills it by checkpoint, or a leader's stream by Write.
+// Create begins a snapshot. Either the FSM fills the sink with a checkpoint, or Raft writes a
+// leader's tar stream to it.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64,
 	_ raft.Transport) (raft.SnapshotSink, error) {
 	const op = "consensus.snapshotStore.Create"
@@ -95,20 +100,21 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	return k, nil
 }
 
-// newID names a snapshot. It sorts behind those of the same entry, even if the clock has gone back.
+// newID returns the ID for a new snapshot. It sorts after the IDs of earlier snapshots with the
+// same index and term, even if the clock has gone back.
 func (s *snapshotStore) newID(index, term uint64) (string, error) {
 	ids, err := s.ids()
 	prefix, made := fmt.Sprintf("%020d-%020d-", index, term), s.now().UnixMilli()
 	for _, id := range ids {
 		if text, same := strings.CutPrefix(id, prefix); same {
-			earlier, _ := strconv.ParseInt(text, 10, 64) // 0 for a name that is not ours
+			earlier, _ := strconv.ParseInt(text, 10, 64) // 0 if the name is malformed
 			made = max(made, earlier+1)
 		}
 	}
 	return fmt.Sprint(prefix, made), err
 }
 
-// List gives the snapshots, newest first. Names sort as (index, term, time).
+// List returns the snapshots, newest first. Their IDs sort by index, term and creation time.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	ids, err := s.ids()
 	if err != nil {
@@ -125,7 +131,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return metas, nil
 }
 
-// ids are the names of complete snapshots, newest first.
+// ids returns the IDs of the complete snapshots that are not quarantined, newest first.
 func (s *snapshotStore) ids() ([]string, error) {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -139,7 +145,8 @@ func (s *snapshotStore) ids() ([]string, error) {
 	return names, nil
 }
 
-// newest is the last entry that the newest snapshot covers; 0 without any.
+// newest returns the last entry that the newest snapshot covers. It returns zeros if there is no
+// snapshot or the directory cannot be read.
 func (s *snapshotStore) newest() (index, term uint64) {
 	index, term, err := s.covered()
 	if err != nil {
@@ -148,7 +155,8 @@ func (s *snapshotStore) newest() (index, term uint64) {
 	return index, term
 }
 
-// covered is newest, as the snapshot's name says, and tells when that could not be read.
+// covered is like newest, but returns an error if the directory cannot be listed or the snapshot's
+// name cannot be parsed.
 func (s *snapshotStore) covered() (index, term uint64, err error) {
 	ids, err := s.ids()
 	if err != nil || len(ids) == 0 {
@@ -176,7 +184,7 @@ func (s *snapshotStore) readMetaIn(folder, id string) (*raft.SnapshotMeta, error
 	return m, nil
 }
 
-// setMembers replaces the group that a snapshot names.
+// setMembers replaces the Raft configuration in a snapshot's META file.
 func (s *snapshotStore) setMembers(id string, servers ...raft.Server) error {
 	m, err := s.readMeta(id)
 	if err != nil {
@@ -190,8 +198,8 @@ func (s *snapshotStore) setMembers(id string, servers ...raft.Server) error {
 	return writeSealed(s.fs, s.fs.PathJoin(s.dir, id, snapshotMeta), snapshotMagic, b)
 }
 
-// Open verifies a snapshot, so that damage does not spread, and streams it as tar. It stays until
-// the reader is closed.
+// Open verifies a snapshot, so that damage does not spread, and returns it as a tar stream. The
+// snapshot is not removed until the reader is closed.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	const op = "consensus.snapshotStore.Open"
 	s.mu.Lock()
@@ -236,8 +244,8 @@ func (r *snapshotReader) Close() error {
 	return err
 }
 
-// reap removes all but the newest snapshots, except those being read. A failure leaves
-// them for the next time.
+// reap removes all but the newest snapshotsRetain snapshots, except those that are being read.
+// After a failure, the next call tries again.
 func (s *snapshotStore) reap() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -252,7 +260,7 @@ func (s *snapshotStore) reap() {
 	}
 }
 
-// discard removes a damaged snapshot, unless it is being read.
+// discard removes a snapshot, unless it is being read.
 func (s *snapshotStore) discard(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -261,7 +269,8 @@ func (s *snapshotStore) discard(id string) {
 	}
 }
 
-// remove renames first, so that a crash never leaves half a snapshot under a good name.
+// remove deletes a snapshot. It renames the directory first, so that a crash never leaves a partial
+// snapshot under a valid name.
 func (s *snapshotStore) remove(id string) {
 	from, tmp := s.fs.PathJoin(s.dir, id), s.fs.PathJoin(s.dir, id+tmpSuffix)
 	if s.fs.Rename(from, tmp) == nil && vfs.SyncDir(s.fs, s.dir) == nil {
@@ -269,26 +278,26 @@ func (s *snapshotStore) remove(id string) {
 	}
 }
 
-// sink is a snapshot in the making.
+// sink is a raft.SnapshotSink: a snapshot that is being created.
 type sink struct {
 	s    *snapshotStore
 	tmp  string
 	meta raft.SnapshotMeta
-	in   *untar // when it comes as a stream
+	in   *untar // set if the snapshot arrives as a tar stream
 	done bool
 }
 
 var _ raft.SnapshotSink = (*sink)(nil)
 
-// ID is the name it will have.
+// ID returns the name that the snapshot has once it is complete.
 func (k *sink) ID() string { return k.meta.ID }
 
-// checkpoint lets f make the store, in a folder that does not exist yet.
+// checkpoint calls f to create the snapshot's database in dir, which does not exist yet.
 func (k *sink) checkpoint(f func(dir string) error) error {
 	return f(k.s.fs.PathJoin(k.tmp, snapshotDB))
 }
 
-// Write takes a tar stream.
+// Write extracts the next part of the snapshot's tar stream.
 func (k *sink) Write(p []byte) (int, error) {
 	if k.in == nil {
 		k.in = newUntar(k.s.fs, k.s.fs.PathJoin(k.tmp, snapshotDB))
@@ -317,7 +326,8 @@ func (k *sink) finish() error {
 			return err
 		}
 		k.in = nil
-		if err := verifyStore(fs, fs.PathJoin(k.tmp, snapshotDB)); err != nil { // older leaders send what they have
+		// Leaders that run an older release send a snapshot without verifying it.
+		if err := verifyStore(fs, fs.PathJoin(k.tmp, snapshotDB)); err != nil {
 			return err
 		}
 	}
@@ -339,7 +349,7 @@ func (k *sink) finish() error {
 	return vfs.SyncDir(fs, k.s.dir)
 }
 
-// Cancel drops it.
+// Cancel discards the incomplete snapshot.
 func (k *sink) Cancel() error {
 	if k.done {
 		return nil

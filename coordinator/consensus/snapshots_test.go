@@ -48,8 +48,8 @@ func hash(t testing.TB, n *Node) [32]byte {
 	return h
 }
 
-// leaderWithSnapshot is a node with some state, its newest snapshot as a stream, and the state's
-// hash.
+// leaderWithSnapshot runs and closes a node with some buckets. It returns the node's files, its
+// snapshot's metadata and tar stream, and the hash of its state.
 func leaderWithSnapshot(t testing.TB) (fs *vfs.Mem, meta *raft.SnapshotMeta, stream []byte, h [32]byte) {
 	t.Helper()
 	fs = vfs.NewMem()
@@ -75,8 +75,8 @@ func leaderWithSnapshot(t testing.TB) (fs *vfs.Mem, meta *raft.SnapshotMeta, str
 	return fs, meta, stream, h
 }
 
-// TestARestartNeedsNoRestore: the state covers the snapshot even though Raft counts entries
-// that never reach it.
+// TestARestartNeedsNoRestore checks that the state counts as covering the snapshot, although the
+// snapshot's index includes Raft entries that never reach the state machine.
 func TestARestartNeedsNoRestore(t *testing.T) {
 	fs, _, _, h := leaderWithSnapshot(t)
 	n := openNode(t, testOptions(t, fs.CrashClone(vfs.Survival{}), testDir))
@@ -89,14 +89,14 @@ func TestARestartNeedsNoRestore(t *testing.T) {
 	}
 }
 
-// TestCrashDuringSnapshotRestoreLosesNothing: a follower has stored a leader's snapshot and dies at
-// every step until its state is switched (I1).
+// TestCrashDuringSnapshotRestoreLosesNothing crashes a follower at every file operation between
+// storing a leader's snapshot and switching to the restored state (I1).
 func TestCrashDuringSnapshotRestoreLosesNothing(t *testing.T) {
 	_, meta, stream, h := leaderWithSnapshot(t)
 	mem := vfs.NewMem()
 	var mu sync.Mutex
 	var cuts []*vfs.Mem
-	complete := false // the sink is closed
+	complete := false // set once the sink is closed
 	inject := vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -146,8 +146,8 @@ func TestCrashDuringSnapshotRestoreLosesNothing(t *testing.T) {
 	}
 }
 
-// TestASnapshotBroughtTheLogIsBehind: the entries that the snapshot replaced are dropped,
-// so that the next fits.
+// TestLogOlderThanSnapshotIsDropped checks that a start drops a log that ends before the newest
+// snapshot, so that the next entry can be appended.
 func TestLogOlderThanSnapshotIsDropped(t *testing.T) {
 	_, meta, stream, h := leaderWithSnapshot(t)
 	fs := vfs.NewMem()
@@ -175,7 +175,8 @@ func TestLogOlderThanSnapshotIsDropped(t *testing.T) {
 	}
 }
 
-// TestALostLogIsNoticed: a state without a log or a snapshot is not a new node.
+// TestALostLogIsNoticed checks that a database without a log or a snapshot is not mistaken for a
+// new node.
 func TestALostLogIsNoticed(t *testing.T) {
 	fs, _, _, _ := leaderWithSnapshot(t)
 	for _, dir := range []string{logDir, snapshotDir} {
@@ -186,7 +187,8 @@ func TestALostLogIsNoticed(t *testing.T) {
 	}
 }
 
-// TestDamagedStreamsAreRefused: a cut, a flipped byte, a foreign name.
+// TestDamagedStreamsAreRefused checks that a sink refuses a tar stream that is truncated, has a
+// flipped bit, or names a file outside its directory.
 func TestDamagedStreamsAreRefused(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	for name, damage := range map[string]func([]byte) []byte{
@@ -211,7 +213,7 @@ func TestDamagedStreamsAreRefused(t *testing.T) {
 	}
 }
 
-// TestRetention keeps two snapshots, and those that are being read.
+// TestRetention checks that the store keeps the two newest snapshots, and any that are being read.
 func TestRetention(t *testing.T) {
 	fs := vfs.NewMem()
 	o := testOptions(t, fs, testDir)
@@ -251,7 +253,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// TestLogSizeTriggersSnapshot, and the log stays bounded.
+// TestLogSizeTriggersSnapshot checks that a snapshot is taken after SnapshotEveryBytes of log, and
+// that the number of trailing entries stays within its bounds.
 func TestLogSizeTriggersSnapshot(t *testing.T) {
 	fs := vfs.NewMem()
 	o := testOptions(t, fs, testDir)
@@ -270,8 +273,8 @@ func TestLogSizeTriggersSnapshot(t *testing.T) {
 	}
 }
 
-// TestSnapshotTriggerCountsBytesAcrossRestarts: a node that is stopped before it has written enough
-// takes one in the end, and a clean stop leaves nothing to apply again.
+// TestSnapshotTriggerCountsBytesAcrossRestarts checks that a node eventually takes a snapshot even
+// if no single run writes enough. It also checks that the applied state survives a clean stop.
 func TestSnapshotTriggerCountsBytesAcrossRestarts(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	o.SnapshotEveryBytes = 64 << 10
@@ -300,8 +303,8 @@ func TestSnapshotTriggerCountsBytesAcrossRestarts(t *testing.T) {
 	t.Fatal("the bytes of earlier lives do not count")
 }
 
-// TestAnUnknownLevelStopsEverything: nothing is applied after an entry that this program
-// does not understand.
+// TestAnUnknownLevelStopsEverything checks that nothing is applied, proposed or read after an entry
+// whose format level this release does not know.
 func TestAnUnknownLevelStopsEverything(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	var f fatals
@@ -310,7 +313,7 @@ func TestAnUnknownLevelStopsEverything(t *testing.T) {
 	awaitReady(t, n)
 	foundCluster(t, n)
 	before := hash(t, n)
-	fut := n.raft.Apply([]byte{0x08, 0x63}, time.Minute) // level 99
+	fut := n.raft.Apply([]byte{0x08, 0x63}, time.Minute) // an entry with format level 99
 	must(t, fut.Error())
 	if r := fut.Response().(entryResult); !errs.Is(r.err, errs.Unsupported) || f.n.Load() == 0 {
 		t.Fatalf("%v, %d fatal", r.err, f.n.Load())
@@ -331,7 +334,8 @@ func TestAnUnknownLevelStopsEverything(t *testing.T) {
 	}
 }
 
-// TestBootstrapSurvivesACrashAtEveryOperation of the very first start.
+// TestBootstrapSurvivesACrashAtEveryOperation checks that a node starts after a crash at any file
+// operation of its very first start.
 func TestBootstrapSurvivesACrashAtEveryOperation(t *testing.T) {
 	mem := vfs.NewMem()
 	var mu sync.Mutex

@@ -12,51 +12,55 @@ import (
 	"minikv/internal/vfs"
 )
 
-// spareName is the next segment in the making. It has no suffix that raft-wal knows.
+// spareName is the file that is prepared to become the next segment. raft-wal ignores it, because
+// it lacks the suffix of a segment.
 const spareName = "SPARE"
 
-// spares gives raft-wal segments that were filled with zeros before they are needed: on ext4,
-// an fdatasync into written blocks takes less than half of the time of one into reserved,
-// unwritten ones. The filling happens beside the appends; when it is not done in time, the
-// segment is made the ordinary way.
+// spares is a raft-wal VFS whose segments are filled with zeros before they are needed. On ext4, an
+// fdatasync of blocks that were written before takes less than half as long as one of blocks that
+// are only reserved. The spare is filled in the background. If it is not ready in time, the segment
+// is created in the ordinary way.
 //
-// There is always one, if the disk gives it: when others fill the disk to the last byte, deletes go
-// on into it.
+// A spare always exists if the disk has space for it, so deletes can still be logged when other
+// files fill the disk completely.
 //
-// A spare becomes a segment by a rename, which the segment's first Sync makes durable. Until
-// then a crash leaves the log without that file, as it may with a file that was created, and
-// raft-wal makes it anew.
+// A spare becomes a segment by a rename, which the segment's first Sync makes durable. A crash
+// before that leaves the log without the file, as it can for a newly created file, and raft-wal
+// creates the file again.
 type spares struct {
 	types.VFS
 	fs    vfs.FS
 	fatal func(error)
 
-	mu         sync.Mutex // guards what follows
-	size       uint64     // of the finished spare; 0: none
-	busy       bool       // one is being filled
+	mu         sync.Mutex // guards the fields below
+	size       uint64     // the size of the finished spare, or 0 if there is none
+	busy       bool       // a spare or the first segment is being filled
 	closed     bool
-	createdAny bool // a segment was made in this process
+	createdAny bool // a segment was created, or a spare begun, since the log was opened
 	wg         sync.WaitGroup
 
-	filled chan struct{} // holds one when a spare was finished
-	stop   chan struct{} // closed with ended
+	filled chan struct{} // capacity 1; receives a value when a spare is finished
+	stop   chan struct{} // closed by the method close
 }
 
 const (
-	spareRetryDelay = time.Second     // rest after a spare could not be made
-	spareWait       = 3 * time.Second // of an append; less than a hang that ends the process
+	spareRetryDelay = time.Second // the pause after a failed attempt to create a spare
+	// spareWait is how long an append waits for a spare on a full disk. It is less than appendHangMax,
+	// after which the process ends.
+	spareWait = 3 * time.Second
 )
 
-// withHeadroom adds room for the last append of a segment, which goes beyond its size, and for its
-// index.
+// withHeadroom adds space to a segment's size for its last append, which exceeds that size, and for
+// its index.
 func withHeadroom(size uint64) uint64 { return size + size/16 }
 
 func newSpares(v types.VFS, fs vfs.FS, fatal func(error)) *spares {
 	return &spares{VFS: v, fs: fs, fatal: fatal, filled: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
-// isZeros says whether a spare is as it should be: a crash may have undone the rename of one that
-// was written to.
+// isZeros reports whether the file has the given size and contains only zeros. An existing spare
+// must be checked, because a crash may have undone the rename of a spare that was already written
+// to.
 func isZeros(fs vfs.FS, name string, size uint64) bool {
 	st, err := fs.Stat(name)
 	if err != nil || uint64(st.Size()) != size {
@@ -77,7 +81,7 @@ func isZeros(fs vfs.FS, name string, size uint64) bool {
 	return true
 }
 
-// Create makes a segment, and begins to fill the next spare.
+// Create creates a segment, from the spare if one is ready, and begins to fill the next spare.
 func (s *spares) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	size = withHeadroom(size)
 	ready := s.take(size)
@@ -98,7 +102,7 @@ func (s *spares) Create(dir, name string, size uint64) (types.WritableFile, erro
 	return f, err
 }
 
-// take gives the finished spare away.
+// take claims the finished spare, and reports whether there was one of the given size.
 func (s *spares) take(size uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,7 +113,8 @@ func (s *spares) take(size uint64) bool {
 	return true
 }
 
-// await waits for the spare on a full disk, where a snapshot may give back some room.
+// await waits up to spareWait for a spare and claims it. It is called on a full disk, where a
+// snapshot may soon free some space.
 func (s *spares) await(size uint64) bool {
 	late := time.NewTimer(spareWait)
 	defer late.Stop()
@@ -134,15 +139,15 @@ func (s *spares) createSegment(ready bool, dir, name string, size uint64) (types
 		return nil, &os.PathError{Op: "create", Path: full, Err: os.ErrExist}
 	}
 	if err := s.fs.Rename(s.fs.PathJoin(dir, spareName), full); vfs.IsNotExist(err) {
-		return s.VFS.Create(dir, name, size) // somebody has deleted the spare, which holds no data
+		return s.VFS.Create(dir, name, size) // the spare was deleted, which is harmless since it holds no data
 	} else if err != nil {
 		return nil, err
 	}
 	return s.VFS.OpenWriter(dir, name)
 }
 
-// fillFirst fills the first segment of an empty folder beside everything else, and
-// then the next spare.
+// fillFirst fills the first segment of a new log with zeros in the background, and then begins the
+// next spare.
 func (s *spares) fillFirst(f types.WritableFile, dir string, size uint64) types.WritableFile {
 	first := newFirstSegment(f)
 	s.mu.Lock()
@@ -163,8 +168,9 @@ func (s *spares) fillFirst(f types.WritableFile, dir string, size uint64) types.
 	return first
 }
 
-// fillLater makes a spare beside everything else after a while, unless there is one, also of an
-// earlier process, and tries for as long as the disk does not give it.
+// fillLater creates a spare in the background after the given delay, unless one is ready or being
+// filled. It reuses a valid spare from an earlier process, and retries after errors until the log
+// is closed.
 func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,7 +203,7 @@ func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
 	})
 }
 
-// sleep waits, and says whether to go on.
+// sleep waits for d, and returns false if the log is closed first.
 func (s *spares) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -209,7 +215,7 @@ func (s *spares) sleep(d time.Duration) bool {
 	}
 }
 
-// fill makes the spare. A failure, such as a full disk, only means that there is none.
+// fill creates the spare file. A failure, such as a full disk, only means that there is no spare.
 func (s *spares) fill(name string, size uint64) error {
 	f, err := vfs.OpenFile(s.fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -237,7 +243,7 @@ func (s *spares) stopped() error {
 	return nil
 }
 
-// close ends the filling and waits for it.
+// close stops the background filling and waits for it to end.
 func (s *spares) close() {
 	s.mu.Lock()
 	if !s.closed {

@@ -14,8 +14,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestLogUsesItsSpareOnAFullDisk when the disk is full, also after a restart, and waits a moment
-// for room when that is used up.
+// TestLogUsesItsSpareOnAFullDisk checks that the log continues in its spare segment when the disk
+// is full, even after a restart, and waits briefly for space once the spare is used up.
 func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
@@ -32,7 +32,7 @@ func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 		next := uint64(1)
 		for range 3 {
 			s := openTestLog(t, fs)
-			time.Sleep(2 * firstFillAfter) // the spare is made
+			time.Sleep(2 * firstFillAfter) // wait until the spare is filled
 			synctest.Wait()
 			full.Store(true)
 			segments := len(s.meta.doc.Segments)
@@ -47,7 +47,9 @@ func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 			for range 50 {
 				appendEntries(t, s, next, next)
 				next++
-				s.filer.awaitRotation() // whoever waits for a lock of the log keeps a bubble's time from passing
+				// Wait here, because a goroutine that blocks on the log's mutex would keep synctest's clock
+				// from advancing.
+				s.filer.awaitRotation()
 			}
 			must(t, s.Close())
 		}
@@ -59,7 +61,7 @@ func TestLogContinuesWithoutItsDeletedSpare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		s := openTestLog(t, mem)
-		time.Sleep(2 * firstFillAfter) // the spare is made
+		time.Sleep(2 * firstFillAfter) // wait until the spare is filled
 		synctest.Wait()
 		must(t, mem.Remove(mem.PathJoin(testLogDir, spareName)))
 		last := uint64(0)
@@ -73,7 +75,8 @@ func TestLogContinuesWithoutItsDeletedSpare(t *testing.T) {
 	})
 }
 
-// TestFillingFirstSegmentPreservesEntries beside what is appended to it, which stays as it is.
+// TestFillingFirstSegmentPreservesEntries checks that filling the first segment with zeros does not
+// overwrite entries that are appended before or during the filling.
 func TestFillingFirstSegmentPreservesEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -89,7 +92,8 @@ func TestFillingFirstSegmentPreservesEntries(t *testing.T) {
 	})
 }
 
-// badSync is a file whose first sync fails, as the system tells it: once.
+// badSync is a file whose first sync fails and whose later syncs succeed, because the kernel
+// reports a write error only once.
 type badSync struct {
 	types.WritableFile
 	failed bool
@@ -105,7 +109,8 @@ func (f *badSync) Sync() error {
 	return errors.New("input/output error")
 }
 
-// TestFirstSegmentSyncErrorIsSticky: what failed may be what an append had just written.
+// TestFirstSegmentSyncErrorIsSticky checks that a failed sync during the filling also fails later
+// syncs, since the lost data may be an entry that was just appended.
 func TestFirstSegmentSyncErrorIsSticky(t *testing.T) {
 	f := newFirstSegment(&badSync{})
 	_, err := f.WriteAt([]byte("an entry"), 0)

@@ -10,15 +10,16 @@ import (
 	"minikv/internal/errs"
 )
 
-// transferTimeout bounds the handing over of leadership.
+// transferTimeout bounds a leadership transfer.
 const transferTimeout = 3 * time.Second
 
-// transferRetryDelay is how soon it is tried again while Raft has not let go of the attempt before.
+// transferRetryDelay is the pause before a transfer is retried while Raft still considers the
+// previous attempt to be in progress.
 const transferRetryDelay = 5 * time.Millisecond
 
-// StepDown hands leadership to another voter, if this node leads and there is one that can be
-// reached; it waits for some seconds at most. Raft proposes the one that has most of the log, which
-// may have gone a moment ago: then the others are asked.
+// StepDown transfers leadership to another voter, if this node is the leader and another voter is
+// reachable. It waits at most transferTimeout. Raft first chooses the voter with the longest log.
+// That voter may have just gone down, so StepDown then tries each voter in turn.
 func (n *Node) StepDown() error {
 	const op = "consensus.StepDown"
 	if !n.Leads() || n.alone() {
@@ -26,7 +27,9 @@ func (n *Node) StepDown() error {
 	}
 	until := time.Now().Add(transferTimeout)
 	err := n.transfer(until, func() raft.Future { return n.raft.LeadershipTransfer() })
-	reached := false // by the attempt above it is not known who: it may end without a word of one that is gone
+	// The attempt above does not count as reaching a voter. Its target is unknown, and its error may
+	// not reveal that the target is down.
+	reached := false
 	servers, _ := n.configuration()
 	for _, s := range servers {
 		if err == nil || !n.Leads() {
@@ -40,7 +43,7 @@ func (n *Node) StepDown() error {
 	switch {
 	case err == nil || !n.Leads():
 		return nil
-	case !reached: // nobody is there; watchPeers tells that
+	case !reached: // no voter is reachable, which watchPeers logs
 		return nil
 	case errors.Is(err, errTimedOut):
 		return errs.E(op, errs.Timeout, "no voter took over")
@@ -48,7 +51,8 @@ func (n *Node) StepDown() error {
 	return errs.Wrap(op, err)
 }
 
-// transfer tries once. Raft answers an attempt a moment before the next may begin.
+// transfer makes one attempt to transfer leadership. It retries while a transfer is in progress,
+// because Raft completes the previous attempt's future slightly before it accepts a new attempt.
 func (n *Node) transfer(until time.Time, f func() raft.Future) error {
 	for {
 		err := n.waitFuture(time.Until(until), f)
@@ -63,8 +67,8 @@ func (n *Node) transfer(until time.Time, f func() raft.Future) error {
 	}
 }
 
-// isTransferUnreachable says that a transfer failed since the voter that was to lead could not be
-// reached. Raft tells it as text.
+// isTransferUnreachable reports whether a leadership transfer failed because its target could not
+// be reached. Raft reveals that only in the text of the error.
 func isTransferUnreachable(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), "failed to make TimeoutNow RPC to ")
 }

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// blockedTransferTransport is one whose word to take over reaches nobody, and is not refused
-// either, until it is released.
+// blockedTransferTransport is a transport whose TimeoutNow requests block until released is closed,
+// and then fail.
 type blockedTransferTransport struct {
 	*raft.InmemTransport
 	released chan struct{}
@@ -21,13 +21,14 @@ func (h blockedTransferTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, 
 	return errors.New("released")
 }
 
-// TestStepDownIgnoresVotersKnownToBeDown, be it that Raft gave up on them before it saw it: on a
-// machine that stood still, the time for an attempt and the lease end in one moment. Of voters that
-// are there, it is told.
+// TestStepDownIgnoresVotersKnownToBeDown checks that StepDown returns nil if all other voters are
+// marked as down, even though the transfer only times out. On a machine that was suspended, the
+// transfer's timeout and the lease expire together. If a voter is up, StepDown must return the
+// error.
 func TestStepDownIgnoresVotersKnownToBeDown(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	for _, gone := range []int{1, 2} {
-		const attempts = 20 // a leader that stands still too long leads no more
+		const attempts = 20 // retries, because a leader that stalls too long loses leadership
 		for i := 0; ; i++ {
 			leader, others := leaderWithBlockedTransfer(t)
 			for _, n := range others[:gone] {
@@ -45,7 +46,8 @@ func TestStepDownIgnoresVotersKnownToBeDown(t *testing.T) {
 	}
 }
 
-// leaderWithBlockedTransfer leads a group of three, and its word to take over is held.
+// leaderWithBlockedTransfer starts a group of three voters, whose leader's TimeoutNow requests
+// block.
 func leaderWithBlockedTransfer(t *testing.T) (leader *Node, others []*Node) {
 	t.Helper()
 	g := newGroup()
@@ -68,6 +70,6 @@ func leaderWithBlockedTransfer(t *testing.T) (leader *Node, others []*Node) {
 		awaitApplied(t, n, leader.Status().AppliedIndex)
 		must(t, leader.Promote(Member{ID: string(n.ID()), Address: string(n.ID())}))
 	}
-	t.Cleanup(func() { close(released) }) // before the nodes end
+	t.Cleanup(func() { close(released) }) // runs before the nodes are closed
 	return leader, others
 }

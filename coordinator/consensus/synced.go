@@ -9,15 +9,15 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The file SYNCED names the last entry that was synced. Without it, damage at the end of the log
+// The file SYNCED records the last entry that was synced. Without it, damage at the end of the log
 // would look like a torn write. It is overwritten after the sync of each batch, before the batch is
 // acknowledged, and is itself synced only once a second. After a power failure it may therefore be
-// behind, but it is never ahead. A file that does not fit is ignored.
+// behind the log, but it is never ahead. A malformed file is ignored.
 //
 //	| "mkvsync", 1 | id of the segment, 8 bytes BE | index, 8 bytes BE | CRC32C of all before, BE |
 //
-// raft-wal starts a new segment when it cuts off the end of the log, so what the file says of the
-// last segment stays true, also if a release that does not know the file has run in between.
+// raft-wal starts a new segment when it truncates the end of the log. A mark for the tail segment
+// therefore stays true, even if a release that does not know SYNCED has run in between.
 const (
 	syncedName  = "SYNCED"
 	syncedMagic = "mkvsync\x01"
@@ -34,10 +34,10 @@ func readSynced(fs vfs.FS, dir string) syncedMark {
 	return syncedMark{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-// syncedFile writes SYNCED. A failure only leaves the mark behind, so it does not fail the batch.
-// The next sync returns it.
+// syncedFile writes the file SYNCED. A failed write only leaves the mark behind the log, so it does
+// not fail the batch. The next call of sync returns the error.
 type syncedFile struct {
-	f       vfs.File // nil: it could not be opened
+	f       vfs.File // nil if the file could not be opened
 	openErr error
 	dirty   atomic.Bool
 	failure atomic.Pointer[error]

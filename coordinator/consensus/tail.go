@@ -12,27 +12,30 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The crash argument for the tail segment. raft-wal writes a batch with one write and one sync, and
-// the next batch only after that sync. So a crash leaves whole batches and at most one torn batch
-// behind them. Left alone, four things go wrong at the next start:
+// This file repairs the tail segment after a crash. raft-wal writes a batch with one write and one
+// sync, and writes the next batch only after that sync. A crash therefore leaves complete batches,
+// followed by at most one torn batch. Without a repair, four things can go wrong at the next start:
 //
-//  1. Bytes of the torn batch stay behind the end; later batches can line up with its frames and make them part of the log.
-//  2. A torn batch that held the index leaves the segment "sealed" without entries, and every append is refused.
-//  3. A whole batch that held the index, when the crash came before the rotation, does the same.
-//  4. A batch that a killed process had not synced passes for durable.
+//  1. Bytes of the torn batch remain after the end of the log. Later batches can line up with its
+//     frames and make them part of the log.
+//  2. A torn batch that held the segment's index leaves the segment "sealed" without entries, and
+//     every append is refused.
+//  3. A complete batch that held the index has the same effect if the crash came before the
+//     rotation.
+//  4. A batch that a killed process had not synced is treated as durable.
 //
-// repairTail runs before raft-wal opens the log. It zeroes what is behind the last whole batch
-// (1, 2), completes the rotation (3) and syncs (4). It first makes sure that it zeroes no entry
-// that was synced: see checkSegment.
+// repairTail runs before raft-wal opens the log. It zeroes everything after the last complete batch
+// (1, 2), completes the rotation (3) and syncs the segment (4). It first makes sure, with
+// checkSegment, that it zeroes no entry that was synced.
 
 // checkSegment reads a segment, and returns errs.Corrupt if it lacks an entry that was synced. A
-// sealed segment must reach its last entry. For the tail, there are three witnesses: a later batch,
-// the file SYNCED, and the index that META records at a clean stop. synced is the highest entry
-// that they name.
+// sealed segment must contain its last entry. For the tail, three sources show that an entry was
+// synced: a later batch, the file SYNCED, and the index that META records at a clean stop. synced
+// is the highest index among them.
 func checkSegment(fs vfs.FS, dir string, info types.SegmentInfo, certified uint64, mark syncedMark) (s *segmentScan, synced uint64, err error) {
 	name := fs.PathJoin(dir, segment.FileName(info))
 	s, err = readSegment(fs, name, info.BaseIndex)
-	if err == nil && s.synced > s.last() { // a running coordinator may have overtaken the read
+	if err == nil && s.synced > s.last() { // a running coordinator may have appended during the read
 		if again, err := readSegment(fs, name, info.BaseIndex); err == nil && again.end > s.end {
 			s.synced = s.last()
 		}
@@ -46,14 +49,15 @@ func checkSegment(fs vfs.FS, dir string, info types.SegmentInfo, certified uint6
 	}
 	switch {
 	case vfs.IsNotExist(err) && synced <= s.last():
-		return s, synced, nil // a crash came between naming the segment and creating it
+		// A crash came after META listed the segment and before its file was created.
+		return s, synced, nil
 	case err == nil && synced > s.last():
 		err = errs.E("", errs.Corrupt, "entry %d of the Raft log, at byte %d, cannot be read, but entries up to %d were synced", s.last()+1, s.end, synced)
 	}
 	return s, synced, err
 }
 
-// repairTail makes the unsealed segment ready for raft-wal.
+// repairTail prepares the unsealed tail segment for raft-wal after a possible crash.
 func repairTail(fs vfs.FS, dir string, m *walMeta) error {
 	segments := m.doc.Segments
 	if len(segments) == 0 {
@@ -74,8 +78,8 @@ func repairTail(fs vfs.FS, dir string, m *walMeta) error {
 	return m.rotateTail(s.last(), s.indexStart)
 }
 
-// rotateTail seals the tail and names its successor, which raft-wal makes when it does not find the
-// file.
+// rotateTail marks the tail segment as sealed in META and adds its successor. raft-wal creates the
+// successor's file when it finds it missing.
 func (m *walMeta) rotateTail(last, indexStart uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +95,7 @@ func (m *walMeta) rotateTail(last, indexStart uint64) error {
 	return m.replaceLocked(next)
 }
 
-// zeroTornTail overwrites what follows the whole batches, and syncs the segment.
+// zeroTornTail overwrites everything after the complete batches with zeros, and syncs the segment.
 func zeroTornTail(fs vfs.FS, name string, s *segmentScan) error {
 	f, err := vfs.OpenFile(fs, name, os.O_RDWR, 0)
 	if err != nil {

@@ -14,20 +14,21 @@ import (
 	"minikv/internal/vfs"
 )
 
-// A store's folder as a tar stream: its files in order, then one named "CRC32C" with 8 hexadecimal
-// digits over the names and contents of those before. Pebble's folders are flat. The length follows
-// from the files' sizes alone, since every header is one plain USTAR block.
+// A database's directory is sent as a tar stream. It has the files in sorted order, followed by a
+// file "CRC32C" with 8 hexadecimal digits, the checksum of the names and contents of the other
+// files. Pebble's directories have no subdirectories. The stream's length follows from the file
+// sizes alone, since every header is one plain USTAR block.
 const (
 	tarBlock     = 512
 	tarSumName   = "CRC32C"
 	tarSumLen    = 8
 	tarNameMax   = 100
 	tarFilesMax  = 1 << 20
-	tarFileMax   = 8<<30 - 1 // the largest size in a plain header
+	tarFileMax   = 8<<30 - 1 // the largest file size that a USTAR header can hold
 	tarCopyBytes = 256 << 10
 )
 
-// dirFiles are the names of the files in dir, in order.
+// dirFiles returns the sorted names of the files in dir.
 func dirFiles(fs vfs.FS, dir string) ([]string, error) {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -57,7 +58,7 @@ func tarSize(fs vfs.FS, dir string) (int64, error) {
 	return total, nil
 }
 
-// tarDir streams dir. Closing the reader ends the goroutine that reads the files.
+// tarDir returns dir as a tar stream. Closing the reader ends the goroutine that reads the files.
 func tarDir(fs vfs.FS, dir string) (io.ReadCloser, error) {
 	names, err := dirFiles(fs, dir)
 	if err != nil {
@@ -123,11 +124,12 @@ func tarFile(fs vfs.FS, dir, name string, t *tar.Writer, sum io.Writer, buf []by
 	return err
 }
 
-// untar writes a stream into a new folder, synced when Close returns nil.
+// untar extracts the tar stream that is written to it into a new directory. The files are synced
+// when Close returns nil.
 type untar struct {
 	w    *io.PipeWriter
 	done chan struct{}
-	err  error // once done
+	err  error // valid once done is closed
 }
 
 func newUntar(fs vfs.FS, dir string) *untar {
@@ -136,28 +138,28 @@ func newUntar(fs vfs.FS, dir string) *untar {
 	go func() {
 		defer close(u.done)
 		u.err = readTar(fs, dir, r)
-		r.CloseWithError(u.err) // a writer sees why
+		r.CloseWithError(u.err) // so that Write returns the error
 	}()
 	return u
 }
 
 func (u *untar) Write(p []byte) (int, error) { return u.w.Write(p) }
 
-// Close ends the stream and says whether it was whole.
+// Close ends the stream, and returns an error if it was incomplete or could not be extracted.
 func (u *untar) Close() error {
 	u.w.Close()
 	<-u.done
 	return u.err
 }
 
-// Abort ends it whatever is missing.
+// Abort ends the extraction, whether or not the stream is complete.
 func (u *untar) Abort() {
 	u.w.CloseWithError(errs.E("consensus.untar", errs.Canceled, "the snapshot was aborted"))
 	<-u.done
 }
 
-// readTar fills dir, which must not exist, from a stream and reads the stream to its end. The
-// folder and its files are synced; the folder's own name is left to the caller.
+// readTar extracts a tar stream into dir, which must not exist, and reads the stream to its end. It
+// syncs the directory and its files. The caller must sync the parent directory.
 func readTar(fs vfs.FS, dir string, r io.Reader) error {
 	const op = "consensus.readTar"
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
@@ -171,7 +173,9 @@ func readTar(fs vfs.FS, dir string, r io.Reader) error {
 		if err == io.EOF || err == io.ErrUnexpectedEOF || err == tar.ErrHeader {
 			return errs.WrapKind(op, errs.Corrupt, notEOF(err))
 		}
-		if err != nil { // of whatever is read from, which may be a file of ours
+		// An I/O error of the source, which may be a local file, does not mean that the snapshot is
+		// corrupt.
+		if err != nil {
 			return errs.Wrap(op, err)
 		}
 		if h.Name == tarSumName {

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/tracing"
 )
 
-// entryTrace records the spans of a log entry that has sampled commands. Nothing of it enters the
+// entryTrace records the spans of a log entry that has sampled commands. No tracing data enters the
 // log. A nil entryTrace does nothing.
 type entryTrace struct {
 	members  []tracing.Span
@@ -18,7 +18,8 @@ type entryTrace struct {
 	bytes    int64
 }
 
-// traceEntry is called just before a group is proposed as an entry of so many bytes.
+// traceEntry starts to trace a group just before it is proposed as an entry of the given size. It
+// returns nil if no command of the group is sampled.
 func traceEntry(group []*proposal, bytes int) *entryTrace {
 	var t *entryTrace
 	for _, q := range group {
@@ -34,7 +35,8 @@ func traceEntry(group []*proposal, bytes int) *entryTrace {
 	return t
 }
 
-// end is called when the entry's future is done, and before the commands get their results.
+// end records the entry's spans. It is called when the entry's future is done, before the commands
+// get their results.
 func (t *entryTrace) end(f applyFuture, err error, appends *appendTimes) {
 	if t == nil {
 		return
@@ -69,7 +71,8 @@ type appendTime struct {
 	start, end  time.Time
 }
 
-// add notes an append that began at start, which is zero while tracing is off.
+// add records an append that began at start and has just finished. It does nothing if start is
+// zero, as it is while tracing is off.
 func (a *appendTimes) add(logs []*raft.Log, start time.Time) {
 	if start.IsZero() || len(logs) == 0 {
 		return
@@ -80,7 +83,8 @@ func (a *appendTimes) add(logs []*raft.Log, start time.Time) {
 	a.next = (a.next + 1) % len(a.recent)
 }
 
-// find returns the latest append of an entry, or zero times.
+// find returns the latest append that contained the entry at index, or the zero value if there is
+// no record of one.
 func (a *appendTimes) find(index uint64) (found appendTime) {
 	if a == nil {
 		return found

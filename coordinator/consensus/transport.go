@@ -6,14 +6,15 @@ import (
 	"minikv/internal/errs"
 )
 
-// NewEmbeddedTransport is the transport of a single voter: no network.
+// NewEmbeddedTransport returns an in-memory transport for a single voter, which needs no network.
 func NewEmbeddedTransport(addr raft.ServerAddress) raft.Transport {
 	_, t := raft.NewInmemTransport(addr)
 	return t
 }
 
-// assertWrapped checks at every start what a wrapper may silently lose: pre-vote, the guards of
-// messages, and consecutive indexes.
+// assertWrapped checks, at every start, the properties that a wrapper could silently lose: that the
+// transport supports pre-vote, that it is a safeTransport, and that the log store requires
+// consecutive indexes.
 func assertWrapped(t raft.Transport, l raft.LogStore) error {
 	const op = "consensus.assertWrapped"
 	if _, ok := t.(raft.WithPreVote); !ok {

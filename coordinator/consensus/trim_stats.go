@@ -2,8 +2,8 @@ package consensus
 
 import "minikv/coordinator/meta"
 
-// fromMachine calls f with the state machine. It never waits, and returns the zero value while the
-// node is closed or restores a snapshot.
+// fromMachine calls f with the state machine. It never blocks, and returns the zero value if the
+// node is closed or is restoring a snapshot.
 func fromMachine[T any](s *state, f func(*meta.Machine) T) (result T) {
 	if !s.mu.TryRLock() {
 		return result
@@ -15,13 +15,16 @@ func fromMachine[T any](s *state, f func(*meta.Machine) T) (result T) {
 	return f(s.machine)
 }
 
-// TakeWrites is that of meta.Machine. It may return nil.
+// TakeWrites calls meta.Machine.TakeWrites. It returns nil if the node is closed or is restoring a
+// snapshot.
 func (n *Node) TakeWrites() meta.Writes { return fromMachine(n.state, (*meta.Machine).TakeWrites) }
 
-// LastChangeMs is that of meta.Machine, or 0.
+// LastChangeMs calls meta.Machine.LastChangeMs. It returns 0 if the node is closed or is restoring
+// a snapshot.
 func (n *Node) LastChangeMs() int64 { return fromMachine(n.state, (*meta.Machine).LastChangeMs) }
 
-// Overcount is that of meta.Machine, or 0.
+// Overcount calls meta.Machine.Overcount. It returns 0 if the node is closed or is restoring a
+// snapshot.
 func (n *Node) Overcount(rows int) (bytes uint64, err error) {
 	err = fromMachine(n.state, func(m *meta.Machine) (err error) {
 		bytes, err = m.Overcount(rows)

@@ -11,17 +11,18 @@ import (
 	"minikv/internal/vfs"
 )
 
-// unindexed reads a sealed segment that has no index, because it was the tail when the log was cut
-// short in it. Its frames are found by walking through it once.
+// unindexed reads a sealed segment that has no index, because it was the tail when the log was
+// truncated or was sealed early. The offsets of its entries are found by scanning the file once.
 type unindexed struct {
 	f       vfs.File
 	info    types.SegmentInfo
-	offsets []int64 // of the entries' frames, from BaseIndex on
+	offsets []int64 // the offset of each entry's frame, starting at BaseIndex
 }
 
 var _ types.SegmentReader = (*unindexed)(nil)
 
-// openUnindexed refuses a segment that lacks entries that it should have.
+// openUnindexed opens a sealed segment without an index. It returns errs.Corrupt if the segment
+// lacks any of the entries that info lists.
 func openUnindexed(fs vfs.FS, dir string, info types.SegmentInfo) (types.SegmentReader, error) {
 	const op = "consensus.openUnindexed"
 	name := fs.PathJoin(dir, segment.FileName(info))
@@ -39,7 +40,7 @@ func openUnindexed(fs vfs.FS, dir string, info types.SegmentInfo) (types.Segment
 	return u, nil
 }
 
-// GetLog reads the bytes of an entry.
+// GetLog returns the encoded entry at index.
 func (u *unindexed) GetLog(index uint64) (*types.PooledBuffer, error) {
 	if index < u.info.MinIndex || index > u.info.MaxIndex {
 		return nil, types.ErrNotFound

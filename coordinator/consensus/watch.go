@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// broadcast wakes whoever waits for a change.
+// broadcast wakes all goroutines that wait for a change.
 type broadcast struct {
 	mu sync.Mutex
 	ch chan struct{}
@@ -19,7 +19,7 @@ type broadcast struct {
 
 func newBroadcast() *broadcast { return &broadcast{ch: make(chan struct{})} }
 
-// changed is closed at the next change.
+// changed returns a channel that is closed by the next call of notify.
 func (w *broadcast) changed() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -33,11 +33,12 @@ func (w *broadcast) notify() {
 	w.ch = make(chan struct{})
 }
 
-// Changed is closed when leadership or readiness next changes. Take it before asking Ready.
+// Changed returns a channel that is closed when leadership or readiness next changes. Call it
+// before Ready, so that no change is missed.
 func (n *Node) Changed() <-chan struct{} { return n.leadership.changed() }
 
-// watchLeadership drains NotifyCh, which Raft's main loop blocks on, and runs the barrier of each
-// term this node leads.
+// watchLeadership drains NotifyCh, on which Raft's main loop would otherwise block, and runs a
+// barrier for each term in which this node is the leader.
 func (n *Node) watchLeadership() {
 	var barriers sync.WaitGroup
 	defer barriers.Wait()
@@ -56,8 +57,8 @@ func (n *Node) watchLeadership() {
 	}
 }
 
-// barrier waits until everything before this term is applied here; it tries again
-// while the term is ours.
+// barrier waits until this node has applied all entries from before the current term, and then
+// marks it ready for reads. It retries as long as the node is the leader of that term.
 func (n *Node) barrier() {
 	term := n.raft.CurrentTerm()
 	ours := func() bool { return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term }
@@ -69,13 +70,13 @@ func (n *Node) barrier() {
 		case <-n.stop:
 			return
 		}
-		// The same term before and after: the barrier was an entry of that term.
+		// If the term is the same before and after the barrier, the barrier was an entry of that term.
 		if err == nil && ours() {
 			n.reads.setReady(term)
 			n.leadership.notify()
 			return
 		}
-		if !ours() { // Raft has told why
+		if !ours() { // Raft has already logged why the term ended
 			n.opts.Log.Debug("the term ended before its barrier", zap.Uint64("term", term), zap.Error(err))
 			return
 		}
@@ -88,8 +89,9 @@ func (n *Node) barrier() {
 	}
 }
 
-// watchLogSize takes a snapshot after every so many bytes of log, those of earlier processes
-// included, and keeps a bounded number of bytes behind it.
+// watchLogSize takes a snapshot whenever SnapshotEveryBytes of log have accumulated, including
+// entries from before a restart. It also limits the size of the trailing entries that stay in the
+// log.
 func (n *Node) watchLogSize() {
 	t := time.NewTicker(watchEvery)
 	defer t.Stop()
@@ -109,12 +111,13 @@ func (n *Node) watchLogSize() {
 		if err := n.Snapshot(context.Background()); err != nil {
 			n.opts.Log.Warn("a snapshot failed", zap.Error(err))
 		}
-		// After a failure too: the next attempt comes after as many bytes again, not at once.
+		// The count is reset after a failure too, so that the next attempt is not immediate.
 		inherited, lastBytes, lastIndex = 0, lastBytes+bytes-inherited, index
 	}
 }
 
-// setTrailing bounds the entries that stay behind a snapshot by the mean size of the latest.
+// setTrailing sets how many entries stay in the log after a snapshot. It aims at trailingBytes,
+// using the mean size of the latest entries.
 func (n *Node) setTrailing(bytes, entries uint64) {
 	keep := uint64(trailingEntriesMax)
 	if entries > 0 {
@@ -129,8 +132,8 @@ func (n *Node) setTrailing(bytes, entries uint64) {
 	}
 }
 
-// Snapshot takes one now, and goes on when ctx has ended: on a full disk it may take until there is
-// room. Nothing new to take is no error.
+// Snapshot takes a snapshot now. If ctx ends first, Snapshot returns but the snapshot continues,
+// since on a full disk it may have to wait for space. It returns nil if there are no new entries.
 func (n *Node) Snapshot(ctx context.Context) error {
 	if err := n.takeSnapshot(ctx); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
@@ -150,30 +153,34 @@ func (n *Node) takeSnapshot(ctx context.Context) error {
 	}
 }
 
-// Status is what operators want to know of a node.
+// Status describes a node for operators.
 type Status struct {
 	ID            string
 	State         string // Leader, Follower, Candidate, Shutdown
-	Leader        string // id; empty: unknown
+	Leader        string // the leader's ID, or empty if it is unknown
 	Term          uint64
 	CommitIndex   uint64
-	AppliedIndex  uint64   // in the state machine
-	LastIndex     uint64   // in the log
-	SnapshotIndex uint64   // newest
-	LogBytes      uint64   // appended since the start
-	FailedWrites  uint64   // failed flushes and compactions of the state and writes of SYNCED, since the start
-	Proposed      uint64   // commands put into entries here, since the start
-	Queued        uint64   // commands that wait to be put into an entry
-	InFlight      uint64   // commands in entries that are not decided yet
-	Unknown       uint64   // commands in entries that ended without anyone knowing whether they will take effect, since the start
-	Entries       uint64   // that they went in
-	Reads         uint64   // asked here, since the start
-	ReadRounds    uint64   // of questions to the other voters
-	KeptFrom      uint64   // from this entry on it has committed ones that the leader lacks; 0: none
-	Digests       []Digest // of the state machine, for comparing coordinators; the newest first
+	AppliedIndex  uint64 // the newest entry in the state machine
+	LastIndex     uint64 // the newest entry in the log
+	SnapshotIndex uint64 // the index of the newest snapshot
+	LogBytes      uint64 // bytes appended to the log since the start
+	// FailedWrites counts the failed flushes and compactions of the state, and failed writes of
+	// SYNCED, since the start.
+	FailedWrites uint64
+	Proposed     uint64 // commands that this node has proposed since the start
+	Queued       uint64 // commands that wait to be put into an entry
+	InFlight     uint64 // commands in entries that are not decided yet
+	Unknown      uint64 // proposed commands with an indeterminate result, since the start
+	Entries      uint64 // log entries that this node has proposed since the start
+	Reads        uint64 // linearizable reads requested of this node since the start
+	ReadRounds   uint64 // rounds in which the other voters were asked to confirm the term
+	// KeptFrom is the index of the first committed entry that this node has and the leader lacks, or 0
+	// if there is none.
+	KeptFrom uint64
+	Digests  []Digest // the state machine's latest digests, newest first
 }
 
-// Status is taken without waiting for anything.
+// Status returns the node's current status without waiting for Raft or the state machine.
 func (n *Node) Status() Status {
 	_, leader := n.raft.LeaderWithID()
 	return Status{
@@ -186,11 +193,11 @@ func (n *Node) Status() Status {
 	}
 }
 
-// Announce wakes whoever waits for Changed: something that Ready depends on changed outside the
-// node.
+// Announce wakes the goroutines that wait on Changed. The coordinator calls it when its readiness
+// has changed for a reason outside the node.
 func (n *Node) Announce() { n.leadership.notify() }
 
-// syncMark makes SYNCED durable once a second.
+// syncMark syncs the file SYNCED once a second.
 func (n *Node) syncMark() {
 	t := time.NewTicker(saveEvery)
 	defer t.Stop()

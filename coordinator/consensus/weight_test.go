@@ -2,7 +2,8 @@ package consensus
 
 import "testing"
 
-// TestGroupsAreBoundedByWeight: small commands can each change many rows.
+// TestGroupsAreBoundedByWeight checks the limit on a group's weight, which exists because a small
+// command can change many rows.
 func TestGroupsAreBoundedByWeight(t *testing.T) {
 	p := &proposer{queue: make(chan *proposal, 10)}
 	for range cap(p.queue) {
