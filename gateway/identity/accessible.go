@@ -20,8 +20,8 @@ type Access struct {
 	Write bool // whether the caller may upload objects
 }
 
-// beyond reports whether a allows something that b does not.
-func (a Access) beyond(b Access) bool {
+// exceeds reports whether a allows something that b does not.
+func (a Access) exceeds(b Access) bool {
 	return a.List && !b.List || a.Read && !b.Read || a.Write && !b.Write
 }
 
@@ -45,7 +45,7 @@ type AccessibleBucket struct {
 	Usage      *Holds             `json:",omitempty"` // requires usage:ListUsage or admin:DataUsageInfo
 }
 
-var accessibleVerb = verb("ListAccessibleBuckets", func(d *Draft, q *struct {
+var listAccessibleBucketsAction = newAction("ListAccessibleBuckets", func(d *Draft, q *struct {
 	Prefix string
 	Paging
 }) (any, error) {
@@ -62,13 +62,13 @@ var accessibleVerb = verb("ListAccessibleBuckets", func(d *Draft, q *struct {
 	}{Buckets: []*AccessibleBucket{}}
 	// The scan goes on until the page is full, since a marker must not name a hidden bucket.
 	for more := true; more; {
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Prefix: q.Prefix, After: after, Limit: pageMax}}})
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Prefix: q.Prefix, After: after, Limit: pageMax}}})
 		if err != nil {
 			return nil, err
 		}
 		for _, row := range a.GetUsage().GetBuckets() {
 			after = row.Bucket.Name
-			switch b, err := d.accessible(row, after == q.Prefix); {
+			switch b, err := d.describeAccessible(row, after == q.Prefix); {
 			case errs.Is(err, errs.NoSuchBucket): // deleted meanwhile
 			case err != nil:
 				return nil, err
@@ -85,26 +85,26 @@ var accessibleVerb = verb("ListAccessibleBuckets", func(d *Draft, q *struct {
 })
 
 func (d *Draft) needsObjects() error {
-	if d.x.objects == nil {
+	if d.dir.objects == nil {
 		return fail(NotImplemented, "%s is not implemented here.", d.action)
 	}
 	return nil
 }
 
-// accessible describes a bucket, or returns nil if the caller is not to learn of it. named says
-// that the request has its name already.
-func (d *Draft) accessible(u *metapb.BucketUsage, named bool) (*AccessibleBucket, error) {
+// describeAccessible describes a bucket, or returns nil if the caller is not to learn of it. named
+// says that the request has its name already.
+func (d *Draft) describeAccessible(u *metapb.BucketUsage, named bool) (*AccessibleBucket, error) {
 	who, row := d.ask.Who, u.Bucket
 	own := row.Owner == who.CanonicalID
 	if !own && row.Revision == 0 { // without a policy or an ACL it is shared with nobody
 		return nil, nil
 	}
-	settings, err := d.x.objects.SettingsOf(d.ctx, row)
+	settings, err := d.dir.objects.SettingsOf(d.ctx, row)
 	if err != nil {
 		return nil, err
 	}
 	p := d.probe(settings.Bucket)
-	listAll := iam.Decide(&iam.Request{Who: who, Action: iam.ListAllMyBuckets, Facts: d.fact})
+	listAll := iam.Decide(&iam.Request{Who: who, Action: iam.ListAllMyBuckets, Facts: d.conditionValues})
 	places, inOwnPolicy := p.places()
 	switch {
 	case own && listAll.Allowed:
@@ -134,8 +134,8 @@ func (d *Draft) accessible(u *metapb.BucketUsage, named bool) (*AccessibleBucket
 	if p.allows("s3:GetEncryptionConfiguration", "") {
 		b.Encryption = cmp.Or(settings.Encryption, "none")
 	}
-	usage := iam.Request{Who: who, Action: opUsage.admin, Name: "*", Facts: d.fact}
-	if own && (rule{instead: opUsage.verbs, denies: []iam.Action{opGetQuota.admin}}).decide(usage).Allowed {
+	usage := iam.Request{Who: who, Action: opUsage.admin, Name: "*", Facts: d.conditionValues}
+	if own && (rule{alternatives: opUsage.equivalents, denyOnly: []iam.Action{opGetQuota.admin}}).decide(usage).Allowed {
 		b.Usage = new(holdsOf(u.Usage))
 	}
 	return b, nil
@@ -159,12 +159,12 @@ const anyKey = "\uFFFD"
 func (d *Draft) probe(b *iam.Bucket) probe {
 	return probe{d.ask.Who, b, func(key string) []string {
 		if key == "aws:resourceaccount" || key == "s3:resourceaccount" {
-			if owner := d.x.settings.ByID(b.Owner); owner != nil {
+			if owner := d.dir.settings.ByID(b.Owner); owner != nil {
 				return []string{owner.AccountID}
 			}
 			return nil
 		}
-		return d.fact(key)
+		return d.conditionValues(key)
 	}}
 }
 
@@ -219,7 +219,7 @@ func (p probe) usable(places []policy.Place, public bool) bool {
 	}
 	return slices.ContainsFunc(places, func(at policy.Place) bool {
 		has := p.access(at)
-		return has != Access{} && (public || private.access(at) != Access{} || has.beyond(stranger.access(at)))
+		return has != Access{} && (public || private.access(at) != Access{} || has.exceeds(stranger.access(at)))
 	})
 }
 
@@ -228,8 +228,8 @@ func (p probe) usable(places []policy.Place, public bool) bool {
 func (p probe) prefixes(places []policy.Place, whole Access) (all []AccessiblePrefix) {
 	for _, at := range places {
 		has := p.access(at)
-		if at.Prefix == "" || !has.beyond(whole) || slices.ContainsFunc(all, func(outer AccessiblePrefix) bool {
-			return strings.HasPrefix(at.Prefix, outer.Prefix) && !has.beyond(outer.Access)
+		if at.Prefix == "" || !has.exceeds(whole) || slices.ContainsFunc(all, func(outer AccessiblePrefix) bool {
+			return strings.HasPrefix(at.Prefix, outer.Prefix) && !has.exceeds(outer.Access)
 		}) {
 			continue
 		}

@@ -19,37 +19,39 @@ type Account struct {
 }
 
 func (d *Draft) accountOf(row *metapb.IdentityRow) *Account {
-	return &Account{row.Name, d.x.settings.ByID(row.Id).AccountID, row.Id, Time(row.CreatedMs)}
+	return &Account{row.Name, d.dir.settings.ByID(row.Id).AccountID, row.Id, Time(row.CreatedMs)}
 }
 
-// operator refuses all but the store's root, by a key without limits. Others manage their own
+// requireRoot refuses all but the store's root, by a key without limits. Others manage their own
 // account.
-func (d *Draft) operator() error {
+func (d *Draft) requireRoot() error {
 	if d.ask.Who.Operator() {
 		return nil
 	}
 	return fail(AccessDenied, "User: %s is not authorized to perform: %s: it requires root credentials", d.ask.Who.ARN(), d.action)
 }
 
-// operated tells the audit log which account the store's root changes.
-func (d *Draft) operated(canonicalID string) {
+// auditAccount tells the audit log which account the store's root changes.
+func (d *Draft) auditAccount(canonicalID string) {
 	if d.ask.Heard != nil {
-		d.ask.Heard(iam.Action(d.action), "arn:aws:iam::"+d.x.settings.ByID(canonicalID).AccountID+":root", iam.Decision{Allowed: true, By: iam.ByOwner})
+		d.ask.Heard(iam.Action(d.action), "arn:aws:iam::"+d.dir.settings.ByID(canonicalID).AccountID+":root", iam.Decision{Allowed: true, By: iam.ByOwner})
 	}
 }
 
-// accounts is a draft of what belongs to no account: the accounts.
-func (d *Draft) accounts() *Draft { return &Draft{x: d.x, ctx: d.ctx, ask: d.ask, action: d.action} }
+// accountsDraft is a draft of what belongs to no account: the accounts.
+func (d *Draft) accountsDraft() *Draft {
+	return &Draft{dir: d.dir, ctx: d.ctx, ask: d.ask, action: d.action}
+}
 
-// account finds one by its name or its 12 digits, and makes the draft one of it.
-func (d *Draft) account(name string) (*metapb.IdentityRow, error) {
-	if err := d.operator(); err != nil {
+// switchToAccount finds one by its name or its 12 digits, and makes the draft one of it.
+func (d *Draft) switchToAccount(name string) (*metapb.IdentityRow, error) {
+	if err := d.requireRoot(); err != nil {
 		return nil, err
 	}
-	row, err := d.accounts().Named(object.KindAccount, name)
+	row, err := d.accountsDraft().Named(object.KindAccount, name)
 	if err == nil && row == nil && len(name) == 12 {
 		var rows []*metapb.IdentityRow
-		rows, err = d.accounts().ByID(d.x.settings.ByDigits(name).CanonicalID)
+		rows, err = d.accountsDraft().ByID(d.dir.settings.ByDigits(name).CanonicalID)
 		if len(rows) == 1 && rows[0].Name != "" {
 			row = rows[0]
 		}
@@ -60,8 +62,8 @@ func (d *Draft) account(name string) (*metapb.IdentityRow, error) {
 	if row == nil {
 		return nil, fail(NoSuchEntity, "The account with name %s cannot be found.", name)
 	}
-	d.operated(row.Id)
-	d.read, d.change.Account = false, row.Id
+	d.auditAccount(row.Id)
+	d.hasRead, d.change.Account = false, row.Id
 	rows, err := d.ByID(row.Id) // again, from a state that the change names
 	if err != nil || len(rows) == 0 {
 		return nil, err
@@ -69,16 +71,16 @@ func (d *Draft) account(name string) (*metapb.IdentityRow, error) {
 	return rows[0], nil
 }
 
-var accountVerbs = []Verb{
-	verb("CreateAccount", func(d *Draft, q *struct{ AccountName string }) (any, error) {
-		err := d.operator()
+var accountActions = []Verb{
+	newAction("CreateAccount", func(d *Draft, q *struct{ AccountName string }) (any, error) {
+		err := d.requireRoot()
 		if err == nil {
 			err = checkName("AccountName", q.AccountName, nameMax)
 		}
 		if err != nil {
 			return nil, err
 		}
-		old, err := d.accounts().Named(object.KindAccount, q.AccountName)
+		old, err := d.accountsDraft().Named(object.KindAccount, q.AccountName)
 		if err != nil {
 			return nil, err
 		}
@@ -89,44 +91,44 @@ var accountVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		account := d.x.settings.ByDigits(fmt.Sprintf("%012d", n))
-		if d.x.settings.Configured(account.CanonicalID) != nil { // one in a million million
+		account := d.dir.settings.ByDigits(fmt.Sprintf("%012d", n))
+		if d.dir.settings.Configured(account.CanonicalID) != nil { // one in a million million
 			return nil, fail(EntityAlreadyExists, "The generated account ID is already in use; try again.")
 		}
-		d.operated(account.CanonicalID)
-		d.read, d.change = true, metapb.ChangeIdentity{Account: account.CanonicalID}
+		d.auditAccount(account.CanonicalID)
+		d.hasRead, d.change = true, metapb.ChangeIdentity{Account: account.CanonicalID}
 		row := &metapb.IdentityRow{Id: account.CanonicalID, Kind: object.KindAccount, Name: q.AccountName, CreatedMs: now()}
-		key, err := d.rootKey(row)
+		key, err := d.newRootKey(row)
 		return struct {
 			Account   *Account
 			AccessKey *AccessKey
 		}{d.accountOf(row), key}, err
 	}),
-	verb("ListAccounts", func(d *Draft, q *Paging) (any, error) {
-		if err := d.operates(); err != nil {
+	newAction("ListAccounts", func(d *Draft, q *Paging) (any, error) {
+		if err := d.refreshAndRequireRoot(); err != nil {
 			return nil, err
 		}
-		rows, page, err := d.accounts().list(object.KindAccount, q)
+		rows, page, err := d.accountsDraft().list(object.KindAccount, q)
 		return struct {
 			Accounts []*Account
 			Page
 		}{each(rows, d.accountOf), page}, err
 	}),
 	// A key of an account's root, for who has lost the others.
-	verb("CreateAccountAccessKey", func(d *Draft, q *struct{ AccountName string }) (any, error) {
-		row, err := d.account(q.AccountName)
+	newAction("CreateAccountAccessKey", func(d *Draft, q *struct{ AccountName string }) (any, error) {
+		row, err := d.switchToAccount(q.AccountName)
 		if err != nil {
 			return nil, err
 		}
-		key, err := d.rootKey(row)
+		key, err := d.newRootKey(row)
 		return struct{ AccessKey *AccessKey }{key}, err
 	}),
-	verb("DeleteAccount", func(d *Draft, q *struct{ AccountName string }) (any, error) {
-		row, err := d.account(q.AccountName)
+	newAction("DeleteAccount", func(d *Draft, q *struct{ AccountName string }) (any, error) {
+		row, err := d.switchToAccount(q.AccountName)
 		if err != nil {
 			return nil, err
 		}
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: &metapb.ListBucketsQuery{Owner: row.Id, Limit: 1}}})
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: &metapb.ListBucketsQuery{Owner: row.Id, Limit: 1}}})
 		if err != nil {
 			return nil, err
 		}
@@ -145,14 +147,14 @@ var accountVerbs = []Verb{
 				return nil, fail(DeleteConflict, "The account %s has %s, such as %s: delete them first.", row.Name, k.noun, rows[0].Name)
 			}
 		}
-		masters, more, err := d.Page(object.KindMaster, "", removedAtOnce) // no object needs them
+		masters, more, err := d.Page(object.KindMaster, "", removeBatchMax) // no object needs them
 		if err != nil {
 			return nil, err
 		}
 		for _, key := range masters {
 			d.Delete(key.Id)
 		}
-		d.more = more
+		d.runAgain = more
 		if more {
 			return nil, nil
 		}
@@ -164,8 +166,8 @@ var accountVerbs = []Verb{
 	}),
 }
 
-// rootKey makes a key of an account's root.
-func (d *Draft) rootKey(row *metapb.IdentityRow) (*AccessKey, error) {
+// newRootKey makes a key of an account's root.
+func (d *Draft) newRootKey(row *metapb.IdentityRow) (*AccessKey, error) {
 	secret := newSecret()
 	key, err := d.newKey(row, newID("AKIA"), secret)
 	if err != nil {

@@ -8,39 +8,39 @@ import (
 	"minikv/proto/metapb"
 )
 
-// attachVerbs are about the managed policies of users, groups or roles.
-func attachVerbs(k kind) []Verb {
+// attachActions are about the managed policies of users, groups or roles.
+func attachActions(k kind) []Verb {
 	type request struct {
 		Holder
 		PolicyArn string
 	}
 	// both finds who and the policy.
 	both := func(d *Draft, q *request) (who, p *metapb.IdentityRow, id string, err error) {
-		d.given = policy.Settled
+		d.attachmentARN = policy.Settled
 		if who, err = d.find(k, q.name(k)); err == nil {
-			p, id, err = d.attachable(q.PolicyArn)
+			p, id, err = d.findAttachable(q.PolicyArn)
 		}
 		return who, p, id, err
 	}
 	return []Verb{
-		verb("Attach"+k.noun+"Policy", func(d *Draft, q *request) (any, error) {
+		newAction("Attach"+k.noun+"Policy", func(d *Draft, q *request) (any, error) {
 			who, p, id, err := both(d, q)
 			if err != nil || slices.Contains(who.Attached, id) {
 				return nil, err
 			}
 			return nil, d.attach(k, who, p, id)
 		}),
-		verb("Detach"+k.noun+"Policy", func(d *Draft, q *request) (any, error) {
+		newAction("Detach"+k.noun+"Policy", func(d *Draft, q *request) (any, error) {
 			who, p, id, err := both(d, q)
 			if err == nil && !slices.Contains(who.Attached, id) {
-				err = fail(NoSuchEntity, "Policy %s was not found.", everybodysARN(q.PolicyArn))
+				err = fail(NoSuchEntity, "Policy %s was not found.", builtinARN(q.PolicyArn))
 			}
 			if err == nil {
 				err = d.detach(who, p, id)
 			}
 			return nil, err
 		}),
-		verb("ListAttached"+k.noun+"Policies", func(d *Draft, q *struct {
+		newAction("ListAttached"+k.noun+"Policies", func(d *Draft, q *struct {
 			Holder
 			Paging
 		}) (any, error) {
@@ -48,7 +48,7 @@ func attachVerbs(k kind) []Verb {
 			if err != nil {
 				return nil, err
 			}
-			all, err := d.attached(who)
+			all, err := d.attachedPolicies(who)
 			if err != nil {
 				return nil, err
 			}
@@ -56,7 +56,7 @@ func attachVerbs(k kind) []Verb {
 				_, path, _ := strings.Cut(p.PolicyArn, ":policy")
 				return !strings.HasPrefix(path, q.PathPrefix)
 			})
-			all, page, err := cut(all, func(p attachedPolicy) string { return p.PolicyArn }, &q.Paging)
+			all, page, err := paginate(all, func(p attachedPolicy) string { return p.PolicyArn }, &q.Paging)
 			return struct {
 				AttachedPolicies []attachedPolicy
 				Page
@@ -65,18 +65,18 @@ func attachVerbs(k kind) []Verb {
 	}
 }
 
-// attachable finds a managed policy. Its row is nil if all accounts have it.
-func (d *Draft) attachable(arn string) (p *metapb.IdentityRow, id string, err error) {
+// findAttachable finds a managed policy. Its row is nil if all accounts have it.
+func (d *Draft) findAttachable(arn string) (p *metapb.IdentityRow, id string, err error) {
 	if arn, err = d.policyARN(arn); err != nil {
 		return nil, "", err
 	}
-	if !strings.HasPrefix(arn, everybodysPrefix) {
+	if !strings.HasPrefix(arn, builtinPrefix) {
 		if p, err = d.policyNamed(arn); err != nil {
 			return nil, "", err
 		}
 		return p, p.Id, nil
 	}
-	if !slices.ContainsFunc(everybodys(), func(row *metapb.IdentityRow) bool { return row.Id == arn }) {
+	if !slices.ContainsFunc(builtinPolicies(), func(row *metapb.IdentityRow) bool { return row.Id == arn }) {
 		return nil, "", noPolicy(arn)
 	}
 	return nil, arn, nil
@@ -87,7 +87,7 @@ func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 	if len(who.Attached) >= attachedMax {
 		return fail(LimitExceeded, "Cannot exceed quota for PoliciesPer%s: %d", k.noun, attachedMax)
 	}
-	if err := d.mayGive(who, p, id); err != nil {
+	if err := d.authorizeAttachment(who, p, id); err != nil {
 		return err
 	}
 	who.Attached = append(who.Attached, id)
@@ -95,18 +95,18 @@ func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 	return nil
 }
 
-// mayGive judges the verb again, by the policy that it is about: conditions may ask for that, and
-// it is found once the caller may do the verb at all.
-func (d *Draft) mayGive(who, p *metapb.IdentityRow, id string) error {
-	d.given = []string{id}
+// authorizeAttachment judges the verb again, by the policy that it is about: conditions may ask for
+// that, and it is found once the caller may do the verb at all.
+func (d *Draft) authorizeAttachment(who, p *metapb.IdentityRow, id string) error {
+	d.attachmentARN = []string{id}
 	if p != nil {
-		d.given[0] = d.ARN("policy", p.Path, p.Name)
+		d.attachmentARN[0] = d.ARN("policy", p.Path, p.Name)
 	}
-	return d.mayOn(who, d.arnOf(who))
+	return d.authorizeRow(who, d.arnOf(who))
 }
 
 func (d *Draft) detach(who, p *metapb.IdentityRow, id string) error {
-	if err := d.mayGive(who, p, id); err != nil {
+	if err := d.authorizeAttachment(who, p, id); err != nil {
 		return err
 	}
 	who.Attached = without(who.Attached, id)
@@ -116,11 +116,11 @@ func (d *Draft) detach(who, p *metapb.IdentityRow, id string) error {
 
 type attachedPolicy struct{ PolicyName, PolicyArn string }
 
-func (d *Draft) attached(who *metapb.IdentityRow) ([]attachedPolicy, error) {
+func (d *Draft) attachedPolicies(who *metapb.IdentityRow) ([]attachedPolicy, error) {
 	all := []attachedPolicy{}
 	var own []string
 	for _, id := range who.Attached {
-		if name, ok := strings.CutPrefix(id, everybodysPrefix); ok {
+		if name, ok := strings.CutPrefix(id, builtinPrefix); ok {
 			all = append(all, attachedPolicy{name, id})
 		} else {
 			own = append(own, id)

@@ -70,7 +70,7 @@ func (d *Draft) setTrust(row *metapb.IdentityRow, text string) error {
 	if err != nil {
 		return fail(MalformedPolicyDocument, "%s", err)
 	}
-	ids, err := d.x.Bind(d.ctx, p)
+	ids, err := d.dir.Bind(d.ctx, p)
 	if err != nil {
 		return err
 	}

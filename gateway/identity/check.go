@@ -4,7 +4,7 @@ import "cmp"
 
 // CheckUser refuses what no user can have. Settings are checked so before there is a store.
 func CheckUser(name, accessKey, secret string) error {
-	return cmp.Or(checkName("UserName", name, nameMax), checkChosen(accessKey, secret))
+	return cmp.Or(checkName("UserName", name, nameMax), checkChosenCredentials(accessKey, secret))
 }
 
 // CheckGroup likewise.

@@ -49,14 +49,14 @@ const (
 	trustPolicy    = "trust"
 )
 
-var checkPolicyVerb = verb("CheckPolicy", func(d *Draft, q *checkPolicyRequest) (any, error) {
+var checkPolicyAction = newAction("CheckPolicy", func(d *Draft, q *checkPolicyRequest) (any, error) {
 	if err := checkCount(q.Checks, 0); err != nil {
 		return nil, err
 	}
 	report := &PolicyReport{Valid: true, Problems: []PolicyProblem{}}
 	if q.Vocabulary {
 		report.Actions, report.ConditionKeys, report.ConditionOperators = policy.Vocabulary()
-		report.Actions = slices.Concat(report.Actions, ownActions, storeActions, []string{"kms:Decrypt", "kms:GenerateDataKey", "sts:TagSession"})
+		report.Actions = slices.Concat(report.Actions, allActionNames, storeWideActions, []string{"kms:Decrypt", "kms:GenerateDataKey", "sts:TagSession"})
 	}
 	var err error
 	switch {
@@ -75,12 +75,12 @@ var checkPolicyVerb = verb("CheckPolicy", func(d *Draft, q *checkPolicyRequest) 
 
 // checkStored decides requests of an existing user, group or role.
 func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err error) {
-	if d.x.decider == nil || d.x.objects == nil {
+	if d.dir.decider == nil || d.dir.objects == nil {
 		return nil, fail(NotImplemented, "PolicySourceArn is not implemented here.")
 	}
 	d.action = "iam:SimulatePrincipalPolicy"
 	d.rule = simulatedRule(iam.Action(d.action))
-	who, err := d.source(q.PolicySourceArn)
+	who, err := d.findPolicySource(q.PolicySourceArn)
 	if err != nil {
 		return nil, err
 	}
@@ -94,9 +94,9 @@ func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err e
 		if err != nil {
 			return nil, err
 		}
-		r.Bucket = cmp.Or(r.Bucket, standIn(r.Name, who))
+		r.Bucket = cmp.Or(r.Bucket, placeholderBucket(r.Name, who))
 		has := &facts.Simulation{Who: who}
-		if owner := d.x.settings.ByID(r.Bucket.Owner); owner != nil {
+		if owner := d.dir.settings.ByID(r.Bucket.Owner); owner != nil {
 			has.Owner = owner.AccountID
 		}
 		decision := c.simulate(&r, has)
@@ -248,7 +248,7 @@ func (d *Draft) tryDraft(p *policy.Policy, kind, principal string, c *Check) (Ch
 			res.locate(p, index, at)
 		}
 	} else {
-		r.Bucket = standIn(r.Name, owner)
+		r.Bucket = placeholderBucket(r.Name, owner)
 		if kind == bucketPolicy {
 			r.Bucket.Rules = &iam.Rules{Policy: p}
 		} else {

@@ -17,11 +17,11 @@ const membersMax = 1000
 
 // Fill reads the form of AWS's query APIs into a struct: UserName=x, Tags.member.1.Key=y.
 func Fill(form url.Values, into any) error {
-	return fill(fields{form, membersOf(form)}, "", reflect.ValueOf(into).Elem())
+	return fill(formFields{form, listEntries(form)}, "", reflect.ValueOf(into).Elem())
 }
 
-// fields are those of a form.
-type fields struct {
+// formFields are those of a form.
+type formFields struct {
 	url.Values
 	members map[string]bool // entries of lists that have anything: Tags.member.1
 }
@@ -29,8 +29,8 @@ type fields struct {
 // nestedMax is how deep lists stand in lists.
 const nestedMax = 2
 
-// membersOf looks at each name once: strangers send forms, too.
-func membersOf(form url.Values) map[string]bool {
+// listEntries looks at each name once: strangers send forms, too.
+func listEntries(form url.Values) map[string]bool {
 	const sign = ".member."
 	all := make(map[string]bool)
 	for name := range form {
@@ -50,7 +50,7 @@ func membersOf(form url.Values) map[string]bool {
 	return all
 }
 
-func fill(form fields, at string, v reflect.Value) error {
+func fill(form formFields, at string, v reflect.Value) error {
 	switch v.Kind() {
 	case reflect.Struct:
 		if at != "" {
@@ -110,9 +110,10 @@ func fill(form fields, at string, v reflect.Value) error {
 	return nil
 }
 
-// lacking names a field of a request that is set and that this store has nothing for, by its tag:
-// to pass over it would give the caller another thing than it asked for. "": there is none.
-func lacking(request any) string {
+// unimplementedField names a field of a request that is set and that this store has nothing for, by
+// its tag: to pass over it would give the caller another thing than it asked for. "": there is
+// none.
+func unimplementedField(request any) string {
 	v := reflect.ValueOf(request).Elem()
 	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
 		if f := v.Type().Field(i); notImplemented(f) && !v.Field(i).IsZero() {

@@ -33,15 +33,15 @@ func byName(a, b *metapb.IdentityRow) int {
 func nameOf(row *metapb.IdentityRow) string { return strings.ToLower(row.Name) }
 
 func (d *Draft) groupsPage(all []*metapb.IdentityRow, q *Paging) (any, error) {
-	rows, page, err := cut(all, nameOf, q)
+	rows, page, err := paginate(all, nameOf, q)
 	return struct {
 		Groups []*Group
 		Page
 	}{each(rows, d.groupOf), page}, err
 }
 
-var groupVerbs = []Verb{
-	verb("CreateGroup", func(d *Draft, q *struct{ GroupName, Path string }) (any, error) {
+var groupActions = []Verb{
+	newAction("CreateGroup", func(d *Draft, q *struct{ GroupName, Path string }) (any, error) {
 		row, err := d.create(groups, q.GroupName, q.Path, "", nil)
 		if err != nil {
 			return nil, err
@@ -49,7 +49,7 @@ var groupVerbs = []Verb{
 		d.Put(row)
 		return struct{ Group *Group }{d.groupOf(row)}, nil
 	}),
-	verb("GetGroup", func(d *Draft, q *struct {
+	newAction("GetGroup", func(d *Draft, q *struct {
 		GroupName string
 		Paging
 	}) (any, error) {
@@ -61,14 +61,14 @@ var groupVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		rows, page, err := cut(all, nameOf, &q.Paging)
+		rows, page, err := paginate(all, nameOf, &q.Paging)
 		return struct {
 			Group *Group
 			Users []*User
 			Page
 		}{d.groupOf(row), each(rows, d.userOf), page}, err
 	}),
-	verb("ListGroups", func(d *Draft, q *Paging) (any, error) {
+	newAction("ListGroups", func(d *Draft, q *Paging) (any, error) {
 		rows, page, err := d.list(object.KindGroup, q)
 		if err == nil {
 			err = d.May(d.ARN("group", q.PathPrefix, ""))
@@ -81,47 +81,47 @@ var groupVerbs = []Verb{
 			Page
 		}{each(rows, d.groupOf), page}, nil
 	}),
-	verb("UpdateGroup", func(d *Draft, q *struct{ GroupName, NewGroupName, NewPath string }) (any, error) {
+	newAction("UpdateGroup", func(d *Draft, q *struct{ GroupName, NewGroupName, NewPath string }) (any, error) {
 		row, err := d.find(groups, q.GroupName)
 		if err == nil {
 			err = d.rename(groups, row, q.NewGroupName, q.NewPath)
 		}
 		return nil, err
 	}),
-	verb("DeleteGroup", func(d *Draft, q *struct {
+	newAction("DeleteGroup", func(d *Draft, q *struct {
 		GroupName string
 		Force     bool // beyond AWS: with all that it has
 	}) (any, error) {
-		d.forces(groups, q.Force)
+		d.addForceDenials(groups, q.Force)
 		row, err := d.find(groups, q.GroupName)
 		if err == nil {
 			err = d.remove(row, q.Force)
 		}
 		return nil, err
 	}),
-	verb("AddUserToGroup", func(d *Draft, q *struct{ GroupName, UserName string }) (any, error) {
-		group, user, err := d.member(q.GroupName, q.UserName)
+	newAction("AddUserToGroup", func(d *Draft, q *struct{ GroupName, UserName string }) (any, error) {
+		group, user, err := d.findGroupAndUser(q.GroupName, q.UserName)
 		if err != nil || slices.Contains(user.Groups, group.Id) {
 			return nil, err
 		}
-		return nil, d.join(group, user)
+		return nil, d.addToGroup(group, user)
 	}),
-	verb("RemoveUserFromGroup", func(d *Draft, q *struct{ GroupName, UserName string }) (any, error) {
-		group, user, err := d.member(q.GroupName, q.UserName)
+	newAction("RemoveUserFromGroup", func(d *Draft, q *struct{ GroupName, UserName string }) (any, error) {
+		group, user, err := d.findGroupAndUser(q.GroupName, q.UserName)
 		if err != nil || !slices.Contains(user.Groups, group.Id) {
 			return nil, err
 		}
-		d.part(group, user)
+		d.removeFromGroup(group, user)
 		return nil, nil
 	}),
 }
 
-// join puts a user into a group in which it is not yet.
-func (d *Draft) join(group, user *metapb.IdentityRow) error {
+// addToGroup puts a user into a group in which it is not yet.
+func (d *Draft) addToGroup(group, user *metapb.IdentityRow) error {
 	switch {
 	case len(user.Groups) >= groupsMax:
 		return fail(LimitExceeded, "A user can be in at most %d groups.", groupsMax)
-	case !d.indexed && len(group.Members) >= groupMembersMax:
+	case !d.membersIndexed && len(group.Members) >= groupMembersMax:
 		return fail(LimitExceeded, "A group has at most %d users until `minikv format raise` has been run.", groupMembersMax)
 	}
 	user.Groups = append(user.Groups, group.Id)
@@ -129,13 +129,13 @@ func (d *Draft) join(group, user *metapb.IdentityRow) error {
 	return nil
 }
 
-func (d *Draft) part(group, user *metapb.IdentityRow) {
+func (d *Draft) removeFromGroup(group, user *metapb.IdentityRow) {
 	user.Groups = without(user.Groups, group.Id)
 	d.removeMember(group, user)
 }
 
-// member finds a group and a user. What is done to them is done to the group.
-func (d *Draft) member(group, user string) (g, u *metapb.IdentityRow, err error) {
+// findGroupAndUser finds a group and a user. What is done to them is done to the group.
+func (d *Draft) findGroupAndUser(group, user string) (g, u *metapb.IdentityRow, err error) {
 	if g, err = d.find(groups, group); err != nil {
 		return nil, nil, err
 	}

@@ -21,8 +21,8 @@ func (x Document) String() string { return strings.ReplaceAll(url.QueryEscape(st
 // MarshalText implements encoding.TextMarshaler.
 func (x Document) MarshalText() ([]byte, error) { return []byte(x), nil }
 
-// inlineVerbs are about the policies that belong to one user, group or role alone.
-func inlineVerbs(k kind) []Verb {
+// inlinePolicyActions are about the policies that belong to one user, group or role alone.
+func inlinePolicyActions(k kind) []Verb {
 	type named struct {
 		Holder
 		PolicyName string
@@ -40,7 +40,7 @@ func inlineVerbs(k kind) []Verb {
 		return row, i, nil
 	}
 	return []Verb{
-		verb("Put"+k.noun+"Policy", func(d *Draft, q *struct {
+		newAction("Put"+k.noun+"Policy", func(d *Draft, q *struct {
 			named
 			PolicyDocument string
 		}) (any, error) {
@@ -60,7 +60,7 @@ func inlineVerbs(k kind) []Verb {
 			d.Put(row)
 			return nil, nil
 		}),
-		verb("Get"+k.noun+"Policy", func(d *Draft, q *named) (any, error) {
+		newAction("Get"+k.noun+"Policy", func(d *Draft, q *named) (any, error) {
 			row, i, err := policyOf(d, q)
 			if err != nil {
 				return nil, err
@@ -71,7 +71,7 @@ func inlineVerbs(k kind) []Verb {
 				PolicyDocument Document
 			}{holder(k, row.Name), row.Inline[i].Name, Document(row.Inline[i].Value)}, nil
 		}),
-		verb("List"+k.noun+"Policies", func(d *Draft, q *struct {
+		newAction("List"+k.noun+"Policies", func(d *Draft, q *struct {
 			Holder
 			Paging
 		}) (any, error) {
@@ -80,13 +80,13 @@ func inlineVerbs(k kind) []Verb {
 				return nil, err
 			}
 			names := each(row.Inline, func(p *metapb.Pair) string { return p.Name })
-			names, page, err := cut(names, func(s string) string { return s }, &q.Paging)
+			names, page, err := paginate(names, func(s string) string { return s }, &q.Paging)
 			return struct {
 				PolicyNames []string
 				Page
 			}{names, page}, err
 		}),
-		verb("Delete"+k.noun+"Policy", func(d *Draft, q *named) (any, error) {
+		newAction("Delete"+k.noun+"Policy", func(d *Draft, q *named) (any, error) {
 			row, i, err := policyOf(d, q)
 			if err != nil {
 				return nil, err

@@ -77,7 +77,7 @@ func (d *Draft) find(k kind, name string) (*metapb.IdentityRow, error) {
 	if row != nil {
 		path, as = row.Path, row.Name
 	}
-	if err := d.mayOn(row, d.ARN(k.arnKind(), path, as)); err != nil {
+	if err := d.authorizeRow(row, d.ARN(k.arnKind(), path, as)); err != nil {
 		return nil, err
 	}
 	if row == nil {
@@ -98,7 +98,7 @@ func (d *Draft) self() (*metapb.IdentityRow, error) {
 		row = rows[0]
 	}
 	if err == nil {
-		err = d.mayOn(row, who.ARN())
+		err = d.authorizeRow(row, who.ARN())
 	}
 	switch {
 	case err != nil:
@@ -159,51 +159,52 @@ func (d *Draft) rename(k kind, row *metapb.IdentityRow, name, path string) error
 		}
 		row.Name = name
 	}
-	if err := d.mayOn(row, d.ARN(k.arnKind(), row.Path, row.Name)); err != nil {
+	if err := d.authorizeRow(row, d.ARN(k.arnKind(), row.Path, row.Name)); err != nil {
 		return err
 	}
 	d.Put(row)
 	return nil
 }
 
-// forces has a Deny count on what AWS has verbs for, and removing one by force does along with it.
-func (d *Draft) forces(k kind, force bool) {
+// addForceDenials has a Deny count on what AWS has verbs for, and removing one by force does along
+// with it.
+func (d *Draft) addForceDenials(k kind, force bool) {
 	if !force {
 		return
 	}
 	of := iam.Action(k.noun)
-	d.rule.denies = append(d.rule.denies, "iam:Detach"+of+"Policy", "iam:Delete"+of+"Policy")
+	d.rule.denyOnly = append(d.rule.denyOnly, "iam:Detach"+of+"Policy", "iam:Delete"+of+"Policy")
 	if k.number != object.KindRole {
-		d.rule.denies = append(d.rule.denies, "iam:RemoveUserFromGroup")
+		d.rule.denyOnly = append(d.rule.denyOnly, "iam:RemoveUserFromGroup")
 	}
 }
 
 // remove deletes one that has nothing any more; force: with all that it has.
 func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 	if row.Kind == object.KindGroup {
-		if err := d.readMembers(removedAtOnce+1, row); err != nil {
+		if err := d.readMembers(removeBatchMax+1, row); err != nil {
 			return err
 		}
 	}
 	if !force {
-		if err := deletable(row); err != nil {
+		if err := checkDeletable(row); err != nil {
 			return err
 		}
 		d.Delete(row.Id)
 		return nil
 	}
-	if err := d.mayStrip(row); err != nil {
+	if err := d.checkForcedDelete(row); err != nil {
 		return err
 	}
 	for _, key := range row.AccessKeys {
 		d.DeleteKey(key)
 	}
 	named := row.Members
-	if !d.indexed { // its groups and policies list it
-		named = slices.Concat(row.Groups, row.Members, ownPolicies(row))
+	if !d.membersIndexed { // its groups and policies list it
+		named = slices.Concat(row.Groups, row.Members, attachedOwnPolicies(row))
 	}
-	d.more = len(named) > removedAtOnce
-	named = slices.Clone(named[:min(len(named), removedAtOnce)])
+	d.runAgain = len(named) > removeBatchMax
+	named = slices.Clone(named[:min(len(named), removeBatchMax)])
 	others, err := d.ByID(named...)
 	if err != nil {
 		return err
@@ -212,7 +213,7 @@ func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 		o.Members, o.Groups = without(o.Members, row.Id), without(o.Groups, row.Id)
 		d.Put(o)
 	}
-	if !d.more {
+	if !d.runAgain {
 		d.Delete(row.Id)
 		return nil
 	}
@@ -223,48 +224,48 @@ func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 	return nil
 }
 
-// mayStrip refuses to remove an identity together with its keys, policies and memberships if a
-// policy denies removing one of them by its own verb.
-func (d *Draft) mayStrip(row *metapb.IdentityRow) error {
+// checkForcedDelete refuses to remove an identity together with its keys, policies and memberships
+// if a policy denies removing one of them by its own verb.
+func (d *Draft) checkForcedDelete(row *metapb.IdentityRow) error {
 	if row.Kind == object.KindPolicy { // it has none of these
 		return nil
 	}
 	of := iam.Action(nounOf(row))
 	var refusals []error
 	if len(row.AccessKeys) > 0 {
-		refusals = append(refusals, d.notDenied("iam:DeleteAccessKey", row))
+		refusals = append(refusals, d.checkNotDenied("iam:DeleteAccessKey", row))
 	}
 	if len(row.Inline) > 0 {
-		refusals = append(refusals, d.notDenied("iam:Delete"+of+"Policy", row))
+		refusals = append(refusals, d.checkNotDenied("iam:Delete"+of+"Policy", row))
 	}
-	policies, err := d.attached(row)
+	policies, err := d.attachedPolicies(row)
 	if err != nil {
 		return err
 	}
 	for _, p := range policies {
-		d.given = []string{p.PolicyArn}
-		refusals = append(refusals, d.notDenied("iam:Detach"+of+"Policy", row))
+		d.attachmentARN = []string{p.PolicyArn}
+		refusals = append(refusals, d.checkNotDenied("iam:Detach"+of+"Policy", row))
 	}
-	d.given = nil
+	d.attachmentARN = nil
 	in, err := d.ByID(row.Groups...)
 	if err != nil {
 		return err
 	}
 	for _, group := range in {
-		refusals = append(refusals, d.notDenied("iam:RemoveUserFromGroup", group))
+		refusals = append(refusals, d.checkNotDenied("iam:RemoveUserFromGroup", group))
 	}
 	return cmp.Or(refusals...)
 }
 
-// removedAtOnce is how many others one change takes what is removed out of.
-const removedAtOnce = 100
+// removeBatchMax is how many others one change takes what is removed out of.
+const removeBatchMax = 100
 
-func ownPolicies(row *metapb.IdentityRow) []string {
-	return slices.DeleteFunc(slices.Clone(row.Attached), func(id string) bool { return strings.HasPrefix(id, everybodysPrefix) })
+func attachedOwnPolicies(row *metapb.IdentityRow) []string {
+	return slices.DeleteFunc(slices.Clone(row.Attached), func(id string) bool { return strings.HasPrefix(id, builtinPrefix) })
 }
 
-// deletable refuses to remove what still has something.
-func deletable(row *metapb.IdentityRow) error {
+// checkDeletable refuses to remove what still has something.
+func checkDeletable(row *metapb.IdentityRow) error {
 	for _, has := range []struct {
 		n    int
 		what string

@@ -18,7 +18,7 @@ const allMembers = math.MaxUint32
 
 // readMembers fills in the Members of groups and policies: all of them, or at least limit.
 func (d *Draft) readMembers(limit uint32, rows ...*metapb.IdentityRow) error {
-	if !d.indexed || len(rows) == 0 {
+	if !d.membersIndexed || len(rows) == 0 {
 		return nil
 	}
 	ids := each(rows, (*metapb.IdentityRow).GetId)
@@ -29,7 +29,7 @@ func (d *Draft) readMembers(limit uint32, rows ...*metapb.IdentityRow) error {
 	return err
 }
 
-// membersOf reads the rows of all members of a group or policy.
+// listEntries reads the rows of all members of a group or policy.
 func (d *Draft) membersOf(row *metapb.IdentityRow) (all []*metapb.IdentityRow, err error) {
 	if err := d.readMembers(allMembers, row); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (d *Draft) membersOf(row *metapb.IdentityRow) (all []*metapb.IdentityRow, e
 // accounts have.
 func (d *Draft) addMember(of, member *metapb.IdentityRow) {
 	d.Put(member)
-	if of != nil && !d.indexed {
+	if of != nil && !d.membersIndexed {
 		of.Members = append(of.Members, member.Id)
 		d.Put(of)
 	}
@@ -57,7 +57,7 @@ func (d *Draft) addMember(of, member *metapb.IdentityRow) {
 // removeMember is the reverse of addMember.
 func (d *Draft) removeMember(of, member *metapb.IdentityRow) {
 	d.Put(member)
-	if of != nil && !d.indexed {
+	if of != nil && !d.membersIndexed {
 		of.Members = without(of.Members, member.Id)
 		d.Put(of)
 	}

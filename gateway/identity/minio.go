@@ -12,13 +12,13 @@ import (
 
 // The codes of MinIO's admin API that differ from those of IAM.
 const (
-	noMinIOUser   Code = "XMinioAdminNoSuchUser"
-	noMinIOGroup  Code = "XMinioAdminNoSuchGroup"
-	noMinIOPolicy Code = "XMinioAdminNoSuchPolicy"
-	noMinIOKey    Code = "XMinioInvalidIAMCredentials"
-	noBucket      Code = "NoSuchBucket"
-	groupNotEmpty Code = "XMinioAdminGroupNotEmpty"
-	asBefore      Code = "XMinioAdminPolicyChangeAlreadyApplied"
+	noMinIOUser          Code = "XMinioAdminNoSuchUser"
+	noMinIOGroup         Code = "XMinioAdminNoSuchGroup"
+	noMinIOPolicy        Code = "XMinioAdminNoSuchPolicy"
+	noMinIOKey           Code = "XMinioInvalidIAMCredentials"
+	noBucket             Code = "NoSuchBucket"
+	groupNotEmpty        Code = "XMinioAdminGroupNotEmpty"
+	policyAlreadyApplied Code = "XMinioAdminPolicyChangeAlreadyApplied"
 )
 
 // What MinIO calls the state of users and groups, and that of keys.
@@ -36,8 +36,8 @@ func stateOf(row *metapb.IdentityRow) string {
 	return enabled
 }
 
-// missing gives the refusal of what there is not the code that MinIO has for it.
-func missing(err error, code Code) error {
+// mapNotFound gives the refusal of what there is not the code that MinIO has for it.
+func mapNotFound(err error, code Code) error {
 	if e := (*Error)(nil); errors.As(err, &e) && e.Code == NoSuchEntity {
 		return &Error{code, e.Message}
 	}
@@ -51,14 +51,14 @@ var minioNames = map[string]string{
 
 // minioName is what MinIO's clients call a managed policy.
 func minioName(row *metapb.IdentityRow) string {
-	if name := minioNames[row.Name]; name != "" && strings.HasPrefix(row.Id, everybodysPrefix) {
+	if name := minioNames[row.Name]; name != "" && strings.HasPrefix(row.Id, builtinPrefix) {
 		return name
 	}
 	return row.Name
 }
 
-// everyone reads all identities of a kind.
-func (d *Draft) everyone(number uint32) (all []*metapb.IdentityRow, err error) {
+// listAll reads all identities of a kind.
+func (d *Draft) listAll(number uint32) (all []*metapb.IdentityRow, err error) {
 	for after, more := "", true; more; {
 		var rows []*metapb.IdentityRow
 		if rows, more, err = d.Page(number, after, pageMax); err != nil {
@@ -75,12 +75,12 @@ func (d *Draft) everyone(number uint32) (all []*metapb.IdentityRow, err error) {
 // minioPolicies are the managed policies of the account and of all accounts, by their ids, with the
 // names that MinIO's clients use. The account's own come first.
 func (d *Draft) minioPolicies() (map[string]*metapb.IdentityRow, error) {
-	own, err := d.everyone(object.KindPolicy)
+	own, err := d.listAll(object.KindPolicy)
 	all, taken := make(map[string]*metapb.IdentityRow, len(own)), map[string]bool{}
 	for _, row := range own {
 		all[row.Id], taken[row.Name] = row, true
 	}
-	for _, row := range everybodys() {
+	for _, row := range builtinPolicies() {
 		if name := minioName(row); !taken[name] {
 			row.Name = name
 		}

@@ -32,18 +32,18 @@ type (
 	}
 )
 
-var minioEntityVerbs = []Verb{
+var minioEntityActions = []Verb{
 	// Those that the request names, or all.
-	verb("idp/builtin/policy-entities", func(d *Draft, q *struct{ User, Group, Policy []string }) (any, error) {
-		d.as(opListEntities)
-		users, err := d.everyone(object.KindUser)
+	newAction("idp/builtin/policy-entities", func(d *Draft, q *struct{ User, Group, Policy []string }) (any, error) {
+		d.authorizeAs(opListEntities)
+		users, err := d.listAll(object.KindUser)
 		if err == nil {
 			err = d.May(d.ARN("policy", "", ""))
 		}
 		if err != nil {
 			return nil, err
 		}
-		groups, err := d.everyone(object.KindGroup)
+		groups, err := d.listAll(object.KindGroup)
 		if err != nil {
 			return nil, err
 		}

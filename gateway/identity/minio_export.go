@@ -18,15 +18,15 @@ import (
 // Only the store's root may read them.
 func (x *Directory) ExportMinIO(ctx context.Context, ask Ask) (*minioadmin.Identities, error) {
 	ask.Decode = func(any) error { return nil }
-	answer, err := x.run(ctx, verb("export-iam", func(d *Draft, _ *struct{}) (any, error) {
-		if err := d.operates(); err != nil {
+	answer, err := x.run(ctx, newAction("export-iam", func(d *Draft, _ *struct{}) (any, error) {
+		if err := d.refreshAndRequireRoot(); err != nil {
 			return nil, err
 		}
 		if err := d.refuseOwnSession(); err != nil {
 			return nil, err
 		}
-		d.operated(d.change.Account)
-		return d.exported()
+		d.auditAccount(d.change.Account)
+		return d.exportAll()
 	}), MinIO+":export-iam", ask)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func (x *Directory) ExportMinIO(ctx context.Context, ask Ask) (*minioadmin.Ident
 	return answer.(*minioadmin.Identities), nil
 }
 
-func (d *Draft) exported() (*minioadmin.Identities, error) {
+func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 	all := &minioadmin.Identities{
 		Policies: map[string]json.RawMessage{}, Users: map[string]minioadmin.User{}, Groups: map[string]minioadmin.Group{},
 		Keys: map[string]minioadmin.ServiceAccount{}, UserPolicies: map[string]minioadmin.Mapping{}, GroupPolicies: map[string]minioadmin.Mapping{},
@@ -45,7 +45,7 @@ func (d *Draft) exported() (*minioadmin.Identities, error) {
 		return nil, err
 	}
 	for id, p := range policies {
-		if strings.HasPrefix(id, everybodysPrefix) {
+		if strings.HasPrefix(id, builtinPrefix) {
 			continue
 		}
 		p.Name = strings.ReplaceAll(p.Name, ",", "_") // MinIO has commas between names
@@ -58,7 +58,7 @@ func (d *Draft) exported() (*minioadmin.Identities, error) {
 			all.Own.Written = append(all.Own.Written, p.Name)
 		}
 	}
-	groups, err := d.everyone(object.KindGroup)
+	groups, err := d.listAll(object.KindGroup)
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +66,9 @@ func (d *Draft) exported() (*minioadmin.Identities, error) {
 	for _, g := range groups {
 		of[g.Id] = g.Name
 		all.Groups[g.Name] = minioadmin.Group{Version: 1, Status: stateOf(g), Members: []string{}, UpdatedAt: time.UnixMilli(g.CreatedMs).UTC()}
-		export(all, all.GroupPolicies, g, policies)
+		exportPolicies(all, all.GroupPolicies, g, policies)
 	}
-	everyone, err := d.everyone(object.KindUser)
+	everyone, err := d.listAll(object.KindUser)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (d *Draft) exported() (*minioadmin.Identities, error) {
 	}
 	for _, u := range everyone {
 		all.Users[u.Name] = minioadmin.User{Status: stateOf(u)}
-		export(all, all.UserPolicies, u, policies)
+		exportPolicies(all, all.UserPolicies, u, policies)
 		for _, id := range u.Groups {
 			g := all.Groups[of[id]]
 			g.Members = append(g.Members, u.Name)
@@ -110,7 +110,7 @@ func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omis
 		}
 	}
 	for _, kind := range []uint32{object.KindRole, object.KindProvider} {
-		rows, err := d.everyone(kind)
+		rows, err := d.listAll(kind)
 		if err != nil {
 			return nil, err
 		}
@@ -121,8 +121,8 @@ func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omis
 	return all, nil
 }
 
-// export adds the policies of a user or group. Those that belong to it alone get names.
-func export(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *metapb.IdentityRow, policies map[string]*metapb.IdentityRow) {
+// exportPolicies adds the policies of a user or group. Those that belong to it alone get names.
+func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *metapb.IdentityRow, policies map[string]*metapb.IdentityRow) {
 	var names []string
 	for _, id := range who.Attached {
 		p := policies[id]
@@ -130,7 +130,7 @@ func export(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *m
 			continue
 		}
 		name := p.Name
-		if own, ok := strings.CutPrefix(id, everybodysPrefix); ok && (stock[name] == "" || name == "readonly") { // MinIO has no such, or another one
+		if own, ok := strings.CutPrefix(id, builtinPrefix); ok && (minioBuiltinActions[name] == "" || name == "readonly") { // MinIO has no such, or another one
 			name = own
 			all.Policies[name] = json.RawMessage(iam.Managed[id])
 		}
@@ -157,7 +157,7 @@ func (d *Draft) exportKeys(all *minioadmin.Identities, owner *metapb.IdentityRow
 			return err
 		}
 		for _, row := range rows {
-			secret, err := d.x.ring.Open(d.ctx, callers.SecretPurpose(row.AccessKey), row.Secret)
+			secret, err := d.dir.ring.Open(d.ctx, callers.SecretPurpose(row.AccessKey), row.Secret)
 			if err != nil {
 				return err
 			}

@@ -10,7 +10,7 @@ import (
 
 func (d *Draft) minioGroup(name string) (*metapb.IdentityRow, error) {
 	row, err := d.find(groups, name)
-	return row, missing(err, noMinIOGroup)
+	return row, mapNotFound(err, noMinIOGroup)
 }
 
 // minioMembers finds users that a request names.
@@ -43,7 +43,7 @@ func (d *Draft) setGroupStatus(group *metapb.IdentityRow, status string) error {
 	if err := checkGroupStatus(status); err != nil {
 		return err
 	}
-	if err := d.mayAlso(groupStatusOp(status == disabled), group); err != nil {
+	if err := d.authorizeAlso(groupStatusOp(status == disabled), group); err != nil {
 		return err
 	}
 	group.Disabled = status == disabled
@@ -51,9 +51,9 @@ func (d *Draft) setGroupStatus(group *metapb.IdentityRow, status string) error {
 	return nil
 }
 
-var minioGroupVerbs = []Verb{
+var minioGroupActions = []Verb{
 	// Makes a group when it gets its first users, and removes it when it is asked to without any.
-	verb("update-group-members", func(d *Draft, q *struct {
+	newAction("update-group-members", func(d *Draft, q *struct {
 		Group       string
 		Members     []string
 		GroupStatus string
@@ -62,7 +62,7 @@ var minioGroupVerbs = []Verb{
 		if q.IsRemove {
 			return nil, d.minioRemoveMembers(q.Group, q.Members)
 		}
-		d.as(opAddMembers)
+		d.authorizeAs(opAddMembers)
 		group, err := d.Named(object.KindGroup, q.Group)
 		switch {
 		case err != nil:
@@ -72,7 +72,7 @@ var minioGroupVerbs = []Verb{
 				d.Put(group)
 			}
 		default:
-			err = d.mayOn(group, d.ARN("group", group.Path, group.Name))
+			err = d.authorizeRow(group, d.ARN("group", group.Path, group.Name))
 		}
 		if err != nil {
 			return nil, err
@@ -90,17 +90,17 @@ var minioGroupVerbs = []Verb{
 			if slices.Contains(user.Groups, group.Id) {
 				continue
 			}
-			if err := d.join(group, user); err != nil {
+			if err := d.addToGroup(group, user); err != nil {
 				return nil, err
 			}
 		}
 		return nil, nil
 	}),
-	verb("set-group-status", func(d *Draft, q *struct{ Group, Status string }) (any, error) {
+	newAction("set-group-status", func(d *Draft, q *struct{ Group, Status string }) (any, error) {
 		if err := checkGroupStatus(q.Status); err != nil {
 			return nil, err
 		}
-		d.as(groupStatusOp(q.Status == disabled))
+		d.authorizeAs(groupStatusOp(q.Status == disabled))
 		group, err := d.minioGroup(q.Group)
 		if err != nil {
 			return nil, err
@@ -109,8 +109,8 @@ var minioGroupVerbs = []Verb{
 		d.Put(group)
 		return nil, nil
 	}),
-	verb("group", func(d *Draft, q *struct{ Group string }) (any, error) {
-		d.as(opGetGroup)
+	newAction("group", func(d *Draft, q *struct{ Group string }) (any, error) {
+		d.authorizeAs(opGetGroup)
 		group, err := d.minioGroup(q.Group)
 		if err != nil {
 			return nil, err
@@ -129,9 +129,9 @@ var minioGroupVerbs = []Verb{
 			UpdatedAt Time     `json:"updatedAt"`
 		}{group.Name, stateOf(group), each(members, nameOf), strings.Join(policyNames(group, policies), ","), Time(group.CreatedMs)}, err
 	}),
-	verb("groups", func(d *Draft, _ *struct{}) (any, error) {
-		d.as(opListGroups)
-		rows, err := d.everyone(object.KindGroup)
+	newAction("groups", func(d *Draft, _ *struct{}) (any, error) {
+		d.authorizeAs(opListGroups)
+		rows, err := d.listAll(object.KindGroup)
 		if err == nil {
 			err = d.May(d.ARN("group", "", ""))
 		}
@@ -143,7 +143,7 @@ var minioGroupVerbs = []Verb{
 }
 
 func (d *Draft) minioRemoveMembers(name string, members []string) error {
-	d.as(opRemoveMembers)
+	d.authorizeAs(opRemoveMembers)
 	group, err := d.minioGroup(name)
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (d *Draft) minioRemoveMembers(name string, members []string) error {
 	}
 	rows, err := d.minioMembers(members)
 	for _, user := range rows {
-		d.part(group, user)
+		d.removeFromGroup(group, user)
 	}
 	return err
 }

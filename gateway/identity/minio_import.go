@@ -28,7 +28,7 @@ type Taken struct {
 // do more or less than before. It changes only what it has created for the same source, and
 // nobody else has changed since.
 type importer struct {
-	x   *Directory
+	dir *Directory
 	ctx context.Context
 	ask Ask
 	all *minioadmin.Identities
@@ -40,8 +40,8 @@ type importer struct {
 
 	atSource map[string]bool // by kind and name here
 	created  map[string]bool // digests of kind and name; true if the source still has it
-	taken    []Taken
-	lost     map[string]string // why something is not here as it was there, by kind and name
+	results  []Taken
+	failures map[string]string // why something is not here as it was there, by kind and name
 	policies map[string]string // the ARN here
 }
 
@@ -76,40 +76,40 @@ func (x *Directory) HasLevel(level uint32) bool {
 func (x *Directory) SyncMinIO(ctx context.Context, ask Ask, all *minioadmin.Identities, o SyncOptions) ([]Taken, error) {
 	ask.Decode = func(any) error { return nil }
 	i := &importer{
-		x: x, ctx: ctx, ask: ask, all: all, root: o.Root, dryRun: o.DryRun, taken: []Taken{},
-		lost: map[string]string{}, policies: map[string]string{}, atSource: map[string]bool{}, created: map[string]bool{},
+		dir: x, ctx: ctx, ask: ask, all: all, root: o.Root, dryRun: o.DryRun, results: []Taken{},
+		failures: map[string]string{}, policies: map[string]string{}, atSource: map[string]bool{}, created: map[string]bool{},
 	}
 	if x.HasLevel(object.LevelLimits) {
 		i.source = o.Source
 	}
-	if _, err := i.do(func(d *Draft) (Taken, error) {
-		d.operated(d.change.Account)
+	if _, err := i.runAction(func(d *Draft) (Taken, error) {
+		d.auditAccount(d.change.Account)
 		return Taken{}, i.loadCreated(d)
 	}); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{i.takePolicies, i.takeGroups, i.takeUsers, i.takeKeys, i.removeGone, i.saveCreated} {
+	for _, step := range []func() error{i.importPolicies, i.importGroups, i.importUsers, i.importKeys, i.removeDeletedAtSource, i.saveCreated} {
 		if err := step(); err != nil {
-			return i.taken, err
+			return i.results, err
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(all.OtherPolicies)) {
-		i.lose(KindUser, name, "users of LDAP and OpenID Connect are not in the export: see docs/guides/temporary-credentials.md for web identities")
+		i.recordFailure(KindUser, name, "users of LDAP and OpenID Connect are not in the export: see docs/guides/temporary-credentials.md for web identities")
 	}
-	return i.taken, nil
+	return i.results, nil
 }
 
-// do changes the account once.
-func (i *importer) do(f func(d *Draft) (Taken, error)) (Taken, error) {
-	answer, err := i.x.run(i.ctx, verb("import-iam", func(d *Draft, _ *struct{}) (any, error) {
-		if err := d.operates(); err != nil {
+// runAction changes the account once.
+func (i *importer) runAction(f func(d *Draft) (Taken, error)) (Taken, error) {
+	answer, err := i.dir.run(i.ctx, newAction("import-iam", func(d *Draft, _ *struct{}) (any, error) {
+		if err := d.refreshAndRequireRoot(); err != nil {
 			return nil, err
 		}
 		t, err := f(d)
 		if !i.dryRun {
 			return t, err
 		}
-		d.change.Put, d.change.Delete, d.change.PutKeys, d.change.DeleteKeys, d.more = nil, nil, nil, nil, false
+		d.change.Put, d.change.Delete, d.change.PutKeys, d.change.DeleteKeys, d.runAgain = nil, nil, nil, nil, false
 		switch {
 		case t.Made:
 			t = Taken{Why: "It is missing here."}
@@ -124,53 +124,53 @@ func (i *importer) do(f func(d *Draft) (Taken, error)) (Taken, error) {
 	return t, err
 }
 
-// take creates or updates something that the source has.
-func (i *importer) take(kind, name string, f func(d *Draft) (Taken, error)) error {
+// importOne creates or updates something that the source has.
+func (i *importer) importOne(kind, name string, f func(d *Draft) (Taken, error)) error {
 	i.atSource[kind+" "+name] = true
-	err := i.change(kind, name, f)
+	err := i.changeOne(kind, name, f)
 	id := digestOf(kind, name)
-	if _, was := i.created[id]; was || err == nil && i.taken[len(i.taken)-1].Made {
+	if _, was := i.created[id]; was || err == nil && i.results[len(i.results)-1].Made {
 		i.created[id] = true
 	}
 	return err
 }
 
-// change changes one thing, and notes what became of it. Only what would meet all others too is an
-// error.
-func (i *importer) change(kind, name string, f func(d *Draft) (Taken, error)) error {
-	t, err := i.do(f)
+// changeOne changes one thing, and notes what became of it. Only what would meet all others too is
+// an error.
+func (i *importer) changeOne(kind, name string, f func(d *Draft) (Taken, error)) error {
+	t, err := i.runAction(f)
 	if e := (*Error)(nil); errors.As(err, &e) && e.Code != AccessDenied {
 		t, err = Taken{Why: e.Message}, nil
 	}
 	t.Kind, t.Name = kind, name
 	if err == nil {
-		i.lost[kind+" "+name] = t.Why
-		i.taken = append(i.taken, t)
+		i.failures[kind+" "+name] = t.Why
+		i.results = append(i.results, t)
 	}
 	return err
 }
 
-func (i *importer) lose(kind, name, why string) {
-	i.lost[kind+" "+name] = why
-	i.taken = append(i.taken, Taken{Kind: kind, Name: name, Why: why})
+func (i *importer) recordFailure(kind, name, why string) {
+	i.failures[kind+" "+name] = why
+	i.results = append(i.results, Taken{Kind: kind, Name: name, Why: why})
 }
 
-// needs refuses what belongs to something that is not here as it was there.
-func (i *importer) needs(kind string, names []string) error {
+// checkImported refuses what belongs to something that is not here as it was there.
+func (i *importer) checkImported(kind string, names []string) error {
 	for _, name := range names {
-		if i.lost[kind+" "+name] != "" {
+		if i.failures[kind+" "+name] != "" {
 			return fail(InvalidInput, "The %s %s that it had at the source is missing or different here.", kind, name)
 		}
 	}
 	return nil
 }
 
-// other refuses to change what is here.
-func other(kind, name, what string) error {
+// errDiffers refuses to change what is here.
+func errDiffers(kind, name, what string) error {
 	return fail(EntityAlreadyExists, "A %s %s already exists here with %s: it is left unchanged.", kind, name, what)
 }
 
-func (i *importer) takePolicies() error {
+func (i *importer) importPolicies() error {
 	used := map[string]bool{}
 	for _, of := range []map[string]minioadmin.Mapping{i.all.UserPolicies, i.all.GroupPolicies} {
 		for _, m := range of {
@@ -182,43 +182,43 @@ func (i *importer) takePolicies() error {
 	texts := map[string]json.RawMessage{}
 	maps.Copy(texts, i.all.Policies)
 	for name := range used { // those that each server has need not be in the archive
-		if texts[name] == nil && stock[name] != "" {
+		if texts[name] == nil && minioBuiltinActions[name] != "" {
 			texts[name] = json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` +
-				strings.ReplaceAll(stock[name], " ", `","`) + `"],"Resource":["arn:aws:s3:::*"]}]}`)
+				strings.ReplaceAll(minioBuiltinActions[name], " ", `","`) + `"],"Resource":["arn:aws:s3:::*"]}]}`)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		text := string(texts[name])
-		arn, known := ownOf(name, text)
+		arn, known := builtinEquivalent(name, text)
 		if known && (arn != "" || !used[name]) {
 			i.policies[name] = arn
 			continue
 		}
 		// Names of the policies that all accounts have stay theirs.
 		as, written := name, i.all.Own != nil && slices.Contains(i.all.Own.Written, name)
-		if everybodysARN(name) != name {
+		if builtinARN(name) != name {
 			as = "minio-" + name
 		}
 		i.atSource[KindPolicy+" "+as] = true
-		if err := i.take(KindPolicy, name, func(d *Draft) (Taken, error) { return i.takePolicy(d, name, as, text, written) }); err != nil {
+		if err := i.importOne(KindPolicy, name, func(d *Draft) (Taken, error) { return i.importPolicy(d, name, as, text, written) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// takePolicy stores a policy under the name as. If written is set, it has AWS's meaning.
-func (i *importer) takePolicy(d *Draft, name, as, text string, written bool) (t Taken, err error) {
-	here := text
-	if !written {
-		if here, err = asHere(text); err == nil {
-			err = unknown(text)
+// importPolicy stores a policy under the name as. If written is set, it has AWS's meaning.
+func (i *importer) importPolicy(d *Draft, name, localName, text string, verbatim bool) (t Taken, err error) {
+	translated := text
+	if !verbatim {
+		if translated, err = translateMinIOPolicy(text); err == nil {
+			err = checkTranslatable(text)
 		}
 	}
 	if err != nil {
 		return t, err
 	}
-	row, err := d.Named(object.KindPolicy, as)
+	row, err := d.Named(object.KindPolicy, localName)
 	if err != nil {
 		return t, err
 	}
@@ -227,18 +227,18 @@ func (i *importer) takePolicy(d *Draft, name, as, text string, written bool) (t 
 	} else {
 		i.policies[name] = d.ARN("policy", row.Path, row.Name)
 		stored, original := callers.DefaultVersion(row).GetDocument(), minioText(row)
-		if sameText(stored, here) || !written && original != stored && sameText(original, text) {
+		if sameText(stored, translated) || !verbatim && original != stored && sameText(original, text) {
 			return t, nil
 		}
 		t.Updated = true
-		if !i.owns(row) || row.Name != as {
-			err = other(KindPolicy, row.Name, "another text")
+		if !i.owns(row) || row.Name != localName {
+			err = errDiffers(KindPolicy, row.Name, "another text")
 		}
 	}
-	if err == nil && written {
-		row, err = d.putPolicy(as, text)
+	if err == nil && verbatim {
+		row, err = d.putPolicy(localName, text)
 	} else if err == nil {
-		row, err = d.putMinIOPolicy(as, text)
+		row, err = d.putMinIOPolicy(localName, text)
 	}
 	if err == nil {
 		i.policies[name], row.Imported = d.ARN("policy", row.Path, row.Name), i.stampOf(row)
@@ -246,10 +246,10 @@ func (i *importer) takePolicy(d *Draft, name, as, text string, written bool) (t 
 	return t, err
 }
 
-func (i *importer) takeGroups() error {
+func (i *importer) importGroups() error {
 	for _, name := range slices.Sorted(maps.Keys(i.all.Groups)) {
-		want := &wanted{name: name, disabled: i.all.Groups[name].Status == disabled, policies: policyList(i.all.GroupPolicies[name])}
-		if err := i.take(KindGroup, name, func(d *Draft) (Taken, error) { return i.takeHolder(d, groups, want) }); err != nil {
+		want := &sourceHolder{name: name, disabled: i.all.Groups[name].Status == disabled, policies: policyList(i.all.GroupPolicies[name])}
+		if err := i.importOne(KindGroup, name, func(d *Draft) (Taken, error) { return i.importHolder(d, groups, want) }); err != nil {
 			return err
 		}
 	}
@@ -272,20 +272,20 @@ func sameText(a, b string) bool {
 	if json.Unmarshal([]byte(a), &x) != nil || json.Unmarshal([]byte(b), &y) != nil {
 		return a == b
 	}
-	return inOrder(x) == inOrder(y)
+	return canonicalJSON(x) == canonicalJSON(y)
 }
 
-// inOrder is the text of a value whose lists are sorted. A list of one is its element.
-func inOrder(v any) string {
+// canonicalJSON is the text of a value whose lists are sorted. A list of one is its element.
+func canonicalJSON(v any) string {
 	if m, ok := v.(map[string]any); ok {
 		sorted := make(map[string]string, len(m))
 		for name, e := range m {
-			sorted[name] = inOrder(e)
+			sorted[name] = canonicalJSON(e)
 		}
 		v = sorted
 	}
 	if l, ok := v.([]any); ok {
-		texts := each(l, inOrder)
+		texts := each(l, canonicalJSON)
 		slices.Sort(texts)
 		if len(texts) == 1 {
 			return texts[0]

@@ -14,18 +14,18 @@ type minioInfo struct {
 	Mode         string         `json:"mode"`
 	DeploymentID string         `json:"deploymentID"`
 	SQSARN       []string       `json:"sqsARN,omitempty"`
-	Buckets      counted        `json:"buckets"`
-	Objects      counted        `json:"objects"`
-	Usage        sized          `json:"usage"`
+	Buckets      minioCount     `json:"buckets"`
+	Objects      minioCount     `json:"objects"`
+	Usage        minioSize      `json:"usage"`
 	Backend      minioBackend   `json:"backend"`
 	Servers      []*minioServer `json:"servers"`
 }
 
 type (
-	counted struct {
+	minioCount struct {
 		Count uint64 `json:"count"`
 	}
-	sized struct {
+	minioSize struct {
 		Size uint64 `json:"size"`
 	}
 	minioBackend struct {
@@ -55,28 +55,28 @@ const (
 	volumeRemoved = 3
 )
 
-var minioInfoVerbs = []Verb{
+var minioInfoActions = []Verb{
 	// Of the whole store, and so for the account of the store's root alone.
-	verb("info", func(d *Draft, _ *struct{}) (any, error) {
-		d.as(opInfo)
-		layout, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
+	newAction("info", func(d *Draft, _ *struct{}) (any, error) {
+		d.authorizeAs(opInfo)
+		layout, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
 		if err != nil {
 			return nil, err
 		}
 		if err := d.May("*"); err != nil {
 			return nil, err
 		}
-		if a := d.x.settings.Configured(d.change.Account); a == nil || !a.Root {
-			return nil, d.operator()
+		if a := d.dir.settings.Configured(d.change.Account); a == nil || !a.Root {
+			return nil, d.requireRoot()
 		}
-		stats, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+		stats, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
 		if err != nil {
 			return nil, err
 		}
 		l, s := layout.GetLayout(), stats.GetStats()
 		info := &minioInfo{
-			Mode: "online", DeploymentID: hex.EncodeToString(l.GetCluster().GetId()), Buckets: counted{s.GetBuckets()},
-			Objects: counted{s.GetObjects()}, Usage: sized{s.GetBytes()}, Backend: minioBackend{Type: "Erasure"},
+			Mode: "online", DeploymentID: hex.EncodeToString(l.GetCluster().GetId()), Buckets: minioCount{s.GetBuckets()},
+			Objects: minioCount{s.GetObjects()}, Usage: minioSize{s.GetBytes()}, Backend: minioBackend{Type: "Erasure"},
 		}
 		for _, v := range l.GetVolumes() {
 			if v.State != volumeRemoved {

@@ -41,7 +41,7 @@ func (d *Draft) ownerName(row *metapb.IdentityRow) string {
 	if row.Kind != object.KindAccount {
 		return row.Name
 	}
-	if a := d.x.settings.Configured(row.Id); a != nil {
+	if a := d.dir.settings.Configured(row.Id); a != nil {
 		return a.AccessKey
 	}
 	return cmp.Or(row.Name, "root")
@@ -55,8 +55,9 @@ func (d *Draft) minioOwner(name string) (*metapb.IdentityRow, error) {
 	return d.minioUser(name)
 }
 
-// root says whether the caller is the root of its account, whose keys nobody else sees or changes.
-func (d *Draft) root() bool {
+// callerIsRoot says whether the caller is the root of its account, whose keys nobody else sees or
+// changes.
+func (d *Draft) callerIsRoot() bool {
 	r := d.ask.Who.Rights()
 	return r == nil || r.Root
 }
@@ -79,10 +80,10 @@ func (d *Draft) minioKey(accessKey string) (*metapb.IdentityRow, *metapb.AccessK
 			arn = d.ARN("user", owner.Path, owner.Name)
 		}
 	}
-	if err := d.mayOn(owner, arn); err != nil {
+	if err := d.authorizeRow(owner, arn); err != nil {
 		return nil, nil, err
 	}
-	if owner == nil || owner.Name == accessKey || owner.Kind == object.KindAccount && !d.root() {
+	if owner == nil || owner.Name == accessKey || owner.Kind == object.KindAccount && !d.callerIsRoot() {
 		return nil, nil, fail(noMinIOKey, "There is no access key %s of a user.", accessKey)
 	}
 	return owner, keys[0], nil
@@ -93,13 +94,13 @@ func checkKeyPolicy(policy json.RawMessage) error {
 	if len(policy) == 0 || string(policy) == "null" {
 		return nil
 	}
-	return cmp.Or(supportedByMinIO(string(policy)), unknown(string(policy)))
+	return cmp.Or(checkSupportedByMinIO(string(policy)), checkTranslatable(string(policy)))
 }
 
-// limitKey sets what a key has besides its secret. nil: it keeps that.
-func limitKey(key *metapb.AccessKeyRow, policy json.RawMessage, expiration *time.Time, name, description string) error {
+// setKeyOptions sets what a key has besides its secret. nil: it keeps that.
+func setKeyOptions(key *metapb.AccessKeyRow, policy json.RawMessage, expiration *time.Time, name, description string) error {
 	if len(policy) > 0 && string(policy) != "null" {
-		here, err := asHere(string(policy))
+		here, err := translateMinIOPolicy(string(policy))
 		if err != nil {
 			return err
 		}
@@ -116,13 +117,13 @@ func limitKey(key *metapb.AccessKeyRow, policy json.RawMessage, expiration *time
 
 type minioKeyRequest struct{ AccessKey, User string }
 
-var minioKeyVerbs = []Verb{
-	verb("add-service-account", func(d *Draft, q *struct {
+var minioKeyActions = []Verb{
+	newAction("add-service-account", func(d *Draft, q *struct {
 		TargetUser, AccessKey, SecretKey, Name, Description string
 		Policy                                              json.RawMessage
 		Expiration                                          *time.Time
 	}) (any, error) {
-		d.as(opAddKey)
+		d.authorizeAs(opAddKey)
 		id, secret := q.AccessKey, q.SecretKey
 		if id == "" {
 			id = newID("AKIA")
@@ -130,19 +131,19 @@ var minioKeyVerbs = []Verb{
 		if secret == "" {
 			secret = newSecret()
 		}
-		if err := cmp.Or(checkChosen(id, secret), checkKeyPolicy(q.Policy)); err != nil {
+		if err := cmp.Or(checkChosenCredentials(id, secret), checkKeyPolicy(q.Policy)); err != nil {
 			return nil, err
 		}
 		owner, err := d.minioOwner(q.TargetUser)
 		if err == nil {
-			err = d.free(id)
+			err = d.checkKeyUnused(id)
 		}
 		if err != nil {
 			return nil, err
 		}
 		key, err := d.newKey(owner, id, secret)
 		if err == nil {
-			err = limitKey(key, q.Policy, q.Expiration, q.Name, q.Description)
+			err = setKeyOptions(key, q.Policy, q.Expiration, q.Name, q.Description)
 		}
 		if err != nil {
 			return nil, err
@@ -156,18 +157,18 @@ var minioKeyVerbs = []Verb{
 			Credentials credentials `json:"credentials"`
 		}{credentials{id, secret, Time(key.ExpiresMs)}}, nil
 	}),
-	verb("update-service-account", func(d *Draft, q *struct {
+	newAction("update-service-account", func(d *Draft, q *struct {
 		AccessKey, NewSecretKey, NewStatus, NewName, NewDescription string
 		NewPolicy                                                   json.RawMessage
 		NewExpiration                                               *time.Time
 	}) (any, error) {
-		d.as(opUpdateKey)
+		d.authorizeAs(opUpdateKey)
 		_, key, err := d.minioKey(q.AccessKey)
 		if err == nil {
 			err = checkKeyPolicy(q.NewPolicy)
 		}
 		if err == nil {
-			err = limitKey(key, q.NewPolicy, q.NewExpiration, q.NewName, q.NewDescription)
+			err = setKeyOptions(key, q.NewPolicy, q.NewExpiration, q.NewName, q.NewDescription)
 		}
 		if err != nil {
 			return nil, err
@@ -183,13 +184,13 @@ var minioKeyVerbs = []Verb{
 			d.PutKey(key)
 			return nil, nil
 		}
-		if err := checkChosen(key.AccessKey, q.NewSecretKey); err != nil {
+		if err := checkChosenCredentials(key.AccessKey, q.NewSecretKey); err != nil {
 			return nil, err
 		}
 		return nil, d.setSecret(key, q.NewSecretKey)
 	}),
-	verb("delete-service-account", func(d *Draft, q *minioKeyRequest) (any, error) {
-		d.as(opRemoveKey)
+	newAction("delete-service-account", func(d *Draft, q *minioKeyRequest) (any, error) {
+		d.authorizeAs(opRemoveKey)
 		owner, key, err := d.minioKey(q.AccessKey)
 		if err != nil {
 			return nil, err
@@ -199,10 +200,10 @@ var minioKeyVerbs = []Verb{
 		d.DeleteKey(key.AccessKey)
 		return nil, nil
 	}),
-	verb("info-service-account", minioKeyInfo),
-	verb("info-access-key", minioKeyInfo),
-	verb("list-service-accounts", func(d *Draft, q *minioKeyRequest) (any, error) {
-		d.as(opListKeys)
+	newAction("info-service-account", minioKeyInfo),
+	newAction("info-access-key", minioKeyInfo),
+	newAction("list-service-accounts", func(d *Draft, q *minioKeyRequest) (any, error) {
+		d.authorizeAs(opListKeys)
 		owner, err := d.minioOwner(q.User)
 		if err != nil {
 			return nil, err
@@ -212,12 +213,12 @@ var minioKeyVerbs = []Verb{
 			Accounts []*minioKey `json:"accounts"`
 		}{all[d.ownerName(owner)].Keys}, err
 	}),
-	verb("list-access-keys-bulk", func(d *Draft, q *struct {
+	newAction("list-access-keys-bulk", func(d *Draft, q *struct {
 		Users    []string
 		All      bool
 		ListType string
 	}) (any, error) {
-		d.as(opListKeys)
+		d.authorizeAs(opListKeys)
 		if !q.All {
 			if len(q.Users) == 0 {
 				q.Users = []string{""}
@@ -232,7 +233,7 @@ var minioKeyVerbs = []Verb{
 			}
 			return d.serviceAccounts(owners...)
 		}
-		owners, err := d.everyone(object.KindUser)
+		owners, err := d.listAll(object.KindUser)
 		if err == nil {
 			err = d.May(d.ARN("user", "", ""))
 		}
@@ -240,7 +241,7 @@ var minioKeyVerbs = []Verb{
 			return nil, err
 		}
 		owners = slices.DeleteFunc(owners, func(row *metapb.IdentityRow) bool { return d.denial("iam:ListAccessKeys", row).Denied })
-		if d.root() {
+		if d.callerIsRoot() {
 			itself, err := d.ByID(d.change.Account)
 			if err != nil {
 				return nil, err
@@ -252,7 +253,7 @@ var minioKeyVerbs = []Verb{
 }
 
 func minioKeyInfo(d *Draft, q *minioKeyRequest) (any, error) {
-	d.as(opListKeys)
+	d.authorizeAs(opListKeys)
 	owner, key, err := d.minioKey(q.AccessKey)
 	if err != nil {
 		return nil, err

@@ -22,8 +22,8 @@ func (d *Draft) minioPolicy(name string) (*metapb.IdentityRow, error) {
 	if strings.HasPrefix(name, "arn:") || name == "" {
 		return nil, fail(noMinIOPolicy, "There is no policy %q.", name)
 	}
-	row, err := d.anyPolicy(name)
-	return row, missing(err, noMinIOPolicy)
+	row, err := d.findAnyPolicy(name)
+	return row, mapNotFound(err, noMinIOPolicy)
 }
 
 // minioChange is what is to change of the policies of a user or group.
@@ -34,7 +34,7 @@ type minioChange struct {
 
 // holder finds whom a change is about.
 func (d *Draft) minioHolder(q *minioChange) (kind, *metapb.IdentityRow, error) {
-	d.given = policy.Settled
+	d.attachmentARN = policy.Settled
 	switch {
 	case (q.User == "") == (q.Group == ""):
 		return kind{}, nil, fail(ValidationError, "Specify either a user or a group.")
@@ -48,19 +48,19 @@ func (d *Draft) minioHolder(q *minioChange) (kind, *metapb.IdentityRow, error) {
 
 // minioAttach attaches policies, or detaches them, and says which it was.
 func (d *Draft) minioAttach(q *minioChange, detach bool) (changed []string, err error) {
-	d.as(opAttach)
+	d.authorizeAs(opAttach)
 	if detach {
-		d.as(opDetach)
+		d.authorizeAs(opDetach)
 	}
 	k, who, err := d.minioHolder(q)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range q.Policies {
-		p, id, err := d.attachable(name)
+		p, id, err := d.findAttachable(name)
 		switch {
 		case err != nil:
-			return nil, missing(err, noMinIOPolicy)
+			return nil, mapNotFound(err, noMinIOPolicy)
 		case slices.Contains(who.Attached, id) != detach:
 			continue
 		case detach:
@@ -82,46 +82,46 @@ type minioChanged struct {
 	UpdatedAt Time     `json:"updatedAt"`
 }
 
-func errAsBefore() error {
-	return fail(asBefore, "The policy change has no effect: it is already applied.")
+func errPolicyAlreadyApplied() error {
+	return fail(policyAlreadyApplied, "The policy change has no effect: it is already applied.")
 }
 
-var minioPolicyVerbs = []Verb{
-	verb("add-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
-		d.as(opPutPolicy)
+var minioPolicyActions = []Verb{
+	newAction("add-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
+		d.authorizeAs(opPutPolicy)
 		arn, err := d.policyARN(q.Name)
-		if err == nil && strings.HasPrefix(arn, everybodysPrefix) {
+		if err == nil && strings.HasPrefix(arn, builtinPrefix) {
 			err = fail(InvalidInput, "The policy %s is a built-in policy: choose another name.", q.Name)
 		}
 		if err == nil {
-			err = supportedByMinIO(string(q.Policy))
+			err = checkSupportedByMinIO(string(q.Policy))
 		}
 		if err == nil {
 			_, err = d.putMinIOPolicy(q.Name, string(q.Policy))
 		}
 		return nil, err
 	}),
-	verb("remove-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
-		d.as(opRemovePolicy)
+	newAction("remove-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
+		d.authorizeAs(opRemovePolicy)
 		arn, err := d.policyARN(q.Name)
 		if err != nil {
 			return nil, err
 		}
-		row, err := d.policy(arn)
+		row, err := d.findOwnPolicy(arn)
 		if err == nil {
 			err = d.readMembers(1, row)
 		}
 		switch {
 		case err != nil:
-			return nil, missing(err, noMinIOPolicy)
+			return nil, mapNotFound(err, noMinIOPolicy)
 		case len(row.Members) > 0:
 			return nil, fail(DeleteConflict, "The policy %s is in use: detach it first.", row.Name)
 		}
 		d.Delete(row.Id)
 		return nil, nil
 	}),
-	verb("info-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
-		d.as(opGetPolicy)
+	newAction("info-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
+		d.authorizeAs(opGetPolicy)
 		row, err := d.minioPolicy(q.Name)
 		if err != nil {
 			return nil, err
@@ -137,8 +137,8 @@ var minioPolicyVerbs = []Verb{
 			UpdateDate Time `json:",omitzero"`
 		}{minioName(row), json.RawMessage(minioText(row)), Time(row.CreatedMs), Time(v.GetCreatedMs())}, nil
 	}),
-	verb("list-canned-policies", func(d *Draft, _ *struct{}) (any, error) {
-		d.as(opListPolicies)
+	newAction("list-canned-policies", func(d *Draft, _ *struct{}) (any, error) {
+		d.authorizeAs(opListPolicies)
 		rows, err := d.minioPolicies()
 		if err == nil {
 			err = d.May(d.ARN("policy", "", ""))
@@ -154,26 +154,26 @@ var minioPolicyVerbs = []Verb{
 		}
 		return all, nil
 	}),
-	verb("idp/builtin/policy/attach", func(d *Draft, q *minioChange) (any, error) {
+	newAction("idp/builtin/policy/attach", func(d *Draft, q *minioChange) (any, error) {
 		names, err := d.minioAttach(q, false)
 		if err == nil && len(names) == 0 {
-			err = errAsBefore()
+			err = errPolicyAlreadyApplied()
 		}
 		return &minioChanged{Attached: names, UpdatedAt: Time(now())}, err
 	}),
-	verb("idp/builtin/policy/detach", func(d *Draft, q *minioChange) (any, error) {
+	newAction("idp/builtin/policy/detach", func(d *Draft, q *minioChange) (any, error) {
 		names, err := d.minioAttach(q, true)
 		if err == nil && len(names) == 0 {
-			err = errAsBefore()
+			err = errPolicyAlreadyApplied()
 		}
 		return &minioChanged{Detached: names, UpdatedAt: Time(now())}, err
 	}),
 	// Older clients name all policies that are to count from now on.
-	verb("set-user-or-group-policy", func(d *Draft, q *struct {
+	newAction("set-user-or-group-policy", func(d *Draft, q *struct {
 		PolicyName, UserOrGroup string
 		IsGroup                 bool
 	}) (any, error) {
-		d.as(opSetPolicies)
+		d.authorizeAs(opSetPolicies)
 		to := &minioChange{User: q.UserOrGroup}
 		if q.IsGroup {
 			to = &minioChange{Group: q.UserOrGroup}
@@ -190,9 +190,9 @@ var minioPolicyVerbs = []Verb{
 func (d *Draft) setPolicies(k kind, who *metapb.IdentityRow, names []string) error {
 	want := map[string]*metapb.IdentityRow{}
 	for _, name := range names {
-		p, id, err := d.attachable(strings.TrimSpace(name))
+		p, id, err := d.findAttachable(strings.TrimSpace(name))
 		if err != nil {
-			return missing(err, noMinIOPolicy)
+			return mapNotFound(err, noMinIOPolicy)
 		}
 		want[id] = p
 	}

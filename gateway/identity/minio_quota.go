@@ -8,16 +8,16 @@ import (
 
 // minioUsage is what `mc stat` shows of buckets.
 type minioUsage struct {
-	LastUpdate time.Time               `json:"lastUpdate"`
-	Objects    uint64                  `json:"objectsCount"`
-	Versions   uint64                  `json:"versionsCount"`
-	Size       uint64                  `json:"objectsTotalSize"`
-	Count      int                     `json:"bucketsCount"`
-	Buckets    map[string]minioHolding `json:"bucketsUsageInfo"`
+	LastUpdate time.Time                   `json:"lastUpdate"`
+	Objects    uint64                      `json:"objectsCount"`
+	Versions   uint64                      `json:"versionsCount"`
+	Size       uint64                      `json:"objectsTotalSize"`
+	Count      int                         `json:"bucketsCount"`
+	Buckets    map[string]minioBucketUsage `json:"bucketsUsageInfo"`
 }
 
-// minioHolding is what a bucket holds. Objects are not counted apart from their versions.
-type minioHolding struct {
+// minioBucketUsage is what a bucket holds. Objects are not counted apart from their versions.
+type minioBucketUsage struct {
 	Size     uint64 `json:"size"`
 	Objects  uint64 `json:"objectsCount"`
 	Versions uint64 `json:"versionsCount"`
@@ -32,22 +32,22 @@ type minioQuota struct {
 	Objects uint64 `json:"objects,omitempty"` // beyond MinIO
 }
 
-var minioQuotaVerbs = []Verb{
-	verb("datausageinfo", func(d *Draft, _ *struct{}) (any, error) {
-		d.as(opUsage)
+var minioQuotaActions = []Verb{
+	newAction("datausageinfo", func(d *Draft, _ *struct{}) (any, error) {
+		d.authorizeAs(opUsage)
 		if err := d.May("*"); err != nil {
 			return nil, err
 		}
-		u := &minioUsage{LastUpdate: time.Now().UTC(), Buckets: map[string]minioHolding{}}
+		u := &minioUsage{LastUpdate: time.Now().UTC(), Buckets: map[string]minioBucketUsage{}}
 		for after, more := "", true; more; {
-			a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: d.change.Account, After: after, Limit: pageMax}}})
+			a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: d.change.Account, After: after, Limit: pageMax}}})
 			if err != nil {
 				return nil, err
 			}
 			for _, b := range a.GetUsage().GetBuckets() {
 				after = b.Bucket.Name
 				n, size := b.Usage.GetObjects(), b.Usage.GetBytes()
-				u.Buckets[after] = minioHolding{size, n, n}
+				u.Buckets[after] = minioBucketUsage{size, n, n}
 				u.Objects, u.Versions, u.Size = u.Objects+n, u.Versions+n, u.Size+size
 			}
 			more = a.GetUsage().GetTruncated()
@@ -55,9 +55,9 @@ var minioQuotaVerbs = []Verb{
 		u.Count = len(u.Buckets)
 		return u, nil
 	}),
-	verb("get-bucket-quota", func(d *Draft, q *struct{ Bucket string }) (any, error) {
-		d.as(opGetQuota)
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: d.change.Account, Prefix: q.Bucket, Limit: 1}}})
+	newAction("get-bucket-quota", func(d *Draft, q *struct{ Bucket string }) (any, error) {
+		d.authorizeAs(opGetQuota)
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: d.change.Account, Prefix: q.Bucket, Limit: 1}}})
 		if err == nil {
 			err = d.May("arn:aws:s3:::" + q.Bucket)
 		}
@@ -75,16 +75,16 @@ var minioQuotaVerbs = []Verb{
 		return quota, nil
 	}),
 	// A quota for objects, which MinIO has none of, stays unless the request names one.
-	verb("set-bucket-quota", func(d *Draft, q *struct {
+	newAction("set-bucket-quota", func(d *Draft, q *struct {
 		Bucket                      string
 		Quota, Size, Rate, Requests uint64
 		Objects                     *uint64
 	}) (any, error) {
-		d.as(opSetQuota)
+		d.authorizeAs(opSetQuota)
 		if q.Rate != 0 || q.Requests != 0 {
 			return nil, fail(NotImplemented, "Only size quotas are supported, not rate quotas.")
 		}
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: d.change.Account, Prefix: q.Bucket, Limit: 1}}})
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: d.change.Account, Prefix: q.Bucket, Limit: 1}}})
 		if err != nil {
 			return nil, err
 		}
@@ -97,6 +97,6 @@ var minioQuotaVerbs = []Verb{
 		if q.Objects != nil {
 			cmd.Objects = *q.Objects
 		}
-		return nil, d.bucketQuota(q.Bucket, cmd)
+		return nil, d.setBucketQuota(q.Bucket, cmd)
 	}),
 }

@@ -11,16 +11,16 @@ import (
 )
 
 // Access keys that clients choose: signatures have them between slashes, commas and equals signs.
-var chosenKey = regexp.MustCompile(`^[\w+.@-]{3,64}$`)
+var chosenKeyPattern = regexp.MustCompile(`^[\w+.@-]{3,64}$`)
 
 const (
 	chosenSecretMin = 8
 	chosenSecretMax = 128
 )
 
-func checkChosen(key, secret string) error {
+func checkChosenCredentials(key, secret string) error {
 	switch {
-	case !chosenKey.MatchString(key):
+	case !chosenKeyPattern.MatchString(key):
 		return fail(ValidationError, "An access key has 3 to 64 characters: letters, digits and any of +.@_-")
 	case len(secret) < chosenSecretMin || len(secret) > chosenSecretMax:
 		return fail(ValidationError, "A secret key has %d to %d characters.", chosenSecretMin, chosenSecretMax)
@@ -28,11 +28,11 @@ func checkChosen(key, secret string) error {
 	return nil
 }
 
-// free refuses an access key that somebody has, in whichever account.
-func (d *Draft) free(key string) error {
-	taken := d.x.settings.ByKey(key) != nil
+// checkKeyUnused refuses an access key that somebody has, in whichever account.
+func (d *Draft) checkKeyUnused(key string) error {
+	taken := d.dir.settings.ByKey(key) != nil
 	if !taken {
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Caller{Caller: &metapb.CallerQuery{AccessKey: key}}})
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Caller{Caller: &metapb.CallerQuery{AccessKey: key}}})
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (d *Draft) free(key string) error {
 
 // setSecret gives a key another secret.
 func (d *Draft) setSecret(key *metapb.AccessKeyRow, secret string) error {
-	sealed, err := d.x.ring.SealStored(d.ctx, callers.SecretPurpose(key.AccessKey), []byte(secret))
+	sealed, err := d.dir.ring.SealStored(d.ctx, callers.SecretPurpose(key.AccessKey), []byte(secret))
 	if err != nil {
 		return err
 	}
@@ -79,14 +79,14 @@ func (d *Draft) minioUser(name string) (*metapb.IdentityRow, error) {
 		return nil, fail(ValidationError, "The name of the user is missing.")
 	}
 	row, err := d.find(users, name)
-	return row, missing(err, noMinIOUser)
+	return row, mapNotFound(err, noMinIOUser)
 }
 
-var minioUserVerbs = []Verb{
+var minioUserActions = []Verb{
 	// Makes a user, or gives it another secret.
-	verb("add-user", func(d *Draft, q *minioUserRequest) (any, error) {
-		d.as(opAddUser)
-		if err := checkChosen(q.AccessKey, q.SecretKey); err != nil {
+	newAction("add-user", func(d *Draft, q *minioUserRequest) (any, error) {
+		d.authorizeAs(opAddUser)
+		if err := checkChosenCredentials(q.AccessKey, q.SecretKey); err != nil {
 			return nil, err
 		}
 		row, err := d.Named(object.KindUser, q.AccessKey)
@@ -96,20 +96,20 @@ var minioUserVerbs = []Verb{
 		exists := row != nil
 		if !exists {
 			row, err = d.create(users, q.AccessKey, "", "", nil)
-		} else if err = d.mayOn(row, d.ARN("user", row.Path, row.Name)); err == nil && row.Name != q.AccessKey {
+		} else if err = d.authorizeRow(row, d.ARN("user", row.Path, row.Name)); err == nil && row.Name != q.AccessKey {
 			err = fail(EntityAlreadyExists, "The user %s already exists; user names are case-insensitive.", row.Name)
 		}
 		if err != nil {
 			return nil, err
 		}
 		if exists && row.Disabled != (q.Status == disabled) {
-			if err := d.mayAlso(userStatusOp(!row.Disabled), row); err != nil {
+			if err := d.authorizeAlso(userStatusOp(!row.Disabled), row); err != nil {
 				return nil, err
 			}
 		}
 		row.Disabled = q.Status == disabled
 		if slices.Contains(row.AccessKeys, q.AccessKey) {
-			if err := d.notDenied("iam:UpdateAccessKey", row); err != nil {
+			if err := d.checkNotDenied("iam:UpdateAccessKey", row); err != nil {
 				return nil, err
 			}
 			keys, err := d.Keys(q.AccessKey)
@@ -119,26 +119,26 @@ var minioUserVerbs = []Verb{
 			d.Put(row)
 			return nil, d.setSecret(keys[0], q.SecretKey)
 		}
-		if err := d.free(q.AccessKey); err != nil {
+		if err := d.checkKeyUnused(q.AccessKey); err != nil {
 			return nil, err
 		}
 		_, err = d.newKey(row, q.AccessKey, q.SecretKey)
 		return nil, err
 	}),
-	verb("remove-user", func(d *Draft, q *minioUserRequest) (any, error) {
-		d.as(opRemoveUser)
+	newAction("remove-user", func(d *Draft, q *minioUserRequest) (any, error) {
+		d.authorizeAs(opRemoveUser)
 		row, err := d.minioUser(q.AccessKey)
 		if err == nil {
 			err = d.remove(row, true)
 		}
 		return nil, err
 	}),
-	verb("set-user-status", func(d *Draft, q *minioUserRequest) (any, error) {
+	newAction("set-user-status", func(d *Draft, q *minioUserRequest) (any, error) {
 		switch q.Status {
 		case enabled:
-			d.as(opEnableUser)
+			d.authorizeAs(opEnableUser)
 		case disabled:
-			d.as(opDisableUser)
+			d.authorizeAs(opDisableUser)
 		default:
 			return nil, fail(ValidationError, "The status of a user is enabled or disabled, not %q.", q.Status)
 		}
@@ -150,8 +150,8 @@ var minioUserVerbs = []Verb{
 		d.Put(row)
 		return nil, nil
 	}),
-	verb("user-info", func(d *Draft, q *minioUserRequest) (any, error) {
-		d.as(opGetUser)
+	newAction("user-info", func(d *Draft, q *minioUserRequest) (any, error) {
+		d.authorizeAs(opGetUser)
 		row, err := d.minioUser(q.AccessKey)
 		if err != nil {
 			return nil, err
@@ -163,9 +163,9 @@ var minioUserVerbs = []Verb{
 		in, err := d.ByID(row.Groups...)
 		return minioUserOf(row, policies, namesOf(in)), err
 	}),
-	verb("list-users", func(d *Draft, _ *struct{}) (any, error) {
-		d.as(opListUsers)
-		rows, err := d.everyone(object.KindUser)
+	newAction("list-users", func(d *Draft, _ *struct{}) (any, error) {
+		d.authorizeAs(opListUsers)
+		rows, err := d.listAll(object.KindUser)
 		if err == nil {
 			err = d.May(d.ARN("user", "", ""))
 		}
@@ -176,7 +176,7 @@ var minioUserVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		in, err := d.everyone(object.KindGroup)
+		in, err := d.listAll(object.KindGroup)
 		all, names := make(map[string]*minioUser, len(rows)), namesOf(in)
 		for _, row := range rows {
 			all[row.Name] = minioUserOf(row, policies, names)

@@ -67,9 +67,9 @@ func (d *Draft) list(number uint32, q *Paging) (found []*metapb.IdentityRow, p P
 	return found, p, err
 }
 
-// cut is a page of a list that is at hand, sorted by name: where a page ends, the next one begins
-// even if that entry is gone by then.
-func cut[T any](all []T, name func(T) string, q *Paging) ([]T, Page, error) {
+// paginate is a page of a list that is at hand, sorted by name: where a page ends, the next one
+// begins even if that entry is gone by then.
+func paginate[T any](all []T, name func(T) string, q *Paging) ([]T, Page, error) {
 	after, n, err := q.bounds()
 	if err != nil {
 		return nil, Page{}, err

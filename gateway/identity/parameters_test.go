@@ -16,9 +16,9 @@ import (
 //go:embed testdata/parameters.txt
 var parameters string
 
-// TestParametersOfTheSDK: each parameter that AWS's SDK sends is read, by the name that it has
-// there.
-func TestParametersOfTheSDK(t *testing.T) {
+// TestEverySDKParameterIsReadOrListedAsIgnored: each parameter that AWS's SDK sends is read, by the
+// name that it has there.
+func TestEverySDKParameterIsReadOrListedAsIgnored(t *testing.T) {
 	stop := errors.New("stop")
 	seen := 0
 	for line := range strings.Lines(parameters) {
@@ -26,14 +26,14 @@ func TestParametersOfTheSDK(t *testing.T) {
 			continue
 		}
 		words := strings.Fields(line)
-		v, ok := verbs[words[0]][words[1]]
+		v, ok := actionsByService[words[0]][words[1]]
 		require.True(t, ok, words[1])
 		for _, name := range words[2:] {
 			seen++
-			known := slices.Contains(strings.Fields(unread[""]+" "+unread[words[1]]), name)
+			known := slices.Contains(strings.Fields(ignoredParameters[""]+" "+ignoredParameters[words[1]]), name)
 			_, err := v.do(new(Draft), func(q any) error {
 				require.NoError(t, Fill(url.Values{name: {"1"}}, q))
-				assert.Equal(t, !known, told(reflect.ValueOf(q).Elem()), "whether %s of %s is read", name, words[1])
+				assert.Equal(t, !known, hasValue(reflect.ValueOf(q).Elem()), "whether %s of %s is read", name, words[1])
 				return stop
 			})
 			require.ErrorIs(t, err, stop)
@@ -42,19 +42,19 @@ func TestParametersOfTheSDK(t *testing.T) {
 	require.Greater(t, seen, 200)
 }
 
-// told says whether a value has more than empty entries of lists.
-func told(v reflect.Value) bool {
+// hasValue says whether a value has more than empty entries of lists.
+func hasValue(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
-			if v.Type().Elem() == reflect.TypeFor[struct{}]() || told(v.Index(i)) {
+			if v.Type().Elem() == reflect.TypeFor[struct{}]() || hasValue(v.Index(i)) {
 				return true
 			}
 		}
 		return false
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if told(v.Field(i)) {
+			if hasValue(v.Field(i)) {
 				return true
 			}
 		}

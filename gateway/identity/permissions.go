@@ -113,7 +113,7 @@ type bucketCache map[string]*iam.Bucket
 func (all bucketCache) get(d *Draft, name string) (b *iam.Bucket, err error) {
 	b, known := all[name]
 	if !known && name != "*" {
-		if b, err = d.x.objects.Ruled(d.ctx, name); errs.Is(err, errs.NoSuchBucket) {
+		if b, err = d.dir.objects.Ruled(d.ctx, name); errs.Is(err, errs.NoSuchBucket) {
 			err = nil
 		}
 		all[name] = b
@@ -121,12 +121,12 @@ func (all bucketCache) get(d *Draft, name string) (b *iam.Bucket, err error) {
 	return b, err
 }
 
-// standIn is a bucket of an account that has no rules.
-func standIn(name string, owner *iam.Account) *iam.Bucket {
+// placeholderBucket is a bucket of an account that has no rules.
+func placeholderBucket(name string, owner *iam.Account) *iam.Bucket {
 	return &iam.Bucket{Name: name, Owner: owner.CanonicalID}
 }
 
-var checkPermissionsVerb = verb("CheckPermissions", func(d *Draft, q *struct{ Checks []Check }) (any, error) {
+var checkPermissionsAction = newAction("CheckPermissions", func(d *Draft, q *struct{ Checks []Check }) (any, error) {
 	if err := cmp.Or(checkCount(q.Checks, 1), d.needsObjects()); err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ var checkPermissionsVerb = verb("CheckPermissions", func(d *Draft, q *struct{ Ch
 // checkOwnS3Action decides a request of the caller, and hides what the caller may not know about
 // the bucket. A bucket that does not exist counts as one that the account has just created.
 func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Decision {
-	bare := standIn(r.Name, r.Who)
+	bare := placeholderBucket(r.Name, r.Who)
 	p := d.probe(cmp.Or(b, bare))
 	r.Facts = c.facts(&r, p.facts)
 	if r.Action != iam.CreateBucket && r.Action != iam.ListAllMyBuckets {
@@ -187,26 +187,26 @@ func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Dec
 
 // checkOwnAction decides an action of another service than S3.
 func (d *Draft) checkOwnAction(c *Check, r iam.Request) CheckResult {
-	r.Facts = c.facts(&r, d.fact)
+	r.Facts = c.facts(&r, d.conditionValues)
 	service, name, _ := strings.Cut(c.Action, ":")
 	refused := func(reason string) CheckResult {
 		res := c.result(iam.Decision{})
 		res.Reason = reason
 		return res
 	}
-	if service == Keyring || service == IAM && slices.ContainsFunc(accountVerbs, func(v Verb) bool { return v.Name == name }) {
+	if service == Keyring || service == IAM && slices.ContainsFunc(accountActions, func(v Verb) bool { return v.Name == name }) {
 		if !r.Who.Operator() {
 			return refused(c.Action + " requires root credentials.")
 		}
 		return c.result(iam.Decision{Allowed: true, By: iam.ByOwner})
 	}
-	if account := d.x.settings.Configured(r.Who.CanonicalID); slices.Contains(storeActions, c.Action) && (account == nil || !account.Root) {
+	if account := d.dir.settings.Configured(r.Who.CanonicalID); slices.Contains(storeWideActions, c.Action) && (account == nil || !account.Root) {
 		return refused(c.Action + " is available only in the account of the store's root user.")
 	}
 	decision := simulatedRule(r.Action).decide(r)
-	isVerb := slices.Contains(ownActions, c.Action)
+	isVerb := slices.Contains(allActionNames, c.Action)
 	if service == KMS && isVerb {
-		decision = rule{denies: adminActions(r.Action)}.decide(r)
+		decision = rule{denyOnly: adminActions(r.Action)}.decide(r)
 	}
 	changes := isVerb && (service == IAM || service == KMS) &&
 		!slices.ContainsFunc([]string{"Get", "List", "Describe", "Simulate", "Check"}, func(p string) bool { return strings.HasPrefix(name, p) })
@@ -220,5 +220,5 @@ func (d *Draft) checkOwnAction(c *Check, r iam.Request) CheckResult {
 	return c.result(decision)
 }
 
-// storeActions are about the whole store, not about an account.
-var storeActions = []string{"admin:ServerInfo", "admin:ServerTrace", "admin:ConsoleLog", "admin:Prometheus"}
+// storeWideActions are about the whole store, not about an account.
+var storeWideActions = []string{"admin:ServerInfo", "admin:ServerTrace", "admin:ConsoleLog", "admin:Prometheus"}

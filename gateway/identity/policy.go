@@ -57,7 +57,7 @@ func (d *Draft) policyARN(name string) (string, error) {
 	}
 	row, err := d.Named(object.KindPolicy, name)
 	if row == nil || err != nil {
-		return everybodysARN(name), err
+		return builtinARN(name), err
 	}
 	return d.ARN("policy", row.Path, row.Name), nil
 }
@@ -66,13 +66,13 @@ func noPolicy(arn string) error {
 	return fail(NoSuchEntity, "Policy %s does not exist or is not attachable.", arn)
 }
 
-// policy is anyPolicy for those of the account alone: only they can be changed.
-func (d *Draft) policy(arn string) (*metapb.IdentityRow, error) {
+// findOwnPolicy is findAnyPolicy for those of the account alone: only they can be changed.
+func (d *Draft) findOwnPolicy(arn string) (*metapb.IdentityRow, error) {
 	row, err := d.policyNamed(arn)
 	if row != nil {
 		arn = d.ARN("policy", row.Path, row.Name)
 	}
-	if denied := d.mayOn(row, arn); denied != nil {
+	if denied := d.authorizeRow(row, arn); denied != nil {
 		return nil, denied
 	}
 	return row, err
@@ -85,13 +85,13 @@ func (d *Draft) policyNamed(arn string) (*metapb.IdentityRow, error) {
 		if row != nil || err != nil {
 			return row, err
 		}
-		if arn = everybodysARN(arn); !strings.HasPrefix(arn, everybodysPrefix) {
+		if arn = builtinARN(arn); !strings.HasPrefix(arn, builtinPrefix) {
 			return nil, noPolicy(arn)
 		}
 	}
 	below, ok := strings.CutPrefix(arn, "arn:aws:iam::"+d.ask.Who.AccountID+":policy/")
 	if !ok {
-		if strings.HasPrefix(arn, everybodysPrefix) {
+		if strings.HasPrefix(arn, builtinPrefix) {
 			return nil, fail(AccessDenied, "Policy %s is a built-in policy and cannot be changed.", arn)
 		}
 		return nil, fail(InvalidInput, "ARN %s is not valid.", arn)
@@ -119,8 +119,8 @@ type policyRequest struct {
 	Force                bool // beyond AWS: with all its versions
 }
 
-var policyVerbs = []Verb{
-	verb("CreatePolicy", func(d *Draft, q *struct {
+var policyActions = []Verb{
+	newAction("CreatePolicy", func(d *Draft, q *struct {
 		PolicyName, Path, PolicyDocument, Description string
 		Tags                                          []Tag
 	}) (any, error) {
@@ -137,8 +137,8 @@ var policyVerbs = []Verb{
 		return struct{ Policy *Policy }{d.policyOf(row)}, nil
 	}),
 	// Beyond AWS: makes a policy, or a new version that counts in the place of the oldest one.
-	verb("PutPolicy", func(d *Draft, q *struct{ PolicyName, PolicyDocument string }) (any, error) {
-		d.rule.instead = []iam.Action{"iam:CreatePolicy", "iam:CreatePolicyVersion", "iam:SetDefaultPolicyVersion"}
+	newAction("PutPolicy", func(d *Draft, q *struct{ PolicyName, PolicyDocument string }) (any, error) {
+		d.rule.alternatives = []iam.Action{"iam:CreatePolicy", "iam:CreatePolicyVersion", "iam:SetDefaultPolicyVersion"}
 		row, err := d.putPolicy(q.PolicyName, q.PolicyDocument)
 		if err == nil {
 			err = d.readMembers(allMembers, row)
@@ -148,10 +148,10 @@ var policyVerbs = []Verb{
 		}
 		return struct{ Policy *Policy }{d.policyOf(row)}, nil
 	}),
-	verb("GetPolicy", func(d *Draft, q *policyRequest) (any, error) {
-		row, err := d.anyPolicy(q.PolicyArn)
+	newAction("GetPolicy", func(d *Draft, q *policyRequest) (any, error) {
+		row, err := d.findAnyPolicy(q.PolicyArn)
 		if err == nil {
-			err = d.held(row)
+			err = d.fillBuiltinMembers(row)
 		}
 		if err == nil {
 			err = d.readMembers(allMembers, row)
@@ -161,8 +161,8 @@ var policyVerbs = []Verb{
 		}
 		return struct{ Policy *Policy }{d.anyPolicyOf(row)}, nil
 	}),
-	verb("DeletePolicy", func(d *Draft, q *policyRequest) (any, error) {
-		row, err := d.policy(q.PolicyArn)
+	newAction("DeletePolicy", func(d *Draft, q *policyRequest) (any, error) {
+		row, err := d.findOwnPolicy(q.PolicyArn)
 		if err == nil {
 			err = d.readMembers(1, row)
 		}
@@ -170,18 +170,18 @@ var policyVerbs = []Verb{
 		case err != nil:
 			return nil, err
 		case len(row.Members) > 0:
-			return nil, d.hasPolicy(row)
+			return nil, d.errPolicyAttached(row)
 		case len(row.Versions) > 1 && !q.Force:
 			return nil, fail(DeleteConflict, "This policy has more than one version. Before you delete a policy, you must delete the policy's versions. The default version is deleted with the policy.")
 		}
 		d.Delete(row.Id)
 		return nil, nil
 	}),
-	verb("CreatePolicyVersion", func(d *Draft, q *struct {
+	newAction("CreatePolicyVersion", func(d *Draft, q *struct {
 		PolicyArn, PolicyDocument string
 		SetAsDefault              bool
 	}) (any, error) {
-		row, err := d.policy(q.PolicyArn)
+		row, err := d.findOwnPolicy(q.PolicyArn)
 		if err == nil {
 			err = d.checkNewPolicy(q.PolicyDocument)
 		}
@@ -199,8 +199,8 @@ var policyVerbs = []Verb{
 		d.Put(row)
 		return struct{ PolicyVersion *PolicyVersion }{versionAnswer(row, v, false)}, nil
 	}),
-	verb("GetPolicyVersion", func(d *Draft, q *policyRequest) (any, error) {
-		row, err := d.anyPolicy(q.PolicyArn)
+	newAction("GetPolicyVersion", func(d *Draft, q *policyRequest) (any, error) {
+		row, err := d.findAnyPolicy(q.PolicyArn)
 		if err != nil {
 			return nil, err
 		}
@@ -210,8 +210,8 @@ var policyVerbs = []Verb{
 		}
 		return struct{ PolicyVersion *PolicyVersion }{versionAnswer(row, row.Versions[i], true)}, nil
 	}),
-	verb("ListPolicyVersions", func(d *Draft, q *policyRequest) (any, error) {
-		row, err := d.anyPolicy(q.PolicyArn)
+	newAction("ListPolicyVersions", func(d *Draft, q *policyRequest) (any, error) {
+		row, err := d.findAnyPolicy(q.PolicyArn)
 		if err != nil {
 			return nil, err
 		}
@@ -222,8 +222,8 @@ var policyVerbs = []Verb{
 			Page
 		}{Versions: all}, nil
 	}),
-	verb("SetDefaultPolicyVersion", func(d *Draft, q *policyRequest) (any, error) {
-		row, i, err := d.version(q)
+	newAction("SetDefaultPolicyVersion", func(d *Draft, q *policyRequest) (any, error) {
+		row, i, err := d.findPolicyVersion(q)
 		if err != nil {
 			return nil, err
 		}
@@ -231,8 +231,8 @@ var policyVerbs = []Verb{
 		d.Put(row)
 		return nil, nil
 	}),
-	verb("DeletePolicyVersion", func(d *Draft, q *policyRequest) (any, error) {
-		row, i, err := d.version(q)
+	newAction("DeletePolicyVersion", func(d *Draft, q *policyRequest) (any, error) {
+		row, i, err := d.findPolicyVersion(q)
 		if err != nil {
 			return nil, err
 		}
@@ -245,8 +245,8 @@ var policyVerbs = []Verb{
 	}),
 }
 
-// hasPolicy refuses to remove a policy, and names one who has it.
-func (d *Draft) hasPolicy(row *metapb.IdentityRow) error {
+// errPolicyAttached refuses to remove a policy, and names one who has it.
+func (d *Draft) errPolicyAttached(row *metapb.IdentityRow) error {
 	such := ""
 	who, err := d.ByID(row.Members[0])
 	for _, k := range holders {
@@ -273,7 +273,7 @@ func (d *Draft) putPolicy(name, document string) (*metapb.IdentityRow, error) {
 	if row == nil {
 		row = &metapb.IdentityRow{Id: newID("ANPA"), Kind: object.KindPolicy, Name: name, Path: "/", CreatedMs: now()}
 	}
-	if err := d.mayOn(row, d.ARN("policy", row.Path, row.Name)); err != nil {
+	if err := d.authorizeRow(row, d.ARN("policy", row.Path, row.Name)); err != nil {
 		return nil, err
 	}
 	addVersion(row, document)
@@ -293,8 +293,8 @@ func addVersion(row *metapb.IdentityRow, document string) {
 	row.DefaultVersion = v.Number
 }
 
-func (d *Draft) version(q *policyRequest) (*metapb.IdentityRow, int, error) {
-	row, err := d.policy(q.PolicyArn)
+func (d *Draft) findPolicyVersion(q *policyRequest) (*metapb.IdentityRow, int, error) {
+	row, err := d.findOwnPolicy(q.PolicyArn)
 	if err != nil {
 		return nil, 0, err
 	}

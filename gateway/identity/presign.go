@@ -36,7 +36,7 @@ type presignRequest struct {
 	Download                                 bool
 }
 
-var presignVerb = verb("Presign", func(d *Draft, q *presignRequest) (any, error) {
+var presignAction = newAction("Presign", func(d *Draft, q *presignRequest) (any, error) {
 	target, err := q.target()
 	if err = cmp.Or(err, d.needsObjects()); err == nil {
 		err = d.mayPresign(q)
@@ -59,7 +59,7 @@ var presignVerb = verb("Presign", func(d *Draft, q *presignRequest) (any, error)
 	if with.token != "" {
 		target += "&X-Amz-Security-Token=" + sigv4.EncodeQuery(with.token)
 	}
-	signer := sigv4.Signer{AccessKey: with.key, SecretKey: with.secret, Region: cmp.Or(d.x.region, "us-east-1")}
+	signer := sigv4.Signer{AccessKey: with.key, SecretKey: with.secret, Region: cmp.Or(d.dir.region, "us-east-1")}
 	signed, err := signer.Presign(q.Method, strings.Replace(target, "?&", "?", 1), nil, ends.Sub(begins), begins)
 	if err != nil {
 		return nil, fail(ValidationError, "Cannot sign the URL: %s", err)
@@ -107,19 +107,19 @@ func (q *presignRequest) target() (string, error) {
 func (d *Draft) mayPresign(q *presignRequest) (err error) {
 	ask := objects.Ask{
 		Who: d.ask.Who, Action: iam.GetObject, Bucket: object.Bucket(q.Bucket), Key: object.Key(q.Key), Version: q.VersionId,
-		Accounts: d.x.settings,
+		Accounts: d.dir.settings,
 		Facts: func(key string) []string {
 			if value, ok := presignedFacts[key]; ok {
 				return []string{value}
 			}
-			return d.fact(key)
+			return d.conditionValues(key)
 		},
 	}
 	if q.Method == http.MethodPut {
 		ask.Action = iam.PutObject
-		_, err = d.x.objects.Allow(d.ctx, ask)
+		_, err = d.dir.objects.Allow(d.ctx, ask)
 	} else {
-		_, err = d.x.objects.Stat(d.ctx, ask, objects.GetRequest{Version: q.VersionId})
+		_, err = d.dir.objects.Stat(d.ctx, ask, objects.GetRequest{Version: q.VersionId})
 	}
 	arn := s3ARNPrefix + q.Bucket + "/" + q.Key
 	if denied, ok := errors.AsType[*objects.Denied](err); ok && !denied.Decision.Allowed {
@@ -154,7 +154,7 @@ func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 		with.key = session.Base
 	case with.key == "": // a server for development lets in who has no key
 		with.key = d.ask.Who.AccessKey
-		with.secret, _ = d.x.settings.Secret(with.key)
+		with.secret, _ = d.dir.settings.Secret(with.key)
 	}
 	if with.key != "" {
 		rows, err := d.Keys(with.key)
@@ -170,16 +170,16 @@ func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	}
 	// A copy of the session with a secret that nobody learns, so that the URL does not contain the
 	// caller's own token.
-	twin := *session
-	twin.AccessKey, twin.Secret = newID("ASIA"), newSecret()
+	urlSession := *session
+	urlSession.AccessKey, urlSession.Secret = newID("ASIA"), newSecret()
 	if session.SingleSignOn && q.Method == http.MethodGet {
-		twin.Expires = time.Now().Unix() + int64(q.DurationSeconds) + 1
+		urlSession.Expires = time.Now().Unix() + int64(q.DurationSeconds) + 1
 	}
-	if ends := time.Unix(twin.Expires, 0); with.expires.IsZero() || ends.Before(with.expires) {
+	if ends := time.Unix(urlSession.Expires, 0); with.expires.IsZero() || ends.Before(with.expires) {
 		with.kind, with.expires = "session", ends
 	}
 	var err error
-	with.key, with.secret = twin.AccessKey, twin.Secret
-	with.token, err = twin.Token(context.WithoutCancel(d.ctx), d.x.ring)
+	with.key, with.secret = urlSession.AccessKey, urlSession.Secret
+	with.token, err = urlSession.Token(context.WithoutCancel(d.ctx), d.dir.ring)
 	return with, err
 }

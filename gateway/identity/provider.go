@@ -22,8 +22,8 @@ func providerARN(digits, issuer string) string {
 	return "arn:aws:iam::" + digits + ":oidc-provider/" + issuer
 }
 
-// provider finds one by its ARN, and asks whether the caller may do the verb with it.
-func (d *Draft) provider(arn string) (*metapb.IdentityRow, error) {
+// findProvider finds one by its ARN, and asks whether the caller may do the verb with it.
+func (d *Draft) findProvider(arn string) (*metapb.IdentityRow, error) {
 	issuer, ok := strings.CutPrefix(arn, d.providerARN(""))
 	if !ok || issuer == "" {
 		return nil, fail(InvalidInput, "ARN %s is not valid.", arn)
@@ -33,7 +33,7 @@ func (d *Draft) provider(arn string) (*metapb.IdentityRow, error) {
 		arn = d.providerARN(row.Name) // as policies know it, whatever its case here
 	}
 	if err == nil {
-		err = d.mayOn(row, arn)
+		err = d.authorizeRow(row, arn)
 	}
 	if err != nil {
 		return nil, err
@@ -49,8 +49,8 @@ type providerRequest struct {
 	ThumbprintList                     []string
 }
 
-var providerVerbs = []Verb{
-	verb("CreateOpenIDConnectProvider", func(d *Draft, q *struct {
+var providerActions = []Verb{
+	newAction("CreateOpenIDConnectProvider", func(d *Draft, q *struct {
 		Url                          string
 		ClientIDList, ThumbprintList []string
 		Tags                         []Tag
@@ -83,8 +83,8 @@ var providerVerbs = []Verb{
 		d.Put(row)
 		return struct{ OpenIDConnectProviderArn string }{d.providerARN(issuer)}, nil
 	}),
-	verb("GetOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
-		row, err := d.provider(q.OpenIDConnectProviderArn)
+	newAction("GetOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
+		row, err := d.findProvider(q.OpenIDConnectProviderArn)
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ var providerVerbs = []Verb{
 			Tags                         []Tag `json:",omitempty"`
 		}{row.Name, row.ClientIds, row.Thumbprints, Time(row.CreatedMs), tagsOf(row)}, nil
 	}),
-	verb("ListOpenIDConnectProviders", func(d *Draft, _ *struct{}) (any, error) {
+	newAction("ListOpenIDConnectProviders", func(d *Draft, _ *struct{}) (any, error) {
 		type entry struct{ Arn string }
 		all := []entry{}
 		for after := ""; ; {
@@ -112,16 +112,16 @@ var providerVerbs = []Verb{
 		}
 		return struct{ OpenIDConnectProviderList []entry }{all}, d.May(d.providerARN("*"))
 	}),
-	verb("DeleteOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
-		row, err := d.provider(q.OpenIDConnectProviderArn)
+	newAction("DeleteOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
+		row, err := d.findProvider(q.OpenIDConnectProviderArn)
 		if err != nil {
 			return nil, err
 		}
 		d.Delete(row.Id)
 		return nil, nil
 	}),
-	verb("AddClientIDToOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
-		row, err := d.provider(q.OpenIDConnectProviderArn)
+	newAction("AddClientIDToOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
+		row, err := d.findProvider(q.OpenIDConnectProviderArn)
 		switch {
 		case err != nil || slices.Contains(row.ClientIds, q.ClientID):
 			return nil, err
@@ -134,8 +134,8 @@ var providerVerbs = []Verb{
 		d.Put(row)
 		return nil, nil
 	}),
-	verb("RemoveClientIDFromOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
-		row, err := d.provider(q.OpenIDConnectProviderArn)
+	newAction("RemoveClientIDFromOpenIDConnectProvider", func(d *Draft, q *providerRequest) (any, error) {
+		row, err := d.findProvider(q.OpenIDConnectProviderArn)
 		if err != nil {
 			return nil, err
 		}
@@ -143,8 +143,8 @@ var providerVerbs = []Verb{
 		d.Put(row)
 		return nil, nil
 	}),
-	verb("UpdateOpenIDConnectProviderThumbprint", func(d *Draft, q *providerRequest) (any, error) {
-		row, err := d.provider(q.OpenIDConnectProviderArn)
+	newAction("UpdateOpenIDConnectProviderThumbprint", func(d *Draft, q *providerRequest) (any, error) {
+		row, err := d.findProvider(q.OpenIDConnectProviderArn)
 		if err != nil {
 			return nil, err
 		}

@@ -39,18 +39,18 @@ func TestAppendXMLWritesMembersAndOmitsEmptyFields(t *testing.T) {
 
 func TestPagesContinueAfterADeletedEntry(t *testing.T) {
 	name := func(s string) string { return s }
-	first, page, err := cut([]string{"d", "b", "a", "c"}, name, &Paging{MaxItems: 2})
+	first, page, err := paginate([]string{"d", "b", "a", "c"}, name, &Paging{MaxItems: 2})
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b"}, first)
 	require.True(t, page.IsTruncated)
 
-	second, page, err := cut([]string{"d", "a", "c"}, name, &Paging{MaxItems: 2, Marker: page.Marker})
+	second, page, err := paginate([]string{"d", "a", "c"}, name, &Paging{MaxItems: 2, Marker: page.Marker})
 	require.NoError(t, err)
 	require.Equal(t, []string{"c", "d"}, second)
 	require.Equal(t, Page{}, page)
 
 	for _, invalid := range []Paging{{Marker: "?"}, {MaxItems: -1}, {MaxItems: pageMax + 1}} {
-		_, _, err := cut(first, name, &invalid)
+		_, _, err := paginate(first, name, &invalid)
 		require.Error(t, err, "%+v", invalid)
 	}
 }

@@ -28,8 +28,8 @@ func (d *Draft) roleOf(row *metapb.IdentityRow) *Role {
 	}
 }
 
-var roleVerbs = []Verb{
-	verb("CreateRole", func(d *Draft, q *struct {
+var roleActions = []Verb{
+	newAction("CreateRole", func(d *Draft, q *struct {
 		RoleName, Path, PermissionsBoundary   string
 		AssumeRolePolicyDocument, Description string
 		MaxSessionDuration                    int
@@ -40,7 +40,7 @@ var roleVerbs = []Verb{
 			err = d.setTrust(row, q.AssumeRolePolicyDocument)
 		}
 		if err == nil {
-			err = setSession(row, q.MaxSessionDuration)
+			err = setMaxSessionDuration(row, q.MaxSessionDuration)
 		}
 		if err != nil {
 			return nil, err
@@ -49,14 +49,14 @@ var roleVerbs = []Verb{
 		d.Put(row)
 		return struct{ Role *Role }{d.roleOf(row)}, nil
 	}),
-	verb("GetRole", func(d *Draft, q *struct{ RoleName string }) (any, error) {
+	newAction("GetRole", func(d *Draft, q *struct{ RoleName string }) (any, error) {
 		row, err := d.find(roles, q.RoleName)
 		if err != nil {
 			return nil, err
 		}
 		return struct{ Role *Role }{d.roleOf(row)}, nil
 	}),
-	verb("ListRoles", func(d *Draft, q *Paging) (any, error) {
+	newAction("ListRoles", func(d *Draft, q *Paging) (any, error) {
 		rows, page, err := d.list(object.KindRole, q)
 		if err == nil {
 			err = d.May(d.ARN("role", q.PathPrefix, ""))
@@ -69,14 +69,14 @@ var roleVerbs = []Verb{
 			Page
 		}{each(rows, d.roleOf), page}, nil
 	}),
-	verb("UpdateRole", func(d *Draft, q *struct {
+	newAction("UpdateRole", func(d *Draft, q *struct {
 		RoleName           string
 		Description        *string // none: it stays
 		MaxSessionDuration int
 	}) (any, error) {
 		row, err := d.find(roles, q.RoleName)
 		if err == nil {
-			err = setSession(row, q.MaxSessionDuration)
+			err = setMaxSessionDuration(row, q.MaxSessionDuration)
 		}
 		if err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ var roleVerbs = []Verb{
 		d.Put(row)
 		return struct{}{}, nil
 	}),
-	verb("UpdateRoleDescription", func(d *Draft, q *struct{ RoleName, Description string }) (any, error) {
+	newAction("UpdateRoleDescription", func(d *Draft, q *struct{ RoleName, Description string }) (any, error) {
 		row, err := d.find(roles, q.RoleName)
 		if err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ var roleVerbs = []Verb{
 		d.Put(row)
 		return struct{ Role *Role }{d.roleOf(row)}, nil
 	}),
-	verb("UpdateAssumeRolePolicy", func(d *Draft, q *struct{ RoleName, PolicyDocument string }) (any, error) {
+	newAction("UpdateAssumeRolePolicy", func(d *Draft, q *struct{ RoleName, PolicyDocument string }) (any, error) {
 		row, err := d.find(roles, q.RoleName)
 		if err == nil {
 			err = d.setTrust(row, q.PolicyDocument)
@@ -107,11 +107,11 @@ var roleVerbs = []Verb{
 		d.Put(row)
 		return nil, nil
 	}),
-	verb("DeleteRole", func(d *Draft, q *struct {
+	newAction("DeleteRole", func(d *Draft, q *struct {
 		RoleName string
 		Force    bool // beyond AWS: with all that it has
 	}) (any, error) {
-		d.forces(roles, q.Force)
+		d.addForceDenials(roles, q.Force)
 		row, err := d.find(roles, q.RoleName)
 		if err == nil {
 			err = d.remove(row, q.Force)
@@ -119,7 +119,7 @@ var roleVerbs = []Verb{
 		return nil, err
 	}),
 	// There are no instances, and so no profiles: tools ask before they delete a role.
-	verb("ListInstanceProfilesForRole", func(d *Draft, q *struct{ RoleName string }) (any, error) {
+	newAction("ListInstanceProfilesForRole", func(d *Draft, q *struct{ RoleName string }) (any, error) {
 		_, err := d.find(roles, q.RoleName)
 		return struct {
 			InstanceProfiles []string
@@ -128,7 +128,7 @@ var roleVerbs = []Verb{
 	}),
 }
 
-func setSession(row *metapb.IdentityRow, seconds int) error {
+func setMaxSessionDuration(row *metapb.IdentityRow, seconds int) error {
 	switch {
 	case seconds == 0 && row.SessionMaxS == 0:
 		row.SessionMaxS = sessionDefault

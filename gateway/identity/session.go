@@ -69,10 +69,10 @@ var (
 	sessionName = regexp.MustCompile(`^[\w+=,.@-]{2,64}$`)
 )
 
-var sessionVerbs = []Verb{
+var stsActions = []Verb{
 	// Clients of MinIO name no role, or one that there can't be: they get a session of the
 	// caller's own rights.
-	verb("AssumeRole", func(d *Draft, q *assumeRequest) (any, error) {
+	newAction("AssumeRole", func(d *Draft, q *assumeRequest) (any, error) {
 		if err := q.refuse(); err != nil {
 			return nil, err
 		}
@@ -85,14 +85,14 @@ var sessionVerbs = []Verb{
 			}
 			c, err := d.ownSession(q.DurationSeconds, sessionDefault, q.Policy, q.PolicyArns)
 			if err == nil {
-				err = d.notDeniedOwn(q)
+				err = d.checkOwnSessionNotDenied(q)
 			}
 			if err != nil {
 				return nil, err
 			}
 			return struct{ Credentials *Credentials }{c}, nil
 		}
-		role, digits, err := d.role(q.RoleArn)
+		role, digits, err := d.findRole(q.RoleArn)
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ var sessionVerbs = []Verb{
 		}
 		return d.assume(role, digits, q, nil)
 	}),
-	verb("GetSessionToken", func(d *Draft, q *struct {
+	newAction("GetSessionToken", func(d *Draft, q *struct {
 		DurationSeconds int
 		Factor
 	}) (any, error) {
@@ -111,9 +111,9 @@ var sessionVerbs = []Verb{
 		c, err := d.ownSession(q.DurationSeconds, ownSessionLength, "", nil)
 		return struct{ Credentials *Credentials }{c}, err
 	}),
-	webVerb,
-	presignVerb,
-	verb("GetCallerIdentity", func(d *Draft, _ *struct{}) (any, error) {
+	webIdentityAction,
+	presignAction,
+	newAction("GetCallerIdentity", func(d *Draft, _ *struct{}) (any, error) {
 		if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil { // tells whether the caller is gone
 			return nil, err
 		}
@@ -122,8 +122,8 @@ var sessionVerbs = []Verb{
 	}),
 }
 
-// seconds checks how long a session is to last.
-func seconds(asked, length, most int) (time.Duration, error) {
+// sessionDuration checks how long a session is to last.
+func sessionDuration(asked, length, most int) (time.Duration, error) {
 	if asked == 0 {
 		asked = min(length, most)
 	}
@@ -147,7 +147,7 @@ func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (
 	if d.ask.Key == "" { // a server for development lets in who has none
 		return nil, fail(AccessDenied, "Temporary credentials with the caller's own permissions require an access key.")
 	}
-	life, err := seconds(asked, length, ownSessionMax)
+	life, err := sessionDuration(asked, length, ownSessionMax)
 	if err != nil {
 		return nil, err
 	}
@@ -160,15 +160,15 @@ func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (
 	if r != nil {
 		s.Of = r.CallerRules.ID
 	}
-	return d.seal(s, who.AccountID, life, limit, arns)
+	return d.issueCredentials(s, who.AccountID, life, limit, arns)
 }
 
-// notDeniedOwn refuses AssumeRole without a role if a policy explicitly denies the action on the
-// caller itself. It needs no Allow.
-func (d *Draft) notDeniedOwn(q *assumeRequest) error {
+// checkOwnSessionNotDenied refuses AssumeRole without a role if a policy explicitly denies the
+// action on the caller itself. It needs no Allow.
+func (d *Draft) checkOwnSessionNotDenied(q *assumeRequest) error {
 	r := iam.Request{
 		Who: d.ask.Who, Action: iam.Action(d.action), Name: d.ask.Who.ARN(),
-		Facts: func(key string) []string { return d.assumeFact(q, key) },
+		Facts: func(key string) []string { return d.assumeConditionValues(q, key) },
 	}
 	if decision := iam.DecideIdentity(&r); decision.Denied {
 		return d.report(r.Action, r.Name, decision)
@@ -188,13 +188,13 @@ func (d *Draft) refuseOwnSession() error {
 
 // inAccount reads another account, by its 12 digits, and changes nothing in it.
 func (d *Draft) inAccount(digits string) *Draft {
-	of := &Draft{x: d.x, ctx: d.ctx, ask: d.ask}
-	of.change.Account = d.x.settings.ByDigits(digits).CanonicalID
+	of := &Draft{dir: d.dir, ctx: d.ctx, ask: d.ask}
+	of.change.Account = d.dir.settings.ByDigits(digits).CanonicalID
 	return of
 }
 
-// role finds the one that a request names, in whichever account.
-func (d *Draft) role(arn string) (row *metapb.IdentityRow, digits string, err error) {
+// findRole finds the one that a request names, in whichever account.
+func (d *Draft) findRole(arn string) (row *metapb.IdentityRow, digits string, err error) {
 	m := roleARN.FindStringSubmatch(arn)
 	of := d.inAccount(m[1])
 	row, err = of.Named(object.KindRole, m[3])
@@ -228,13 +228,13 @@ func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error
 	if err != nil {
 		return denied
 	}
-	d.about = role
-	defer func() { d.about = nil }()
+	d.resource = role
+	defer func() { d.resource = nil }()
 	actions := []string{"sts:AssumeRole"}
 	if len(q.Tags) > 0 { // they may decide what the session may do
 		actions = append(actions, "sts:TagSession")
 	}
-	facts := func(key string) []string { return d.assumeFact(q, key) }
+	facts := func(key string) []string { return d.assumeConditionValues(q, key) }
 	for _, action := range actions {
 		v := trust.Decide(&policy.Request{Who: who.Principal(), Action: action, Values: facts})
 		own = iam.DecideIdentity(&iam.Request{Who: who, Action: iam.Action(action), Name: q.RoleArn, Facts: facts})
@@ -246,15 +246,15 @@ func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error
 	return nil
 }
 
-// assumeFact is what the conditions of a trust policy ask about a request.
-func (d *Draft) assumeFact(q *assumeRequest, key string) []string {
+// assumeConditionValues is what the conditions of a trust policy ask about a request.
+func (d *Draft) assumeConditionValues(q *assumeRequest, key string) []string {
 	switch key {
 	case "sts:externalid":
 		return oneOrNone(q.ExternalId)
 	case "sts:rolesessionname":
 		return oneOrNone(q.RoleSessionName)
 	}
-	return d.fact(key)
+	return d.conditionValues(key)
 }
 
 func oneOrNone(s string) []string {
@@ -265,28 +265,28 @@ func oneOrNone(s string) []string {
 }
 
 // assume makes a session of a role. said: see callers.Session.
-func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest, said map[string][]string) (*assumed, error) {
+func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest, claims map[string][]string) (*assumed, error) {
 	if !sessionName.MatchString(q.RoleSessionName) {
 		return nil, fail(ValidationError, `Value at 'roleSessionName' must have 2 to 64 characters of [\w+=,.@-].`)
 	}
-	life, err := seconds(q.DurationSeconds, sessionDefault, int(role.SessionMaxS))
+	life, err := sessionDuration(q.DurationSeconds, sessionDefault, int(role.SessionMaxS))
 	if err != nil {
 		return nil, err
 	}
-	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: said, SingleSignOn: d.singleSignOn}
+	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: claims, SingleSignOn: d.singleSignOn}
 	for _, t := range q.Tags {
 		if s.Tags == nil {
 			s.Tags = make(map[string]string)
 		}
 		s.Tags[t.Key] = t.Value
 	}
-	c, err := d.seal(s, digits, life, q.Policy, q.PolicyArns)
+	c, err := d.issueCredentials(s, digits, life, q.Policy, q.PolicyArns)
 	return &assumed{c, assumedRole{role.Id + ":" + s.Name, "arn:aws:sts::" + digits + ":assumed-role/" + role.Name + "/" + s.Name}}, err
 }
 
-// limit is the text of a managed policy, as it is now, that limits a session of an account: one of
-// its own, or one that all accounts have.
-func (d *Draft) limit(arn, digits string) (string, error) {
+// managedPolicyText is the text of a managed policy, as it is now, that limits a session of an
+// account: one of its own, or one that all accounts have.
+func (d *Draft) managedPolicyText(arn, digits string) (string, error) {
 	if text, ok := iam.Managed[arn]; ok {
 		return text, nil
 	}
@@ -304,10 +304,10 @@ func (d *Draft) limit(arn, digits string) (string, error) {
 	return callers.DefaultVersion(row).GetDocument(), nil
 }
 
-// seal makes the credentials, which a policy and managed ones limit.
-func (d *Draft) seal(s *callers.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
+// issueCredentials makes the credentials, which a policy and managed ones limit.
+func (d *Draft) issueCredentials(s *callers.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
 	for _, p := range arns {
-		text, err := d.limit(p.Arn, digits)
+		text, err := d.managedPolicyText(p.Arn, digits)
 		if err != nil {
 			return nil, err
 		}
@@ -325,7 +325,7 @@ func (d *Draft) seal(s *callers.Session, digits string, life time.Duration, limi
 	begins := time.Now()
 	ends := begins.Add(life)
 	s.AccessKey, s.Secret, s.Issued, s.Expires, s.Began = newID("ASIA"), newSecret(), begins.Unix(), ends.Unix(), d.index
-	token, err := s.Token(context.WithoutCancel(d.ctx), d.x.ring)
+	token, err := s.Token(context.WithoutCancel(d.ctx), d.dir.ring)
 	if errs.Is(err, errs.EntityTooLarge) {
 		return nil, fail(PackedPolicyTooLarge, "The session's policies and tags are too long together.")
 	}

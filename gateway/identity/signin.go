@@ -46,13 +46,13 @@ func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
 	d.singleSignOn = true
 	providers := map[string]*metapb.IdentityRow{} // by account
 	for _, role := range roles {
-		account := d.x.settings.ByID(role.Account)
+		account := d.dir.settings.ByID(role.Account)
 		if account == nil { // it was removed from the settings just now
 			continue
 		}
 		digits := account.AccountID
 		if providers[digits] == nil {
-			if providers[digits], err = d.inAccount(digits).registered(q.Claims, digits); err != nil {
+			if providers[digits], err = d.inAccount(digits).providerForClaims(q.Claims, digits); err != nil {
 				return nil, err
 			}
 		}
@@ -63,7 +63,7 @@ func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
 			d.ask.Heard(iam.Action(d.action), iam.ARN(digits, "role", role.Path, role.Name), iam.Decision{Allowed: true})
 		}
 		seconds := min(max(int(q.Duration.Seconds()), sessionMin), int(role.SessionMaxS))
-		a, err := d.assume(role, digits, &assumeRequest{RoleSessionName: name, DurationSeconds: seconds}, saidBy(providers[digits], q.Claims))
+		a, err := d.assume(role, digits, &assumeRequest{RoleSessionName: name, DurationSeconds: seconds}, claimConditionValues(providers[digits], q.Claims))
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func (d *Draft) candidateRoles(q *WebSignIn) (roles []*metapb.IdentityRow, err e
 	for _, name := range q.Roles {
 		var role *metapb.IdentityRow
 		if roleARN.MatchString(name) {
-			role, _, err = d.role(name)
+			role, _, err = d.findRole(name)
 		} else {
 			role, err = own.Named(object.KindRole, name)
 		}
@@ -111,8 +111,8 @@ func (d *Draft) candidateRoles(q *WebSignIn) (roles []*metapb.IdentityRow, err e
 	return roles, nil
 }
 
-// registered returns the account's provider for a token's issuer and client.
-func (d *Draft) registered(c *oidc.Claims, digits string) (*metapb.IdentityRow, error) {
+// providerForClaims returns the account's provider for a token's issuer and client.
+func (d *Draft) providerForClaims(c *oidc.Claims, digits string) (*metapb.IdentityRow, error) {
 	_, host, _ := strings.Cut(c.Issuer, "://")
 	row, err := d.Named(object.KindProvider, host)
 	if err == nil && (row == nil || row.Path+row.Name != c.Issuer || c.Client(row.ClientIds) == "") {

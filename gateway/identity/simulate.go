@@ -56,14 +56,14 @@ type simulateRequest struct {
 // simulateMax bounds the decisions of one request.
 const simulateMax = 1000
 
-var simulateVerbs = []Verb{
+var simulateActions = []Verb{
 	// Unlike on AWS the policy, ACL and owner of the bucket count, too: it is what a request would
 	// get.
-	verb("SimulatePrincipalPolicy", func(d *Draft, q *simulateRequest) (any, error) {
-		if d.x.decider == nil {
+	newAction("SimulatePrincipalPolicy", func(d *Draft, q *simulateRequest) (any, error) {
+		if d.dir.decider == nil {
 			return nil, fail(NotImplemented, "SimulatePrincipalPolicy is not implemented here.")
 		}
-		who, err := d.source(q.PolicySourceArn)
+		who, err := d.findPolicySource(q.PolicySourceArn)
 		if err != nil {
 			return nil, err
 		}
@@ -94,8 +94,9 @@ var simulateVerbs = []Verb{
 	}),
 }
 
-// source finds who is asked about: a user, group or role of the caller's account, or its root.
-func (d *Draft) source(arn string) (*iam.Account, error) {
+// findPolicySource finds who is asked about: a user, group or role of the caller's account, or its
+// root.
+func (d *Draft) findPolicySource(arn string) (*iam.Account, error) {
 	id, kinds := d.change.Account, holders
 	if i := slices.IndexFunc(kinds, func(k kind) bool { return strings.HasPrefix(arn, d.ARN(k.arnKind(), "/", "")) }); i >= 0 {
 		row, err := d.find(kinds[i], arn[strings.LastIndexByte(arn, '/')+1:])
@@ -108,7 +109,7 @@ func (d *Draft) source(arn string) (*iam.Account, error) {
 	} else if arn != "arn:aws:iam::"+d.ask.Who.AccountID+":root" {
 		return nil, fail(InvalidInput, "ARN %s is not that of a user or role of the account.", arn)
 	}
-	who, err := d.x.decider.Principal(d.ctx, id)
+	who, err := d.dir.decider.Principal(d.ctx, id)
 	if err == nil && who == nil {
 		err = fail(NoSuchEntity, "%s has no permissions: it is disabled or deleted.", arn)
 	}
@@ -124,7 +125,7 @@ func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulat
 			return e, fail(InvalidInput, "Invalid Action: %s", action)
 		}
 		r.Name, r.Key, _ = strings.Cut(name, "/")
-		b, err := d.x.decider.Bucket(d.ctx, r.Name)
+		b, err := d.dir.decider.Bucket(d.ctx, r.Name)
 		if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 			return e, err
 		}
@@ -132,7 +133,7 @@ func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulat
 		foreign := b != nil && b.Owner != who.CanonicalID
 		if foreign {
 			has.Owner = ""
-			if owner := d.x.settings.ByID(b.Owner); owner != nil {
+			if owner := d.dir.settings.ByID(b.Owner); owner != nil {
 				has.Owner = owner.AccountID
 			}
 		}

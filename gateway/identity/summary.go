@@ -12,8 +12,8 @@ type entry struct {
 	Value int    `xml:"value"`
 }
 
-var summaryVerbs = []Verb{
-	verb("GetAccountSummary", func(d *Draft, _ *struct{}) (any, error) {
+var summaryActions = []Verb{
+	newAction("GetAccountSummary", func(d *Draft, _ *struct{}) (any, error) {
 		a := struct{ SummaryMap Map }{}
 		for _, k := range []struct {
 			number uint32

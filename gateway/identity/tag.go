@@ -58,8 +58,8 @@ func hasTagKey(keys []string, tag *metapb.Pair) bool {
 	return slices.ContainsFunc(keys, func(key string) bool { return callers.SameTagKey(key, tag.Name) })
 }
 
-// tagged is what has tags, and how requests name it.
-type tagged struct {
+// taggableKind is what has tags, and how requests name it.
+type taggableKind struct {
 	noun string
 	find func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error)
 }
@@ -71,18 +71,18 @@ type tagRequest struct {
 	PolicyArn, OpenIDConnectProviderArn string
 }
 
-var taggedKinds = []tagged{
+var taggableKinds = []taggableKind{
 	{"User", func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error) { return d.find(users, q.UserName) }},
 	{"Role", func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error) { return d.find(roles, q.RoleName) }},
-	{"Policy", func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error) { return d.policy(q.PolicyArn) }},
+	{"Policy", func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error) { return d.findOwnPolicy(q.PolicyArn) }},
 	{"OpenIDConnectProvider", func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error) {
-		return d.provider(q.OpenIDConnectProviderArn)
+		return d.findProvider(q.OpenIDConnectProviderArn)
 	}},
 }
 
-func tagVerbs(k tagged) []Verb {
+func tagActions(k taggableKind) []Verb {
 	return []Verb{
-		verb("Tag"+k.noun, func(d *Draft, q *struct {
+		newAction("Tag"+k.noun, func(d *Draft, q *struct {
 			tagRequest
 			Tags []Tag
 		}) (any, error) {
@@ -96,7 +96,7 @@ func tagVerbs(k tagged) []Verb {
 			d.Put(row)
 			return nil, nil
 		}),
-		verb("Untag"+k.noun, func(d *Draft, q *struct {
+		newAction("Untag"+k.noun, func(d *Draft, q *struct {
 			tagRequest
 			TagKeys []string
 		}) (any, error) {
@@ -108,7 +108,7 @@ func tagVerbs(k tagged) []Verb {
 			d.Put(row)
 			return nil, nil
 		}),
-		verb("List"+k.noun+"Tags", func(d *Draft, q *struct {
+		newAction("List"+k.noun+"Tags", func(d *Draft, q *struct {
 			tagRequest
 			Paging
 		}) (any, error) {
@@ -116,7 +116,7 @@ func tagVerbs(k tagged) []Verb {
 			if err != nil {
 				return nil, err
 			}
-			tags, page, err := cut(tagsOf(row), func(t Tag) string { return t.Key }, &q.Paging)
+			tags, page, err := paginate(tagsOf(row), func(t Tag) string { return t.Key }, &q.Paging)
 			return struct {
 				Tags []Tag
 				Page

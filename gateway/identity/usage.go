@@ -30,15 +30,15 @@ func holdsOf(u *metapb.UsageRow) Holds {
 	return Holds{u.GetObjects(), u.GetBytes(), u.GetUploadBytes(), u.GetQuotaBytes(), u.GetQuotaObjects(), u == nil || len(u.Since) > 0}
 }
 
-var usageVerbs = []Verb{
+var usageActions = []Verb{
 	// The buckets of the caller's account; for the store's root those of another, or of all.
-	verb("ListUsage", func(d *Draft, q *struct {
+	newAction("ListUsage", func(d *Draft, q *struct {
 		AccountName string
 		All         bool
 		Prefix      string
 		Paging
 	}) (any, error) {
-		account, err := d.usageOf(q.AccountName, q.All)
+		account, err := d.usageAccount(q.AccountName, q.All)
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +46,7 @@ var usageVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: account, Prefix: q.Prefix, After: after, Limit: uint32(n)}}})
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: account, Prefix: q.Prefix, After: after, Limit: uint32(n)}}})
 		if err == nil {
 			err = d.May("*")
 		}
@@ -55,7 +55,7 @@ var usageVerbs = []Verb{
 		}
 		for _, b := range a.GetUsage().GetBuckets() {
 			if b.Usage == nil { // the coordinators count as soon as all of them can
-				_ = metadata.RaiseLevel(d.ctx, d.x.meta, object.LevelIdentity)
+				_ = metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity)
 				break
 			}
 		}
@@ -66,7 +66,7 @@ var usageVerbs = []Verb{
 		}{Buckets: []*BucketUsage{}}
 		for _, b := range a.GetUsage().GetBuckets() {
 			x := &BucketUsage{BucketName: b.Bucket.Name, Holds: holdsOf(b.Usage)}
-			if owner := d.x.settings.ByID(b.Bucket.Owner); owner != nil {
+			if owner := d.dir.settings.ByID(b.Bucket.Owner); owner != nil {
 				x.Account = owner.AccountID
 			}
 			answer.Buckets = append(answer.Buckets, x)
@@ -75,7 +75,7 @@ var usageVerbs = []Verb{
 			h := holdsOf(a.GetUsage().Account)
 			h.Counting = slices.ContainsFunc(answer.Buckets, func(b *BucketUsage) bool { return b.Counting })
 			if !h.Counting { // others may be
-				if h.Counting, err = d.counting(account); err != nil {
+				if h.Counting, err = d.isCounting(account); err != nil {
 					return nil, err
 				}
 			}
@@ -87,7 +87,7 @@ var usageVerbs = []Verb{
 		return answer, nil
 	}),
 	// A bucket's quota is set by its account, an account's by the store's root. 0: none.
-	verb("PutQuota", func(d *Draft, q *struct {
+	newAction("PutQuota", func(d *Draft, q *struct {
 		BucketName, AccountName string
 		Bytes, Objects          uint64
 	}) (any, error) {
@@ -96,27 +96,27 @@ var usageVerbs = []Verb{
 		}
 		cmd := &metapb.SetQuota{Bytes: q.Bytes, Objects: q.Objects}
 		if q.AccountName != "" {
-			account, err := d.usageOf(q.AccountName, false)
+			account, err := d.usageAccount(q.AccountName, false)
 			if err != nil {
 				return nil, err
 			}
-			if err := d.operator(); err != nil {
+			if err := d.requireRoot(); err != nil {
 				return nil, err
 			}
 			cmd.Account = account
 			return nil, d.setQuota(cmd)
 		}
-		return nil, d.bucketQuota(q.BucketName, cmd)
+		return nil, d.setBucketQuota(q.BucketName, cmd)
 	}),
 }
 
-// counting says whether a bucket of an account is being counted. Once none is, none ever will be.
-func (d *Draft) counting(account string) (bool, error) {
-	if _, exact := d.x.counted.Load(account); exact {
+// isCounting says whether a bucket of an account is being counted. Once none is, none ever will be.
+func (d *Draft) isCounting(account string) (bool, error) {
+	if _, exact := d.dir.fullyCounted.Load(account); exact {
 		return false, nil
 	}
 	for after := ""; ; {
-		a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: account, After: after, Limit: pageMax}}})
+		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Account: account, After: after, Limit: pageMax}}})
 		if err != nil {
 			return false, err
 		}
@@ -128,21 +128,21 @@ func (d *Draft) counting(account string) (bool, error) {
 		}
 		if !a.GetUsage().GetTruncated() {
 			if after != "" { // else the first one may still be made by a cluster that does not count
-				d.x.counted.Store(account, true)
+				d.dir.fullyCounted.Store(account, true)
 			}
 			return false, nil
 		}
 	}
 }
 
-// bucketQuota sets the quota of a bucket that a caller may set it for.
-func (d *Draft) bucketQuota(name string, cmd *metapb.SetQuota) error {
-	a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
+// setBucketQuota sets the quota of a bucket that a caller may set it for.
+func (d *Draft) setBucketQuota(name string, cmd *metapb.SetQuota) error {
+	a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
 	if err != nil {
 		return err
 	}
 	b := a.GetBucket()
-	if b.GetOwner() != d.ask.Who.CanonicalID && d.operator() != nil {
+	if b.GetOwner() != d.ask.Who.CanonicalID && d.requireRoot() != nil {
 		return fail(AccessDenied, "The bucket %s belongs to another account.", name)
 	}
 	if err := d.May("arn:aws:s3:::" + name); err != nil {
@@ -153,26 +153,26 @@ func (d *Draft) bucketQuota(name string, cmd *metapb.SetQuota) error {
 }
 
 func (d *Draft) setQuota(cmd *metapb.SetQuota) error {
-	if err := metadata.RaiseLevel(d.ctx, d.x.meta, object.LevelIdentity); err != nil {
+	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity); err != nil {
 		return errs.Wrap("identity", err)
 	}
-	_, err := d.x.meta.Do(d.ctx, &metapb.Command{
-		Caller: d.rules.Ref(), By: metadata.SettingActor(d.ctx, d.x.meta), Op: &metapb.Command_SetQuota{SetQuota: cmd},
+	_, err := d.dir.meta.Do(d.ctx, &metapb.Command{
+		Caller: d.rules.Ref(), By: metadata.SettingActor(d.ctx, d.dir.meta), Op: &metapb.Command_SetQuota{SetQuota: cmd},
 	})
 	return errs.Wrap("identity", err)
 }
 
-// usageOf is the account whose buckets are asked for. "": all.
-func (d *Draft) usageOf(name string, all bool) (string, error) {
+// usageAccount is the account whose buckets are asked for. "": all.
+func (d *Draft) usageAccount(name string, all bool) (string, error) {
 	if name == "" && !all {
 		return d.ask.Who.CanonicalID, nil
 	}
-	if err := d.operates(); err != nil || all {
+	if err := d.refreshAndRequireRoot(); err != nil || all {
 		return "", err
 	}
-	if a := d.x.settings.ByDigits(name); len(name) == 12 && d.x.settings.Configured(a.CanonicalID) != nil {
+	if a := d.dir.settings.ByDigits(name); len(name) == 12 && d.dir.settings.Configured(a.CanonicalID) != nil {
 		return a.CanonicalID, nil
 	}
-	row, err := d.account(name)
+	row, err := d.switchToAccount(name)
 	return row.GetId(), err
 }

@@ -34,8 +34,8 @@ func (d *Draft) userOf(row *metapb.IdentityRow) *User {
 	}
 }
 
-var userVerbs = []Verb{
-	verb("CreateUser", func(d *Draft, q *struct {
+var userActions = []Verb{
+	newAction("CreateUser", func(d *Draft, q *struct {
 		UserName, Path, PermissionsBoundary string
 		Tags                                []Tag
 	}) (any, error) {
@@ -46,14 +46,14 @@ var userVerbs = []Verb{
 		d.Put(row)
 		return struct{ User *User }{d.userOf(row)}, nil
 	}),
-	verb("GetUser", func(d *Draft, q *struct{ UserName string }) (any, error) {
+	newAction("GetUser", func(d *Draft, q *struct{ UserName string }) (any, error) {
 		row, err := d.findOrSelf(q.UserName)
 		if err != nil {
 			return nil, err
 		}
 		return struct{ User *User }{d.userOf(row)}, nil
 	}),
-	verb("ListUsers", func(d *Draft, q *Paging) (any, error) {
+	newAction("ListUsers", func(d *Draft, q *Paging) (any, error) {
 		rows, page, err := d.list(object.KindUser, q)
 		if err == nil {
 			err = d.May(d.ARN("user", q.PathPrefix, ""))
@@ -66,18 +66,18 @@ var userVerbs = []Verb{
 			Page
 		}{each(rows, d.userOf), page}, nil
 	}),
-	verb("UpdateUser", func(d *Draft, q *struct{ UserName, NewUserName, NewPath string }) (any, error) {
+	newAction("UpdateUser", func(d *Draft, q *struct{ UserName, NewUserName, NewPath string }) (any, error) {
 		row, err := d.find(users, q.UserName)
 		if err == nil {
 			err = d.rename(users, row, q.NewUserName, q.NewPath)
 		}
 		return nil, err
 	}),
-	verb("DeleteUser", func(d *Draft, q *struct {
+	newAction("DeleteUser", func(d *Draft, q *struct {
 		UserName string
 		Force    bool // beyond AWS: with all that it has
 	}) (any, error) {
-		d.forces(users, q.Force)
+		d.addForceDenials(users, q.Force)
 		row, err := d.find(users, q.UserName)
 		if err == nil {
 			err = d.remove(row, q.Force)
@@ -85,8 +85,8 @@ var userVerbs = []Verb{
 		return nil, err
 	}),
 	// Beyond AWS: all keys of a disabled user are refused.
-	verb("UpdateUserStatus", func(d *Draft, q *struct{ UserName, Status string }) (any, error) {
-		d.rule.denies = []iam.Action{userStatusOp(q.Status == "Inactive").admin}
+	newAction("UpdateUserStatus", func(d *Draft, q *struct{ UserName, Status string }) (any, error) {
+		d.rule.denyOnly = []iam.Action{userStatusOp(q.Status == "Inactive").admin}
 		row, err := d.find(users, q.UserName)
 		if err == nil && q.Status != "Active" && q.Status != "Inactive" {
 			err = fail(ValidationError, "Value %q at 'status' must be Active or Inactive.", q.Status)
@@ -98,7 +98,7 @@ var userVerbs = []Verb{
 		d.Put(row)
 		return nil, nil
 	}),
-	verb("ListGroupsForUser", func(d *Draft, q *struct {
+	newAction("ListGroupsForUser", func(d *Draft, q *struct {
 		UserName string
 		Paging
 	}) (any, error) {

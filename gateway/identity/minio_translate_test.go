@@ -8,7 +8,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func TestAsHere(t *testing.T) {
+func TestTranslateMinIOPolicy(t *testing.T) {
 	policy := func(statement string) string { return `{"Statement":[{` + statement + `}],"Version":"2012-10-17"}` }
 	for _, c := range []struct{ text, want, err string }{
 		{
@@ -31,9 +31,9 @@ func TestAsHere(t *testing.T) {
 		{text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a/${aws:userid}/*"`), err: "Use aws:username"},
 		{text: "{}", err: "Statement"},
 	} {
-		got, err := asHere(c.text)
+		got, err := translateMinIOPolicy(c.text)
 		if err == nil {
-			err = unknown(c.text)
+			err = checkTranslatable(c.text)
 		}
 		if c.err != "" {
 			require.ErrorContains(t, err, c.err)
@@ -51,7 +51,7 @@ func TestAsHere(t *testing.T) {
 // translated it.
 func TestStoredTranslationsShowTheirOriginal(t *testing.T) {
 	const written = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::a/*"}]}`
-	current, err := asHere(written)
+	current, err := translateMinIOPolicy(written)
 	require.NoError(t, err)
 	first := `{"Statement":[{"Action":["s3:GetObject","s3:GetObjectVersion"],"Effect":"Allow","Resource":"arn:aws:s3:::a/*"}],"Version":"2012-10-17"}`
 	for _, stored := range []string{current, first} {

@@ -9,22 +9,23 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// fact gives what the request has for a condition key: here what the verb's own text says.
-func (d *Draft) fact(key string) []string {
+// conditionValues gives what the request has for a condition key: here what the verb's own text
+// says.
+func (d *Draft) conditionValues(key string) []string {
 	if key == "aws:tagkeys" {
 		return d.tagKeys()
 	}
 	name, one := strings.CutPrefix(key, "aws:requesttag/")
 	for _, of := range []string{"aws:resourcetag/", "iam:resourcetag/"} {
 		if tag, ok := strings.CutPrefix(key, of); ok {
-			return d.tag(tag)
+			return d.resourceTag(tag)
 		}
 	}
 	switch {
 	case key == "iam:policyarn":
-		return d.given
+		return d.attachmentARN
 	case key == "aws:resourceaccount":
-		if of := d.x.settings.ByID(d.about.GetAccount()); of != nil { // a role may be another's
+		if of := d.dir.settings.ByID(d.resource.GetAccount()); of != nil { // a role may be another's
 			return []string{of.AccountID}
 		}
 		return []string{d.ask.Who.AccountID}
@@ -34,7 +35,7 @@ func (d *Draft) fact(key string) []string {
 		}
 		return d.ask.Facts(key)
 	}
-	for _, t := range sent[Tag](d, "Tags") {
+	for _, t := range requestList[Tag](d, "Tags") {
 		if callers.SameTagKey(t.Key, name) {
 			return []string{t.Value} // checkTags refuses a second one
 		}
@@ -44,11 +45,11 @@ func (d *Draft) fact(key string) []string {
 
 // tagKeys are the keys of the tags that a request sets or removes.
 func (d *Draft) tagKeys() []string {
-	keys := append(each(sent[Tag](d, "Tags"), func(t Tag) string { return t.Key }), sent[string](d, "TagKeys")...)
+	keys := append(each(requestList[Tag](d, "Tags"), func(t Tag) string { return t.Key }), requestList[string](d, "TagKeys")...)
 	if len(keys) == 0 {
 		return nil
 	}
-	for _, t := range d.about.GetTags() { // a key in another case changes this tag, too
+	for _, t := range d.resource.GetTags() { // a key in another case changes this tag, too
 		if hasTagKey(keys, t) && !slices.Contains(keys, t.Name) {
 			keys = append(keys, t.Name)
 		}
@@ -56,17 +57,17 @@ func (d *Draft) tagKeys() []string {
 	return keys
 }
 
-// tag is one of what is judged.
-func (d *Draft) tag(name string) (values []string) {
-	for _, t := range d.about.GetTags() {
+// resourceTag is one of what is judged.
+func (d *Draft) resourceTag(name string) (values []string) {
+	for _, t := range d.resource.GetTags() {
 		values = policy.AppendTag(values, name, t.Name, t.Value)
 	}
 	return values
 }
 
-// sent is a list of the request's struct: all verbs have the same names for their tags.
-func sent[T any](d *Draft, field string) []T {
-	q := reflect.Indirect(reflect.ValueOf(d.sent))
+// requestList is a list of the request's struct: all verbs have the same names for their tags.
+func requestList[T any](d *Draft, field string) []T {
+	q := reflect.Indirect(reflect.ValueOf(d.request))
 	if q.Kind() != reflect.Struct {
 		return nil
 	}

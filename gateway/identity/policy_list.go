@@ -8,11 +8,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// boundaries asks for policies as permissions boundaries, which nobody has here.
-const boundaries = "PermissionsBoundary"
+// boundaryUsageFilter asks for policies as permissions boundaries, which nobody has here.
+const boundaryUsageFilter = "PermissionsBoundary"
 
-var policyListVerbs = []Verb{
-	verb("ListPolicies", func(d *Draft, q *struct {
+var policyListActions = []Verb{
+	newAction("ListPolicies", func(d *Draft, q *struct {
 		Scope, PolicyUsageFilter string
 		OnlyAttached             bool
 		Paging
@@ -27,11 +27,11 @@ var policyListVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		rows, page, err := d.policies(q.Scope, q.OnlyAttached, &q.Paging)
+		rows, page, err := d.listPolicies(q.Scope, q.OnlyAttached, &q.Paging)
 		if err != nil {
 			return nil, err
 		}
-		if q.PolicyUsageFilter == boundaries {
+		if q.PolicyUsageFilter == boundaryUsageFilter {
 			rows, page = nil, Page{}
 		}
 		return struct {
@@ -39,13 +39,13 @@ var policyListVerbs = []Verb{
 			Page
 		}{each(rows, d.anyPolicyOf), page}, nil
 	}),
-	verb("ListEntitiesForPolicy", func(d *Draft, q *struct {
+	newAction("ListEntitiesForPolicy", func(d *Draft, q *struct {
 		PolicyArn, EntityFilter, PolicyUsageFilter string
 		Paging
 	}) (any, error) {
-		row, err := d.anyPolicy(q.PolicyArn)
+		row, err := d.findAnyPolicy(q.PolicyArn)
 		if err == nil {
-			err = d.held(row)
+			err = d.fillBuiltinMembers(row)
 		}
 		if err != nil {
 			return nil, err
@@ -55,9 +55,9 @@ var policyListVerbs = []Verb{
 			return nil, err
 		}
 		members = slices.DeleteFunc(members, func(m *metapb.IdentityRow) bool {
-			return q.PolicyUsageFilter == boundaries || !strings.HasPrefix(m.Path, q.PathPrefix) || q.EntityFilter != "" && q.EntityFilter != nounOf(m)
+			return q.PolicyUsageFilter == boundaryUsageFilter || !strings.HasPrefix(m.Path, q.PathPrefix) || q.EntityFilter != "" && q.EntityFilter != nounOf(m)
 		})
-		members, page, err := cut(members, func(m *metapb.IdentityRow) string { return nounOf(m) + "/" + nameOf(m) }, &q.Paging)
+		members, page, err := paginate(members, func(m *metapb.IdentityRow) string { return nounOf(m) + "/" + nameOf(m) }, &q.Paging)
 		return entitiesOf(members, page), err
 	}),
 }
@@ -91,13 +91,14 @@ func entitiesOf(members []*metapb.IdentityRow, page Page) any {
 	return a
 }
 
-// held finds who of the account has policies that all accounts have: no stored row says so.
-func (d *Draft) held(policies ...*metapb.IdentityRow) error {
-	if !strings.HasPrefix(policies[0].Id, everybodysPrefix) { // one of the account's own
+// fillBuiltinMembers finds who of the account has policies that all accounts have: no stored row
+// says so.
+func (d *Draft) fillBuiltinMembers(policies ...*metapb.IdentityRow) error {
+	if !strings.HasPrefix(policies[0].Id, builtinPrefix) { // one of the account's own
 		return nil
 	}
 	for _, k := range holders {
-		all, err := d.everyone(k.number)
+		all, err := d.listAll(k.number)
 		if err != nil {
 			return err
 		}
@@ -112,8 +113,8 @@ func (d *Draft) held(policies ...*metapb.IdentityRow) error {
 	return nil
 }
 
-// policies lists those that all accounts have, then those of the account.
-func (d *Draft) policies(scope string, attached bool, q *Paging) ([]*metapb.IdentityRow, Page, error) {
+// listPolicies lists those that all accounts have, then those of the account.
+func (d *Draft) listPolicies(scope string, attached bool, q *Paging) ([]*metapb.IdentityRow, Page, error) {
 	after, n, err := q.bounds()
 	if err != nil {
 		return nil, Page{}, err
@@ -121,8 +122,8 @@ func (d *Draft) policies(scope string, attached bool, q *Paging) ([]*metapb.Iden
 	var found []*metapb.IdentityRow
 	own, isOwn := strings.CutPrefix(after, "/") // no name has one
 	if scope != "Local" && !isOwn {
-		all := everybodys()
-		if err := d.held(all...); err != nil {
+		all := builtinPolicies()
+		if err := d.fillBuiltinMembers(all...); err != nil {
 			return nil, Page{}, err
 		}
 		for _, row := range all {

@@ -18,15 +18,16 @@ type MasterKey struct {
 }
 
 func (d *Draft) masterARN(id string) string {
-	return kms.ARN(d.x.region, d.ask.Who.AccountID, "key", id)
+	return kms.ARN(d.dir.region, d.ask.Who.AccountID, "key", id)
 }
 
 func (d *Draft) masterOf(row *metapb.IdentityRow) *MasterKey {
 	return &MasterKey{row.Id, row.Name, d.masterARN(row.Id), row.Description, !row.Disabled, Time(row.CreatedMs)}
 }
 
-// master finds a key by its id, name or ARN, and asks whether the caller may do the verb with it.
-func (d *Draft) master(name string) (*metapb.IdentityRow, error) {
+// findMasterKey finds a key by its id, name or ARN, and asks whether the caller may do the verb
+// with it.
+func (d *Draft) findMasterKey(name string) (*metapb.IdentityRow, error) {
 	name = kms.KeyName(name)
 	rows, err := d.ByID(name)
 	var row *metapb.IdentityRow
@@ -42,7 +43,7 @@ func (d *Draft) master(name string) (*metapb.IdentityRow, error) {
 	if row != nil {
 		id = row.Id
 	}
-	if err := d.mayOn(row, d.masterARN(id)); err != nil {
+	if err := d.authorizeRow(row, d.masterARN(id)); err != nil {
 		return nil, err
 	}
 	if row == nil {
@@ -55,9 +56,9 @@ type masterRequest struct{ KeyId string }
 
 type masterAnswer struct{ KeyMetadata *MasterKey }
 
-func switchMaster(disabled bool) func(*Draft, *masterRequest) (any, error) {
+func setMasterDisabled(disabled bool) func(*Draft, *masterRequest) (any, error) {
 	return func(d *Draft, q *masterRequest) (any, error) {
-		row, err := d.master(q.KeyId)
+		row, err := d.findMasterKey(q.KeyId)
 		if err != nil {
 			return nil, err
 		}
@@ -67,15 +68,15 @@ func switchMaster(disabled bool) func(*Draft, *masterRequest) (any, error) {
 }
 
 func (d *Draft) putMaster(row *metapb.IdentityRow) error {
-	if err := metadata.RaiseLevel(d.ctx, d.x.meta, object.LevelSealed); err != nil {
+	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelSealed); err != nil {
 		return errs.Wrap("identity", err)
 	}
 	d.Put(row)
 	return nil
 }
 
-var masterVerbs = []Verb{
-	verb("CreateKey", func(d *Draft, q *struct{ Name, Description string }) (any, error) {
+var kmsActions = []Verb{
+	newAction("CreateKey", func(d *Draft, q *struct{ Name, Description string }) (any, error) {
 		if err := checkName("Name", q.Name, longNameMax); err != nil {
 			return nil, err
 		}
@@ -92,14 +93,14 @@ var masterVerbs = []Verb{
 		row := &metapb.IdentityRow{Id: newID("KMS"), Kind: object.KindMaster, Name: q.Name, Description: q.Description, CreatedMs: now()}
 		return masterAnswer{d.masterOf(row)}, d.putMaster(row)
 	}),
-	verb("DescribeKey", func(d *Draft, q *masterRequest) (any, error) {
-		row, err := d.master(q.KeyId)
+	newAction("DescribeKey", func(d *Draft, q *masterRequest) (any, error) {
+		row, err := d.findMasterKey(q.KeyId)
 		if err != nil {
 			return nil, err
 		}
 		return masterAnswer{d.masterOf(row)}, nil
 	}),
-	verb("ListKeys", func(d *Draft, _ *struct{}) (any, error) {
+	newAction("ListKeys", func(d *Draft, _ *struct{}) (any, error) {
 		all := []*MasterKey{}
 		for after := ""; ; {
 			rows, more, err := d.Page(object.KindMaster, after, pageMax)
@@ -115,6 +116,6 @@ var masterVerbs = []Verb{
 		}
 		return struct{ Keys []*MasterKey }{all}, d.May(d.masterARN("*"))
 	}),
-	verb("EnableKey", switchMaster(false)),
-	verb("DisableKey", switchMaster(true)),
+	newAction("EnableKey", setMasterDisabled(false)),
+	newAction("DisableKey", setMasterDisabled(true)),
 }

@@ -19,19 +19,19 @@ const bucketARN = "arn:aws:s3:::"
 
 // translation says what a statement of MinIO's means beyond what it means to AWS.
 type translation struct {
-	besides [][2]string // an action, and one that comes with it
+	implied [][2]string // an action, and one that comes with it
 	// exact: actions count only by their full name, and only BUCKET/* names a bucket.
 	exact bool
 }
 
 var (
 	// firstTranslation made policies that stores still have.
-	firstTranslation = translation{exact: true, besides: [][2]string{
+	firstTranslation = translation{exact: true, implied: [][2]string{
 		{"s3:GetObject", "s3:GetObjectVersion"}, {"s3:GetObjectVersion", "s3:GetObject"}, {"s3:DeleteObject", "s3:DeleteObjectVersion"},
 		{"s3:ListBucket", "s3:ListBucketVersions"},
 		{"s3:PutObject", "s3:PutObjectTagging"}, // MinIO needs no permission for the tags of an upload
 	}}
-	currentTranslation = translation{besides: append(slices.Clone(firstTranslation.besides), [][2]string{
+	currentTranslation = translation{implied: append(slices.Clone(firstTranslation.implied), [][2]string{
 		{"s3:GetObject", "s3:GetObjectTagging"}, {"s3:GetObjectVersion", "s3:GetObjectTagging"}, // nor for those of a copy
 		{"s3:GetObject", "s3:GetObjectVersionTagging"}, {"s3:GetObjectVersion", "s3:GetObjectVersionTagging"},
 		{"s3:GetObjectTagging", "s3:GetObjectVersionTagging"}, {"s3:PutObjectTagging", "s3:PutObjectVersionTagging"},
@@ -39,32 +39,32 @@ var (
 	}...)}
 )
 
-// asHere gives a policy of MinIO's the text that allows the same here.
-func asHere(text string) (string, error) {
+// translateMinIOPolicy gives a policy of MinIO's the text that allows the same here.
+func translateMinIOPolicy(text string) (string, error) {
 	if err := checkPolicy(text); err != nil {
 		return "", err
 	}
-	return currentTranslation.of(text)
+	return currentTranslation.translate(text)
 }
 
-// translates reports whether a stored text is the translation of a policy of MinIO's.
-func translates(stored, text string) bool {
+// isTranslationOf reports whether a stored text is the translation of a policy of MinIO's.
+func isTranslationOf(stored, text string) bool {
 	return slices.ContainsFunc([]translation{currentTranslation, firstTranslation}, func(t translation) bool {
-		here, err := t.of(text)
+		here, err := t.translate(text)
 		return err == nil && sameText(here, stored)
 	})
 }
 
-func (t translation) of(text string) (string, error) {
+func (t translation) translate(text string) (string, error) {
 	var all map[string]any
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
 		return "", err
 	}
 	changed := false
-	for _, s := range list(all["Statement"]) {
+	for _, s := range asList(all["Statement"]) {
 		statement, _ := s.(map[string]any)
 		add := func(name string, more []string) {
-			has := list(statement[name])
+			has := asList(statement[name])
 			for _, m := range more {
 				if !slices.Contains(has, any(m)) {
 					has, changed = append(has, m), true
@@ -75,7 +75,7 @@ func (t translation) of(text string) (string, error) {
 			}
 		}
 		for _, name := range []string{"Action", "NotAction"} {
-			add(name, t.actions(stringsOf(statement[name])))
+			add(name, t.impliedActions(stringsOf(statement[name])))
 		}
 		for _, name := range []string{"Resource", "NotResource"} {
 			buckets, _ := t.buckets(statement, name)
@@ -91,14 +91,14 @@ func (t translation) of(text string) (string, error) {
 	return string(b), err
 }
 
-// actions are those that come with a statement's own.
-func (t translation) actions(own []string) (more []string) {
+// impliedActions are those that come with a statement's own.
+func (t translation) impliedActions(own []string) (more []string) {
 	names := func(pattern, action string) bool {
 		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(action)) // actions have no slash
 		return pattern == action || matched && !t.exact
 	}
 	for _, pattern := range own {
-		for _, b := range t.besides {
+		for _, b := range t.implied {
 			if names(pattern, b[0]) && !slices.ContainsFunc(own, func(p string) bool { return names(p, b[1]) }) {
 				more = append(more, b[1])
 			}
@@ -125,8 +125,8 @@ func (t translation) buckets(statement map[string]any, field string) (arns []str
 	return arns, untranslatable
 }
 
-// unknown refuses a policy of MinIO's that would allow less here, or deny less.
-func unknown(text string) error {
+// checkTranslatable refuses a policy of MinIO's that would allow less here, or deny less.
+func checkTranslatable(text string) error {
 	p, err := policy.ParseIdentity([]byte(text))
 	if err != nil {
 		return fail(MalformedPolicyDocument, "%s", err)
@@ -143,7 +143,7 @@ func unknown(text string) error {
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
 		return fail(MalformedPolicyDocument, "%s", err)
 	}
-	for _, s := range list(all.Statement) {
+	for _, s := range asList(all.Statement) {
 		statement, _ := s.(map[string]any)
 		for _, name := range []string{"Resource", "NotResource"} {
 			if _, resource := currentTranslation.buckets(statement, name); resource != "" && aboutBuckets(statement) {
@@ -156,9 +156,9 @@ func unknown(text string) error {
 
 // putMinIOPolicy makes a policy, or gives it another text, which means what it means to MinIO.
 func (d *Draft) putMinIOPolicy(name, text string) (*metapb.IdentityRow, error) {
-	here, err := asHere(text)
+	here, err := translateMinIOPolicy(text)
 	if err == nil {
-		err = unknown(text)
+		err = checkTranslatable(text)
 	}
 	if err != nil {
 		return nil, err
@@ -177,15 +177,15 @@ func minioText(row *metapb.IdentityRow) string {
 		if v.Number+1 != now.GetNumber() {
 			continue
 		}
-		if translates(now.Document, v.Document) && !sameText(now.Document, v.Document) {
+		if isTranslationOf(now.Document, v.Document) && !sameText(now.Document, v.Document) {
 			return v.Document
 		}
 	}
 	return now.GetDocument()
 }
 
-// list is a list, or the one element that may stand in its place.
-func list(v any) []any {
+// asList is a list, or the one element that may stand in its place.
+func asList(v any) []any {
 	if l, ok := v.([]any); ok {
 		return slices.Clone(l)
 	}
@@ -196,7 +196,7 @@ func list(v any) []any {
 }
 
 func stringsOf(v any) []string {
-	return each(list(v), func(e any) string {
+	return each(asList(v), func(e any) string {
 		s, _ := e.(string)
 		return s
 	})

@@ -36,8 +36,8 @@ func keyOf(user string, row *metapb.AccessKeyRow) *AccessKey {
 
 type keyRequest struct{ UserName, AccessKeyId, Status string }
 
-// key finds a key of the user that a request names.
-func (d *Draft) key(q *keyRequest) (user *metapb.IdentityRow, key *metapb.AccessKeyRow, err error) {
+// findAccessKey finds a key of the user that a request names.
+func (d *Draft) findAccessKey(q *keyRequest) (user *metapb.IdentityRow, key *metapb.AccessKeyRow, err error) {
 	if user, err = d.findOrSelf(q.UserName); err != nil {
 		return nil, nil, err
 	}
@@ -58,7 +58,7 @@ func (d *Draft) newKey(user *metapb.IdentityRow, id, secret string) (*metapb.Acc
 	if len(user.AccessKeys) >= accessKeysMax {
 		return nil, fail(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d", accessKeysMax)
 	}
-	sealed, err := d.x.ring.SealStored(d.ctx, callers.SecretPurpose(id), []byte(secret))
+	sealed, err := d.dir.ring.SealStored(d.ctx, callers.SecretPurpose(id), []byte(secret))
 	if err != nil {
 		return nil, err
 	}
@@ -69,9 +69,9 @@ func (d *Draft) newKey(user *metapb.IdentityRow, id, secret string) (*metapb.Acc
 	return key, nil
 }
 
-var keyVerbs = []Verb{
+var accessKeyActions = []Verb{
 	// Beyond what AWS has, a key may have a policy that limits it, and an end.
-	verb("CreateAccessKey", func(d *Draft, q *struct {
+	newAction("CreateAccessKey", func(d *Draft, q *struct {
 		UserName, PolicyDocument, Description string
 		DurationSeconds                       int
 	}) (any, error) {
@@ -98,7 +98,7 @@ var keyVerbs = []Verb{
 		a.SecretAccessKey = secret
 		return struct{ AccessKey *AccessKey }{a}, nil
 	}),
-	verb("ListAccessKeys", func(d *Draft, q *struct {
+	newAction("ListAccessKeys", func(d *Draft, q *struct {
 		UserName string
 		Paging
 	}) (any, error) {
@@ -106,7 +106,7 @@ var keyVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		names, page, err := cut(user.AccessKeys, func(s string) string { return s }, &q.Paging)
+		names, page, err := paginate(user.AccessKeys, func(s string) string { return s }, &q.Paging)
 		if err != nil {
 			return nil, err
 		}
@@ -116,11 +116,11 @@ var keyVerbs = []Verb{
 			Page
 		}{each(keys, func(k *metapb.AccessKeyRow) *AccessKey { return keyOf(user.Name, k) }), page}, err
 	}),
-	verb("UpdateAccessKey", func(d *Draft, q *keyRequest) (any, error) {
+	newAction("UpdateAccessKey", func(d *Draft, q *keyRequest) (any, error) {
 		if q.Status != "Active" && q.Status != "Inactive" {
 			return nil, fail(ValidationError, "Value %q at 'status' must be Active or Inactive.", q.Status)
 		}
-		_, key, err := d.key(q)
+		_, key, err := d.findAccessKey(q)
 		if err != nil {
 			return nil, err
 		}
@@ -128,8 +128,8 @@ var keyVerbs = []Verb{
 		d.PutKey(key)
 		return nil, nil
 	}),
-	verb("DeleteAccessKey", func(d *Draft, q *keyRequest) (any, error) {
-		user, key, err := d.key(q)
+	newAction("DeleteAccessKey", func(d *Draft, q *keyRequest) (any, error) {
+		user, key, err := d.findAccessKey(q)
 		if err != nil {
 			return nil, err
 		}
@@ -139,7 +139,7 @@ var keyVerbs = []Verb{
 		return nil, nil
 	}),
 	// It is not noted when keys are used: the answer is that of a key that never was.
-	verb("GetAccessKeyLastUsed", func(d *Draft, q *struct{ AccessKeyId string }) (any, error) {
+	newAction("GetAccessKeyLastUsed", func(d *Draft, q *struct{ AccessKeyId string }) (any, error) {
 		keys, err := d.Keys(q.AccessKeyId)
 		if err != nil {
 			return nil, err

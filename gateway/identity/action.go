@@ -28,16 +28,16 @@ import (
 
 // Directory does verbs. Safe for concurrent use.
 type Directory struct {
-	meta     metadata.Store
-	ring     *keyring.Ring
-	settings *iam.Directory
-	issuers  *oidc.Verifier   // nil: no web identity counts
-	decider  *Decider         // nil: nobody simulates
-	keys     *kms.Keys        // nil: no Vault
-	objects  *objects.Objects // nil: no verb asks about buckets
-	region   string           // in the ARNs of keys
-	turn     chan struct{}    // of verbs that others have disturbed
-	counted  sync.Map         // accounts of which all buckets were counted
+	meta         metadata.Store
+	ring         *keyring.Ring
+	settings     *iam.Directory
+	issuers      *oidc.Verifier   // nil: no web identity counts
+	decider      *Decider         // nil: nobody simulates
+	keys         *kms.Keys        // nil: no Vault
+	objects      *objects.Objects // nil: no verb asks about buckets
+	region       string           // in the ARNs of keys
+	retrySlot    chan struct{}    // of verbs that others have disturbed
+	fullyCounted sync.Map         // accounts of which all buckets were counted
 }
 
 // Options enable the optional features of a Directory.
@@ -57,7 +57,7 @@ func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory) *Dire
 // NewWithOptions makes a Directory of the identities in the metadata.
 func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt Options) *Directory {
 	return &Directory{
-		meta: meta, ring: ring, settings: settings, turn: make(chan struct{}, 1),
+		meta: meta, ring: ring, settings: settings, retrySlot: make(chan struct{}, 1),
 		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys, objects: opt.Objects,
 	}
 }
@@ -89,17 +89,17 @@ type Verb struct {
 	do   func(d *Draft, decode func(any) error) (answer any, err error)
 }
 
-// verb makes a Verb of a function, which may run several times.
-func verb[Q any](name string, f func(d *Draft, q *Q) (any, error)) Verb {
+// newAction makes a Verb of a function, which may run several times.
+func newAction[Q any](name string, f func(d *Draft, q *Q) (any, error)) Verb {
 	return Verb{name, func(d *Draft, decode func(any) error) (any, error) {
 		q := new(Q)
 		if err := decode(q); err != nil {
 			return nil, err
 		}
-		if field := lacking(q); field != "" {
+		if field := unimplementedField(q); field != "" {
 			return nil, fail(NotImplemented, "%s of %s is not implemented.", field, name)
 		}
-		d.sent = q
+		d.request = q
 		return f(d, q)
 	}}
 }
@@ -124,7 +124,7 @@ const (
 // Do does a verb of a service. The answer is a struct, or nil. Errors are an *Error,
 // or of internal/errs.
 func (x *Directory) Do(ctx context.Context, service, name string, ask Ask) (any, error) {
-	v, ok := verbs[service][name]
+	v, ok := actionsByService[service][name]
 	if !ok && (service == IAM || service == STS) {
 		return nil, fail(InvalidAction, "%s has no operation %s here.", strings.ToUpper(service), name)
 	}
@@ -139,32 +139,32 @@ func (x *Directory) Do(ctx context.Context, service, name string, ask Ask) (any,
 
 // run does a verb until nobody disturbs it.
 func (x *Directory) run(ctx context.Context, v Verb, action string, ask Ask) (any, error) {
-	waited := false
+	hasSlot := false
 	for try := 1; ; try++ {
-		if try > 1 && !waited { // one after the other: else those who change an account at once disturb each other for long
+		if try > 1 && !hasSlot { // one after the other: else those who change an account at once disturb each other for long
 			select {
-			case x.turn <- struct{}{}:
-				waited = true
-				defer func() { <-x.turn }()
+			case x.retrySlot <- struct{}{}:
+				hasSlot = true
+				defer func() { <-x.retrySlot }()
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
 		}
-		d := &Draft{x: x, ctx: ctx, ask: &ask, rules: ask.Who.Rules(), action: action,
-			rule: rule{denies: adminActions(iam.Action(action))}, change: metapb.ChangeIdentity{Account: ask.Who.CanonicalID}}
+		d := &Draft{dir: x, ctx: ctx, ask: &ask, rules: ask.Who.Rules(), action: action,
+			rule: rule{denyOnly: adminActions(iam.Action(action))}, change: metapb.ChangeIdentity{Account: ask.Who.CanonicalID}}
 		answer, err := v.do(d, ask.Decode)
-		if err == nil && !waited && len(x.turn) > 0 && d.changes() {
+		if err == nil && !hasSlot && len(x.retrySlot) > 0 && d.changes() {
 			continue // queue up: a stream of first attempts would starve the verb that has the turn
 		}
 		if err == nil {
 			err = d.commit()
 		}
-		switch disturbed := errs.Is(err, errs.Conflict) || errs.Is(err, errs.StaleIAM); {
-		case disturbed && try == triesMax:
+		switch conflicted := errs.Is(err, errs.Conflict) || errs.Is(err, errs.StaleIAM); {
+		case conflicted && try == triesMax:
 			return nil, fail(ConcurrentModification, "The account is being changed by concurrent requests; try again.")
-		case err == nil && d.more:
+		case err == nil && d.runAgain:
 			try = 0
-		case !disturbed:
+		case !conflicted:
 			return answer, err
 		}
 	}
@@ -172,21 +172,21 @@ func (x *Directory) run(ctx context.Context, v Verb, action string, ask Ask) (an
 
 // Draft is what one run of a verb has read, and what it is to change.
 type Draft struct {
-	x      *Directory
-	ctx    context.Context
-	ask    *Ask
-	rules  *object.CallerRules
-	action string
-	sent   any                 // the request, for conditions
-	rule   rule                // the other actions that decide about it
-	about  *metapb.IdentityRow // that is judged now, for conditions on its tags; nil: none
-	given  []string            // ARN of the policy that is attached or detached; nil: none is
-	read   bool                // change.Any is known
-	index  uint64              // of the state that was read last
-	change metapb.ChangeIdentity
-	// indexed: the coordinators keep the members of groups and policies; see readMembers.
-	indexed bool
-	more    bool // the verb is to run again: the rest is too much for one change
+	dir           *Directory
+	ctx           context.Context
+	ask           *Ask
+	rules         *object.CallerRules
+	action        string
+	request       any                 // the request, for conditions
+	rule          rule                // the other actions that decide about it
+	resource      *metapb.IdentityRow // that is judged now, for conditions on its tags; nil: none
+	attachmentARN []string            // ARN of the policy that is attached or detached; nil: none is
+	hasRead       bool                // change.Any is known
+	index         uint64              // of the state that was read last
+	change        metapb.ChangeIdentity
+	// membersIndexed: the coordinators keep the members of groups and policies; see readMembers.
+	membersIndexed bool
+	runAgain       bool // the verb is to run again: the rest is too much for one change
 	// singleSignOn: the sessions that it makes are for the web console.
 	singleSignOn bool
 }
@@ -204,7 +204,7 @@ func (d *Draft) arnOf(row *metapb.IdentityRow) string {
 	switch {
 	case row.Kind == object.KindAccount:
 		return "arn:aws:iam::" + d.ask.Who.AccountID + ":root"
-	case strings.HasPrefix(row.Id, everybodysPrefix):
+	case strings.HasPrefix(row.Id, builtinPrefix):
 		return row.Id
 	case row.Kind == object.KindPolicy:
 		return d.ARN("policy", row.Path, row.Name)
@@ -212,18 +212,18 @@ func (d *Draft) arnOf(row *metapb.IdentityRow) string {
 	return d.ARN(strings.ToLower(nounOf(row)), row.Path, row.Name)
 }
 
-// mayOn is May for what has a row, whose tags conditions may ask for.
-func (d *Draft) mayOn(row *metapb.IdentityRow, arn string) error {
-	d.about = row
+// authorizeRow is May for what has a row, whose tags conditions may ask for.
+func (d *Draft) authorizeRow(row *metapb.IdentityRow, arn string) error {
+	d.resource = row
 	err := d.May(arn)
-	d.about = nil
+	d.resource = nil
 	return err
 }
 
 // May refuses the verb on what has a name, if the caller may not do it. Ask after reading: an
 // answer tells whether the caller's rights are others by now.
 func (d *Draft) May(arn string) error {
-	r := iam.Request{Who: d.ask.Who, Action: iam.Action(d.action), Name: arn, Facts: d.fact}
+	r := iam.Request{Who: d.ask.Who, Action: iam.Action(d.action), Name: arn, Facts: d.conditionValues}
 	return d.report(r.Action, arn, d.rule.decide(r))
 }
 
@@ -240,23 +240,23 @@ func (d *Draft) report(action iam.Action, arn string, decision iam.Decision) err
 
 // query reads from the one state in which the verb runs.
 func (d *Draft) query(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, error) {
-	if d.x.meta == nil {
+	if d.dir.meta == nil {
 		return new(metapb.IdentitiesAnswer), nil
 	}
 	q.Account = d.change.Account
 	if q.MembersMax == nil {
 		q.MembersMax = proto.Uint32(0)
 	}
-	a, err := d.x.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Identities{Identities: q}})
+	a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Identities{Identities: q}})
 	if err != nil {
 		return nil, errs.Wrap("identity", err)
 	}
 	r := a.GetIdentities()
 	d.index = a.Index
-	if d.read && r.GetAny() != d.change.Any {
+	if d.hasRead && r.GetAny() != d.change.Any {
 		return nil, errs.E("identity", errs.Conflict, "the account was changed by a concurrent request")
 	}
-	d.read, d.change.Any, d.indexed = true, r.GetAny(), r.GetMembersIndexed()
+	d.hasRead, d.change.Any, d.membersIndexed = true, r.GetAny(), r.GetMembersIndexed()
 	return r, nil
 }
 
@@ -325,10 +325,10 @@ func (d *Draft) commit() error {
 			return err
 		}
 	}
-	if err := metadata.RaiseLevel(d.ctx, d.x.meta, object.LevelIdentity); err != nil {
+	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity); err != nil {
 		return errs.Wrap("identity", err)
 	}
-	_, err := d.x.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_ChangeIdentity{ChangeIdentity: &d.change}})
+	_, err := d.dir.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_ChangeIdentity{ChangeIdentity: &d.change}})
 	return errs.Wrap("identity", err)
 }
 

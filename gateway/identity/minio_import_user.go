@@ -16,8 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// wanted is a user or group as the source has it.
-type wanted struct {
+// sourceHolder is a user or group as the source has it.
+type sourceHolder struct {
 	name, secret     string // a user without a secret has no access key of its name
 	disabled         bool
 	policies, groups []string
@@ -26,24 +26,24 @@ type wanted struct {
 // trait is a property of a user or group. follow gives a row the source's value, and reports
 // whether it had another one.
 type trait struct {
-	other  string // how a difference is reported
-	rights bool   // it needs the policies and groups that the source names
-	follow func(i *importer, d *Draft, k kind, row *metapb.IdentityRow, want *wanted) (differed bool, err error)
+	difference        string // how a difference is reported
+	needsDependencies bool   // it needs the policies and groups that the source names
+	sync              func(i *importer, d *Draft, k kind, row *metapb.IdentityRow, want *sourceHolder) (differed bool, err error)
 }
 
 // traits drive the creation, the update and the comparison of users and groups.
 var traits = []trait{
-	{"other policies", true, (*importer).followPolicies},
-	{"another status", false, func(_ *importer, _ *Draft, _ kind, row *metapb.IdentityRow, want *wanted) (bool, error) {
+	{"other policies", true, (*importer).syncPolicies},
+	{"another status", false, func(_ *importer, _ *Draft, _ kind, row *metapb.IdentityRow, want *sourceHolder) (bool, error) {
 		differed := row.Disabled != want.disabled
 		row.Disabled = want.disabled
 		return differed, nil
 	}},
-	{"other groups", true, (*importer).followGroups},
-	{"another secret key", false, (*importer).followSecret},
+	{"other groups", true, (*importer).syncGroups},
+	{"another secret key", false, (*importer).syncSecret},
 }
 
-func (i *importer) takeUsers() error {
+func (i *importer) importUsers() error {
 	in := map[string][]string{}
 	for _, group := range slices.Sorted(maps.Keys(i.all.Groups)) {
 		for _, user := range i.all.Groups[group].Members {
@@ -52,15 +52,15 @@ func (i *importer) takeUsers() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.all.Users)) {
 		user := i.all.Users[name]
-		want := &wanted{name: name, disabled: user.Status == disabled, policies: policyList(i.all.UserPolicies[name]), groups: in[name]}
+		want := &sourceHolder{name: name, disabled: user.Status == disabled, policies: policyList(i.all.UserPolicies[name]), groups: in[name]}
 		keyless := i.all.Own != nil && slices.Contains(i.all.Own.Keyless, name)
 		if !keyless {
 			want.secret, i.atSource[KindKey+" "+name] = user.SecretKey, true
 		}
-		err := i.take(KindUser, name, func(d *Draft) (Taken, error) {
-			t, err := i.takeHolder(d, users, want)
+		err := i.importOne(KindUser, name, func(d *Draft) (Taken, error) {
+			t, err := i.importHolder(d, users, want)
 			if err == nil && t.Made && !keyless {
-				err = checkChosen(name, want.secret)
+				err = checkChosenCredentials(name, want.secret)
 			}
 			return t, err
 		})
@@ -71,16 +71,16 @@ func (i *importer) takeUsers() error {
 	return nil
 }
 
-// takeHolder creates or updates a user or group with all its traits at once, so that a key never
+// importHolder creates or updates a user or group with all its traits at once, so that a key never
 // counts without its policies. An error discards the draft.
-func (i *importer) takeHolder(d *Draft, k kind, want *wanted) (t Taken, err error) {
-	lacking := cmp.Or(i.needs(KindPolicy, want.policies), i.needs(KindGroup, want.groups))
+func (i *importer) importHolder(d *Draft, k kind, want *sourceHolder) (t Taken, err error) {
+	dependencyErr := cmp.Or(i.checkImported(KindPolicy, want.policies), i.checkImported(KindGroup, want.groups))
 	row, err := d.Named(k.number, want.name)
 	owned := false
 	switch {
 	case err != nil:
 	case row == nil:
-		if err = cmp.Or(lacking, i.mayCreate(k.arnKind(), want.name)); err == nil {
+		if err = cmp.Or(dependencyErr, i.mayCreate(k.arnKind(), want.name)); err == nil {
 			row, err = d.create(k, want.name, "", "", nil)
 		}
 		t.Made, owned = true, true
@@ -88,21 +88,21 @@ func (i *importer) takeHolder(d *Draft, k kind, want *wanted) (t Taken, err erro
 		owned, err = i.ownsSecret(d, row)
 	}
 	if err == nil && !owned {
-		err = lacking
+		err = dependencyErr
 	}
 	if err != nil {
 		return t, err
 	}
-	if e := (*Error)(nil); errors.As(lacking, &e) { // its status and secret follow nevertheless
+	if e := (*Error)(nil); errors.As(dependencyErr, &e) { // its status and secret follow nevertheless
 		t.Why = e.Message
 	}
 	for _, trait := range traits {
-		if trait.rights && lacking != nil {
+		if trait.needsDependencies && dependencyErr != nil {
 			continue
 		}
-		differed, err := trait.follow(i, d, k, row, want)
+		differed, err := trait.sync(i, d, k, row, want)
 		if differed && !owned {
-			err = other(k.arnKind(), row.Name, trait.other)
+			err = errDiffers(k.arnKind(), row.Name, trait.difference)
 		}
 		if err != nil {
 			return t, err
@@ -125,13 +125,13 @@ func (i *importer) ownsSecret(d *Draft, row *metapb.IdentityRow) (bool, error) {
 	return len(keys) == 1 && i.ownsKey(keys[0]), err
 }
 
-func (i *importer) followPolicies(d *Draft, k kind, row *metapb.IdentityRow, want *wanted) (bool, error) {
+func (i *importer) syncPolicies(d *Draft, k kind, row *metapb.IdentityRow, want *sourceHolder) (bool, error) {
 	var arns, ids []string
 	for _, name := range want.policies {
 		if i.policies[name] == "" { // there was no such policy, so it allowed nothing
 			continue
 		}
-		_, id, err := d.attachable(i.policies[name])
+		_, id, err := d.findAttachable(i.policies[name])
 		if err != nil {
 			return false, err
 		}
@@ -143,14 +143,14 @@ func (i *importer) followPolicies(d *Draft, k kind, row *metapb.IdentityRow, wan
 	return true, d.setPolicies(k, row, arns)
 }
 
-func (i *importer) followGroups(d *Draft, _ kind, row *metapb.IdentityRow, want *wanted) (differed bool, err error) {
+func (i *importer) syncGroups(d *Draft, _ kind, row *metapb.IdentityRow, want *sourceHolder) (differed bool, err error) {
 	has, err := d.ByID(row.Groups...)
 	if err != nil {
 		return false, err
 	}
 	for _, group := range has {
 		if !slices.Contains(want.groups, group.Name) {
-			d.part(group, row)
+			d.removeFromGroup(group, row)
 			differed = true
 		}
 	}
@@ -163,7 +163,7 @@ func (i *importer) followGroups(d *Draft, _ kind, row *metapb.IdentityRow, want 
 			err = fail(NoSuchEntity, "The group %s is gone.", name)
 		}
 		if err == nil {
-			err = d.join(group, row)
+			err = d.addToGroup(group, row)
 		}
 		differed = true
 		if err != nil {
@@ -173,7 +173,7 @@ func (i *importer) followGroups(d *Draft, _ kind, row *metapb.IdentityRow, want 
 	return differed, nil
 }
 
-func (i *importer) followSecret(d *Draft, _ kind, row *metapb.IdentityRow, want *wanted) (bool, error) {
+func (i *importer) syncSecret(d *Draft, _ kind, row *metapb.IdentityRow, want *sourceHolder) (bool, error) {
 	if want.secret == "" {
 		return false, nil
 	}
@@ -194,23 +194,23 @@ func (i *importer) compareKey(d *Draft, owner *metapb.IdentityRow, want *metapb.
 		return nil, true, err
 	}
 	key = keys[0]
-	same, err := d.holds(key, secret)
+	same, err := d.hasSecret(key, secret)
 	return key, !same || key.Disabled != want.Disabled || key.ExpiresMs != want.ExpiresMs || !sameText(key.Policy, want.Policy) ||
 		key.Name != want.Name || key.Description != want.Description, err
 }
 
 // putKey makes an access key as it is wanted. key is nil if it is missing.
 func (i *importer) putKey(d *Draft, owner *metapb.IdentityRow, key, want *metapb.AccessKeyRow, secret string) error {
-	if err := checkChosen(want.AccessKey, secret); err != nil {
+	if err := checkChosenCredentials(want.AccessKey, secret); err != nil {
 		return err
 	}
 	var same bool
 	var err error
 	if key == nil {
-		if err = d.free(want.AccessKey); err == nil {
+		if err = d.checkKeyUnused(want.AccessKey); err == nil {
 			key, err = d.newKey(owner, want.AccessKey, secret)
 		}
-	} else if same, err = d.holds(key, secret); same {
+	} else if same, err = d.hasSecret(key, secret); same {
 		d.PutKey(key)
 	} else if err == nil {
 		err = d.setSecret(key, secret)
@@ -223,15 +223,15 @@ func (i *importer) putKey(d *Draft, owner *metapb.IdentityRow, key, want *metapb
 	return nil
 }
 
-// holds says whether an access key has this secret.
-func (d *Draft) holds(key *metapb.AccessKeyRow, secret string) (bool, error) {
-	has, err := d.x.ring.Open(d.ctx, callers.SecretPurpose(key.AccessKey), key.Secret)
+// hasSecret says whether an access key has this secret.
+func (d *Draft) hasSecret(key *metapb.AccessKeyRow, secret string) (bool, error) {
+	has, err := d.dir.ring.Open(d.ctx, callers.SecretPurpose(key.AccessKey), key.Secret)
 	return err == nil && subtle.ConstantTimeCompare(has, []byte(secret)) == 1, err
 }
 
-// takeKeys makes the further access keys of users, and those of the old root, which are root's
+// importKeys makes the further access keys of users, and those of the old root, which are root's
 // here. Keys of somebody who was root before that mean nothing to MinIO, but are still there.
-func (i *importer) takeKeys() error {
+func (i *importer) importKeys() error {
 	keys, root := map[string]minioadmin.ServiceAccount{}, i.root
 	maps.Copy(keys, i.all.Keys)
 	if own := i.all.Own; own != nil {
@@ -241,23 +241,23 @@ func (i *importer) takeKeys() error {
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
 		key := keys[id]
 		_, ofUser := i.all.Users[key.Parent]
-		if !ofUser && !plainClaims(key.Claims) {
-			i.lose(KindKey, id, "It belongs to "+key.Parent+", a user of LDAP or OpenID Connect.")
+		if !ofUser && !hasOnlyMinIOClaims(key.Claims) {
+			i.recordFailure(KindKey, id, "It belongs to "+key.Parent+", a user of LDAP or OpenID Connect.")
 			continue
 		}
-		if err := i.take(KindKey, id, func(d *Draft) (Taken, error) { return i.takeKey(d, id, key, root) }); err != nil {
+		if err := i.importOne(KindKey, id, func(d *Draft) (Taken, error) { return i.importKey(d, id, key, root) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (i *importer) takeKey(d *Draft, id string, from minioadmin.ServiceAccount, root string) (t Taken, err error) {
+func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount, root string) (t Taken, err error) {
 	var owner *metapb.IdentityRow
-	lacking := i.needs(KindUser, []string{from.Parent})
+	dependencyErr := i.checkImported(KindUser, []string{from.Parent})
 	if _, ofUser := i.all.Users[from.Parent]; ofUser {
 		if owner, err = d.find(users, from.Parent); err != nil {
-			err = cmp.Or(lacking, err)
+			err = cmp.Or(dependencyErr, err)
 		}
 	} else if owner, err = d.self(); err == nil && from.Parent != cmp.Or(root, d.ownerName(owner)) {
 		err = fail(InvalidInput, "It belongs to %s, which is neither a user nor root.", from.Parent)
@@ -269,11 +269,11 @@ func (i *importer) takeKey(d *Draft, id string, from minioadmin.ServiceAccount, 
 	if from.Expiration != nil && from.Expiration.Unix() > 0 {
 		want.ExpiresMs = from.Expiration.UnixMilli()
 	}
-	var unfit error // its policy cannot be taken
+	var policyErr error // its policy cannot be taken
 	if p := string(from.SessionPolicy); i.all.Own == nil && p != "" && p != "null" {
-		unfit = unknown(p)
+		policyErr = checkTranslatable(p)
 	}
-	unfit = cmp.Or(unfit, limitKey(want, from.SessionPolicy, nil, from.Name, from.Description))
+	policyErr = cmp.Or(policyErr, setKeyOptions(want, from.SessionPolicy, nil, from.Name, from.Description))
 	if i.all.Own != nil && want.Policy != "" {
 		want.Policy = string(from.SessionPolicy)
 	}
@@ -284,12 +284,12 @@ func (i *importer) takeKey(d *Draft, id string, from minioadmin.ServiceAccount, 
 	case key == nil && want.ExpiresMs != 0 && want.ExpiresMs <= now(): // it opens nothing at the source either
 		return t, nil
 	case key == nil:
-		t.Made, err = true, cmp.Or(lacking, unfit, i.mayCreate(KindKey, id))
+		t.Made, err = true, cmp.Or(dependencyErr, policyErr, i.mayCreate(KindKey, id))
 	case !i.ownsKey(key) && differs:
-		err = cmp.Or(unfit, other(KindKey, id, "another secret key, status, policy, expiration or description"))
+		err = cmp.Or(policyErr, errDiffers(KindKey, id, "another secret key, status, policy, expiration or description"))
 	case !i.ownsKey(key):
-		return t, cmp.Or(lacking, unfit)
-	case errors.As(unfit, &e): // it keeps its policy, but its status and secret follow
+		return t, cmp.Or(dependencyErr, policyErr)
+	case errors.As(policyErr, &e): // it keeps its policy, but its status and secret follow
 		t.Why, want.Policy = e.Message, key.Policy
 		_, t.Updated, err = i.compareKey(d, owner, want, from.SecretKey)
 	default:
@@ -306,9 +306,9 @@ func (i *importer) takeKey(d *Draft, id string, from minioadmin.ServiceAccount, 
 	return t, err
 }
 
-// plainClaims says that a key's owner is one of MinIO's own: of others it also has what
+// hasOnlyMinIOClaims says that a key's owner is one of MinIO's own: of others it also has what
 // their provider said.
-func plainClaims(claims map[string]any) bool {
+func hasOnlyMinIOClaims(claims map[string]any) bool {
 	for name := range claims {
 		if !slices.Contains([]string{"accessKey", "parent", "sa-policy", "sessionPolicy", "sessionPolicy-extracted", "exp"}, name) {
 			return false
@@ -317,8 +317,8 @@ func plainClaims(claims map[string]any) bool {
 	return true
 }
 
-// stock are the actions of the policies that each MinIO server has.
-var stock = map[string]string{
+// minioBuiltinActions are the actions of the policies that each MinIO server has.
+var minioBuiltinActions = map[string]string{
 	"consoleAdmin": "admin:* kms:* s3:*",
 	"readwrite":    "s3:*",
 	"writeonly":    "s3:PutObject",
@@ -327,19 +327,19 @@ var stock = map[string]string{
 		"admin:ServerTrace admin:TopLocksInfo",
 }
 
-// ownOf finds what all accounts have here instead of a policy of MinIO's. known: each MinIO server
-// has it. "": there is nothing that allows the same.
-func ownOf(name, text string) (arn string, known bool) {
-	if own, ok := iam.Managed[everybodysPrefix+name]; ok && sameText(own, text) {
-		return everybodysPrefix + name, true
+// builtinEquivalent finds what all accounts have here instead of a policy of MinIO's. known: each
+// MinIO server has it. "": there is nothing that allows the same.
+func builtinEquivalent(name, text string) (arn string, known bool) {
+	if own, ok := iam.Managed[builtinPrefix+name]; ok && sameText(own, text) {
+		return builtinPrefix + name, true
 	}
-	if stock[name] == "" || stock[name] != actionsOf(text) {
+	if minioBuiltinActions[name] == "" || minioBuiltinActions[name] != actionsOf(text) {
 		return "", false
 	}
 	if name == "readonly" { // here it allows to list, too
 		return "", true
 	}
-	return everybodysARN(name), true
+	return builtinARN(name), true
 }
 
 // actionsOf are those that a policy allows on everything; "": it is of another kind.

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// unread has the parameters of AWS that change no response here, by their verbs; "": of any.
-var unread = map[string]string{
+// ignoredParameters has the parameters of AWS that change no response here, by their verbs; "": of
+// any.
+var ignoredParameters = map[string]string{
 	"": "MinimumSessionTokenSize ProviderId ResourceHandlingOption ContextEntries.member.1.ContextKeyType",
 
 	"ListPolicyVersions":      "Marker MaxItems", // there are at most five
@@ -28,7 +29,7 @@ var unread = map[string]string{
 
 // FillStrictJSON is FillJSON that refuses a field which the verb does not have. Otherwise, a
 // misspelled restriction would yield credentials without it.
-func FillStrictJSON(verb string, text []byte, into any) error {
+func FillStrictJSON(action string, text []byte, into any) error {
 	if err := FillJSON(text, into); err != nil || len(text) == 0 {
 		return err
 	}
@@ -36,14 +37,14 @@ func FillStrictJSON(verb string, text []byte, into any) error {
 	if err := json.Unmarshal(text, &sent); err != nil {
 		return fail(ValidationError, "Cannot read the request: %s", err)
 	}
-	return checkFields(verb, "", sent, reflect.TypeOf(into).Elem())
+	return checkFields(action, "", sent, reflect.TypeOf(into).Elem())
 }
 
 // checkFields compares the JSON value at a path with its type. Like encoding/json, it ignores case.
-func checkFields(verb, path string, sent any, t reflect.Type) error {
+func checkFields(action, path string, sent any, t reflect.Type) error {
 	if list, ok := sent.([]any); ok && t.Kind() == reflect.Slice {
 		for i, entry := range list {
-			if err := checkFields(verb, fmt.Sprintf("%s[%d]", path, i), entry, t.Elem()); err != nil {
+			if err := checkFields(action, fmt.Sprintf("%s[%d]", path, i), entry, t.Elem()); err != nil {
 				return err
 			}
 		}
@@ -56,11 +57,11 @@ func checkFields(verb, path string, sent any, t reflect.Type) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		at := strings.TrimPrefix(path+"."+name, ".")
 		switch i := slices.IndexFunc(known, func(f reflect.StructField) bool { return strings.EqualFold(jsonName(f), name) }); {
-		case i < 0 && !isUnread(verb, name):
+		case i < 0 && !isIgnoredParameter(action, name):
 			known = slices.DeleteFunc(known, notImplemented)
-			return fail(ValidationError, "%s has no field %.100q. Known fields: %s.", verb, at, cmp.Or(strings.Join(each(known, jsonName), ", "), "none"))
+			return fail(ValidationError, "%s has no field %.100q. Known fields: %s.", action, at, cmp.Or(strings.Join(each(known, jsonName), ", "), "none"))
 		case i >= 0 && !notImplemented(known[i]):
-			if err := checkFields(verb, at, values[name], known[i].Type); err != nil {
+			if err := checkFields(action, at, values[name], known[i].Type); err != nil {
 				return err
 			}
 		}
@@ -76,8 +77,8 @@ func jsonName(f reflect.StructField) string {
 // notImplemented reports whether a field exists only so that the verb can refuse it.
 func notImplemented(f reflect.StructField) bool { return f.Tag.Get("here") == "no" }
 
-func isUnread(verb, name string) bool {
-	return slices.ContainsFunc(strings.Fields(unread[""]+" "+unread[verb]), func(parameter string) bool {
+func isIgnoredParameter(action, name string) bool {
+	return slices.ContainsFunc(strings.Fields(ignoredParameters[""]+" "+ignoredParameters[action]), func(parameter string) bool {
 		return strings.EqualFold(parameter[strings.LastIndexByte(parameter, '.')+1:], name)
 	})
 }

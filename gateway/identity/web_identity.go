@@ -37,7 +37,7 @@ type webAnswer struct {
 	Provider string
 }
 
-var webVerb = verb(WithWebIdentity, func(d *Draft, q *webRequest) (any, error) {
+var webIdentityAction = newAction(WithWebIdentity, func(d *Draft, q *webRequest) (any, error) {
 	if !roleARN.MatchString(q.RoleArn) {
 		return nil, fail(ValidationError, "RoleArn must name a role that trusts the token's issuer: arn:aws:iam::ACCOUNT:role/NAME.")
 	}
@@ -45,19 +45,19 @@ var webVerb = verb(WithWebIdentity, func(d *Draft, q *webRequest) (any, error) {
 	if err != nil {
 		return nil, webError(err)
 	}
-	provider, err := d.inAccount(roleARN.FindStringSubmatch(q.RoleArn)[1]).issuer(token.Issuer())
+	provider, err := d.inAccount(roleARN.FindStringSubmatch(q.RoleArn)[1]).providerForIssuer(token.Issuer())
 	if err != nil {
 		return nil, err
 	}
-	claims, err := d.x.issuers.Verify(d.ctx, token, provider.ClientIds)
+	claims, err := d.dir.issuers.Verify(d.ctx, token, provider.ClientIds)
 	if err != nil {
 		return nil, webError(err)
 	}
-	role, digits, err := d.role(q.RoleArn)
+	role, digits, err := d.findRole(q.RoleArn)
 	if err != nil {
 		return nil, err
 	}
-	said := saidBy(provider, claims)
+	said := claimConditionValues(provider, claims)
 	trusted := role != nil && d.trusts(role, digits, provider, claims, q.RoleSessionName, emailVerified(claims, true))
 	if d.ask.Heard != nil {
 		d.ask.Heard(iam.Action(d.action), q.RoleArn, iam.Decision{Allowed: trusted})
@@ -85,15 +85,15 @@ func withheldHint(c *oidc.Claims) string {
 		"so no role that tests them can trust it. Have the provider send only the groups that are assigned to this application."
 }
 
-// issuer finds the provider that the account registered for an issuer. No other issuer is ever
-// called.
-func (d *Draft) issuer(name string) (*metapb.IdentityRow, error) {
+// providerForIssuer finds the provider that the account registered for an issuer. No other issuer
+// is ever called.
+func (d *Draft) providerForIssuer(name string) (*metapb.IdentityRow, error) {
 	_, host, _ := strings.Cut(name, "://")
 	row, err := d.Named(object.KindProvider, host)
 	if err != nil {
 		return nil, err
 	}
-	if row == nil || row.Path+row.Name != name || d.x.issuers == nil {
+	if row == nil || row.Path+row.Name != name || d.dir.issuers == nil {
 		return nil, fail(InvalidIdentityToken, "No OpenIDConnect provider found in the role's account for %s", name)
 	}
 	return row, nil
@@ -106,32 +106,32 @@ func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb
 	if err != nil {
 		return false
 	}
-	said := saidBy(provider, c)
+	claimValues := claimConditionValues(provider, c)
 	for _, key := range trust.Keys() { // a trust policy sees every claim
 		name, ofToken := strings.CutPrefix(key, policy.KeyName(provider.Name+":"))
 		if !ofToken || sessionClaims[strings.ToLower(name)] != nil || policy.KnownKey(key) {
 			continue
 		}
 		var ok bool
-		if said[key], ok = c.Values(name); !ok {
+		if claimValues[key], ok = c.Values(name); !ok {
 			return false // a Deny might have applied
 		}
 	}
-	d.about = role
-	defer func() { d.about = nil }()
+	d.resource = role
+	defer func() { d.resource = nil }()
 	r := &policy.Request{
 		Who:    &policy.Principal{Provider: providerARN(digits, provider.Name)},
 		Action: "sts:" + WithWebIdentity,
 		Values: func(key string) []string {
 			switch {
-			case said[key] != nil:
-				return said[key]
+			case claimValues[key] != nil:
+				return claimValues[key]
 			case key == "sts:rolesessionname":
 				return oneOrNone(session)
 			case key == "aws:resourceaccount":
 				return []string{digits}
 			}
-			return d.fact(key)
+			return d.conditionValues(key)
 		},
 	}
 	allowed := func() bool {
@@ -142,7 +142,7 @@ func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb
 		return false
 	}
 	if !verifiedEmail {
-		maps.DeleteFunc(said, func(key string, _ []string) bool { return strings.EqualFold(key, provider.Name+":email") })
+		maps.DeleteFunc(claimValues, func(key string, _ []string) bool { return strings.EqualFold(key, provider.Name+":email") })
 	}
 	return allowed()
 }
@@ -177,8 +177,8 @@ func (d *Draft) checkNewPolicy(text string) error {
 	return nil
 }
 
-// saidBy is what conditions may ask of a token, by key: issuer.example:sub.
-func saidBy(provider *metapb.IdentityRow, c *oidc.Claims) map[string][]string {
+// claimConditionValues is what conditions may ask of a token, by key: issuer.example:sub.
+func claimConditionValues(provider *metapb.IdentityRow, c *oidc.Claims) map[string][]string {
 	said := make(map[string][]string)
 	for name, of := range sessionClaims {
 		if values := of(c); len(values) > 0 {

@@ -10,14 +10,14 @@ import (
 )
 
 // everybodys prefix is that of policies that all accounts have.
-const everybodysPrefix = "arn:aws:iam::aws:policy/"
+const builtinPrefix = "arn:aws:iam::aws:policy/"
 
-// everybodys are the policies that all accounts have, as rows that nobody can change.
-func everybodys() []*metapb.IdentityRow {
+// builtinPolicies are the policies that all accounts have, as rows that nobody can change.
+func builtinPolicies() []*metapb.IdentityRow {
 	var all []*metapb.IdentityRow
 	for arn, text := range iam.Managed {
 		all = append(all, &metapb.IdentityRow{
-			Id: arn, Kind: object.KindPolicy, Name: strings.TrimPrefix(arn, everybodysPrefix), Path: "/", DefaultVersion: 1,
+			Id: arn, Kind: object.KindPolicy, Name: strings.TrimPrefix(arn, builtinPrefix), Path: "/", DefaultVersion: 1,
 			Versions: []*metapb.PolicyVersion{{Number: 1, Document: text}},
 		})
 	}
@@ -28,20 +28,21 @@ func everybodys() []*metapb.IdentityRow {
 // anyPolicyOf is policyOf for those that all accounts have, too.
 func (d *Draft) anyPolicyOf(row *metapb.IdentityRow) *Policy {
 	p := d.policyOf(row)
-	if strings.HasPrefix(row.Id, everybodysPrefix) {
+	if strings.HasPrefix(row.Id, builtinPrefix) {
 		p.Arn, p.PolicyId = row.Id, "ANPA"+strings.ToUpper(row.Name)
 	}
 	return p
 }
 
-// anyPolicy finds a managed policy by its ARN, and asks whether the caller may do the verb with it.
-func (d *Draft) anyPolicy(arn string) (*metapb.IdentityRow, error) {
+// findAnyPolicy finds a managed policy by its ARN, and asks whether the caller may do the verb with
+// it.
+func (d *Draft) findAnyPolicy(arn string) (*metapb.IdentityRow, error) {
 	arn, err := d.policyARN(arn)
 	if err != nil {
 		return nil, err
 	}
-	if !strings.HasPrefix(arn, everybodysPrefix) {
-		return d.policy(arn)
+	if !strings.HasPrefix(arn, builtinPrefix) {
+		return d.findOwnPolicy(arn)
 	}
 	if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil { // tells whether the caller's rights are others
 		return nil, err
@@ -49,7 +50,7 @@ func (d *Draft) anyPolicy(arn string) (*metapb.IdentityRow, error) {
 	if err := d.May(arn); err != nil {
 		return nil, err
 	}
-	for _, row := range everybodys() {
+	for _, row := range builtinPolicies() {
 		if row.Id == arn {
 			return row, nil
 		}
@@ -57,21 +58,21 @@ func (d *Draft) anyPolicy(arn string) (*metapb.IdentityRow, error) {
 	return nil, noPolicy(arn)
 }
 
-// plainNames are what users of other stores call the policies that all accounts have.
-var plainNames = map[string]string{
+// builtinAliases are what users of other stores call the policies that all accounts have.
+var builtinAliases = map[string]string{
 	"readonly": "AmazonS3ReadOnlyAccess", "readwrite": "AmazonS3FullAccess", "consoleadmin": "AdministratorAccess",
 }
 
-// everybodysARN is the ARN of a policy that all accounts have, by a plain name. Others stay.
-func everybodysARN(name string) string {
+// builtinARN is the ARN of a policy that all accounts have, by a plain name. Others stay.
+func builtinARN(name string) string {
 	if strings.HasPrefix(name, "arn:") {
 		return name
 	}
-	if plain := plainNames[strings.ToLower(name)]; plain != "" {
+	if plain := builtinAliases[strings.ToLower(name)]; plain != "" {
 		name = plain
 	}
-	if _, ok := iam.Managed[everybodysPrefix+name]; ok {
-		return everybodysPrefix + name
+	if _, ok := iam.Managed[builtinPrefix+name]; ok {
+		return builtinPrefix + name
 	}
 	return name
 }

@@ -59,8 +59,9 @@ func (i *importer) ownsKey(key *metapb.AccessKeyRow) bool {
 	return key.Imported != "" && key.Imported == i.keyStampOf(key)
 }
 
-// stamped reports that an identity came from this source, whether it was changed since or not.
-func (i *importer) stamped(stamp string) bool {
+// fromThisSource reports that an identity came from this source, whether it was changed since or
+// not.
+func (i *importer) fromThisSource(stamp string) bool {
 	return i.source != "" && strings.HasPrefix(stamp, i.source+" ")
 }
 
@@ -71,7 +72,7 @@ func (i *importer) loadCreated(d *Draft) error {
 		return err
 	}
 	for line := range strings.Lines(account.Imported) {
-		if i.stamped(line) {
+		if i.fromThisSource(line) {
 			for _, id := range strings.Fields(line)[1:] {
 				i.created[id] = false
 			}
@@ -95,12 +96,12 @@ func (i *importer) saveCreated() error {
 	}
 	maps.DeleteFunc(i.created, func(_ string, atSource bool) bool { return !atSource })
 	ids := slices.Sorted(maps.Keys(i.created))
-	_, err := i.do(func(d *Draft) (Taken, error) {
+	_, err := i.runAction(func(d *Draft) (Taken, error) {
 		account, err := d.self()
 		if err != nil {
 			return Taken{}, err
 		}
-		lines := slices.DeleteFunc(slices.Collect(strings.Lines(account.Imported)), i.stamped)
+		lines := slices.DeleteFunc(slices.Collect(strings.Lines(account.Imported)), i.fromThisSource)
 		if room := createdMax - len(strings.Fields(strings.Join(lines, ""))); len(ids) > 0 && room > 0 {
 			lines = append(lines, i.source+" "+strings.Join(ids[:min(len(ids), room)], " ")+"\n")
 		}
@@ -113,14 +114,14 @@ func (i *importer) saveCreated() error {
 	return err
 }
 
-// removeGone removes what came from this source and is no longer there: keys first and policies
-// last, so that nobody has more rights in between.
-func (i *importer) removeGone() error {
+// removeDeletedAtSource removes what came from this source and is no longer there: keys first and
+// policies last, so that nobody has more rights in between.
+func (i *importer) removeDeletedAtSource() error {
 	if i.source == "" {
 		return nil
 	}
 	gone := map[string][]string{}
-	_, err := i.do(func(d *Draft) (Taken, error) {
+	_, err := i.runAction(func(d *Draft) (Taken, error) {
 		clear(gone)
 		account, err := d.self()
 		if err != nil {
@@ -128,13 +129,13 @@ func (i *importer) removeGone() error {
 		}
 		keys := slices.Clone(account.AccessKeys)
 		for kind, number := range kindNumbers {
-			rows, err := d.everyone(number)
+			rows, err := d.listAll(number)
 			if err != nil {
 				return Taken{}, err
 			}
 			for _, row := range rows {
 				keys = append(keys, row.AccessKeys...)
-				if i.stamped(row.Imported) && !i.atSource[kind+" "+row.Name] {
+				if i.fromThisSource(row.Imported) && !i.atSource[kind+" "+row.Name] {
 					gone[kind] = append(gone[kind], row.Name)
 					keys = without(keys, row.Name) // it goes with its user
 				}
@@ -146,7 +147,7 @@ func (i *importer) removeGone() error {
 				return Taken{}, err
 			}
 			for _, key := range rows {
-				if i.stamped(key.Imported) && !i.atSource[KindKey+" "+key.AccessKey] {
+				if i.fromThisSource(key.Imported) && !i.atSource[KindKey+" "+key.AccessKey] {
 					gone[KindKey] = append(gone[KindKey], key.AccessKey)
 				}
 			}
@@ -158,7 +159,7 @@ func (i *importer) removeGone() error {
 			if err != nil {
 				return err
 			}
-			err = i.change(kind, name, func(d *Draft) (Taken, error) {
+			err = i.changeOne(kind, name, func(d *Draft) (Taken, error) {
 				if kind == KindKey {
 					return i.removeKey(d, name)
 				}
@@ -171,7 +172,7 @@ func (i *importer) removeGone() error {
 
 var kindNumbers = map[string]uint32{KindUser: object.KindUser, KindGroup: object.KindGroup, KindPolicy: object.KindPolicy}
 
-func changedHere() error {
+func errChangedLocally() error {
 	return fail(DeleteConflict, "The source has deleted it, but it was changed or is in use here: it is left unchanged.")
 }
 
@@ -181,7 +182,7 @@ func (i *importer) removeKey(d *Draft, id string) (Taken, error) {
 		return Taken{}, err
 	}
 	if !i.ownsKey(keys[0]) {
-		return Taken{}, changedHere()
+		return Taken{}, errChangedLocally()
 	}
 	owners, err := d.ByID(keys[0].Owner)
 	for _, owner := range owners {
@@ -209,7 +210,7 @@ func (i *importer) removeRow(d *Draft, kind uint32, name string) (Taken, error) 
 		return Taken{}, err
 	}
 	if !i.owns(row) || len(row.Members) > 0 || slices.ContainsFunc(keys, func(key *metapb.AccessKeyRow) bool { return !i.ownsKey(key) }) {
-		return Taken{}, changedHere()
+		return Taken{}, errChangedLocally()
 	}
 	return Taken{Removed: true}, d.remove(row, true)
 }

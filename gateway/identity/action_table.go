@@ -1,0 +1,43 @@
+package identity
+
+import (
+	"maps"
+	"slices"
+)
+
+// actionsByService by service and name.
+var actionsByService = map[string]map[string]Verb{IAM: indexByName(iamActions()), STS: indexByName(stsActions), Usage: indexByName(usageActions), MinIO: indexByName(minioActions()),
+	Keyring: indexByName(keyringActions), KMS: indexByName(kmsActions)}
+
+// Names are those of a service's verbs, sorted.
+func Names(service string) []string { return slices.Sorted(maps.Keys(actionsByService[service])) }
+
+// Offers reports whether a service has a verb.
+func Offers(service, name string) bool {
+	_, ok := actionsByService[service][name]
+	return ok
+}
+
+func iamActions() []Verb {
+	all := slices.Concat(userActions, groupActions, roleActions, accessKeyActions, accountActions, policyActions, policyListActions, providerActions, summaryActions, simulateActions, unsupportedFeatureActions,
+		[]Verb{listAccessibleBucketsAction, checkPermissionsAction, checkPolicyAction})
+	for _, k := range holders {
+		all = slices.Concat(all, inlinePolicyActions(k), attachActions(k))
+	}
+	for _, k := range taggableKinds {
+		all = append(all, tagActions(k)...)
+	}
+	return all
+}
+
+func indexByName(all []Verb) map[string]Verb {
+	m := make(map[string]Verb, len(all))
+	for _, v := range all {
+		m[v.Name] = v
+	}
+	return m
+}
+
+func minioActions() []Verb {
+	return slices.Concat(minioUserActions, minioGroupActions, minioPolicyActions, minioKeyActions, minioInfoActions, minioQuotaActions, minioEntityActions)
+}
