@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	answerMax = 1 << 20 // bytes of an issuer's answer
-	keysMax   = 100     // of one issuer
+	responseBytesMax = 1 << 20 // bytes of an issuer's answer
+	keysMax          = 100     // of one issuer
 )
 
-// keys are those of an issuer, as it published them.
-type keys struct {
-	all  []jose.JSONWebKey
-	read time.Time
+// keySet are those of an issuer, as it published them.
+type keySet struct {
+	all       []jose.JSONWebKey
+	fetchedAt time.Time
 }
 
-// named are the keys that a token may mean. One without a key id may mean each.
-func (k *keys) named(id string) (found []jose.JSONWebKey) {
+// withID are the keys that a token may mean. One without a key id may mean each.
+func (k *keySet) withID(id string) (found []jose.JSONWebKey) {
 	if k == nil {
 		return nil
 	}
@@ -39,8 +39,8 @@ func (k *keys) named(id string) (found []jose.JSONWebKey) {
 	return found
 }
 
-// read asks an issuer for its keys.
-func (v *Verifier) read(ctx context.Context, issuer string) (*keys, error) {
+// fetchKeys asks an issuer for its keys.
+func (v *Verifier) fetchKeys(ctx context.Context, issuer string) (*keySet, error) {
 	about, err := v.discover(ctx, issuer)
 	if err != nil {
 		return nil, err
@@ -51,10 +51,10 @@ func (v *Verifier) read(ctx context.Context, issuer string) (*keys, error) {
 	if err := v.get(ctx, about.Keys, &set); err != nil {
 		return nil, err
 	}
-	k := &keys{read: v.now()}
+	k := &keySet{fetchedAt: v.now()}
 	for _, text := range set.Keys {
 		var key jose.JSONWebKey // what is of another kind is for others
-		if key.UnmarshalJSON(text) == nil && signs(&key) && len(k.all) < keysMax {
+		if key.UnmarshalJSON(text) == nil && isSigningKey(&key) && len(k.all) < keysMax {
 			key.Certificates = nil
 			k.all = append(k.all, key)
 		}
@@ -65,8 +65,8 @@ func (v *Verifier) read(ctx context.Context, issuer string) (*keys, error) {
 	return k, nil
 }
 
-// signs says whether the key is a public one for signatures.
-func signs(key *jose.JSONWebKey) bool {
+// isSigningKey says whether the key is a public one for signatures.
+func isSigningKey(key *jose.JSONWebKey) bool {
 	if key.Use != "" && key.Use != "sig" || !key.Valid() {
 		return false
 	}
@@ -85,7 +85,7 @@ func (v *Verifier) get(ctx context.Context, address string, into any) error {
 	if err != nil {
 		return err
 	}
-	a, err := v.client.Do(r, answerMax)
+	a, err := v.client.Do(r, responseBytesMax)
 	if err != nil {
 		return err
 	}

@@ -23,10 +23,10 @@ type Client struct {
 	v                  *Verifier
 	issuer, id, secret string
 
-	mu        sync.Mutex
-	endpoints *endpoints
-	failed    error
-	asked     time.Time
+	mu           sync.Mutex
+	endpoints    *endpoints
+	discoveryErr error
+	discoveredAt time.Time
 }
 
 // NewClient returns a Client. The secret of a public client is empty.
@@ -58,15 +58,15 @@ func (v *Verifier) discover(ctx context.Context, issuer string) (*endpoints, err
 func (c *Client) discover(ctx context.Context) (*endpoints, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if age := c.v.now().Sub(c.asked); age >= freshFor || c.failed != nil && age >= retryEvery {
-		c.endpoints, c.failed = c.v.discover(context.WithoutCancel(ctx), c.issuer)
-		if c.failed == nil {
-			c.failed = cmp.Or(CheckURL(c.endpoints.Authorization), CheckURL(c.endpoints.Token))
+	if age := c.v.now().Sub(c.discoveredAt); age >= refreshAfter || c.discoveryErr != nil && age >= retryInterval {
+		c.endpoints, c.discoveryErr = c.v.discover(context.WithoutCancel(ctx), c.issuer)
+		if c.discoveryErr == nil {
+			c.discoveryErr = cmp.Or(CheckURL(c.endpoints.Authorization), CheckURL(c.endpoints.Token))
 		}
-		c.asked = c.v.now()
+		c.discoveredAt = c.v.now()
 	}
-	if c.failed != nil {
-		return nil, fmt.Errorf("discovery failed: %w", c.failed)
+	if c.discoveryErr != nil {
+		return nil, fmt.Errorf("discovery failed: %w", c.discoveryErr)
 	}
 	return c.endpoints, nil
 }
@@ -149,7 +149,7 @@ func (c *Client) exchange(ctx context.Context, l Login, code string) (idToken st
 	if basic {
 		r.SetBasicAuth(url.QueryEscape(c.id), url.QueryEscape(c.secret)) // RFC 6749, section 2.3.1
 	}
-	response, err := c.v.client.Do(r, answerMax)
+	response, err := c.v.client.Do(r, responseBytesMax)
 	if err != nil {
 		return "", fmt.Errorf("the token request failed: %w", err)
 	}

@@ -27,16 +27,16 @@ import (
 
 // provider is an issuer on loopback.
 type provider struct {
-	t      *testing.T
-	keys   []any // of its answer
-	asked  int
-	broken bool
-	says   string // that it is; "": the truth
-	v      *Verifier
-	now    time.Time
+	t             *testing.T
+	keys          []any // of its answer
+	discoveries   int
+	broken        bool
+	claimedIssuer string // that it is; "": the truth
+	v             *Verifier
+	now           time.Time
 }
 
-const name = "https://issuer.example"
+const exampleIssuer = "https://issuer.example"
 
 func newProvider(t *testing.T) *provider {
 	i := &provider{t: t, now: time.Unix(1e9, 0)}
@@ -47,8 +47,8 @@ func newProvider(t *testing.T) *provider {
 		}
 		var answer any = map[string]any{"keys": i.keys}
 		if r.URL.Path == "/.well-known/openid-configuration" {
-			i.asked++
-			says := i.says
+			i.discoveries++
+			says := i.claimedIssuer
 			if says == "" {
 				says = i.url()
 			}
@@ -106,7 +106,7 @@ func (i *provider) verify(text string) error {
 	return err
 }
 
-func ec(t *testing.T) *ecdsa.PrivateKey {
+func newECKey(t *testing.T) *ecdsa.PrivateKey {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	return key
@@ -118,7 +118,7 @@ func TestAlgorithms(t *testing.T) {
 	require.NoError(t, err)
 	_, edKey, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)
-	ecKey := ec(t)
+	ecKey := newECKey(t)
 	i.keys = []any{map[string]string{"kty": "unheard of", "kid": "x"}, map[string]string{"kty": "oct", "kid": "oct", "k": "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LTEyMw"}}
 	i.publish("rsa", rsaKey.Public())
 	i.publish("ed", edKey.Public())
@@ -138,14 +138,14 @@ func TestAlgorithms(t *testing.T) {
 	parts := strings.Split(i.token(jose.RS256, rsaKey, "rsa"), ".")
 	require.ErrorIs(t, i.verify("eyJhbGciOiJub25lIn0."+parts[1]+"."), ErrInvalid, "alg: none")
 	require.ErrorIs(t, i.verify(parts[0]+"."+parts[1]+"."), ErrInvalid)
-	require.Equal(t, 1, i.asked)
+	require.Equal(t, 1, i.discoveries)
 }
 
-// TestRotation: a new key counts once a minute has passed since the issuer was asked, and one that
-// is gone does not count for long.
-func TestRotation(t *testing.T) {
+// TestKeyRotationIsPickedUp: a new key counts once a minute has passed since the issuer was asked,
+// and one that is gone does not count for long.
+func TestKeyRotationIsPickedUp(t *testing.T) {
 	i := newProvider(t)
-	first, second := ec(t), ec(t)
+	first, second := newECKey(t), newECKey(t)
 	i.publish("1", first.Public())
 	require.NoError(t, i.verify(i.token(jose.ES256, first, "1")))
 	i.keys = nil
@@ -153,42 +153,42 @@ func TestRotation(t *testing.T) {
 	for range 100 {
 		require.ErrorIs(t, i.verify(i.token(jose.ES256, second, "2")), ErrInvalid)
 	}
-	require.Equal(t, 1, i.asked, "strangers can't make the store ask more often")
+	require.Equal(t, 1, i.discoveries, "strangers can't make the store ask more often")
 	require.NoError(t, i.verify(i.token(jose.ES256, first, "1")))
 	i.now = i.now.Add(time.Minute)
 	require.NoError(t, i.verify(i.token(jose.ES256, second, "2")))
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, first, "1")), ErrInvalid)
-	require.Equal(t, 2, i.asked)
+	require.Equal(t, 2, i.discoveries)
 
 	i.keys = nil
 	i.publish("3", first.Public())
-	i.now = i.now.Add(freshFor)
+	i.now = i.now.Add(refreshAfter)
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, second, "2")), ErrInvalid, "taken back")
 }
 
-// TestAnIssuerThatIsAway: its keys count for a while.
-func TestAnIssuerThatIsAway(t *testing.T) {
+// TestCachedKeysOutliveIssuerOutage: its keys count for a while.
+func TestCachedKeysOutliveIssuerOutage(t *testing.T) {
 	i := newProvider(t)
-	key := ec(t)
+	key := newECKey(t)
 	i.publish("1", key.Public())
 	i.broken = true
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, key, "1")), ErrIssuer)
 	i.broken = false
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, key, "1")), ErrIssuer)
-	i.now = i.now.Add(retryEvery)
+	i.now = i.now.Add(retryInterval)
 	require.NoError(t, i.verify(i.token(jose.ES256, key, "1")))
 	i.broken = true
-	i.now = i.now.Add(goodFor - time.Second)
+	i.now = i.now.Add(keysValidFor - time.Second)
 	require.NoError(t, i.verify(i.token(jose.ES256, key, "1")))
 	i.now = i.now.Add(time.Minute)
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, key, "1")), ErrIssuer)
-	i.broken, i.says = false, name
+	i.broken, i.claimedIssuer = false, exampleIssuer
 	i.now = i.now.Add(time.Minute)
 	require.ErrorContains(t, i.verify(i.token(jose.ES256, key, "1")), `identifies itself as the issuer "https://issuer.example"`)
 }
 
 func TestCheckURL(t *testing.T) {
-	for _, u := range []string{name, name + "/realms/x/", "http://127.0.0.1:80", "http://[::1]:1", "http://localhost:5"} {
+	for _, u := range []string{exampleIssuer, exampleIssuer + "/realms/x/", "http://127.0.0.1:80", "http://[::1]:1", "http://localhost:5"} {
 		require.NoError(t, CheckURL(u), u)
 	}
 	for _, u := range []string{"", "issuer.example", "http://issuer.example", "http://10.0.0.1", "https://", "https://a:b@issuer.example", "ftp://127.0.0.1", "http://127.0.0.1.example"} {

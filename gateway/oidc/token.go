@@ -142,7 +142,7 @@ func Parse(text string, now time.Time) (*Token, error) {
 	case len(t.claims.Audience) == 0:
 		return nil, refuse(ErrInvalid, "it lacks aud")
 	}
-	return t, t.claims.inTime(now)
+	return t, t.claims.checkTimes(now)
 }
 
 // Issuer is who the token says has made it.
@@ -151,7 +151,7 @@ func (t *Token) Issuer() string { return t.claims.Issuer }
 // Subject is who the token says has it.
 func (t *Token) Subject() string { return t.claims.Subject }
 
-func (c *Claims) inTime(now time.Time) error {
+func (c *Claims) checkTimes(now time.Time) error {
 	switch err := c.ValidateWithLeeway(jwt.Expected{Time: now}, leeway); {
 	case errors.Is(err, jwt.ErrExpired):
 		return refuse(ErrExpired, "at %s", c.Expiry.Time().UTC().Format(time.RFC3339))

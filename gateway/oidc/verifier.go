@@ -12,13 +12,13 @@ import (
 // issuersMax is of how many issuers the keys are kept.
 const issuersMax = 200
 
-// Keys are asked for anew after freshFor, so that those end that an issuer takes back. If it does
-// not answer, they count until goodFor is over.
+// Keys are asked for anew after refreshAfter, so that those end that an issuer takes back. If it
+// does not answer, they count until keysValidFor is over.
 const (
-	freshFor   = 10 * time.Minute
-	goodFor    = time.Hour
-	askEvery   = time.Minute
-	retryEvery = 10 * time.Second // when the issuer did not answer
+	refreshAfter  = 10 * time.Minute
+	keysValidFor  = time.Hour
+	fetchInterval = time.Minute
+	retryInterval = 10 * time.Second // when the issuer did not answer
 )
 
 // Verifier checks tokens. Safe for concurrent use.
@@ -37,29 +37,29 @@ func New(client *reach.Client) *Verifier {
 
 // issuer is one that somebody registered.
 type issuer struct {
-	asking sync.Mutex // holds who asks it
-	known  atomic.Pointer[known]
+	fetchMu sync.Mutex // holds who asks it
+	state   atomic.Pointer[issuerState]
 }
 
-// known is what an issuer said. Not changed by anybody.
-type known struct {
-	keys   *keys     // nil: none yet
-	asked  time.Time // the last time
-	failed error     // of that time; nil: it gave keys
+// issuerState is what an issuer said. Not changed by anybody.
+type issuerState struct {
+	keys      *keySet   // nil: none yet
+	lastFetch time.Time // the last time
+	lastErr   error     // of that time; nil: it gave keys
 }
 
-// has says whether there is a key that a token may mean.
-func (k *known) has(id string, now time.Time) bool {
-	return k.keys != nil && now.Sub(k.keys.read) < goodFor && len(k.keys.named(id)) > 0
+// hasKey says whether there is a key that a token may mean.
+func (k *issuerState) hasKey(id string, now time.Time) bool {
+	return k.keys != nil && now.Sub(k.keys.fetchedAt) < keysValidFor && len(k.keys.withID(id)) > 0
 }
 
-// due says whether the issuer is to be asked, and may be asked again.
-func (k *known) due(id string, now time.Time) bool {
-	wait := askEvery
-	if k.failed != nil {
-		wait = retryEvery
+// fetchDue says whether the issuer is to be asked, and may be asked again.
+func (k *issuerState) fetchDue(id string, now time.Time) bool {
+	wait := fetchInterval
+	if k.lastErr != nil {
+		wait = retryInterval
 	}
-	return (!k.has(id, now) || now.Sub(k.keys.read) >= freshFor) && now.Sub(k.asked) >= wait
+	return (!k.hasKey(id, now) || now.Sub(k.keys.fetchedAt) >= refreshAfter) && now.Sub(k.lastFetch) >= wait
 }
 
 func (v *Verifier) issuer(name string) *issuer {
@@ -71,7 +71,7 @@ func (v *Verifier) issuer(name string) *issuer {
 			clear(v.issuers)
 		}
 		i = new(issuer)
-		i.known.Store(new(known))
+		i.state.Store(new(issuerState))
 		v.issuers[name] = i
 	}
 	return i
@@ -91,13 +91,13 @@ func (v *Verifier) Verify(ctx context.Context, t *Token, clients []string) (*Cla
 	if err != nil {
 		return nil, err
 	}
-	found := k.named(id)
+	found := k.withID(id)
 	if len(found) == 0 {
 		return nil, refuse(ErrInvalid, "%s has no key %q", t.Issuer(), id)
 	}
 	for i := range found {
 		if c := new(Claims); t.signed.Claims(&found[i], c, &c.all) == nil {
-			return c, c.inTime(v.now())
+			return c, c.checkTimes(v.now())
 		}
 	}
 	return nil, refuse(ErrInvalid, "its signature is wrong")
@@ -105,24 +105,24 @@ func (v *Verifier) Verify(ctx context.Context, t *Token, clients []string) (*Cla
 
 // keys are those of an issuer, asked for if they are old or lack the one with an id. Who has a key
 // that counts does not wait for another's question.
-func (v *Verifier) keys(ctx context.Context, name, id string) (*keys, error) {
+func (v *Verifier) keys(ctx context.Context, name, id string) (*keySet, error) {
 	i, now := v.issuer(name), v.now()
-	if k := i.known.Load(); k.due(id, now) && (i.asking.TryLock() || !k.has(id, now) && locked(&i.asking)) {
-		if k = i.known.Load(); k.due(id, now) {
-			next := &known{keys: k.keys, asked: now}
+	if k := i.state.Load(); k.fetchDue(id, now) && (i.fetchMu.TryLock() || !k.hasKey(id, now) && locked(&i.fetchMu)) {
+		if k = i.state.Load(); k.fetchDue(id, now) {
+			next := &issuerState{keys: k.keys, lastFetch: now}
 			// The answer is for others, too, so it does not end with this request.
-			if got, err := v.read(context.WithoutCancel(ctx), name); err != nil {
-				next.failed = err
+			if got, err := v.fetchKeys(context.WithoutCancel(ctx), name); err != nil {
+				next.lastErr = err
 			} else {
 				next.keys = got
 			}
-			i.known.Store(next)
+			i.state.Store(next)
 		}
-		i.asking.Unlock()
+		i.fetchMu.Unlock()
 	}
-	k := i.known.Load()
-	if k.keys == nil || now.Sub(k.keys.read) >= goodFor {
-		return nil, refuse(ErrIssuer, "%v", k.failed)
+	k := i.state.Load()
+	if k.keys == nil || now.Sub(k.keys.fetchedAt) >= keysValidFor {
+		return nil, refuse(ErrIssuer, "%v", k.lastErr)
 	}
 	return k.keys, nil
 }
