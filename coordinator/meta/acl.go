@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// putACL replaces the ACL of a version. Who may do that only by the ACL that it had,
-// loses that right with it.
+// putACL replaces the ACL of a version. If the caller was authorized by the object's ACL (op.By),
+// the command is refused once that ACL has changed.
 func (t *txn) putACL(op *metapb.PutAcl, res *metapb.Result) error {
 	return t.amend(op.Bucket, op.Key, op.Version, res, func(row *metapb.ObjectRow) error {
 		if op.By != nil && !proto.Equal(op.By, row.Acl) {
@@ -23,7 +23,8 @@ func (t *txn) putACL(op *metapb.PutAcl, res *metapb.Result) error {
 	})
 }
 
-// checkACL comes before an ACL is stored. The first of the cluster raises its level.
+// checkACL validates an ACL that is about to be stored, and raises the cluster's format level if
+// the command needs a higher one.
 func (t *txn) checkACL(a *metapb.Acl) error {
 	if a == nil {
 		return nil

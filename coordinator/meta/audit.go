@@ -13,8 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// audit looks whether what objects and parts point to is alive, all in one state. A page may be
-// empty and not the last.
+// audit checks, for a page of object and part rows, that the runs, bodies and inline bytes that
+// they reference exist. With q.LostRuns, it instead lists the objects that use one of those runs. A
+// page may have no findings and still not be the last.
 func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 	a := auditor{v: v, sums: q.Sums, rowsLeft: int(clampLimit(q.Limit, queueLimitDefault, listLimitMax)), answer: new(metapb.AuditAnswer)}
 	if len(q.LostRuns) > 0 {
@@ -45,11 +46,15 @@ func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 	return a.answer, nil
 }
 
+// auditor holds the state of one page of an AuditQuery.
 type auditor struct {
-	v        *view
-	sums     bool
-	lost     map[string]bool   // bases of runs whose objects are to be named
-	buckets  map[string]string // names by id, read when the first lost object is found
+	v *view
+	// also report the checksums of whole runs
+	sums bool
+	// lost has the bases of the lost runs whose objects the query asks for.
+	lost map[string]bool
+	// buckets maps bucket IDs, in hex, to names. It is loaded when the first lost object is found.
+	buckets  map[string]string
 	rowsLeft int
 	answer   *metapb.AuditAnswer
 }
@@ -94,7 +99,8 @@ func (a *auditor) checkObject(key, value []byte) error {
 			a.reportIfDead(alive, key, "run %x", run.Base)
 			return err
 		}
-		// Volumes can't sum what was encrypted, compressed or coded.
+		// Volumes cannot compute the checksum of an object that is encrypted, compressed or
+		// erasure-coded.
 		if c := o.Checksum; a.sums && o.Run != nil && o.Run.Frames == nil && !Coded(o.Run) &&
 			digest.Algorithm(c.GetAlgorithm()).IsCRC() && digest.Type(c.GetType()) == digest.FullObject {
 			a.answer.Sums = append(a.answer.Sums, &metapb.WholeSum{Row: a.describeKey(key), Run: o.Run, Checksum: c})
@@ -110,7 +116,8 @@ func (a *auditor) checkObject(key, value []byte) error {
 	return nil
 }
 
-// reportIfLost names an object that uses one of the lost runs. Its parts count as rows of the page.
+// reportIfLost adds an object to the answer if it uses one of the lost runs. Its parts count toward
+// the row limit of the page.
 func (a *auditor) reportIfLost(key []byte, o *metapb.ObjectRow) error {
 	lost := false
 	parts, err := a.v.runsOf(o, func(base []byte) bool {
@@ -121,7 +128,8 @@ func (a *auditor) reportIfLost(key []byte, o *metapb.ObjectRow) error {
 	if lost && err == nil {
 		var name string
 		name, err = a.describeKeyWithBucket(key)
-		if key[0] == tableVersions { // the user must be able to delete this version and keep the others
+		// The user needs the version ID to delete this version and keep the others.
+		if key[0] == tableVersions {
 			name += ", version id " + object.VersionText(o.Version, o.NullVersion)
 		}
 		a.answer.Lost = append(a.answer.Lost, name)
@@ -129,8 +137,8 @@ func (a *auditor) reportIfLost(key []byte, o *metapb.ObjectRow) error {
 	return err
 }
 
-// runsOf calls visit with the base of each run that an object uses, until it returns false. It
-// returns how many parts it has read.
+// runsOf calls visit with the base of each run that an object uses, until visit returns false. It
+// returns the number of part rows that it read.
 func (v *view) runsOf(o *metapb.ObjectRow, visit func(base []byte) bool) (parts int, err error) {
 	if len(o.BodyId) == 0 {
 		visit(object.RunOf(o).GetBase())
@@ -145,7 +153,8 @@ func (v *view) runsOf(o *metapb.ObjectRow, visit func(base []byte) bool) (parts 
 	return parts, err
 }
 
-// describeKeyWithBucket is name with the bucket's name in place of its id, if the bucket exists.
+// describeKeyWithBucket is like describeKey, but shows the bucket's name instead of its ID if the
+// bucket exists.
 func (a *auditor) describeKeyWithBucket(key []byte) (string, error) {
 	if a.buckets == nil {
 		a.buckets = map[string]string{}
@@ -164,7 +173,8 @@ func (a *auditor) describeKeyWithBucket(key []byte) (string, error) {
 	return name[:i] + cmp.Or(a.buckets[name[i:]], name[i:]), nil
 }
 
-// checkInline checks bytes that are in the metadata.
+// checkInline checks that the inline bytes of an object exist and are intact, and that a staged
+// object is in the mover's queue.
 func (a *auditor) checkInline(key []byte, o *metapb.ObjectRow) error {
 	row, err := a.v.inline(inlineOf(o))
 	switch bytes := object.InlineBytes(row); {
@@ -217,7 +227,7 @@ func (a *auditor) report(key []byte, what string) {
 	a.answer.Dangling = append(a.answer.Dangling, &metapb.Dangling{Row: a.describeKey(key), What: what})
 }
 
-// describeKey is a row's key for people.
+// describeKey returns a human-readable description of the row with the given key.
 func (a *auditor) describeKey(key []byte) string {
 	switch {
 	case key[0] == tableParts:

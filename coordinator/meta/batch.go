@@ -8,11 +8,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// batchOpsMax bounds a batch: a version holds the operation's number in 16 bits.
+// batchOpsMax limits the operations of a batch. A version ID stores the operation's number in 16
+// bits.
 const batchOpsMax = 10000
 
-// batch carries out all operations in order, each seeing those before it, or none (I5 of the
-// design).
+// batch applies the operations of a batch in order, so that each sees the effects of the earlier
+// ones. If one is refused, none takes effect (I5).
 func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -34,7 +35,9 @@ func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 			t.ahead = ahead[i]
 		}
 		var r *metapb.BatchOpResult
-		if purges && removesVersion(o) && changed[o.Key] { // the next newest version is looked for in what was there before the batch
+		// Removing a version finds the next newest version with a scan, which does not see the batch's
+		// earlier changes.
+		if purges && removesVersion(o) && changed[o.Key] {
 			err = refuse(errs.Unsupported, "a batch can remove a version only before its other changes of that key")
 		} else {
 			r, err = t.batchOp(b, o)
@@ -99,8 +102,8 @@ func (t *txn) batchOp(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.BatchOpRe
 	return r, nil
 }
 
-// batchVersion reads or removes the version that an operation names. A delete marker can be
-// removed, but is nothing to read.
+// batchVersion reads or removes the version that a batch operation names. A delete marker can be
+// removed, but a get reports it as not found.
 func (t *txn) batchVersion(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.BatchOpResult, error) {
 	p, err := placeOf(t, b, o.Key, o.Version)
 	if err != nil {
@@ -129,7 +132,7 @@ func (t *txn) batchVersion(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.Batc
 	return &metapb.BatchOpResult{Found: p.row != nil}, err
 }
 
-// removesVersion says that an operation removes a version for good.
+// removesVersion reports whether a batch operation permanently removes a specific version.
 func removesVersion(o *metapb.BatchOp) bool { return o.Version != "" && o.GetDelete() }
 
 func isRefusal(err error, kind errs.Kind) bool {

@@ -10,11 +10,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-const bucketNameBytesMax = 255 // the name's rules are the gateway's
+const bucketNameBytesMax = 255 // gateways enforce the S3 naming rules
 
-// bucket finds the bucket that a command was authorized for. Another incarnation of the name is
-// errs.StaleBucket, another revision of its documents errs.StaleIAM: authorize again. The row must
-// not be changed.
+// bucket returns the row of the bucket that a command was authorized for. The caller must not
+// modify the row.
+//
+// It refuses with errs.StaleBucket if the bucket was deleted and created again, and with
+// errs.StaleIAM if its documents have another revision. In both cases the gateway must authorize
+// the request again.
 func (t *txn) bucket(ref *metapb.BucketRef) (*metapb.BucketRow, error) {
 	if ref.GetAlias() != "" {
 		return nil, refuse(errs.AccessDenied, "the alias %s is read-only", ref.Alias)
@@ -40,7 +43,8 @@ func (t *txn) bucket(ref *metapb.BucketRef) (*metapb.BucketRow, error) {
 	return b, nil
 }
 
-// bucketNamed is nil when there is none.
+// bucketNamed returns the cached row of the bucket with the given name, or nil if there is no such
+// bucket.
 func (t *txn) bucketNamed(name string) (*metapb.BucketRow, error) {
 	if b := t.m.buckets[name]; b != nil {
 		return b, nil
@@ -59,8 +63,8 @@ func (t *txn) bucketNamed(name string) (*metapb.BucketRow, error) {
 
 const bucketNonceBytes = 8
 
-// createBucket makes a bucket whose id is its commit index and command number: never that of
-// another incarnation.
+// createBucket creates a bucket. Its ID consists of the commit index and the command number, so it
+// differs from that of any earlier bucket with the same name.
 func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	if op.Name == "" || len(op.Name) > bucketNameBytesMax {
 		return refuse(errs.Invalid, "a bucket name has 1 to %d bytes", bucketNameBytesMax)
@@ -111,7 +115,7 @@ func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	return t.store(bucketKey(op.Name), b)
 }
 
-// bucketID:
+// bucketID returns the ID of the bucket that a command creates:
 //
 //	0              6         8
 //	| commit index | command |
@@ -119,8 +123,8 @@ func bucketID(index uint64, command uint16) []byte {
 	return binary.BigEndian.AppendUint64(nil, index<<16|uint64(command))
 }
 
-// deleteBucket removes an empty bucket. Open uploads do not keep it: nobody can address them any
-// more, and the queue aborts them in bounded commands (M6).
+// deleteBucket deletes an empty bucket. Open uploads do not prevent that. They become unreachable,
+// and are aborted in bounded steps through the deletion queue (M6).
 func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -168,7 +172,8 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	return nil
 }
 
-// hasPrefix says whether a row begins with prefix. It does not see changes of this transaction.
+// hasPrefix reports whether the key of any row begins with prefix. It does not see the pending
+// changes of the transaction.
 func (t *txn) hasPrefix(prefix []byte) (some bool, err error) {
 	err = scanTable(t.b, prefix, func(_, _ []byte) (bool, error) {
 		some = true

@@ -8,23 +8,25 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Commands carry the leader's wall clock, which may be wrong. ClusterRow.SureMs is the trusted
-// time: it follows the stamps, but only as fast as the leader's monotonic clock allows.
+// Commands carry the time of the leader's wall clock, which may be wrong. ClusterRow.SureMs is the
+// trusted time. It follows the times of the commands, but only as fast as the leader's monotonic
+// clock allows.
 
 const (
 	hourMs = 3600 * 1000
 	dayMs  = 24 * hourMs
-	// ClockSlackMs is how far the time of locks may be ahead of the trusted time.
+	// ClockSlackMs is how far the time by which object locks expire may be ahead of the trusted time.
 	ClockSlackMs = 2 * hourMs
 	// DowntimeMaxMs is how far a clock may be ahead of the trusted time and still be explained by a
 	// store that was switched off. Beyond that, the operator has to accept the clock.
 	DowntimeMaxMs = 7 * dayMs
-	// plausibleClockMinMs is September 2020: a clock that says less was never set.
+	// plausibleClockMinMs is a time in September 2020. A clock that shows an earlier time was never
+	// set.
 	plausibleClockMinMs = 1_600_000_000_000
 )
 
-// now is the time that a command writes into rows. From object.LevelLimits on it is never before
-// the trusted time, so that a clock that is behind does not make objects old.
+// now returns the time that a command writes into rows. From object.LevelLimits on, it is never
+// before the trusted time, so that a clock that is behind does not make new objects look old.
 func (t *txn) now() int64 {
 	if t.m.cluster.Level < object.LevelLimits {
 		return t.c.TimeMs
@@ -32,8 +34,9 @@ func (t *txn) now() int64 {
 	return max(t.c.TimeMs, t.m.cluster.SureMs)
 }
 
-// lockTime is the time by which locks end. No clock that is wrong makes it jump,
-// neither ahead nor back.
+// lockTime returns the time against which retention periods are checked. It is the command's time,
+// clamped between the trusted time and ClockSlackMs after it, so a wrong clock cannot make it jump.
+// It is 0 if there is no trusted time yet.
 func (t *txn) lockTime() int64 {
 	sure := t.m.cluster.SureMs
 	if t.cluster != nil {
@@ -45,10 +48,13 @@ func (t *txn) lockTime() int64 {
 	return min(max(t.c.TimeMs, sure), sure+ClockSlackMs)
 }
 
-// advanceTrustedTime moves the trusted time towards the command's stamp, by at most stepMs.
+// advanceTrustedTime moves the trusted time forward toward the command's time, by at most stepMs.
+// The first plausible time initializes it.
 func (t *txn) advanceTrustedTime(c *metapb.ClusterRow, stepMs int64) {
 	if c.SureMs == 0 {
-		if t.c.TimeMs >= plausibleClockMinMs { // else it stays unknown: from 1970 on it would never catch up
+		// A clock that was never set must not initialize the trusted time, which would never catch up
+		// from 1970.
+		if t.c.TimeMs >= plausibleClockMinMs {
 			c.SureMs = t.c.TimeMs
 		}
 		return
@@ -56,8 +62,9 @@ func (t *txn) advanceTrustedTime(c *metapb.ClusterRow, stepMs int64) {
 	c.SureMs = max(c.SureMs, min(t.c.TimeMs, c.SureMs+stepMs))
 }
 
-// tickClock moves the trusted time by the length of an epoch. It moves twice as far, to catch up
-// after a downtime, only if the leader has checked its clock.
+// tickClock advances the trusted time by at most the length of the epoch that has ended. To catch
+// up after a downtime, the step is doubled if the leader has checked its clock, and always below
+// object.LevelLimits.
 func (t *txn) tickClock(c *metapb.ClusterRow, op *metapb.TickEpoch) {
 	step := int64(min(op.LastedMs, 7*dayMs))
 	if op.ClockTrusted || c.Level < object.LevelLimits {
@@ -68,15 +75,15 @@ func (t *txn) tickClock(c *metapb.ClusterRow, op *metapb.TickEpoch) {
 	}
 }
 
-// startClock gives a cluster that reaches object.LevelLimits a trusted time, so that a later wrong
-// stamp does not become the first one.
+// startClock initializes the trusted time of a cluster that has reached object.LevelLimits, so that
+// a later command with a wrong time does not initialize it.
 func (t *txn) startClock(c *metapb.ClusterRow) {
 	if c.Level >= object.LevelLimits {
 		t.advanceTrustedTime(c, 0)
 	}
 }
 
-// acceptClock sets the trusted time.
+// acceptClock sets the trusted time, forward or back, to a time that is known to be right.
 func (t *txn) acceptClock(op *metapb.AcceptClock) error {
 	if op.TimeMs < plausibleClockMinMs {
 		return refuse(errs.Invalid, "the leader's clock says a time before September 2020: set it first")
@@ -89,8 +96,9 @@ func (t *txn) acceptClock(op *metapb.AcceptClock) error {
 	return t.setCluster(c)
 }
 
-// retentionStart returns when the default retention of a new version begins. If the stamp is too
-// far ahead to be believed, that is the time of locks, and the row records the difference.
+// retentionStart returns when the default retention of a new version begins. If the command's time
+// is more than DowntimeMaxMs ahead of the trusted time, the retention begins at lockTime, and row
+// records the difference for effectiveLock.
 func (t *txn) retentionStart(row *metapb.ObjectRow) int64 {
 	c := t.m.cluster
 	if c.Level < object.LevelLimits || c.SureMs == 0 || t.c.TimeMs <= c.SureMs+DowntimeMaxMs {
@@ -112,7 +120,7 @@ func effectiveLock(c *metapb.ClusterRow, o *metapb.ObjectRow) *metapb.Lock {
 	return l
 }
 
-// showLock gives a row that was read for a client its effective lock.
+// showLock replaces the lock in a row that was read for a client with the effective lock.
 func (v *view) showLock(o *metapb.ObjectRow) error {
 	if o.GetLockAheadMs() == 0 {
 		return nil

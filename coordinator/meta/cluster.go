@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of a cluster's layout.
+// Limits of a cluster's layout, and the number of its first epoch.
 const (
 	shardsMax  = 1 << 16
 	volumesMax = 1 << 12
@@ -97,8 +97,8 @@ func (t *txn) setCluster(c *metapb.ClusterRow) error {
 	return t.store(clusterKey, c)
 }
 
-// tickEpoch moves the cluster's epoch and, behind it, the fencing horizon, and ends quiet sessions.
-// A late duplicate does nothing.
+// tickEpoch increments the cluster's epoch, advances the horizon and the trusted time, and ends
+// idle sessions. A late duplicate of the command does nothing.
 func (t *txn) tickEpoch(op *metapb.TickEpoch, res *metapb.Result) error {
 	old := t.m.cluster
 	res.Value = &metapb.Result_Cluster{Cluster: old}
@@ -118,7 +118,7 @@ func (t *txn) tickEpoch(op *metapb.TickEpoch, res *metapb.Result) error {
 	return t.endIdleSessions(c.Epoch)
 }
 
-// loadLayout caches pools, shards and volumes.
+// loadLayout reads the rows of all pools, shards and volumes into the machine's cache.
 func (m *Machine) loadLayout(r kv.Reader) error {
 	pools := make(map[uint32]*metapb.PoolRow)
 	err := scanTable(r, []byte{tablePools}, func(_, v []byte) (bool, error) {

@@ -10,7 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// createPool adds an erasure-coded pool. For one that exists, it can only make it the default.
+// createPool adds an erasure-coded pool. If the pool exists already, the command can only make it
+// the default pool.
 func (t *txn) createPool(op *metapb.CreatePool, res *metapb.Result) error {
 	row := t.m.pools[op.Pool]
 	switch {
@@ -47,8 +48,8 @@ func (t *txn) storePool(op *metapb.CreatePool, blobSize uint32, volumes map[uint
 		if !TakesSlots(volumes[v]) {
 			return nil, refuse(errs.Conflict, "volume %d does not accept slots", v)
 		}
-		// Volumes may know epochs of this slot that a restore has made the metadata forget. The
-		// cluster's epoch is then above them.
+		// Volumes may have seen epochs of this slot that the metadata lost in a restore from a backup.
+		// The cluster's epoch is higher than those, so the slot starts there.
 		row := &metapb.ShardRow{Shard: code.Shard(uint32(group), slot), Epoch: t.clusterForUpdate().Epoch, Members: []uint32{v}}
 		if i < len(dropped) {
 			row.Epoch = max(row.Epoch, dropped[i].epoch+1)
@@ -62,14 +63,15 @@ func (t *txn) storePool(op *metapb.CreatePool, blobSize uint32, volumes map[uint
 	return row, t.store(poolKey(op.Pool), row)
 }
 
-// TakesSlots reports whether slots may be placed on the volume. An older program would delete their
-// pieces, and refuses a volume of this format.
+// TakesSlots reports whether slots of erasure-coded pools may be placed on the volume. That
+// requires a volume format that older releases refuse to open, because they would delete the
+// pieces.
 func TakesSlots(v *metapb.VolumeRow) bool {
 	return v != nil && TakesShards(v) && v.Format >= object.VolumeFormatPieces
 }
 
-// dropPool removes an erasure-coded pool without stripes. Writes to it that are on their way are
-// refused, and the collector drops their pieces.
+// dropPool removes an erasure-coded pool that has no stripes. Writes to the pool that are still in
+// flight are refused, and garbage collection deletes their pieces.
 func (t *txn) dropPool(op *metapb.DropPool) error {
 	code, ok := object.CodeOf(op.Pool)
 	if !ok || t.m.pools[op.Pool] == nil {
@@ -91,13 +93,15 @@ func (t *txn) dropPool(op *metapb.DropPool) error {
 	return t.layoutChanged()
 }
 
-// group returns the slots of the group of a slot that exists.
+// group returns all slots of the group that the slot with the given shard number belongs to. The
+// slot must exist.
 func (m *Machine) group(number uint32) []*shard {
 	code, group, _ := object.SplitShard(number)
 	return m.shards[uint32(code)][int(group)*code.Pieces():][:code.Pieces()]
 }
 
-// shard finds a shard of any pool by its number. The slots of a dropped pool have no members.
+// shard returns the shard of any pool with the given number, or nil. The slots of a dropped pool
+// still exist, but have no members.
 func (m *Machine) shard(number uint32) *shard {
 	all, i := m.shards[layout.PoolOf(number)], shardIndex(number)
 	if i >= len(all) || all[i].number != number {
@@ -106,7 +110,7 @@ func (m *Machine) shard(number uint32) *shard {
 	return all[i]
 }
 
-// shardIndex is the position of a shard among those of its pool.
+// shardIndex returns the position of a shard among the shards of its pool.
 func shardIndex(number uint32) int {
 	if !layout.IsSlot(number) {
 		return int(number)
@@ -115,7 +119,7 @@ func shardIndex(number uint32) int {
 	return int(group)*code.Pieces() + slot
 }
 
-// shardOf finds the shard of a blob or piece, or nil.
+// shardOf returns the shard that stores a blob or piece, or nil if its pool does not exist.
 func (m *Machine) shardOf(id object.BlobID) *shard {
 	pool := m.pools[uint32(id.Pool())]
 	if pool == nil {
@@ -124,8 +128,8 @@ func (m *Machine) shardOf(id object.BlobID) *shard {
 	return m.shard(id.Shard(pool.Shards))
 }
 
-// checkSlotJoin keeps the pieces of a stripe apart (I23): no volume gets two slots of a group, and
-// a move between zones follows ZoneTakes.
+// checkSlotJoin refuses a move of a slot that would put the pieces of a stripe too close together
+// (I23). No volume may get two slots of a group, and a move between zones must satisfy ZoneTakes.
 func (t *txn) checkSlotJoin(op *metapb.JoinShard) error {
 	if len(op.Joining) != 1 || len(op.Leaving) != 1 {
 		return refuse(errs.Invalid, "a slot moves from one volume to one other")
@@ -153,15 +157,17 @@ func (t *txn) checkSlotJoin(op *metapb.JoinShard) error {
 	return nil
 }
 
-// ZoneTakes reports whether a zone with target slots of a group may take one from another zone,
-// which has source of them. Afterwards the group must survive the loss of the zone, or be spread
-// more evenly than before. Only the slots of a volume that an operator has removed are exempt.
+// ZoneTakes reports whether a slot may move from a zone that has source slots of its group to a
+// zone that has target of them. Afterward, the group must survive the loss of the target zone, or
+// be spread more evenly than before. Only the slots of a volume that an operator has removed are
+// exempt from this rule.
 func ZoneTakes(code object.Code, source, target int) bool {
 	return target < code.Parity() || target+1 < source
 }
 
-// checkSlotsRemovable is removable for an erasure-coded pool: with force, each group of the volume
-// must keep k slots on other volumes that are neither out nor removed.
+// checkSlotsRemovable refuses to remove a volume that has slots of an erasure-coded pool. With
+// force, it refuses only if one of the volume's groups would have fewer than k slots on other
+// volumes that are neither out nor removed.
 func (t *txn) checkSlotsRemovable(code object.Code, number uint32, force bool) error {
 	holds, short := 0, 0
 	for group := range slices.Chunk(t.m.shards[uint32(code)], code.Pieces()) {
@@ -194,7 +200,8 @@ type stripeChange struct {
 	stripes, bytes int64
 }
 
-// countStripes counts the stripes of a run whose row is written (by = 1) or removed (by = -1).
+// countStripes updates the pool statistics for a run whose row is written (by = 1) or removed (by =
+// -1).
 func (t *txn) countStripes(run *metapb.Run, by int64) {
 	if !Coded(run) {
 		return
@@ -209,7 +216,7 @@ func (t *txn) countStripes(run *metapb.Run, by int64) {
 	}
 }
 
-// Coded reports whether a run has stripes.
+// Coded reports whether any blob of a run is erasure-coded.
 func Coded(run *metapb.Run) bool {
 	return slices.ContainsFunc(run.GetRanges(), func(g *metapb.CounterRange) bool { return g.Pool != 0 })
 }
@@ -229,7 +236,7 @@ func (m *Machine) absorbStripes(changes []stripeChange) {
 	}
 }
 
-// StatsOfPool returns what an erasure-coded pool holds, or nil if that is nothing.
+// StatsOfPool returns the statistics of an erasure-coded pool, or nil if the pool holds no data.
 func StatsOfPool(s *metapb.StatsAnswer, pool uint32) *metapb.PoolStats {
 	for _, p := range s.GetPools() {
 		if p.Pool == pool {

@@ -8,16 +8,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of internal commands.
+// Limits of the garbage collection commands.
 const (
 	releaseLimitDefault = 256
-	releaseLimitMax     = 4096 // slices of parts, or uploads
+	releaseLimitMax     = 4096 // in slices of parts, or in uploads
 	collectMax          = 10000
-	counterLen          = 3 // of a blob id
+	counterLen          = 3 // bytes of the counter in a blob ID
 	pruneLimitDefault   = 1000
 	pruneLimitMax       = 10000
 )
 
+// clampLimit returns the requested limit n, capped at most, or byDefault if n is 0.
 func clampLimit(n, byDefault, most uint32) uint32 {
 	if n == 0 {
 		return byDefault
@@ -25,8 +26,9 @@ func clampLimit(n, byDefault, most uint32) uint32 {
 	return min(n, most)
 }
 
-// releaseParts goes on with what a queue row stands for: parts of a dead body, or uploads of a
-// deleted bucket. When nothing is left the row goes. Done is also said of a row that is not there.
+// releaseParts does one step of the work of a row in the deletion queue: it releases parts of an
+// unreferenced body, or aborts uploads of a deleted bucket. When no work is left, it removes the
+// row. The result also reports Done if the row does not exist.
 func (t *txn) releaseParts(op *metapb.ReleaseParts, res *metapb.Result) error {
 	key := queueKey(op.QueueKey)
 	row := new(metapb.QueueRow)
@@ -56,9 +58,10 @@ func (t *txn) releaseParts(op *metapb.ReleaseParts, res *metapb.Result) error {
 	return nil
 }
 
-// releaseBody drops parts until limit slices are dropped.
+// releaseBody removes the parts of an unreferenced body and drops their references to runs. It
+// stops once it has released at least limit slices.
 func (t *txn) releaseBody(body []byte, limit uint32, r *metapb.ReleaseResult) error {
-	slices, row := uint32(0), new(metapb.BodyRow) // an aborted upload has no row
+	slices, row := uint32(0), new(metapb.BodyRow) // an aborted upload has no BodyRow
 	if _, err := t.load(bodyKey(body), row); err != nil {
 		return err
 	}
@@ -83,8 +86,8 @@ func (t *txn) releaseBody(body []byte, limit uint32, r *metapb.ReleaseResult) er
 	return err
 }
 
-// abortBucketUploads ends uploads of a bucket that is gone: those that began up to an entry, since
-// the bucket may have been restored.
+// abortBucketUploads aborts up to limit uploads of a deleted bucket. It skips uploads that began
+// after the log index upTo, because a restore job may have recreated the bucket since.
 func (t *txn) abortBucketUploads(bucket []byte, upTo uint64, limit uint32, r *metapb.ReleaseResult) error {
 	return scanTable(t.b, tableKey(tableUploads, bucket), func(k, v []byte) (bool, error) {
 		if binary.BigEndian.Uint64(k[len(k)-idLen:]) > upTo {
@@ -100,8 +103,9 @@ func (t *txn) abortBucketUploads(bucket []byte, upTo uint64, limit uint32, r *me
 	})
 }
 
-// collectRuns forgets dead runs whose bytes are gone everywhere, and that replicas lacked some of
-// them; the bytes of versions that were inline; and where a move has put such bytes.
+// collectRuns removes the given rows of the deletion queue together with the rows that they name:
+// an InlineRow, a MovedRow, or the RunRow and missing rows of a run whose blobs all volumes have
+// deleted.
 func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 	if len(op.QueueKeys) > collectMax {
 		return refuse(errs.Invalid, "%d runs; at most %d at once", len(op.QueueKeys), collectMax)
@@ -116,7 +120,7 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 		if !found || row.Run == nil && len(row.Inline)+len(row.Moved) == 0 {
 			continue
 		}
-		if len(t.pending) >= collectMax { // the others stay queued
+		if len(t.pending) >= collectMax { // the remaining rows stay queued
 			r.Done = false
 			break
 		}
@@ -151,7 +155,8 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 	return nil
 }
 
-// pruneCompleted forgets the answers of uploads completed before a time.
+// pruneCompleted removes the stored results of uploads and renames that completed before
+// op.BeforeMs. If op names rows by ID, it removes those instead.
 func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) error {
 	limit := clampLimit(op.Limit, pruneLimitDefault, pruneLimitMax)
 	r := &metapb.ReleaseResult{Done: true}
@@ -175,12 +180,14 @@ func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) erro
 	})
 }
 
-// Named returns how many rows a command names by their id.
+// Named returns the number of rows that a PruneCompleted command names by ID.
 func Named(op *metapb.PruneCompleted) int {
 	return len(op.Uploads) + len(op.Restores) + len(op.Histories)
 }
 
-// pruneNamed forgets records of finished work that name erased keys.
+// pruneNamed removes the records of completed uploads and ended restore jobs that op names, and the
+// key in the trim position of the named histories. An erasure uses it for rows that contain the
+// names of purged keys.
 func (t *txn) pruneNamed(op *metapb.PruneCompleted, r *metapb.ReleaseResult) error {
 	if n := Named(op); n > pruneLimitMax {
 		return refuse(errs.Invalid, "%d rows; at most %d at once", n, pruneLimitMax)

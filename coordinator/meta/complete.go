@@ -14,9 +14,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// completeUpload publishes the parts that the client names as one object. Nothing is moved but the
-// parts left out, which get a body id of their own and are released through the queue. A refusal
-// leaves the upload open.
+// completeUpload publishes the parts that the client lists as one object. Their rows stay where
+// they are. The parts that the client left out move to a new body ID, and are released through the
+// deletion queue. A refusal leaves the upload open.
 func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) error {
 	request := completeRequestDigest(op.Parts)
 	b, up, upKey, err := t.upload(op.Upload)
@@ -65,7 +65,8 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	})
 }
 
-// repeatCompletion answers a repeated complete like the first time, if it is the same request.
+// repeatCompletion returns the stored result of an upload that was already completed with the same
+// list of parts (I8). Otherwise it refuses with errs.NoSuchUpload.
 func (t *txn) repeatCompletion(op *metapb.CompleteUpload, request []byte, res *metapb.Result) error {
 	b, err := t.bucket(op.Upload.Bucket)
 	if err != nil {
@@ -83,7 +84,8 @@ func (t *txn) repeatCompletion(op *metapb.CompleteUpload, request []byte, res *m
 	return nil
 }
 
-// completeRequestDigest is a digest of the (number, ETag) pairs.
+// completeRequestDigest returns a digest of the part numbers and ETags, by which a repeated request
+// is recognized.
 func completeRequestDigest(parts []*metapb.CompletePart) []byte {
 	h := sha256.New()
 	var buf []byte
@@ -107,18 +109,19 @@ func checkCompleteParts(parts []*metapb.CompletePart) error {
 	return nil
 }
 
-// completion is a complete in the making.
+// completion holds the state of a CompleteUpload command while it is applied.
 type completion struct {
 	t      *txn
 	op     *metapb.CompleteUpload
 	up     *metapb.UploadRow
 	row    *metapb.ObjectRow
-	parts  []*metapb.PartRow // in order, offsets set, without slices
-	stored [][]byte          // their rows as they are stored
-	unused []change          // rows of parts left out
+	parts  []*metapb.PartRow // in order, with offsets, without slices
+	stored [][]byte          // the encoded rows of parts
+	unused []change          // rows of the parts that the client left out
 }
 
-// loadParts finds the named parts in one scan and checks them.
+// loadParts reads the upload's parts in one scan, checks them against the client's list, and
+// computes their offsets and the object's size.
 func (c *completion) loadParts() error {
 	want := c.op.Parts
 	var short *metapb.PartRow
@@ -161,13 +164,14 @@ func (c *completion) loadParts() error {
 	return nil
 }
 
-// invalidPart refuses a part that is not there or is another.
+// invalidPart returns the refusal for a listed part that does not exist, or that has another ETag
+// or checksum.
 func invalidPart(number uint32) error {
 	return refuse(errs.InvalidPart, "%s", object.RefusedPart{Number: number})
 }
 
-// samePart compares a named part with the stored one: ETag as text, and the checksum if one is
-// given.
+// samePart reports whether a part that the client lists matches the stored part. It compares the
+// ETag as text, and the checksum if the client gave one.
 func samePart(want *metapb.CompletePart, p *metapb.PartRow) bool {
 	var buf [64]byte
 	if !sameETag(want.Etag, appendETag(buf[:0], p.Etag, 0)) {
@@ -180,8 +184,8 @@ func samePart(want *metapb.CompletePart, p *metapb.PartRow) bool {
 	return have != nil && bytes.Equal(have.Value, want.Checksum.Value)
 }
 
-// computeDigests gathers the parts, and sets ETag and checksum of the whole; errs.BadDigest when
-// the client gave another checksum.
+// computeDigests loads the parts, and sets the ETag and checksum of the whole object. It refuses
+// with errs.BadDigest if the client gave another checksum.
 func (c *completion) computeDigests() error {
 	a, typ := digest.Algorithm(c.up.ChecksumAlgorithm), digest.Type(c.up.ChecksumType)
 	if a == digest.None {
@@ -215,9 +219,9 @@ func (c *completion) computeDigests() error {
 	return nil
 }
 
-// checkChecksumKinds refuses checksums of another kind than the upload's, and a COMPOSITE complete
-// that lacks one. Parts of an upload without an algorithm may be named with any checksum that
-// was recorded of them.
+// checkChecksumKinds refuses checksums whose algorithm or type differs from the upload's, and a
+// request for a COMPOSITE checksum that lacks the checksum of a part. If the upload has no
+// algorithm, the client may list each part with any checksum that was stored for it.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CompleteMultipartUpload.html
 func (c *completion) checkChecksumKinds(a digest.Algorithm, typ digest.Type) error {
@@ -243,8 +247,8 @@ func (c *completion) checkChecksumKinds(a digest.Algorithm, typ digest.Type) err
 	return nil
 }
 
-// joinChecksums makes the checksum of the whole from those of the parts. Parts of uploads that
-// asked for none may lack theirs: then there is none.
+// joinChecksums computes the checksum of the whole object from those of its parts. It returns false
+// if a part has no such checksum, which is possible if the upload did not ask for one.
 func (c *completion) joinChecksums(a digest.Algorithm, typ digest.Type) (digest.Checksum, bool, error) {
 	j, err := digest.NewJoiner(a, typ)
 	if err != nil {
@@ -266,12 +270,13 @@ func (c *completion) joinChecksums(a digest.Algorithm, typ digest.Type) (digest.
 	return j.Checksum(), true, nil
 }
 
-// store writes the body and its parts, and moves the parts left out to a body of their own, which
-// is dead from the start.
+// store writes the rows of the body and its parts. It moves the parts that the client left out to a
+// new body ID, which it queues for deletion.
 func (c *completion) store() error {
 	t := c.t
 	for i, p := range c.parts {
-		// These are the last fields of a row, and the part of an open upload has neither.
+		// Offset and Completed are the last fields of a PartRow and are unset in an open upload, so they
+		// can be appended to the encoded row.
 		row, err := marshal.MarshalAppend(c.stored[i], &metapb.PartRow{Offset: p.Offset, Completed: true})
 		if err != nil {
 			return err

@@ -12,9 +12,9 @@ import (
 
 const msPerSecond = 1000
 
-// checkWrite evaluates a write's conditions against the current version; nil is absence. A
-// condition that needs a version is errs.NoSuchKey without one; a false one is errs.Precondition,
-// and says which it is.
+// checkWrite evaluates the conditions of a write against the current version, which is nil if the
+// key has none. It refuses with errs.NoSuchKey if a condition needs a version and there is none. A
+// false condition is refused with errs.Precondition and the name of the condition.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-requests.html
 func checkWrite(c *metapb.Conditions, cur *metapb.ObjectRow) error {
@@ -46,7 +46,8 @@ func checkWrite(c *metapb.Conditions, cur *metapb.ObjectRow) error {
 	return nil
 }
 
-// checkDelete is checkWrite for a delete: of an absent key, conditions count only when strict.
+// checkDelete is checkWrite for a delete. If the key does not exist, the conditions are ignored
+// unless strict is set.
 func checkDelete(c *metapb.Conditions, strict bool, cur *metapb.ObjectRow) error {
 	if cur == nil && !strict {
 		return nil
@@ -54,9 +55,9 @@ func checkDelete(c *metapb.Conditions, strict bool, cur *metapb.ObjectRow) error
 	return checkWrite(c, cur)
 }
 
-// checkSource evaluates the conditions of a copy on its source: false is always errs.Precondition,
-// never "not modified". As in RFC 9110, section 13.2.2, a true If-Match makes If-Unmodified-Since
-// void, a present If-None-Match If-Modified-Since.
+// checkSource evaluates the conditions on the source of a copy or rename. A false condition is
+// always errs.Precondition, never "not modified". As in RFC 9110, section 13.2.2, If-Match
+// overrides If-Unmodified-Since, and If-None-Match overrides If-Modified-Since.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html
 func checkSource(c *metapb.Conditions, row *metapb.ObjectRow) error {
@@ -84,7 +85,8 @@ func needsVersion(c *metapb.Conditions) bool {
 	return c.IfMatchAny || len(c.IfMatch) > 0 || c.IfMatchSize != nil || c.IfMatchModifiedS != nil
 }
 
-// modifiedSeconds is when the row was modified, in whole seconds as headers show it.
+// modifiedSeconds returns the modification time of an object in whole Unix seconds, the precision
+// of HTTP headers.
 func modifiedSeconds(o *metapb.ObjectRow) int64 { return o.ModifiedMs / msPerSecond }
 
 func matchesAny(tags []string, o *metapb.ObjectRow) bool {
@@ -98,7 +100,8 @@ func matchesAny(tags []string, o *metapb.ObjectRow) bool {
 	return false
 }
 
-// sameETag compares a tag as a client wrote it, quoted or not, with one of ours.
+// sameETag reports whether an ETag from a client, with or without quotes, equals a stored ETag in
+// text form. It ignores case.
 func sameETag(tag string, etag []byte) bool {
 	if n := len(tag); n >= 2 && tag[0] == '"' && tag[n-1] == '"' {
 		tag = tag[1 : n-1]

@@ -11,17 +11,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of a bucket's documents beside those of their bytes.
+// Limits of a bucket's documents. Package object has the limits of their sizes.
 const (
 	documentNameMax = 64
 	documentsMax    = 100
 )
 
-// ExpiresName is the document that says when objects expire.
+// ExpiresName is the name of the document that holds a bucket's lifecycle rules.
 const ExpiresName = "lifecycle"
 
-// setConfig stores or removes a document. The bucket's revision moves, so that nothing is written
-// any more that was allowed by what the documents said before.
+// setConfig stores or removes a document of a bucket. That changes the bucket's revision, so writes
+// that were authorized under the previous documents are refused (M9).
 func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 	old, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -32,7 +32,7 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 	return err
 }
 
-// changeDocument is setConfig for a bucket that was read already. It returns the new row.
+// changeDocument stores or removes a document of the bucket old, and returns the bucket's new row.
 func (t *txn) changeDocument(old *metapb.BucketRow, op *metapb.SetBucketConfig) (*metapb.BucketRow, error) {
 	if err := checkReplication(old, op); err != nil {
 		return nil, err
@@ -81,7 +81,8 @@ func (t *txn) changeDocument(old *metapb.BucketRow, op *metapb.SetBucketConfig) 
 	if err := t.noteReplication(b, op); err != nil {
 		return nil, err
 	}
-	if b.Feed { // its workers and watchers read the documents again
+	// The bucket's workers and watchers must read the documents again.
+	if b.Feed {
 		if err := t.wakeWorkers(b.Id); err != nil {
 			return nil, err
 		}
@@ -89,15 +90,16 @@ func (t *txn) changeDocument(old *metapb.BucketRow, op *metapb.SetBucketConfig) 
 	return b, t.storeBucket(b)
 }
 
-// noteShared records that a bucket has had a document that can let other accounts write to it. In
-// all other buckets, gateways need not read an object to learn who owns it.
+// noteShared records that a bucket has had a policy or an ACL, which can let other accounts write
+// to it. In all other buckets, gateways need not read an object to learn who owns it.
 func noteShared(b *metapb.BucketRow, document string) {
 	if b.ObjectWriter && (document == "policy" || document == "acl") {
 		b.Shared = true
 	}
 }
 
-// storeDocument writes a document. The first of the cluster raises its level.
+// storeDocument writes a document of a bucket, and raises the cluster's format level if the command
+// needs a higher one.
 func (t *txn) storeDocument(bucket []byte, d *metapb.Document) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -105,7 +107,7 @@ func (t *txn) storeDocument(bucket []byte, d *metapb.Document) error {
 	return t.store(configKey(bucket, d.Name), &metapb.ConfigRow{Document: d.Document, Revision: t.index, Bound: d.Bound})
 }
 
-// checkDocuments refuses what a bucket can't have together.
+// checkDocuments validates the number, names and sizes of all documents that a bucket is to have.
 func checkDocuments(all []*metapb.Document) error {
 	if len(all) > documentsMax {
 		return refuse(errs.LimitExceeded, "a bucket has at most %d documents", documentsMax)
@@ -131,7 +133,8 @@ func checkDocuments(all []*metapb.Document) error {
 	return nil
 }
 
-// removeDocuments is for a bucket that goes. While it has a feed, they stay for its workers.
+// removeDocuments removes the documents of a deleted bucket. While the bucket has a change feed,
+// they stay, because its workers need them.
 func (t *txn) removeDocuments(bucket []byte) error {
 	if f, err := t.feed(bucket); err != nil || f != nil {
 		return err
@@ -142,7 +145,8 @@ func (t *txn) removeDocuments(bucket []byte) error {
 	})
 }
 
-// scanConfig goes through the documents of a bucket by name: they are few, and all together small.
+// scanConfig calls f with each document of a bucket, in name order. It needs no paging, because
+// their number and total size are limited.
 func scanConfig(r kv.Reader, bucket []byte, f func(name string, row *metapb.ConfigRow)) error {
 	return scanTable(r, tableKey(tableConfig, bucket), func(k, value []byte) (bool, error) {
 		row := new(metapb.ConfigRow)
@@ -154,7 +158,7 @@ func scanConfig(r kv.Reader, bucket []byte, f func(name string, row *metapb.Conf
 	})
 }
 
-// config reads documents of a bucket.
+// config returns the requested documents of a bucket, or all of them if q names none.
 func (v *view) config(q *metapb.GetConfigQuery) (*metapb.GetConfigAnswer, error) {
 	b, err := v.bucketOrAlias(q.Bucket)
 	if err == nil && q.Past && b.Alias != "" {

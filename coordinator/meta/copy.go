@@ -10,8 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// copyObject makes an object of another's body: one more reference, whatever its size. ETag,
-// checksum and parts stay.
+// copyObject creates an object that shares the data of the source by adding a reference, so the
+// cost does not depend on the size. The copy keeps the source's ETag, checksum and parts. Inline
+// bytes are duplicated instead, and a copy that is encrypted differently brings its own data.
 func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	if err := checkKey(op.Key); err != nil {
 		return err
@@ -58,12 +59,15 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	switch {
 	case len(op.Etag) > 0:
 		err = t.copyRewritten(op, row)
-	case !object.SealedAlike(op.Seal, src.Seal): // as gateways ask that know no seals, too
+	// This also refuses copies of encrypted objects by gateways that do not support encryption.
+	case !object.SealedAlike(op.Seal, src.Seal):
 		err = refuse(errs.SourceChanged, "the source is sealed otherwise than the copy")
 	case row.Inline:
 		err = t.copyInline(row.Version, inlineOf(src))
 	default:
-		err = t.addBody(row) // before publish drops the old one: it may be the same
+		// Add the reference before publish drops that of the replaced object, which may have the same
+		// data.
+		err = t.addBody(row)
 	}
 	if err != nil {
 		return err
@@ -77,8 +81,8 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	return nil
 }
 
-// copyRewritten gives a copy bytes of its own, which the gateway has read of the source and sealed
-// otherwise.
+// copyRewritten gives a copy its own data, which the gateway has read from the source and written
+// again with different encryption.
 func (t *txn) copyRewritten(op *metapb.CopyObject, row *metapb.ObjectRow) error {
 	if len(op.Source.Expect) == 0 || len(op.Etag) != etagLen || op.Checksum == nil {
 		return refuse(errs.Invalid, "bytes that were written anew need the version that they are of, an ETag and a checksum")
@@ -112,14 +116,16 @@ func (t *txn) putTags(op *metapb.PutTags, res *metapb.Result) error {
 	})
 }
 
-// amend changes what is told of a version; neither its id nor its time changes.
+// amend applies change to the row of an existing version, to modify its tags, ACL or lock. The
+// version keeps its ID and modification time.
 func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.Result, change func(*metapb.ObjectRow) error) error {
 	b, err := t.bucket(bucket)
 	if err != nil {
 		return err
 	}
 	p, err := placeOf(t, b, name, version)
-	if err == nil && p.row.GetDeleteMarker() { // also where it is only the newest
+	// A delete marker is refused as such even if the request names no version.
+	if err == nil && p.row.GetDeleteMarker() {
 		err = refuse(errs.DeleteMarker, "the version is a delete marker")
 	}
 	if err == nil {
@@ -129,7 +135,7 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 		return err
 	}
 	var was *metapb.ObjectRow
-	if p.top && t.keepsHistory(b) && t.c.GetSetLock() == nil { // locks have no history
+	if p.top && t.keepsHistory(b) && t.c.GetSetLock() == nil { // object locks have no history
 		was = proto.CloneOf(p.row)
 	}
 	if err := change(p.row); err != nil {

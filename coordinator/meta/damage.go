@@ -11,10 +11,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// damageRowsMax bounds the missing rows that one query looks at: a status must answer in a second.
+// damageRowsMax limits the rows that one damage query scans, because a status request must be
+// answered within a second.
 const damageRowsMax = 100_000
 
-// damage finds out what the missing rows mean for their blobs, if some volumes are unreachable.
+// damage determines which blobs with missing rows are unreadable and which can be repaired,
+// assuming that the volumes in away are unreachable.
 func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 	l, err := v.layout()
 	if err != nil {
@@ -24,7 +26,8 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 	var run []byte
 	rows := 0
 	err = scanTable(v.s, []byte{tableMissing}, func(k, _ []byte) (bool, error) {
-		// The rows of a stripe are not adjacent, but those of one run in one pool are.
+		// Collect the missing rows run by run. The rows of one stripe are not adjacent, but those of one
+		// run in one pool are.
 		if prefix := k[1 : 1+idLen-counterLen]; !bytes.Equal(prefix, run) {
 			if err := d.countRun(); err != nil {
 				return false, err
@@ -45,19 +48,27 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 	return d.answer, d.countSnapshots()
 }
 
+// damageCount holds the state of a damage query.
 type damageCount struct {
-	v       *view
-	layout  *metapb.Layout
-	away    []uint32
-	answer  *metapb.Damage
-	lacking map[object.BlobID][]missingAt // of the current run, by blob or first piece
-	kept    map[string]uint64             // unreadable blobs by the base of their run, if soft delete keeps it
-	keepers []string                      // ids of the buckets whose histories hold those runs; empty for any
+	v      *view
+	layout *metapb.Layout
+	// unreachable volumes
+	away   []uint32
+	answer *metapb.Damage
+	// lacking has the missing rows of the current run, by blob ID or by the ID of a stripe's first
+	// piece.
+	lacking map[object.BlobID][]missingAt
+	// kept counts the unreadable blobs that only soft delete keeps, by the base of their run.
+	kept map[string]uint64
+	// keepers has the IDs of the buckets whose histories hold the runs in kept. An empty ID stands for
+	// any bucket.
+	keepers []string
 }
 
-// countSnapshots moves the blobs that a snapshot needs from UnreadableKept to Unreadable. Their
-// holds do not tell that before their period ends. If the histories with snapshots are too long to
-// read, all remaining blobs count as needed.
+// countSnapshots moves the blobs that a snapshot needs from UnreadableKept to Unreadable. It has to
+// scan the histories, because the holds of a run do not show that a snapshot needs it until the
+// soft delete period has ended. If the histories are too long to scan, all remaining blobs count as
+// needed.
 func (d *damageCount) countSnapshots() error {
 	needed := func(base []byte) bool {
 		d.answer.Unreadable += d.kept[string(base)]
@@ -112,7 +123,8 @@ func (d *damageCount) countRun() error {
 	return nil
 }
 
-// countBlob counts a replicated blob or a stripe that lacks some replicas or pieces.
+// countBlob classifies a replicated blob or a stripe that lacks some replicas or pieces as
+// repairable or unreadable.
 func (d *damageCount) countBlob(id object.BlobID, rows []missingAt) error {
 	spare := -max(1, id.Code().Data())
 	for slot := range max(1, id.Code().Pieces()) {

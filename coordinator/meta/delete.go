@@ -9,10 +9,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// deleteKeysMax bounds the keys of one command, like the S3 API.
+// deleteKeysMax limits the keys of one DeleteObjects command, as the S3 API does.
 const deleteKeysMax = 1000
 
-// deleteObjects deletes each key on its own: one refusal does not touch the others.
+// deleteObjects deletes each key independently. A refusal for one key does not affect the others.
 func (t *txn) deleteObjects(op *metapb.DeleteObjects, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -38,7 +38,8 @@ func (t *txn) deleteObjects(op *metapb.DeleteObjects, res *metapb.Result) error 
 	return nil
 }
 
-// deleteKey refuses before it changes anything. A version that is not there is deleted already.
+// deleteKey deletes one key or version. It changes nothing if it refuses. Deleting a version that
+// does not exist succeeds.
 func (t *txn) deleteKey(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.DeleteResult, error) {
 	if err := checkKey(k.Key); err != nil {
 		return nil, err
@@ -63,7 +64,8 @@ func (t *txn) deleteKey(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.Delet
 	return &metapb.DeleteResult{}, t.unpublish(b, k.Key, cur)
 }
 
-// deleteVersioned removes the version that is named, or puts a delete marker on top.
+// deleteVersioned removes the version that k names from a versioned bucket, or adds a delete marker
+// if k names none.
 func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.DeleteResult, error) {
 	if k.Version == "" {
 		cur, err := t.current(b.Id, k.Key)
@@ -96,13 +98,14 @@ func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb
 	return deleteResult(p.row), t.flush()
 }
 
-// deleteResult tells of a marker that was made or removed, or of a version that was removed.
+// deleteResult returns the result for a delete marker that was added, or for a version or delete
+// marker that was removed.
 func deleteResult(row *metapb.ObjectRow) *metapb.DeleteResult {
 	return &metapb.DeleteResult{DeleteMarker: row.DeleteMarker, Version: row.Version, NullVersion: row.NullVersion}
 }
 
-// matchesVersion says whether a version id, as the client wrote it, means the row; no id means the
-// current one. A malformed id is errs.Invalid.
+// matchesVersion reports whether a version ID, as the client wrote it, names row. An empty ID
+// always matches. A malformed ID is refused with errs.Invalid.
 func matchesVersion(version string, row *metapb.ObjectRow) (bool, error) {
 	if version == "" {
 		return true, nil

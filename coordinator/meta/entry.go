@@ -9,10 +9,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// CommandsMax bounds the commands of an entry: a version holds the command's number in 16 bits.
+// CommandsMax limits the commands of a log entry. A version ID stores the command's number in 16
+// bits.
 const CommandsMax = 1 << 16
 
-// DecodeEntry reads the payload of a log entry; errs.Corrupt.
+// DecodeEntry decodes the payload of a log entry. It returns errs.Corrupt if the payload is
+// malformed.
 func DecodeEntry(b []byte) (*metapb.Entry, error) {
 	e, err := new(codec.Decoder).Entry(b)
 	if err != nil {
@@ -27,9 +29,9 @@ func EncodeEntry(dst []byte, e *metapb.Entry) ([]byte, error) {
 	return b, errs.Wrap("meta.EncodeEntry", err)
 }
 
-// CheckEntry says errs.Unsupported when the entry or a command in it is of an unknown level or
-// holds an unknown field, at any depth. A proposer that takes commands from elsewhere checks before
-// it proposes: such an entry stops every replica (M7).
+// CheckEntry returns errs.Unsupported if the entry or one of its commands has an unknown level, or
+// an unknown field at any depth. Such an entry stops every coordinator (M7), so commands from other
+// processes must be checked before they are proposed.
 func CheckEntry(e *metapb.Entry) error {
 	const op = "meta.CheckEntry"
 	if e.GetLevel() < 1 || e.GetLevel() > Level {
@@ -49,7 +51,7 @@ func CheckEntry(e *metapb.Entry) error {
 	return nil
 }
 
-// CheckCommand is CheckEntry for one command.
+// CheckCommand returns errs.Unsupported if a command has an unknown level or an unknown field.
 func CheckCommand(c *metapb.Command) error {
 	const op = "meta.CheckCommand"
 	if c.GetLevel() < 1 || c.GetLevel() > Level {
@@ -59,8 +61,9 @@ func CheckCommand(c *metapb.Command) error {
 	return errs.Wrap(op, err)
 }
 
-// CheckFields is CheckCommand without the level that the command has, and gives the one that it
-// needs. An operation that this program does not know is an unknown field, too.
+// CheckFields returns the format level that a command needs, and ignores the level that the command
+// states. It returns errs.Unsupported if the command has a field or operation that this release
+// does not know.
 func CheckFields(c *metapb.Command) (level uint32, err error) {
 	s := metapb.SurveyOf(c)
 	if s.Unknown {
@@ -69,7 +72,7 @@ func CheckFields(c *metapb.Command) (level uint32, err error) {
 	return levelOf(c, s), nil
 }
 
-// setRow writes a row past the transaction.
+// setRow writes a row directly to the batch, bypassing the transaction.
 func setRow(b *kv.Batch, key []byte, m proto.Message) error {
 	v, err := codec.Append(make([]byte, 0, 128), m)
 	if err != nil {

@@ -15,23 +15,27 @@ import (
 	"minikv/proto/metapb"
 )
 
-// What an ExpireItem asks for.
+// The actions of an ExpireItem.
 const (
-	ExpireObject  = 1 // the current object goes; a versioned bucket gets a delete marker
-	ExpireVersion = 2 // an older version
-	ExpireMarker  = 3 // a delete marker that has nothing below it
-	ExpireUpload  = 4
-	ExpireClass   = 5 // a transition: the version stays and gets another storage class
+	// ExpireObject deletes the current object. In a versioned bucket, it adds a delete marker.
+	ExpireObject  = 1
+	ExpireVersion = 2 // removes a noncurrent version
+	ExpireMarker  = 3 // removes a delete marker without older versions
+	// aborts a multipart upload
+	ExpireUpload = 4
+	ExpireClass  = 5 // changes the storage class of a version (a transition)
 )
 
-// Bounds of one command.
+// Limits of one expiry command.
 const (
+	// items
 	expireMax     = 1000
-	expireKeepMax = 100 // newer versions that may be asked for: they are counted in Apply
+	expireKeepMax = 100 // limits ExpireItem.Keep, as Apply counts those versions
 )
 
-// ExpirySeen is a digest of what may change of a version and decides whether it expires. Frozen:
-// all programs must compute the same.
+// ExpirySeen returns a digest of the mutable fields of a version that lifecycle rules depend on:
+// its tags and the time at which it became noncurrent. The computation must never change, because
+// all releases must get the same value.
 func ExpirySeen(o *metapb.ObjectRow) uint64 {
 	h := sha256.New()
 	b := binary.BigEndian.AppendUint64(nil, uint64(o.ReplacedMs))
@@ -44,8 +48,8 @@ func ExpirySeen(o *metapb.ObjectRow) uint64 {
 	return binary.BigEndian.Uint64(h.Sum(nil))
 }
 
-// expire removes what the leader found to be due by the rules of a bucket. What has changed since,
-// or may not go, stays until it is looked at again.
+// expire applies the lifecycle actions that the leader found to be due in a bucket. An item that
+// has changed since, or that may not be removed, is skipped until the leader's next walk.
 func (t *txn) expire(op *metapb.Expire, res *metapb.Result) error {
 	if len(op.Items) > expireMax {
 		return refuse(errs.Invalid, "%d items; at most %d can expire at once", len(op.Items), expireMax)
@@ -67,7 +71,7 @@ func (t *txn) expire(op *metapb.Expire, res *metapb.Result) error {
 	return e.storeProgress(op.Walk)
 }
 
-// expireDue removes objects whose own time has come, the first of them first.
+// expireDue deletes the objects whose time to live has passed, earliest first.
 func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 	limit := int(clampLimit(op.Limit, pruneLimitDefault, expireMax))
 	r := &metapb.ReleaseResult{Done: true}
@@ -114,7 +118,7 @@ func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 	return e.storeProgress(nil)
 }
 
-// scheduleExpiry says when an object goes that has a time of its own.
+// scheduleExpiry writes the DueRow of an object that has a time to live.
 func (t *txn) scheduleExpiry(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error {
 	if o.ExpiresMs == 0 {
 		return nil
@@ -126,16 +130,19 @@ func (t *txn) scheduleExpiry(b *metapb.BucketRow, key string, o *metapb.ObjectRo
 	return t.store(at, &metapb.DueRow{Bucket: b.Name, BucketId: b.Id, Key: key})
 }
 
-// pairDueKey is dueKey in a pair, whose ids are not unique in the store. Such a row stays until its
-// time.
+// pairDueKey is dueKey for a primary or standby bucket. It includes the bucket ID, because the
+// version IDs of such a bucket are not unique in the store. dropDue does not remove such a row, so
+// the row stays until it is due.
 func pairDueKey(b *metapb.BucketRow, ms int64, version []byte) []byte {
 	return slices.Concat(binary.BigEndian.AppendUint64([]byte{tableDue}, uint64(ms)), b.Id, version)
 }
 
-// postponeExpiryMs is how long an object that is due in a read-only bucket waits for the next look.
+// postponeExpiryMs is how long an object that is due in a read-only bucket waits until it is
+// checked again.
 const postponeExpiryMs = 60_000
 
-// postponeExpiry leaves an object to the primary, and keeps it due in case this site takes over.
+// postponeExpiry reschedules an object that is due in a read-only bucket. The primary deletes the
+// object, but it must stay scheduled in case this site takes over.
 func (t *txn) postponeExpiry(b *metapb.BucketRow, row *metapb.DueRow, version []byte, nowMs int64) error {
 	cur, err := t.current(b.Id, row.Key)
 	if err != nil || !bytes.Equal(cur.GetVersion(), version) {
@@ -144,8 +151,8 @@ func (t *txn) postponeExpiry(b *metapb.BucketRow, row *metapb.DueRow, version []
 	return t.store(pairDueKey(b, nowMs+postponeExpiryMs, version), row)
 }
 
-// dropDue removes the due row of a version that is gone. Below object.LevelLimits the row stays
-// until its time.
+// dropDue removes the DueRow of a version that is deleted. Below object.LevelLimits, the row stays
+// until it is due.
 func (t *txn) dropDue(o *metapb.ObjectRow) {
 	if o.ExpiresMs != 0 && t.enforcesLimits() {
 		t.remove(dueKey(o))
@@ -156,21 +163,25 @@ func dueKey(o *metapb.ObjectRow) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte{tableDue}, uint64(o.ExpiresMs)), o.Version...)
 }
 
-// expiry is what one command removes, each item on its own.
+// expiry holds the state of one Expire or ExpireDue command. Each of its items takes effect
+// independently.
 type expiry struct {
-	t          *txn
-	b          *metapb.BucketRow
-	counts     *metapb.Expired
-	newerByKey map[string]uint32 // by key: so many older versions, at least, are newer than those that follow
+	t      *txn
+	b      *metapb.BucketRow
+	counts *metapb.Expired
+	// newerByKey is, for each key, a lower bound on the noncurrent versions that are newer than the
+	// remaining items.
+	newerByKey map[string]uint32
 
-	workers []*metapb.WorkerRow // of b, once replicated has read them
+	workers []*metapb.WorkerRow // of bucket b; loaded by checkReplicated
 }
 
 func (e *expiry) released() uint32 {
 	return uint32(e.counts.Objects + e.counts.Versions + e.counts.Markers + e.counts.Uploads)
 }
 
-// skipIfRefused counts what may not go. A refusal has changed nothing.
+// skipIfRefused counts a refused item as kept and returns nil, since the refusal has changed
+// nothing. It returns other errors unchanged.
 func (e *expiry) skipIfRefused(err error) error {
 	var no *refusal
 	if errors.As(err, &no) {
@@ -191,14 +202,16 @@ func (e *expiry) expireItem(i *metapb.ExpireItem) error {
 	case ExpireUpload:
 		return e.expireUpload(i)
 	case ExpireClass:
-		if i.StorageClass != "" { // only then has the command the level that knows transitions
+		// Only a command with a storage class has the format level that introduced transitions.
+		if i.StorageClass != "" {
 			return e.transition(i)
 		}
 	}
 	return refuse(errs.Invalid, "unknown item")
 }
 
-// expireObject removes the current version of a key if it is still the one that was seen.
+// expireObject deletes the current object of a key if it still has the given version and the
+// ExpirySeen digest seen. For a time to live, seen is nil.
 func (e *expiry) expireObject(key string, version []byte, seen *uint64) error {
 	cur, err := e.t.current(e.b.Id, key)
 	if err != nil {
@@ -207,7 +220,8 @@ func (e *expiry) expireObject(key string, version []byte, seen *uint64) error {
 	if cur == nil || !bytes.Equal(cur.Version, version) || seen != nil && *seen != ExpirySeen(cur) {
 		return e.refuseChanged()
 	}
-	if seen != nil { // a time to live is kept, whatever becomes of the replicas
+	// Lifecycle rules wait for replication, but a time to live does not.
+	if seen != nil {
 		if err := e.checkReplicated(key, cur); err != nil {
 			return err
 		}
@@ -247,10 +261,11 @@ func (e *expiry) expireVersion(i *metapb.ExpireItem) error {
 	return e.t.flush()
 }
 
-// hasEnoughNewer says whether so many versions above an older one are older ones, too, as are to be
-// kept. Those who delete versions may have taken some since the leader looked. It counts a key
-// again only for an item that has more of them stay: items come newest first, and what goes is
-// never among the newer ones of the next.
+// hasEnoughNewer reports whether at least i.Keep noncurrent versions are newer than the version
+// whose row has the key at. Clients may have deleted some since the leader checked.
+//
+// It counts the versions of a key again only for an item with a higher Keep. Items arrive newest
+// first, so a version that was counted is not removed by a later item.
 func (e *expiry) hasEnoughNewer(i *metapb.ExpireItem, at []byte) (bool, error) {
 	if i.Keep <= e.newerByKey[i.Key] {
 		return true, nil
@@ -267,8 +282,9 @@ func (e *expiry) hasEnoughNewer(i *metapb.ExpireItem, at []byte) (bool, error) {
 	return n >= i.Keep, err
 }
 
-// transition changes the storage class of a version, current or noncurrent, if it is as it was
-// seen. The class is only a name, so no bytes move, and the version keeps its id and its time.
+// transition changes the storage class of a current or noncurrent version, unless the version has
+// changed since the leader saw it. The class is only a label, so no data moves, and the version
+// keeps its ID and modification time.
 func (e *expiry) transition(i *metapb.ExpireItem) error {
 	for _, at := range [][]byte{objectKey(e.b.Id, i.Key), versionKey(e.b.Id, i.Key, i.Id)} {
 		row := new(metapb.ObjectRow)
@@ -325,7 +341,8 @@ func (e *expiry) expireUpload(i *metapb.ExpireItem) error {
 	return e.t.endUpload(key, row.Id)
 }
 
-// storeProgress adds to the sums, and keeps where the leader goes on.
+// storeProgress adds the command's counts to the WalkRow. If w is not nil, it also stores w as the
+// position at which the leader's lifecycle walk continues.
 func (e *expiry) storeProgress(w *metapb.Walk) error {
 	if e.released() == 0 && e.counts.Kept == 0 && w == nil {
 		return nil
@@ -352,7 +369,8 @@ func addExpired(a, b *metapb.Expired) *metapb.Expired {
 	}
 }
 
-// addExpiryStats adds how that stands to the answer of what there is.
+// addExpiryStats adds the state of the lifecycle walk, and the time at which the next time to live
+// ends, to a.
 func addExpiryStats(r kv.Reader, a *metapb.StatsAnswer) error {
 	w := new(metapb.WalkRow)
 	found, err := load(r, walkKey, w)

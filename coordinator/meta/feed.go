@@ -11,9 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The change feed of a bucket lists its changes in the order of the log. The command that makes a
-// change also writes its row, so there is no state in which only one of them exists (I17). The feed
-// is on only while a watcher or a worker needs it; other buckets pay for one test of a flag (I22).
+// The change feed of a bucket lists its changes in log order. The command that makes a change also
+// writes its ChangeRow, so neither exists without the other (I17). The feed is on only while a
+// watcher or a worker needs it. For other buckets, it costs one test of a flag (I22).
 
 // feedsCachedMax bounds the cached FeedRows.
 const feedsCachedMax = 4096
@@ -28,14 +28,15 @@ func changeKey(bucket []byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(k, number)
 }
 
-// feedCache are the cached FeedRows, by bucket id. nil: the bucket has none. A row changes with
-// each write to its bucket, and is stored once for each entry.
+// feedCache caches the FeedRows by bucket ID. A nil row means that the bucket has no feed. Every
+// write to a bucket changes its FeedRow, so the row is written only once per log entry.
 type feedCache struct {
 	rows  map[string]*metapb.FeedRow
 	dirty map[string]bool
 }
 
-// feed returns the FeedRow of a bucket, or nil. The row must not be changed.
+// feed returns the FeedRow of a bucket, or nil if it has no feed. The caller must not modify the
+// row.
 func (t *txn) feed(bucket []byte) (*metapb.FeedRow, error) {
 	if row, ok := t.feeds[string(bucket)]; ok {
 		return row, nil
@@ -53,7 +54,8 @@ func (t *txn) feed(bucket []byte) (*metapb.FeedRow, error) {
 	return row, nil
 }
 
-// feedForUpdate returns the FeedRow of a bucket for the caller to change. The bucket must have one.
+// feedForUpdate returns the transaction's own copy of a bucket's FeedRow, which the caller may
+// modify, and marks the feed as changed. The bucket must have a feed.
 func (t *txn) feedForUpdate(bucket []byte) (*metapb.FeedRow, error) {
 	if row := t.feeds[string(bucket)]; row != nil {
 		return row, nil
@@ -67,7 +69,7 @@ func (t *txn) feedForUpdate(bucket []byte) (*metapb.FeedRow, error) {
 	return row, nil
 }
 
-// absorbFeeds takes over what a committed transaction changed.
+// absorbFeeds copies the FeedRows that a committed transaction changed into the cache.
 func (m *Machine) absorbFeeds(t *txn) {
 	if len(t.feeds) == 0 {
 		return
@@ -78,7 +80,7 @@ func (m *Machine) absorbFeeds(t *txn) {
 	m.feedsChanged.Store(t.index)
 }
 
-// writeFeeds is for the end of an entry.
+// writeFeeds writes the changed FeedRows to b at the end of a log entry.
 func (m *Machine) writeFeeds(b *kv.Batch) error {
 	for id := range m.feeds.dirty {
 		var err error
@@ -98,8 +100,9 @@ func (m *Machine) writeFeeds(b *kv.Batch) error {
 	return nil
 }
 
-// startFeed turns on the feed of a bucket, unless it is on. The caller stores b. Its revision
-// moves, so that every later write names its client.
+// startFeed turns on the change feed of a bucket, unless it is on already. The caller stores b. The
+// bucket's revision changes, so that gateways notice the feed and send the client's details with
+// every later write.
 func (t *txn) startFeed(b *metapb.BucketRow) error {
 	if b.Feed {
 		return nil
@@ -109,7 +112,8 @@ func (t *txn) startFeed(b *metapb.BucketRow) error {
 	return t.announceLevel()
 }
 
-// openFeed notes that a watcher needs the feed of a bucket.
+// openFeed turns on the change feed of a bucket for a watcher, and records when a watcher last
+// needed it.
 func (t *txn) openFeed(op *metapb.OpenFeed, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -129,7 +133,8 @@ func (t *txn) openFeed(op *metapb.OpenFeed, res *metapb.Result) error {
 	return nil
 }
 
-// noteDeleted tells the feed of a bucket that the bucket is deleted, or has come back.
+// noteDeleted records in the change feed of a bucket that the bucket was deleted or, if deleted is
+// false, recreated by a restore.
 func (t *txn) noteDeleted(b *metapb.BucketRow, deleted bool) error {
 	if !b.Feed {
 		return nil
@@ -145,8 +150,9 @@ func (t *txn) noteDeleted(b *metapb.BucketRow, deleted bool) error {
 	return nil
 }
 
-// recordChange adds a change of the version o to the feed of its bucket. latest says that o is or
-// was the newest version of the key. Call it after the operation's last refusal.
+// recordChange adds a change of the version o to the bucket's change feed, if it has one. latest is
+// true if o is or was the newest version of the key. Call it only after the last point at which the
+// operation can be refused.
 func (t *txn) recordChange(b *metapb.BucketRow, kind metapb.ChangeKind, key string, o *metapb.ObjectRow, latest bool) error {
 	if !b.Feed {
 		return nil
@@ -180,7 +186,8 @@ func (t *txn) recordChange(b *metapb.BucketRow, kind metapb.ChangeKind, key stri
 	return err
 }
 
-// recordAdded records that the operation at hand has given a key the version o.
+// recordAdded records in the change feed that the current operation has added the version o to a
+// key. It derives the kind of the change from the command.
 func (t *txn) recordAdded(b *metapb.BucketRow, key string, o *metapb.ObjectRow, latest bool) error {
 	if !b.Feed {
 		return nil
@@ -218,7 +225,7 @@ func (t *txn) amendKind() metapb.ChangeKind {
 	return metapb.ChangeKind_CHANGE_PUT_TAGS
 }
 
-// changeAt reads a change that the feed of a bucket has.
+// changeAt returns the change with the given number, which must be in the bucket's feed.
 func changeAt(r getter, bucket []byte, number uint64) (*metapb.ChangeRow, error) {
 	c := new(metapb.ChangeRow)
 	if found, err := load(r, changeKey(bucket, number), c); err != nil || !found {

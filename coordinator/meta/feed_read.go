@@ -10,14 +10,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of answers about feeds.
+// Limits of the answers to queries about change feeds.
 const (
 	changesPageMax   = 10000
 	changesPageBytes = 1 << 20
-	statsWorkersMax  = 500 // each is a line of the status, and four time series
+	// statsWorkersMax is small because each worker adds a status line and four time series.
+	statsWorkersMax = 500
 )
 
-// feedRow is nil if the bucket has no feed.
+// feedRow returns the FeedRow of a bucket, or nil if the bucket has no feed.
 func (v *view) feedRow(bucket []byte) (*metapb.FeedRow, error) {
 	f := new(metapb.FeedRow)
 	if found, err := load(v.s, feedKey(bucket), f); err != nil || !found {
@@ -26,7 +27,8 @@ func (v *view) feedRow(bucket []byte) (*metapb.FeedRow, error) {
 	return f, nil
 }
 
-// changes reads a page of a feed, and what its reader must know of the same state.
+// changes returns a page of a change feed. The answer also has the bucket's row and, on request,
+// its documents and a worker's row, all from the same state.
 func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 	f, err := v.feedRow(q.BucketId)
 	a, cluster := &metapb.ChangesAnswer{Feed: f, Bucket: f.GetDeleted()}, new(metapb.ClusterRow)
@@ -71,8 +73,9 @@ func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 	})
 }
 
-// scanFeeds goes through the feeds of all buckets. It seeks from row to row: the row of a busy feed
-// has thousands of overwritten values in the memtable, and Next would step over each of them.
+// scanFeeds calls each with the FeedRow of every bucket that has one. It seeks from row to row,
+// because the row of a busy feed has thousands of overwritten values in Pebble's memtable, and Next
+// would step over each of them.
 func (v *view) scanFeeds(each func(bucket []byte, f *metapb.FeedRow) error) (err error) {
 	it, err := v.s.Iter([]byte{tableFeeds}, []byte{tableFeeds + 1})
 	if err != nil {
@@ -95,7 +98,8 @@ func (v *view) scanFeeds(each func(bucket []byte, f *metapb.FeedRow) error) (err
 	return nil
 }
 
-// feeds reads the feeds that have changed. Gateways ask ten times a second, mostly in vain.
+// feeds returns the feeds that have changed after the log index q.ChangedAfter. Gateways poll ten
+// times a second, so the common case of no change reads no rows.
 func (v *view) feeds(q *metapb.FeedsQuery) (*metapb.FeedsAnswer, error) {
 	a := new(metapb.FeedsAnswer)
 	if q.ChangedAfter >= v.m.feedsChanged.Load() {
@@ -123,7 +127,8 @@ func (v *view) feeds(q *metapb.FeedsQuery) (*metapb.FeedsAnswer, error) {
 	})
 }
 
-// timeAfter returns the time of the change that follows a number; 0 if there is none.
+// timeAfter returns the time of the change that follows the given change number, or 0 if there is
+// none.
 func (v *view) timeAfter(bucket []byte, f *metapb.FeedRow, number uint64) (int64, error) {
 	if number >= f.Head {
 		return 0, nil
@@ -132,7 +137,8 @@ func (v *view) timeAfter(bucket []byte, f *metapb.FeedRow, number uint64) (int64
 	return max(1, c.GetTimeMs()), err
 }
 
-// describeLag fills in the fields of a bucket's worker that only answers have.
+// describeLag fills in the fields of a bucket's WorkerRow that are not stored, such as the head of
+// the feed and the time of the oldest unsent change.
 func (v *view) describeLag(w *metapb.WorkerRow) error {
 	f, err := v.feedRow(w.BucketId)
 	if err != nil || f == nil {
@@ -143,15 +149,15 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 	return cmp.Or(err, v.describePair(w))
 }
 
-// WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the
-// oldest of them.
+// WorkerLag returns how many changes a bucket's worker is behind, and the age of the oldest of
+// them. w must come from the answer to a query.
 func WorkerLag(w *metapb.WorkerRow, nowMs int64) (changes uint64, seconds float64) {
 	return object.WorkerLag(w, nowMs)
 }
 
-// describeWorkers adds to the counters the size of the feeds, and the workers that most need
-// attention. The error of the mover is obsolete once the objects that it could not move are
-// deleted.
+// describeWorkers adds the total size of the change feeds, and the workers that most need
+// attention, to stats. It omits the mover's error if no staged objects are left, because the
+// objects that it could not move have then been deleted.
 func (v *view) describeWorkers(stats *metapb.StatsAnswer) error {
 	a, err := v.workers(nil)
 	if err != nil {

@@ -8,11 +8,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// rangeDeleteMin is from how many changes on a trim deletes them as a range. That costs the same
-// for any number of rows, but each range slows down reads until it is compacted.
+// rangeDeleteMin is the number of changes from which trimming uses a range deletion. That costs the
+// same for any number of rows, but each range deletion slows down reads until it is compacted.
 const rangeDeleteMin = 1024
 
-// FeedUnused reports whether TrimFeed with these times ends a feed.
+// FeedUnused reports whether a TrimFeed command with the given times would turn off the feed.
 func FeedUnused(s *metapb.FeedState, beforeMs, watchedBeforeMs int64) bool {
 	if s.Feed.Deleted != nil {
 		return s.Workers == 0 && !s.Revivable && s.Feed.DeletedMs < beforeMs
@@ -20,7 +20,7 @@ func FeedUnused(s *metapb.FeedState, beforeMs, watchedBeforeMs int64) bool {
 	return s.Workers == 0 && s.Feed.WatchedMs < watchedBeforeMs
 }
 
-// feedState describes a feed for trimming, without the time of its oldest change.
+// feedState returns the state of a feed that trimming needs, except for OldestMs.
 func feedState(r getter, bucket []byte, f *metapb.FeedRow, workers []*metapb.WorkerRow) (s *metapb.FeedState, err error) {
 	s = &metapb.FeedState{BucketId: bucket, Feed: f, Sent: sentByAll(f, workers), Workers: uint32(countActiveWorkers(f, workers))}
 	if f.Deleted != nil {
@@ -29,8 +29,9 @@ func feedState(r getter, bucket []byte, f *metapb.FeedRow, workers []*metapb.Wor
 	return s, err
 }
 
-// trimFeed drops the oldest changes of a feed. A worker that has not sent them moves beyond them,
-// and counts them as lost (I18). The work does not depend on their number.
+// trimFeed drops the oldest changes of a feed, or turns off a feed that is unused. A worker that
+// has not sent the dropped changes is moved past them, and counts them as lost (I18). The work is
+// bounded, however many changes are dropped.
 func (t *txn) trimFeed(op *metapb.TrimFeed, res *metapb.Result) error {
 	out, id := new(metapb.TrimResult), op.BucketId
 	res.Value = &metapb.Result_Trimmed{Trimmed: out}
@@ -73,8 +74,9 @@ func (t *txn) trimFeed(op *metapb.TrimFeed, res *metapb.Result) error {
 	return t.dropChanges(id, from, floor)
 }
 
-// newFloor returns the number of the last change that op drops, and the offset after it. It is a
-// binary search: after a clock was set back, it may keep older changes for longer.
+// newFloor returns the number of the last change that op drops, and the byte offset after that
+// change. It uses a binary search, so after the clock was set back, it may keep old changes for
+// longer.
 func (t *txn) newFloor(op *metapb.TrimFeed, s *metapb.FeedState) (floor, offset uint64, err error) {
 	f := s.Feed
 	floor, offset = f.Head, f.HeadOffset
@@ -93,7 +95,8 @@ func (t *txn) newFloor(op *metapb.TrimFeed, s *metapb.FeedState) (floor, offset 
 	return floor, offset, nil
 }
 
-// dropChanges deletes the changes after one number, up to another. Nothing may be refused after it.
+// dropChanges deletes the changes with numbers in (after, through]. It may bypass the transaction,
+// so the command must not be refused afterward.
 func (t *txn) dropChanges(bucket []byte, after, through uint64) error {
 	if through-after >= rangeDeleteMin {
 		return t.b.DeleteRange(changeKey(bucket, after+1), changeKey(bucket, through+1))
@@ -104,7 +107,8 @@ func (t *txn) dropChanges(bucket []byte, after, through uint64) error {
 	return nil
 }
 
-// endFeed turns a feed off. Of a deleted bucket, it removes what had stayed for its workers.
+// endFeed turns off a change feed and removes its workers. For a deleted bucket, it also removes
+// the documents that were kept for those workers.
 func (t *txn) endFeed(bucket []byte, f *metapb.FeedRow, workers []*metapb.WorkerRow) error {
 	for _, w := range workers {
 		if err := t.removeWorker(bucket, w.Name); err != nil {

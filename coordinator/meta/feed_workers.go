@@ -11,10 +11,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// bucketWorkersMax bounds the workers of one bucket: trimming reads them all.
+// bucketWorkersMax limits the workers of one bucket, because trimming its feed reads them all.
 const bucketWorkersMax = 128
 
-// workersOf returns the workers of a bucket, by name.
+// workersOf returns the workers of a bucket, sorted by name.
 func workersOf(r kv.Reader, bucket []byte) (all []*metapb.WorkerRow, err error) {
 	err = scanTable(r, tableKey(tableWorkers, bucket), func(_, v []byte) (bool, error) {
 		all = append(all, new(metapb.WorkerRow))
@@ -23,8 +23,9 @@ func workersOf(r kv.Reader, bucket []byte) (all []*metapb.WorkerRow, err error) 
 	return all, err
 }
 
-// setWorkers gives a bucket the worker kind/name for each name, and removes its other workers of
-// that kind. New workers begin at the head of the feed, which it turns on. The caller stores b.
+// setWorkers ensures that a bucket has a worker named kind/name for each of names, and removes its
+// other workers of that kind. It turns on the change feed if necessary, and new workers begin at
+// its head. The caller stores b.
 func (t *txn) setWorkers(b *metapb.BucketRow, kind string, names []string) (removed []string, err error) {
 	all, err := workersOf(t.b, b.Id)
 	if err != nil {
@@ -77,7 +78,8 @@ func (t *txn) storeWorkerAtHead(w *metapb.WorkerRow) error {
 	return t.store(workerKey(w.BucketId, w.Name), w)
 }
 
-// bucketWorker reads the row of a bucket's worker.
+// bucketWorker returns the row of a bucket's worker. It refuses with errs.NoSuchKey if there is no
+// such worker.
 func (t *txn) bucketWorker(bucket []byte, name string) (*metapb.WorkerRow, error) {
 	w := new(metapb.WorkerRow)
 	if found, err := t.load(workerKey(bucket, name), w); err != nil || !found || len(w.BucketId) == 0 {
@@ -86,7 +88,7 @@ func (t *txn) bucketWorker(bucket []byte, name string) (*metapb.WorkerRow, error
 	return w, nil
 }
 
-// removeWorker removes the worker of a bucket, with everything that belongs to it.
+// removeWorker removes a worker of a bucket, and its parked changes if it is a replication worker.
 func (t *txn) removeWorker(bucket []byte, name string) error {
 	t.remove(workerKey(bucket, name))
 	if _, replicates := object.RemoteOf(name); replicates {
@@ -97,14 +99,15 @@ func (t *txn) removeWorker(bucket []byte, name string) error {
 	return t.wakeWorkers(bucket)
 }
 
-// wakeWorkers makes the holders of a bucket's workers read their rows.
+// wakeWorkers marks a bucket's feed as changed, so that the gateways that hold its workers read
+// their rows again.
 func (t *txn) wakeWorkers(bucket []byte) error {
 	_, err := t.feedForUpdate(bucket)
 	return err
 }
 
-// advanceInFeed moves a bucket's worker to the position that its holder reports. Trimming or an
-// operator may have moved it further already.
+// advanceInFeed moves a bucket's worker to the position that its gateway reports. It never moves
+// the worker back, since trimming or an operator may have moved it further already.
 func (t *txn) advanceInFeed(w *metapb.WorkerRow, position []byte) error {
 	if len(position) == 0 {
 		return nil
@@ -123,7 +126,8 @@ func (t *txn) advanceInFeed(w *metapb.WorkerRow, position []byte) error {
 	return nil
 }
 
-// skipChanges moves a worker beyond changes that it has not sent, and returns how many those are.
+// skipChanges moves a worker past the change with the number through, and returns the number of
+// unsent changes that it skipped.
 func (t *txn) skipChanges(w *metapb.WorkerRow, through uint64) (uint64, error) {
 	at := object.PositionNumber(w.Position)
 	if through <= at {
@@ -137,7 +141,8 @@ func (t *txn) skipChanges(w *metapb.WorkerRow, through uint64) (uint64, error) {
 	return through - at, nil
 }
 
-// updateWorker carries out what an operator asks of a bucket's worker.
+// updateWorker applies an operator's request to a bucket's worker: to skip changes, to acknowledge
+// lost changes, or to resume after a restore.
 func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	w, err := t.bucketWorker(op.BucketId, op.Name)
 	if err != nil {
@@ -155,7 +160,8 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	// A further skip must wait until the holder reports that the next change fails too.
+	// Skipping clears the error, so that a further skip must wait until the worker's gateway reports
+	// that the next change fails too.
 	w.Skipped += skipped
 	if skipped > 0 && (through == f.Head || t.m.cluster.Level >= object.LevelSettings) {
 		w.Error, w.ErrorKind = "", 0
@@ -168,7 +174,7 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	return t.store(workerKey(w.BucketId, w.Name), w)
 }
 
-// sentByAll returns the number of the last change that none of a feed's workers needs.
+// sentByAll returns the highest change number that all workers of a feed have passed.
 func sentByAll(f *metapb.FeedRow, workers []*metapb.WorkerRow) uint64 {
 	sent := f.Head
 	for _, w := range workers {
@@ -177,8 +183,8 @@ func sentByAll(f *metapb.FeedRow, workers []*metapb.WorkerRow) uint64 {
 	return sent
 }
 
-// countActiveWorkers counts the workers for which a feed must stay. Those of a deleted bucket are
-// done once they have sent everything, and any loss is acknowledged.
+// countActiveWorkers returns the number of workers that still need a feed. A worker of a deleted
+// bucket is finished once it has sent all changes and an operator has acknowledged any loss.
 func countActiveWorkers(f *metapb.FeedRow, workers []*metapb.WorkerRow) int {
 	return len(slices.DeleteFunc(slices.Clone(workers), func(w *metapb.WorkerRow) bool {
 		return f.Deleted != nil && w.Lost == 0 && object.PositionNumber(w.Position) == f.Head

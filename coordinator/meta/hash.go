@@ -11,11 +11,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// hashRowsMax bounds the rows that are read at once: an iterator keeps what compactions have
-// replaced.
+// hashRowsMax limits the rows that HashOf reads with one iterator, because an open iterator pins
+// the files that compactions have replaced.
 const hashRowsMax = 1024
 
-// Hash is HashOf the present rows. It reads everything.
+// Hash returns the hash of the current rows; see HashOf. It reads the whole database.
 func (m *Machine) Hash() ([32]byte, error) {
 	s := m.db.Snapshot()
 	h, err := HashOf(s, func() error { return nil })
@@ -23,9 +23,11 @@ func (m *Machine) Hash() ([32]byte, error) {
 	return h, err
 }
 
-// HashOf is a SHA-256 over every replicated row of s, each with its lengths: equal on replicas that
-// applied the same entries. It calls rest again and again, holding nothing but s, and ends with its
-// error.
+// HashOf returns a SHA-256 of all replicated rows in s, including the lengths of their keys and
+// values. Coordinators that have applied the same entries get the same hash.
+//
+// After each group of rows, HashOf calls pause without an open iterator. It stops if pause returns
+// an error.
 func HashOf(s *kv.Snapshot, pause func() error) (out [32]byte, err error) {
 	const op = "meta.Hash"
 	h := sha256.New()
@@ -57,8 +59,8 @@ func HashOf(s *kv.Snapshot, pause func() error) (out [32]byte, err error) {
 	return out, nil
 }
 
-// Compared says that replicas are compared as they are after the entry: it ticks the epoch, which
-// happens now and then, and which every version does.
+// Compared reports whether coordinators compare the hashes of their rows after applying e. That is
+// so for entries with a TickEpoch, which every release proposes periodically.
 func Compared(e *metapb.Entry) bool {
 	for _, c := range e.GetCommands() {
 		if c.GetTickEpoch() != nil {

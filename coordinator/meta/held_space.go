@@ -9,17 +9,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Held is what takes room on volumes and is in no object. Bytes are of one replica.
+// Held describes the space on volumes that belongs to no object: deleted data and the parts of open
+// uploads. Sizes count one replica.
 type Held struct {
 	Deleted       uint64 // bytes in the deletion queue
-	DeletedLastMs int64  // when the last of them was queued
-	InParts       bool   // some of them are parts, which pass through the queue once more when they are let go
-	Uploads       uint64 // bytes of parts of unfinished uploads
-	UploadOldest  int64  // when the oldest of them was begun, in ms; 0: there is none
-	More          bool   // there are more rows than were to be looked at
+	DeletedLastMs int64  // when the newest row of the deletion queue was added
+	// InParts is set if some deleted bytes are parts. Those pass through the queue twice, as a body
+	// and then as runs.
+	InParts      bool
+	Uploads      uint64 // bytes in the parts of open uploads
+	UploadOldest int64  // start of the oldest open upload in Unix ms, or 0
+	More         bool   // the row limit was reached, so the sums are incomplete
 }
 
-// Held counts, looking at so many rows at most.
+// Held sums up the space that deleted data and open uploads occupy. It reads at most the given
+// number of rows.
 func (m *Machine) Held(rows int) (Held, error) {
 	const op = "meta.Held"
 	s, err := m.db.Newest()
@@ -40,7 +44,7 @@ type heldCount struct {
 	rowsLeft int
 }
 
-// each is scanTable until there are no rows left to look at.
+// each calls f with the value of each row under prefix, until the row limit is reached.
 func (c *heldCount) each(prefix []byte, f func(v []byte) error) error {
 	return scanTable(c.r, prefix, func(_, v []byte) (bool, error) {
 		if c.rowsLeft <= 0 {
@@ -72,7 +76,7 @@ func (c *heldCount) queue() error {
 	})
 }
 
-// parts is the size of all parts of a body.
+// parts returns the total size of the parts of a body or open upload.
 func (c *heldCount) parts(body []byte) (bytes uint64, err error) {
 	err = c.each(tableKey(tableParts, body), func(v []byte) error {
 		p := new(metapb.PartRow)
