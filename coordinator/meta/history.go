@@ -8,22 +8,26 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A bucket that has a soft delete period or a snapshot keeps a history. Whatever stops being the
-// current object of a key becomes a PastRow, under the stamp of that change. A new key writes no
-// such row: its own says since when it is there. So a key as of a moment is its first PastRow from
-// that moment on, or else its current object, provided that this was there before the moment.
+// A bucket that has a soft delete period or a snapshot keeps a history. When an object stops being
+// the current object of its key, it is stored as a PastRow under the stamp of that change. Creating
+// a key writes no PastRow, because the object's own row records since when it is current.
+//
+// The object of a key as of a moment is therefore in the key's first PastRow from that moment on,
+// or else it is the current object. In both cases, the object must have become current before the
+// moment.
 
-// The kinds of PastRows.
+// The kinds of history rows.
 const (
-	pastCurrent = 0 // the current object of the key until the stamp
-	pastVersion = 1 // a version or delete marker that was removed by its id
-	pastSetting = 2 // only in the order of trimming: a PastSettingRow
+	pastCurrent = 0 // an object that was current until the row's stamp
+	pastVersion = 1 // a version or delete marker that was removed by its ID
+	pastSetting = 2 // a PastSettingRow; used only in tablePastOrder
 )
 
-// commandLen is the part of a stamp that the operations of one command share.
+// commandLen is the length of the prefix that the stamps of all operations of one command share.
 const commandLen = 10
 
-// pastRowBytes estimates what a PastRow and its place in the order take beside their key and value.
+// pastRowBytes estimates the overhead of a PastRow and its entry in tablePastOrder, in addition to
+// the object's key and the row's value.
 const pastRowBytes = 64
 
 func pastPrefix(bucket []byte, key string) []byte {
@@ -34,12 +38,14 @@ func pastKey(bucket []byte, key string, kind byte, stamp []byte) []byte {
 	return append(append(pastPrefix(bucket, key), kind), stamp...)
 }
 
+// orderKey returns the key of a history row's entry in tablePastOrder, which sorts the rows of a
+// bucket oldest first for trimming.
 func orderKey(bucket, stamp []byte, kind byte, key string) []byte {
 	k := make([]byte, 0, 2+len(bucket)+len(stamp)+len(key))
 	return append(append(append(append(append(k, tablePastOrder), bucket...), stamp...), kind), key...)
 }
 
-// splitOrderKey splits what follows the bucket in an orderKey.
+// splitOrderKey splits the part of an orderKey that follows the bucket ID.
 func splitOrderKey(place []byte) (stamp []byte, kind byte, key string) {
 	return place[:versionLen], place[versionLen], string(place[versionLen+1:])
 }
@@ -49,8 +55,8 @@ func sharedKey(version []byte) []byte            { return tableKey(tableShared, 
 func snapshotKey(bucket []byte, n string) []byte { return namedKey(tableSnapshots, bucket, n) }
 func keptUsageKey(id []byte) string              { return string([]byte{tableUsage, 'h'}) + string(id) }
 
-// periodOf returns the soft delete period of a bucket in seconds. One with an origin has none: the
-// objects there have no history.
+// periodOf returns the soft delete period of a bucket in seconds. It is 0 for a bucket with an
+// origin, because the objects at the origin have no history.
 func periodOf(c *metapb.ClusterRow, b *metapb.BucketRow) uint32 {
 	switch {
 	case b.Origin != 0:
@@ -67,7 +73,7 @@ func keepsHistory(c *metapb.ClusterRow, b *metapb.BucketRow) bool {
 
 func (t *txn) keepsHistory(b *metapb.BucketRow) bool { return keepsHistory(t.m.cluster, b) }
 
-// sinceOf returns the stamp from which on a row was the current object.
+// sinceOf returns the stamp at which a row became the current object of its key.
 func sinceOf(o *metapb.ObjectRow) []byte {
 	if len(o.Since) > 0 {
 		return o.Since
@@ -77,7 +83,8 @@ func sinceOf(o *metapb.ObjectRow) []byte {
 
 func stampBefore(a, b []byte) bool { return bytes.Compare(a, b) < 0 }
 
-// markCurrent notes in a row that this operation makes it the current object, or changes it there.
+// markCurrent records in row who made it the current object, or modified it as such, and when. It
+// does nothing if the bucket keeps no history.
 func (t *txn) markCurrent(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	if !t.keepsHistory(b) {
 		return
@@ -88,15 +95,15 @@ func (t *txn) markCurrent(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	}
 }
 
-// canPushOutHistory reports whether what the command writes could push something out of a history.
-// Restores take no new room.
+// canPushOutHistory reports whether the command's writes count toward trimming histories for space.
+// That is so while any history is not empty, except for restores, which need no new space.
 func (t *txn) canPushOutHistory() bool {
 	kept := t.m.stats.KeptRows > 0 || t.m.cluster.Level >= object.LevelSettings && t.m.stats.KeptMetadataBytes > 0
 	return kept && t.c.GetPutBack() == nil && t.c.GetStartRestore() == nil
 }
 
-// countWritten adds to the stored sums of what clients have written. Leaders of release 599c349
-// trim by them.
+// countWritten adds to the stored totals of the bytes that clients have written. A leader of
+// release 599c349 trims histories by these totals.
 func (t *txn) countWritten(volumeBytes, metadataBytes int) {
 	if t.canPushOutHistory() {
 		t.stats.writtenBytes += int64(volumeBytes)
@@ -104,7 +111,8 @@ func (t *txn) countWritten(volumeBytes, metadataBytes int) {
 	}
 }
 
-// rowBytesWritten is what wrote counts for the row of an object: about what its PastRow will take.
+// rowBytesWritten returns the metadata bytes that countWritten counts for a new object, which is
+// about the size of its future PastRow.
 func rowBytesWritten(key string, o *metapb.ObjectRow) int {
 	n := pastRowBytes + rowBytesGuess + 2*len(key)
 	if o.Inline {
@@ -113,14 +121,15 @@ func rowBytesWritten(key string, o *metapb.ObjectRow) int {
 	return n
 }
 
-// needsPast reports whether a row that goes must be kept. No moment lies within a command.
+// needsPast reports whether a row that is replaced or removed must be added to the history. An
+// object that became current in this same command is not, because no moment lies within a command.
 func (t *txn) needsPast(b *metapb.BucketRow, kind byte, was *metapb.ObjectRow) bool {
 	return was != nil && t.keepsHistory(b) && (kind == pastVersion || !bytes.HasPrefix(sinceOf(was), t.version()[:commandLen]))
 }
 
-// addToHistory gives a row to the history, with a reference of its own to the bytes. last says that
-// the version goes for good. Call it after the last refusal, and before the row is edited or
-// dropped.
+// addToHistory stores was as a PastRow with its own reference to the data, if needsPast requires
+// that. last is true if the version is removed permanently. Call it after the last point at which
+// the operation can be refused, and before was is modified or dropped.
 func (t *txn) addToHistory(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, last bool) error {
 	if !t.needsPast(b, kind, was) {
 		return nil
@@ -128,7 +137,8 @@ func (t *txn) addToHistory(b *metapb.BucketRow, key string, kind byte, was *meta
 	return t.storePast(b, key, kind, was, noRef, last)
 }
 
-// retire is discard for the current object of a key. The history takes over its reference.
+// retire is like discard, but for the current object of a key. If the history keeps the object, the
+// PastRow takes over its reference to the data.
 func (t *txn) retire(b *metapb.BucketRow, key string, l removalPermit) error {
 	if !t.needsPast(b, pastCurrent, l.row) {
 		return t.discard(b, key, l)
@@ -140,7 +150,8 @@ func (t *txn) retire(b *metapb.BucketRow, key string, l removalPermit) error {
 	return t.storePast(b, key, pastCurrent, l.row, liveRef, true)
 }
 
-// storePast adds a row to the history. from is the reference that it takes over, or noRef.
+// storePast adds a PastRow to the history. from is the reference to the data that the row takes
+// over, or noRef if the row adds one.
 func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, from ref, last bool) error {
 	u, err := t.usage(keptUsageKey(b.Id), true)
 	if err != nil {
@@ -160,13 +171,15 @@ func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.
 	return t.putPast(b, key, pastKey(b.Id, key, kind, now), row, from)
 }
 
-// neverShared reports whether an object that goes has inline bytes that no other row has or will
-// have: copies and restores duplicate them. It needs no hold, which saves small overwrites a row.
+// neverShared reports whether a removed object has inline bytes that no other row references or
+// ever will, since copies and restores duplicate inline bytes. Its PastRow needs no hold, which
+// saves a row for each overwrite of a small object.
 func neverShared(b *metapb.BucketRow, o *metapb.ObjectRow) bool {
 	return o.Inline && b.Versioning == metapb.Versioning_UNVERSIONED && len(o.Since) == 0 && len(o.InlineOf) == 0
 }
 
-// putPast stores a PastRow that is in no sums, counts it, and gives it its reference.
+// putPast stores a PastRow, adds it to the usage totals, and replaces the reference from with the
+// row's own. The row must not be counted in the totals yet.
 func (t *txn) putPast(b *metapb.BucketRow, key string, rowKey []byte, row *metapb.PastRow, from ref) error {
 	used := len(t.arena)
 	if err := t.store(rowKey, row); err != nil {
@@ -178,8 +191,9 @@ func (t *txn) putPast(b *metapb.BucketRow, key string, rowKey []byte, row *metap
 	return t.changeReference(row.Was, from, pastRef(b.Id, row))
 }
 
-// countPast adds a PastRow with a value of that size to the sums (1), or takes it out (-1). That
-// includes its data only if it has no hold.
+// countPast adds a PastRow, whose encoded size is valueBytes, to the usage totals (by = 1) or
+// subtracts it (by = -1). If the row has a hold, its data is left out here, and is counted when the
+// holds change.
 func (t *txn) countPast(b *metapb.BucketRow, key string, row *metapb.PastRow, valueBytes int, by int64) error {
 	switch {
 	case row.Spared && row.Held:
@@ -199,7 +213,7 @@ func (t *txn) countPast(b *metapb.BucketRow, key string, row *metapb.PastRow, va
 	return nil
 }
 
-// sumKept changes the sums of a bucket's history, and those of the store.
+// sumKept adds to the usage totals of a bucket's history, and to those of the whole store.
 func (t *txn) sumKept(u *metapb.UsageRow, rows, onVolumes, inMetadata int64) {
 	u.KeptRows = uint64(int64(u.KeptRows) + rows)
 	u.KeptBytes = uint64(int64(u.KeptBytes) + onVolumes)
@@ -219,13 +233,12 @@ func (t *txn) changeHistory(b *metapb.BucketRow, change func(*metapb.HistoryRow)
 	return t.store(historyKey(b.Id), h)
 }
 
-// currentMoment returns the moment before this command. Its time is the first that means no earlier
-// one.
+// currentMoment returns the moment just before this command, with the command's time.
 func (t *txn) currentMoment() *metapb.Moment {
 	return &metapb.Moment{Stamp: stamp(t.index, t.number, 0), TimeMs: t.now()}
 }
 
-// latestMoment returns a moment that is not before any of the given ones, by stamp and by time.
+// latestMoment returns a moment with the highest stamp and the highest time of the given moments.
 func latestMoment(moments ...*metapb.Moment) *metapb.Moment {
 	out := new(metapb.Moment)
 	for _, m := range moments {
@@ -235,7 +248,8 @@ func latestMoment(moments ...*metapb.Moment) *metapb.Moment {
 	return out
 }
 
-// floorOf returns the oldest moment from which on the history of a bucket has no gap.
+// floorOf returns the floor of a bucket's history: the oldest moment from which the history is
+// complete.
 func floorOf(c *metapb.ClusterRow, b *metapb.BucketRow, h *metapb.HistoryRow) *metapb.Moment {
 	if b.KeepS != nil {
 		return latestMoment(h.Floor, c.HistoryFloor)

@@ -12,8 +12,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A deleted bucket with a history leaves its row in its HistoryRow, and its documents stay. Its
-// name is free at once.
+// When a bucket with a history is deleted, its BucketRow moves into its HistoryRow and its
+// documents stay, so that a restore can recreate it. Its name is free immediately.
 
 func deletedPrefix(name string) []byte { return appendEscaped([]byte{tableDeleted}, name) }
 
@@ -25,7 +25,9 @@ func createdAt(b *metapb.BucketRow) []byte {
 	return stamp(id>>16, uint16(id), 0)
 }
 
-// keepDeletedBucket is for a bucket that is deleted, before its usage ends.
+// keepDeletedBucket moves the row and quota of a bucket that is being deleted into its HistoryRow.
+// If the bucket has no history, it removes the bucket's documents instead. It must be called before
+// endUsage.
 func (t *txn) keepDeletedBucket(b *metapb.BucketRow) error {
 	kept := t.keepsHistory(b)
 	if !kept && t.m.cluster.Level >= object.LevelSoftDelete {
@@ -49,14 +51,15 @@ func (t *txn) keepDeletedBucket(b *metapb.BucketRow) error {
 	})
 }
 
-// forgetBucket removes what is left of a deleted bucket whose history is empty.
+// forgetBucket removes the remaining rows of a deleted bucket whose history is empty.
 func (t *txn) forgetBucket(b *metapb.BucketRow) error {
 	t.remove(deletedKey(b))
 	t.remove(historyKey(b.Id))
 	return cmp.Or(t.removeDocuments(b.Id), t.dropUsage(keptUsageKey(b.Id)))
 }
 
-// disownDeleted keeps the deleted buckets of an account that is removed from coming back.
+// disownDeleted marks the deleted buckets of an account that is being removed, so that they cannot
+// be restored.
 func (t *txn) disownDeleted(account string) error {
 	if t.m.cluster.Level < object.LevelRecovery {
 		return nil
@@ -71,8 +74,9 @@ func (t *txn) disownDeleted(account string) error {
 	})
 }
 
-// recreateBucket brings back a deleted bucket, empty, with its id, documents and quota. The uploads
-// that were open are aborted first: they are in no sums any more.
+// recreateBucket brings back a deleted bucket with its ID, documents and quota, but without
+// objects. It first aborts the uploads that were open at the deletion, because the usage totals no
+// longer include them.
 func (t *txn) recreateBucket(h *metapb.HistoryRow) error {
 	b := proto.CloneOf(h.Deleted)
 	if h.Ownerless {

@@ -17,9 +17,9 @@ import (
 )
 
 // From object.LevelSettings on, the history of a bucket includes its configuration. A setting that
-// is replaced becomes a PastSettingRow, so a setting as of a moment is its first such row from that
-// moment on, or else today's. These rows are trimmed together with the PastRows, and count as
-// metadata that the bucket keeps, but not as objects.
+// is replaced is stored as a PastSettingRow. The setting as of a moment is therefore in its first
+// such row from that moment on, or else it is the current setting. These rows are trimmed together
+// with the PastRows. They count as kept metadata, but not as objects.
 
 func pastSettingKey(bucket []byte, name string, stamp []byte) []byte {
 	return append(appendEscaped(tableKey(tablePastSettings, bucket), name), stamp...)
@@ -29,7 +29,7 @@ func pastSettingBytes(name string, valueBytes int) int64 {
 	return int64(pastRowBytes + 2*len(name) + valueBytes)
 }
 
-// rowSetting returns a setting that is part of a bucket's row, or nil for any other name.
+// rowSetting returns the named setting if it is stored in the BucketRow itself, or else nil.
 func rowSetting(b *metapb.BucketRow, name string) *metapb.Setting {
 	switch name {
 	case object.SettingVersioning:
@@ -48,8 +48,9 @@ func quotaSetting(u *metapb.UsageRow) *metapb.Setting {
 	return &metapb.Setting{Name: object.SettingQuota, QuotaBytes: u.GetQuotaBytes(), QuotaObjects: u.GetQuotaObjects()}
 }
 
-// hasSecrets reports whether a document has the credentials of another store. The history keeps
-// only a digest of it, because a rotation of the key ring would not reach a copy.
+// hasSecrets reports whether the named document contains credentials for another store. The history
+// keeps only a digest of such a document, because a rotation of the key ring would not re-encrypt a
+// copy.
 func hasSecrets(name string) bool {
 	return name == object.RemotesDocument || name == object.OriginDocument
 }
@@ -72,7 +73,8 @@ func (t *txn) keepsSettings(b *metapb.BucketRow) bool {
 	return t.m.cluster.Level >= object.LevelSettings && t.keepsHistory(b)
 }
 
-// keepSetting gives a setting to the history, unless the one that replaces it is the same.
+// keepSetting adds a replaced setting to the bucket's history, unless it equals the new setting
+// now.
 func (t *txn) keepSetting(b *metapb.BucketRow, row *metapb.PastSettingRow, now *metapb.Setting) error {
 	if !t.keepsSettings(b) || proto.Equal(row.Was, now) {
 		return nil
@@ -91,12 +93,14 @@ func (t *txn) keepSetting(b *metapb.BucketRow, row *metapb.PastSettingRow, now *
 	return err
 }
 
-// storeSetting stores the row of a bucket in which one setting has changed.
+// storeSetting stores the bucket row b, in which the named setting has changed, and adds the
+// setting's value in old to the history.
 func (t *txn) storeSetting(old, b *metapb.BucketRow, name string) error {
 	return cmp.Or(t.keepSetting(old, &metapb.PastSettingRow{Was: rowSetting(old, name)}, rowSetting(b, name)), t.storeBucket(b))
 }
 
-// keepDocument is keepSetting for the document that op is about to replace.
+// keepDocument adds the document that op is about to replace to the bucket's history, together with
+// the names of its workers.
 func (t *txn) keepDocument(b *metapb.BucketRow, op *metapb.SetBucketConfig) (err error) {
 	if !t.keepsSettings(b) {
 		return nil
@@ -120,7 +124,8 @@ func (t *txn) keepDocument(b *metapb.BucketRow, op *metapb.SetBucketConfig) (err
 	return t.keepSetting(b, row, documentSetting(op.Name, op.Document, op.Bound, op.Expires))
 }
 
-// trimSetting is trimRow for a PastSettingRow.
+// trimSetting drops the PastSettingRow with the given orderKey, or marks it as spared if a snapshot
+// needs it. It returns the time of the change and the size of the row.
 func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (int64, int, error) {
 	at, _, name := splitOrderKey(order[1+bucketIDLen:])
 	row, rowKey := new(metapb.PastSettingRow), pastSettingKey(b.Id, name, at)
@@ -147,8 +152,9 @@ func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb
 	return row.TimeMs, size, nil
 }
 
-// settingInSnapshot reports whether one of the snapshots, which are sorted, shows the setting that
-// was replaced at a stamp: whether that was its first change after the last snapshot before it.
+// settingInSnapshot reports whether a snapshot shows the setting that was replaced at the stamp at.
+// That is so if this was the setting's first change since the last snapshot before at. snapshots
+// must be sorted oldest first.
 func (t *txn) settingInSnapshot(b *metapb.BucketRow, name string, at []byte, snapshots []*metapb.SnapshotRow) (first bool, err error) {
 	for _, s := range slices.Backward(snapshots) {
 		if stampBefore(at, s.At.Stamp) {
@@ -163,8 +169,9 @@ func (t *txn) settingInSnapshot(b *metapb.BucketRow, name string, at []byte, sna
 	return first, err
 }
 
-// eachPastSetting calls f with the name of each setting that has rows from a stamp on, and with an
-// iterator at the first of them. Those rows have the prefix.
+// eachPastSetting calls f for each setting of a bucket that has history rows at or after the stamp
+// from. f gets the setting's name, an iterator at the first such row, and the key prefix of the
+// setting's rows.
 func eachPastSetting(r kv.Reader, bucket, from []byte, f func(name string, it *kv.Iter, prefix []byte) error) (err error) {
 	table := tableKey(tablePastSettings, bucket)
 	it, err := r.Iter(table, prefixEnd(table))
@@ -195,12 +202,14 @@ func pastSettingAt(it *kv.Iter) (*metapb.PastSettingRow, error) {
 }
 
 // settingsKnown reports whether the history has all changes of a bucket's configuration since a
-// moment: either the format level has recorded them, or its revision shows that there were none.
+// moment. That is so if the store's format level already recorded settings then, or if the bucket's
+// revision shows that there was no change.
 func (p historyReader) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (known bool, err error) {
 	since, from := p.c.SettingsSince, at.Stamp
 	recorded := stampBefore(since.GetStamp(), from)
 	if at.TimeMs != 0 {
-		// The stamp of a time is that of the next recorded change, and so too late for the others.
+		// The stamp of a moment that was given as a time is that of the next recorded change. Unrecorded
+		// changes may lie before that stamp, so use the previous row of tableTimes.
 		recorded = since.GetTimeMs() < at.TimeMs
 		_, from, err = timeBefore(p.r, timeKey(at.TimeMs))
 	}
@@ -211,7 +220,8 @@ func (p historyReader) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (kn
 	return !stampBefore(createdAt(b), revised) || stampBefore(revised, from), err
 }
 
-// pastConfig reads the configuration of an alias as of its moment.
+// pastConfig returns the configuration that the bucket behind an alias had at the alias's moment.
+// It omits documents with secrets.
 func (v *view) pastConfig(b *metapb.BucketRow) (*metapb.GetConfigAnswer, error) {
 	p, err := v.history()
 	if err != nil || b.NotKept != "" {

@@ -7,8 +7,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// deletedKeys reads a page of the keys that an undelete would bring back. Its After is the Next of
-// the previous page: the first key that this one looks at.
+// deletedKeys returns a page of the keys that an undelete would bring back. q.After is the Next of
+// the previous page, and is inclusive.
 func (p historyReader) deletedKeys(q *metapb.DeletedQuery) (*metapb.DiffAnswer, error) {
 	b, h, err := p.bucketByID(q.BucketId, q.Bucket)
 	a := new(metapb.DiffAnswer)
@@ -22,7 +22,7 @@ func (p historyReader) deletedKeys(q *metapb.DeletedQuery) (*metapb.DiffAnswer, 
 				w.seek(string(prefixEnd([]byte(folder))))
 				continue
 			}
-			if w.key != w.pastKey { // keys without a history need no look
+			if w.key != w.pastKey { // skip the keys that have no history
 				w.seek(w.pastKey)
 			}
 			if n++; n > walkKeysMax || len(a.Changes) == limit {
@@ -46,8 +46,8 @@ func (p historyReader) deletedKeys(q *metapb.DeletedQuery) (*metapb.DiffAnswer, 
 	})
 }
 
-// deletion returns the change that has left the key without an object, if that is not before a
-// stamp. Otherwise it returns nil.
+// deletion returns the change that deleted the object of the walk's current key. It returns nil if
+// the key has an object, or was deleted before the stamp from.
 func (w *keyWalk) deletion(from []byte) (c *metapb.Change, err error) {
 	if w.hasObject() {
 		return nil, nil

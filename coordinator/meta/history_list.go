@@ -15,19 +15,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// walkKeysMax bounds the keys that one query of the past looks at. Tests lower it.
+// walkKeysMax limits the keys that one query of the history examines. Tests lower it.
 var walkKeysMax = 10000
 
-// keyWalk goes through the keys of a bucket that have a current object or a history, in order.
+// keyWalk iterates, in order, over the keys of a bucket that have a current object or a history.
 type keyWalk struct {
 	bucket        []byte
 	objects, past *kv.Iter
-	pastKey       string // that past is at; empty: it has ended
-	key           string // that the walk is at; empty: it has ended
+	pastKey       string // key at the iterator past; empty at its end
+	key           string // current key of the walk; empty at its end
 	err           error
 }
 
-// walkKeys calls f with a walk through the keys with a prefix, from a key on.
+// walkKeys calls f with a keyWalk over the keys that have the prefix, positioned at the first key
+// at or after from.
 func walkKeys(r kv.Reader, bucket []byte, prefix, from string, f func(*keyWalk) error) (err error) {
 	w := &keyWalk{bucket: bucket}
 	lower := objectKey(bucket, prefix)
@@ -43,7 +44,7 @@ func walkKeys(r kv.Reader, bucket []byte, prefix, from string, f func(*keyWalk) 
 	return cmp.Or(err, errors.Join(w.err, w.objects.Err(), w.past.Err(), w.objects.Close(), w.past.Close()))
 }
 
-// seek goes to the first key that is not before from.
+// seek moves the walk to the first key at or after from.
 func (w *keyWalk) seek(from string) {
 	w.objects.SeekGE(objectKey(w.bucket, from))
 	w.seekPast(appendEscapedOpen(tableKey(tablePast, w.bucket), from))
@@ -57,6 +58,7 @@ func (w *keyWalk) seekPast(to []byte) {
 	}
 }
 
+// updateKey sets the walk's current key to the lower of the keys of its two iterators.
 func (w *keyWalk) updateKey() {
 	if w.key = w.pastKey; w.objects.Valid() && (w.key == "" || string(w.objects.Key()[objectKeyAt:]) < w.key) {
 		w.key = string(w.objects.Key()[objectKeyAt:])
@@ -77,7 +79,7 @@ func (w *keyWalk) next() {
 	w.updateKey()
 }
 
-// current returns the current object of the key, or nil.
+// current returns the current object of the walk's key, or nil.
 func (w *keyWalk) current() (*metapb.ObjectRow, error) {
 	if !w.hasObject() {
 		return nil, nil
@@ -90,7 +92,8 @@ func (w *keyWalk) current() (*metapb.ObjectRow, error) {
 	return row, decodeRow(v, row)
 }
 
-// eachPastRow calls f for the key's PastRows of a kind from a stamp on, until f returns false.
+// eachPastRow calls f for each PastRow of the walk's key that has the given kind and a stamp at or
+// after from, oldest first, until f returns false.
 func (w *keyWalk) eachPastRow(kind byte, from []byte, f func(at []byte, row *metapb.PastRow) bool) error {
 	if w.pastKey != w.key {
 		return nil
@@ -109,8 +112,8 @@ func (w *keyWalk) eachPastRow(kind byte, from []byte, f func(at []byte, row *met
 	return nil
 }
 
-// objectAt returns the object of the key as of a stamp, or nil, and the PastRow that has replaced
-// it.
+// objectAt returns the object that the walk's key had as of a stamp, or nil. If that object is no
+// longer current, past is the PastRow that holds it.
 func (w *keyWalk) objectAt(stamp []byte) (row *metapb.ObjectRow, past *metapb.PastRow, err error) {
 	err = w.eachPastRow(pastCurrent, stamp, func(_ []byte, first *metapb.PastRow) bool {
 		past = first
@@ -125,8 +128,8 @@ func (w *keyWalk) objectAt(stamp []byte) (row *metapb.ObjectRow, past *metapb.Pa
 	return row, past, nil
 }
 
-// listAlias reads a page of the listing of an alias. If it has looked at many keys before the page
-// is full, it says where to resume.
+// listAlias returns a page of the object listing of an alias. If it examines walkKeysMax keys
+// before the page is full, it sets Resume to the key at which the caller must continue.
 func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswer, error) {
 	if q.Reverse || q.End != "" {
 		return nil, refuse(errs.Invalid, "an alias is listed in ascending order, and without an end")
@@ -152,7 +155,7 @@ func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*meta
 				w.next()
 			case common != nil:
 				p.add(common, nil)
-				w.seek(string(prefixEnd(common))) // keys are UTF-8, so there is an end
+				w.seek(string(prefixEnd(common))) // never nil, because UTF-8 has no byte 0xFF
 			default:
 				value, err := marshal.Marshal(forAlias(row))
 				if err != nil {
@@ -171,8 +174,8 @@ func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*meta
 	return r, err
 }
 
-// sameObject reports whether two rows, which may be nil, differ only in their version, time, lock
-// and storage class, and in where their bytes are.
+// sameObject reports whether two object rows, which may be nil, look the same to a client. It
+// ignores their version, times, lock, checksum and storage class, and where their data is stored.
 func sameObject(a, b *metapb.ObjectRow) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -188,7 +191,7 @@ func sameObject(a, b *metapb.ObjectRow) bool {
 	return a.Size == b.Size && bytes.Equal(a.Etag, b.Etag) && proto.Equal(seen(a), seen(b))
 }
 
-// changeOf describes how a key gets from one object to another. One of them may be nil.
+// changeOf describes the change of a key from one object to another. Either from or to may be nil.
 func changeOf(key string, from, to *metapb.ObjectRow) *metapb.Change {
 	switch {
 	case from == nil:
@@ -199,10 +202,10 @@ func changeOf(key string, from, to *metapb.ObjectRow) *metapb.Change {
 	return &metapb.Change{Key: key, Kind: object.ChangeModified, Size: to.Size}
 }
 
-// changesMax bounds the changes in one answer.
+// changesMax limits the changes in one answer to a query of the history.
 const changesMax = 1000
 
-// diff reads a page of the keys that differ between two moments of a bucket.
+// diff returns a page of the keys that differ between two moments of a bucket.
 func (p historyReader) diff(q *metapb.DiffQuery) (*metapb.DiffAnswer, error) {
 	from, err := p.findReadable(q.Bucket, q.From)
 	if err != nil {

@@ -13,14 +13,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// historyReader reads the past, for a query or a command. It does not see a command's own changes.
+// historyReader reads the soft delete histories of buckets, for a query or a command. It does not
+// see a command's pending changes.
 type historyReader struct {
 	r         kv.Reader
 	c         *metapb.ClusterRow
-	now       []byte // the stamp after all changes that r has
-	restoring bool   // a restore job runs
-	nowMs     int64  // the time of the last command; 0: unknown
-	// trustsTimes is set for the commands below object.LevelRecovery; see boundTime.
+	now       []byte // the stamp that follows all changes in r
+	restoring bool   // a restore job is running
+	nowMs     int64  // time of the last command, or 0 if unknown
+	// trustsTimes turns off the correction of stored times in boundTime. It is set for commands below
+	// object.LevelRecovery.
 	trustsTimes bool
 }
 
@@ -41,22 +43,24 @@ func (v *view) history() (historyReader, error) {
 	return p, err
 }
 
-// incarnation is a bucket, which may be deleted, and a moment of it.
+// incarnation is one of the buckets that have had a name, together with a moment at which to show
+// it. The bucket may be deleted.
 type incarnation struct {
-	b        *metapb.BucketRow
-	h        *metapb.HistoryRow // empty if it has none
-	at       *metapb.Moment
+	b  *metapb.BucketRow
+	h  *metapb.HistoryRow // empty if the bucket has no HistoryRow
+	at *metapb.Moment
+	// the moment is a snapshot
 	snapshot bool
 
-	// Set by dated.
+	// floor and createdMs limit the moments that can be shown. withTimeBounds sets them.
 	floor     *metapb.Moment
 	createdMs int64
 }
 
 func (i incarnation) deleted() bool { return i.h.Deleted != nil }
 
-// incarnations returns the buckets that have or had a name, in the order of their deletion. One
-// that exists is last.
+// incarnations returns the buckets that have or had a name, in the order of their deletion. The
+// existing bucket, if any, is last.
 func (p historyReader) incarnations(name string) (all []incarnation, err error) {
 	err = scanTable(p.r, deletedPrefix(name), func(k, _ []byte) (bool, error) {
 		h := new(metapb.HistoryRow)
@@ -80,7 +84,8 @@ func (p historyReader) incarnations(name string) (all []incarnation, err error) 
 	return all, err
 }
 
-// bucketByID finds a bucket, which may be deleted.
+// bucketByID returns the rows of the bucket with the given ID, which may be deleted. name is needed
+// for a bucket that has no HistoryRow.
 func (p historyReader) bucketByID(id []byte, name string) (*metapb.BucketRow, *metapb.HistoryRow, error) {
 	b, h := new(metapb.BucketRow), &metapb.HistoryRow{Name: name}
 	if _, err := load(p.r, historyKey(id), h); err != nil || h.Deleted != nil {
@@ -92,8 +97,9 @@ func (p historyReader) bucketByID(id []byte, name string) (*metapb.BucketRow, *m
 	return b, h, nil
 }
 
-// find resolves a moment, and chooses the bucket that had the name then, or else the newest. The
-// empty moment is the floor. If only the moment is missing, the error comes with the newest bucket.
+// find parses a moment, and returns the bucket that had the name at that moment, or else the newest
+// bucket with the name. An empty moment means the floor of the history. If the moment is invalid or
+// unknown, find returns the newest bucket together with the error.
 func (p historyReader) find(name, moment string) (incarnation, error) {
 	all, err := p.incarnations(name)
 	if err != nil {
@@ -130,7 +136,8 @@ func (p historyReader) find(name, moment string) (incarnation, error) {
 	case stampBefore(p.now, m.Stamp) || !bytes.Equal(m.Stamp[commandLen:], []byte{0, 0}):
 		return newest, refuse(errs.NoSuchBucket, "%s is not a moment of this store", moment)
 	}
-	// A restored bucket also counts as existing while it was deleted, when a younger one had its name.
+	// Try the youngest bucket first. A restored bucket also counts as existing during the time when it
+	// was deleted, and a younger bucket may have had its name then.
 	slices.SortFunc(all, func(a, b incarnation) int { return bytes.Compare(b.b.Id, a.b.Id) })
 	for _, i := range all {
 		i.at = at
@@ -142,8 +149,9 @@ func (p historyReader) find(name, moment string) (incarnation, error) {
 	return newest, nil
 }
 
-// lastWithObjects returns the last of the buckets of a name. It passes over those that were deleted
-// and keep nothing, such as one that an application created in place of a deleted one.
+// lastWithObjects returns the last of the buckets that had one name. It skips deleted buckets with
+// an empty history in favor of an earlier one of the same owner. An application may have created
+// such a bucket in place of the one that is to be restored.
 func (p historyReader) lastWithObjects(all []incarnation) (incarnation, error) {
 	last := all[len(all)-1]
 	for _, i := range slices.Backward(all) {
@@ -158,13 +166,14 @@ func (p historyReader) lastWithObjects(all []incarnation) (incarnation, error) {
 	return last, nil
 }
 
-// existed reports whether the bucket was there at the moment.
+// existed reports whether the bucket existed at the moment i.at.
 func (i incarnation) existed() bool {
 	created := stampBefore(createdAt(i.b), i.at.Stamp) && (i.at.TimeMs == 0 || i.createdMs < i.at.TimeMs)
 	return i.snapshot || created && !(i.deleted() && stampBefore(i.h.DeletedAt.Stamp, i.at.Stamp))
 }
 
-// whyNotKept explains why a bucket can't be shown as of its moment. It is empty if it can.
+// whyNotKept explains why a bucket cannot be shown as of the moment i.at. It returns "" if the
+// bucket can be shown.
 func (p historyReader) whyNotKept(i incarnation) string {
 	switch {
 	case i.snapshot:
@@ -179,12 +188,14 @@ func (p historyReader) whyNotKept(i incarnation) string {
 	return ""
 }
 
-// oldestMs returns the first whole second that a bucket can be shown as of.
+// oldestMs returns the earliest whole second, in Unix milliseconds, as of which the bucket can be
+// shown.
 func (i incarnation) oldestMs() int64 {
 	return (max(i.floor.TimeMs, i.createdMs+1) + msPerSecond - 1) / msPerSecond * msPerSecond
 }
 
-// findReadable is find for a moment that can be shown; otherwise errs.NoSuchBucket.
+// findReadable is like find, but refuses with errs.NoSuchBucket if the bucket cannot be shown as of
+// the moment.
 func (p historyReader) findReadable(name, moment string) (incarnation, error) {
 	i, err := p.find(name, moment)
 	if err != nil {
@@ -196,8 +207,9 @@ func (p historyReader) findReadable(name, moment string) (incarnation, error) {
 	return i, nil
 }
 
-// alias returns the row of the bucket that an alias shows, with the alias and its moment. If the
-// moment is not kept, the row says why: the gateway authorizes the caller before it passes that on.
+// alias returns the row of the bucket that an alias shows, with Alias and At set. If the moment is
+// not kept, the reason is in the row's NotKept instead of an error, so that the gateway can
+// authorize the caller before it reveals the reason.
 func (p historyReader) alias(alias string) (*metapb.BucketRow, error) {
 	name, moment, ok := object.CutAlias(alias)
 	if !ok {
@@ -216,7 +228,7 @@ func (p historyReader) alias(alias string) (*metapb.BucketRow, error) {
 	return i.b, nil
 }
 
-// objectAt returns the current object of a key as of a stamp, or nil.
+// objectAt returns the object that was current for a key as of the stamp at, or nil.
 func objectAt(r kv.Reader, bucket []byte, key string, at []byte) (row *metapb.ObjectRow, err error) {
 	past := new(metapb.PastRow)
 	err = scan(r, pastKey(bucket, key, pastCurrent, at), pastKey(bucket, key, pastVersion, nil), func(_, v []byte) (bool, error) {
@@ -232,8 +244,7 @@ func objectAt(r kv.Reader, bucket []byte, key string, at []byte) (row *metapb.Ob
 	return row, nil
 }
 
-// aliasObject reads a key of an alias. Old ACLs grant nothing, and locks and times to live have no
-// history.
+// aliasObject returns the object of a key as an alias shows it, or nil.
 func aliasObject(r kv.Reader, b *metapb.BucketRow, key, version string) (*metapb.ObjectRow, error) {
 	if version != "" {
 		return nil, refuse(errs.Invalid, "an alias has no versions: read the key without a version id")
@@ -242,6 +253,8 @@ func aliasObject(r kv.Reader, b *metapb.BucketRow, key, version string) (*metapb
 	return forAlias(row), err
 }
 
+// forAlias clears the fields of o that an alias does not show. Past ACLs must grant nothing, and
+// locks and times to live have no history.
 func forAlias(o *metapb.ObjectRow) *metapb.ObjectRow {
 	if o != nil {
 		o.Acl, o.Lock, o.LockClockMs, o.LockAheadMs, o.ExpiresMs = nil, nil, 0, 0, 0
@@ -249,7 +262,7 @@ func forAlias(o *metapb.ObjectRow) *metapb.ObjectRow {
 	return o
 }
 
-// aliasSource reads the source of a copy from an alias.
+// aliasSource returns the source object of a copy from an alias.
 func (t *txn) aliasSource(s *metapb.Source) (*metapb.ObjectRow, error) {
 	b, err := t.history().alias(s.Bucket.Alias)
 	switch {
@@ -267,7 +280,8 @@ func (t *txn) aliasSource(s *metapb.Source) (*metapb.ObjectRow, error) {
 	return row, err
 }
 
-// moment answers what is known of a moment, whether it is kept or not.
+// moment answers a MomentQuery. It describes the moment and the bucket even if the history does not
+// reach back that far.
 func (p historyReader) moment(q *metapb.MomentQuery) (*metapb.MomentAnswer, error) {
 	i, err := p.find(q.Bucket, q.Moment)
 	if err != nil {

@@ -8,10 +8,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// purgeKeys drops a page of the PastRows of some keys, and leaves the floor of the history where it
-// is: earlier moments then show the bucket as if those objects had never existed. A row stays if a
-// snapshot shows it, or if its version still exists, which would otherwise seem to be newer than it
-// is.
+// purgeKeys drops a page of the PastRows of the keys that op selects. The floor of the history does
+// not change, so earlier moments then show the bucket as if those objects had never existed.
+//
+// A row stays if a snapshot shows it. It also stays if its version still exists, because that
+// version would otherwise seem newer than it is.
 func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
 	b, _, err := t.history().bucketByID(op.BucketId, op.Bucket)
 	if err != nil {
@@ -62,7 +63,8 @@ func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
 	return err
 }
 
-// sweptKey returns the key of the last object that was trimmed, if the row still has it.
+// sweptKey returns the object key in h.Swept, which is that of the last trimmed row. It returns ""
+// if h.Swept has no object key.
 func sweptKey(h *metapb.HistoryRow) string {
 	if len(h.Swept) <= versionLen+1 || h.Swept[versionLen] == pastSetting {
 		return ""
@@ -71,8 +73,9 @@ func sweptKey(h *metapb.HistoryRow) string {
 	return key
 }
 
-// forgetSweptKey moves the place at which trimming continues back to the beginning of its
-// operation, or to the last row of that which a snapshot holds. The same rows follow it.
+// forgetSweptKey removes the name of a purged key from the position at which trimming continues. It
+// moves the position back to the start of the same operation, or to just after the last row of that
+// operation that a snapshot holds. Trimming still continues with the same row.
 func (t *txn) forgetSweptKey(bucket []byte) error {
 	h := new(metapb.HistoryRow)
 	if _, err := t.load(historyKey(bucket), h); err != nil || sweptKey(h) == "" {
@@ -99,8 +102,8 @@ func (t *txn) versionExists(b *metapb.BucketRow, key string, version []byte) (bo
 	return hasVersion(t, b.Id, key, version, cur, s)
 }
 
-// markAfterPurge notes in the current object of a key that it may have replaced a purged one, so
-// that no restore takes the key for a new one and deletes it.
+// markAfterPurge notes in the current object of a key that it may have replaced a purged object, so
+// that a restore does not mistake the key for a new one and delete it.
 func (t *txn) markAfterPurge(b *metapb.BucketRow, key string) error {
 	cur, err := t.current(b.Id, key)
 	if err != nil || cur == nil || cur.AfterPurge {

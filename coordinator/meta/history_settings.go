@@ -10,10 +10,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// snapshotsMax bounds the snapshots of a bucket: trimming reads them all.
+// snapshotsMax limits the snapshots of a bucket, because trimming reads them all.
 const snapshotsMax = 1000
 
-// existingBucket finds a bucket for a command of an operator, who names no revision.
+// existingBucket returns the row of the named bucket for an operator's command, which has no bucket
+// ID or revision to check. It refuses with errs.NoSuchBucket if there is no such bucket.
 func (t *txn) existingBucket(name string) (*metapb.BucketRow, error) {
 	b, err := t.bucketNamed(name)
 	if err == nil && b == nil {
@@ -22,12 +23,14 @@ func (t *txn) existingBucket(name string) (*metapb.BucketRow, error) {
 	return b, err
 }
 
+// storeBucket writes the row of a bucket, and has the commit evict it from the cache.
 func (t *txn) storeBucket(b *metapb.BucketRow) error {
 	t.buckets = append(t.buckets, b.Name)
 	return t.store(bucketKey(b.Name), b)
 }
 
-// setSoftDelete sets a period. A history begins when its period does.
+// setSoftDelete sets the soft delete period of a bucket, or the store's default. A history begins
+// at the moment when soft delete is turned on.
 func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 	if float64(op.GetKeepS()) > object.KeepMax.Seconds() || op.Bucket == "" && op.KeepS == nil {
 		return refuse(errs.Invalid, "a soft delete period is off, or at most %d days", object.KeepMaxDays)
@@ -52,7 +55,9 @@ func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 	return cmp.Or(t.changeHistoryPolicy(old, b), t.storeSetting(old, b, object.SettingSoftDelete))
 }
 
-// changeHistoryPolicy stores a bucket whose period or snapshots have changed.
+// changeHistoryPolicy stores a bucket whose soft delete period or snapshots have changed. It
+// records the floor of the history, which is the current moment if the bucket kept no history
+// before.
 func (t *txn) changeHistoryPolicy(old, b *metapb.BucketRow) error {
 	err := t.changeHistory(old, func(h *metapb.HistoryRow) {
 		h.Floor = floorOf(t.m.cluster, old, h)
@@ -63,7 +68,9 @@ func (t *txn) changeHistoryPolicy(old, b *metapb.BucketRow) error {
 	return cmp.Or(err, t.storeBucket(b))
 }
 
-// purgeHistory makes all earlier moments unreadable at once, except for snapshots.
+// purgeHistory raises the floor of one bucket's history, or of all, to the current moment. Earlier
+// moments, except for snapshots, become unreadable immediately, and trimming drops their rows
+// later. With a prefix, it calls purgeKeys instead.
 func (t *txn) purgeHistory(op *metapb.PurgeHistory, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -83,7 +90,8 @@ func (t *txn) purgeHistory(op *metapb.PurgeHistory, res *metapb.Result) error {
 	return t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.currentMoment() })
 }
 
-// setSnapshot names a moment or removes that name, in constant time: trimming does the rest.
+// setSnapshot creates or removes a snapshot in constant time. Trimming later keeps or drops the
+// rows that the snapshot shows.
 func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 	old, err := t.existingBucket(op.Bucket)
 	if err != nil {

@@ -10,14 +10,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// historyPage bounds the names, and the buckets of one name, in the answer to a HistoryQuery. Tests
-// lower it.
+// historyPage limits the bucket names in the answer to a HistoryQuery, and also the buckets of one
+// name. Tests lower it.
 var historyPage = 500
 
-// conflictsAnswerBytesMax bounds the bytes of the keys that the jobs in one answer name.
+// conflictsAnswerBytesMax limits the total size of the conflicting keys that the restore jobs in
+// one answer list.
 const conflictsAnswerBytesMax = 1 << 20
 
-// describe answers what buckets keep.
+// describe answers a HistoryQuery with the soft delete state of a page of buckets.
 func (p historyReader) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
 	if q.Older != nil {
 		older, err := p.countOlder(q.Older)
@@ -41,7 +42,8 @@ func (p historyReader) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, 
 	return a, nil
 }
 
-// selectBuckets returns a page of the buckets of a query, and the position of the next page.
+// selectBuckets returns a page of the buckets that q selects, and the position of the next page,
+// which is nil on the last page.
 func (p historyReader) selectBuckets(q *metapb.HistoryQuery) (all []incarnation, next []byte, err error) {
 	if q.KeptOnly {
 		from := append(historyKey(q.After), 0)
@@ -72,7 +74,8 @@ func (p historyReader) selectBuckets(q *metapb.HistoryQuery) (all []incarnation,
 	return all, nil, nil
 }
 
-// namesAfter returns the first historyPage names after one that a bucket has, or a deleted one had.
+// namesAfter returns up to historyPage names of existing or deleted buckets that sort after the
+// given name.
 func (p historyReader) namesAfter(after string) ([]string, error) {
 	var live, deleted []string
 	err := scan(p.r, bucketKey(after+"\x00"), []byte{tableBuckets + 1}, func(k, _ []byte) (bool, error) {
@@ -136,7 +139,7 @@ func (p historyReader) describeBucket(i incarnation, nowMs int64) (*metapb.Bucke
 	})
 }
 
-// countOlder counts a page of the objects that trimming up to a time would drop.
+// countOlder counts, one page at a time, the objects that trimming up to q.BeforeMs would drop.
 func (p historyReader) countOlder(q *metapb.OlderQuery) (*metapb.OlderAnswer, error) {
 	a, h, table := new(metapb.OlderAnswer), new(metapb.HistoryRow), tableKey(tablePastOrder, q.BucketId)
 	_, err := load(p.r, historyKey(q.BucketId), h)
@@ -164,7 +167,7 @@ func (p historyReader) countOlder(q *metapb.OlderQuery) (*metapb.OlderAnswer, er
 	})
 }
 
-// answerHistory answers the queries about the past.
+// answerHistory answers the queries about histories, moments and restore jobs.
 func (v *view) answerHistory(q *metapb.Query, a *metapb.Answer) error {
 	p, err := v.history()
 	if err != nil {
@@ -197,7 +200,7 @@ func (v *view) answerHistory(q *metapb.Query, a *metapb.Answer) error {
 	return err
 }
 
-// restores returns the jobs with some ids, or all.
+// restores returns the restore jobs with the given IDs, or all jobs if ids is empty.
 func (p historyReader) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
 	a, size, asked := new(metapb.RestoresAnswer), 0, map[string]bool{}
 	for _, id := range ids {
@@ -211,7 +214,7 @@ func (p historyReader) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
 			size += len(key)
 		}
 		if size > conflictsAnswerBytesMax {
-			job.Conflicts = nil // they are still counted
+			job.Conflicts = nil // Counts.Conflicts still has their number
 		}
 		a.Jobs = append(a.Jobs, job)
 	})

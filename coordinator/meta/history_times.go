@@ -10,8 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Table T turns times into stamps. It has a row for each second in which a history changed, with
-// the stamp of that second's first such command. Seconds and stamps both ascend.
+// tableTimes maps times to stamps. It has a row for each second in which a history changed, with
+// the stamp of the first such command in that second. Seconds and stamps both ascend.
 
 func timeKey(ms int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableTimes}, uint64(max(0, ms/msPerSecond)))
@@ -19,9 +19,11 @@ func timeKey(ms int64) []byte {
 
 var timesEnd = []byte{tableTimes + 1}
 
-// noteTime comes after a command that changed a history. Rows of later seconds were written by a
-// clock that was ahead; their changes count for this second. If it is this command's clock that is
-// known to be wrong, they stay, and its change counts for the last of them.
+// noteTime updates tableTimes after a command that changed a history.
+//
+// Rows of later seconds were written by a clock that was ahead. noteTime removes them, so that
+// their changes count for this second. If this command's own clock is known to be behind, those
+// rows stay, and its change counts for the last of them.
 func (t *txn) noteTime() error {
 	second := t.now() / msPerSecond
 	if t.m.notedSecond == second || t.usesHolds() && t.c.TimeMs < t.m.cluster.SureMs && second < t.m.lastSecond.Load() {
@@ -49,17 +51,19 @@ func (t *txn) noteTime() error {
 	return t.b.Set(key, first)
 }
 
-// correctsTime reports whether table T has rows from a clock that was ahead. Any command corrects
-// them, so that their changes are not taken for part of the next change, which may be much later.
+// correctsTime reports whether tableTimes has rows from a clock that was ahead, which this command
+// must correct. Any command does that, so that their changes are not attributed to the time of the
+// next change of a history, which may be much later.
 func (t *txn) correctsTime() bool {
 	return t.m.cluster.GetLevel() >= object.LevelRecovery && t.now()/msPerSecond < t.m.lastSecond.Load()
 }
 
-// LastChangeMs returns the beginning of the last second in which a history changed, or 0. For
-// concurrent use.
+// LastChangeMs returns the start of the last second in which a history changed, in Unix
+// milliseconds, or 0. It is safe for concurrent use.
 func (m *Machine) LastChangeMs() int64 { return m.lastSecond.Load() * msPerSecond }
 
-// timeBefore returns the last row of table T before a key. Without one, the stamp is nil.
+// timeBefore returns the last row of tableTimes before key. The stamp is nil if there is no such
+// row.
 func timeBefore(r kv.Reader, key []byte) (second int64, stamp []byte, err error) {
 	it, err := r.Iter([]byte{tableTimes}, key)
 	if err != nil {
@@ -73,7 +77,8 @@ func timeBefore(r kv.Reader, key []byte) (second int64, stamp []byte, err error)
 	return second, stamp, cmp.Or(err, it.Close())
 }
 
-// stampAt returns the stamp of the first change in or after the second of a time, or else now.
+// stampAt returns the stamp of the first recorded change in or after the second that contains ms.
+// If there is none, it returns now.
 func stampAt(r kv.Reader, ms int64, now []byte) ([]byte, error) {
 	err := scan(r, timeKey(ms), timesEnd, func(_, v []byte) (bool, error) {
 		now = bytes.Clone(v)
@@ -82,8 +87,9 @@ func stampAt(r kv.Reader, ms int64, now []byte) ([]byte, error) {
 	return now, err
 }
 
-// firstTimeOf returns the first second whose moment is not before a stamp, in milliseconds: the one
-// after the last row of table T with an earlier stamp, or 0 if there is no such row.
+// firstTimeOf returns the first second, in Unix milliseconds, whose moment is not before stamp.
+// That is the second after the last row of tableTimes with an earlier stamp, or 0 if there is no
+// such row.
 func (p historyReader) firstTimeOf(stamp []byte) (int64, error) {
 	last, _, err := timeBefore(p.r, timesEnd)
 	low, high := int64(0), last+1
@@ -99,9 +105,12 @@ func (p historyReader) firstTimeOf(stamp []byte) (int64, error) {
 	return low * msPerSecond, err
 }
 
-// boundTime returns the time of a moment before which a bucket cannot be shown: its floor, or its
-// creation. The stored time is from a clock that was ahead if it is still in the future, or if a
-// later change has an earlier time. Then only the stamp counts, as far back as the period goes.
+// boundTime checks the stored time ms of a bucket's floor or creation, before which the bucket
+// cannot be shown, and returns the time to use instead.
+//
+// The stored time is wrong, because the clock was ahead, if it is still in the future or if a later
+// change has an earlier time. The result is then derived from the stamp, but goes back no further
+// than the soft delete period.
 func (p historyReader) boundTime(b *metapb.BucketRow, stamp []byte, ms int64) (_ int64, wrong bool, err error) {
 	if p.trustsTimes || ms == 0 {
 		return ms, false, nil
@@ -117,7 +126,7 @@ func (p historyReader) boundTime(b *metapb.BucketRow, stamp []byte, ms int64) (_
 	return min(ms, max(first, nowMs-int64(periodOf(p.c, b))*msPerSecond)), true, err
 }
 
-// withTimeBounds returns a bucket with the times that limit its history.
+// withTimeBounds returns i with floor and createdMs set, corrected for clocks that were ahead.
 func (p historyReader) withTimeBounds(i incarnation) (_ incarnation, err error) {
 	i.floor = floorOf(p.c, i.b, i.h)
 	if i.floor.TimeMs, _, err = p.boundTime(i.b, i.floor.Stamp, i.floor.TimeMs); err != nil {
@@ -126,13 +135,13 @@ func (p historyReader) withTimeBounds(i incarnation) (_ incarnation, err error) 
 	created, wrong, err := p.boundTime(i.b, createdAt(i.b), i.b.CreatedMs)
 	i.createdMs = created
 	if wrong {
-		i.createdMs-- // a moment shows what was created before it
+		i.createdMs-- // a moment shows only what was created before it
 	}
 	return i, err
 }
 
-// changeTime returns the time of the change at a stamp. That is the one that its row has, unless
-// table T was corrected since.
+// changeTime returns the time of the change with the stamp at. That is ms, the time in the change's
+// row, unless tableTimes was corrected since.
 func (p historyReader) changeTime(at []byte, ms int64) (int64, error) {
 	from, err := stampAt(p.r, ms, p.now)
 	to, errTo := stampAt(p.r, ms+msPerSecond, p.now)

@@ -9,18 +9,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Limits of one TrimHistory.
+// Limits of one TrimHistory command.
 const (
 	trimRowsMax  = 1000
-	trimBytesMax = 8 << 20 // of the rows that it reads
+	trimBytesMax = 8 << 20 // total size of the rows that the command reads
 )
 
-// trimHistory drops the oldest PastRows of a bucket, and raises its floor above them. What a
-// snapshot shows is spared.
+// trimHistory drops the oldest history rows of a bucket, and raises the floor of its history above
+// them. Rows that a snapshot shows stay, and are marked as spared. Without a bucket ID, it
+// continues the recount of an upgraded store and trims tableTimes instead.
 func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	out := new(metapb.TrimResult)
 	res.Value = &metapb.Result_Trimmed{Trimmed: out}
-	// The bodies come first, so that the caller learns what earlier trims have freed.
+	// Count the waiting bodies first, so that the result includes the space that earlier trims have
+	// freed.
 	t.slicesLeft = countSlicesTrim
 	waiting, err := t.countBodies()
 	out.More = waiting
@@ -99,21 +101,23 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	return t.store(historyKey(b.Id), h)
 }
 
-// noteFreed sets how many bytes have stopped counting as kept in this command.
+// noteFreed sets in out the bytes that have stopped counting as kept during this command.
 func (t *txn) noteFreed(out *metapb.TrimResult) {
 	out.Bytes = uint64(int64(t.charged.Volumes) - t.stats.keptBytes)
 	out.MetadataBytes = uint64(int64(t.charged.Metadata) - t.stats.keptMetadataBytes)
 }
 
-// momentAfter returns the first moment that shows the command with a stamp and a time.
+// momentAfter returns the first moment that shows the effects of the command with the stamp at and
+// the time ms.
 func momentAfter(at []byte, ms int64) *metapb.Moment {
 	next := make([]byte, versionLen)
 	copy(next, prefixEnd(at[:commandLen]))
 	return &metapb.Moment{Stamp: next, TimeMs: (ms/msPerSecond + 1) * msPerSecond}
 }
 
-// trimEnd returns the stamp before which the rows of a bucket may be dropped: those from before a
-// time, unless a restore job needs them, and all that are below the floor.
+// trimEnd returns the stamp before which the history rows of a bucket may be dropped. Those are all
+// rows below the floor, and the rows from before beforeMs that no running restore job needs. If
+// forSpace is set, restore jobs are ignored.
 func (p historyReader) trimEnd(b *metapb.BucketRow, h *metapb.HistoryRow, beforeMs int64, forSpace bool) ([]byte, error) {
 	end, err := stampAt(p.r, beforeMs, p.now)
 	if periodOf(p.c, b) == 0 {
@@ -129,8 +133,8 @@ func (p historyReader) trimEnd(b *metapb.BucketRow, h *metapb.HistoryRow, before
 	return latestMoment(&metapb.Moment{Stamp: end}, floorOf(p.c, b, h)).Stamp, err
 }
 
-// trimRow drops or spares the PastRow at a place in the order. It returns the time of the change
-// and the size of the row.
+// trimRow drops the PastRow with the given orderKey, or marks it as spared if a snapshot shows it.
+// It returns the time of the change and the size of the row.
 func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (int64, int, error) {
 	at, kind, key := splitOrderKey(order[1+bucketIDLen:])
 	row, rowKey := new(metapb.PastRow), pastKey(b.Id, key, kind, at)
@@ -154,18 +158,20 @@ func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.Sna
 	return row.TimeMs, size, t.changeReference(row.Was, from, noRef)
 }
 
-// inSnapshot reports whether one of the snapshots, which are sorted, shows a PastRow of a kind that
-// was replaced at a stamp.
+// inSnapshot reports whether a snapshot shows the object in row, which was replaced at the stamp
+// at. snapshots must be sorted oldest first.
 func inSnapshot(snapshots []*metapb.SnapshotRow, row *metapb.PastRow, kind byte, at []byte) bool {
-	// The first snapshot after the row came shows it, if the row was still there.
+	// The first snapshot after the object became current shows it, unless the object had been replaced
+	// by then.
 	i, _ := slices.BinarySearchFunc(snapshots, append(bytes.Clone(sinceOf(row.Was)), 0), func(s *metapb.SnapshotRow, since []byte) int {
 		return bytes.Compare(s.At.Stamp, since)
 	})
 	return kind == pastCurrent && i < len(snapshots) && !stampBefore(at, snapshots[i].At.Stamp)
 }
 
-// countSpared adds bytes that only snapshots hold to the sums that quotas bound, or takes them out.
-// The sums of a bucket that was deleted meanwhile no longer have them.
+// countSpared adds size, which may be negative, to the bytes that only snapshots hold, which count
+// toward quotas. The bucket's total never falls below 0, because it was reset if the bucket was
+// deleted and recreated in between.
 func (t *txn) countSpared(b *metapb.BucketRow, size int64) error {
 	t.stats.snapshotBytes += size
 	u, err := t.usage(bucketUsageKey(b.Id), false)
@@ -184,7 +190,8 @@ func (t *txn) sumSnapshots(b *metapb.BucketRow, u *metapb.UsageRow, bytes int64)
 	return err
 }
 
-// trimTimes forgets the stamps of the seconds before a time, so no view can name those any more.
+// trimTimes removes the rows of tableTimes before a time, and raises the floor of all histories so
+// that no moment can name those seconds.
 func (t *txn) trimTimes(beforeMs int64) error {
 	some := false
 	err := scan(t.b, []byte{tableTimes}, timeKey(beforeMs), func(_, _ []byte) (bool, error) {

@@ -12,9 +12,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The leader decides what writes push out of the histories. It needs two things for that which are
-// in no row, and so are the same at every format level: which buckets were written to, and below
-// object.LevelRecovery, how much the histories really hold.
+// When space is short, the leader trims histories to make room for new writes. This file provides
+// two inputs for that decision. Neither is stored in a row, so neither depends on the format level.
+// One is how much was written to each bucket. The other, below object.LevelRecovery, is how much
+// data the histories really hold.
 
 // Space is a number of bytes on volumes and in the metadata.
 type Space struct{ Volumes, Metadata uint64 }
@@ -30,27 +31,28 @@ func (s *Space) add(bytes uint64, inline bool) {
 // Plus returns the sum of two amounts.
 func (s Space) Plus(o Space) Space { return Space{s.Volumes + o.Volumes, s.Metadata + o.Metadata} }
 
-// Min returns the smaller amount of each kind.
+// Min returns the smaller of s and o, separately for volumes and for metadata.
 func (s Space) Min(o Space) Space {
 	return Space{min(s.Volumes, o.Volumes), min(s.Metadata, o.Metadata)}
 }
 
-// Minus returns by how much s exceeds o.
+// Minus returns by how much s exceeds o. Neither field falls below 0.
 func (s Space) Minus(o Space) Space {
 	o = o.Min(s)
 	return Space{s.Volumes - o.Volumes, s.Metadata - o.Metadata}
 }
 
-// Writer is a bucket that clients have written to.
+// Writer identifies a bucket that clients have written to, and its owner.
 type Writer struct{ BucketID, Owner string }
 
 // Writes is how much clients have written to each bucket.
 type Writes map[Writer]Space
 
-// writersMax bounds Writes, which nobody takes on a follower.
+// writersMax limits the size of Writes, because a follower never calls TakeWrites to empty it.
 const writersMax = 4096
 
-// Add counts a write. Beyond writersMax buckets, it counts for the zero Writer.
+// Add counts a write to a bucket. Once w has writersMax buckets, writes to further buckets count
+// for the zero Writer.
 func (w Writes) Add(by Writer, s Space) {
 	if _, known := w[by]; !known && len(w) >= writersMax {
 		by = Writer{}
@@ -58,14 +60,14 @@ func (w Writes) Add(by Writer, s Space) {
 	w[by] = w[by].Plus(s)
 }
 
-// recentWrites are the writes since the last call of TakeWrites.
+// recentWrites holds the writes since the last call of TakeWrites.
 type recentWrites struct {
 	mu  sync.Mutex
 	all Writes
 }
 
-// TakeWrites returns what clients have written since the last call, while any history had a row.
-// For concurrent use.
+// TakeWrites returns how much clients have written since the last call. Only writes that were made
+// while some history was not empty are counted. It is safe for concurrent use.
 func (m *Machine) TakeWrites() Writes {
 	m.writes.mu.Lock()
 	defer m.writes.mu.Unlock()
@@ -74,32 +76,36 @@ func (m *Machine) TakeWrites() Writes {
 	return all
 }
 
-// noteWriter notes that a client's command adds something to a bucket.
+// noteWriter records that a client's command writes to bucket b, for TakeWrites.
 func (t *txn) noteWriter(b *metapb.BucketRow) {
 	if t.canPushOutHistory() {
 		t.writer = b
 	}
 }
 
-// noteWrittenRow is noteWriter for a new version. It counts a little less than its PastRow will
-// take.
+// noteWrittenRow calls noteWriter, and counts the size of a new version's row. The estimate is a
+// little less than its PastRow will take.
 func (t *txn) noteWrittenRow(b *metapb.BucketRow, key string, o *metapb.ObjectRow) {
 	t.noteWriter(b)
 	if t.writer == nil {
 		return
 	}
 	size := len(o.Version) + len(o.Etag) + len(o.Owner)
-	if o.Attributes != nil || len(o.Tags) > 0 || o.Acl != nil { // only these make a row large
+	// Only attributes, tags and an ACL make a row large enough to be worth measuring.
+	if o.Attributes != nil || len(o.Tags) > 0 || o.Acl != nil {
 		size = proto.Size(o)
 	}
 	t.written.Metadata += uint64(pastRowBytes + 2*len(key) + size)
 	if o.Inline && len(o.InlineOf) == 0 {
-		t.written.add(o.Size, !o.Staged) // the mover's command has no writer
+		// Staged bytes count for the volumes already, because the mover's command is not counted as a
+		// write.
+		t.written.add(o.Size, !o.Staged)
 	}
 }
 
-// noteWrites adds a committed command to the recent writes. An overwrite counts at least what it
-// has added to the metadata of the history, so that a flood of them pushes out its own rows.
+// noteWrites adds a committed command to the recent writes. An overwrite counts at least the
+// metadata that it added to the history, so that a flood of overwrites pushes out its own history
+// rows.
 func (m *Machine) noteWrites(t *txn) {
 	if t.writer == nil {
 		return
@@ -112,9 +118,10 @@ func (m *Machine) noteWrites(t *txn) {
 	m.writes.all.Add(Writer{string(t.writer.Id), t.writer.Owner}, s)
 }
 
-// Overcount returns by how much the stored sum of kept bytes on volumes exceeds the bytes that only
-// histories hold. Below object.LevelRecovery, that sum has the size of each row that shares data.
-// It reads at most so many rows, and takes the others for unshared. For concurrent use.
+// Overcount returns by how much the stored total of kept bytes on volumes exceeds the bytes that
+// only histories reference. Below object.LevelRecovery, that total counts shared data once for each
+// row. Overcount reads about the given number of rows at most, and assumes that the rest share no
+// data. It is safe for concurrent use.
 func (m *Machine) Overcount(rows int) (uint64, error) {
 	const op = "meta.Overcount"
 	s, err := m.db.Newest()
@@ -126,10 +133,12 @@ func (m *Machine) Overcount(rows int) (uint64, error) {
 	return c.stored - min(c.stored, c.exact), errs.Wrap(op, cmp.Or(err, s.Close()))
 }
 
+// overcount holds the state of Machine.Overcount.
 type overcount struct {
-	r             kv.Reader
-	rowsLeft      int
-	seen          map[string]uint64 // references from histories, by the key of a shared run or body
+	r        kv.Reader
+	rowsLeft int
+	// seen counts the references from histories, by the row key of a run or body.
+	seen          map[string]uint64
 	stored, exact uint64
 }
 
@@ -142,7 +151,7 @@ func (c *overcount) row(_, value []byte) (more bool, err error) {
 		c.stored += row.Was.Size
 	}
 	switch run := object.RunOf(row.Was); {
-	case row.Spared: // trimming cannot free its data
+	case row.Spared: // trimming cannot free data that a snapshot holds
 	case run != nil:
 		err = c.run(run.Base)
 	case len(row.Was.BodyId) > 0:
@@ -152,7 +161,8 @@ func (c *overcount) row(_, value []byte) (more bool, err error) {
 	return c.rowsLeft > 0, err
 }
 
-// isLastReference counts a reference from a history, and reports whether all references are such.
+// isLastReference counts one reference from a history to the run or body with the given row key. It
+// reports whether all of its references have now been found in histories.
 func (c *overcount) isLastReference(key []byte, references uint64) bool {
 	if c.seen[string(key)]++; c.seen[string(key)] < references {
 		return false

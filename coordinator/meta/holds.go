@@ -9,31 +9,32 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Copies, versions and rows of histories share data. From object.LevelRecovery on, the row that
-// counts the references to a run, a body or inline bytes also lists those that come from histories:
-// its holds. Data is charged once, to the sums of one history, and only while it has no other
-// reference. Every change of a reference compares the charge before and after, so the order in
-// which references come and go does not matter.
+// Copies, versions and history rows share data. From object.LevelRecovery on, the row that counts
+// the references to a run, a body or inline bytes also lists the references from histories, which
+// are called holds. The data is charged to the usage of one history, and only while it has no live
+// reference (M10). Every change of a reference compares the charge before and after, so the order
+// in which references are added and dropped does not matter.
 //
-// The bytes of a body are those of the runs of its parts, which other bodies and objects may share.
-// So a body passes its charge on: its parts hold their runs as the body is held. That can be too
-// much work for one command, and then continues in later ones (M6); see countBody.
+// The data of a body is in the runs of its parts, which other bodies and objects may share. A body
+// therefore passes its charge on: its parts reference their runs with the kind of reference that
+// the body is charged to. Updating all parts can be too much work for one command, and then
+// continues in later commands (M6); see countBody.
 
-// refKind says what a reference comes from. The values are stored in metapb.Hold.
+// refKind is the kind of row that holds a reference. The values are stored in metapb.Hold.
 type refKind uint32
 
 const (
 	refLive     refKind = iota // a version, a part of an open upload, or a PastRow that is not Held
-	refSpared                  // a PastRow that stays only for a snapshot
-	refKept                    // a PastRow within its period
-	refReleased                // a part of a body that a history has dropped, until it is released
-	refNone                    // no reference; it is never stored
+	refSpared                  // a PastRow that is kept only for a snapshot
+	refKept                    // a PastRow within the soft delete period
+	refReleased                // an unreleased part of a body that a history dropped
+	refNone                    // no reference; never stored
 )
 
-// ref is a reference to data, or the charge for that data.
+// ref describes a reference to data. It also names the usage total that the data is charged to.
 type ref struct {
 	kind   refKind
-	bucket string // the id of the bucket with the history; empty if it is not recorded
+	bucket string // ID of the history's bucket; empty if not recorded
 }
 
 var liveRef, noRef = ref{kind: refLive}, ref{kind: refNone}
@@ -59,18 +60,20 @@ func pastRef(bucket []byte, row *metapb.PastRow) ref {
 	return ref{refKept, string(bucket)}
 }
 
-// holdsMax bounds the size of a row whose data is in the histories of many buckets. The references
-// of further buckets are counted without their ids, and so only in the sums of the store.
+// holdsMax limits the holds in the row of data that is in the histories of many buckets. References
+// from further buckets are counted without a bucket ID, and so only in the totals of the store.
 const holdsMax = 64
 
-// references are the counts in the row of a run, a body or inline bytes.
+// references points to the reference count and the holds in the row of a run, a body or inline
+// bytes.
 type references struct {
 	total *uint64
 	holds *[]*metapb.Hold
 }
 
-// charge returns the reference that the data counts for. A snapshot goes before a period, because
-// trimming cannot free what it holds. Among buckets, it is the one that got its reference last.
+// charge returns the reference that the data is charged to. That is liveRef if any reference is
+// live. Otherwise a snapshot takes precedence over a soft delete period, because trimming cannot
+// free the data of a snapshot. Among buckets, the one that added a reference last is charged.
 func (r references) charge() ref {
 	held, charged := uint64(0), noRef
 	for _, h := range *r.holds {
@@ -89,7 +92,8 @@ func (r references) index(of ref) int {
 	return slices.IndexFunc(*r.holds, func(h *metapb.Hold) bool { return refOfHold(h) == of })
 }
 
-// change replaces one reference by another. Either can be noRef.
+// change replaces the reference from with the reference to. Either can be noRef, to add or drop a
+// reference.
 func (r references) change(from, to ref) error {
 	if from != noRef {
 		*r.total--
@@ -124,7 +128,8 @@ func (r references) change(from, to ref) error {
 	return nil
 }
 
-// changeAndCharge changes a reference to data of a size, and moves its charge accordingly.
+// changeAndCharge replaces a reference to data of the given size. If that changes which reference
+// the data is charged to, it moves the size between the usage totals.
 func (t *txn) changeAndCharge(r references, from, to ref, size uint64, inline bool) error {
 	was := r.charge()
 	if err := r.change(from, to); err != nil {
@@ -140,8 +145,8 @@ func (t *txn) changeAndCharge(r references, from, to ref, size uint64, inline bo
 	return cmp.Or(t.charge(was, -int64(size), inline), t.charge(now, int64(size), inline))
 }
 
-// charge adds bytes, which may be negative, to the sums that a reference counts for. The bucket may
-// be gone by the time the parts of a body are counted.
+// charge adds bytes, which may be negative, to the usage totals that r stands for. The bucket of r
+// may no longer exist, because the parts of a body can be counted in later commands.
 func (t *txn) charge(r ref, bytes int64, inline bool) error {
 	switch r.kind {
 	case refKept:
@@ -166,7 +171,8 @@ func (t *txn) charge(r ref, bytes int64, inline bool) error {
 	return nil
 }
 
-// bucketWithHistory returns the row of a bucket that has a HistoryRow, or nil if it is deleted.
+// bucketWithHistory returns the row of the bucket with the given ID. It returns nil if the bucket
+// is deleted or has no HistoryRow.
 func (t *txn) bucketWithHistory(id []byte) (*metapb.BucketRow, error) {
 	h, b := new(metapb.HistoryRow), new(metapb.BucketRow)
 	if found, err := t.load(historyKey(id), h); err != nil || !found || h.Deleted != nil {
@@ -176,16 +182,18 @@ func (t *txn) bucketWithHistory(id []byte) (*metapb.BucketRow, error) {
 	return b, err
 }
 
-// Limits of the slices of parts that one command counts. Only TrimHistory can count any part.
+// Limits of the slices whose references one command updates; see countBody. Only the limit of
+// TrimHistory is large enough for every possible part.
 const (
 	countSlicesClient = 128
 	countSlicesTrim   = slicesMax
 )
 
-// countSlicesMax is the limit for the commands of clients. Tests lower it.
+// countSlicesMax limits the slices whose references a client's command updates. Tests lower it.
 var countSlicesMax = countSlicesClient
 
-// recountKey is the key of the row that says where the recount of the PastRows continues.
+// recountKey is the key of the row that stores where the recount of the PastRows continues; see
+// startRecount.
 var recountKey = []byte{tableUncounted}
 
 func uncountedKey(body []byte) []byte { return tableKey(tableUncounted, body) }
@@ -198,8 +206,9 @@ func partRef(body *metapb.BodyRow, number uint32) ref {
 	return refOfHold(body.PartsHold)
 }
 
-// countBody makes the parts of a body hold their runs as the body is held, as far as the command
-// may go, and stores the row. A body that it cannot finish waits in tableUncounted.
+// countBody updates the references from a body's parts to their runs, so that they match the
+// reference that the body is charged to, and stores the body's row. If the command's limit of
+// slices runs out, the body waits in tableUncounted for a later TrimHistory.
 func (t *txn) countBody(id []byte, row *metapb.BodyRow) error {
 	waited := row.NextPart > 0
 	for {
@@ -226,7 +235,8 @@ func (t *txn) countBody(id []byte, row *metapb.BodyRow) error {
 	return t.store(bodyKey(id), row)
 }
 
-// setUncounted adds a body to tableUncounted, or removes it.
+// setUncounted adds a body to tableUncounted or removes it, given whether the body was in the table
+// and whether it is to be.
 func (t *txn) setUncounted(body []byte, was, is bool) {
 	switch {
 	case is && !was:
@@ -238,8 +248,8 @@ func (t *txn) setUncounted(body []byte, was, is bool) {
 	}
 }
 
-// countParts changes the references of the parts from row.NextPart on, and reports whether it has
-// reached the end.
+// countParts updates the references of a body's parts, beginning with row.NextPart, and reports
+// whether it has reached the last part.
 func (t *txn) countParts(id []byte, row *metapb.BodyRow) (done bool, err error) {
 	if t.slicesLeft == 0 {
 		return false, nil
@@ -260,7 +270,8 @@ func (t *txn) countParts(id []byte, row *metapb.BodyRow) (done bool, err error) 
 	return done, err
 }
 
-// countBodies continues with the bodies that wait, and reports whether any is left.
+// countBodies continues countBody for the bodies in tableUncounted, and reports whether any is
+// still unfinished.
 func (t *txn) countBodies() (more bool, err error) {
 	if t.m.stats.Uncounted == 0 {
 		return false, nil
@@ -277,8 +288,9 @@ func (t *txn) countBodies() (more bool, err error) {
 	return more, err
 }
 
-// startRecount is for the command that raises a store to object.LevelRecovery. Each of its PastRows
-// counts its own size until recount has given it a hold, so the sums are consistent all along.
+// startRecount schedules the conversion of all PastRows to holds, when a store is raised to
+// object.LevelRecovery. Each PastRow keeps counting its own size until recount converts it, so the
+// usage totals are consistent throughout.
 func (t *txn) startRecount() {
 	if t.m.stats.KeptRows > 0 || t.m.stats.SnapshotBytes > 0 {
 		t.put(recountKey, []byte{tablePast})
@@ -286,7 +298,7 @@ func (t *txn) startRecount() {
 	}
 }
 
-// recount gives holds to the next PastRows of an upgraded store.
+// recount converts up to limit further PastRows of an upgraded store to holds.
 func (t *txn) recount(limit uint32) error {
 	from, found, err := t.Get(nil, recountKey)
 	if err != nil || !found {
@@ -329,5 +341,6 @@ func (t *txn) recountRow(rowKey, value []byte) error {
 	return t.putPast(b, key, rowKey, row, liveRef)
 }
 
-// usesHolds reports whether new PastRows get holds.
+// usesHolds reports whether the store is at object.LevelRecovery or above, where new PastRows get
+// holds.
 func (t *txn) usesHolds() bool { return t.m.cluster.Level >= object.LevelRecovery }

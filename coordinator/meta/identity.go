@@ -11,17 +11,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of identities.
+// Limits of identities.
 const (
 	identityIDMax    = 256
 	identityNameMax  = 512
-	identityBytesMax = 512 << 10 // of a row
-	identityRowsMax  = 300       // of one change
+	identityBytesMax = 512 << 10 // size of one row
+	identityRowsMax  = 300       // rows that one command changes
 )
 
-// changeIdentity stores what a gateway has made of identities and keys. What may be done to whom,
-// and what a policy means, is the gateway's to know: here the change is only held against what
-// the gateway has read.
+// changeIdentity stores the changes that a gateway has made to the identities and access keys of an
+// account. Authorization and the meaning of policies are left to the gateway. The state machine
+// checks the form of the rows, and that the account has not changed since the gateway read it.
 func (t *txn) changeIdentity(op *metapb.ChangeIdentity, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -64,11 +64,13 @@ func (t *txn) changeIdentity(op *metapb.ChangeIdentity, res *metapb.Result) erro
 	return t.setCluster(cluster)
 }
 
-// identityChange is one change of an account's identities.
+// identityChange holds the state of one ChangeIdentity command.
 type identityChange struct {
-	t            *txn
-	account      string
-	rulesChanged map[string]bool // whose rules are others: callers', or those of the whole account
+	t       *txn
+	account string
+	// rulesChanged has the IDs of the callers whose permissions have changed. The account's ID stands
+	// for all of its callers.
+	rulesChanged map[string]bool
 }
 
 func (c *identityChange) apply(op *metapb.ChangeIdentity) error {
@@ -95,9 +97,9 @@ func (c *identityChange) apply(op *metapb.ChangeIdentity) error {
 	return nil
 }
 
-// noteRulesChanged says that a row is another. Users and roles are callers; groups, policies and
-// providers may count for all in the account, but for who belongs to them: that is in the rows of
-// those, too.
+// noteRulesChanged records whose permissions a changed or removed row affects. The row of a user or
+// role affects only that caller. Any other row may affect the whole account, unless only its
+// members have changed, because the members' own rows change too.
 func (c *identityChange) noteRulesChanged(row, old *metapb.IdentityRow) {
 	if old != nil && row.Kind != object.KindUser && row.Kind != object.KindRole {
 		same := proto.CloneOf(old)
@@ -162,7 +164,8 @@ func (c *identityChange) put(row *metapb.IdentityRow) error {
 	return c.t.store(identityKey(row.Id), row)
 }
 
-// loadIdentity is the row that there is; nil: none.
+// loadIdentity returns the stored row of an identity, or nil if there is none. It refuses an
+// identity of another account.
 func (c *identityChange) loadIdentity(id string) (*metapb.IdentityRow, error) {
 	row := new(metapb.IdentityRow)
 	found, err := c.t.load(identityKey(id), row)
@@ -193,8 +196,8 @@ func (c *identityChange) remove(id string) error {
 	return c.t.indexMemberships(id, row, nil)
 }
 
-// endAccount refuses to remove an account that has a bucket, which may be a moment old: nobody
-// could do anything with it any more.
+// endAccount prepares the removal of an account. It refuses if the account owns a bucket, which may
+// have been created after the gateway checked, because nobody could access that bucket afterward.
 func (c *identityChange) endAccount(id string) error {
 	err := scanTable(c.t.b, []byte{tableBuckets}, func(_, value []byte) (bool, error) {
 		b := new(metapb.BucketRow)
@@ -260,7 +263,8 @@ func (c *identityChange) removeKey(key string) error {
 	return nil
 }
 
-// staleCaller says whether the rules by which a gateway decided for a caller are others by now.
+// staleCaller reports whether a caller's permissions have changed since the state by which the
+// gateway authorized the request.
 func staleCaller(r getter, c *metapb.ClusterRow, caller *metapb.CallerRef) (bool, error) {
 	if caller == nil || c.GetIdentityIndex() <= caller.Seen {
 		return false, nil
@@ -284,7 +288,8 @@ func identityKey(id string) []byte   { return namedKey(tableIdentities, nil, id)
 func accessKeyKey(key string) []byte { return namedKey(tableAccessKeys, nil, key) }
 func changedKey(id string) []byte    { return namedKey(tableChanged, nil, id) }
 
-// identityNameKey is where the id of an identity stands by its name. Accounts are of no account.
+// identityNameKey returns the key of the row that maps an identity's name to its ID. The names of
+// accounts are global, and all other names are scoped to their account.
 func identityNameKey(row *metapb.IdentityRow) []byte {
 	account := row.Account
 	if row.Kind == object.KindAccount {

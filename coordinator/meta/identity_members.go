@@ -9,11 +9,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The row of a user, group or role names its groups and managed policies. The members of a group or
-// policy are the reverse of that. Below level 10 gateways write them as a list in the row of the
-// group or policy, so each new member rewrites the whole list. From level 10 on Apply keeps one row
-// for each membership. A list that was stored earlier is never changed again: an id in it counts as
-// long as that member's row still names the group or policy.
+// The row of a user, group or role lists its groups and managed policies. The members of a group or
+// policy are the reverse of that relation. Below level 10, gateways write them as a list in the row
+// of the group or policy, so each new member rewrites the whole list. From level 10 on, Apply keeps
+// one row for each membership. A list that was stored earlier is never changed again, and an ID in
+// it counts only while that member's row still lists the group or policy.
 
 // membershipsMax bounds the groups and policies of one identity, and so the rows that Apply writes
 // for it. Gateways allow 100 groups and 20 policies.
@@ -21,15 +21,15 @@ const membershipsMax = 128
 
 func indexesMembers(c *metapb.ClusterRow) bool { return c.GetLevel() >= object.LevelLimits }
 
-// memberships are the ids of the groups and of the account's policies that a row names. Policies
-// that all accounts have are named by their ARN, and have no members. row may be nil.
+// memberships returns the IDs of the groups and of the account's own policies that row lists. It
+// omits built-in policies, which are named by ARN and have no member rows. row may be nil.
 func memberships(row *metapb.IdentityRow) []string {
 	all := slices.Concat(row.GetGroups(), row.GetAttached())
 	return slices.DeleteFunc(all, func(id string) bool { return strings.HasPrefix(id, "arn:") })
 }
 
 // indexMemberships stores the memberships that an identity gains and removes those that it loses.
-// old is nil for a new identity, row is nil for one that is removed.
+// old is nil for a new identity, and row is nil for one that is removed.
 func (t *txn) indexMemberships(id string, old, row *metapb.IdentityRow) error {
 	if !indexesMembers(t.m.cluster) {
 		return nil
@@ -66,7 +66,7 @@ func (v *view) fillMembers(row *metapb.IdentityRow, limit int) error {
 	if err != nil {
 		return err
 	}
-	indexed := row.Members // sorted, as keys are
+	indexed := row.Members // sorted, because they come from row keys
 	for _, id := range listed {
 		if len(row.Members) == limit {
 			break

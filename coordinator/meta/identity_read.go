@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// caller reads all that decides what the holder of a key, or a user or role, may do.
+// caller returns all rows that determine the permissions of an access key, a user or a role.
 func (v *view) caller(q *metapb.CallerQuery) (*metapb.CallerAnswer, error) {
 	a, id := new(metapb.CallerAnswer), q.Id
 	if q.AccessKey != "" {
@@ -33,7 +33,7 @@ func (v *view) caller(q *metapb.CallerQuery) (*metapb.CallerAnswer, error) {
 			return a, err
 		}
 		if group != nil {
-			group.Members = nil // they decide nothing, and may be many
+			group.Members = nil // irrelevant to authorization, and possibly long
 			a.Groups = append(a.Groups, group)
 			attached = append(attached, group.Attached...)
 		}
@@ -48,7 +48,7 @@ func (v *view) caller(q *metapb.CallerQuery) (*metapb.CallerAnswer, error) {
 		if err != nil {
 			return a, err
 		}
-		if p != nil { // else all accounts have it
+		if p != nil { // built-in policies have no row
 			p.Members = nil
 			a.Policies = append(a.Policies, p)
 		}
@@ -56,7 +56,7 @@ func (v *view) caller(q *metapb.CallerQuery) (*metapb.CallerAnswer, error) {
 	return a, nil
 }
 
-// identity is nil if there is none.
+// identity returns the row of the identity with the given ID, or nil if there is none.
 func (v *view) identity(id string) (*metapb.IdentityRow, error) {
 	row := new(metapb.IdentityRow)
 	found, err := load(v.s, identityKey(id), row)
@@ -76,7 +76,8 @@ func (v *view) identities(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, 
 		return a, err
 	}
 	a.MembersIndexed = true
-	limit := math.MaxInt32 // for gateways that do not know the index
+	// Gateways that do not know the membership index set no limit, and get all members.
+	limit := math.MaxInt32
 	if q.MembersMax != nil {
 		limit = int(min(*q.MembersMax, math.MaxInt32))
 	}
@@ -125,10 +126,10 @@ func (v *view) identityRows(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer
 	return a, nil
 }
 
-// identityPageMax is how many bytes of rows a page has before it ends.
+// identityPageMax is the total size of rows, in bytes, after which a page of identities ends.
 const identityPageMax = 4 << 20
 
-// identityPage reads identities of a kind by name.
+// identityPage adds a page of the identities of one kind to a, sorted by name.
 func (v *view) identityPage(q *metapb.IdentitiesQuery, a *metapb.IdentitiesAnswer) error {
 	all, size := identityNamed(q.Account, q.Kind, ""), 0
 	lower := all

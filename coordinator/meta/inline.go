@@ -7,7 +7,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// verifyInline checks the bytes of a write that go into no volume.
+// verifyInline checks the size and checksum of a write whose data is stored inline, in the
+// metadata.
 func verifyInline(w *metapb.Written, size uint64) error {
 	switch d := object.InlineBytes(w.Inline); {
 	case w.Run != nil || len(w.Shards) > 0 || len(w.Inline.Data) > 0 && len(w.Inline.Sealed) > 0:
@@ -22,8 +23,8 @@ func verifyInline(w *metapb.Written, size uint64) error {
 	return nil
 }
 
-// storeInline writes the bytes of a new version. The first raises the cluster's level, if nobody
-// has.
+// storeInline writes the inline bytes of a new version, and raises the cluster's format level if
+// the command needs a higher one.
 func (t *txn) storeInline(version []byte, d *metapb.InlineRow) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -31,7 +32,8 @@ func (t *txn) storeInline(version []byte, d *metapb.InlineRow) error {
 	return t.store(inlineKey(version), d)
 }
 
-// inlineOf is the version whose InlineRow has the bytes of an object.
+// inlineOf returns the version under which the InlineRow of an object is stored. It differs from
+// the object's version after a rename, and in a primary or standby bucket.
 func inlineOf(o *metapb.ObjectRow) []byte {
 	if len(o.InlineOf) > 0 {
 		return o.InlineOf
@@ -39,8 +41,8 @@ func inlineOf(o *metapb.ObjectRow) []byte {
 	return o.Version
 }
 
-// changeInline replaces a reference to the inline bytes of an object, and reports whether any is
-// left. Bytes with one live reference have no SharedRow.
+// changeInline replaces a reference to the inline bytes of an object, and reports whether any
+// reference is left. Bytes whose only reference is a live one have no SharedRow.
 func (t *txn) changeInline(o *metapb.ObjectRow, from, to ref) (left bool, err error) {
 	if to == noRef && t.m.cluster.Level < object.LevelSoftDelete {
 		return false, nil
@@ -64,7 +66,8 @@ func (t *txn) changeInline(o *metapb.ObjectRow, from, to ref) (left bool, err er
 	return total > 0, nil
 }
 
-// copyInline gives a version the bytes of another: they are few.
+// copyInline duplicates the InlineRow of the version from for the version to. Inline data is small
+// enough to be copied instead of shared.
 func (t *txn) copyInline(to, from []byte) error {
 	bytes := new(metapb.InlineRow)
 	found, err := t.load(inlineKey(from), bytes)
@@ -77,18 +80,19 @@ func (t *txn) copyInline(to, from []byte) error {
 	return t.store(inlineKey(to), bytes)
 }
 
-// inline reads the bytes of a version. No data: there are none.
+// inline returns the InlineRow of a version. The row is empty if it does not exist.
 func (v *view) inline(version []byte) (*metapb.InlineRow, error) {
 	row := new(metapb.InlineRow)
 	_, err := load(v.s, inlineKey(version), row)
 	return row, err
 }
 
-// inlinePageMax bounds the inline bytes that come with a page of a listing; others are
-// asked for by version.
+// inlinePageMax limits the inline bytes that are sent with a page of a listing. The gateway
+// requests the rest by version.
 const inlinePageMax = 1 << 20
 
-// attachInline gives entries of a page their bytes.
+// attachInline adds the bytes of inline objects to the entries of a listing, up to inlinePageMax in
+// total.
 func (v *view) attachInline(entries []*metapb.ListEntry) error {
 	row, left := new(metapb.ObjectRow), inlinePageMax
 	for _, e := range entries {

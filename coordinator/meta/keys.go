@@ -6,72 +6,73 @@ import (
 	"minikv/internal/errs"
 )
 
-// The tables. A key is the table's byte, then what is drawn here; numbers are big endian, so that
-// byte order is their order.
+// The tables of the metadata. A row's key is the table's byte, followed by the fields shown here
+// with their lengths in bytes. Numbers are big-endian, so that they sort in numeric order. A dash
+// stands for an empty value.
 //
-//	names: begin with the bucket's id
-//	 b | name                                        BucketRow     a bucket by its name
-//	 o | bucket id (8) | key                         ObjectRow     current objects, in the order of listings
-//	 v | bucket id (8) | key, escaped | ^version (12) ObjectRow    other versions, newest first
-//	 n | bucket id (8) | key                         StackRow      a delete marker on top; which version is "null"
-//	 u | bucket id (8) | key, escaped | upload id (16) UploadRow   open uploads, by key and then initiation
+//	Buckets and their contents
+//	 b | name                                        BucketRow     buckets by name
+//	 o | bucket id (8) | key                         ObjectRow     current objects, in listing order
+//	 v | bucket id (8) | key, escaped | ^version (12) ObjectRow    noncurrent versions, newest first
+//	 n | bucket id (8) | key                         StackRow      current delete marker; which version is "null"
+//	 u | bucket id (8) | key, escaped | upload id (16) UploadRow   open uploads, by key and then by age
 //	 c | bucket id (8) | name                        ConfigRow     documents of a bucket
-//	 g | bucket id (8) | key                         -             removed here since the bucket has an origin
+//	 g | bucket id (8) | key                         -             keys deleted while the bucket has an origin
 //
-//	who may do what
+//	Identities and encryption keys
 //	 a | id                                          IdentityRow
-//	 A | account, escaped | kind (1) | name, lower   id            an identity by its name
-//	 G | group or policy, escaped | member id        -             a membership
+//	 A | account, escaped | kind (1) | name, lower   id            identities by name
+//	 G | group or policy, escaped | member id        -             memberships
 //	 k | access key                                  AccessKeyRow
-//	 w | id                                          ChangedRow    when that of an identity last changed
-//	 x | number (4)                                  RingRow       keys that seal secrets
-//	 K | id (16)                                     DataKeyRow    keys that seal objects
-//	 J | master                                      id            the newest of them
+//	 w | id                                          ChangedRow    when an identity's permissions last changed
+//	 x | number (4)                                  RingRow       the key ring, which encrypts secrets
+//	 K | id (16)                                     DataKeyRow    data keys, which encrypt objects
+//	 J | master                                      id            the newest data key of each master key
 //
-//	how much there is
+//	Usage
 //	 U | 'b' | bucket id (8)                         UsageRow
-//	 U | 'a' | account                               UsageRow      the sums of its buckets
+//	 U | 'a' | account                               UsageRow      totals of the account's buckets
 //
-//	all else: begins with its own id, since copies outlive buckets
+//	Object data, under its own IDs because copies can outlive a bucket
 //	 y | body id (16)                                BodyRow
 //	 p | body id (16) | part number (4)              PartRow
 //	 r | run base (16)                               RunRow
-//	 i | version (12)                                InlineRow     the bytes of a small object, by its first version
-//	 W | version (12)                                StagedRow     those that wait to be moved to volumes
-//	 f | last version (12) | first version (12)      MovedRow      where a move has put them
-//	 q | commit index (8) | number in entry (4)      QueueRow      first in, first out
+//	 i | version (12)                                InlineRow     bytes of a small object, by its first version
+//	 W | version (12)                                StagedRow     inline bytes that wait to be moved to volumes
+//	 f | last version (12) | first version (12)      MovedRow      the runs that the mover has put them in
+//	 q | commit index (8) | number in entry (4)      QueueRow      the deletion queue, oldest first
 //	 m | blob id (16) | volume (4)                   MissingRow
-//	 M | pool (4) | shard (4) | volume (4)           MissingCountRow  how many of them
-//	 d | upload id or that of a token (16)           CompletedRow  also of renames
-//	 e | completed, ms (8) | the same id (16)        -             the same by time
+//	 M | pool (4) | shard (4) | volume (4)           MissingCountRow  number of MissingRows
+//	 d | upload id or renameID (16)                  CompletedRow  completed uploads and renames
+//	 e | completed, ms (8) | the same id (16)        -             index of table d by time
 //
-//	what goes by itself
-//	 X | due, ms (8) | version (12)                  DueRow        objects with a time of their own
-//	 L |                                             WalkRow
+//	Expiry and background work
+//	 X | due, ms (8) | version (12)                  DueRow        objects with a time to live; see also pairDueKey
+//	 L |                                             WalkRow       progress of the lifecycle walk
 //	 j | bucket id (8), or zeros | name              WorkerRow     background tasks of gateways
 //
-//	soft delete
-//	 h | bucket id (8) | key, escaped | kind (1) | stamp (12)  PastRow  what was replaced or removed
-//	 Z | bucket id (8) | name, escaped | stamp (12)  PastSettingRow  configuration that was replaced
-//	 O | bucket id (8) | stamp (12) | kind (1) | key -             both, in the order of trimming
+//	Soft delete
+//	 h | bucket id (8) | key, escaped | kind (1) | stamp (12)  PastRow  replaced and removed objects
+//	 Z | bucket id (8) | name, escaped | stamp (12)  PastSettingRow  replaced settings
+//	 O | bucket id (8) | stamp (12) | kind (1) | key -             index of tables h and Z, in trimming order
 //	 H | bucket id (8)                               HistoryRow
-//	 U | 'h' | bucket id (8)                         UsageRow      the sums of its PastRows
+//	 U | 'h' | bucket id (8)                         UsageRow      totals of the bucket's history
 //	 N | bucket id (8) | name                        SnapshotRow
-//	 D | name, escaped | bucket id (8)               -             deleted buckets that are kept
+//	 D | name, escaped | bucket id (8)               -             deleted buckets that can be restored
 //	 I | version (12)                                SharedRow     further references to an InlineRow
-//	 Q | body id (16)                                -             its parts are not yet counted as it is held
+//	 Q | body id (16)                                -             bodies that wait for countBody
 //	 Q |                                             key in h      where the recount of an upgraded store continues
-//	 T | Unix second (8)                             stamp         of the first change in that second
+//	 T | Unix second (8)                             stamp         the first change in that second
 //	 Y | stamp (12)                                  RestoreRow    restore jobs
 //
-//	change feed
+//	Change feeds and replication
 //	 l | bucket id (8)                               FeedRow
 //	 E | bucket id (8) | number (8)                  ChangeRow
-//	 F | bucket id (8) | worker, escaped | 'p' | key, escaped | number (8)  ParkedRow  replication retries it
-//	 F | bucket id (8) | worker, escaped | 's' | key ParkedRow     the last one that was skipped
-//	 z | bucket id (8) | lane (1)                    LaneRow       of a standby
+//	 F | bucket id (8) | worker, escaped | 'p' | key, escaped | number (8)  ParkedRow  changes to retry
+//	 F | bucket id (8) | worker, escaped | 's' | key ParkedRow     the last skipped change of a key
+//	 z | bucket id (8) | lane (1)                    LaneRow       the last request that a standby applied
 //
-//	cluster
+//	Cluster
 //	 C |                                             ClusterRow
 //	 P | pool (4)                                    PoolRow
 //	 V | volume (4)                                  VolumeRow
@@ -79,24 +80,24 @@ import (
 //	 B |                                             RebalanceRow
 //	 s | session id (16)                             SessionRow
 //	 R | session id (16) | sequence (8)              Result
-//	 t |                                             StatsAnswer   counters
-//	 0 |                                             TimelineRow   the current one
-//	 0 | id (8)                                      TimelineRow   those that have ended
+//	 t |                                             StatsAnswer   counters of the whole store
+//	 0 |                                             TimelineRow   the current timeline
+//	 0 | id (8)                                      TimelineRow   ended timelines
 //
-// Byte 0 is kv.LocalByte: rows of the replica's own.
+// Keys that begin with the zero byte, kv.LocalByte, belong to one coordinator and are not
+// replicated.
 const (
-	tableBuckets  = 'b'
-	tableObjects  = 'o'
-	tableVersions = 'v'
-	tableUploads  = 'u'
-	tableConfig   = 'c'
-	tableBodies   = 'y'
-	tableParts    = 'p'
-	tableRuns     = 'r'
-	tableInline   = 'i'
-	tableQueue    = 'q'
-	tableMissing  = 'm'
-	// counts of missing rows
+	tableBuckets       = 'b'
+	tableObjects       = 'o'
+	tableVersions      = 'v'
+	tableUploads       = 'u'
+	tableConfig        = 'c'
+	tableBodies        = 'y'
+	tableParts         = 'p'
+	tableRuns          = 'r'
+	tableInline        = 'i'
+	tableQueue         = 'q'
+	tableMissing       = 'm'
 	tableMissingCounts = 'M'
 	tableRebalance     = 'B'
 	tableCompleted     = 'd'
@@ -141,7 +142,7 @@ const (
 	tableTimelines     = '0'
 )
 
-// Lengths of ids in keys, in bytes.
+// Lengths of the IDs and numbers in keys, in bytes.
 const (
 	bucketIDLen = 8
 	idLen       = 16 // bodies, uploads, runs, sessions, blobs
@@ -150,14 +151,17 @@ const (
 	numberLen   = 4
 )
 
-// Escaped keys end where the next part of a row's key begins, and sort like the keys themselves: a
-// zero byte is written 00 FF, the end 00 01, which sorts before every continuation.
+// An object key that is followed by further fields in a row key is escaped, so that its end can be
+// found and the rows still sort by object key. A zero byte is written as 00 FF. The terminator is
+// 00 01, which sorts before every continuation of the key.
 const (
 	escape     = 0x00
 	escapeZero = 0xFF
 	escapeEnd  = 0x01
 )
 
+// appendEscapedOpen appends an escaped key without the terminator. The result is a prefix of all
+// escaped keys that begin with key.
 func appendEscapedOpen(dst []byte, key string) []byte {
 	for i := 0; i < len(key); i++ {
 		dst = append(dst, key[i])
@@ -172,7 +176,8 @@ func appendEscaped(dst []byte, key string) []byte {
 	return append(appendEscapedOpen(dst, key), escape, escapeEnd)
 }
 
-// cutEscaped splits what follows an escaped key from it.
+// cutEscaped decodes the escaped key at the start of b, and returns it with the bytes that follow
+// it.
 func cutEscaped(b []byte) (key string, rest []byte, err error) {
 	out := make([]byte, 0, len(b))
 	for i := 0; i < len(b); i++ {
@@ -266,7 +271,8 @@ var (
 	rebalanceKey = []byte{tableRebalance}
 )
 
-// prefixEnd is the first key after all that begin with p; nil when there is none.
+// prefixEnd returns the first key that sorts after all keys with the prefix p, or nil if there is
+// no such key.
 func prefixEnd(p []byte) []byte {
 	for i := len(p) - 1; i >= 0; i-- {
 		if p[i] != 0xFF {
@@ -278,8 +284,8 @@ func prefixEnd(p []byte) []byte {
 	return nil
 }
 
-// stamp is the version of what operation op of command cmd of the entry at index made.
-// Later ones are greater.
+// stamp returns the position in the log of operation op of command cmd in the entry at index. Later
+// stamps sort higher. The ID of a version is normally the stamp of the operation that created it.
 //
 //	0              8          10         12
 //	| commit index | command  | operation |

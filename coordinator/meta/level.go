@@ -5,17 +5,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Level is the highest command level that this code applies.
+// Level is the highest format level that this release can apply. Each level adds:
 //
-//	1  everything but what follows
-//	2  SetReplication, SetVolumeWeight, volumes that bring a weight; a shard may have another number of members than its pool asks for
-//	3  small objects whose bytes are in the command (Written.Inline), RaiseLevel
-//	4  documents of buckets, and the revision that writes name since then
-//	5  checksums of MD5, SHA512 and the XXHASHes
-//	6  objects that get another key
+//	1  everything that is not listed below
+//	2  SetReplication, SetVolumeWeight, volumes that register with a weight; shards whose number of members differs from the replication factor
+//	3  inline objects (Written.Inline), RaiseLevel
+//	4  documents of buckets, and the bucket's revision in each write
+//	5  MD5, SHA512 and XXHASH checksums
+//	6  renaming objects
 //	7  ACLs of objects
-//	8  accounts, users, keys and roles; the callers that writes name since then
-//	9  origins of buckets; sealed bytes, and keys for them; objects that their writers own
+//	8  accounts, users, access keys and roles, and the caller in each write
+//	9  origins of buckets; encrypted objects and data keys; objects that their writer owns
 //	10 limits on the work of commands; see docs/format.md
 //	11 workers, staged objects, automatic rebalancing
 //	12 soft delete, snapshots of buckets, restore jobs
@@ -25,18 +25,21 @@ import (
 //	16 histories include the configuration of buckets; purges of single keys; timelines
 const Level = object.LevelSettings
 
-// LevelOf is the level that a command needs: the highest that proto/meta.proto says of a field that
-// is set in it. Who proposes one above the cluster's level makes sure before that every coordinator
-// knows it: one that does not would stop for good (M7). Commands of a higher level raise the
-// cluster's when they are applied.
+// LevelOf returns the format level that a command needs, which is the highest needs_level in
+// proto/meta.proto among the fields that are set.
+//
+// Before proposing a command above the cluster's level, the caller must make sure that every
+// coordinator supports the level, because one that does not would stop permanently (M7). Applying
+// such a command raises the cluster's level.
 func LevelOf(c *metapb.Command) uint32 { return levelOf(c, metapb.SurveyOf(c)) }
 
 func levelOf(c *metapb.Command, s metapb.Survey) uint32 {
 	return max(1, s.Level, c.GetRaiseLevel().GetLevel())
 }
 
-// announceLevel carries out RaiseLevel, and comes with each command that is the first of its level:
-// gateways see in the layout from when on they may send commands of the level.
+// announceLevel raises the cluster's format level to that of the command, if that is higher. It
+// marks the layout as changed, so that gateways learn that they may send commands of the new level.
+// It also implements RaiseLevel.
 func (t *txn) announceLevel() error {
 	if t.m.cluster.Level >= t.c.Level {
 		return nil
@@ -45,7 +48,8 @@ func (t *txn) announceLevel() error {
 	return t.layoutChanged()
 }
 
-// raiseLevel notes that commands of this one's level are in use; the caller stores the row.
+// raiseLevel raises the format level in c to that of the command, and initializes the state that
+// the new level needs. The caller stores c.
 func (t *txn) raiseLevel(c *metapb.ClusterRow) {
 	if c.Level < object.LevelRecovery && t.c.Level >= object.LevelRecovery {
 		t.startRecount()

@@ -15,23 +15,25 @@ import (
 const (
 	// slicesMax bounds the slices of one part, and so the work to reference or release them.
 	slicesMax = 4096
-	// uploadSlicesMax bounds the slices that a Complete moves, about 5 MiB. It is above the sum of
-	// partSlicesMax, so only parts that were copied below object.LevelLimits can exceed it.
+	// uploadSlicesMax bounds the slices that a CompleteUpload rewrites, to about 5 MiB. It is above
+	// the sum of partSlicesMax over all parts, so only parts that were copied below object.LevelLimits
+	// can exceed it.
 	uploadSlicesMax = 1 << 17
 	// batchResultBytesMax bounds the result of a batch, which every coordinator stores as one row.
 	batchResultBytesMax = 6 << 20
-	// batchRowBytesMax bounds the rows that a batch writes: a move, and a new version, write the
-	// whole row of the old object again.
+	// batchRowBytesMax bounds the total size of the rows that a batch writes. A small operation can
+	// write a lot, because a rename or a new version rewrites the whole row of the old object.
 	batchRowBytesMax = 16 << 20
-	// sessionRowsMax bounds the rows of ended sessions that one tick removes.
+	// sessionRowsMax bounds the rows of ended sessions that one TickEpoch removes.
 	sessionRowsMax = 1 << 16
 )
 
-// enforcesLimits reports whether the limits that came with object.LevelLimits apply.
+// enforcesLimits reports whether the limits that object.LevelLimits introduced apply to this
+// command.
 func (t *txn) enforcesLimits() bool { return t.m.cluster.Level >= object.LevelLimits || t.m.trial }
 
-// partSlicesMax returns how many slices a copied part may have. The limit falls with the part's
-// number, which bounds the whole upload without a counter. An object of up to 10,000 parts that is
+// partSlicesMax returns how many slices a copied part may have. The limit falls as the part number
+// rises, which bounds the whole upload without a counter. An object of up to 10,000 parts that is
 // copied in n equal parts needs 10,000/n + 1 slices for each, so it stays within the limit.
 func (t *txn) partSlicesMax(number uint32) int {
 	if !t.enforcesLimits() {
@@ -40,9 +42,9 @@ func (t *txn) partSlicesMax(number uint32) int {
 	return min(slicesMax, 2+object.PartsMax/int(number))
 }
 
-// limitBatch adds the result of an operation to resultBytes, and refuses a batch that has grown too
-// large. Of the headers of an object, a get keeps only the content type. Tags and ACL stay, because
-// the gateway authorizes the read by them.
+// limitBatch adds the size of an operation's result to resultBytes, and refuses a batch that has
+// grown too large. It reduces the headers in the result of a get to the content type. The tags and
+// ACL stay, because the gateway needs them to authorize the read.
 func (t *txn) limitBatch(r *metapb.BatchOpResult, resultBytes *int) error {
 	if !t.enforcesLimits() {
 		return nil
@@ -67,8 +69,9 @@ func errBatchResult() error {
 	return refuse(errs.LimitExceeded, "the objects that the batch gets have more than %d MiB of metadata: split the batch", batchResultBytesMax>>20)
 }
 
-// Weight estimates how many large rows a command can write, whatever its own size. The proposer
-// bounds the sum for an entry, because an entry is applied in memory as a whole.
+// Weight estimates how many large rows a command can write, regardless of the command's own size.
+// The proposer limits the total weight of a log entry, because an entry is applied in memory as a
+// whole.
 func Weight(c *metapb.Command) int {
 	switch op := c.Op.(type) {
 	case *metapb.Command_Batch:
@@ -100,8 +103,9 @@ func NeedsCheck(c *metapb.Command) bool {
 }
 
 // CheckLimits lets the leader of a store below object.LevelLimits enforce the limits before it
-// proposes a command. It runs the command on the current rows and discards the changes. It returns
-// errs.LimitExceeded or nil; every other outcome is left to Apply. For concurrent use.
+// proposes a command. It runs the command on the current rows and discards the changes. The only
+// refusal that it returns is errs.LimitExceeded; all others are left to Apply. It is safe for
+// concurrent use.
 func (m *Machine) CheckLimits(c *metapb.Command) error {
 	const op = "meta.CheckLimits"
 	trial, err := New(m.db)

@@ -10,18 +10,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// First guesses at the bytes of a key and of a row.
+// Estimated sizes of an object's key and row, in bytes.
 const (
 	keyBytesGuess = 64
 	rowBytesGuess = 256
 )
 
+// belowBound reports whether the key a sorts before the upper bound b. A nil bound is unlimited.
 func belowBound(a, b []byte) bool { return b == nil || bytes.Compare(a, b) < 0 }
 
-// listObjects reads a page in one scan that seeks past each common prefix.
+// listObjects returns a page of a bucket's current objects, using one scan that seeks past each
+// common prefix.
 //
-// A marker (after) within a common prefix, or equal to it, has that prefix behind it: all its keys
-// belong to an entry that an earlier page showed.
+// If the marker q.After lies within a common prefix or equals it, the whole prefix is skipped,
+// because an earlier page has listed it.
 func (v *view) listObjects(q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswer, error) {
 	b, err := v.bucketOrAlias(q.Bucket)
 	if err != nil {
@@ -62,7 +64,8 @@ func (v *view) listObjects(q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswe
 	return r, err
 }
 
-// listBounds are the first key a page may show and the first it may not.
+// listBounds returns the range of row keys that a page of a listing may include. The upper bound is
+// exclusive.
 func listBounds(bucket []byte, q *metapb.ListObjectsQuery) (lower, upper []byte) {
 	lower = objectKey(bucket, max(q.Prefix, q.Start))
 	upper = prefixEnd(objectKey(bucket, q.Prefix))
@@ -90,8 +93,8 @@ func listBounds(bucket []byte, q *metapb.ListObjectsQuery) (lower, upper []byte)
 	return lower, upper
 }
 
-// commonPrefix is the part of a key up to and with the first delimiter after the prefix; nil when
-// the key is an entry itself.
+// commonPrefix returns the part of key up to and including the first delimiter after prefix. It
+// returns nil if there is no such delimiter, so that the key is listed by itself.
 func commonPrefix(key []byte, prefix, delimiter string) []byte {
 	if delimiter == "" || len(key) < len(prefix) || string(key[:len(prefix)]) != prefix {
 		return nil
@@ -103,13 +106,16 @@ func commonPrefix(key []byte, prefix, delimiter string) []byte {
 	return key[:len(prefix)+i+len(delimiter)]
 }
 
-// page gathers keys and rows, each kind in one buffer that the entries share.
+// page collects the entries of a listing. To save allocations, all keys share one buffer and all
+// rows another.
 type page struct {
 	limit     int
 	truncated bool
 	keys      strings.Builder
 	rows      []byte
-	ends      [][2]int // of key and of row of each entry; no row: a common prefix
+	// ends has the end offsets of each entry in keys and rows. An entry with an empty row is a common
+	// prefix.
+	ends [][2]int
 }
 
 func newPage(limit int) *page {
@@ -119,7 +125,7 @@ func newPage(limit int) *page {
 	return p
 }
 
-// add says whether there was room.
+// add appends an entry and reports whether there was room. If not, it marks the page as truncated.
 func (p *page) add(key, row []byte) bool {
 	if len(p.ends) == p.limit {
 		p.truncated = true
@@ -131,6 +137,8 @@ func (p *page) add(key, row []byte) bool {
 	return true
 }
 
+// objectKeyAt is the offset of the object's key within a row key, after the table byte and the
+// bucket ID.
 const objectKeyAt = 1 + bucketIDLen
 
 func (p *page) forward(it *kv.Iter, prefix, delimiter string) error {

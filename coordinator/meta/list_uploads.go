@@ -9,8 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// listUploads reads a page of open uploads, by key and then initiation, in one scan that seeks
-// past each common prefix.
+// listUploads returns a page of open uploads, sorted by key and then by initiation. It uses one
+// scan that seeks past each common prefix.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListMultipartUploads.html
 func (v *view) listUploads(q *metapb.ListUploadsQuery) (*metapb.ListUploadsAnswer, error) {

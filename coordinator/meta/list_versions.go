@@ -8,9 +8,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// listVersions reads a page of versions: three scans side by side, of current objects, of delete
-// markers on top and of older versions. A page after a version shows what is older than it, in all
-// three: whoever deletes each page before asking for the next moves older versions to the top.
+// listVersions returns a page of versions by merging three scans: of current objects, current
+// delete markers and noncurrent versions. The version marker applies to all three, because a client
+// that deletes each page before it requests the next makes older versions current.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html
 func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
@@ -31,7 +31,8 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 	if q.Limit == 0 {
 		return a, nil
 	}
-	if b.Versioning == metapb.Versioning_UNVERSIONED { // each key has one version, and that was shown
+	// Each key has only one version, so the previous page has listed all versions of the marker key.
+	if b.Versioning == metapb.Versioning_UNVERSIONED {
 		q.AfterVersion = nil
 	}
 	m := versionMerge{bucket: b.Id, q: q, a: a, limit: int(min(q.Limit, listLimitMax))}
@@ -51,14 +52,16 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 	return a, m.run()
 }
 
-// versionCursor is one of the scans.
+// versionCursor is the position of a version listing in one table.
 type versionCursor struct {
 	table byte
 	it    *kv.Iter
-	ok    bool
-	key   string // of the object
+	// the iterator is at a row
+	ok  bool
+	key string // the object key of that row
 }
 
+// versionMerge merges the cursors of a version listing into one page.
 type versionMerge struct {
 	bucket  []byte
 	q       *metapb.ListVersionsQuery
@@ -67,7 +70,8 @@ type versionMerge struct {
 	cursors []*versionCursor
 }
 
-// keyPrefix is where the rows of a key begin in a table; open: of all keys that begin so.
+// keyPrefix returns the prefix of the rows of an object key in a table. If open is set, the prefix
+// also covers all object keys that begin with key.
 func (m *versionMerge) keyPrefix(table byte, key string, open bool) []byte {
 	if table != tableVersions {
 		return namedKey(table, m.bucket, key)
@@ -86,9 +90,12 @@ func (m *versionMerge) open(s *kv.Newest, table byte) (*versionCursor, error) {
 		switch cp := commonPrefix([]byte(m.q.After), m.q.Prefix, m.q.Delimiter); {
 		case cp != nil:
 			after = prefixEnd(m.keyPrefix(table, string(cp), true))
-		case len(m.q.AfterVersion) > 0 && table == tableVersions: // newer ones may be many, or removed
+		// Seek past the marker version. The newer versions may be many, and the marker version itself may
+		// have been removed.
+		case len(m.q.AfterVersion) > 0 && table == tableVersions:
 			after = append(versionKey(m.bucket, m.q.After, m.q.AfterVersion), 0)
-		case len(m.q.AfterVersion) > 0: // the newest may be an older one by now
+		// Start at the marker key itself, because one of its older versions may have become current.
+		case len(m.q.AfterVersion) > 0:
 		case table == tableVersions:
 			after = prefixEnd(after)
 		default:
@@ -110,7 +117,7 @@ func (m *versionMerge) open(s *kv.Newest, table byte) (*versionCursor, error) {
 	return c, c.decodeKey(len(m.bucket))
 }
 
-// decodeKey takes the object's key from the row's.
+// decodeKey sets c.key to the object key of the row that the iterator is at.
 func (c *versionCursor) decodeKey(bucketLen int) (err error) {
 	if !c.ok {
 		return c.it.Err()
@@ -128,7 +135,9 @@ func (m *versionMerge) run() error {
 	for {
 		var first *versionCursor
 		for _, c := range m.cursors {
-			if c.ok && (first == nil || c.key < first.key) { // of equal ones the newer: objects, markers, versions
+			// For equal keys the first cursor wins, so current objects and delete markers precede noncurrent
+			// versions.
+			if c.ok && (first == nil || c.key < first.key) {
 				first = c
 			}
 		}
@@ -175,7 +184,7 @@ func (m *versionMerge) run() error {
 	}
 }
 
-// add says whether there was room.
+// add appends an entry and reports whether there was room. If not, it marks the page as truncated.
 func (m *versionMerge) add(e *metapb.VersionEntry) bool {
 	if len(m.a.Entries) == m.limit {
 		m.a.Truncated = true

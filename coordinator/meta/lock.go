@@ -8,14 +8,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A version that is locked leaves by no way: each ends in discard, which wants the leave that only
-// permitRemoval gives. Buckets with object lock keep their versions enabled for good, so that what
-// is written replaces nothing.
+// A locked version cannot be removed, because every function that removes a version takes a
+// removalPermit, which only permitRemoval issues. A bucket with object lock keeps versioning
+// enabled permanently, so a write never replaces a version.
 
-// removalPermit lets a version go for good.
+// removalPermit is proof that no object lock prevents the permanent removal of a version.
 type removalPermit struct{ row *metapb.ObjectRow }
 
-// permitRemoval refuses what a lock keeps. bypass opens GOVERNANCE; nothing else is ever opened.
+// permitRemoval refuses to remove a version that has a legal hold or an active retention. bypass
+// overrides only a GOVERNANCE retention.
 func (t *txn) permitRemoval(o *metapb.ObjectRow, bypass bool) (removalPermit, error) {
 	if o.Lock.GetHold() == object.HoldOn || t.retentionActive(effectiveLock(t.m.cluster, o), bypass) {
 		return removalPermit{}, refuse(errs.AccessDenied, "%s", object.Locked)
@@ -23,12 +24,13 @@ func (t *txn) permitRemoval(o *metapb.ObjectRow, bypass bool) (removalPermit, er
 	return removalPermit{o}, nil
 }
 
-// retentionActive says that a retention runs, and is not bypassed.
+// retentionActive reports whether l has a retention that has not ended and is not bypassed.
 func (t *txn) retentionActive(l *metapb.Lock, bypass bool) bool {
 	return l.GetMode() != 0 && l.UntilMs > t.lockTime() && !(bypass && l.Mode == object.Governance)
 }
 
-// checkLock refuses a lock that a version of the bucket can't be given.
+// checkLock refuses a lock that is malformed or already expired, or that is for a bucket without
+// object lock.
 func (t *txn) checkLock(b *metapb.BucketRow, l *metapb.Lock) error {
 	switch {
 	case l == nil:
@@ -42,8 +44,8 @@ func (t *txn) checkLock(b *metapb.BucketRow, l *metapb.Lock) error {
 	return nil
 }
 
-// applyDefaultRetention gives a new object the lock of the bucket, unless it brings a retention of
-// its own. A clock that was set back does not make it end early.
+// applyDefaultRetention gives a new object the bucket's default retention, unless it has a
+// retention of its own. A clock that was set back does not make the retention end early.
 func (t *txn) applyDefaultRetention(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	d := b.Lock
 	if d == nil || row.Lock.GetMode() != 0 || row.DeleteMarker {
@@ -55,8 +57,8 @@ func (t *txn) applyDefaultRetention(b *metapb.BucketRow, row *metapb.ObjectRow) 
 	}
 }
 
-// setLock changes the retention of a version or its legal hold. A retention that runs gets longer;
-// to anything else it must be bypassed.
+// setLock changes the retention or the legal hold of a version. An active retention can only be
+// extended in the same mode, unless it is bypassed.
 func (t *txn) setLock(op *metapb.SetLock, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -82,7 +84,8 @@ func (t *txn) setLock(op *metapb.SetLock, res *metapb.Result) error {
 			if !longer && t.retentionActive(old, op.Bypass) {
 				return refuse(errs.AccessDenied, "%s", object.Locked)
 			}
-			// What accepting the clock would add beyond the new date stays: see effectiveLock.
+			// If accepting the leader's clock would extend the retention beyond the new date, keep that
+			// remainder; see effectiveLock.
 			row.LockAheadMs += l.UntilMs - to.UntilMs
 			if row.LockAheadMs <= 0 || !t.retentionActive(old, op.Bypass) {
 				row.LockClockMs, row.LockAheadMs = 0, 0
@@ -97,7 +100,8 @@ func (t *txn) setLock(op *metapb.SetLock, res *metapb.Result) error {
 	})
 }
 
-// setBucketLock begins object lock in a bucket, for good, and sets what new objects get.
+// setBucketLock permanently enables object lock in a bucket, and sets the default retention of new
+// objects.
 func (t *txn) setBucketLock(op *metapb.SetBucketLock, res *metapb.Result) error {
 	old, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -119,7 +123,8 @@ func (t *txn) setBucketLock(op *metapb.SetBucketLock, res *metapb.Result) error 
 	return t.storeSetting(old, b, object.SettingObjectLock)
 }
 
-// beginLocks comes before a bucket may have locks.
+// beginLocks prepares the cluster for a bucket with object lock. It raises the format level and
+// initializes the trusted time, if necessary.
 func (t *txn) beginLocks() error {
 	if err := t.announceLevel(); err != nil || t.m.cluster.SureMs != 0 {
 		return err

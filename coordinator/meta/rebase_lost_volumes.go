@@ -8,11 +8,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// levelFewerMembers is the level from which on a shard may have fewer members than its pool asks
-// for.
+// levelFewerMembers is the first format level at which a shard may have fewer members than the
+// replication factor of its pool.
 const levelFewerMembers = 2
 
-// removeLost marks volumes that are lost for good as removed, in a cluster that is being restored.
+// removeLost marks permanently lost volumes as removed, in a cluster that is being restored from a
+// backup.
 func removeLost(db *kv.DB, b *kv.Batch, lost []uint32) error {
 	left := 0
 	err := scanTable(db, []byte{tableVolumes}, func(_, v []byte) (bool, error) {
@@ -44,10 +45,13 @@ func removeLost(db *kv.DB, b *kv.Batch, lost []uint32) error {
 	return err
 }
 
-// withoutLost leaves a shard the members that are not lost; it gets others when the cluster serves.
-// No quorum of the former ones is asked: nobody of the old cluster can write to the restored one. A
-// move ends where it was, and what joined is kept like volumes that left, for it may have what only
-// lost ones had besides. A shard without any such member stays as it is: nothing of it can be read.
+// withoutLost removes the lost volumes from a shard of a cluster that is being restored. The shard
+// gets new members once the cluster runs. No quorum of the former members is needed, because no
+// process of the old cluster can write to the restored one.
+//
+// A move in progress is canceled. Its joining volumes are kept as leaving ones, because they may
+// have blobs that otherwise only lost volumes had. A shard that has lost all members stays
+// unchanged, and cannot be read.
 func withoutLost(row *metapb.ShardRow, lost []uint32, epoch uint64) {
 	gone := func(v uint32) bool { return slices.Contains(lost, v) }
 	members := slices.DeleteFunc(slices.Clone(row.Members), gone)
