@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// source resolves what a copy reads: the version it names, refused when it is not the
-// one the gateway read.
+// source returns the source object of a copy. It refuses if the object is no longer the one that
+// the gateway read, or if a condition on it is false.
 func (t *txn) source(s *metapb.Source) (*metapb.ObjectRow, error) {
 	row, err := t.sourceObject(s)
 	if err != nil {
@@ -35,8 +35,9 @@ func (t *txn) sourceObject(s *metapb.Source) (*metapb.ObjectRow, error) {
 	return t.object(b, s.Key, s.Version)
 }
 
-// object finds a version of a key: errs.NoSuchKey, errs.NoSuchVersion,
-// errs.DeleteMarker for a named marker.
+// object returns a version of a key, or its current object if version is empty. It refuses with
+// errs.NoSuchKey or errs.NoSuchVersion if there is none, and with errs.DeleteMarker if version
+// names a delete marker.
 func (t *txn) object(b *metapb.BucketRow, key, version string) (*metapb.ObjectRow, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -56,8 +57,8 @@ func (t *txn) object(b *metapb.BucketRow, key, version string) (*metapb.ObjectRo
 	return row, nil
 }
 
-// slicesOf are the pieces of runs that hold length bytes of an object from offset on;
-// errs.LimitExceeded when they are more than most.
+// slicesOf returns the slices of runs that hold length bytes of an object, beginning at offset. It
+// refuses with errs.LimitExceeded if that takes more than most slices.
 func (t *txn) slicesOf(o *metapb.ObjectRow, offset, length uint64, most int) ([]*metapb.Slice, error) {
 	if offset > o.Size || length > o.Size-offset {
 		return nil, refuse(errs.Invalid, "the range ends past the source's %d bytes", o.Size)
@@ -94,7 +95,9 @@ func (t *txn) slicesOf(o *metapb.ObjectRow, offset, length uint64, most int) ([]
 	return out, err
 }
 
-// checkUnchanged refuses a command that was allowed by what its object was then.
+// checkUnchanged refuses a command that was authorized by an object's owner, ACL or tags if those,
+// or its version, have changed since. seen is the object.Seen digest from that time, or empty to
+// skip the check.
 func (t *txn) checkUnchanged(seen []byte, row *metapb.ObjectRow) error {
 	if len(seen) == 0 {
 		return nil

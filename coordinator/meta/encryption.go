@@ -8,17 +8,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of what is told of a seal, in bytes.
+// Limits of encryption settings and data keys, in bytes unless noted.
 const (
 	sealTextMax = 4 << 10
 	sealSaltLen = 16
 	dataKeyMax  = 4 << 10
-	dataKeysMax = 1000 // of one query
+	dataKeysMax = 1000 // data keys in one query
 )
 
-// checkSeal checks that bytes are sealed as their object says, by a key that there is: a gateway
-// that outlived a restore may have others, and one of an older program sends parts of sealed
-// uploads as they are. w may be nil: no bytes.
+// checkSeal checks that the data of a write is encrypted as the object's Seal says, and with a data
+// key that exists. A gateway that outlived a restore may use a key that the store has lost, and a
+// gateway of an older release sends the parts of encrypted uploads unencrypted. w is nil if there
+// is no data.
 func (t *txn) checkSeal(s *metapb.Seal, w *metapb.Written) error {
 	if s != nil && (s.Kind < object.SealedByStore || s.Kind > object.SealedByCustomer ||
 		len(s.Master)+len(s.Context)+len(s.Customer) > sealTextMax || s.Kind == object.SealedByCustomer != (len(s.Customer) > 0)) {
@@ -50,8 +51,8 @@ func (t *txn) checkSeal(s *metapb.Seal, w *metapb.Written) error {
 	return err
 }
 
-// putDataKey stores a key that seals objects from now on. Keys stay for good: each may have
-// objects.
+// putDataKey stores a data key, and makes it the one that encrypts new objects under its master
+// key. Data keys are never removed, because any of them may still have objects.
 func (t *txn) putDataKey(op *metapb.PutDataKey) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -79,7 +80,8 @@ func (t *txn) putDataKey(op *metapb.PutDataKey) error {
 	})
 }
 
-// checkRingKey refuses what a key of the ring has sealed that is gone.
+// checkRingKey refuses if the key ring has no key with the given number. The number 0 means that no
+// key of the ring was used.
 func (t *txn) checkRingKey(number uint32) error {
 	if number == 0 {
 		return nil
@@ -91,7 +93,8 @@ func (t *txn) checkRingKey(number uint32) error {
 	return err
 }
 
-// resealDataKeys stores keys that are the same, sealed by another key of the ring.
+// resealDataKeys stores data keys that a gateway has re-encrypted with another key of the ring. It
+// skips those that have changed since the gateway read them.
 func (t *txn) resealDataKeys(keys []*metapb.ResealedDataKey) error {
 	for _, k := range keys {
 		row := new(metapb.DataKeyRow)
@@ -113,8 +116,8 @@ func (t *txn) resealDataKeys(keys []*metapb.ResealedDataKey) error {
 	return nil
 }
 
-// checkRingKeyUnused refuses to give up a key of the ring that has sealed keys for objects:
-// those would be lost.
+// checkRingKeyUnused refuses to remove a key of the ring that still encrypts data keys, which would
+// be lost with it.
 func (t *txn) checkRingKeyUnused(number uint32) error {
 	return scanTable(t.b, []byte{tableDataKeys}, func(_, v []byte) (bool, error) {
 		row := new(metapb.DataKeyRow)
@@ -128,7 +131,8 @@ func (t *txn) checkRingKeyUnused(number uint32) error {
 	})
 }
 
-// dataKeys reads keys that seal objects.
+// dataKeys returns the data keys with the given IDs, the newest data key of a master key, or a page
+// of all data keys.
 func (v *view) dataKeys(q *metapb.DataKeysQuery) (*metapb.DataKeysAnswer, error) {
 	a, ids := new(metapb.DataKeysAnswer), q.Ids
 	if q.Newest {

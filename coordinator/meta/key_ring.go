@@ -11,13 +11,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the keys that seal secrets.
+// Limits of one key of the key ring.
 const (
 	ringSlotsMax     = 16
 	ringSlotBytesMax = 256
 )
 
-// setRing stores or removes a key that seals secrets. Coordinators never see it: gateways wrap it.
+// setRing stores or removes a key of the key ring. Coordinators never see the key itself, because
+// gateways encrypt it once for each slot.
 func (t *txn) setRing(op *metapb.SetRing, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -57,7 +58,8 @@ func (t *txn) setRing(op *metapb.SetRing, res *metapb.Result) error {
 	return t.store(ringKey(op.Number), row)
 }
 
-// reseal stores secrets that are the same, sealed by another key.
+// reseal stores secret keys and data keys that a gateway has re-encrypted with another key of the
+// ring. It skips those that have changed since the gateway read them.
 func (t *txn) reseal(op *metapb.Reseal) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -84,7 +86,8 @@ func (t *txn) reseal(op *metapb.Reseal) error {
 		if err := t.store(accessKeyKey(k.AccessKey), row); err != nil {
 			return err
 		}
-		// Who changes the row at this moment, and has read the former one, reads it again.
+		// Mark the account as changed, so that a concurrent ChangeIdentity that has read the old row is
+		// refused and reads it again.
 		changed := new(metapb.ChangedRow)
 		if _, err := t.load(changedKey(row.Account), changed); err != nil {
 			return err
@@ -97,9 +100,9 @@ func (t *txn) reseal(op *metapb.Reseal) error {
 	return nil
 }
 
-// checkSecretRingKey refuses a secret that is encrypted with a key that the ring no longer has:
-// nobody could decrypt it. gateway/keyring writes the format 1 and the key's number in front of a
-// secret.
+// checkSecretRingKey refuses a secret that is encrypted with a key that the ring no longer has,
+// because nobody could decrypt it. gateway/keyring prefixes a secret with the format byte 1 and the
+// key's number.
 func (t *txn) checkSecretRingKey(secret []byte) error {
 	if t.m.cluster.Level < object.LevelLimits || len(secret) < 1+numberLen || secret[0] != 1 {
 		return nil
@@ -107,13 +110,15 @@ func (t *txn) checkSecretRingKey(secret []byte) error {
 	return t.checkRingKey(binary.BigEndian.Uint32(secret[1:]))
 }
 
-// Outer is what keys outside the store open.
+// Outer holds the rows that can only be decrypted with keys from outside the metadata: the key
+// ring, and data keys that Vault has encrypted. A backup uses them to state which external keys it
+// needs.
 type Outer struct {
 	Ring  []*metapb.RingRow
-	Vault []*metapb.DataKeyRow // the oldest of each master that is not in the ring
+	Vault []*metapb.DataKeyRow // the oldest data key of each external master key
 }
 
-// OuterOf reads it from a store that nobody serves.
+// OuterOf reads the Outer rows from a database that no coordinator is serving.
 func OuterOf(db *kv.DB) (o Outer, err error) {
 	err = scanTable(db, []byte{tableRing}, func(_, b []byte) (bool, error) {
 		row := new(metapb.RingRow)
@@ -140,7 +145,8 @@ func OuterOf(db *kv.DB) (o Outer, err error) {
 	return o, err
 }
 
-// ring reads all keys, which are few, and a page of what they have sealed.
+// ring returns all keys of the key ring, which are few, and a page of the access keys, whose
+// secrets they encrypt.
 func (v *view) ring(q *metapb.RingQuery) (*metapb.RingAnswer, error) {
 	a := new(metapb.RingAnswer)
 	err := scanTable(v.s, []byte{tableRing}, func(_, b []byte) (bool, error) {

@@ -14,27 +14,31 @@ import (
 // bucketsCachedMax bounds the cached bucket rows.
 const bucketsCachedMax = 4096
 
-// Machine applies entries to the rows of a store and answers queries over them. Apply is for one
-// goroutine; Read and Hash may run beside it.
+// Machine is the metadata state machine. It applies log entries to the rows of a database, and
+// answers queries about them. Only one goroutine may call Apply. Read and Hash may run concurrently
+// with it.
 //
-// What it caches of rows belongs to Apply alone and runs ahead of the store until the batch is
+// The cached rows belong to Apply alone. They are ahead of the database until the batch is
 // committed.
 type Machine struct {
 	db *kv.DB
-	// identitiesChanged is when one last changed. It is raised before the entry is committed, and
-	// readers look at it after they have pinned a state: it is never behind that.
+	// identitiesChanged is the log index of the last change of any identity. Apply raises it before
+	// the entry is committed, and readers load it after they have taken their snapshot, so it is never
+	// behind that snapshot.
 	identitiesChanged atomic.Uint64
-	sharedCluster     atomic.Pointer[metapb.ClusterRow] // cluster, for other goroutines
-	// feedsChanged is like identities, for the FeedRows.
+	sharedCluster     atomic.Pointer[metapb.ClusterRow] // the cluster's row, for other goroutines
+	// feedsChanged is a log index at or after the last change of any FeedRow. Like identitiesChanged,
+	// it is never behind a reader's snapshot.
 	feedsChanged atomic.Uint64
 	writes       recentWrites
-	lastSecond   atomic.Int64 // of table T; 0 if it is empty
-	appliedMs    atomic.Int64 // the time of the last command; 0 before the first. Only queries use it.
+	lastSecond   atomic.Int64 // last second in tableTimes, or 0 if that is empty
+	// appliedMs is the time of the last applied command, or 0 before the first. Only queries use it.
+	appliedMs atomic.Int64
 
-	// Of Apply.
+	// Only Apply uses the remaining fields.
 	txn           txn
-	failed        error // the fatal error, for good
-	trial         bool  // nothing is committed: see CheckLimits
+	failed        error // the fatal error that has stopped Apply
+	trial         bool  // dry run for CheckLimits; nothing is committed
 	cluster       *metapb.ClusterRow
 	pools         map[uint32]*metapb.PoolRow
 	shards        map[uint32][]*shard
@@ -46,14 +50,15 @@ type Machine struct {
 	feeds         feedCache
 	dirtySessions []*session // to be written at the end of the entry
 	stats         metapb.StatsAnswer
-	statsDirty    bool   // stats changed
-	queued        uint32 // queue rows of the entry so far
-	notedSecond   int64  // the last second of table T, if noteTime has written it
+	statsDirty    bool   // stats must be written at the end of the entry
+	queued        uint32 // deletion queue rows that the current entry has added
+	notedSecond   int64  // the second that noteTime last wrote to tableTimes
 	raftTerm      uint64
-	timeline      metapb.TimelineRow // the current one
+	timeline      metapb.TimelineRow // the current timeline
 }
 
-// New makes the state machine over the rows of db. After a restore, make a new one.
+// New returns a state machine for the rows of db. It caches rows, so create a new Machine after the
+// contents of db have been restored.
 func New(db *kv.DB) (*Machine, error) {
 	m := &Machine{
 		db:        db,
@@ -96,14 +101,17 @@ func New(db *kv.DB) (*Machine, error) {
 	return m, m.loadLayout(db)
 }
 
-// Cluster returns the cluster's row as of the last applied command, without reading the store; nil:
-// there is none yet. For concurrent use. The row must not be changed.
+// Cluster returns the cluster's row as of the last applied command, or nil if there is no cluster
+// yet. It does not read the database, and is safe for concurrent use. The caller must not modify
+// the row.
 func (m *Machine) Cluster() *metapb.ClusterRow { return m.sharedCluster.Load() }
 
-// Apply applies one committed entry to b, which must then be committed; results are in the order
-// of the commands. Refusals are results, of the kinds of internal/errs. An error is fatal: the
-// batch is to be dropped, and nothing may be applied after it; it is errs.Unsupported when the
-// entry is of a newer program.
+// Apply applies one committed log entry to b, which the caller must then commit. It returns one
+// result for each command, in order. A refused command is not an error: its result has a kind of
+// package errs.
+//
+// An error is fatal. The caller must drop the batch, and all later calls fail. The error is
+// errs.Unsupported if the entry needs a newer release.
 func (m *Machine) Apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.Result, error) {
 	if m.failed != nil {
 		return nil, m.failed
@@ -133,11 +141,13 @@ func (m *Machine) apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.R
 		}
 		results[i] = r
 	}
-	// An entry that raises the format level begins the first timeline.
+	// extendTimeline runs again because an entry that raises the format level may have to begin the
+	// first timeline.
 	return results, cmp.Or(m.extendTimeline(b, index, e), m.endEntry(b))
 }
 
-// endEntry writes the rows that many commands of an entry change.
+// endEntry writes the cached rows that many commands of an entry change: sessions, usage, feeds and
+// statistics.
 func (m *Machine) endEntry(b *kv.Batch) error {
 	for _, s := range m.dirtySessions {
 		s.dirty = false
@@ -156,7 +166,8 @@ func (m *Machine) endEntry(b *kv.Batch) error {
 	return setRow(b, statsKey, &m.stats)
 }
 
-// applyCommand runs one command within its session.
+// applyCommand runs one command, commits its changes unless it is refused, and records the result
+// in the command's session.
 func (m *Machine) applyCommand(t *txn) (*metapb.Result, error) {
 	s, known, err := m.enterSession(t)
 	if known != nil || err != nil {
@@ -183,7 +194,7 @@ func (m *Machine) applyCommand(t *txn) (*metapb.Result, error) {
 	return res, m.leaveSession(t, s, res)
 }
 
-// absorb takes over what a committed transaction changed in cached rows.
+// absorb updates the machine's caches with the changes of a committed transaction.
 func (m *Machine) absorb(t *txn) error {
 	m.queued = t.queued
 	m.appliedMs.Store(t.c.TimeMs)
@@ -239,7 +250,7 @@ func (m *Machine) addCounters(d *counters) {
 	m.statsDirty = true
 }
 
-// run carries out the command's operation.
+// run dispatches the command to the method that implements its operation.
 func (m *Machine) run(t *txn, res *metapb.Result) error {
 	if op := t.c.GetCreateCluster(); op != nil {
 		return t.createCluster(op, res)
@@ -259,7 +270,7 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 	case *metapb.Command_OpenSession:
 		return t.openSession(op.OpenSession, res)
 	case *metapb.Command_RenewSession:
-		return nil // done by entering it
+		return nil // leaveSession does the work
 	case *metapb.Command_TickEpoch:
 		return t.tickEpoch(op.TickEpoch, res)
 	case *metapb.Command_CreateBucket:
@@ -370,7 +381,7 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 	return m.runMembership(t, res)
 }
 
-// runMembership carries out the operations on volumes and shards.
+// runMembership dispatches the operations on volumes, shards and pools, and RaiseLevel.
 func (m *Machine) runMembership(t *txn, res *metapb.Result) error {
 	switch op := t.c.Op.(type) {
 	case *metapb.Command_RegisterVolume:

@@ -11,17 +11,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Missing rows are counted by shard and volume, in rows beside them, so that Apply knows without a
-// scan whether a move may end.
+// A missing row records that a replica lacks a blob. MissingCountRows count them by shard and
+// volume, so that Apply can tell without a scan whether the move of a shard may end.
 
-// Reasons of a missing row. The numbers are part of the format.
+// The reasons in a MissingRow. The numbers are part of the on-disk format.
 const (
-	MissingUnconfirmed = 0 // its writer had no confirmation
-	MissingDamaged     = 1 // the replica has it, and it fails its checksums
-	MissingLost        = 2 // it should be there and is not
+	MissingUnconfirmed = 0 // the replica did not confirm the write
+	MissingDamaged     = 1 // the replica has the blob, but its checksums fail
+	MissingLost        = 2 // the replica should have the blob, but does not
 )
 
-// addMissing notes that a replica lacks a blob. A row that is there already is replaced.
+// addMissing records that a replica lacks a blob. It replaces an existing missing row.
 func (t *txn) addMissing(blob object.BlobID, volume, reason uint32) error {
 	key := missingKey(blob[:], volume)
 	_, found, err := t.Get(nil, key)
@@ -37,7 +37,7 @@ func (t *txn) addMissing(blob object.BlobID, volume, reason uint32) error {
 	return t.store(key, &metapb.MissingRow{Blob: blob[:], Volume: volume, SinceIndex: t.index, SinceMs: t.c.TimeMs, Reason: reason})
 }
 
-// dropMissing forgets a missing row that is there.
+// dropMissing removes a missing row, which must exist.
 func (t *txn) dropMissing(blob object.BlobID, volume uint32) error {
 	t.remove(missingKey(blob[:], volume))
 	t.stats.missing--
@@ -77,8 +77,8 @@ func (t *txn) forgetMissing(run *metapb.Run) error {
 	return nil
 }
 
-// forgetMissingIn removes a run's missing rows of one pool. Its ids begin with the pool and the
-// random part of the base.
+// forgetMissingIn removes the missing rows of a run's blobs in one pool. The IDs of those blobs
+// begin with the pool, followed by the random part of the run's base.
 func (t *txn) forgetMissingIn(pool byte, base []byte) error {
 	prefix := tableKey(tableMissing, base[:idLen-counterLen])
 	prefix[1] = pool
@@ -90,7 +90,8 @@ func (t *txn) forgetMissingIn(pool byte, base []byte) error {
 	})
 }
 
-// clearMissing forgets missing rows whose replicas have their blobs now, or whose runs are gone.
+// clearMissing removes the given missing rows, because their blobs were repaired or their runs were
+// deleted. A row that was written again since the caller read it stays.
 func (t *txn) clearMissing(op *metapb.ClearMissing, res *metapb.Result) error {
 	if len(op.Rows) > collectMax {
 		return refuse(errs.Invalid, "%d rows; at most %d at once", len(op.Rows), collectMax)
@@ -114,9 +115,8 @@ func (t *txn) clearMissing(op *metapb.ClearMissing, res *metapb.Result) error {
 	return nil
 }
 
-// reportMissing writes the rows of replicas that someone found to lack a blob, or to have
-// it damaged: of blobs that are alive, on members and joining replicas of their shard,
-// which have no row yet.
+// reportMissing adds missing rows for replicas that were found to lack a blob or to have a damaged
+// one. It skips rows that exist already, and rows that shouldHaveBlob rejects.
 func (t *txn) reportMissing(op *metapb.ReportMissing, res *metapb.Result) error {
 	if len(op.Rows) > collectMax {
 		return refuse(errs.Invalid, "%d rows; at most %d at once", len(op.Rows), collectMax)
@@ -147,8 +147,8 @@ func (t *txn) reportMissing(op *metapb.ReportMissing, res *metapb.Result) error 
 	return nil
 }
 
-// shouldHaveBlob says that the row's blob is alive and its volume a member or joining replica
-// of the blob's shard.
+// shouldHaveBlob reports whether the blob in x belongs to a referenced run, and whether the volume
+// in x is a member or joining replica of the blob's shard.
 func (t *txn) shouldHaveBlob(x *metapb.MissingRow) (bool, error) {
 	id, err := object.BlobIDFrom(x.Blob)
 	if err != nil {
@@ -158,7 +158,8 @@ func (t *txn) shouldHaveBlob(x *metapb.MissingRow) (bool, error) {
 	if s == nil {
 		return false, nil
 	}
-	if in := s.find(x.Volume); in&s.all == 0 || (x.Reason == MissingLost && in&s.members == 0) { // a joining replica still gets its blobs
+	// A joining replica is still receiving its blobs, so an absent blob is not lost.
+	if in := s.find(x.Volume); in&s.all == 0 || (x.Reason == MissingLost && in&s.members == 0) {
 		return false, nil
 	}
 	run, base := new(metapb.RunRow), id.Run()
@@ -170,14 +171,14 @@ func (t *txn) shouldHaveBlob(x *metapb.MissingRow) (bool, error) {
 	return named, nil
 }
 
-// missingCount says how many blobs of a shard a replica lacks.
+// missingCount returns how many blobs of a shard a volume lacks.
 func (t *txn) missingCount(shard, volume uint32) (uint64, error) {
 	row := new(metapb.MissingCountRow)
 	_, err := t.load(missingCountKey(shard, volume), row)
 	return row.Count, err
 }
 
-// checkNoneMissing refuses when one of the replicas of a shard lacks a blob.
+// checkNoneMissing refuses if any of the volumes lacks a blob of the shard.
 func (t *txn) checkNoneMissing(shard uint32, volumes []uint32) error {
 	for _, v := range volumes {
 		n, err := t.missingCount(shard, v)
@@ -195,7 +196,8 @@ func missingCountKey(shard, volume uint32) []byte {
 	return appendNumber(appendNumber(appendNumber([]byte{tableMissingCounts}, layout.PoolOf(shard)), shard), volume)
 }
 
-// missingCounts tells which replicas lack blobs: at most one row for each replica of each shard.
+// missingCounts returns how many blobs each replica of each shard lacks. It omits replicas that
+// lack none.
 func (v *view) missingCounts() (*metapb.MissingCountsAnswer, error) {
 	r := new(metapb.MissingCountsAnswer)
 	return r, scanTable(v.s, []byte{tableMissingCounts}, func(k, b []byte) (bool, error) {

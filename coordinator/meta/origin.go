@@ -9,25 +9,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A bucket with an origin shows what that other store has, until gateways bring it here. What was
-// removed here must not come back from there, so table g keeps the keys. A key is known here if it
-// has an object or is in that table; of the others the origin decides.
+// A bucket with an origin also serves the objects of a bucket in another store, until gateways have
+// copied them. A key that was deleted here must not reappear from the origin, so tableGone records
+// such keys. A key is known locally if it has an object or is in that table. All other keys are
+// looked up at the origin.
 
 func goneKey(bucket []byte, key string) []byte { return namedKey(tableGone, bucket, key) }
 
-// markGone notes that the origin has no say any more in what a key is.
+// markGone records that a key was deleted in a bucket with an origin, so that the origin's object
+// no longer shows.
 func (t *txn) markGone(b *metapb.BucketRow, key string) {
 	if b.Origin != 0 {
 		t.put(goneKey(b.Id, key), []byte{})
 	}
 }
 
-// setOrigin is for a bucket that gets an origin, another one, or none any more. A versioned bucket
-// may have delete markers from before, which table g does not have.
+// setOrigin updates b when it gets a new origin or, if has is false, loses its origin. A bucket
+// that already has delete markers cannot get its first origin, because tableGone does not list
+// their keys.
 func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 	if !has {
 		b.Origin = 0
-		if t.keepsHistory(b) { // its history begins
+		if t.keepsHistory(b) { // the history begins when the origin is removed
 			if err := t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.currentMoment() }); err != nil {
 				return err
 			}
@@ -51,14 +54,15 @@ func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 	return nil
 }
 
-// forgetGone takes all keys of a bucket out of table g. Nothing may be refused after it.
+// forgetGone removes all keys of a bucket from tableGone. It bypasses the transaction, so the
+// command must not be refused afterward.
 func (t *txn) forgetGone(bucket []byte) error {
 	all := tableKey(tableGone, bucket)
 	return t.b.DeleteRange(all, prefixEnd(all))
 }
 
-// originInfo is what the command says of an object that comes from the origin; nil: it
-// comes from a client.
+// originInfo returns the details of an object that the command copies from the bucket's origin, or
+// nil if the write comes from a client.
 func (t *txn) originInfo() *metapb.Brought {
 	if p := t.c.GetPutObject(); p != nil {
 		return p.Brought
@@ -66,8 +70,8 @@ func (t *txn) originInfo() *metapb.Brought {
 	return t.c.GetCompleteUpload().GetBrought()
 }
 
-// checkOriginWrite refuses an object from the origin if the key is known here, or the bucket has
-// another origin by now.
+// checkOriginWrite refuses an object that is copied from the origin if its key is known locally, or
+// if the bucket's origin has changed since. It accepts all other writes.
 func (t *txn) checkOriginWrite(b *metapb.BucketRow, key string) error {
 	from := t.originInfo()
 	if from == nil {
@@ -83,7 +87,8 @@ func (t *txn) checkOriginWrite(b *metapb.BucketRow, key string) error {
 	return err
 }
 
-// modifiedMs is the time of a new object.
+// modifiedMs returns the modification time of a new object. An object that is copied from an origin
+// keeps the time that it has there.
 func (t *txn) modifiedMs() int64 { return cmp.Or(t.originInfo().GetModifiedMs(), t.now()) }
 
 func knownLocally(r getter, b *metapb.BucketRow, key string) (known bool, err error) {
@@ -95,7 +100,8 @@ func knownLocally(r getter, b *metapb.BucketRow, key string) (known bool, err er
 	return known, err
 }
 
-// listGone is what table g has of a page, rolled up as a listing is.
+// listGone returns the keys in tableGone that fall into a page of a listing, rolled up into common
+// prefixes like the listing itself.
 func listGone(s *kv.Newest, b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*metapb.Gone, error) {
 	if b.Origin == 0 {
 		return nil, nil
@@ -104,7 +110,9 @@ func listGone(s *kv.Newest, b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*m
 	if !belowBound(lower, upper) {
 		return new(metapb.Gone), nil
 	}
-	lower[0], upper[0] = tableGone, tableGone // bounds end within a bucket, or with the next one
+	// Only the table byte must change, because both bounds lie within this bucket or at the start of
+	// the next.
+	lower[0], upper[0] = tableGone, tableGone
 	it, err := s.Iter(lower, upper)
 	if err != nil {
 		return nil, err

@@ -14,10 +14,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A bucket and its standby in another store are a pair. Each change of a bucket's part in the pair
-// moves its revision, so a write that was authorized under another role is refused.
+// A primary bucket and its standby in another store form a pair. Each change of a bucket's role or
+// pair state changes its revision, so a write that was authorized under another role is refused.
 
-// setPair changes the role of a bucket.
+// setPair creates or ends a pair, or changes a bucket's role in it.
 func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 	old, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -89,14 +89,15 @@ func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
 			return cmp.Or(err, refuse(errs.BucketNotEmpty, "bucket %q has objects or versions, and only an empty bucket can become a standby", b.Name))
 		}
 	}
-	if b.Term > 0 { // its history may have versions that sort above those of the new primary
+	// The bucket's history may have versions that sort above those of the new primary.
+	if b.Term > 0 {
 		return refuse(errs.InvalidBucketState, "bucket %q was part of another pair: delete it first", b.Name)
 	}
 	return nil
 }
 
-// startPairWorker gives a bucket a new worker for the other site, at the head of its feed, and
-// forgets what that site has sent.
+// startPairWorker gives a bucket a new replication worker for the other site, at the head of the
+// change feed. It also clears the lanes, which record the last requests from that site.
 func (t *txn) startPairWorker(b *metapb.BucketRow, held []*metapb.LogPosition) error {
 	name := object.ReplicatorOf(b.Pair.Remote)
 	if err := cmp.Or(t.startFeed(b), t.removeWorker(b.Id, name)); err != nil {
@@ -106,7 +107,8 @@ func (t *txn) startPairWorker(b *metapb.BucketRow, held []*metapb.LogPosition) e
 	return t.storeWorkerAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: name, Replication: &metapb.ReplicationState{Created: t.index, Held: held}})
 }
 
-// endPair makes a bucket an ordinary one. Its new versions must sort above those that it has got.
+// endPair turns a primary or standby into an ordinary bucket. A bucket that has received versions
+// gets a higher term, so that its new versions sort above them.
 func (t *txn) endPair(b *metapb.BucketRow) error {
 	p := b.Pair
 	if !pairing.Sends(p.State) && !pairing.Unbound(p.State) {
@@ -157,8 +159,8 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 	return nil
 }
 
-// applyPeerState takes in what the other site has said in an exchange. A rollback of this site
-// comes first, so that it does not take a handover.
+// applyPeerState updates a bucket's pair state with the state that the other site has reported. It
+// handles a rollback of this site first, so that a rolled-back site does not accept a handover.
 func (t *txn) applyPeerState(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair) error {
 	p, changed := b.Pair, false
 	if op.Position.GetRolledBack() {
@@ -169,8 +171,9 @@ func (t *txn) applyPeerState(b *metapb.BucketRow, w *metapb.WorkerRow, op *metap
 	}
 	b.Pair = pairing.Meet(p, op.Peer, w)
 	walk := len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking)
-	// The walk that completes a standby leaves the locked versions that only the standby has, and
-	// after a rejoin those with SSE-C. The bucket sends them when it next becomes the primary.
+	// The walk that completes a standby does not delete locked versions that only the standby has,
+	// nor, after a rejoin, such versions with SSE-C. The bucket sends them with a walk of its own when
+	// it next becomes the primary.
 	r := w.Replication
 	if t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby {
 		if len(p.State.Behind) > 0 && r.Walk != nil && !object.Walking(w) {
@@ -188,8 +191,9 @@ func (t *txn) applyPeerState(b *metapb.BucketRow, w *metapb.WorkerRow, op *metap
 	return t.store(workerKey(b.Id, w.Name), w)
 }
 
-// startRuleWalks starts a walk for each remote of a bucket's replication rules, which do not send
-// what the bucket has received as a standby. The workers of a restored store wait for an operator.
+// startRuleWalks starts a walk for each remote of a bucket's replication rules, because the rules
+// do not send the versions that the bucket received as a standby. It skips the workers of a
+// restored store, which wait for an operator.
 func (t *txn) startRuleWalks(b *metapb.BucketRow) error {
 	all, err := workersOf(t.b, b.Id)
 	for _, w := range all {
@@ -197,7 +201,7 @@ func (t *txn) startRuleWalks(b *metapb.BucketRow) error {
 			continue
 		}
 		walk := w.Replication.Walk
-		if object.Walking(w) { // a resync begins again
+		if object.Walking(w) { // restart a running walk with the same options
 			t.startWalk(w, walk.Overwrite, walk.Delete)
 			w.Replication.Walk.Deep = walk.Deep
 		} else {
@@ -208,7 +212,7 @@ func (t *txn) startRuleWalks(b *metapb.BucketRow) error {
 	return err
 }
 
-// checkDelivered refuses to hand over unless the standby has every change.
+// checkDelivered refuses a handover unless the standby has received every change.
 func (t *txn) checkDelivered(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair) error {
 	f, err := t.feed(b.Id)
 	switch peer := op.Peer; {
@@ -224,7 +228,7 @@ func (t *txn) checkDelivered(b *metapb.BucketRow, w *metapb.WorkerRow, op *metap
 	return nil
 }
 
-// checkNotPaired refuses what a bucket cannot do as part of a pair.
+// checkNotPaired refuses an action, which what describes, if the bucket is a primary or a standby.
 func checkNotPaired(b *metapb.BucketRow, what string) error {
 	if b.Pair == nil {
 		return nil
@@ -232,7 +236,7 @@ func checkNotPaired(b *metapb.BucketRow, what string) error {
 	return refuse(errs.InvalidBucketState, "bucket %q is a primary or a standby, so it cannot %s: run minikv replicate unpair first", b.Name, what)
 }
 
-// describePair is showPair for a worker whose row names its bucket.
+// describePair loads the bucket that w.Bucket names, and calls showPair with it.
 func (v *view) describePair(w *metapb.WorkerRow) error {
 	if _, replicates := object.RemoteOf(w.Name); !replicates {
 		return nil
@@ -243,7 +247,8 @@ func (v *view) describePair(w *metapb.WorkerRow) error {
 	return err
 }
 
-// showPair gives the worker of a pair the role of its bucket, without the pair's secret.
+// showPair copies the bucket's pair state into w if w is the worker of that pair. It zeroes the
+// pair's ID, which is a secret.
 func showPair(w *metapb.WorkerRow, b *metapb.BucketRow) {
 	if b.GetPair() != nil && w.Name == object.ReplicatorOf(b.Pair.Remote) && bytes.Equal(b.Id, w.BucketId) {
 		w.Pair = proto.CloneOf(b.Pair)
@@ -251,7 +256,7 @@ func showPair(w *metapb.WorkerRow, b *metapb.BucketRow) {
 	}
 }
 
-// unpaired lists the buckets that are not part of a pair. It leaves out those in which a rejoin has
+// unpaired lists the buckets that are not part of a pair. It omits buckets in which a rejoin has
 // saved writes, and the bucket of the native API while it is empty.
 func (v *view) unpaired() (all []*metapb.BucketRow, err error) {
 	saved := map[string]bool{}
@@ -270,8 +275,9 @@ func (v *view) unpaired() (all []*metapb.BucketRow, err error) {
 	return slices.DeleteFunc(all, func(b *metapb.BucketRow) bool { return saved[b.Name] }), err
 }
 
-// rebasePairs is for a restored store, whose buckets may lack what the other site has. A standby
-// waits for a walk. Any other bucket is diverged, until an operator chooses the primary.
+// rebasePairs updates the pairs of a store that is restored from a backup, whose buckets may lack
+// versions that the other site has. A standby waits for a walk. Any other bucket of a pair is
+// diverged until an operator chooses the primary.
 func rebasePairs(db *kv.DB, batch *kv.Batch, clusterID []byte, index uint64) error {
 	return scanTable(db, []byte{tableBuckets}, func(k, v []byte) (bool, error) {
 		b := new(metapb.BucketRow)
@@ -288,7 +294,9 @@ func rebasePairs(db *kv.DB, batch *kv.Batch, clusterID []byte, index uint64) err
 		if _, err := load(db, at, w); err != nil {
 			return false, err
 		}
-		w.Node, w.Error, w.ErrorKind = "", "", 0 // and not Restored: the role decides what it sends
+		// Restored stays unset for the worker of a pair, because the bucket's role decides whether it
+		// sends.
+		w.Node, w.Error, w.ErrorKind = "", "", 0
 		return true, cmp.Or(putRow(batch, at, w), putRow(batch, bytes.Clone(k), b))
 	})
 }

@@ -7,12 +7,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ReplicationMax bounds the replicas of a pool's blobs: a write is sent to all of them.
+// ReplicationMax is the highest replication factor. It is low because each write is sent to all
+// replicas.
 const ReplicationMax = 7
 
-// setReplication changes what a pool is to have. No shard changes by it: quorums are
-// counted by the members that a shard has (shard.quorum), and moves bring one shard after
-// the other to the new number.
+// setReplication changes the replication factor of a pool. It changes no shard. Quorums depend on
+// the members that a shard has (see shard.quorum), and later moves bring the shards to the new
+// number one by one.
 func (t *txn) setReplication(op *metapb.SetReplication, res *metapb.Result) error {
 	old := t.m.pools[op.Pool]
 	switch {
@@ -45,12 +46,13 @@ func (t *txn) setReplication(op *metapb.SetReplication, res *metapb.Result) erro
 	return t.layoutChanged()
 }
 
-// TakesShards says that shards may be moved to the volume: it is in, and its weight is not 0.
+// TakesShards reports whether shards may be moved to the volume. Its state must be VolumeIn, and
+// its weight must not be 0.
 func TakesShards(v *metapb.VolumeRow) bool {
 	return v.State == VolumeIn && (v.Weight == nil || *v.Weight > 0)
 }
 
-// setVolumeWeight changes what share of the shards a volume is to have.
+// setVolumeWeight changes the weight of a volume, which determines its share of the shards.
 func (t *txn) setVolumeWeight(op *metapb.SetVolumeWeight, res *metapb.Result) error {
 	old := t.m.volumes[op.Number]
 	switch {

@@ -21,42 +21,51 @@ import (
 // This file finds the rows outside the history that have the names, metadata or data of purged
 // objects. It reads whole tables, and changes nothing.
 
-// Scope is the keys of a purge.
+// Scope selects the keys of a purge.
 type Scope struct {
-	Bucket string // "": all buckets
+	Bucket string // empty for all buckets
 	Prefix string
-	Exact  bool
+	// Prefix is a whole key
+	Exact bool
 }
 
 func (s Scope) hasKey(key string) bool {
 	return key != "" && strings.HasPrefix(key, s.Prefix) && (!s.Exact || key == s.Prefix)
 }
 
-// Traces is what the metadata still says of the removed objects of a Scope.
+// Traces lists the rows that still mention the removed objects of a Scope.
 type Traces struct {
-	// Commands can remove these.
-	Changes map[string]*metapb.ChangeRow // by bucket id, the newest such change of its feed
+	// Changes, Prune and Results name the rows that commands can remove.
+	// Changes has, by bucket ID, the newest change in the bucket's feed that mentions a removed
+	// object.
+	Changes map[string]*metapb.ChangeRow
 	Prune   *metapb.PruneCompleted
-	Results map[string]uint64 // by session, the last sequence whose result may have names
-	More    bool              // Prune is full
+	// Results has, by session ID, the highest sequence number whose result may contain object keys.
+	Results map[string]uint64
+	More    bool // Prune is full, so the search must be repeated
 
-	Left     []string // the other rows, in words
-	Existing uint64   // objects, versions and delete markers below the prefix, if there is one
-	Hidden   uint64   // versions with data whose key has no current object
+	Left []string // descriptions of the rows that cannot be removed
+	// Existing counts the objects, versions and delete markers that remain in the scope. It is 0 if
+	// the scope has no prefix.
+	Existing uint64
+	// Hidden counts the noncurrent versions, other than delete markers, whose key has no current
+	// object.
+	Hidden uint64
 }
 
-// Limits of what is held in memory.
+// Limits of the memory that Sharers uses.
 const (
-	purgedIDsMax = 1 << 20 // of the data that Sharers looks for; about 64 MiB
-	sharersMax   = 20      // that are named
+	purgedIDsMax = 1 << 20 // IDs of purged data to look for; about 64 MiB
+	sharersMax   = 20      // objects that the result names
 )
 
-// tracer searches one state. After a failure, its methods do nothing.
+// tracer searches one snapshot of the metadata. After its first error, which it keeps in err, all
+// scans do nothing.
 type tracer struct {
 	ctx     context.Context
 	r       kv.Reader
 	scope   Scope
-	buckets map[string]*metapb.BucketRow // by id; also the deleted ones of which something is kept
+	buckets map[string]*metapb.BucketRow // by ID, including deleted buckets that still have rows
 	err     error
 }
 
@@ -75,7 +84,8 @@ func (m *Machine) trace(ctx context.Context, scope Scope, f func(*tracer)) error
 	return errs.Wrap("meta.trace", cmp.Or(t.err, s.Close()))
 }
 
-// eachRow calls f with the rows that begin with a prefix, and their keys without the table.
+// eachRow decodes each row whose key begins with prefix, and calls f with the row and its key
+// without the table byte.
 func eachRow[R any, P interface {
 	*R
 	proto.Message
@@ -95,14 +105,15 @@ func eachRow[R any, P interface {
 
 func (t *tracer) fail(err error) { t.err = cmp.Or(t.err, err) }
 
-// inScope reports whether a key is in the scope. A bucket of which nothing is kept may have had any
-// name.
+// inScope reports whether a key of a bucket is in the scope. An unknown bucket ID matches any
+// bucket name, because the name that the deleted bucket had is lost.
 func (t *tracer) inScope(bucket []byte, key string) bool {
 	b := t.buckets[string(bucket)]
 	return t.scope.hasKey(key) && (t.scope.Bucket == "" || b == nil || b.Name == t.scope.Bucket)
 }
 
-// exists reports whether a key has a version, or any if that is nil.
+// exists reports whether a key has the given version. If version is nil, it reports whether the key
+// has a current object or delete marker.
 func (t *tracer) exists(bucket []byte, key string, version []byte) (found bool) {
 	cur := new(metapb.ObjectRow)
 	current, err := load(t.r, objectKey(bucket, key), cur)
@@ -128,8 +139,8 @@ func (t *tracer) escapedKey(k []byte) string {
 	return key
 }
 
-// eachInScope is eachRow for a table whose keys are a bucket id and an object's key, which may be
-// escaped. It reads only the rows of the scope.
+// eachInScope is like eachRow, but reads only the rows of the scope. The row keys of the table must
+// consist of a bucket ID and an object key, which is escaped if escaped is set.
 func eachInScope[R any, P interface {
 	*R
 	proto.Message
@@ -226,7 +237,7 @@ func (t *tracer) namesRemoved(job *metapb.RestoreRow) bool {
 	})
 }
 
-// findLeft describes the rows that the store still needs.
+// findLeft describes the rows that mention removed objects but that the store still needs.
 func (t *tracer) findLeft() []string {
 	left := map[string]bool{}
 	add := func(bucket []byte, format string) {
@@ -241,7 +252,8 @@ func (t *tracer) findLeft() []string {
 			add(b, "snapshots of %s hold purged objects: minikv snapshot ls lists them, and minikv snapshot rm removes one")
 		}
 	})
-	eachInScope(t, tableGone, false, func(b []byte, key string, _ *metapb.StackRow) { // the rows are empty
+	// The rows of tableGone are empty, so any message type decodes them.
+	eachInScope(t, tableGone, false, func(b []byte, key string, _ *metapb.StackRow) {
 		if t.removed(b, key) {
 			add(b, "%s keeps the names of deleted keys while it has an origin, which may have the objects: see minikv origin end")
 		}
@@ -296,7 +308,8 @@ func (t *tracer) findLeft() []string {
 	return slices.Sorted(maps.Keys(left))
 }
 
-// dataID identifies the run, body or inline bytes of an object; "": it has none.
+// dataID returns the row key of an object's run, body or inline bytes, or "" if the object has no
+// data.
 func dataID(o *metapb.ObjectRow) string {
 	switch run := object.RunOf(o); {
 	case run != nil:
@@ -309,8 +322,8 @@ func dataID(o *metapb.ObjectRow) string {
 	return ""
 }
 
-// Sharers describes what keeps the data of the objects that a purge of a scope would drop: copies,
-// renamed objects and the history of other keys. It names keys only in the buckets of one owner.
+// Sharers describes the objects that would keep data alive after a purge of the scope: copies,
+// renamed objects, and the history of other keys. It names keys only in the buckets of owner.
 func (m *Machine) Sharers(ctx context.Context, scope Scope, owner string) (found []string, err error) {
 	err = m.trace(ctx, scope, func(t *tracer) {
 		ids, all := t.purgedData()
@@ -357,8 +370,8 @@ func (m *Machine) Sharers(ctx context.Context, scope Scope, owner string) (found
 	return found, err
 }
 
-// purgedData returns the dataIDs of the scope's history, those of their parts, and those of the
-// bodies that have a part with the same data. all is false if there are too many.
+// purgedData returns the dataIDs of the objects in the scope's history and of their parts' runs,
+// and those of all bodies that share one of these runs. all is false if it stopped at purgedIDsMax.
 func (t *tracer) purgedData() (ids map[string]bool, all bool) {
 	ids, all = map[string]bool{}, true
 	add := func(id string) {

@@ -6,7 +6,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-const etagLen = 16 // bytes of MD5
+const etagLen = 16 // length of an MD5 digest
 
 func (t *txn) putObject(op *metapb.PutObject, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
@@ -24,7 +24,8 @@ func (t *txn) putObject(op *metapb.PutObject, res *metapb.Result) error {
 	return nil
 }
 
-// writeObject publishes an object with the bytes of at most one run.
+// writeObject validates and publishes an object whose data is one run, inline or empty. It serves
+// PutObject and the puts of a batch.
 func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions, o *metapb.NewObject, w *metapb.Written) (*metapb.ObjectRow, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -77,5 +78,6 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	if err := t.publish(b, key, row, old); err != nil {
 		return nil, err
 	}
-	return row, t.scheduleExpiry(b, key, row) // by the id that publish has given it
+	// The expiry is scheduled last because publish may change the row's version ID.
+	return row, t.scheduleExpiry(b, key, row)
 }

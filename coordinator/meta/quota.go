@@ -5,8 +5,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// subjectToQuota says whether quotas bind a command. What deletes is never refused, and can't be
-// taken back; a count finds what is there already.
+// subjectToQuota reports whether a command can be refused for exceeding a quota. Commands that
+// delete data never are, and their changes could not be undone. CountUsage only counts data that
+// exists already.
 func subjectToQuota(c *metapb.Command) bool {
 	switch c.Op.(type) {
 	case *metapb.Command_DeleteObjects, *metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_CountUsage,
@@ -16,16 +17,16 @@ func subjectToQuota(c *metapb.Command) bool {
 	return true
 }
 
-// checkQuota refuses a command that makes grow what is above its quota then. One that makes it
-// smaller passes.
+// checkQuota refuses a command that increases the usage of a bucket or account and leaves it above
+// its quota. A command that does not increase the usage passes.
 func (t *txn) checkQuota() error {
 	for _, c := range t.usages {
 		r, old := c.row, c.old
 		if r == nil {
 			continue
 		}
-		// Data passes to a snapshot when its last live reference goes, also in another account. That
-		// is no reason to refuse the command that drops the reference.
+		// Data is charged to a snapshot when its last live reference is dropped, possibly by another
+		// account. That is no reason to refuse the command that drops the reference.
 		snapshots := max(old.GetSnapshotBytes(), r.SnapshotBytes)
 		used, before := r.Bytes+r.UploadBytes+r.SnapshotBytes, old.GetBytes()+old.GetUploadBytes()+snapshots+t.uncounted.bytes
 		what := "bucket"
@@ -42,7 +43,7 @@ func (t *txn) checkQuota() error {
 	return nil
 }
 
-// setQuota bounds a bucket or an account. What it holds already stays.
+// setQuota sets the quota of a bucket or an account. Existing data above the quota stays.
 func (t *txn) setQuota(op *metapb.SetQuota, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
@@ -68,7 +69,7 @@ func (t *txn) setQuota(op *metapb.SetQuota, res *metapb.Result) error {
 	return nil
 }
 
-// changeQuota sets the quota of a bucket, and returns its sums.
+// changeQuota sets the quota of a bucket, and returns its UsageRow.
 func (t *txn) changeQuota(b *metapb.BucketRow, bytes, objects uint64) (*metapb.UsageRow, error) {
 	u, err := t.startCount(b)
 	if err != nil {

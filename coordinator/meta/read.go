@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of pages.
+// Limits of the pages that queries return.
 const (
 	listLimitMax      = 10000
 	partsLimitDefault = 64
@@ -19,8 +19,8 @@ const (
 	basesMax          = 100000
 )
 
-// Read answers a query over one consistent state. For concurrent use, also beside Apply. Errors are
-// of the kinds of internal/errs: errs.NoSuchBucket, errs.Invalid, ...
+// Read answers a query from one consistent state. It is safe for concurrent use, also with Apply.
+// Errors have the kinds of package errs, such as errs.NoSuchBucket and errs.Invalid.
 func (m *Machine) Read(q *metapb.Query) (*metapb.Answer, error) {
 	const op = "meta.Read"
 	s, err := m.db.Newest()
@@ -43,14 +43,15 @@ func (m *Machine) Read(q *metapb.Query) (*metapb.Answer, error) {
 	return a, nil
 }
 
-// view answers queries from one state.
+// view answers one query from a snapshot of the database.
 type view struct {
 	m     *Machine
 	s     *kv.Newest
-	level uint32 // that the asker knows
+	level uint32 // highest format level that the querying gateway supports
 }
 
-// stale says whether a caller's rules are others in this state than those that the gateway knows.
+// stale reports whether a caller's permissions in this snapshot are newer than those that the
+// gateway has cached.
 func (v *view) stale(caller *metapb.CallerRef) (bool, error) {
 	c := new(metapb.ClusterRow)
 	if _, err := load(v.s, clusterKey, c); err != nil {
@@ -206,15 +207,17 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 	return nil, refuse(errs.Unsupported, "unknown query")
 }
 
-// bucketMemo is the bucket that was read last from a state.
+// bucketMemo caches the bucket row that was last read from a snapshot.
 type bucketMemo struct {
 	name string
 	row  *metapb.BucketRow
 }
 
-// bucket finds a bucket by name; errs.NoSuchBucket. One that has had documents is errs.StaleIAM for
-// gateways that do not know them: they would let in whom a document keeps out. The row is shared
-// with other readers.
+// bucket returns the row of the named bucket, or errs.NoSuchBucket. The row is shared with other
+// readers.
+//
+// It returns errs.StaleIAM if the gateway is too old for the bucket's settings, because such a
+// gateway could admit callers that those settings deny.
 func (v *view) bucket(name string) (*metapb.BucketRow, error) {
 	b, err := v.bucketNamed(name)
 	if v.level < levelToRead(b) {
@@ -223,7 +226,7 @@ func (v *view) bucket(name string) (*metapb.BucketRow, error) {
 	return b, err
 }
 
-// bucketOrAlias is bucket for the queries that can read a bucket as of a moment.
+// bucketOrAlias is like bucket, but also accepts an alias, which shows a bucket as of a moment.
 func (v *view) bucketOrAlias(name string) (*metapb.BucketRow, error) {
 	if _, _, ok := object.CutAlias(name); !ok || v.level < object.LevelSoftDelete {
 		return v.bucket(name)
@@ -235,12 +238,14 @@ func (v *view) bucketOrAlias(name string) (*metapb.BucketRow, error) {
 	return p.alias(name)
 }
 
-// levelToRead is the level that a gateway must know to authorize requests to a bucket correctly.
+// levelToRead returns the format level that a gateway must support to authorize requests to a
+// bucket correctly.
 func levelToRead(b *metapb.BucketRow) uint32 {
 	switch {
 	case b.GetPair() != nil:
 		return object.LevelChanges
-	case b.GetShared(): // other accounts may own objects, although the bucket has no ownership controls
+	// Other accounts may own objects in a shared bucket, even if it has no ownership controls.
+	case b.GetShared():
 		return object.LevelLimits
 	case b.GetOrigin() > 0:
 		return object.LevelOrigin
@@ -349,10 +354,11 @@ func (v *view) queue(q *metapb.QueueQuery) (*metapb.QueueAnswer, error) {
 	return r, err
 }
 
-// States of a run.
+// The states of a run in a RunStatesAnswer.
 const (
-	RunNone  = 0 // never published, or forgotten
+	RunNone  = 0 // never published, or already collected
 	RunDying = 1 // queued for deletion
+	// referenced
 	RunAlive = 2
 )
 

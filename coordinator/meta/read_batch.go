@@ -46,8 +46,8 @@ func (v *view) getObjects(q *metapb.Batch) (*metapb.GetObjectsAnswer, error) {
 	return a, nil
 }
 
-// batchGet returns the object that a get names, with only the content type of its headers; nil if
-// there is none.
+// batchGet returns the object that a get operation names, or nil if there is none. It reduces the
+// object's headers to the content type.
 func (v *view) batchGet(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.ObjectRow, error) {
 	if !o.GetGet() {
 		return nil, refuse(errs.Invalid, "a query can only get objects")

@@ -7,7 +7,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// missing pages through missing rows. A page may be empty and not the last.
+// missing returns a page of missing rows. Because the rows of the volumes in q.Skip are left out, a
+// page may be empty and still not be the last.
 func (v *view) missing(q *metapb.MissingQuery) (*metapb.MissingAnswer, error) {
 	r := new(metapb.MissingAnswer)
 	limit := int(clampLimit(q.Limit, queueLimitDefault, listLimitMax))
@@ -35,8 +36,8 @@ func (v *view) missing(q *metapb.MissingQuery) (*metapb.MissingAnswer, error) {
 	return r, err
 }
 
-// runs pages through living runs, except those that only the parts of a purged object still hold.
-// A page may be empty and not the last.
+// runs returns a page of the referenced runs. It omits runs that only the unreleased parts of a
+// purged object reference. A page may be empty and still not be the last.
 func (v *view) runs(q *metapb.RunsQuery) (*metapb.RunsAnswer, error) {
 	r := new(metapb.RunsAnswer)
 	limit := clampLimit(q.Limit, queueLimitDefault, listLimitMax)

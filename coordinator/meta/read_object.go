@@ -49,9 +49,9 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 	return r, err
 }
 
-// partAt is the number of the part of a complete body that holds the byte at offset: of those
-// that begin at or before it, the last. Offsets ascend with numbers, so that some 14 seeks
-// find it among 10,000.
+// partAt returns the number of the part of a completed body that contains the byte at offset, which
+// is the last part that begins at or before it. Offsets ascend with part numbers, so a binary
+// search finds it among 10,000 parts in about 14 seeks.
 func partAt(r kv.Reader, body []byte, offset uint64) (number uint32, err error) {
 	prefix := tableKey(tableParts, body)
 	it, err := r.Iter(prefix, prefixEnd(prefix))
@@ -84,8 +84,8 @@ func partAt(r kv.Reader, body []byte, offset uint64) (number uint32, err error) 
 	return number, it.Err()
 }
 
-// partsFrom are the parts from a number on: at most limit of them, and few enough that their
-// slices stay bounded.
+// partsFrom returns up to limit parts of a body, beginning with the part number from. It stops
+// early once they have slicesMax slices in total.
 func partsFrom(r kv.Reader, body []byte, from, limit uint32) (parts []*metapb.PartRow, more bool, err error) {
 	most, slices := int(clampLimit(limit, partsLimitDefault, partsLimitMax)), 0
 	err = scan(r, partKey(body, from), prefixEnd(tableKey(tableParts, body)), func(_, v []byte) (bool, error) {
@@ -105,7 +105,9 @@ func partsFrom(r kv.Reader, body []byte, from, limit uint32) (parts []*metapb.Pa
 }
 
 func (v *view) bodyParts(q *metapb.BodyPartsQuery) (*metapb.BodyPartsAnswer, error) {
-	if len(q.BodyId) == 0 { // a gateway that does not know of inline bytes takes such a version for one of parts; 503, and not asked again
+	// A gateway that does not support inline or encrypted objects mistakes them for multipart objects,
+	// and asks with an empty body ID. errs.BlobMissing makes it respond with 503 instead of retrying.
+	if len(q.BodyId) == 0 {
 		return nil, refuse(errs.BlobMissing, "the bytes are sealed, or in the metadata, which the gateway's program is too old to know: update it")
 	}
 	if len(q.BodyId) != idLen {
@@ -144,7 +146,7 @@ func (v *view) getUpload(q *metapb.GetUploadQuery) (*metapb.GetUploadAnswer, err
 	return r, err
 }
 
-// upload is nil when there is none open.
+// upload returns the row of an open multipart upload, or nil if there is none.
 func (v *view) upload(b *metapb.BucketRow, key string, id []byte) (*metapb.UploadRow, error) {
 	if len(id) != idLen {
 		return nil, nil
@@ -175,7 +177,7 @@ func (v *view) listParts(q *metapb.ListPartsQuery) (*metapb.ListPartsAnswer, err
 			return false, nil
 		}
 		p := new(metapb.PartRow)
-		if _, err := decodePartHead(value, p); err != nil { // a listing shows no slices
+		if _, err := decodePartHead(value, p); err != nil { // ListParts does not need the slices
 			return false, err
 		}
 		r.Parts = append(r.Parts, p)

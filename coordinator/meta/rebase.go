@@ -12,19 +12,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// What a clock may say that is believed: 2026 to 2099, in Unix seconds. Epochs have 32 bits in the
-// index of a volume, and entries have 48 in the ids of buckets, so there is room until 2106.
+// The range of plausible clock readings in Unix seconds, 2026 to 2099, and the highest epoch that a
+// restore may choose. The index of a volume stores epochs in 32 bits, and a bucket ID stores a log
+// index in 48 bits, so there is room until 2106.
 const (
 	plausibleSecondsMin = 1767225600
 	plausibleSecondsMax = 4102444800
-	epochLast           = 1<<32 - 1<<20 // leaves a century of hours
+	epochLast           = 1<<32 - 1<<20 // leaves room for a century of hourly epochs
 )
 
-// firstEpoch is where a restored cluster begins: at the Unix seconds. Another cluster may have been
-// restored from the same backup, or from an older one, and volumes and gateways have seen its
-// epochs and ids. Those began at an earlier second, and epochs tick hourly. If this second is not
-// above what the backup has used, some clock was wrong. Then it is a chance number above that: a
-// restore is an emergency, and no time to refuse.
+// firstEpoch returns the epoch at which a restored cluster begins, normally the current Unix
+// second. Another cluster may have been restored from the same backup or an older one, and volumes
+// and gateways may have seen its epochs and IDs. That cluster began at an earlier second, and its
+// epoch rises only hourly, so the new epoch is higher.
+//
+// If the clock is implausible or not above used, the highest epoch of the backup, some clock is
+// wrong. firstEpoch then picks a random epoch above used instead of failing, because a restore is
+// an emergency.
 func firstEpoch(used uint64, seconds int64, random uint32) (uint64, error) {
 	if seconds >= plausibleSecondsMin && seconds < plausibleSecondsMax && uint64(seconds) > used {
 		return uint64(seconds), nil
@@ -36,16 +40,18 @@ func firstEpoch(used uint64, seconds int64, random uint32) (uint64, error) {
 	return next, nil
 }
 
-// entriesBits is how many bits of an index are for the entries of one second: no log has 65,536 in
-// one.
+// entriesBits is how far a restore shifts the first epoch left to get the first log index. That
+// leaves 65,536 entries for each second, which no log reaches.
 const entriesBits = 16
 
-// Rebase makes the rows of db those of another cluster that begins where this one stood. A backup
-// is the state of then, and what came after it is another history: coordinators, requests on their
-// way and shard tables of the old one must never be taken for the restored one's. So it has a new
-// id, which is random, no sessions, and epochs above all that were ever used. The applied index
-// rises with the epoch, because ids of buckets and versions are places in the log. seconds are the
-// Unix time, lost the numbers of volumes that will never be back.
+// Rebase turns the rows in db, which come from a backup, into those of a new cluster. The old
+// cluster may have continued after the backup, and its coordinators, in-flight requests and shard
+// tables must never be mistaken for those of the new one. The new cluster therefore has a new ID,
+// no sessions, and higher epochs than were ever used. The applied index rises with the epoch,
+// because the IDs of buckets and versions are positions in the log.
+//
+// id must be random, seconds is the current Unix time, and lost has the numbers of the volumes that
+// are permanently lost.
 func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	const op = "meta.Rebase"
 	c := new(metapb.ClusterRow)
@@ -67,14 +73,18 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	b := db.NewBatch()
 	ahead := epoch - c.Epoch
 	c.Id, c.Epoch = id, epoch
-	c.Keep = true // what was written, and perhaps locked, after the backup has no row
+	// Objects that were written, and perhaps locked, after the backup have no rows. Keep protects
+	// their blobs from garbage collection.
+	c.Keep = true
 	if len(lost) > 0 {
 		c.Level = max(c.Level, levelFewerMembers)
 	}
-	if c.Level >= object.LevelSoftDelete { // the bytes of the history may be gone since the backup
+	// The data of the histories may have been deleted since the backup.
+	if c.Level >= object.LevelSoftDelete {
 		c.HistoryFloor = &metapb.Moment{Stamp: stamp(epoch<<entriesBits, 0, 0), TimeMs: seconds * msPerSecond}
 	}
-	// A gateway may outlive the restore with rules that came after the backup, if that has none, too.
+	// A gateway may outlive the restore with cached permissions that are newer than the backup.
+	// Invalidate them, even if the backup has no identities.
 	c.IdentityIndex = epoch << entriesBits
 	c.IdentityFloor = c.IdentityIndex
 	if err = putRow(b, clusterKey, c); err == nil {
@@ -122,7 +132,7 @@ func rebaseShards(db *kv.DB, b *kv.Batch, ahead uint64, change func(*metapb.Shar
 	})
 }
 
-// forgetSessions keeps the count of sessions right.
+// forgetSessions resets the session counter, since Rebase deletes all sessions.
 func forgetSessions(db *kv.DB, b *kv.Batch) error {
 	stats := new(metapb.StatsAnswer)
 	if found, err := load(db, statsKey, stats); err != nil || !found {

@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// changeRun replaces a reference to a run that is alive. Without references, the run is queued for
-// deletion (M3).
+// changeRun replaces the reference from to a run with the reference to. The run must still be
+// referenced. If no reference is left afterward, the run is queued for deletion (M3).
 func (t *txn) changeRun(base []byte, from, to ref) error {
 	row := new(metapb.RunRow)
 	found, err := t.load(runKey(base), row)
@@ -28,7 +28,7 @@ func (t *txn) changeRun(base []byte, from, to ref) error {
 	return t.enqueue(&metapb.QueueRow{Run: row.Run})
 }
 
-// changeSlices replaces the references of a part to its runs.
+// changeSlices calls changeRun for the run of each slice of a part.
 func (t *txn) changeSlices(p *metapb.PartRow, from, to ref) error {
 	for _, s := range p.Slices {
 		if err := t.changeRun(object.RunOfSlice(s).Base, from, to); err != nil {
@@ -38,7 +38,7 @@ func (t *txn) changeSlices(p *metapb.PartRow, from, to ref) error {
 	return nil
 }
 
-// enqueue appends to the deletion queue.
+// enqueue appends a row to the deletion queue.
 func (t *txn) enqueue(row *metapb.QueueRow) error {
 	row.QueuedMs = t.now()
 	key := queueKey(queuePosition(t.index, t.queued))
@@ -47,8 +47,8 @@ func (t *txn) enqueue(row *metapb.QueueRow) error {
 	return t.store(key, row)
 }
 
-// changeBody replaces a reference to what was uploaded in parts. Without references, the parts are
-// released through the queue, in bounded commands (M6).
+// changeBody replaces a reference to the body of a multipart object. If no reference is left, the
+// body is queued, so that its parts are released in bounded steps (M6).
 func (t *txn) changeBody(id []byte, from, to ref) error {
 	row := new(metapb.BodyRow)
 	found, err := t.load(bodyKey(id), row)
@@ -67,8 +67,8 @@ func (t *txn) changeBody(id []byte, from, to ref) error {
 	return t.enqueue(&metapb.QueueRow{BodyId: id})
 }
 
-// changeReference replaces a reference to the data of an object row. noRef as from adds one, and as
-// to drops one.
+// changeReference replaces a reference to the data of an object, be it a run, a body or inline
+// bytes. It adds a reference if from is noRef, and drops one if to is noRef.
 func (t *txn) changeReference(o *metapb.ObjectRow, from, to ref) error {
 	switch run := object.RunOf(o); {
 	case from == to:
@@ -77,7 +77,8 @@ func (t *txn) changeReference(o *metapb.ObjectRow, from, to ref) error {
 	case len(o.BodyId) > 0:
 		return t.changeBody(o.BodyId, from, to)
 	case o.Inline:
-		// Readers that have found the object still get its bytes while they are in the queue.
+		// Unreferenced inline bytes pass through the deletion queue, so that readers that have already
+		// found the object can still read them.
 		if left, err := t.changeInline(o, from, to); err != nil || left {
 			return err
 		}
@@ -86,16 +87,16 @@ func (t *txn) changeReference(o *metapb.ObjectRow, from, to ref) error {
 	return nil
 }
 
-// addBody counts one more version that has the data of an object row.
+// addBody adds a live reference to the data of an object.
 func (t *txn) addBody(o *metapb.ObjectRow) error { return t.changeReference(o, noRef, liveRef) }
 
-// dropBody lets go of the bytes of a version that leaves.
+// dropBody drops the reference of a removed version to its data.
 func (t *txn) dropBody(l removalPermit) error {
 	t.unqueue(l.row)
 	return t.changeReference(l.row, liveRef, noRef)
 }
 
-// unqueue removes the rows by which a version that leaves waits to expire or to be moved.
+// unqueue removes the DueRow and the StagedRow of a version that is being removed.
 func (t *txn) unqueue(o *metapb.ObjectRow) {
 	t.dropDue(o)
 	if o.Staged {
@@ -103,7 +104,8 @@ func (t *txn) unqueue(o *metapb.ObjectRow) {
 	}
 }
 
-// current is the row that a plain GET of the key answers with; nil when there is none.
+// current returns the current object of a key, which a GET without a version ID would return, or
+// nil if there is none.
 func (t *txn) current(bucket []byte, key string) (*metapb.ObjectRow, error) {
 	v, found, err := t.peek(t.objectKey(bucket, key))
 	if err != nil || !found {
@@ -116,11 +118,11 @@ func (t *txn) current(bucket []byte, key string) (*metapb.ObjectRow, error) {
 	return row, nil
 }
 
-// publish makes row the current version of a key in place of old, the current one so far (nil:
-// none).
+// publish makes row the current version of a key in place of old, which is nil if the key has no
+// current object.
 //
-// A bucket that was never versioned has one version per key, the null version: the old one goes.
-// Others keep it: see versions.go.
+// In a bucket that never had versioning, each key has only the null version, so old is removed.
+// Other buckets keep old as a noncurrent version; see versions.go.
 func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
 	if t.c.Replica != nil {
 		return t.publishReplica(b, key, row)
@@ -153,8 +155,8 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 	return cmp.Or(t.store(t.objectKey(b.Id, key), row), t.recordAdded(b, key, row, true))
 }
 
-// unpublish removes the current version of a key; a versioned bucket gets a delete
-// marker on top of it.
+// unpublish deletes the current object of a key. In a versioned bucket, it adds a delete marker
+// instead.
 func (t *txn) unpublish(b *metapb.BucketRow, key string, old *metapb.ObjectRow) error {
 	if b.Versioning != metapb.Versioning_UNVERSIONED {
 		return t.push(b, key, t.newDeleteMarker(b), old)
@@ -168,7 +170,8 @@ func (t *txn) unpublish(b *metapb.BucketRow, key string, old *metapb.ObjectRow) 
 	return cmp.Or(t.retire(b, key, l), t.recordChange(b, metapb.ChangeKind_CHANGE_DELETE, key, old, true))
 }
 
-// discard gives up a version for good.
+// discard subtracts a permanently removed version from the usage totals, and drops its reference to
+// the data.
 func (t *txn) discard(b *metapb.BucketRow, key string, l removalPermit) error {
 	if err := t.countObject(b, key, l.row, -1); err != nil {
 		return err
@@ -176,12 +179,14 @@ func (t *txn) discard(b *metapb.BucketRow, key string, l removalPermit) error {
 	return t.dropBody(l)
 }
 
+// countObject adds a version to the store's statistics and to the usage of its bucket (by = 1), or
+// subtracts it (by = -1).
 func (t *txn) countObject(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
 	t.countStats(o, by)
 	return t.countVersionUsage(b, key, o, by)
 }
 
-// newDeleteMarker is a new delete marker.
+// newDeleteMarker returns the row of a new delete marker for the current operation.
 func (t *txn) newDeleteMarker(b *metapb.BucketRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{Version: t.version(), DeleteMarker: true, ModifiedMs: t.now(), Owner: b.Owner}
 	t.addTerm(b, row)

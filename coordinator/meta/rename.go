@@ -12,11 +12,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// renameTokenMax bounds a token, in bytes.
+// renameTokenMax limits the idempotency token of a rename, in bytes.
 const renameTokenMax = 64
 
-// renameObject carries out a move, but for one that was done before: then there is no result. SDKs
-// give every rename a token, so what is kept of it is small.
+// renameObject renames an object. If the same request was already applied under its idempotency
+// token, it succeeds without a change or a result value. SDKs send a token with every rename, so
+// only a digest of the request is stored.
 func (t *txn) renameObject(op *metapb.RenameObject, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -51,15 +52,15 @@ func (t *txn) renameObject(op *metapb.RenameObject, res *metapb.Result) error {
 	return t.store(completedKey(id), &metapb.CompletedRow{Request: op.Request})
 }
 
-// renameID is where a token is kept, beside completed uploads.
+// renameID returns the ID under which a rename's idempotency token is stored in tableCompleted.
 func renameID(bucket []byte, token string) []byte {
 	sum := sha256.Sum256(append(append([]byte("rename"), bucket...), token...))
 	return sum[:idLen]
 }
 
-// move gives the object of a key another one. All that is told of it stays, its time too; only its
-// version is new, for those say in which order a key had its objects. Onto itself it changes
-// nothing.
+// move renames the object of m.Source to key. The object keeps its metadata, including its
+// modification time. Only its version is new, because versions order the objects that a key has
+// had. Renaming a key to itself changes nothing.
 func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *metapb.Move) (*metapb.ObjectRow, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -93,7 +94,8 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 	row := proto.CloneOf(src)
 	row.Version, row.Since, row.By = t.version(), nil, ""
 	if row.Inline {
-		row.InlineOf = inlineOf(src) // a batch moves thousands: their bytes are not copied
+		// Keep the InlineRow instead of copying it, because a batch can rename thousands of objects.
+		row.InlineOf = inlineOf(src)
 	}
 	if err := t.scheduleExpiry(b, key, row); err != nil {
 		return nil, err
@@ -101,7 +103,7 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 	if err := t.addToHistory(b, m.Source, pastCurrent, src, false); err != nil {
 		return nil, err
 	}
-	t.remove(objectKey(b.Id, m.Source)) // and its references are the new row's
+	t.remove(objectKey(b.Id, m.Source)) // the new row takes over the references to the data
 	t.markGone(b, m.Source)
 	t.dropDue(src)
 	if err := t.countObject(b, m.Source, src, -1); err != nil {

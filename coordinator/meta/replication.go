@@ -13,8 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A worker that replicates a bucket has a ReplicationState in its row, and ParkedRows for the
-// changes that its position has passed although they are not sent.
+// A worker that replicates a bucket has a ReplicationState in its row. Changes that it could not
+// send yet, although its position has passed them, are parked as ParkedRows. A walk is a pass over
+// all keys of the bucket that compares them with the remote.
 
 // The two kinds of rows in tableParked.
 const (
@@ -22,9 +23,9 @@ const (
 	parkedSkipped = 's'
 )
 
-// Bounds of commands.
+// Limits of the replication commands.
 const (
-	parkedBytesMax      = 8 << 10 // of a ParkedRow's key, change and error together
+	parkedBytesMax      = 8 << 10 // total of a ParkedRow's key, change, version and error
 	skipsMax            = 1000
 	replicationRulesMax = 1000
 )
@@ -45,14 +46,14 @@ func skippedKey(w *metapb.WorkerRow, key string) []byte {
 	return append(parkedPrefix(w, parkedSkipped), key...)
 }
 
-// dropParked removes the ParkedRows of a worker, or those of one kind. Nothing may be refused after
-// it.
+// dropParked removes the ParkedRows of a worker, or only those of one kind. It bypasses the
+// transaction, so the command must not be refused afterward.
 func (t *txn) dropParked(w *metapb.WorkerRow, kind ...byte) error {
 	all := parkedPrefix(w, kind...)
 	return t.b.DeleteRange(all, prefixEnd(all))
 }
 
-// replicator reads the row of a worker that replicates.
+// replicator returns the row of a bucket's replication worker, with a non-nil Replication.
 func (t *txn) replicator(bucket []byte, name string) (*metapb.WorkerRow, error) {
 	w, err := t.bucketWorker(bucket, name)
 	if _, replicates := object.RemoteOf(name); err != nil || !replicates {
@@ -64,7 +65,8 @@ func (t *txn) replicator(bucket []byte, name string) (*metapb.WorkerRow, error) 
 	return w, nil
 }
 
-// checkReplication refuses a document that a bucket cannot have, before anything is changed.
+// checkReplication refuses invalid replication rules, and the combination of replication rules with
+// an origin. It runs before the command changes anything.
 func checkReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
 	rules := op.Replication.GetRules()
 	switch {
@@ -81,8 +83,8 @@ func checkReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
 	return nil
 }
 
-// noteReplication is for a document of remotes or rules, once its workers exist. The caller stores
-// b.
+// noteReplication updates the flags in b and the rules of its workers after a document with remotes
+// or replication rules was set. The workers must exist already. The caller stores b.
 func (t *txn) noteReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
 	if op.Remotes {
 		b.HasRemotes = len(op.Document) > 0
@@ -108,8 +110,8 @@ func (t *txn) noteReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) e
 	return nil
 }
 
-// startRules notes from when on each rule of a worker counts. A rule that newly covers existing
-// objects starts a walk.
+// startRules records the stamp from which each replication rule of a worker covers new versions. If
+// a rule newly covers existing objects, it starts a walk.
 func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 	old := map[uint64]*metapb.RuleStart{}
 	for _, r := range w.Replication.Rules {
@@ -132,8 +134,9 @@ func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 	}
 }
 
-// startWalk begins a pass over all keys, which recounts what is left out. It replaces the one
-// that runs, and does not inherit its permission to overwrite or delete. The caller stores w.
+// startWalk starts a replication walk over all keys, and resets the count of omitted objects. It
+// replaces a running walk, without inheriting its permission to overwrite or delete. The caller
+// stores w.
 func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication
 	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, StartedMs: t.now()}
@@ -141,7 +144,7 @@ func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s.OtherKey, s.OtherKeyName = 0, ""
 }
 
-// noteProgress adds what the holder of a worker reports with its position.
+// noteProgress adds the progress that a replication worker's gateway reports to the worker's row.
 func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) error {
 	if p == nil {
 		return nil
@@ -173,8 +176,8 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 	return holdStandbyPositions(s, p.Held)
 }
 
-// holdStandbyPositions adds the positions at which a standby has confirmed the changes that the
-// same command counts as delivered.
+// holdStandbyPositions records the log positions at which a standby has confirmed the changes that
+// this command counts as delivered.
 func holdStandbyPositions(s *metapb.ReplicationState, positions []*metapb.LogPosition) error {
 	if len(positions) <= pairing.HeldMax {
 		positions = pairing.Hold(s.Held, positions...)
@@ -186,7 +189,8 @@ func holdStandbyPositions(s *metapb.ReplicationState, positions []*metapb.LogPos
 	return nil
 }
 
-// parkChange stores a parked change for the holder of a worker, or removes it.
+// parkChange stores, updates or removes a parked change on behalf of the gateway that holds a
+// replication worker.
 func (t *txn) parkChange(op *metapb.ParkChange) error {
 	w, p := new(metapb.WorkerRow), op.Row
 	if _, err := t.load(workerKey(op.BucketId, op.Worker), w); err != nil {
@@ -205,7 +209,8 @@ func (t *txn) parkChange(op *metapb.ParkChange) error {
 	at, old := parkedKey(w, p), new(metapb.ParkedRow)
 	found, err := t.load(at, old)
 	switch s := w.Replication; {
-	case err != nil || !found && (op.Delivered || op.Retried): // an operator has skipped it
+	// If the row is not found, an operator has skipped the change.
+	case err != nil || !found && (op.Delivered || op.Retried):
 		return err
 	case op.Delivered:
 		s.Parked--
@@ -233,7 +238,8 @@ func (t *txn) parkChange(op *metapb.ParkChange) error {
 	return t.store(workerKey(w.BucketId, w.Name), w)
 }
 
-// updateReplication gives up parked changes, or starts a walk.
+// updateReplication applies an operator's request to a replication worker: to skip parked changes,
+// to accept omitted objects, or to start a walk.
 func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result) error {
 	w, err := t.replicator(op.BucketId, op.Worker)
 	switch {
@@ -278,7 +284,7 @@ func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result
 }
 
 // checkReplicated refuses the expiry of a version that a remote may still need. Apply does not know
-// the filters of the rules, so that also holds for objects that no rule covers.
+// the filters of the replication rules, so it also refuses for objects that no rule covers.
 func (e *expiry) checkReplicated(key string, o *metapb.ObjectRow) (err error) {
 	if !e.b.Feed {
 		return nil
@@ -305,8 +311,8 @@ func (e *expiry) checkReplicated(key string, o *metapb.ObjectRow) (err error) {
 	return nil
 }
 
-// replication reads the workers that replicate a bucket, and some of their parked changes.
-// The answer also has the position of the store.
+// replication returns the replication workers of a bucket, a page of their parked changes, and this
+// store's log position.
 func (v *view) replication(q *metapb.ReplicationQuery) (*metapb.ReplicationAnswer, error) {
 	position, lost, err := v.position(q.Positions)
 	a := &metapb.ReplicationAnswer{Position: position, Lost: lost}

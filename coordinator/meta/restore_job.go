@@ -12,13 +12,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A restore job is a row. The leader reads its next step and proposes that as PutBack, which
-// changes the keys and moves the cursor at once. So a job survives any crash.
+// A restore job reverts the keys of a bucket to an earlier moment. Its whole state is a RestoreRow.
+// The leader plans the next step with a query, and proposes it as a PutBack command, which changes
+// the keys and advances the job's cursor atomically. A job therefore survives any crash.
 
 // Limits of the rows of restore jobs.
 const (
-	restoresMax     = 1000 // running or ended; the oldest ended one makes room
-	conflictsMax    = 100  // keys that a job names
+	restoresMax  = 1000 // jobs; the oldest ended job is removed to make room
+	conflictsMax = 100  // conflicting keys that a job lists
+	// total size of those keys
 	conflictsBytes  = 8 << 10
 	restoreTextMax  = 2048
 	putBackItemsMax = 2000 // items and versions together
@@ -138,7 +140,8 @@ func (t *txn) interruptRestore(op *metapb.InterruptRestore, res *metapb.Result) 
 	return t.storeRestore(job, res)
 }
 
-// putBack carries out a step of a job. It never flushes, because a quota may refuse it at its end.
+// putBack applies one step of a restore job. It never calls flush, because the quota check at the
+// end may still refuse the whole command.
 func (t *txn) putBack(op *metapb.PutBack, res *metapb.Result) error {
 	job, err := t.runningRestore(op.Job)
 	if err != nil {
@@ -167,7 +170,7 @@ func (t *txn) putBack(op *metapb.PutBack, res *metapb.Result) error {
 			return err
 		}
 		if op.Unfinished && i == len(op.Items)-1 && job.Counts.Versions == versions {
-			job.Cursor = item.Key // another step would get no further
+			job.Cursor = item.Key // skip the key, as another step would make no progress
 		}
 		if len(t.arena) > batchRowBytesMax {
 			return refuse(errs.LimitExceeded, "the step writes more than %d MiB of metadata", batchRowBytesMax>>20)
@@ -204,7 +207,7 @@ func noteConflict(job *metapb.RestoreRow, key string) {
 	}
 }
 
-// changedSince reports whether a key has a change from a stamp on.
+// changedSince reports whether a key has changed at or after the stamp seen.
 func (t *txn) changedSince(b *metapb.BucketRow, key string, cur *metapb.ObjectRow, seen []byte) (changed bool, err error) {
 	changed = cur != nil && !stampBefore(sinceOf(cur), seen)
 	for kind := byte(pastCurrent); kind <= pastVersion && !changed && err == nil; kind++ {
@@ -219,7 +222,7 @@ func (t *txn) changedSince(b *metapb.BucketRow, key string, cur *metapb.ObjectRo
 	return changed, err
 }
 
-// pastObject reads a row of the history as it returns.
+// pastObject returns the object in a PastRow, in the form in which the restore job brings it back.
 func (t *txn) pastObject(job *metapb.RestoreRow, key string, kind byte, at []byte) (*metapb.ObjectRow, error) {
 	row := new(metapb.PastRow)
 	if found, err := t.load(pastKey(job.BucketId, key, kind, at), row); err != nil || !found {
@@ -275,9 +278,10 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 	return t.republish(b, item.Key, want, cur)
 }
 
-// bucketPreservingNull returns the bucket under whose versioning a restore changes a key. While
-// that is suspended, the new version would be the null version and discard the one that the key
-// has. It gets an id of its own instead, if that one is noncurrent or has just returned.
+// bucketPreservingNull returns the bucket row to use when a restore changes a key. While versioning
+// is suspended, the new version would become the null version, and discard the key's existing one.
+// If that one is noncurrent, or was just restored (returned), the result is a copy of b with
+// versioning enabled, so that the new version gets an ID of its own.
 func (t *txn) bucketPreservingNull(b *metapb.BucketRow, key string, returned bool) (*metapb.BucketRow, error) {
 	if b.Versioning != metapb.Versioning_SUSPENDED || t.m.cluster.Level < object.LevelSettings {
 		return b, nil
@@ -290,7 +294,8 @@ func (t *txn) bucketPreservingNull(b *metapb.BucketRow, key string, returned boo
 	return b, err
 }
 
-// republish makes an object of the history a new version of now, without its lock.
+// republish publishes an object from the history as a new version, with the current time and
+// without its old lock.
 func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow) (err error) {
 	if row.Inline {
 		err = t.copyInline(t.version(), inlineOf(row))
@@ -305,9 +310,10 @@ func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.Object
 	return t.publish(b, key, row, cur)
 }
 
-// reinsertVersion puts a removed version back under its id, and returns the key's current object.
-// It leaves out a version that is there, a second null version (but see keepsItsID), and one that
-// would change the current object unless the caller replaces that anyway.
+// reinsertVersion puts a removed version back under its ID, and returns the key's current object.
+// It skips a version that exists already, and a second null version unless keepsItsID applies. It
+// also skips a version that would change the current object, unless the caller replaces that object
+// anyway.
 func (t *txn) reinsertVersion(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow, replaces bool) (_ *metapb.ObjectRow, inserted bool, err error) {
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {
@@ -322,7 +328,7 @@ func (t *txn) reinsertVersion(b *metapb.BucketRow, key string, row, cur *metapb.
 	if err != nil || there || row.NullVersion && hasNullVersion(cur, s) || onTop && !replaces && (cur != nil || !row.DeleteMarker) {
 		return cur, false, err
 	}
-	row.Staged = false // its bytes stay in the metadata, where the history shares them
+	row.Staged = false // the history shares the inline bytes, which are not moved
 	if err := t.addBody(row); err != nil {
 		return nil, false, err
 	}
@@ -332,7 +338,8 @@ func (t *txn) reinsertVersion(b *metapb.BucketRow, key string, row, cur *metapb.
 	return cur, true, err
 }
 
-// insertVersion puts a version in its place by its id, and returns the key's current object.
+// insertVersion inserts row among the versions of a key, in the order of their IDs, and returns the
+// key's current object afterward.
 func (t *txn) insertVersion(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
 	if top := cmp.Or(cur, s.Marker); top == nil || bytes.Compare(row.Version, top.Version) > 0 {
 		row.ReplacedMs = 0

@@ -14,30 +14,36 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A restore has one rule. A change is meant if the RestoreSpec selects it. Each key gets back the
-// state before the unbroken run of meant changes at the end of its history. If its last change is
-// not meant, the key is left alone and reported as a conflict.
+// A restore has one rule. Its RestoreSpec selects changes by stamp and by actor. Each key gets back
+// the state that it had before the unbroken streak of selected changes at the end of its history.
+// If a key has selected changes but its last change is not selected, the key is left alone and
+// reported as a conflict.
 
-// Limits of one step of a restore job. Tests lower the first.
-var putBackRowsMax = 1000 // items, and removed versions
+// putBackRowsMax limits the items and removed versions in one step of a restore job. Tests lower
+// it.
+var putBackRowsMax = 1000
 
-const putBackBytesMax = 4 << 20 // of the rows and inline bytes that a step writes, beyond its last item
+// putBackBytesMax limits the rows and inline bytes that one step writes. The last item may exceed
+// it.
+const putBackBytesMax = 4 << 20
 
-// RestoreActor is the access key that the history records for the changes of a restore job.
+// RestoreActor returns the access key that the history records for the changes of a restore job.
 func RestoreActor(job []byte) string { return object.RestoreActorPrefix + hex.EncodeToString(job) }
 
-// planner finds what a restore does with the keys of a bucket.
+// planner computes one step of a restore job, or one page of a dry run.
 type planner struct {
 	historyReader
 	b      *metapb.BucketRow
 	spec   *metapb.RestoreSpec
-	job    string // its actor; empty: nothing is carried out
+	job    string // the job's RestoreActor; empty in a dry run
 	answer *metapb.RestorePlanAnswer
-	rows   int // of the step
-	bytes  int
+	rows   int // items and versions in the step so far
+	// estimated bytes that the step writes
+	bytes int
 }
 
-// plan reads the next step of a job, or a page of what a job would do.
+// plan returns the next step of the restore job q.Job or, without a job, a page of the changes that
+// a restore would make.
 func (p historyReader) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, error) {
 	job := &metapb.RestoreRow{Bucket: q.Bucket, BucketId: q.BucketId, Spec: q.Spec, Cursor: q.After}
 	step := &metapb.PutBack{Job: q.Job, Seen: p.now}
@@ -66,7 +72,8 @@ func (p historyReader) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnsw
 	return l.answer, walkKeys(p.r, b.Id, l.spec.Prefix, job.Cursor+"\x00", l.walk)
 }
 
-// reachableSpec returns the part of a restore that the history still allows, or why it allows none.
+// reachableSpec limits a restore to the part of the history that still exists. If nothing can be
+// restored, it returns the reason instead.
 func (p historyReader) reachableSpec(b *metapb.BucketRow, h *metapb.HistoryRow, asked *metapb.RestoreSpec) (*metapb.RestoreSpec, string, error) {
 	if len(asked.GetTo()) != versionLen || len(asked.Until) != 0 && len(asked.Until) != versionLen {
 		return nil, "", refuse(errs.Invalid, "a restore needs stamps of %d bytes", versionLen)
@@ -83,7 +90,8 @@ func (p historyReader) reachableSpec(b *metapb.BucketRow, h *metapb.HistoryRow, 
 	case !stampBefore(spec.To, floor):
 		return spec, "", nil
 	}
-	// A snapshot has the objects of its moment, but not who has changed them since.
+	// A snapshot below the floor still has the objects of its moment, but no record of who has changed
+	// them since.
 	snapshots, err := snapshotsOf(p.r, b.Id)
 	exact := spec.AccessKey == "" && spec.User == "" && !spec.Undelete &&
 		slices.ContainsFunc(snapshots, func(s *metapb.SnapshotRow) bool { return bytes.Equal(s.At.Stamp, spec.To) })
@@ -112,14 +120,16 @@ func (l *planner) walk(w *keyWalk) error {
 
 func (l *planner) full() bool { return l.rows >= putBackRowsMax || l.bytes >= putBackBytesMax }
 
+// selects reports whether the restore reverts a change with the stamp at and the actor by.
 func (l *planner) selects(at []byte, by string) bool {
 	return !stampBefore(at, l.spec.To) && stampBefore(at, l.spec.Until) && object.IsActor(by, l.spec.AccessKey, l.spec.User)
 }
 
-// actorsMax bounds the actors that a page of a plan names.
+// actorsMax limits the actors that one page of a dry run lists.
 const actorsMax = 100
 
-// noteActor counts a change for a plan, so that it can say whom a restore could have meant.
+// noteActor counts, in a dry run, a change within the restore's time range by its actor, so that
+// the user can see which actors the restore could select.
 func (l *planner) noteActor(at []byte, by string) {
 	if l.job != "" || stampBefore(at, l.spec.To) || !stampBefore(at, l.spec.Until) {
 		return
@@ -133,19 +143,21 @@ func (l *planner) noteActor(at []byte, by string) {
 	}
 }
 
-// changeStreak follows the changes of a key's current object, oldest first.
+// changeStreak follows the changes of a key's current object, oldest first, to find the last streak
+// of changes that the restore selects.
 type changeStreak struct {
-	anySelected  bool              // a change was meant
-	lastSelected bool              // the last change was meant
-	want         *metapb.ObjectRow // before the open run; nil: no object
-	wantAt       []byte            // stamp of its PastRow
+	anySelected  bool              // some change was selected
+	lastSelected bool              // the last change was selected
+	want         *metapb.ObjectRow // the object before the last streak, or nil if none
+	wantAt       []byte            // stamp of the PastRow that holds want
 	last         []byte            // stamp of the last change
 	by           string
 	timeMs       int64
-	purged       bool // what the key had earlier may have been purged
+	purged       bool // earlier objects of the key may have been purged
 }
 
-// noteChange notes that the object was replaced at a stamp. was is nil if the key had none.
+// noteChange adds a change of the key at the stamp at to r. was is the object that the change
+// replaced, or nil if the key had none.
 func (l *planner) noteChange(r *changeStreak, at []byte, by string, timeMs int64, was *metapb.ObjectRow) {
 	if stampBefore(at, l.spec.To) || bytes.Equal(at, r.last) {
 		return
@@ -160,7 +172,7 @@ func (l *planner) noteChange(r *changeStreak, at []byte, by string, timeMs int64
 	r.anySelected, r.lastSelected, r.last, r.by, r.timeMs = r.anySelected || selected, selected, at, by, timeMs
 }
 
-// planKey plans one key.
+// planKey decides what the restore does with the walk's current key, and adds that to the plan.
 func (l *planner) planKey(w *keyWalk) error {
 	if l.spec.Undelete && w.hasObject() && (l.job == "" || w.pastKey != w.key) {
 		return nil
@@ -182,7 +194,7 @@ func (l *planner) planKey(w *keyWalk) error {
 	if cur != nil {
 		l.noteChange(&r, sinceOf(cur), cur.By, cur.ModifiedMs, nil)
 	}
-	if l.spec.Undelete && cur == nil { // only the deletion counts
+	if l.spec.Undelete && cur == nil { // an undelete considers only the deletion's actor
 		l.noteActor(r.last, r.by)
 	}
 	displaces, err := l.displacesNull(w.key, &r)
@@ -191,10 +203,12 @@ func (l *planner) planKey(w *keyWalk) error {
 	}
 	item, want := &metapb.PutBackItem{Key: w.key}, cur
 	switch {
-	case l.job != "" && r.by == l.job: // an earlier step has left some versions
+	// An earlier step of this job has restored the key's object, but may have left some versions.
+	case l.job != "" && r.by == l.job:
 	case l.spec.Undelete && (cur != nil || !r.lastSelected):
 		return nil
-	case r.anySelected && !r.lastSelected && strings.HasPrefix(r.by, object.RestoreActorPrefix) && sameObject(cur, r.want): // an earlier job has done it
+	// An earlier restore job has already reverted the key.
+	case r.anySelected && !r.lastSelected && strings.HasPrefix(r.by, object.RestoreActorPrefix) && sameObject(cur, r.want):
 	case r.anySelected && !r.lastSelected, (displaces || r.lastSelected && r.purged && r.want == nil) && !sameObject(cur, r.want):
 		l.answer.Step.Conflicts = append(l.answer.Step.Conflicts, w.key)
 		l.answer.Counts.Conflicts++
@@ -246,8 +260,9 @@ func (l *planner) reportChange(c *metapb.Change, r *changeStreak) {
 	}
 }
 
-// planVersions adds the removed versions that return to an item: those whose removal is meant, but
-// not their creation. An undelete brings back all objects, and no delete markers.
+// planVersions adds to item the removed versions that the restore brings back: those whose removal
+// it selects, but not their creation. An undelete brings back the removed objects whenever they
+// were created, but no delete markers.
 func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.ObjectRow) error {
 	type removed struct {
 		at, version []byte
@@ -292,16 +307,17 @@ func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb
 	return nil
 }
 
-// selectsCreation reports whether a restore is known to revert the creation of a version. Its row
-// names the author only until somebody else reveals it or changes its tags.
+// selectsCreation reports whether the restore is known to select the creation of a version. The row
+// names its creator only until the version becomes current again or its tags change.
 func (l *planner) selectsCreation(o *metapb.ObjectRow) bool {
 	created := object.StoredAt(o)
 	anybody := l.spec.AccessKey == "" && l.spec.User == ""
 	return l.selects(created, o.By) && (anybody || bytes.Equal(sinceOf(o), created))
 }
 
-// keepsItsID reports whether a removed null version comes back as an ordinary one if the key has
-// another null version. One that was current needs no place, since a restore publishes it anew.
+// keepsItsID reports whether a removed null version comes back as an ordinary version if the key
+// has another null version. That applies only to a version that was noncurrent, since a restore
+// publishes a current one as a new version.
 func keepsItsID(c *metapb.ClusterRow, removed *metapb.ObjectRow) bool {
 	return c.Level >= object.LevelSettings && !removed.DeleteMarker && removed.ReplacedMs != 0
 }
@@ -330,7 +346,8 @@ func isPublic(o *metapb.ObjectRow) bool {
 	})
 }
 
-// prepareForRestore changes a row of the history to what a restore brings back.
+// prepareForRestore modifies an object from the history for a restore. It clears the time to live,
+// and a public ACL if the restore blocks those.
 func prepareForRestore(o *metapb.ObjectRow, spec *metapb.RestoreSpec) *metapb.ObjectRow {
 	o.ExpiresMs = 0
 	if spec.BlockPublic && isPublic(o) {
@@ -339,7 +356,7 @@ func prepareForRestore(o *metapb.ObjectRow, spec *metapb.RestoreSpec) *metapb.Ob
 	return o
 }
 
-// countPutBack counts a key that gets want in place of cur.
+// countPutBack adds to n a key whose object cur is replaced with want. Either may be nil.
 func countPutBack(n *metapb.RestoreCounts, cur, want *metapb.ObjectRow) {
 	switch {
 	case want == nil:

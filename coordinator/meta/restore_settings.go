@@ -12,13 +12,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A restore treats a setting like a key: it can get back its state before the unbroken run of meant
-// changes at the end of its history. The gateway decides which of them do.
+// A restore treats a bucket setting like a key: the setting can get back the value that it had
+// before the unbroken streak of selected changes at the end of its history. The gateway decides
+// which settings are restored.
 
-// planSettings plans the configuration of a bucket.
+// planSettings adds the settings of the bucket that the restore would change to the plan.
 func (l *planner) planSettings(h *metapb.HistoryRow) error {
 	return eachPastSetting(l.r, l.b.Id, l.spec.To, func(name string, it *kv.Iter, prefix []byte) error {
-		var first, c *metapb.SettingChange // of the first and the last run of meant changes
+		var first, c *metapb.SettingChange // the first and the last streak of selected changes
 		for ok := true; ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
 			row, err := pastSettingAt(it)
 			if err != nil {
@@ -46,7 +47,7 @@ func (l *planner) planSettings(h *metapb.HistoryRow) error {
 	})
 }
 
-// currentSetting returns the present state of a setting.
+// currentSetting returns the current value of a setting of the bucket.
 func (l *planner) currentSetting(h *metapb.HistoryRow, name string) (*metapb.Setting, error) {
 	switch s := rowSetting(l.b, name); {
 	case s != nil:
@@ -61,8 +62,8 @@ func (l *planner) currentSetting(h *metapb.HistoryRow, name string) (*metapb.Set
 	return quotaSetting(u), err
 }
 
-// putBackSetting brings back a setting from the history, and returns the bucket's new row. Object
-// lock stays on: only the default retention returns.
+// putBackSetting restores a setting from the history, and returns the bucket's new row. Object lock
+// cannot be turned off, so only its default retention is restored.
 func (t *txn) putBackSetting(old *metapb.BucketRow, ref *metapb.PastSettingRef) (*metapb.BucketRow, error) {
 	row := new(metapb.PastSettingRow)
 	if found, err := t.load(pastSettingKey(old.Id, ref.Name, ref.At), row); err != nil || !found {

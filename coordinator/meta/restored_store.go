@@ -7,20 +7,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A restore brings back rules that were removed, and forgets locks that were set, after the backup.
-// So a restored store deletes nothing by itself until the operator resumes it: ClusterRow.Keep
-// stops the collection of unreferenced blobs and the deletions that the backup had begun, and a
-// mark in the walk stops expiry.
+// A restore from a backup brings back lifecycle rules that were removed after the backup, and loses
+// locks that were set after it. A restored store therefore deletes nothing automatically until the
+// operator resumes it. ClusterRow.Keep stops the collection of unreferenced blobs and the deletions
+// that were queued in the backup, and a mark in the WalkRow stops expiry.
 
 // RestoredAt returns the index at which the log of a restored store begins, or 0 if the store was
 // never restored. Rows that name a lower index come from the backup.
 func RestoredAt(c *metapb.ClusterRow) uint64 { return c.GetIdentityFloor() }
 
-// pausedDay is Walk.Day while expiry is paused. The mark is kept in the walk because an Expire
-// command can clear it there at every format level that has expiry.
+// pausedDay is the value of Walk.Day while expiry is paused. The mark is stored in the walk because
+// an Expire command can clear it there at every format level that has expiry.
 const pausedDay = -1
 
-// ExpiryPaused reports whether nothing may expire because the store was restored.
+// ExpiryPaused reports whether expiry is paused because the store was restored from a backup.
 func ExpiryPaused(s *metapb.StatsAnswer) bool { return s.GetWalk().GetWalk().GetDay() == pausedDay }
 
 func pauseExpiry(db *kv.DB, b *kv.Batch) error {
@@ -32,7 +32,8 @@ func pauseExpiry(db *kv.DB, b *kv.Batch) error {
 	return putRow(b, walkKey, row)
 }
 
-// dropUnnamed lets volumes drop again what no row names.
+// dropUnnamed clears ClusterRow.Keep, so that garbage collection again deletes the blobs that no
+// row references.
 func (t *txn) dropUnnamed() error {
 	if !t.m.cluster.Keep {
 		return nil
@@ -42,23 +43,23 @@ func (t *txn) dropUnnamed() error {
 	return t.setCluster(c)
 }
 
-// Revived lists what is in force after a restore, although it may have been removed, disabled or
-// changed after the backup.
+// Revived lists the credentials and settings that are in force after a restore from a backup,
+// although they may have been removed, disabled or changed after the backup.
 type Revived struct {
-	AccessKeys       Names // that are enabled
-	Users            Names // that are enabled, and roles
-	KMSKeys          Names // that are enabled
+	AccessKeys       Names // enabled access keys
+	Users            Names // enabled users and roles
+	KMSKeys          Names // enabled KMS keys
 	LifecycleBuckets Names // buckets with lifecycle rules
 	LockedBuckets    Names // buckets with object lock
 }
 
-// Names counts things, and names the first of them.
+// Names is a count of items, with the names of the first few.
 type Names struct {
 	Count int
 	First []string `json:",omitempty"`
 }
 
-// namesMax keeps a list short enough to read.
+// namesMax keeps Names.First short enough to read.
 const namesMax = 20
 
 func (n *Names) addIf(yes bool, name string) {
@@ -70,7 +71,7 @@ func (n *Names) addIf(yes bool, name string) {
 	}
 }
 
-// ListRevived reads the rows of a restored store.
+// ListRevived collects a Revived from the database of a restored store.
 func ListRevived(db *kv.DB) (r Revived, err error) {
 	key, who, bucket := new(metapb.AccessKeyRow), new(metapb.IdentityRow), new(metapb.BucketRow)
 	for table, add := range map[byte]func(v []byte) error{

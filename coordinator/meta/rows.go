@@ -10,14 +10,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// getter is what a row is loaded from: a transaction, a snapshot, a batch.
+// getter is a source of single rows, such as a transaction, a snapshot or a batch.
 type getter interface {
 	Get(dst, key []byte) (value []byte, found bool, err error)
 }
 
 var marshal = proto.MarshalOptions{Deterministic: true}
 
-// load reads the row at key into m.
+// load decodes the row at key into m, and reports whether the row exists.
 func load(r getter, key []byte, m proto.Message) (found bool, err error) {
 	v, found, err := r.Get(nil, key)
 	if err != nil || !found {
@@ -33,7 +33,8 @@ func decodeRow(v []byte, m proto.Message) error {
 	return nil
 }
 
-// scan calls f for the rows with lower <= key < upper until it says stop.
+// scan calls f for each row with lower <= key < upper, until f returns false or an error. The key
+// and value are valid only during the call.
 func scan(r kv.Reader, lower, upper []byte, f func(key, value []byte) (more bool, err error)) (err error) {
 	it, err := r.Iter(lower, upper)
 	if err != nil {
@@ -54,16 +55,16 @@ func scan(r kv.Reader, lower, upper []byte, f func(key, value []byte) (more bool
 	return nil
 }
 
-// scanTable scans all keys that begin with prefix.
+// scanTable is scan for all keys that begin with prefix.
 func scanTable(r kv.Reader, prefix []byte, f func(key, value []byte) (more bool, err error)) error {
 	return scan(r, prefix, prefixEnd(prefix), f)
 }
 
-// fieldPartSlices is the number of PartRow.slices.
+// fieldPartSlices is the protobuf field number of PartRow.slices.
 const fieldPartSlices = 6
 
-// decodePartHead decodes a part row without its slices, which it only counts. A part can have
-// thousands, and decoded they take ten times their stored size.
+// decodePartHead decodes a PartRow without its slices, and returns their number. A part can have
+// thousands of slices, which take ten times their stored size when decoded.
 func decodePartHead(v []byte, p *metapb.PartRow) (slices int, err error) {
 	head := make([]byte, 0, min(len(v), 128))
 	for len(v) > 0 {

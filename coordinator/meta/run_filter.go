@@ -6,25 +6,29 @@ import (
 	"slices"
 )
 
-// Gateways name runs in blocks: all but the last 16 of a base's random bits are the same for a
-// whole block (gateway/payload).
+// Gateways allocate run IDs in blocks. The bases of all runs in a block are equal except for their
+// last 16 random bits (see gateway/payload).
 const (
-	blockPrefixBytes = 1 + 10 // of a run's base: pool and the block's random bits
+	blockPrefixBytes = 1 + 10 // the pool, and the random bytes that a block shares
 	blockRunsMax     = 1 << 16
-	blockLoadsMax    = 4  // new blocks of one command; each costs a pass over its changes
-	blocksCachedMax  = 64 // of 8 KiB each; a gateway uses one at a time
+	// blockLoadsMax limits the blocks that one command loads, because each load scans its pending
+	// changes.
+	blockLoadsMax   = 4
+	blocksCachedMax = 64 // 8 KiB each; a gateway uses one block at a time
 )
 
-// runFilter answers for most runs, without asking the store, that they have no row: looking for a
-// row that is not there, among all others, was a fifth of applying a PutObject. It knows the blocks
-// that had no row at all when it first heard of them; since then it was told of every row. A bit
-// means "ask the store", so it may be set too often, and forgetting a block costs only time: what
-// Apply decides never depends on it.
+// runFilter tells for most new runs that they have no row yet, without a database lookup. That
+// lookup would be a large part of the cost of a PutObject.
+//
+// The filter has a bitmap for each block that had no rows when it was first loaded, and sets a bit
+// for every run that is published since. A set bit only means that the database must be asked.
+// Extra bits and evicted blocks therefore cost only time, and never change the outcome of Apply.
 type runFilter struct {
 	blocks map[[blockPrefixBytes]byte]*blockRuns
 }
 
-// blockRuns is a set of runs; empty for a block that is not known from its beginning.
+// blockRuns is a bitmap of the runs in a block that may have a row. bits is nil if the block
+// already had rows when it was loaded.
 type blockRuns struct{ bits []uint64 }
 
 func blockOf(base []byte) (block [blockPrefixBytes]byte, run uint16) {
@@ -32,8 +36,8 @@ func blockOf(base []byte) (block [blockPrefixBytes]byte, run uint16) {
 	return block, binary.BigEndian.Uint16(base[blockPrefixBytes:])
 }
 
-// add says that a run gets a row. Known blocks only: others are looked at when they
-// are first asked for.
+// add records that a run gets a row. It ignores blocks that are not cached, because loadBlock finds
+// their rows later.
 func (p *runFilter) add(base []byte) {
 	block, run := blockOf(base)
 	if b := p.blocks[block]; b != nil && b.bits != nil {
@@ -41,7 +45,8 @@ func (p *runFilter) add(base []byte) {
 	}
 }
 
-// definitelyAbsent says that the run has no row; false may mean anything.
+// definitelyAbsent reports whether a run is known to have no row. If it returns false, the run may
+// or may not have one.
 func (p *runFilter) definitelyAbsent(t *txn, base []byte) (bool, error) {
 	block, run := blockOf(base)
 	b := p.blocks[block]
@@ -57,7 +62,8 @@ func (p *runFilter) definitelyAbsent(t *txn, base []byte) (bool, error) {
 	return b.bits != nil && b.bits[run/64]>>(run%64)&1 == 0, nil
 }
 
-// loadBlock looks whether a block has rows, in the store or in the transaction.
+// loadBlock adds a block to the cache. The block gets a bitmap only if it has no rows, neither in
+// the database nor in the transaction.
 func (p *runFilter) loadBlock(t *txn, block [blockPrefixBytes]byte) (*blockRuns, error) {
 	prefix := runKey(block[:])
 	b, empty := new(blockRuns), !slices.ContainsFunc(t.pending, func(c change) bool { return bytes.HasPrefix(c.key, prefix) })

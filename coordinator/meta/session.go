@@ -7,24 +7,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of sessions.
+// Limits of gateway sessions.
 const (
-	OutstandingMax    = 4096  // sequences of a session between the lowest outstanding and the newest
-	sessionsMax       = 16384 // open at once; a gateway has one per start
-	sessionIdleEpochs = 2     // epochs a session lives without a word
+	// OutstandingMax limits how far a command's sequence number may be above the lowest outstanding
+	// one of its session.
+	OutstandingMax    = 4096
+	sessionsMax       = 16384 // open sessions; a gateway opens one at each start
+	sessionIdleEpochs = 2     // epochs that a session survives without a command
 )
 
-// session is a cached session row.
+// session is the cached state of a gateway's session, which makes retries of its commands
+// idempotent (M2).
 type session struct {
-	id      [idLen]byte
-	row     metapb.SessionRow
-	highest uint64 // the newest sequence with a recorded result, or below lowest
-	dirty   bool   // in Machine.dirty
+	id  [idLen]byte
+	row metapb.SessionRow
+	// highest is the highest sequence number with a recorded result. It may be below row.Lowest.
+	highest uint64
+	dirty   bool // listed in Machine.dirtySessions
 }
 
-// enterSession finds the command's session, nil when it has none. A known result ends the command:
-// a recorded one (M2) or a refusal that is not recorded, because there is no session to record it
-// in.
+// enterSession returns the session of the command, or nil if the command has none. If it returns a
+// result, the command must not run. That result is either the recorded one of an earlier attempt
+// (M2), or an errs.UnknownSession refusal, which is not recorded.
 func (m *Machine) enterSession(t *txn) (*session, *metapb.Result, error) {
 	c := t.c
 	if len(c.Session) == 0 || c.GetOpenSession() != nil {
@@ -61,7 +65,8 @@ func unknownSession(t *txn, msg string) *metapb.Result {
 	return &metapb.Result{Index: t.index, Kind: uint32(errs.UnknownSession), Message: msg, Failed: true}
 }
 
-// lowestAfter is the session's lowest sequence after the command: results below are forgotten.
+// lowestAfter returns the session's lowest outstanding sequence number after the command c. Results
+// below it are deleted.
 func (s *session) lowestAfter(c *metapb.Command) uint64 {
 	lowest := c.LowestOutstanding
 	if c.GetRenewSession() == nil {
@@ -70,9 +75,10 @@ func (s *session) lowestAfter(c *metapb.Command) uint64 {
 	return max(s.row.Lowest, lowest)
 }
 
-// leaveSession records the result and renews the session.
+// leaveSession records the result of a command, deletes the results that the gateway no longer
+// needs, and renews the session.
 func (m *Machine) leaveSession(t *txn, s *session, res *metapb.Result) error {
-	if s == nil || m.sessions[s.id] != s { // the command itself may have ended it
+	if s == nil || m.sessions[s.id] != s { // the command itself may have ended the session
 		return nil
 	}
 	c := t.c
@@ -101,7 +107,8 @@ func (m *Machine) markSessionDirty(s *session) {
 	}
 }
 
-// session finds a session in the cache or the rows; nil when there is none.
+// session returns the session with the given ID from the cache or the database, or nil if there is
+// none.
 func (m *Machine) session(t *txn, id []byte) (*session, error) {
 	if len(id) != idLen {
 		return nil, nil
@@ -133,7 +140,7 @@ func (t *txn) highestResult(id []byte) (highest uint64, err error) {
 	return highest, it.Close()
 }
 
-// forgetSession drops a session that has ended from the cache.
+// forgetSession removes an ended session from the cache.
 func (m *Machine) forgetSession(id [idLen]byte) {
 	s := m.sessions[id]
 	if s == nil {
@@ -165,9 +172,10 @@ func (t *txn) openSession(op *metapb.OpenSession, res *metapb.Result) error {
 	return t.store(key, &metapb.SessionRow{RenewedEpoch: cluster.Epoch, OpenedEpoch: cluster.Epoch})
 }
 
-// endIdleSessions ends the sessions that were not renewed for more than two epochs before the
-// given one. Results go by key, not by range: a session has at most OutstandingMax of them.
-// Sessions beyond sessionRowsMax end with a later epoch.
+// endIdleSessions ends the sessions that were last renewed more than sessionIdleEpochs before the
+// given epoch. It deletes their results one by one instead of as a range, since a session has at
+// most OutstandingMax of them. Once it has removed sessionRowsMax rows, it leaves the remaining
+// sessions to a later epoch.
 func (t *txn) endIdleSessions(epoch uint64) error {
 	return scanTable(t.b, []byte{tableSessions}, func(key, value []byte) (bool, error) {
 		if len(t.pending) >= sessionRowsMax && t.enforcesLimits() {
@@ -179,7 +187,8 @@ func (t *txn) endIdleSessions(epoch uint64) error {
 			return false, err
 		}
 		if s := t.m.sessions[id]; s != nil {
-			row.RenewedEpoch = s.row.RenewedEpoch // the row is written at the end of the entry
+			// The cache may be newer than the row, which is only written at the end of the entry.
+			row.RenewedEpoch = s.row.RenewedEpoch
 		}
 		if row.RenewedEpoch+sessionIdleEpochs >= epoch {
 			return true, nil

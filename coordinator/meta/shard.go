@@ -8,19 +8,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replicasMax bounds members plus joining of a shard: sets of them are bits of a word.
+// replicasMax limits the members and joining volumes of a shard, so that a set of them fits into a
+// uint64.
 const replicasMax = 64
 
-// shard is a shard row made ready for counting: replica i of volumes is bit i of a set.
+// shard is a ShardRow prepared for counting quorums. A set of replicas is a bit mask, in which bit
+// i stands for volumes[i].
 type shard struct {
-	row     *metapb.ShardRow // not to be changed
+	row     *metapb.ShardRow // must not be modified
 	number  uint32
-	slot    int // in its group; 0 in pool 0
+	slot    int // position in the erasure-coded group; 0 in pool 0
 	epoch   uint64
-	volumes []uint32 // members, then joining
-	members uint64   // set
-	next    uint64   // members less leaving plus joining; equals members when nothing moves
-	all     uint64   // members and joining
+	volumes []uint32 // members, then joining volumes
+	members uint64   // set of the current members
+	next    uint64   // set of the members after the move, if there is one
+	all     uint64   // set of the members and joining volumes
 }
 
 func newShard(row *metapb.ShardRow) *shard {
@@ -42,7 +44,7 @@ func newShard(row *metapb.ShardRow) *shard {
 	return s
 }
 
-// bit adds a volume when it is new and gives its bit.
+// bit returns the bit of a volume, and adds the volume to s.volumes if it is not there yet.
 func (s *shard) bit(volume uint32) uint64 {
 	if b := s.find(volume); b != 0 {
 		return b
@@ -51,7 +53,7 @@ func (s *shard) bit(volume uint32) uint64 {
 	return 1 << (len(s.volumes) - 1)
 }
 
-// find is the volume's bit; 0 for a stranger.
+// find returns the bit of a volume, or 0 if the volume is neither a member nor joining.
 func (s *shard) find(volume uint32) uint64 {
 	for i, v := range s.volumes {
 		if v == volume {
@@ -61,9 +63,9 @@ func (s *shard) find(volume uint32) uint64 {
 	return 0
 }
 
-// quorum says whether the confirmed replicas are enough: a majority of the members, and of those
-// that will be members. It is counted by the row alone: while the pool's replication changes, the
-// row's members are what there is, and the pool's number what is to come.
+// quorum reports whether the set of confirmed replicas includes a majority of both the current and
+// the future members (M5). It ignores the pool's replication factor, which is only a target that
+// the shard may not have reached yet.
 func (s *shard) quorum(confirmed uint64) bool {
 	return majority(confirmed, s.members) && majority(confirmed, s.next)
 }
@@ -72,24 +74,25 @@ func majority(have, of uint64) bool {
 	return bits.OnesCount64(have&of) >= Quorum(bits.OnesCount64(of))
 }
 
-// Quorum is how many of n replicas must have a blob.
+// Quorum returns how many of n replicas must confirm a blob, which is a majority.
 func Quorum(n int) int { return n/2 + 1 }
 
-// Moving says that a move of the shard has begun and not ended.
+// Moving reports whether a move of the shard is in progress.
 func Moving(row *metapb.ShardRow) bool {
 	return len(row.Joining) > 0 || slices.ContainsFunc(row.Leaving, func(v uint32) bool { return slices.Contains(row.Members, v) })
 }
 
-// Next are the shard's members when its move has ended; the members, if it does not move.
+// Next returns the members that the shard will have when its move has ended. Without a move, those
+// are its current members.
 func Next(row *metapb.ShardRow) []uint32 {
 	return slices.DeleteFunc(slices.Concat(row.Members, row.Joining), func(v uint32) bool {
 		return slices.Contains(row.Leaving, v)
 	})
 }
 
-// Towards says that a shard of so many members may become one of next members when its pool
-// is to have replication replicas: as many, or some of those that lack more, or of those
-// that are too many less.
+// Towards reports whether a shard may change from members to next replicas, given the replication
+// factor of its pool. The number must stay the same or move toward the replication factor, without
+// passing it.
 func Towards(members, next int, replication uint32) bool {
 	r := int(replication)
 	return next > 0 && next >= min(members, r) && next <= max(members, r)

@@ -10,16 +10,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The life of a move of a shard from leaving to joining volumes; with none that leave it is raised
-// to more members, with none that join it is lowered to fewer:
+// A shard moves from its leaving volumes to its joining volumes. A move without leaving volumes
+// adds replicas, and one without joining volumes removes replicas. Its steps are:
 //
-//	join    epoch+1: a write needs a majority of the members and of those that will be members
-//	flip    epoch+1: what will be members are members; refused while one of them lacks a blob
-//	release the volumes that left may drop their blobs, once the horizon has passed the flip and no member lacks a blob;
-//	        an early release, for a volume that is short of space, does not wait for the horizon
-//	cancel  epoch+1: instead of flip; members had a quorum of every write all along
+//   - Join increments the shard's epoch. A write now needs a majority of both the current and the
+//     future members.
+//   - Flip increments the epoch, and makes the future members the current ones. It is refused while
+//     one of them lacks a blob.
+//   - Release lets the volumes that have left delete their blobs, once the horizon has passed the
+//     flip and no member lacks a blob. An early release, for a volume that is short of space, does
+//     not wait for the horizon.
+//   - Cancel takes the place of the flip, and increments the epoch. It is safe because a quorum of
+//     the current members has confirmed every write.
 
-// shardAt is the shard's row if it is as the caller saw it.
+// shardAt returns a copy of a shard's row. It refuses with errs.Conflict if the shard is no longer
+// at the epoch that the caller saw.
 func (t *txn) shardAt(number uint32, epoch uint64) (*metapb.ShardRow, error) {
 	s := t.m.shard(number)
 	if s == nil || t.m.pools[layout.PoolOf(number)] == nil {
@@ -58,9 +63,9 @@ func (t *txn) joinShard(op *metapb.JoinShard, res *metapb.Result) error {
 	return t.storeShard(row, res)
 }
 
-// checkJoin holds what a move needs to keep its promises: volumes that are in join, members
-// leave, and afterwards as many are members as the pool has replicas, or the number is
-// nearer to it than before.
+// checkJoin validates the start of a shard move. Joining volumes must be in the state VolumeIn, and
+// leaving volumes must be members. The resulting number of members must not be further from the
+// pool's replication factor than the current one; see Towards.
 func (t *txn) checkJoin(row *metapb.ShardRow, op *metapb.JoinShard) error {
 	if len(op.Joining)+len(op.Leaving) == 0 || len(row.Members)+len(op.Joining)+len(row.Leaving)+len(op.Leaving) > replicasMax {
 		return refuse(errs.Invalid, "%d volumes can't join shard %d", len(op.Joining), op.Shard)
@@ -88,10 +93,12 @@ func (t *txn) checkJoin(row *metapb.ShardRow, op *metapb.JoinShard) error {
 	return nil
 }
 
-// flipShard ends a move. That the joining volumes have all of what the members had is the
-// mover's work before; what was decided since the join and did not reach them is in missing
-// rows, and refuses it. A slot flips in spite of them: its rows name pieces that cannot be rebuilt,
-// which must not keep the others from being protected again. The release still waits for them.
+// flipShard ends the move of a shard. The caller must first have copied the members' blobs to the
+// joining volumes. Writes since the join that did not reach a future member have missing rows,
+// which make flipShard refuse.
+//
+// A slot flips despite missing rows. They name pieces that cannot be rebuilt, which must not keep
+// the slot's other stripes from being protected again. The release still waits for those rows.
 func (t *txn) flipShard(op *metapb.FlipShard, res *metapb.Result) error {
 	row, err := t.shardAt(op.Shard, op.Epoch)
 	if err != nil {
@@ -130,8 +137,9 @@ func (t *txn) cancelJoin(op *metapb.CancelJoin, res *metapb.Result) error {
 	return t.storeShard(row, res)
 }
 
-// releaseShard lets volumes go that were members before a flip. Writers never used them
-// since, so the epoch stays.
+// releaseShard removes volumes that left at an earlier flip from the shard's row, so that they may
+// delete their blobs. The shard's epoch does not change, because writers have not used those
+// volumes since the flip.
 func (t *txn) releaseShard(op *metapb.ReleaseShard, res *metapb.Result) error {
 	row, err := t.shardAt(op.Shard, op.Epoch)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 )
 
 // A staged object is an inline object whose bytes wait to be moved to volumes. It has a StagedRow
-// exactly as long as its ObjectRow says so. Those rows sort by version, so they are the mover's
-// queue, oldest first.
+// exactly as long as its ObjectRow has Staged set. StagedRows sort by version, so they form the
+// mover's queue, oldest first.
 
-// Limits of a page of staged objects, and so of a move.
+// Limits of a page of staged objects, and so of one MoveStaged command.
 const (
 	stagedPageMax      = 1000
 	stagedPageBytesMax = 4 << 20
@@ -38,9 +38,9 @@ func (t *txn) stage(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error 
 	return t.store(stagedKey(inlineOf(o)), row)
 }
 
-// moveStaged makes staged objects point to their copies on volumes. Version, size, time, lock and
-// usage stay as they are. The inline bytes are removed at once, so that the metadata stays small;
-// readers that found the old row get the run from a MovedRow.
+// moveStaged makes staged objects point to their copies on volumes. Their version, size, time, lock
+// and usage do not change. The inline bytes are removed immediately, so that the metadata stays
+// small. A reader that found the old row gets the run from a MovedRow.
 func (t *txn) moveStaged(op *metapb.MoveStaged, res *metapb.Result) error {
 	worker, err := t.advancedWorker(op.Advance)
 	if err != nil {
@@ -52,7 +52,9 @@ func (t *txn) moveStaged(op *metapb.MoveStaged, res *metapb.Result) error {
 	out, moved := new(metapb.MoveResult), new(metapb.MovedRow)
 	for i, item := range op.Items {
 		if err := t.checkUnpublished(item.Written.Run); isRefusal(err, errs.Conflict) {
-			continue // an earlier command has moved it: the caller must not abort these blobs
+			// An earlier command has published this run. It is not reported as skipped, because the caller
+			// would then abort its blobs.
+			continue
 		} else if err != nil {
 			return err
 		}
@@ -82,7 +84,7 @@ func (t *txn) moveStaged(op *metapb.MoveStaged, res *metapb.Result) error {
 	return nil
 }
 
-// checkMoves checks the form of a move's items.
+// checkMoves validates the items of a MoveStaged command.
 func (t *txn) checkMoves(items []*metapb.MoveItem) error {
 	if len(items) > stagedPageMax {
 		return refuse(errs.Invalid, "%d objects; at most %d are moved at once", len(items), stagedPageMax)
@@ -94,14 +96,17 @@ func (t *txn) checkMoves(items []*metapb.MoveItem) error {
 			return refuse(errs.Invalid, "a move needs ascending versions, each with a run")
 		}
 		last = item.Version
-		if _, err := t.m.runFilter.definitelyAbsent(t, base); err != nil { // it learns of new blocks only before the first change
+		// Load the blocks of the run filter now, while the transaction has no pending changes for
+		// loadBlock to scan.
+		if _, err := t.m.runFilter.definitelyAbsent(t, base); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// moveItem moves one object. It returns false if the object is no longer staged.
+// moveItem makes one staged object point to its run. It returns false if the object is no longer
+// staged.
 func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
 	at, row, err := t.stagedObject(item.Version)
 	if err != nil || row == nil {
@@ -126,7 +131,7 @@ func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
 	t.remove(stagedKey(item.Version))
 	if shared, err := t.changeInline(row, liveRef, noRef); err != nil {
 		return false, err
-	} else if !shared { // else the history still reads them
+	} else if !shared { // shared bytes stay, because the history still reads them
 		t.remove(inlineKey(item.Version))
 	}
 	t.countStats(row, -1)
@@ -136,8 +141,8 @@ func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
 	return true, t.store(at, row)
 }
 
-// stagedObject finds the staged object whose bytes are the InlineRow of a version, and the key of
-// its row. It returns nil if there is none.
+// stagedObject returns the key and the row of the staged object whose InlineRow is stored under
+// version. The row is nil if there is no such object.
 func (t *txn) stagedObject(version []byte) (at []byte, row *metapb.ObjectRow, err error) {
 	var s metapb.StagedRow
 	if found, err := t.load(stagedKey(version), &s); err != nil || !found {
@@ -158,7 +163,7 @@ func (t *txn) stagedObject(version []byte) (at []byte, row *metapb.ObjectRow, er
 	return at, row, err
 }
 
-// staged reads a page of the staged objects with their bytes.
+// staged returns a page of the staged objects with their bytes, oldest first.
 func (v *view) staged(q *metapb.StagedQuery) (*metapb.StagedAnswer, error) {
 	a, size := new(metapb.StagedAnswer), 0
 	limit := int(clampLimit(q.Limit, stagedPageMax, stagedPageMax))
@@ -173,7 +178,8 @@ func (v *view) staged(q *metapb.StagedQuery) (*metapb.StagedAnswer, error) {
 	})
 }
 
-// inlines reads the bytes of versions, or the runs that they were moved to.
+// inlines returns the inline bytes of the given versions or, for those that the mover has moved,
+// their runs.
 func (v *view) inlines(q *metapb.InlinesQuery) (*metapb.InlinesAnswer, error) {
 	if len(q.Versions) > batchOpsMax {
 		return nil, refuse(errs.Invalid, "%d versions; at most %d at once", len(q.Versions), batchOpsMax)
@@ -198,8 +204,9 @@ func (v *view) inlines(q *metapb.InlinesQuery) (*metapb.InlinesAnswer, error) {
 	return a, nil
 }
 
-// movedTo returns the run that the bytes of a version were moved to, or nil. The mover works in the
-// order of versions, so the first row that is looked at usually has it. decoded caches the rows.
+// movedTo returns the run that the inline bytes of a version were moved to, or nil. The mover works
+// in version order, so the first MovedRow in the scan usually has it. decoded caches the rows
+// between calls.
 func (v *view) movedTo(version []byte, decoded map[string]*metapb.MovedRow) (run *metapb.Run, err error) {
 	err = scan(v.s, movedKey(version), []byte{tableMoved + 1}, func(k, value []byte) (bool, error) {
 		if bytes.Compare(version, k[1+versionLen:]) < 0 {

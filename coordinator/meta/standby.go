@@ -13,9 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A standby stores the versions of its primary under their ids, so a version is not always a stamp
-// of this log. Only the tables of versions use the id. Inline bytes, the mover's queue and the
-// history use ObjectRow.stored, the stamp at which the version arrived.
+// A standby stores the versions of its primary under their original IDs, so a version ID is not
+// always a stamp of this store's log. Only the tables of versions use that ID. Inline bytes, the
+// mover's queue and the history use ObjectRow.Stored, the stamp at which the version arrived.
 
 // saveVersionsMax bounds the versions of one SaveVersions.
 const saveVersionsMax = 100
@@ -30,8 +30,8 @@ func (t *txn) clearLanes(b *metapb.BucketRow) {
 	}
 }
 
-// checkPairRole lets only the primary write to a standby, and nobody to a leaving or diverged
-// bucket.
+// checkPairRole refuses a command that the bucket's role in a pair does not allow. Only the primary
+// may write to a standby, and nobody may write to a leaving or diverged bucket.
 func (t *txn) checkPairRole(b *metapb.BucketRow, ref *metapb.BucketRef) error {
 	r, own := t.c.Replica, b.Pair.GetState()
 	switch {
@@ -55,6 +55,7 @@ func checkWritable(b *metapb.BucketRow) error {
 	return nil
 }
 
+// isReplicaCommand reports whether c has an operation that a primary sends to its standby.
 func isReplicaCommand(c *metapb.Command) bool {
 	switch c.Op.(type) {
 	case *metapb.Command_PutObject, *metapb.Command_AmendReplica, *metapb.Command_CreateUpload, *metapb.Command_PutPart,
@@ -75,7 +76,8 @@ func writtenBucket(c *metapb.Command) *metapb.BucketRef {
 		c.GetCompleteUpload().GetUpload().GetBucket(), c.GetExpire().GetBucket(), c.GetSaveVersions().GetBucket())
 }
 
-// setVersionID gives a row that this operation has made another id than its stamp.
+// setVersionID gives a new row a version ID other than the stamp of the current operation, and
+// records that stamp in Stored and Since.
 func (t *txn) setVersionID(row *metapb.ObjectRow, version []byte) {
 	if row.Inline {
 		row.InlineOf = inlineOf(row)
@@ -91,15 +93,15 @@ func (t *txn) addTerm(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	}
 }
 
-// noteAmended records when a primary has changed a version, so that a rejoin can tell whether the
-// change has arrived.
+// noteAmended records in row when a primary changed the version, so that a rejoin can tell whether
+// the other site has received the change.
 func (t *txn) noteAmended(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	if b.Pair != nil {
 		row.Amended = object.WithTerm(t.version(), b.Term)
 	}
 }
 
-// placeByID finds a version by its id, also if clients know it as the null version.
+// placeByID finds a version by its internal ID, even if clients know it as the null version.
 func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (versionPlace, error) {
 	for _, null := range []bool{false, true} {
 		if p, err := placeOf(r, b, key, object.VersionText(id, null)); err != nil || bytes.Equal(p.row.GetVersion(), id) {
@@ -109,8 +111,9 @@ func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (versionPla
 	return versionPlace{}, nil
 }
 
-// acceptPrimaryRequest refuses a request of the primary unless it is the newest of its lane, and
-// finds the version that it is about.
+// acceptPrimaryRequest validates a request from the primary, and records it as the newest of its
+// lane. It refuses a request that is not newer than the last one. It returns the primary's
+// description of the version, and where this store has that version.
 func (t *txn) acceptPrimaryRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVersion, p versionPlace, err error) {
 	r := t.c.Replica
 	switch v = r.GetVersion(); {
@@ -139,10 +142,10 @@ func (t *txn) acceptPrimaryRequest(b *metapb.BucketRow, key string) (v *metapb.R
 	return v, p, err
 }
 
-// holdPrimaryPosition stores the position from which the primary has sent a request. It refuses one
-// from a timeline that no exchange has checked, because a rolled-back primary uses version ids
-// again. It also refuses one that was meant for an earlier timeline of this store, whose lanes may
-// have been rolled back since they refused it.
+// holdPrimaryPosition stores the log position from which the primary has sent a request. It refuses
+// a request from a timeline that the sites have not checked in an exchange, because a rolled-back
+// primary reuses version IDs. It also refuses a request that was meant for an earlier timeline of
+// this store, because the lanes that would reject it as late may have been rolled back.
 func (t *txn) holdPrimaryPosition(b *metapb.BucketRow, r *metapb.Replica) error {
 	if t.m.cluster.Level < object.LevelTimelines {
 		return nil
@@ -160,8 +163,9 @@ func (t *txn) holdPrimaryPosition(b *metapb.BucketRow, r *metapb.Replica) error 
 	return t.store(workerKey(b.Id, w.Name), w)
 }
 
-// publishReplica is publish for an object of the primary. One that is there already is refused with
-// errs.Precondition, so that the gateway gives up the new data and amends the version.
+// publishReplica publishes an object that the primary has sent. If the standby has the version
+// already and the request does not replace it, publishReplica refuses with errs.Precondition. The
+// gateway then abandons the new data and amends the version instead.
 func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow) error {
 	v, p, err := t.acceptPrimaryRequest(b, key)
 	switch {
@@ -189,7 +193,8 @@ func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.Object
 	return t.addReplica(b, key, row, v)
 }
 
-// addReplica puts a new version in its place. A null version replaces the one that the key has.
+// addReplica inserts a version from the primary among the versions of its key. A null version
+// replaces the key's existing null version.
 func (t *txn) addReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow, v *metapb.ReplicaVersion) error {
 	row.NullVersion, row.ModifiedMs, row.ReplacedMs, row.Amended = v.NullVersion, v.ModifiedMs, v.ReplacedMs, v.Amended
 	if row.NullVersion {
@@ -218,7 +223,8 @@ func (t *txn) addByID(b *metapb.BucketRow, key string, row *metapb.ObjectRow) er
 	return err
 }
 
-// amendReplica makes a version what it is at the primary, apart from its data.
+// amendReplica applies the primary's tags, lock and storage class to a version of the standby, or
+// removes the version. It also adds a delete marker that the standby lacks.
 func (t *txn) amendReplica(op *metapb.AmendReplica) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -231,7 +237,8 @@ func (t *txn) amendReplica(op *metapb.AmendReplica) error {
 	case op.Remove && op.KeepLocked:
 		return t.pop(b, op.Key, p, false)
 	case op.Remove:
-		if p.row.Lock.GetHold() == object.HoldOn { // the primary has lifted it, or could not have removed the version
+		// The primary must have lifted the legal hold, or it could not have removed the version.
+		if p.row.Lock.GetHold() == object.HoldOn {
 			p.row.Lock.Hold = object.HoldOff
 		}
 		return t.pop(b, op.Key, p, op.Bypass)
@@ -281,8 +288,8 @@ func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p versio
 	return cmp.Or(t.store(p.rowKey, row), t.recordChange(b, kind, op.Key, row, p.top))
 }
 
-// applyPrimaryLock gives a version the lock that it has at the primary. A running COMPLIANCE
-// retention is never weakened: it stays, and verify reports the difference.
+// applyPrimaryLock gives a version the lock that it has at the primary. An active COMPLIANCE
+// retention is never weakened. It stays, and minikv replicate verify reports the difference.
 func (t *txn) applyPrimaryLock(row *metapb.ObjectRow, to *metapb.Lock, bypass bool) error {
 	old := effectiveLock(t.m.cluster, row)
 	if proto.Equal(old, to) {
@@ -298,7 +305,8 @@ func (t *txn) applyPrimaryLock(row *metapb.ObjectRow, to *metapb.Lock, bypass bo
 	return nil
 }
 
-// saveVersions copies versions of a diverged bucket to another one, and skips those that are there.
+// saveVersions copies versions of a diverged bucket to another bucket, so that a rejoin does not
+// lose them. It skips versions that the other bucket has already.
 func (t *txn) saveVersions(op *metapb.SaveVersions) error {
 	from, err := t.bucket(op.From)
 	if err != nil {
@@ -346,7 +354,7 @@ func (t *txn) saveVersion(from, b *metapb.BucketRow, v *metapb.VersionRef) error
 	row := source.row
 	row.NullVersion = row.NullVersion && null.row == nil
 	row.Lock, row.LockClockMs, row.LockAheadMs, row.Acl, row.Owner, row.ExpiresMs = nil, 0, 0, nil, b.Owner, 0
-	row.Staged = false // its bytes stay in the metadata, where both rows share them
+	row.Staged = false // both rows share the inline bytes, which are not moved
 	t.setVersionID(row, row.Version)
 	return cmp.Or(t.addBody(row), t.addByID(b, v.Key, row))
 }

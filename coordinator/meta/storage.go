@@ -14,7 +14,8 @@ import (
 // storageClassMax bounds the name of a storage class in a rule.
 const storageClassMax = 64
 
-// setStorage changes how new objects of a bucket or the store are stored. Only gateways act on it.
+// setStorage changes a storage rule of a bucket or of the store, which selects the pool and
+// compression of new objects. The state machine only stores the rules, and gateways apply them.
 func (t *txn) setStorage(op *metapb.SetStorage) error {
 	rule := op.GetRule()
 	switch {
@@ -50,7 +51,7 @@ func (t *txn) setStorage(op *metapb.SetStorage) error {
 	return t.layoutChanged()
 }
 
-// changedRules gives the rules after a command, sorted by class, without changing the old ones.
+// changedRules returns the storage rules after op, sorted by storage class. It does not modify old.
 func changedRules(old []*metapb.StorageRule, op *metapb.SetStorage, setPool bool) ([]*metapb.StorageRule, error) {
 	rule := &metapb.StorageRule{StorageClass: op.Rule.StorageClass}
 	var rules []*metapb.StorageRule
@@ -77,8 +78,8 @@ func changedRules(old []*metapb.StorageRule, op *metapb.SetStorage, setPool bool
 	return rules, nil
 }
 
-// checkFrames checks that the stream of a compressed run can hold its frames: each has a header, an
-// offset, and from one byte to all of its bytes.
+// checkFrames checks that the stored length of a compressed run is plausible. Each frame takes a
+// header, an offset, and between one byte and its uncompressed size.
 func checkFrames(r *metapb.Run) error {
 	if r.Frames == nil {
 		return nil

@@ -8,11 +8,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A store whose data directory is replaced by an older copy uses the indexes of its log a second
-// time, so an index alone does not name a state. A timeline is the part of the log that was written
-// in one Raft term, under a random id. Every restart brings an election, so a rolled-back store
-// continues in a new timeline, and its old one ends where the copy was made. A position, which is a
-// timeline and an index, is therefore in a store's past only if the store has that very state.
+// A store whose data directory is replaced by an older copy reuses the indexes of its log, so an
+// index alone does not identify a state. A timeline is the part of the log that was written in one
+// Raft term, under a random ID. Every restart causes an election, so a rolled-back store continues
+// in a new timeline, and its old timeline ends where the copy was made. A position, which is a
+// timeline and an index, is therefore in a store's past only if the store has passed through
+// exactly that state.
 
 var timelineKey = []byte{tableTimelines}
 
@@ -20,13 +21,13 @@ func endedTimelineKey(id uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableTimelines}, id)
 }
 
-// SetRaftTerm gives the Raft term of the entries that Apply gets next. A Machine that is never
-// given one keeps no timelines.
+// SetRaftTerm sets the Raft term of the entries that Apply gets next. If it is never called, the
+// Machine keeps no timelines.
 func (m *Machine) SetRaftTerm(term uint64) { m.raftTerm = term }
 
-// extendTimeline adds an entry to the current timeline, or begins a new one with it. Entries
-// without commands, such as Raft's own, belong to none: a rolled-back store writes those at indexes
-// that its lost future has used for commands.
+// extendTimeline adds an entry to the current timeline, or begins a new timeline with it. Entries
+// without commands, such as Raft's own, belong to no timeline, because a rolled-back store writes
+// them at indexes that had commands before the rollback.
 func (m *Machine) extendTimeline(b *kv.Batch, index uint64, e *metapb.Entry) error {
 	now := &m.timeline
 	if m.raftTerm == 0 || len(e.Commands) == 0 || m.cluster.GetLevel() < object.LevelTimelines || now.Index == index {
@@ -56,8 +57,8 @@ func endTimeline(db *kv.DB, b *kv.Batch) error {
 	return putRow(b, timelineKey, row)
 }
 
-// position returns the position of this state, and whether one of the others is not in its past.
-// The position is nil in a store without timelines.
+// position returns the log position of this snapshot, which is nil in a store without timelines.
+// lost reports whether any of the positions in others is not in the store's past.
 func (v *view) position(others []*metapb.LogPosition) (_ *metapb.LogPosition, lost bool, err error) {
 	now := new(metapb.TimelineRow)
 	if found, err := load(v.s, timelineKey, now); err != nil || !found {

@@ -10,54 +10,60 @@ import (
 	"minikv/proto/metapb"
 )
 
-// txn is what one command changes. Changes stay in the transaction until commit, so that a refusal
-// leaves no trace (M1); reads of single rows see them, scans do not.
+// txn is the transaction of one command. Its changes stay pending until commit, so that a refusal
+// leaves no trace (M1). Reads of single rows see the pending changes, but scans do not. A Machine
+// reuses one txn for all commands.
 type txn struct {
-	m             *Machine
-	b             *kv.Batch
-	c             *metapb.Command
-	index         uint64
-	number        uint16 // of the command in the entry
-	op            uint16 // of the operation in the command
-	queued        uint32 // next number of a queue row in the entry
-	blockLoads    int    // new blocks of runs; see published
-	stats         counters
-	cluster       *metapb.ClusterRow // set when changed
-	layout        bool               // pools, shards and volumes changed all at once
-	shards        []*metapb.ShardRow // changed
+	m *Machine
+	b *kv.Batch
+	c *metapb.Command
+	// log index of the entry
+	index      uint64
+	number     uint16 // position of the command in the entry
+	op         uint16 // position of the current operation in the command
+	queued     uint32 // number of the entry's next deletion queue row
+	blockLoads int    // calls of runFilter.loadBlock that the command needed
+	stats      counters
+	cluster    *metapb.ClusterRow // the cluster's new row, or nil if it is unchanged
+	layout     bool               // commit must reload all pools, shards and volumes
+	// shards, volumes and pools are the changed rows, which commit copies to the cache.
+	shards        []*metapb.ShardRow
 	volumes       []*metapb.VolumeRow
 	pools         []*metapb.PoolRow
 	stripes       []stripeChange
-	buckets       []string      // changed names
-	endedSessions [][idLen]byte // sessions that ended
+	buckets       []string // names of the buckets to evict from the cache
+	endedSessions [][idLen]byte
 	usages        []usageChange
 	usageKeys     usageKeys
-	// uncounted is what the sums did not have: see noteUncounted.
+	// uncounted sums up the existing versions that the usage totals did not include yet; see
+	// noteUncounted.
 	uncounted      struct{ objects, bytes uint64 }
-	missing        []missingAt // scratch of verify
-	confirm        []confirmed // scratch of verify
-	arena          []byte      // keys and values of pending
-	pending        []change    // in order of first change
+	missing        []missingAt // set by verifyWrite, for publishRun
+	confirm        []confirmed // scratch space of verifyWrite
+	arena          []byte      // backs the values of pending
+	pending        []change    // in the order of each key's first change
 	pendingIndex   pendingIndex
 	ahead          change // the stored row of a batch's current operation; see readAhead
 	decoder        codec.Decoder
 	scratch        []byte
-	by             string                     // who makes the changes, for the history
-	historyChanged bool                       // a history has changed
-	feeds          map[string]*metapb.FeedRow // changed, by bucket id; nil: removed
-	renaming       struct{ from, to string }  // set during a move
+	by             string                     // the actor that the history and the change feed record
+	historyChanged bool                       // commit must update tableTimes
+	feeds          map[string]*metapb.FeedRow // changed rows by bucket ID; a nil row is removed
+	renaming       struct{ from, to string }  // the keys of a rename in progress
 
-	slicesLeft int               // that the command may still count; see countBody
-	charged    Space             // bytes that have begun to count as kept
-	writer     *metapb.BucketRow // that a client writes to; see noteWrites
-	written    Space
+	slicesLeft int               // slices that the command may still update; see countBody
+	charged    Space             // bytes that this command newly charged to histories
+	writer     *metapb.BucketRow // the bucket that a client writes to; see noteWrites
+	// how much the client writes to that bucket
+	written Space
 }
 
+// change is a pending write of one row. It also serves as a plain pair of key and value.
 type change struct {
-	key, value []byte // nil value: deleted
+	key, value []byte // a nil value deletes the row
 }
 
-// counters are what StatsAnswer counts, as differences.
+// counters holds a command's changes to the counters of StatsAnswer.
 type counters struct {
 	buckets, objects, bytes, uploads, queued, missing, sessions, inlineObjects, inlineBytes int64
 	stagedObjects, stagedBytes                                                              int64
@@ -65,7 +71,7 @@ type counters struct {
 	writtenBytes, writtenMetadataBytes, restoring, pushedOut, uncounted                     int64
 }
 
-// begin makes the transaction empty for the next command.
+// begin resets the transaction for the next command.
 func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command) {
 	t.b, t.c, t.index, t.number, t.op = b, c, index, number, 0
 	t.queued, t.blockLoads, t.by, t.historyChanged = t.m.queued, 0, c.By, false
@@ -79,7 +85,8 @@ func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command)
 	clear(t.feeds)
 }
 
-// Get appends the value of key, changes of this transaction included.
+// Get appends the value of key to dst, and reports whether the row exists. It sees the pending
+// changes.
 func (t *txn) Get(dst, key []byte) ([]byte, bool, error) {
 	if i := t.find(key); i >= 0 {
 		v := t.pending[i].value
@@ -91,7 +98,7 @@ func (t *txn) Get(dst, key []byte) ([]byte, bool, error) {
 	return t.b.Get(dst, key)
 }
 
-// load reads a row.
+// load decodes the row at key into m, and reports whether the row exists.
 func (t *txn) load(key []byte, m proto.Message) (bool, error) {
 	v, found, err := t.peek(key)
 	if err != nil || !found {
@@ -107,11 +114,11 @@ func (t *txn) peek(key []byte) (value []byte, found bool, err error) {
 	if err != nil || !found {
 		return nil, false, err
 	}
-	t.arena = v[:n] // the bytes after n are free again
+	t.arena = v[:n] // keep the capacity, but do not reserve the bytes
 	return v[n:], true, nil
 }
 
-// store writes a row.
+// store encodes m, and records it as a pending write of key.
 func (t *txn) store(key []byte, m proto.Message) error {
 	n := len(t.arena)
 	a, err := codec.Append(t.arena, m)
@@ -121,16 +128,16 @@ func (t *txn) store(key []byte, m proto.Message) error {
 	t.arena = a
 	v := a[n:len(a):len(a)]
 	if v == nil {
-		v = []byte{} // nil would delete
+		v = []byte{} // a nil value would delete the row
 	}
 	t.put(key, v)
 	return nil
 }
 
-// remove deletes a row.
+// remove records a pending deletion of key.
 func (t *txn) remove(key []byte) { t.put(key, nil) }
 
-// commit moves the changes to the batch and to what the machine has cached.
+// commit writes the pending changes to the batch, and updates the machine's caches.
 func (t *txn) commit() error {
 	if err := t.writePending(); err != nil {
 		return err
@@ -150,11 +157,11 @@ func (t *txn) write(c change) error {
 	return t.b.Set(c.key, c.value)
 }
 
-// version is the stamp of the operation at hand.
+// version returns the stamp of the current operation.
 func (t *txn) version() []byte { return stamp(t.index, t.number, t.op) }
 
-// newID is a new id for an upload or body: the stamp of the operation and four bytes of the
-// command's seed, from one of its quarters. Ids sort by creation.
+// newID returns a new ID for an upload or body. It consists of the operation's stamp and the given
+// quarter, 0 to 3, of the command's 16-byte seed. IDs therefore sort by creation.
 func (t *txn) newID(quarter int) []byte {
 	id := t.version()
 	var r [4]byte

@@ -9,18 +9,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// pendingLinearMax is how many changes are searched one by one before an index is built. From then
-// on they are also written in the order of their keys, and a batch reads its rows in that order:
-// Pebble then follows mostly the path of the key before, which is in the processor's cache.
+// pendingLinearMax is the number of pending changes up to which find searches linearly. Above it,
+// the changes get a hash index and are written in key order, and a batch of that size reads its
+// rows in key order. Pebble then mostly follows the path of the previous key, which is in the
+// processor's cache.
 const pendingLinearMax = 16
 
-// pendingIndex is a hash table of the positions in txn.pending, plus one. Unlike a map, it needs no
-// copy of the keys. It is empty while there are few changes.
+// pendingIndex is an open-addressing hash table over txn.pending. Each element is a position in
+// pending plus one, or 0 if it is free. Unlike a map, it needs no copy of the keys. It is empty
+// while there are few changes.
 type pendingIndex []int32
 
 var pendingIndexSeed = maphash.MakeSeed()
 
-// slot returns where the key is in the table, or where it belongs.
+// slot returns the element of the table that holds key, or the free element where key belongs.
 func (p pendingIndex) slot(pending []change, key []byte) *int32 {
 	for i := maphash.Bytes(pendingIndexSeed, key); ; i++ {
 		s := &p[i&uint64(len(p)-1)]
@@ -38,7 +40,7 @@ func (t *txn) find(key []byte) int {
 	return slices.IndexFunc(t.pending, func(c change) bool { return bytes.Equal(c.key, key) })
 }
 
-// put notes a change; it keeps both slices.
+// put records a pending write, or a deletion if value is nil. It retains both slices.
 func (t *txn) put(key, value []byte) {
 	if i := t.find(key); i >= 0 {
 		t.pending[i].value = value
@@ -58,7 +60,8 @@ func (t *txn) put(key, value []byte) {
 	}
 }
 
-// writePending moves the changes to the batch. Each key has one change, so their order is free.
+// writePending moves the pending changes to the batch. Each key has only one change, so they can be
+// reordered.
 func (t *txn) writePending() error {
 	if len(t.pending) > pendingLinearMax {
 		slices.SortFunc(t.pending, func(a, b change) int { return bytes.Compare(a.key, b.key) })
@@ -72,11 +75,13 @@ func (t *txn) writePending() error {
 	return nil
 }
 
-// readAheadBytesMax bounds the rows that a batch reads ahead; others are read when they are needed.
+// readAheadBytesMax limits the total size of the rows that a Batch command reads ahead. Further
+// rows are read when they are needed.
 const readAheadBytesMax = 8 << 20
 
-// readAhead returns the stored row of each operation's object, as it was before the command. A nil
-// key means that it was not read, and a nil value that there is no row.
+// readAhead returns, for each operation of a Batch command, the stored row of its object as it was
+// before the command. A nil key means that the row was not read, and a nil value that there is no
+// row. It returns nil for a small batch.
 func (t *txn) readAhead(bucket []byte, ops []*metapb.BatchOp) ([]change, error) {
 	if len(ops) <= pendingLinearMax {
 		return nil, nil
@@ -85,7 +90,8 @@ func (t *txn) readAhead(bucket []byte, ops []*metapb.BatchOp) ([]change, error) 
 	for i := range order {
 		order[i] = int32(i)
 	}
-	// In descending order: going up, Pebble would first try the next few keys, in vain.
+	// Read in descending key order. When seeking forward, Pebble would first step over the next few
+	// keys, which is wasted work here.
 	slices.SortFunc(order, func(a, b int32) int { return strings.Compare(ops[b].GetKey(), ops[a].GetKey()) })
 	rows, read := make([]change, len(ops)), 0
 	for _, i := range order {
@@ -105,7 +111,7 @@ func (t *txn) readAhead(bucket []byte, ops []*metapb.BatchOp) ([]change, error) 
 	return rows, nil
 }
 
-// objectKey is the function of that name, without an allocation for a key that was read ahead.
+// objectKey is like the function objectKey, but avoids an allocation if the key was read ahead.
 func (t *txn) objectKey(bucket []byte, key string) []byte {
 	if k, n := t.ahead.key, 1+len(bucket); len(k) == n+len(key) && bytes.Equal(k[1:n], bucket) && string(k[n:]) == key {
 		return k

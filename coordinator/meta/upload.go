@@ -10,8 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// createUpload opens a multipart upload. Its id sorts by initiation and becomes the id of the
-// body it completes to.
+// createUpload starts a multipart upload. Upload IDs sort by initiation, and the ID later becomes
+// the body ID of the completed object.
 func (t *txn) createUpload(op *metapb.CreateUpload, res *metapb.Result) error {
 	if err := checkKey(op.Key); err != nil {
 		return err
@@ -66,8 +66,8 @@ func uploadChecksumType(op *metapb.CreateUpload) (digest.Type, error) {
 	return typ, nil
 }
 
-// upload finds the open upload a command addresses, with its bucket and the key of its
-// row; errs.NoSuchUpload.
+// upload returns the open upload that ref names, with its bucket and the key of its row. It refuses
+// with errs.NoSuchUpload if there is no such upload.
 func (t *txn) upload(ref *metapb.UploadRef) (b *metapb.BucketRow, row *metapb.UploadRow, key []byte, err error) {
 	if b, err = t.bucket(ref.GetBucket()); err != nil {
 		return nil, nil, nil, err
@@ -88,7 +88,7 @@ func noSuchUpload() error {
 	return refuse(errs.NoSuchUpload, "the upload does not exist; it may have been completed or aborted")
 }
 
-// abortUpload ends an upload at once; its parts are released through the queue.
+// abortUpload ends an upload immediately. Its parts are released later through the deletion queue.
 func (t *txn) abortUpload(op *metapb.AbortUpload) error {
 	b, row, key, err := t.upload(op.Upload)
 	if err != nil {
@@ -106,7 +106,7 @@ func (t *txn) endUpload(key, id []byte) error {
 	return t.enqueue(&metapb.QueueRow{BodyId: id})
 }
 
-// putPart keeps a part in place of an earlier one of its number.
+// putPart stores a part, replacing any earlier part with the same number.
 func (t *txn) putPart(op *metapb.PutPart, res *metapb.Result) error {
 	b, up, upKey, err := t.upload(op.Upload)
 	if err != nil {
@@ -124,8 +124,8 @@ func (t *txn) putPart(op *metapb.PutPart, res *metapb.Result) error {
 	return t.storePart(b, upKey, up, row, res)
 }
 
-// copyPart makes a part of a range of an object, which was read to compute its digests: it must
-// still be that version.
+// copyPart creates a part from a byte range of an object. The gateway has read the range to compute
+// its digests, so the source must still be the same version.
 func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 	b, up, upKey, err := t.upload(op.Upload)
 	if err != nil {
@@ -144,8 +144,8 @@ func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 	if err := checkPart(up, row); err != nil {
 		return err
 	}
-	another := up.Seal.GetKind() == object.SealedByCustomer && op.Written != nil // customer's key
-	// The source may have been staged when the gateway read it.
+	another := up.Seal.GetKind() == object.SealedByCustomer && op.Written != nil // the SSE-C key may differ from the source's
+	// The source may have been staged when the gateway read it, and moved to volumes since.
 	moved := t.m.cluster.Level >= object.LevelWorkers && op.Written != nil && src.Size <= object.InlineMax
 	if src.Inline || moved || another || !object.SealedAlike(up.Seal, src.Seal) {
 		if !src.Inline && op.Written == nil && op.Length > 0 {
@@ -169,7 +169,7 @@ func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 	return t.storePart(b, upKey, up, row, res)
 }
 
-// newRun publishes the bytes of a part.
+// newRun verifies and publishes the run that holds a part's data, and returns the part's slices.
 func (t *txn) newRun(up *metapb.UploadRow, w *metapb.Written, size uint64) ([]*metapb.Slice, error) {
 	if w.GetInline() != nil {
 		return nil, refuse(errs.Invalid, "parts are not inline")
@@ -220,7 +220,8 @@ func (t *txn) storePart(b *metapb.BucketRow, upKey []byte, up *metapb.UploadRow,
 	return t.store(key, row)
 }
 
-// checkPart refuses a part without the checksum that the upload will need of it.
+// checkPart validates the number, size, ETag and checksums of a part. The part must have a checksum
+// of the upload's algorithm, if the upload has one.
 func checkPart(up *metapb.UploadRow, p *metapb.PartRow) error {
 	switch {
 	case p.Number < 1 || p.Number > object.PartsMax:
@@ -240,7 +241,7 @@ func checkPart(up *metapb.UploadRow, p *metapb.PartRow) error {
 	return nil
 }
 
-// partChecksum is the part's checksum of an algorithm; nil when it has none.
+// partChecksum returns the part's checksum of the given algorithm, or nil if it has none.
 func partChecksum(p *metapb.PartRow, algorithm uint32) *metapb.Checksum {
 	for _, c := range p.Checksums {
 		if c.Algorithm == algorithm {
@@ -250,7 +251,8 @@ func partChecksum(p *metapb.PartRow, algorithm uint32) *metapb.Checksum {
 	return nil
 }
 
-// rowDigest reads a part's checksum: FULL_OBJECT of its bytes.
+// rowDigest converts the stored checksum of a part, which covers all of the part's bytes, to a
+// digest.Checksum.
 func rowDigest(c *metapb.Checksum) (digest.Checksum, error) {
 	if c.GetAlgorithm() > 255 {
 		return digest.Checksum{}, refuse(errs.InvalidRequest, "unknown checksum algorithm")

@@ -11,22 +11,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// What buckets hold is counted by the command that publishes it. Buckets that were there before are
-// counted step by step (countUsage), and are exact from the end of that on.
+// Each command updates the usage totals of the buckets and accounts that it changes. A bucket that
+// was created before the store kept totals is counted in steps by countUsage, and its totals are
+// exact once that has finished.
 
-// usagesCachedMax bounds the cached rows.
+// usagesCachedMax bounds the cached UsageRows.
 const usagesCachedMax = 4096
 
-// usageCache are the cached rows, by key. nil: there is no such row.
+// usageCache caches the UsageRows by row key. A nil row means that the row does not exist.
 type usageCache struct {
 	rows  map[string]*metapb.UsageRow
 	dirty map[string]bool // to be written at the end of the entry
 }
 
-// usageChange is a row as a transaction leaves it.
+// usageChange is a UsageRow that a transaction may modify, together with its value before the
+// transaction.
 type usageChange struct {
 	key      string
-	row, old *metapb.UsageRow // nil: none
+	row, old *metapb.UsageRow // nil if the row does not exist
 }
 
 func bucketUsageKey(id []byte) string       { return string([]byte{tableUsage, 'b'}) + string(id) }
@@ -38,7 +40,8 @@ type usageKeys struct {
 	bucket, account string
 }
 
-// usageKeysOf keeps the keys of the last bucket, which most changes have in common.
+// usageKeysOf returns the usage keys for b. It caches those of the last bucket, because most
+// changes of a command are in the same bucket.
 func (t *txn) usageKeysOf(b *metapb.BucketRow) *usageKeys {
 	if t.usageKeys.of != b {
 		t.usageKeys = usageKeys{b, bucketUsageKey(b.Id), accountUsageKey(b.Owner)}
@@ -46,8 +49,8 @@ func (t *txn) usageKeysOf(b *metapb.BucketRow) *usageKeys {
 	return &t.usageKeys
 }
 
-// usage is a row that may be changed, as this transaction leaves it. nil: there is none,
-// and create is false.
+// usage returns the transaction's own copy of a UsageRow, which the caller may modify. If the row
+// does not exist, usage creates it if create is set, and otherwise returns nil.
 func (t *txn) usage(key string, create bool) (*metapb.UsageRow, error) {
 	for i := range t.usages {
 		if c := &t.usages[i]; c.key == key {
@@ -81,7 +84,8 @@ func (t *txn) usage(key string, create bool) (*metapb.UsageRow, error) {
 	return c.row, nil
 }
 
-// countVersionUsage says that a version of a key comes (by: 1) or goes (-1).
+// countVersionUsage adds a version to the usage of its bucket and account (by = 1), or subtracts it
+// (by = -1). It skips a version that countUsage has not reached yet.
 func (t *txn) countVersionUsage(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
 	if o.DeleteMarker {
 		return nil
@@ -99,19 +103,20 @@ func (t *txn) countVersionUsage(b *metapb.BucketRow, key string, o *metapb.Objec
 	return t.addUsage(b, u, by, by*int64(o.Size), 0)
 }
 
-// noteUncounted says that a version was there, though not in the sums, and leaves or gets into
-// them: it is no reason to refuse the command.
+// noteUncounted records an existing version that the usage totals did not include, and that this
+// command removes or adds to them. checkQuota must not take that for growth.
 func (t *txn) noteUncounted(o *metapb.ObjectRow) {
 	t.uncounted.objects++
 	t.uncounted.bytes += o.Size
 }
 
-// isCounted says whether a version is in the sums of its bucket.
+// isCounted reports whether the usage totals u of a bucket include a current version. While
+// countUsage is in progress, they include only new versions and the keys that it has passed.
 func isCounted(u *metapb.UsageRow, key string, o *metapb.ObjectRow) bool {
 	return len(u.Since) == 0 || bytes.Compare(object.StoredAt(o), u.Since) > 0 || key <= u.Counted
 }
 
-// addUsage changes those of a bucket and of its account.
+// addUsage adds to the usage totals u of a bucket, and to those of its account.
 func (t *txn) addUsage(b *metapb.BucketRow, u *metapb.UsageRow, objects, bytes, uploads int64) error {
 	a, err := t.usage(t.usageKeysOf(b).account, true)
 	if err != nil {
@@ -125,8 +130,8 @@ func (t *txn) addUsage(b *metapb.BucketRow, u *metapb.UsageRow, objects, bytes, 
 	return nil
 }
 
-// countPartBytes says that the parts of an upload have more bytes, or fewer. nil: nobody counts
-// them, or the bucket is gone.
+// countPartBytes adds by, which may be negative, to the bytes of a bucket's open uploads. It does
+// nothing if b is nil or the bucket has no UsageRow.
 func (t *txn) countPartBytes(b *metapb.BucketRow, by int64) error {
 	if b == nil || by == 0 {
 		return nil
@@ -138,11 +143,12 @@ func (t *txn) countPartBytes(b *metapb.BucketRow, by int64) error {
 	return t.addUsage(b, u, 0, 0, by)
 }
 
-// countsNewBuckets says that buckets that are made now are counted from their beginning. All
-// programs that apply the entry know that: one that does not can't have opened the store.
+// countsNewBuckets reports whether a new bucket gets a UsageRow when it is created. Every
+// coordinator agrees on that, because a release without usage totals cannot open a store of this
+// level.
 func (t *txn) countsNewBuckets() bool { return t.m.cluster.Level >= object.LevelIdentity }
 
-// endUsage takes a bucket out of the sums of its account.
+// endUsage subtracts a deleted bucket from the totals of its account, and removes its UsageRow.
 func (t *txn) endUsage(b *metapb.BucketRow) error {
 	key := bucketUsageKey(b.Id)
 	u, err := t.usage(key, false)
@@ -155,7 +161,7 @@ func (t *txn) endUsage(b *metapb.BucketRow) error {
 	return cmp.Or(t.sumSnapshots(b, u, -int64(u.SnapshotBytes)), t.dropUsage(key))
 }
 
-// dropUsage removes a row.
+// dropUsage removes the UsageRow with the given key.
 func (t *txn) dropUsage(key string) error {
 	if _, err := t.usage(key, false); err != nil {
 		return err
@@ -168,7 +174,7 @@ func (t *txn) dropUsage(key string) error {
 	return nil
 }
 
-// absorbUsages takes over what a committed transaction changed.
+// absorbUsages copies the UsageRows that a committed transaction changed into the cache.
 func (m *Machine) absorbUsages(t *txn) {
 	for _, c := range t.usages {
 		if c.row == c.old || c.row != nil && c.old != nil && proto.Equal(c.row, c.old) {
@@ -179,7 +185,7 @@ func (m *Machine) absorbUsages(t *txn) {
 	}
 }
 
-// writeUsages is for the end of an entry.
+// writeUsages writes the changed UsageRows to b at the end of a log entry.
 func (m *Machine) writeUsages(b *kv.Batch) error {
 	for key := range m.usages.dirty {
 		var err error
@@ -199,7 +205,8 @@ func (m *Machine) writeUsages(b *kv.Batch) error {
 	return nil
 }
 
-// startCount begins the count of a bucket that has none. It gives the bucket's row.
+// startCount returns the UsageRow of a bucket. If the bucket has none, it creates one that is
+// marked as still being counted.
 func (t *txn) startCount(b *metapb.BucketRow) (*metapb.UsageRow, error) {
 	key := bucketUsageKey(b.Id)
 	u, err := t.usage(key, false)
@@ -212,14 +219,14 @@ func (t *txn) startCount(b *metapb.BucketRow) (*metapb.UsageRow, error) {
 	return u, err
 }
 
-// countUsage counts some more objects of a bucket, in the order of their keys.
+// countUsage adds the next page of a bucket's existing objects, in key order, to its usage totals.
 func (t *txn) countUsage(op *metapb.CountUsage, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
 	}
 	b, err := t.bucketNamed(op.Bucket)
 	if err != nil || b == nil || !bytes.Equal(b.Id, op.Id) {
-		return err // it is gone
+		return err // nil if the bucket was deleted
 	}
 	u, err := t.startCount(b)
 	if err != nil {
@@ -254,13 +261,13 @@ func (t *txn) countUsage(op *metapb.CountUsage, res *metapb.Result) error {
 		return err
 	}
 	u.Counted = last
-	if left >= 0 { // that was all
+	if left >= 0 { // the scan reached the last key
 		u.Counted, u.Since = "", nil
 	}
 	return t.addUsage(b, u, objects, size, 0)
 }
 
-// usage reads what buckets and an account hold.
+// usage returns the usage of a page of buckets, and that of the account if q names one.
 func (v *view) usage(q *metapb.UsageQuery) (*metapb.UsageAnswer, error) {
 	l, err := v.listBuckets(&metapb.ListBucketsQuery{Owner: q.Account, Prefix: q.Prefix, After: q.After, Limit: q.Limit})
 	if err != nil {

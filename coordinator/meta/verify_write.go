@@ -9,11 +9,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// confirmed says which replicas of its shard have a blob.
+// confirmed is a set of replicas that have confirmed one blob of a run.
 type confirmed struct {
+	// the blob's counter in its run
 	counter uint32
 	shard   *shard
-	by      uint64
+	// bit mask of the shard's volumes
+	by uint64
 }
 
 // missingAt is a replica that lacks a blob.
@@ -22,9 +24,10 @@ type missingAt struct {
 	volume uint32
 }
 
-// verifyWrite checks that a write's bytes may be published: not older than the horizon, placed by
-// the shard epochs of now, every blob of the run confirmed by a quorum of distinct replicas (M5).
-// It notes who is missing for publishRun.
+// verifyWrite checks that the data of a write may be published. A run must not be older than the
+// horizon, must have been placed under the current shard epochs, and must have each blob confirmed
+// by a quorum of distinct replicas (M5). The replicas that did not confirm are left in t.missing
+// for publishRun.
 func (t *txn) verifyWrite(w *metapb.Written, size uint64) error {
 	t.missing = t.missing[:0]
 	if w == nil {
@@ -51,7 +54,8 @@ func (t *txn) verifyWrite(w *metapb.Written, size uint64) error {
 		return err
 	}
 	pool := t.m.pools[uint32(w.Run.Base[0])]
-	if pool == nil || pool.Pool != 0 { // the ranges name the other pools
+	// The base of a run always names pool 0. Its ranges name any erasure-coded pools.
+	if pool == nil || pool.Pool != 0 {
 		return refuse(errs.Invalid, "there is no pool %d", w.Run.Base[0])
 	}
 	if err := t.collectConfirmations(w); err != nil {
@@ -60,7 +64,8 @@ func (t *txn) verifyWrite(w *metapb.Written, size uint64) error {
 	return t.countQuorums(w.Run, pool)
 }
 
-// checkRun checks that a run is well formed: as many blobs as its length needs, in ascending order.
+// checkRun checks that a run is well-formed: its ranges ascend, and name exactly as many blobs as
+// its length needs.
 func checkRun(r *metapb.Run) error {
 	blobSize, length := object.StreamOf(r)
 	switch {
@@ -86,7 +91,8 @@ func checkRun(r *metapb.Run) error {
 	return nil
 }
 
-// collectConfirmations gathers who has which blob, ordered by counter and slot.
+// collectConfirmations fills t.confirm with the confirmations of a write, sorted by blob counter
+// and slot. It refuses a write that was placed under an old shard epoch.
 func (t *txn) collectConfirmations(w *metapb.Written) error {
 	t.confirm = t.confirm[:0]
 	for _, sw := range w.Shards {
@@ -113,8 +119,9 @@ func (t *txn) collectConfirmations(w *metapb.Written) error {
 	return nil
 }
 
-// countQuorums walks the run's blobs beside the confirmations. Each piece of a stripe needs the
-// quorum of its slot, which is its one member (I23).
+// countQuorums checks that t.confirm has a write quorum for each blob of a run, and adds the other
+// replicas to t.missing. Each piece of a stripe needs the quorum of its slot, which is the slot's
+// only member (I23).
 func (t *txn) countQuorums(run *metapb.Run, pool *metapb.PoolRow) error {
 	rest := t.confirm
 	for _, g := range run.Ranges {
@@ -150,8 +157,8 @@ func (t *txn) countQuorums(run *metapb.Run, pool *metapb.PoolRow) error {
 	return nil
 }
 
-// publishRun writes the row of a verified run with one reference, and who is missing. A
-// run is published once.
+// publishRun writes the row of a verified run with one reference, and missing rows for the replicas
+// that did not confirm. The caller must have called checkUnpublished.
 func (t *txn) publishRun(w *metapb.Written) error {
 	if w == nil {
 		return nil
@@ -168,8 +175,8 @@ func (t *txn) publishRun(w *metapb.Written) error {
 	return t.store(key, &metapb.RunRow{Epoch: w.LowestEpoch, Run: w.Run, References: 1})
 }
 
-// checkUnpublished refuses a run that has a row: it is alive or dying, and its references
-// never rise from 0 (M3).
+// checkUnpublished refuses a run that already has a row. Such a run is referenced or queued for
+// deletion, and its reference count must never rise from 0 (M3).
 func (t *txn) checkUnpublished(r *metapb.Run) error {
 	if r == nil {
 		return nil

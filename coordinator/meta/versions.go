@@ -11,12 +11,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A key of a versioned bucket has a stack of versions. The newest is in table o if it is an object,
-// and in the key's StackRow if it is a delete marker; all others are in v, newest first. At most
-// one is the null version: the one from before versioning, or from while it was suspended. Buckets
-// that never were versioned have neither v nor StackRows, and pay nothing.
+// A key of a versioned bucket has a stack of versions. The newest is in tableObjects if it is an
+// object, and in the key's StackRow if it is a delete marker. All others are in tableVersions,
+// newest first. At most one is the null version, which was written before versioning was enabled or
+// while it was suspended. Buckets that never had versioning use neither tableVersions nor
+// StackRows.
 
-// stack is the StackRow of a key; an empty one if there is none.
+// stackOf returns the StackRow of a key, or an empty row if it has none.
 func stackOf(r getter, bucket []byte, key string) (*metapb.StackRow, error) {
 	s := new(metapb.StackRow)
 	_, err := load(r, stackKey(bucket, key), s)
@@ -34,15 +35,15 @@ func (t *txn) storeStack(bucket []byte, key string, s *metapb.StackRow) error {
 	return t.store(stackKey(bucket, key), s)
 }
 
-// versionPlace is where a version of a key is.
+// versionPlace is a version of a key, and where it is stored.
 type versionPlace struct {
-	row    *metapb.ObjectRow // nil: there is no such version
-	top    bool              // it is the newest
-	rowKey []byte            // key of its row, if it has one of its own: no marker on top has
+	row    *metapb.ObjectRow // nil if there is no such version
+	top    bool              // the version is the newest of its key
+	rowKey []byte            // nil for a current delete marker, which is in the StackRow
 }
 
-// placeOf finds a version by its id as the client wrote it; "": the newest, be it a delete marker.
-// A malformed id is a refusal of kind errs.Invalid.
+// placeOf finds a version by its ID as the client wrote it. An empty ID means the newest version,
+// which may be a delete marker. A malformed ID is refused with errs.Invalid.
 func placeOf(r getter, b *metapb.BucketRow, key, version string) (p versionPlace, err error) {
 	cur, at := new(metapb.ObjectRow), objectKey(b.Id, key)
 	found, err := load(r, at, cur)
@@ -83,10 +84,11 @@ func placeOf(r getter, b *metapb.BucketRow, key, version string) (p versionPlace
 	return versionPlace{row: row, rowKey: at}, nil
 }
 
-// push makes row the newest version of a key of a versioned bucket; old is its current
-// object, nil: it has none.
+// push makes row the newest version of a key in a versioned bucket. old is the key's current
+// object, or nil if it has none.
 func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
-	if row.DeleteMarker && old == nil { // it deletes nothing, and only adds a row
+	// Such a delete marker deletes nothing and only adds a row, so it counts as a write.
+	if row.DeleteMarker && old == nil {
 		t.noteWrittenRow(b, key, row)
 	}
 	t.applyDefaultRetention(b, row)
@@ -94,7 +96,8 @@ func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) 
 	if err != nil {
 		return err
 	}
-	row.NullVersion = b.Versioning == metapb.Versioning_SUSPENDED || t.originInfo() != nil // lists showed it as that
+	// An object from the origin becomes the null version, because listings have shown it as that.
+	row.NullVersion = b.Versioning == metapb.Versioning_SUSPENDED || t.originInfo() != nil
 	if row.NullVersion {
 		if old, err = t.dropNull(b, key, s, old); err != nil {
 			return err
@@ -103,7 +106,8 @@ func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) 
 	return t.putOnTop(b, key, s, row, old)
 }
 
-// putOnTop puts row on top of the stack of a key, whose current object is old.
+// putOnTop makes row the newest version of a key, and moves the current object old, or the current
+// delete marker, to tableVersions.
 func (t *txn) putOnTop(b *metapb.BucketRow, key string, s *metapb.StackRow, row, old *metapb.ObjectRow) error {
 	if err := t.recordAdded(b, key, row, true); err != nil {
 		return err
@@ -111,7 +115,7 @@ func (t *txn) putOnTop(b *metapb.BucketRow, key string, s *metapb.StackRow, row,
 	if err := t.addToHistory(b, key, pastCurrent, old, false); err != nil {
 		return err
 	}
-	for _, top := range []*metapb.ObjectRow{old, s.Marker} { // one of them at most
+	for _, top := range []*metapb.ObjectRow{old, s.Marker} { // at most one of them is set
 		if top == nil {
 			continue
 		}
@@ -144,8 +148,8 @@ func (t *txn) putOnTop(b *metapb.BucketRow, key string, s *metapb.StackRow, row,
 	return t.storeStack(b.Id, key, s)
 }
 
-// dropNull discards the null version of a key, wherever it stands. It gives the current
-// object that is left.
+// dropNull removes the null version of a key, whether it is current or not. It returns the key's
+// current object afterward, which is nil if that was the null version.
 func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
 	switch {
 	case cur.GetNullVersion():
@@ -180,9 +184,12 @@ func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur 
 	return cur, nil
 }
 
-// pop removes one version for good. If it was the newest, the next one takes its place: it is
-// looked for behind the removed one, since who purges a key leaves many removed rows before that.
-// If a lock keeps the version, nothing has changed; bypass opens GOVERNANCE.
+// pop permanently removes one version. If it was the newest, the next older version becomes
+// current. The scan for that version starts after the removed one, because deleting all versions of
+// a key leaves many tombstones before it.
+//
+// If an object lock protects the version, pop refuses without changing anything. bypass overrides a
+// GOVERNANCE retention.
 func (t *txn) pop(b *metapb.BucketRow, key string, p versionPlace, bypass bool) error {
 	l, err := t.permitRemoval(p.row, bypass)
 	if err != nil {
@@ -246,13 +253,16 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p versionPlace, bypass bool) 
 	if err := t.store(objectKey(b.Id, key), next); err != nil {
 		return err
 	}
-	if err := t.scheduleExpiry(b, key, next); err != nil { // its time may have come while it was covered
+	// The version's time to live may have passed while it was noncurrent, which has consumed its
+	// DueRow.
+	if err := t.scheduleExpiry(b, key, next); err != nil {
 		return err
 	}
 	return t.storeStack(b.Id, key, s)
 }
 
-// discardNoncurrent gives up a version in table v for good: those are in the sums of the bucket.
+// discardNoncurrent is like discard, but for a version in tableVersions. The usage totals always
+// include those, even while the bucket is still being counted.
 func (t *txn) discardNoncurrent(b *metapb.BucketRow, l removalPermit) error {
 	o := l.row
 	if o.DeleteMarker {
@@ -269,8 +279,9 @@ func (t *txn) discardNoncurrent(b *metapb.BucketRow, l removalPermit) error {
 	return t.dropBody(l)
 }
 
-// countNoncurrent keeps the sums right when a version moves into table v (1) or out of it (-1)
-// while the bucket is counted for the first time: all of v are in the sums, and not yet all of o.
+// countNoncurrent corrects the usage totals when a version moves into tableVersions (by = 1) or out
+// of it (by = -1) while the bucket is still being counted. The totals then include all noncurrent
+// versions, but not yet all current objects.
 func (t *txn) countNoncurrent(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
 	if o.DeleteMarker {
 		return nil
@@ -285,15 +296,15 @@ func (t *txn) countNoncurrent(b *metapb.BucketRow, key string, o *metapb.ObjectR
 	return t.addUsage(b, u, by, by*int64(o.Size), 0)
 }
 
-// flush makes what was changed visible to scans. Only for commands whose parts stand for
-// themselves: a refusal can't take it back.
+// flush writes the pending changes to the batch, so that scans see them. A later refusal cannot
+// undo that, so only commands whose items take effect independently may call it.
 func (t *txn) flush() error {
 	t.arena, t.ahead = nil, change{}
 	return t.writePending()
 }
 
-// setVersioning begins or suspends versions. There is no way back to a bucket that never had any.
-// The bucket's revision moves: gateways from before know neither markers nor ids.
+// setVersioning enables or suspends versioning. A bucket can never become unversioned again. The
+// bucket's revision changes, because older gateways know neither delete markers nor version IDs.
 func (t *txn) setVersioning(op *metapb.SetVersioning, res *metapb.Result) error {
 	old, err := t.bucket(op.Bucket)
 	if err != nil {
@@ -304,7 +315,7 @@ func (t *txn) setVersioning(op *metapb.SetVersioning, res *metapb.Result) error 
 	return err
 }
 
-// changeVersioning is setVersioning for a bucket that was read already. It returns the new row.
+// changeVersioning sets the versioning state of the bucket old, and returns the bucket's new row.
 func (t *txn) changeVersioning(old *metapb.BucketRow, to metapb.Versioning) (*metapb.BucketRow, error) {
 	if to != metapb.Versioning_ENABLED && to != metapb.Versioning_SUSPENDED {
 		return nil, refuse(errs.Invalid, "versions are enabled or suspended")

@@ -12,13 +12,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// States of a volume. Only volumes that are in get shards; those of draining, out and
-// removed ones move away.
+// The states of a volume. Only volumes in the state VolumeIn get shards. The shards of all other
+// volumes are moved away.
 const (
 	VolumeIn       = 0
-	VolumeDraining = 1 // readable and written to until its shards have moved
-	VolumeOut      = 2 // not heard of for long, or an operator said so
-	VolumeRemoved  = 3 // for good: it is refused when it comes back
+	VolumeDraining = 1 // still serves reads and writes until its shards have moved
+	VolumeOut      = 2 // silent for too long, or marked out by an operator
+	VolumeRemoved  = 3 // given up; refused if it registers again
 )
 
 // DeclaredLost reports whether an operator has given up a volume. One that is out only because it
@@ -27,7 +27,7 @@ func DeclaredLost(v *metapb.VolumeRow) bool {
 	return v.GetState() == VolumeRemoved || v.GetState() == VolumeOut && !v.Silent
 }
 
-// VolumeStateText is a volume's state in a word.
+// VolumeStateText returns the name of a volume state, such as "draining".
 func VolumeStateText(state uint32) string {
 	names := []string{VolumeIn: "in", VolumeDraining: "draining", VolumeOut: "out", VolumeRemoved: "removed"}
 	if int(state) < len(names) {
@@ -36,14 +36,15 @@ func VolumeStateText(state uint32) string {
 	return "unknown"
 }
 
-// Bounds of a volume's row.
+// Limits of the fields of a VolumeRow.
 const (
-	nodeNameMax = 255 // bytes, also of zones and addresses
+	nodeNameMax = 255 // in bytes; also limits the zone and the address
 	WeightMax   = 1 << 60
 )
 
-// registerVolume makes a volume known under the next number, which is never used again, or updates
-// where a known one is. A volume that was out only because it was silent is in again.
+// registerVolume adds a volume under the next number, which is never reused, or updates the
+// location and capacity of a known volume. A volume that was out only because it was silent returns
+// to VolumeIn.
 func (t *txn) registerVolume(op *metapb.RegisterVolume, res *metapb.Result) error {
 	if len(op.Id) != idLen || op.GetWeight() > WeightMax {
 		return refuse(errs.Invalid, "a volume id has %d bytes, and a weight is at most %d", idLen, uint64(WeightMax))
@@ -86,7 +87,7 @@ func (t *txn) registerVolume(op *metapb.RegisterVolume, res *metapb.Result) erro
 	return t.storeVolume(row)
 }
 
-// volumeByID finds a volume by what is written on its disk.
+// volumeByID returns the volume with the given ID, which is stored on its disk, or nil.
 func (m *Machine) volumeByID(id []byte) *metapb.VolumeRow {
 	for _, v := range m.volumes {
 		if bytes.Equal(v.Id, id) {
@@ -96,7 +97,7 @@ func (m *Machine) volumeByID(id []byte) *metapb.VolumeRow {
 	return nil
 }
 
-// setVolumeState moves a volume in, out, or away.
+// setVolumeState changes the state of a volume from op.From to op.To.
 func (t *txn) setVolumeState(op *metapb.SetVolumeState, res *metapb.Result) error {
 	old := t.m.volumes[op.Number]
 	switch {
@@ -118,7 +119,8 @@ func (t *txn) setVolumeState(op *metapb.SetVolumeState, res *metapb.Result) erro
 	return t.storeVolume(row)
 }
 
-// LoadStepsMax is the most tenths by which the share of an overloaded volume is reduced.
+// LoadStepsMax is the most steps by which the share of an overloaded volume is reduced. Each step
+// is a tenth of the share.
 const LoadStepsMax = 5
 
 func (t *txn) setLoadSteps(op *metapb.SetLoadSteps, res *metapb.Result) error {
@@ -135,8 +137,8 @@ func (t *txn) setLoadSteps(op *metapb.SetLoadSteps, res *metapb.Result) error {
 	return t.storeVolume(row)
 }
 
-// checkRemovable refuses to remove a volume that shards count on: any, or with force those without
-// a quorum of other members that are neither out nor removed.
+// checkRemovable refuses to remove a volume that still has shards. With force, it refuses only if a
+// shard would lack a quorum of other members that are neither out nor removed.
 func (t *txn) checkRemovable(number uint32, force bool) error {
 	for _, pool := range slices.Sorted(maps.Keys(t.m.pools)) {
 		if code, ok := object.CodeOf(pool); ok {
@@ -179,8 +181,8 @@ func (t *txn) storeVolume(row *metapb.VolumeRow) error {
 	return t.layoutChanged()
 }
 
-// clusterForUpdate is the cluster's row as this transaction changes it; the caller may alter and
-// must set it.
+// clusterForUpdate returns the transaction's own copy of the cluster's row. A caller that modifies
+// it must store it with setCluster or layoutChanged.
 func (t *txn) clusterForUpdate() *metapb.ClusterRow {
 	if t.cluster == nil {
 		t.cluster = proto.CloneOf(t.m.cluster)
@@ -188,14 +190,16 @@ func (t *txn) clusterForUpdate() *metapb.ClusterRow {
 	return t.cluster
 }
 
-// layoutChanged lets gateways and nodes know that their layout is old.
+// layoutChanged stores the cluster's row with a new LayoutIndex, by which gateways and nodes notice
+// that their copy of the layout is stale.
 func (t *txn) layoutChanged() error {
 	c := t.clusterForUpdate()
 	c.LayoutIndex = t.index
 	return t.setCluster(c)
 }
 
-// setRebalance changes what is asked of moves.
+// setRebalance changes the settings of rebalancing: whether it is running or paused, and its
+// bandwidth limit.
 func (t *txn) setRebalance(op *metapb.SetRebalance, res *metapb.Result) error {
 	row := new(metapb.RebalanceRow)
 	if _, err := t.load(rebalanceKey, row); err != nil {

@@ -9,13 +9,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Limits of a worker's row, in bytes.
+// Limits of the fields of a WorkerRow, in bytes.
 const (
-	workerNameMax = 256  // of its name, and of its holder's
-	workerTextMax = 2048 // of its position, and of its error
+	workerNameMax = 256  // the worker's name, and the name of its holder
+	workerTextMax = 2048 // the worker's position, and its error
 )
 
-// workerKey sorts the workers of the whole store first: no bucket has the id 0.
+// workerKey returns the key of a WorkerRow. A worker of the whole store has no bucket and uses the
+// ID 0, which no bucket has, so it sorts first.
 func workerKey(bucket []byte, name string) []byte {
 	if len(bucket) == 0 {
 		bucket = make([]byte, bucketIDLen)
@@ -23,9 +24,9 @@ func workerKey(bucket []byte, name string) []byte {
 	return namedKey(tableWorkers, bucket, name)
 }
 
-// claimWorker begins a new turn, unless the row has changed since the gateway read it. The first
-// claim creates a worker of the whole store. Apply knows no time: gateways decide when a holder has
-// been silent for too long.
+// claimWorker makes a gateway the holder of a worker and begins a new turn, unless the row has
+// changed since the gateway read it. The first claim creates a worker of the whole store. Apply has
+// no timers, so gateways decide when a holder has been silent for too long.
 func (t *txn) claimWorker(op *metapb.ClaimWorker, res *metapb.Result) error {
 	if op.Name == "" || op.Node == "" || max(len(op.Name), len(op.Node)) > workerNameMax {
 		return refuse(errs.Invalid, "the names of a worker and of its holder have 1 to %d bytes", workerNameMax)
@@ -42,7 +43,7 @@ func (t *txn) claimWorker(op *metapb.ClaimWorker, res *metapb.Result) error {
 	return t.storeWorker(row, res)
 }
 
-// advanceWorker records the progress of a worker's holder.
+// advanceWorker records the position and error that the gateway holding a worker reports.
 func (t *txn) advanceWorker(op *metapb.AdvanceWorker, res *metapb.Result) error {
 	row, err := t.advancedWorker(op)
 	if err != nil {
@@ -51,7 +52,7 @@ func (t *txn) advanceWorker(op *metapb.AdvanceWorker, res *metapb.Result) error 
 	return t.storeWorker(row, res)
 }
 
-// advancedWorker returns the row of a worker as op changes it, without storing it.
+// advancedWorker returns the row of a worker with op applied, without storing it.
 func (t *txn) advancedWorker(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error) {
 	row := new(metapb.WorkerRow)
 	_, err := t.load(workerKey(op.GetBucketId(), op.GetName()), row)
@@ -87,8 +88,8 @@ func (t *txn) storeWorker(row *metapb.WorkerRow, res *metapb.Result) error {
 	return t.store(workerKey(row.BucketId, row.Name), row)
 }
 
-// workers reads the workers of a bucket, or all of them, and the counters that say whether they
-// have work.
+// workers returns the workers of a bucket, or all workers if bucket is empty. The answer also has
+// the counters of staged objects, which show whether the mover has work.
 func (v *view) workers(bucket []byte) (*metapb.WorkersAnswer, error) {
 	stats := new(metapb.StatsAnswer)
 	if _, err := load(v.s, statsKey, stats); err != nil {
@@ -105,8 +106,9 @@ func (v *view) workers(bucket []byte) (*metapb.WorkersAnswer, error) {
 	})
 }
 
-// releaseWorkers ends all turns in a restored store: a holder that outlives the restore has made
-// its progress in another history.
+// releaseWorkers takes all workers from their holders in a store that is restored from a backup,
+// because the progress of a gateway that outlives the restore refers to the old log. The workers of
+// buckets then wait for an operator to resume them.
 func releaseWorkers(db *kv.DB, b *kv.Batch) error {
 	return scanTable(db, []byte{tableWorkers}, func(k, v []byte) (bool, error) {
 		row := new(metapb.WorkerRow)
