@@ -1,8 +1,10 @@
-// Package codec decodes log entries and encodes the rows of objects faster than the protobuf
-// library, with the same results. internal/tools/protogen generates its code for each message.
+// Package codec decodes log entries and encodes frequently written rows faster than the protobuf
+// library, with identical results. Its entry points are [Decoder] and [Append].
+// internal/tools/protogen generates the code for each message, in messages.pb.go.
 //
-// The generated code handles only well-formed input as the library writes it. For anything else,
-// such as an unknown field or invalid UTF-8, the library does the whole message again.
+// The generated code handles only well-formed input in the form that the library writes. For
+// anything else, such as an unknown field or invalid UTF-8, the whole message falls back to the
+// library.
 package codec
 
 import (
@@ -17,7 +19,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// slabMax bounds the messages of one allocation. A message that is kept keeps them all in memory.
+// slabMax limits the messages in one allocation, because a single message that is still in use
+// keeps all of them in memory.
 const slabMax = 32
 
 // slab allocates messages of one type in groups that double in size.
@@ -36,12 +39,13 @@ func (s *slab[T]) next() *T {
 	return x
 }
 
-// Decoder decodes messages. Their byte fields share one copy of the input. The zero value works; it
-// is not for concurrent use.
+// Decoder decodes messages. The byte fields of a decoded message share one copy of the input. The
+// zero value is ready to use. A Decoder is not safe for concurrent use.
 type Decoder struct {
 	slabs
-	numbers []uint32 // allocated ahead for packed fields
-	failed  bool
+	numbers []uint32 // preallocated space for packed fields
+	// the message must fall back to the library
+	failed bool
 }
 
 // Entry decodes a log entry.
@@ -55,7 +59,7 @@ func (d *Decoder) Entry(b []byte) (*metapb.Entry, error) {
 	return x, proto.Unmarshal(b, x)
 }
 
-// ObjectRow decodes the row of an object.
+// ObjectRow decodes an encoded metapb.ObjectRow.
 func (d *Decoder) ObjectRow(b []byte) (*metapb.ObjectRow, error) {
 	d.failed = false
 	x := d.decodeObjectRow(bytes.Clone(b))
@@ -68,6 +72,7 @@ func (d *Decoder) ObjectRow(b []byte) (*metapb.ObjectRow, error) {
 
 func (d *Decoder) expect(ok bool) { d.failed = d.failed || !ok }
 
+// decodeOther decodes a nested message that has no generated decoder with the protobuf library.
 func decodeOther[M proto.Message](d *Decoder, b []byte, m M) M {
 	d.expect(proto.Unmarshal(b, m) == nil)
 	return m
@@ -79,7 +84,8 @@ type reader struct {
 	rest []byte
 }
 
-// skip passes over what protowire has consumed; a negative length is its error.
+// skip advances by the n bytes that a protowire function has consumed. A negative n is protowire's
+// error code, and marks the decoding as failed.
 func (r *reader) skip(n int) {
 	if n < 0 {
 		r.d.failed, n = true, len(r.rest)
@@ -120,7 +126,7 @@ func (r *reader) string() string {
 
 func (r *reader) packed() []uint32 {
 	d, list := r.d, reader{r.d, r.bytes()}
-	if len(d.numbers) < len(list.rest) { // a number has at least one byte
+	if len(d.numbers) < len(list.rest) { // each number takes at least one byte
 		d.numbers = make([]uint32, max(len(list.rest), slabMax))
 	}
 	n := 0
@@ -183,13 +189,15 @@ func (e *encoder) string(v string) {
 	e.b = append(e.b, v...)
 }
 
-// begin leaves one byte for the length of a nested message, and returns where the message starts.
+// begin reserves one byte for the length of a nested message, and returns the offset at which the
+// message starts.
 func (e *encoder) begin() int {
 	e.b = append(e.b, 0)
 	return len(e.b)
 }
 
-// end fills in the length, and shifts the message if that takes more bytes.
+// end writes the length of the nested message that begins at start, and shifts the message if the
+// length needs more than one byte.
 func (e *encoder) end(start int) {
 	n := len(e.b) - start
 	if more := protowire.SizeVarint(uint64(n)) - 1; more > 0 {
@@ -199,6 +207,7 @@ func (e *encoder) end(start int) {
 	binary.PutUvarint(e.b[start-1:], uint64(n))
 }
 
+// other encodes a nested message that has no generated encoder with the protobuf library.
 func (e *encoder) other(m proto.Message) {
 	start := e.begin()
 	b, err := deterministic.MarshalAppend(e.b, m)

@@ -20,7 +20,8 @@ func encodable() []proto.Message {
 	}
 }
 
-// fill sets about half of the fields of a message, at any depth, and one field of each oneof.
+// fill sets a random selection of the fields of m to random values, in nested messages down to the
+// given depth. It sets at most one field of each oneof.
 func fill(r *rand.Rand, m protoreflect.Message, depth int) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -72,7 +73,8 @@ func filled(t testing.TB, seed uint64, m proto.Message) []byte {
 	return b
 }
 
-// sameAsLibrary reads b as each type of message, and compares the results with the library's.
+// sameAsLibrary decodes b as each supported type of message and encodes it again, and checks that
+// the results equal those of the protobuf library.
 func sameAsLibrary(t *testing.T, d *Decoder, b []byte) {
 	compare := func(got proto.Message, err error) {
 		want := got.ProtoReflect().New().Interface()
@@ -91,7 +93,8 @@ func sameAsLibrary(t *testing.T, d *Decoder, b []byte) {
 	}
 }
 
-// TestSameAsLibrary: replicas compare hashes of their rows, also with older versions.
+// The codec must match the protobuf library byte for byte, because coordinators compare hashes of
+// their rows, also with older releases.
 func TestSameAsLibrary(t *testing.T) {
 	var d Decoder
 	for seed := range uint64(100) {
