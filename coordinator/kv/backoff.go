@@ -16,41 +16,41 @@ import (
 // Rests after failures in a row. A full disk gets room in seconds, and deletes must not wait for
 // much longer than that.
 const (
-	restMin = 100 * time.Millisecond
-	restMax = 2 * time.Second
+	retryDelayMin = 100 * time.Millisecond
+	retryDelayMax = 2 * time.Second
 )
 
 // backoff makes new tables wait after failures: Pebble begins a failed flush or compaction anew at
 // once, thousands of times a second.
 type backoff struct {
 	vfs.FS
-	tell   func(error)
-	closed chan struct{}
-	failed chan struct{} // holds one when something failed since it was emptied
-	merged atomic.Bool   // tables were made since it was last reset
+	onError       func(error)
+	closed        chan struct{}
+	failed        chan struct{} // holds one when something failed since it was emptied
+	tablesChanged atomic.Bool   // tables were made since it was last reset
 
-	mu    sync.Mutex // guards what follows
-	rest  time.Duration
-	until time.Time
-	fault *fault // the next one
+	mu           sync.Mutex // guards what follows
+	delay        time.Duration
+	until        time.Time
+	pendingError *writeError // the next one
 }
 
-// fault is a failure for another reason than a full disk. Waiting may never end it.
-type fault struct {
+// writeError is a failure for another reason than a full disk. Waiting may never end it.
+type writeError struct {
 	happened chan struct{}
 	err      error // set before happened is closed
 }
 
-func newFault() *fault { return &fault{happened: make(chan struct{})} }
+func newWriteError() *writeError { return &writeError{happened: make(chan struct{})} }
 
-func (b *backoff) nextFault() *fault {
+func (b *backoff) nextError() *writeError {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.fault
+	return b.pendingError
 }
 
-func newBackoff(fs vfs.FS, tell func(error)) *backoff {
-	return &backoff{FS: fs, tell: tell, closed: make(chan struct{}), failed: make(chan struct{}, 1), fault: newFault()}
+func newBackoff(fs vfs.FS, onError func(error)) *backoff {
+	return &backoff{FS: fs, onError: onError, closed: make(chan struct{}), failed: make(chan struct{}, 1), pendingError: newWriteError()}
 }
 
 // listener is called with Pebble's locks held.
@@ -58,9 +58,9 @@ func (b *backoff) listener() *pebble.EventListener {
 	ended := func(err error) {
 		if err == nil {
 			b.mu.Lock()
-			b.rest, b.until = 0, time.Time{}
+			b.delay, b.until = 0, time.Time{}
 			b.mu.Unlock()
-			b.merged.Store(true)
+			b.tablesChanged.Store(true)
 		}
 	}
 	return &pebble.EventListener{
@@ -72,20 +72,20 @@ func (b *backoff) listener() *pebble.EventListener {
 
 func (b *backoff) fail(err error) {
 	b.mu.Lock()
-	b.rest = pace.Backoff{First: restMin, Max: restMax}.Next(b.rest)
-	b.until = time.Now().Add(b.rest)
+	b.delay = pace.Backoff{First: retryDelayMin, Max: retryDelayMax}.Next(b.delay)
+	b.until = time.Now().Add(b.delay)
 	if !vfs.IsNoSpace(err) {
-		b.fault.err = err
-		close(b.fault.happened)
-		b.fault = newFault()
+		b.pendingError.err = err
+		close(b.pendingError.happened)
+		b.pendingError = newWriteError()
 	}
 	b.mu.Unlock()
 	select {
 	case b.failed <- struct{}{}:
 	default:
 	}
-	if b.tell != nil {
-		b.tell(err)
+	if b.onError != nil {
+		b.onError(err)
 	}
 }
 
@@ -93,10 +93,10 @@ func (b *backoff) fail(err error) {
 func (b *backoff) Create(name string, c pebblevfs.DiskWriteCategory) (vfs.File, error) {
 	if strings.HasSuffix(name, ".sst") {
 		b.mu.Lock()
-		rest := time.Until(b.until)
+		delay := time.Until(b.until)
 		b.mu.Unlock()
-		if rest > 0 {
-			t := time.NewTimer(rest)
+		if delay > 0 {
+			t := time.NewTimer(delay)
 			select {
 			case <-t.C:
 			case <-b.closed:

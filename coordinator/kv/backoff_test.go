@@ -23,8 +23,8 @@ func (f *fullFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 	return f.FS.Create(name, c)
 }
 
-// TestFlushesRestOnAFullDisk, say why, and go on soon after there is room.
-func TestFlushesRestOnAFullDisk(t *testing.T) {
+// TestFlushesBackOffOnAFullDisk, say why, and go on soon after there is room.
+func TestFlushesBackOffOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := &fullFS{FS: vfs.NewMem()}
 		var failures atomic.Int64
@@ -34,7 +34,7 @@ func TestFlushesRestOnAFullDisk(t *testing.T) {
 			}
 		}})
 		require.NoError(t, err)
-		step(t, d, 1)
+		commitBatch(t, d, 1)
 		fs.full.Store(true)
 		require.Error(t, d.Settle(time.Hour), "a stop does not wait for room")
 		flushed := make(chan error, 1)
@@ -45,7 +45,7 @@ func TestFlushesRestOnAFullDisk(t *testing.T) {
 		fs.full.Store(false)
 		room := time.Now()
 		require.NoError(t, <-flushed)
-		require.LessOrEqual(t, time.Since(room), restMax)
+		require.LessOrEqual(t, time.Since(room), retryDelayMax)
 		require.NoError(t, d.Close())
 	})
 }

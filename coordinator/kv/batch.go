@@ -19,18 +19,18 @@ type Batch struct {
 
 	// filters has gets ask the filters of the last level, which spares those of absent keys a read of
 	// the disk. While the cache has all rows, Pebble's own Get is quicker: it stops at the newest.
-	filters bool
-	it      *pebble.Iterator // of all such gets, which take as long as making one; nil: there was none
-	seen    uint32           // changes that it shows
+	filters   bool
+	it        *pebble.Iterator // of all such gets, which take as long as making one; nil: there was none
+	iterCount uint32           // changes that it shows
 }
 
-// packed is how much smaller rows are on disk than in the cache, at most.
-const packed = 4
+// compressionRatioMax is how much smaller rows are on disk than in the cache, at most.
+const compressionRatioMax = 4
 
 // NewBatch makes an empty batch, which ends with Commit or Close. Any goroutine may call it.
 func (d *DB) NewBatch() *Batch {
-	if d.back.merged.CompareAndSwap(true, false) {
-		d.large.Store(d.p.Metrics().DiskSpaceUsage() > uint64(d.cacheBytes/packed))
+	if d.backoff.tablesChanged.CompareAndSwap(true, false) {
+		d.large.Store(d.p.Metrics().DiskSpaceUsage() > uint64(d.cacheBytes/compressionRatioMax))
 	}
 	return &Batch{db: d, b: d.p.NewIndexedBatch(), filters: d.large.Load()}
 }
@@ -54,7 +54,7 @@ func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
 	if b.filters {
 		return b.Seek(dst, key)
 	}
-	dst, found, err = plain(b.b, dst, key)
+	dst, found, err = pebbleGet(b.b, dst, key)
 	return dst, found, errs.Wrap("kv.Get", err)
 }
 
@@ -63,10 +63,10 @@ func (b *Batch) Seek(dst, key []byte) (value []byte, found bool, err error) {
 	switch {
 	case b.it == nil:
 		b.it, err = b.b.NewIter(withFilters)
-	case b.seen != b.b.Count():
+	case b.iterCount != b.b.Count():
 		b.it.SetOptions(withFilters) // shows it what the batch has changed
 	}
-	b.seen = b.b.Count()
+	b.iterCount = b.b.Count()
 	if err == nil {
 		dst, found, err = seek(b.it, dst, key)
 	}
@@ -76,8 +76,8 @@ func (b *Batch) Seek(dst, key []byte) (value []byte, found bool, err error) {
 // Iter goes through lower <= key < upper; it does not see changes made after it was opened.
 func (b *Batch) Iter(lower, upper []byte) (*Iter, error) { return newIter(nil, b.b, lower, upper) }
 
-// plain is Pebble's own Get.
-func plain(r pebble.Reader, dst, key []byte) ([]byte, bool, error) {
+// pebbleGet is Pebble's own Get.
+func pebbleGet(r pebble.Reader, dst, key []byte) ([]byte, bool, error) {
 	v, c, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return dst, false, nil
@@ -109,13 +109,13 @@ func (b *Batch) Count() uint32 { return b.b.Count() }
 // Commit makes the changes visible. They are durable after a later Flush or Checkpoint; until then
 // the Raft log has them. The batch is closed, whatever the outcome.
 func (b *Batch) Commit() error {
-	err := b.ended()
+	err := b.closeIter()
 	if err == nil {
-		b.db.untidied.Add(int64(b.b.Count()))
+		b.db.rowsSinceTidy.Add(int64(b.b.Count()))
 		err = b.b.Commit(pebble.NoSync)
 	}
 	err = cmp.Or(err, b.b.Close())
-	oerr := b.db.outdate()
+	oerr := b.db.dropNewest()
 	if err == nil {
 		err = oerr
 	}
@@ -123,10 +123,10 @@ func (b *Batch) Commit() error {
 }
 
 // Close drops a batch that is not to be committed.
-func (b *Batch) Close() error { return errs.Wrap("kv.Close", errors.Join(b.ended(), b.b.Close())) }
+func (b *Batch) Close() error { return errs.Wrap("kv.Close", errors.Join(b.closeIter(), b.b.Close())) }
 
-// ended ends the reads.
-func (b *Batch) ended() error {
+// closeIter ends the reads.
+func (b *Batch) closeIter() error {
 	if b.it == nil {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 // BenchmarkGet: keys that are there and keys that are not, in the last level; each new object asks
 // for two that are not.
 func BenchmarkGet(b *testing.B) {
-	d := filled(b, 300_000, 64<<20)
+	d := filledDB(b, 300_000, 64<<20)
 	for name, from := range map[string]int{"there": 0, "absent": 1_000_000} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -14,8 +14,8 @@ func randomKey(i int) []byte {
 	return append([]byte("r"), h[:16]...)
 }
 
-// filled is a store of n rows, more than its memtables hold, all in the last level.
-func filled(t testing.TB, n int, cacheBytes int64) *DB {
+// filledDB is a store of n rows, more than its memtables hold, all in the last level.
+func filledDB(t testing.TB, n int, cacheBytes int64) *DB {
 	t.Helper()
 	d, err := Open(vfs.NewMem(), "/db", Options{CacheBytes: cacheBytes, MemTableBytes: 1 << 20})
 	require.NoError(t, err)
@@ -35,9 +35,9 @@ func filled(t testing.TB, n int, cacheBytes int64) *DB {
 	return d
 }
 
-// TestMemTablesLeaveTheCache: Pebble takes them off it.
-func TestMemTablesLeaveTheCache(t *testing.T) {
-	d := filled(t, 20_000, 1<<20)
+// TestMemTablesDoNotShrinkTheBlockCache: Pebble takes them off it.
+func TestMemTablesDoNotShrinkTheBlockCache(t *testing.T) {
+	d := filledDB(t, 20_000, 1<<20)
 	before := d.Metrics()
 	for range 10 {
 		for i := range 50 {
@@ -50,9 +50,9 @@ func TestMemTablesLeaveTheCache(t *testing.T) {
 	require.Greater(t, m.CacheHits-before.CacheHits, 2*(m.CacheMisses-before.CacheMisses), "cache of %d bytes", m.CacheBytes)
 }
 
-// TestAbsentKeysReadFilters also of the last level, where nearly all rows are.
-func TestAbsentKeysReadFilters(t *testing.T) {
-	d := filled(t, 10_000, 1<<20)
+// TestGetOfAbsentKeysUsesBloomFilters also of the last level, where nearly all rows are.
+func TestGetOfAbsentKeysUsesBloomFilters(t *testing.T) {
+	d := filledDB(t, 10_000, 1<<20)
 	before := d.p.Metrics().Filter.Hits
 	b := d.NewBatch()
 	for i := range 1000 {

@@ -121,10 +121,10 @@ func checkManifest(fs vfs.FS, name string) error {
 	}
 }
 
-// unlocked keeps Pebble from creating its lock file.
-type unlocked struct{ vfs.FS }
+// noLockFS keeps Pebble from creating its lock file.
+type noLockFS struct{ vfs.FS }
 
-func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+func (noLockFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 // withoutFile hides a file from listings.
 type withoutFile struct {
@@ -139,7 +139,7 @@ func (w withoutFile) List(dir string) ([]string, error) {
 
 func openReadOnly(fs vfs.FS, dir string) (*DB, error) {
 	const smallest = 256 << 10
-	back := newBackoff(unlocked{fs}, nil)
+	back := newBackoff(noLockFS{fs}, nil)
 	o := Options{CacheBytes: smallest, MemTableBytes: smallest}.pebble(back)
 	o.ReadOnly, o.DisableTableStats, o.DisableConsistencyCheck = true, true, true
 	o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {} // the read returns it
@@ -147,7 +147,7 @@ func openReadOnly(fs vfs.FS, dir string) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &DB{p: p, back: back, readOnly: true}, nil
+	return &DB{p: p, backoff: back, readOnly: true}, nil
 }
 
 // Tables lists the tables that hold the store's rows.

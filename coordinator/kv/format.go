@@ -20,9 +20,9 @@ const Format = uint64(pebble.FormatValueSeparation)
 // formatMarker is how Pebble names the file that tells a store's format.
 const formatMarker = "format-version"
 
-// begin makes dir a store of Format, if nothing is in it. Pebble would make one of the oldest
-// format and raise it in nine steps, each of which waits for the disk.
-func begin(fs vfs.FS, dir string) error {
+// writeFormatMarker makes dir a store of Format, if nothing is in it. Pebble would make one of the
+// oldest format and raise it in nine steps, each of which waits for the disk.
+func writeFormatMarker(fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}

@@ -65,45 +65,45 @@ func (i *Iter) Close() error {
 	return errs.Wrap("kv.Iter", i.it.Close())
 }
 
-// passedMax is how many overwritten values an iteration may pass before the store has the
+// skippedRowsMax is how many overwritten values an iteration may pass before the store has the
 // memtable written to a table, which keeps only the newest of each key. One key that is written
 // again and again would else slow down all listings around it, until enough else is written:
 // 100,000 values take 19 ms.
-const passedMax = 5000
+const skippedRowsMax = 5000
 
 // A flush does not remove dead rows that are in tables. It only lets a compaction find the
 // deletions for them, which rewrites many tables: that pays off after far more rows. An iteration
 // does not say where its rows were, so the bytes that it read from tables give an estimate.
 const (
-	passedInTablesMax = 100_000
-	tableRowBytesMin  = 4
+	skippedInTablesMax = 100_000
+	tableRowBytesMin   = 4
 )
 
 // Bounds of those flushes. Each adds a sublevel to level 0, and at 12 Pebble stalls all writes.
 const (
-	tidyGap          = time.Second
+	tidyIntervalMin  = time.Second
 	tidySublevelsMax = 4
 )
 
 // tidy starts a flush if an iteration passed many dead rows that may be in the memtable.
 func (d *DB) tidy(s pebble.IteratorStats) {
-	of := func(k pebble.IteratorStatsKind) int { return s.ForwardStepCount[k] + s.ReverseStepCount[k] }
-	passed := int64(of(pebble.InternalIterCall) - of(pebble.InterfaceCall))
-	inTables := min(int64(s.InternalStats.BlockBytes)/tableRowBytesMin, passedInTablesMax)
-	if passed < max(passedMax, inTables) || !d.tidying.TryLock() {
+	steps := func(k pebble.IteratorStatsKind) int { return s.ForwardStepCount[k] + s.ReverseStepCount[k] }
+	skipped := int64(steps(pebble.InternalIterCall) - steps(pebble.InterfaceCall))
+	inTables := min(int64(s.InternalStats.BlockBytes)/tableRowBytesMin, skippedInTablesMax)
+	if skipped < max(skippedRowsMax, inTables) || !d.tidyMu.TryLock() {
 		return
 	}
-	defer d.tidying.Unlock()
-	if d.untidied.Load() < passed {
+	defer d.tidyMu.Unlock()
+	if d.rowsSinceTidy.Load() < skipped {
 		return // too few rows were written since the last flush: only compactions remove the others
 	}
-	if time.Since(d.tidiedAt) < tidyGap {
+	if time.Since(d.tidiedAt) < tidyIntervalMin {
 		return
 	}
 	select {
-	case <-d.tidied:
+	case <-d.tidyDone:
 	default:
-		if d.tidied != nil {
+		if d.tidyDone != nil {
 			return // a flush is on its way
 		}
 	}
@@ -111,7 +111,7 @@ func (d *DB) tidy(s pebble.IteratorStats) {
 	if m.Levels[0].Sublevels >= tidySublevelsMax || m.MemTable.Size >= (memTablesMax-1)*d.memTableBytes {
 		return // the disk is behind, and a flush that has to wait blocks all writes
 	}
-	d.untidied.Store(0)
+	d.rowsSinceTidy.Store(0)
 	d.tidiedAt = time.Now()
-	d.tidied, _ = d.p.AsyncFlush() // an error is that of the next write, too
+	d.tidyDone, _ = d.p.AsyncFlush() // an error is that of the next write, too
 }

@@ -20,8 +20,8 @@ func open(t testing.TB, fs vfs.FS, dir string) *DB {
 	return d
 }
 
-// step commits batch number i: it sets its own key, a counter, and the applied index.
-func step(t testing.TB, d *DB, i uint64) {
+// commitBatch commits batch number i: it sets its own key, a counter, and the applied index.
+func commitBatch(t testing.TB, d *DB, i uint64) {
 	t.Helper()
 	b := d.NewBatch()
 	require.NoError(t, b.Set(fmt.Appendf(nil, "key%06d", i), make([]byte, 500)))
@@ -30,8 +30,8 @@ func step(t testing.TB, d *DB, i uint64) {
 	require.NoError(t, b.Commit())
 }
 
-// consistent checks that the store is in the state after some batch, and gives its number.
-func consistent(t testing.TB, d *DB) uint64 {
+// requireConsistent checks that the store is in the state after some batch, and gives its number.
+func requireConsistent(t testing.TB, d *DB) uint64 {
 	t.Helper()
 	index, _, err := d.Applied()
 	require.NoError(t, err)
@@ -122,7 +122,7 @@ func TestPowerCuts(t *testing.T) { // K1, K2
 	flushed := uint64(0)
 	seen := make(map[uint64]bool)
 	for i := uint64(1); i <= 6000; i++ { // some three memtables
-		step(t, d, i)
+		commitBatch(t, d, i)
 		if i == 1500 {
 			require.NoError(t, d.Flush())
 			flushed = i
@@ -132,7 +132,7 @@ func TestPowerCuts(t *testing.T) { // K1, K2
 		}
 		for _, percent := range []int{0, 50, 100} {
 			cut := open(t, fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: r}), "db")
-			at := consistent(t, cut)
+			at := requireConsistent(t, cut)
 			require.GreaterOrEqual(t, at, flushed)
 			require.LessOrEqual(t, at, i)
 			seen[at] = true
@@ -148,7 +148,7 @@ func TestCheckpoint(t *testing.T) { // K3
 	fs := vfs.NewCrashableMem()
 	d := open(t, fs, "db")
 	for i := uint64(1); i <= 300; i++ {
-		step(t, d, i)
+		commitBatch(t, d, i)
 		if i%100 != 0 {
 			continue
 		}
@@ -156,20 +156,20 @@ func TestCheckpoint(t *testing.T) { // K3
 		require.NoError(t, d.Checkpoint(dir))
 		for _, fs := range []vfs.FS{fs, fs.CrashClone(vfs.CrashCloneCfg{})} {
 			c := open(t, fs, dir)
-			require.Equal(t, i, consistent(t, c))
+			require.Equal(t, i, requireConsistent(t, c))
 			require.NoError(t, c.Close())
 		}
 	}
 	require.Error(t, d.Checkpoint("checkpoints/100"), "it exists")
-	require.Equal(t, uint64(300), consistent(t, d))
+	require.Equal(t, uint64(300), requireConsistent(t, d))
 	require.NoError(t, d.Close())
 }
 
 // Checkpoints may be taken while batches are committed.
-func TestCheckpointBesideWrites(t *testing.T) {
+func TestCheckpointDuringWrites(t *testing.T) {
 	fs := vfs.NewMem()
 	d := open(t, fs, "db")
-	step(t, d, 1)
+	commitBatch(t, d, 1)
 	done := make(chan error)
 	go func() { done <- d.Checkpoint("copy") }()
 	last := uint64(1)
@@ -180,11 +180,11 @@ func TestCheckpointBesideWrites(t *testing.T) {
 			running = false
 		default:
 			last++
-			step(t, d, last)
+			commitBatch(t, d, last)
 		}
 	}
 	c := open(t, fs, "copy")
-	require.LessOrEqual(t, consistent(t, c), last)
+	require.LessOrEqual(t, requireConsistent(t, c), last)
 	require.NoError(t, c.Close())
 	require.NoError(t, d.Close())
 }
@@ -242,7 +242,7 @@ func testBatchReads(t *testing.T, large bool) {
 // removed.
 func TestHotKeysDoNotSlowIterations(t *testing.T) {
 	d := open(t, vfs.NewMem(), "db")
-	for i := range 3 * passedMax {
+	for i := range 3 * skippedRowsMax {
 		b := d.NewBatch()
 		require.NoError(t, b.Set([]byte("hot"), binary.BigEndian.AppendUint64(nil, uint64(i))))
 		require.NoError(t, b.Commit())
@@ -258,8 +258,8 @@ func TestHotKeysDoNotSlowIterations(t *testing.T) {
 		require.NoError(t, it.Close())
 		return n
 	}
-	require.Greater(t, passed(), 2*passedMax)
-	<-d.tidied
+	require.Greater(t, passed(), 2*skippedRowsMax)
+	<-d.tidyDone
 	require.Less(t, passed(), 10)
 	flushes := d.Metrics().Flushes
 	passed()
@@ -270,7 +270,7 @@ func TestNewestIsNotKeptForLong(t *testing.T) {
 	d := open(t, vfs.NewMem(), "d")
 	a, err := d.Newest()
 	require.NoError(t, err)
-	a.born = a.born.Add(-2 * newestFor)
+	a.created = a.created.Add(-2 * newestAgeMax)
 	b, err := d.Newest()
 	require.NoError(t, err)
 	require.NotSame(t, a, b)
@@ -287,14 +287,14 @@ func TestNewestIsNotKeptForLong(t *testing.T) {
 // commit see it; those before keep theirs.
 func TestNewestIsSharedUntilTheNextBatch(t *testing.T) {
 	d := open(t, vfs.NewMem(), "d")
-	step(t, d, 1)
+	commitBatch(t, d, 1)
 	a, err := d.Newest()
 	require.NoError(t, err)
 	b, err := d.Newest()
 	require.NoError(t, err)
 	require.Same(t, a, b)
 	a.Memo.Store("derived")
-	step(t, d, 2)
+	commitBatch(t, d, 2)
 	c, err := d.Newest()
 	require.NoError(t, err)
 	require.EqualValues(t, 1, b.Index)
@@ -313,7 +313,7 @@ func TestNewestIsSharedUntilTheNextBatch(t *testing.T) {
 
 // Raft's snapshot goroutine writes a local row while the state machine applies entries. The race
 // detector checks this test.
-func TestLocalRowIsWrittenBesideTheWriter(t *testing.T) {
+func TestLocalRowIsWrittenConcurrentlyWithBatches(t *testing.T) {
 	d := open(t, vfs.NewMem(), "d")
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -321,11 +321,11 @@ func TestLocalRowIsWrittenBesideTheWriter(t *testing.T) {
 		assert.NoError(t, b.SetLocal("row", []byte("value")))
 		assert.NoError(t, b.Commit())
 	})
-	step(t, d, 1)
+	commitBatch(t, d, 1)
 	wg.Wait()
 	value, err := d.Local("row")
 	require.NoError(t, err)
 	require.Equal(t, "value", string(value))
-	require.EqualValues(t, 1, consistent(t, d))
+	require.EqualValues(t, 1, requireConsistent(t, d))
 	require.NoError(t, d.Close())
 }

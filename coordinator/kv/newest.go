@@ -15,9 +15,9 @@ import (
 // Bounds of what a Newest keeps.
 const (
 	iteratorsMax = 16
-	// newestFor bounds how long files and memtables that were merged away are kept for readers while
-	// nobody writes.
-	newestFor = 10 * time.Second
+	// newestAgeMax bounds how long files and memtables that were merged away are kept for readers
+	// while nobody writes.
+	newestAgeMax = 10 * time.Second
 )
 
 // Newest is a snapshot of the newest state, shared by all who ask for it before the next batch is
@@ -29,9 +29,9 @@ type Newest struct {
 	// Memo keeps what readers derive from the state; it goes with it.
 	Memo atomic.Value
 
-	db   *DB
-	born time.Time
-	refs int // guarded by db.mu; the DB's own is one of them
+	db      *DB
+	created time.Time
+	refs    int // guarded by db.mu; the DB's own is one of them
 
 	mu   sync.Mutex         // guards what follows
 	idle []*pebble.Iterator // for the next gets: to make one takes as long as to use it
@@ -41,7 +41,7 @@ type Newest struct {
 func (d *DB) Newest() (*Newest, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if n := d.newest; n != nil && time.Since(n.born) > newestFor {
+	if n := d.newest; n != nil && time.Since(n.created) > newestAgeMax {
 		d.newest = nil
 		if n.refs--; n.refs == 0 {
 			if err := n.free(); err != nil {
@@ -50,7 +50,7 @@ func (d *DB) Newest() (*Newest, error) {
 		}
 	}
 	if d.newest == nil {
-		n := &Newest{Snapshot: *d.Snapshot(), db: d, born: time.Now(), refs: 1}
+		n := &Newest{Snapshot: *d.Snapshot(), db: d, created: time.Now(), refs: 1}
 		var err error
 		if n.Index, _, err = n.Applied(); err != nil {
 			return nil, errors.Join(err, n.free())
@@ -108,9 +108,9 @@ func (n *Newest) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return value, found && err == nil, errs.Wrap("kv.Get", err)
 }
 
-// outdate makes the next reader pin a newer state. What those before have pinned stays
+// dropNewest makes the next reader pin a newer state. What those before have pinned stays
 // until they close it.
-func (d *DB) outdate() error {
+func (d *DB) dropNewest() error {
 	d.mu.Lock()
 	n := d.newest
 	d.newest = nil

@@ -15,13 +15,13 @@ func (d *DB) recreateMissing(cause error) bool {
 	if !ok || !vfs.IsNotExist(missing) {
 		return false
 	}
-	base, content := d.back.PathBase(missing.Path), ""
+	base, content := d.backoff.PathBase(missing.Path), ""
 	if strings.HasPrefix(base, "OPTIONS-") {
 		content = d.options
 	} else if !strings.HasSuffix(base, ".log") {
 		return false
 	}
-	name := d.back.PathJoin(d.dir, base)
-	_, err := d.back.Stat(name)
-	return vfs.IsNotExist(err) && vfs.AtomicWriteFile(d.back.FS, name, []byte(content), 0o600) == nil
+	name := d.backoff.PathJoin(d.dir, base)
+	_, err := d.backoff.Stat(name)
+	return vfs.IsNotExist(err) && vfs.AtomicWriteFile(d.backoff.FS, name, []byte(content), 0o600) == nil
 }

@@ -25,7 +25,7 @@ func TestFailedSyncOfADirectoryIsAnError(t *testing.T) {
 			require.ErrorIs(t, err, syscall.EIO)
 			d = open(t, fs, "/db")
 		}
-		step(t, d, 1)
+		commitBatch(t, d, 1)
 		if err := d.Checkpoint("/copy"); err != nil {
 			require.ErrorContains(t, err, syscall.EIO.Error())
 			require.NoError(t, d.Checkpoint("/copy"))
@@ -35,7 +35,7 @@ func TestFailedSyncOfADirectoryIsAnError(t *testing.T) {
 			return
 		}
 		copied := open(t, fs, "/copy")
-		require.EqualValues(t, 1, consistent(t, copied))
+		require.EqualValues(t, 1, requireConsistent(t, copied))
 		require.NoError(t, copied.Close())
 	}
 }

@@ -19,7 +19,7 @@ func openUncompacted(t *testing.T) *DB {
 	o.DisableAutomaticCompactions = true
 	p, err := pebble.Open("db", o)
 	require.NoError(t, err)
-	d := &DB{p: p, back: back, memTableBytes: memTableBytesDefault}
+	d := &DB{p: p, backoff: back, memTableBytes: memTableBytesDefault}
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d
 }
@@ -32,8 +32,8 @@ func listFirst(t *testing.T, d *DB) {
 	it.First()
 	it.Next()
 	require.NoError(t, it.Close())
-	if d.tidied != nil {
-		<-d.tidied
+	if d.tidyDone != nil {
+		<-d.tidyDone
 	}
 }
 
@@ -65,7 +65,7 @@ func TestListingsDoNotFillLevelZero(t *testing.T) {
 	d := openUncompacted(t)
 	for range 2 * tidySublevelsMax {
 		b := d.NewBatch()
-		for range 2 * passedMax {
+		for range 2 * skippedRowsMax {
 			require.NoError(t, b.Set([]byte("hot"), nil))
 		}
 		require.NoError(t, b.Set([]byte("other"), nil))
