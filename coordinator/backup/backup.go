@@ -140,7 +140,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	b := &Reader{r: bufio.NewReaderSize(r, 64<<10)}
 	var start [len(magic) + 4]byte
 	if _, err := io.ReadFull(b.r, start[:]); err != nil {
-		return nil, cut(op, err)
+		return nil, readError(op, err)
 	}
 	if n := len(magic) - 1; string(start[:n]) != magic[:n] {
 		return nil, errs.E(op, errs.Corrupt, "not a minikv backup")
@@ -153,7 +153,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	}
 	doc := make([]byte, n+4)
 	if _, err := io.ReadFull(b.r, doc); err != nil {
-		return nil, cut(op, err)
+		return nil, readError(op, err)
 	}
 	if crc32c.Checksum(doc[:n]) != binary.BigEndian.Uint32(doc[n:]) {
 		return nil, errs.E(op, errs.Corrupt, "the backup's header does not match its checksum")
@@ -164,8 +164,8 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return b, nil
 }
 
-// cut makes an early end a damage.
-func cut(op string, err error) error {
+// readError makes an early end a damage.
+func readError(op string, err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return errs.E(op, errs.Corrupt, "the backup is truncated")
 	}
@@ -189,7 +189,7 @@ func (b *Reader) next() error {
 	const op = "backup.Read"
 	var head [4]byte
 	if _, err := io.ReadFull(b.r, head[:]); err != nil {
-		return cut(op, err)
+		return readError(op, err)
 	}
 	n := int(binary.BigEndian.Uint32(head[:]))
 	switch {
@@ -203,7 +203,7 @@ func (b *Reader) next() error {
 	}
 	b.buf = b.buf[:n+4]
 	if _, err := io.ReadFull(b.r, b.buf); err != nil {
-		return cut(op, err)
+		return readError(op, err)
 	}
 	b.sum = crc32c.Update(b.sum, b.buf[:n])
 	if b.sum != binary.BigEndian.Uint32(b.buf[n:]) {
@@ -217,7 +217,7 @@ func (b *Reader) end() error {
 	const op = "backup.Read"
 	var tail [12]byte
 	if _, err := io.ReadFull(b.r, tail[:]); err != nil {
-		return cut(op, err)
+		return readError(op, err)
 	}
 	if binary.BigEndian.Uint64(tail[:]) != b.total || binary.BigEndian.Uint32(tail[8:]) != b.sum {
 		return errs.E(op, errs.Corrupt, "the backup's trailer does not match its data")
