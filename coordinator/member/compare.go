@@ -30,32 +30,32 @@ type Comparison struct {
 // older versions have none. nil: nothing was compared, or nobody can tell who is right.
 func Compare(replies []*coordpb.StatusReply) *Comparison {
 	group := Newest(replies)
-	of := map[uint64][]*coordpb.StatusReply{}
+	byIndex := map[uint64][]*coordpb.StatusReply{}
 	var best uint64
 	for _, r := range replies {
 		if !slices.ContainsFunc(group.GetServers(), func(s *coordpb.Server) bool { return s.Incarnation == r.Incarnation }) {
 			continue
 		}
 		for _, d := range r.Digests {
-			of[d.Index] = append(of[d.Index], r)
+			byIndex[d.Index] = append(byIndex[d.Index], r)
 		}
 	}
-	for index, all := range of {
-		if n := len(of[best]); len(all) > n || len(all) == n && index > best {
+	for index, all := range byIndex {
+		if n := len(byIndex[best]); len(all) > n || len(all) == n && index > best {
 			best = index
 		}
 	}
-	all := of[best]
+	all := byIndex[best]
 	if len(all) < 2 {
 		return nil
 	}
 	var most *Comparison
-	sure := false // no other group of them is as large, or the leader is of this one
-	for _, right := range all {
+	decisive := false // no other group of them is as large, or the leader is of this one
+	for _, reference := range all {
 		c := &Comparison{index: best, differs: map[string]bool{}}
 		leads := false
 		for _, r := range all {
-			differs := !bytes.Equal(digestOf(r, best), digestOf(right, best))
+			differs := !bytes.Equal(digestOf(r, best), digestOf(reference, best))
 			c.differs[r.Incarnation] = differs
 			if differs {
 				c.other = append(c.other, r.Node)
@@ -65,10 +65,10 @@ func Compare(replies []*coordpb.StatusReply) *Comparison {
 			leads = leads || r.Incarnation == group.Incarnation && r.Ready
 		}
 		if most == nil || len(c.same) > len(most.same) || len(c.same) == len(most.same) && leads {
-			most, sure = c, leads || 2*len(c.same) > len(all)
+			most, decisive = c, leads || 2*len(c.same) > len(all)
 		}
 	}
-	if !sure {
+	if !decisive {
 		return nil
 	}
 	return most
@@ -111,11 +111,11 @@ func (c *Comparison) Describe(all []ops.StatusCoordinator) {
 
 // compare compares coordinators while this one leads, and says once of each that it differs.
 func (n *Node) compare() {
-	told := map[string]bool{}
+	logged := map[string]bool{}
 	for n.pause(n.ctx, compareEvery) {
 		if n.Group.Leads() != nil {
 			n.compared.Store(nil)
-			clear(told)
+			clear(logged)
 			continue
 		}
 		replies := n.Coordinators(n.ctx)
@@ -125,11 +125,11 @@ func (n *Node) compare() {
 			continue
 		}
 		for _, r := range replies {
-			if differs := found.differs[r.Incarnation]; differs && !told[r.Incarnation] {
+			if differs := found.differs[r.Incarnation]; differs && !logged[r.Incarnation] {
 				n.log.Error("the metadata of a coordinator differs from that of the others", zap.String("coordinator", r.Node),
 					zap.Strings("others", found.same), zap.Uint64("entry", found.index), zap.String("do", found.remedy(r.Node, r.Node == n.cfg.Node)))
 			}
-			told[r.Incarnation] = found.differs[r.Incarnation]
+			logged[r.Incarnation] = found.differs[r.Incarnation]
 		}
 	}
 }

@@ -57,9 +57,9 @@ func TestCompareCoordinators(t *testing.T) {
 	}
 }
 
-// TestALeaderThatDiffersHandsOverFirst: moving the folder of the only one that leads would let
-// nobody tell who is next.
-func TestALeaderThatDiffersHandsOverFirst(t *testing.T) {
+// TestRemedyForDivergedLeaderBeginsWithTransfer: moving the folder of the only one that leads would
+// let nobody tell who is next.
+func TestRemedyForDivergedLeaderBeginsWithTransfer(t *testing.T) {
 	all := []ops.StatusCoordinator{{Node: "n1", Incarnation: "1", State: "leader"}, {Node: "n2", Incarnation: "2"}}
 	(&Comparison{index: 5, same: []string{"n2"}, differs: map[string]bool{"1": true, "2": false}}).Describe(all)
 	require.Contains(t, all[0].Remedy, "run minikv raft transfer n2, then stop n1")

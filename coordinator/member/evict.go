@@ -27,10 +27,10 @@ type Placement struct {
 }
 
 // evictEvery is how often a volume looks for what moves have left behind although the layout did
-// not change, and evictAgain while it keeps some because replicas lack blobs.
+// not change, and evictRetryEvery while it keeps some because replicas lack blobs.
 const (
-	evictEvery = time.Hour
-	evictAgain = 5 * time.Minute
+	evictEvery      = time.Hour
+	evictRetryEvery = 5 * time.Minute
 )
 
 // evictAll runs evict for each volume that the node has or gets.
@@ -61,40 +61,40 @@ func (n *Node) evict(v Volume) {
 	var wasShort bool
 	for n.pause(n.ctx, n.cfg.CollectInterval) && (n.Volumes == nil || slices.Contains(n.Volumes(), v)) {
 		number := v.Number()
-		now := n.Layout.Known().GetCluster()
-		if now.GetKeep() { // minikv resume does not change the layout's index
+		cluster := n.Layout.Known().GetCluster()
+		if cluster.GetKeep() { // minikv resume does not change the layout's index
 			_ = n.Layout.Refresh(n.ctx)
 		}
-		if number == 0 || now.GetKeep() {
+		if number == 0 || cluster.GetKeep() {
 			continue
 		}
 		short := register.DiskOf(v.Told()).Short()
-		if now.GetLayoutIndex() == clean && now.GetHorizon() <= horizon && time.Now().Before(next) && (wasShort || !short) {
+		if cluster.GetLayoutIndex() == clean && cluster.GetHorizon() <= horizon && time.Now().Before(next) && (wasShort || !short) {
 			continue
 		}
 		l, err := n.Leader.Layout(n.ctx)
 		if err != nil {
 			continue
 		}
-		lacks, err := n.Leader.Read(n.ctx, &metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}})
+		missing, err := n.Leader.Read(n.ctx, &metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}})
 		if err != nil {
 			continue
 		}
-		p, kept := placementOf(l, lacks.GetMissingCounts().GetCounts(), number)
+		p, kept := placementOf(l, missing.GetMissingCounts().GetCounts(), number)
 		p.Short = short && !l.GetCluster().GetKeep()
-		forgotten, err := v.Evict(n.ctx, p)
+		deleted, err := v.Evict(n.ctx, p)
 		switch {
 		case err != nil && n.ctx.Err() == nil:
 			n.log.Warn("cannot delete replicas of moved shards", zap.Error(err))
-		case err == nil && forgotten == 0:
+		case err == nil && deleted == 0:
 			row := l.GetCluster()
 			wasShort = short
 			clean, horizon, next = row.GetLayoutIndex(), row.GetHorizon(), time.Now().Add(evictEvery)
 			if kept {
-				next = time.Now().Add(evictAgain)
+				next = time.Now().Add(evictRetryEvery)
 			}
 		case err == nil:
-			n.log.Info("deleted replicas of moved shards", zap.Int("blobs", forgotten))
+			n.log.Info("deleted replicas of moved shards", zap.Int("blobs", deleted))
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (n *Node) evict(v Volume) {
 // is back, or after the restore of an old backup. So are shards with a member that is out or
 // removed, of which nobody can tell what it lacks, until others have taken its place. kept says
 // that there are such.
-func placementOf(l *metapb.Layout, lacks []*metapb.MissingCount, number uint32) (p Placement, kept bool) {
+func placementOf(l *metapb.Layout, missing []*metapb.MissingCount, number uint32) (p Placement, kept bool) {
 	p = Placement{
 		Epochs: make([]uint64, len(l.GetShards())), Mine: make([]bool, len(l.GetShards())), Horizon: l.GetCluster().GetHorizon(),
 	}
@@ -122,7 +122,7 @@ func placementOf(l *metapb.Layout, lacks []*metapb.MissingCount, number uint32) 
 			p.Mine[i], kept = true, true
 		}
 	}
-	for _, x := range lacks {
+	for _, x := range missing {
 		kept = kept || x.Pool != 0 // pieces stay until the member has them
 		if i := int(x.Shard); i < len(p.Mine) && x.Count > 0 && !p.Mine[i] && slices.Contains(l.Shards[i].Members, x.Volume) {
 			p.Mine[i], kept = true, true

@@ -9,10 +9,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestWhatMembersLackIsKept: a volume that is no replica of a shard any more forgets nothing of it
-// while a member lacks a blob, for the copy here may be the last. Rows of volumes that are no
-// members say nothing.
-func TestWhatMembersLackIsKept(t *testing.T) {
+// TestShardWithMissingBlobsIsNotEvicted: a volume that is no replica of a shard any more forgets
+// nothing of it while a member lacks a blob, for the copy here may be the last. Rows of volumes
+// that are no members say nothing.
+func TestShardWithMissingBlobsIsNotEvicted(t *testing.T) {
 	l := &metapb.Layout{Cluster: &metapb.ClusterRow{Horizon: 9}, Shards: []*metapb.ShardRow{
 		{Shard: 0, Epoch: 4, Members: []uint32{1, 2, 3}},
 		{Shard: 1, Epoch: 5, Members: []uint32{1, 2, 3}},
@@ -32,10 +32,10 @@ func TestWhatMembersLackIsKept(t *testing.T) {
 	require.Equal(t, []bool{false, true, true, true, true}, p.Mine)
 }
 
-// TestWhatNobodyElseMayHaveIsKept: a member that is out or was removed tells nothing of what it
+// TestShardWithAMemberOutIsNotEvicted: a member that is out or was removed tells nothing of what it
 // lacks. After the restore of an old backup it may have gone long ago, with all that the
 // shard's move brought here.
-func TestWhatNobodyElseMayHaveIsKept(t *testing.T) {
+func TestShardWithAMemberOutIsNotEvicted(t *testing.T) {
 	for state, kept := range map[uint32]bool{meta.VolumeIn: false, meta.VolumeDraining: false, meta.VolumeOut: true, meta.VolumeRemoved: true} {
 		p, k := placementOf(&metapb.Layout{
 			Cluster: &metapb.ClusterRow{Horizon: 9},

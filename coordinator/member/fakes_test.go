@@ -17,8 +17,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// world is all that a node under test meets: its own parts, the other coordinators and the leader.
-type world struct {
+// fakeCluster is all that a node under test meets: its own parts, the other coordinators and the
+// leader.
+type fakeCluster struct {
 	mu        sync.Mutex // guards what follows
 	own       string     // address of the node under test
 	statuses  map[string]*coordpb.StatusReply
@@ -37,24 +38,24 @@ type world struct {
 	fatal     error
 }
 
-// empty is a coordinator that belongs to no group yet.
-func empty(name string) *coordpb.StatusReply {
+// emptyStatus is a coordinator that belongs to no group yet.
+func emptyStatus(name string) *coordpb.StatusReply {
 	return &coordpb.StatusReply{Node: name, Incarnation: name + name, Servers: []*coordpb.Server{{Incarnation: name + name, RaftAddress: name + ":2"}}}
 }
 
 // newNode is the node of that name of three that found a cluster, with every role.
-func newNode(t *testing.T, name string) (*Node, *world) {
+func newNode(t *testing.T, name string) (*Node, *fakeCluster) {
 	t.Helper()
-	w := &world{own: name + ":1", statuses: map[string]*coordpb.StatusReply{}, reply: &coordpb.JoinReply{}}
+	w := &fakeCluster{own: name + ":1", statuses: map[string]*coordpb.StatusReply{}, reply: &coordpb.JoinReply{}}
 	cfg := &config.Config{Node: name, Fsync: "always", CollectInterval: time.Minute}
 	for _, p := range []string{"a", "b", "c"} {
 		cfg.Cluster = append(cfg.Cluster, config.Peer{Name: p, Address: p + ":1"})
-		w.statuses[p+":1"] = empty(p)
+		w.statuses[p+":1"] = emptyStatus(p)
 	}
 	leader := NewLeader(w)
 	leader.Own(w)
 	n := New(cfg, &Ports{RPCAddress: w.own, RaftAddress: name + ":2"}, Parts{
-		Group: w, Volume: volumeOf{w}, Leader: leader, Others: w, Layout: layoutOf{w},
+		Group: w, Volume: fakeVolume{w}, Leader: leader, Others: w, Layout: fakeLayout{w},
 		Status: func() *coordpb.StatusReply { s, _ := w.StatusOf(t.Context(), w.own); return s },
 		Info:   func() *coordpb.NodeInfo { return &coordpb.NodeInfo{} },
 		Heard:  func(*coordpb.JoinReply) {},
@@ -64,40 +65,40 @@ func newNode(t *testing.T, name string) (*Node, *world) {
 	return n, w
 }
 
-func (w *world) do(f func()) {
+func (w *fakeCluster) do(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
 }
 
 // found gives the world a cluster of one volume, 7, which is the node's.
-func (w *world) found() {
+func (w *fakeCluster) found() {
 	w.do(func() {
 		w.layout = &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte("cluster"), Fsync: "always", LayoutIndex: 1},
 			Volumes: []*metapb.VolumeRow{{Number: 7, Id: make([]byte, 16)}}, Shards: []*metapb.ShardRow{{Members: []uint32{7}}}}
 	})
 }
 
-func (w *world) ID() string { return w.own[:1] + w.own[:1] }
+func (w *fakeCluster) ID() string { return w.own[:1] + w.own[:1] }
 
-func (w *world) Formed() bool {
+func (w *fakeCluster) Formed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.formed != nil
 }
 
-func (w *world) Form(voters []consensus.Member) error {
+func (w *fakeCluster) Form(voters []consensus.Member) error {
 	w.do(func() { w.formed = voters })
 	return nil
 }
 
-func (w *world) Members() ([]consensus.Member, error) {
+func (w *fakeCluster) Members() ([]consensus.Member, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.members), nil
 }
 
-func (w *world) Promote(m consensus.Member) error {
+func (w *fakeCluster) Promote(m consensus.Member) error {
 	w.do(func() {
 		w.promoted = append(w.promoted, m.ID)
 		i := slices.IndexFunc(w.members, func(x consensus.Member) bool { return x.ID == m.ID })
@@ -106,7 +107,7 @@ func (w *world) Promote(m consensus.Member) error {
 	return nil
 }
 
-func (w *world) Readdress(id, addr string) error {
+func (w *fakeCluster) Readdress(id, addr string) error {
 	w.do(func() {
 		i := slices.IndexFunc(w.members, func(x consensus.Member) bool { return x.ID == id })
 		w.members[i].Address = addr
@@ -114,7 +115,7 @@ func (w *world) Readdress(id, addr string) error {
 	return nil
 }
 
-func (w *world) Leads() error {
+func (w *fakeCluster) Leads() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.leads {
@@ -123,10 +124,10 @@ func (w *world) Leads() error {
 	return errs.E("test", errs.NotLeader, "another one leads")
 }
 
-func (w *world) Addresses() []string { return []string{"a:1", "b:1", "c:1"} }
-func (w *world) Mistaken(string)     {}
+func (w *fakeCluster) Addresses() []string { return []string{"a:1", "b:1", "c:1"} }
+func (w *fakeCluster) Mistaken(string)     {}
 
-func (w *world) StatusOf(_ context.Context, addr string) (*coordpb.StatusReply, error) {
+func (w *fakeCluster) StatusOf(_ context.Context, addr string) (*coordpb.StatusReply, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if s := w.statuses[addr]; s != nil {
@@ -135,7 +136,7 @@ func (w *world) StatusOf(_ context.Context, addr string) (*coordpb.StatusReply, 
 	return nil, errs.E("test", errs.AccessDenied, "another secret")
 }
 
-func (w *world) Join(_ context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
+func (w *fakeCluster) Join(_ context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.joined = append(w.joined, r)
@@ -145,7 +146,7 @@ func (w *world) Join(_ context.Context, r *coordpb.JoinRequest) (*coordpb.JoinRe
 	return w.reply, nil
 }
 
-func (w *world) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
+func (w *fakeCluster) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, ok := q.Q.(*metapb.Query_Layout); ok {
@@ -154,34 +155,36 @@ func (w *world) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error)
 	return &metapb.Answer{}, nil
 }
 
-func (w *world) Propose(context.Context, *metapb.Command) (*metapb.Result, error) { return nil, nil }
-func (w *world) RunStates(context.Context, []object.RunBase) (*metapb.RunStatesAnswer, error) {
+func (w *fakeCluster) Propose(context.Context, *metapb.Command) (*metapb.Result, error) {
 	return nil, nil
 }
-func (w *world) Report(context.Context, *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
+func (w *fakeCluster) RunStates(context.Context, []object.RunBase) (*metapb.RunStatesAnswer, error) {
 	return nil, nil
 }
-func (w *world) Nodes(context.Context) (*coordpb.NodesReply, error) {
+func (w *fakeCluster) Report(context.Context, *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
+	return nil, nil
+}
+func (w *fakeCluster) Nodes(context.Context) (*coordpb.NodesReply, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return &coordpb.NodesReply{Nodes: w.nodes}, nil
 }
 
-type volumeOf struct{ *world }
+type fakeVolume struct{ *fakeCluster }
 
-func (volumeOf) ID() (id object.BlobID) { return id }
+func (fakeVolume) ID() (id object.BlobID) { return id }
 
-func (v volumeOf) Told() *coordpb.NodeVolume { return &coordpb.NodeVolume{Number: v.Number()} }
+func (v fakeVolume) Told() *coordpb.NodeVolume { return &coordpb.NodeVolume{Number: v.Number()} }
 
-func (v volumeOf) Number() uint32 {
+func (v fakeVolume) Number() uint32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.number
 }
 
-func (v volumeOf) TakePart(number uint32) { v.do(func() { v.number = number }) }
+func (v fakeVolume) TakePart(number uint32) { v.do(func() { v.number = number }) }
 
-func (v volumeOf) Evict(context.Context, Placement) (forgotten int, err error) {
+func (v fakeVolume) Evict(context.Context, Placement) (forgotten int, err error) {
 	v.do(func() {
 		v.evicted++
 		if len(v.evictions) > 0 {
@@ -191,17 +194,17 @@ func (v volumeOf) Evict(context.Context, Placement) (forgotten int, err error) {
 	return forgotten, nil
 }
 
-type layoutOf struct{ *world }
+type fakeLayout struct{ *fakeCluster }
 
-func (l layoutOf) Known() *metapb.Layout {
+func (l fakeLayout) Known() *metapb.Layout {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.known
 }
 
-func (l layoutOf) Found(x *metapb.Layout) { l.do(func() { l.known = x }) }
+func (l fakeLayout) Found(x *metapb.Layout) { l.do(func() { l.known = x }) }
 
-func (l layoutOf) Refresh(context.Context) error {
+func (l fakeLayout) Refresh(context.Context) error {
 	l.do(func() { l.known = l.layout })
 	return nil
 }

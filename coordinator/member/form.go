@@ -15,16 +15,16 @@ import (
 
 // Times of forming the Raft group.
 const (
-	formEvery    = 200 * time.Millisecond
-	promoteEvery = time.Second
-	statusMax    = time.Second // one question to a coordinator
+	formEvery     = 200 * time.Millisecond
+	promoteEvery  = time.Second
+	statusTimeout = time.Second // one question to a coordinator
 )
 
 // form begins the Raft group once every listed coordinator has said that it is empty. Only the
 // first by name does, so that there can't be two beginnings: the others learn the group from it. A
 // wiped node that comes back meets others that are not empty, and never begins another group.
 func (n *Node) form() {
-	if !n.begins() {
+	if !n.isFounder() {
 		return
 	}
 	for !n.Group.Formed() {
@@ -39,8 +39,8 @@ func (n *Node) form() {
 	}
 }
 
-// begins says that this node is the first by name of those that found the cluster.
-func (n *Node) begins() bool {
+// isFounder says that this node is the first by name of those that found the cluster.
+func (n *Node) isFounder() bool {
 	_, founds := n.cfg.Founding()
 	return founds && !slices.ContainsFunc(n.cfg.Cluster, func(p config.Peer) bool { return p.Name < n.cfg.Node })
 }
@@ -52,7 +52,7 @@ func (n *Node) emptyCoordinators() []consensus.Member {
 	for _, p := range n.cfg.Cluster {
 		s := n.Status()
 		if p.Name != n.cfg.Node {
-			ctx, cancel := context.WithTimeout(n.ctx, statusMax)
+			ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 			var err error
 			s, err = n.Others.StatusOf(ctx, p.Address)
 			cancel()
@@ -73,7 +73,7 @@ func (n *Node) emptyCoordinators() []consensus.Member {
 // promote makes voters of members that have caught up, and follows those that moved, while
 // this coordinator leads.
 func (n *Node) promote() {
-	belongs, told := true, ""
+	belongs, lastLogged := true, ""
 	for n.pause(n.ctx, promoteEvery) {
 		members, err := n.Group.Members()
 		if err != nil {
@@ -89,7 +89,7 @@ func (n *Node) promote() {
 				n.log.Info("a coordinator has caught up", zap.String("id", m.ID), zap.String("address", m.Address), zap.Error(err))
 			}
 		}
-		n.follow(members, &told)
+		n.updateAddresses(members, &lastLogged)
 	}
 }
 
@@ -103,7 +103,7 @@ func (n *Node) logMembership(members []consensus.Member, before bool) (now bool)
 	}
 	switch {
 	case before && !now:
-		n.log.Warn("this coordinator was removed from the Raft group; minikv raft add makes it a member again", zap.String("address", n.at.RPCAddress))
+		n.log.Warn("this coordinator was removed from the Raft group; minikv raft add makes it a member again", zap.String("address", n.ports.RPCAddress))
 	case now && !before:
 		n.log.Info("this coordinator is a member of the Raft group again")
 	}

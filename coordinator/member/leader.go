@@ -21,7 +21,7 @@ type Coordinator interface {
 // Leader is the coordinator that leads, wherever it is: in this process it is called without RPC.
 type Leader struct {
 	remote Coordinator
-	here   Coordinator // nil: none in this process
+	local  Coordinator // nil: none in this process
 	leads  func() error
 }
 
@@ -33,46 +33,48 @@ func (l *Leader) Own(c interface {
 	Coordinator
 	Leads() error
 }) {
-	l.here, l.leads = c, c.Leads
+	l.local, l.leads = c, c.Leads
 }
 
 // IsHere says that the coordinator of this process leads.
-func (l *Leader) IsHere() bool { return l.here != nil && l.leads() == nil }
+func (l *Leader) IsHere() bool { return l.local != nil && l.leads() == nil }
 
-func (l *Leader) now() Coordinator {
+func (l *Leader) current() Coordinator {
 	if l.IsHere() {
-		return l.here
+		return l.local
 	}
 	return l.remote
 }
 
 // Propose has the leader decide.
 func (l *Leader) Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
-	return l.now().Propose(ctx, cmd)
+	return l.current().Propose(ctx, cmd)
 }
 
 // Read has the leader answer.
 func (l *Leader) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
-	return l.now().Read(ctx, q)
+	return l.current().Read(ctx, q)
 }
 
 // RunStates has the leader tell which runs are alive.
 func (l *Leader) RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error) {
-	return l.now().RunStates(ctx, bases)
+	return l.current().RunStates(ctx, bases)
 }
 
 // Join tells the leader of a node.
 func (l *Leader) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
-	return l.now().Join(ctx, r)
+	return l.current().Join(ctx, r)
 }
 
 // Report tells the leader what is wrong with replicas.
 func (l *Leader) Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
-	return l.now().Report(ctx, r)
+	return l.current().Report(ctx, r)
 }
 
 // Nodes are those that the leader has heard of.
-func (l *Leader) Nodes(ctx context.Context) (*coordpb.NodesReply, error) { return l.now().Nodes(ctx) }
+func (l *Leader) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
+	return l.current().Nodes(ctx)
+}
 
 // Layout is the cluster's.
 func (l *Leader) Layout(ctx context.Context) (*metapb.Layout, error) {

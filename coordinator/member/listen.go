@@ -37,7 +37,7 @@ type ListenFunc = func(ctx context.Context, network, address string) (net.Listen
 
 // ListenOn is Listen on the network of listen.
 func ListenOn(ctx context.Context, listen ListenFunc, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
-	l := &listening{open: listen, cfg: cfg, waiting: waiting, log: log}
+	l := &portOpener{open: listen, cfg: cfg, waiting: waiting, log: log}
 	if err := l.listen(ctx, allowed); err != nil {
 		l.ports.Close()
 		return nil, err
@@ -54,7 +54,7 @@ func (p *Ports) Close() {
 	}
 }
 
-type listening struct {
+type portOpener struct {
 	open    ListenFunc
 	cfg     *config.Config
 	waiting *Waiting
@@ -62,7 +62,7 @@ type listening struct {
 	ports   Ports
 }
 
-func (l *listening) listen(ctx context.Context, allowed func(net.Addr) error) (err error) {
+func (l *portOpener) listen(ctx context.Context, allowed func(net.Addr) error) (err error) {
 	own, founds := l.cfg.Founding()
 	at := l.cfg.RPC
 	switch {
@@ -107,32 +107,32 @@ func (l *listening) listen(ctx context.Context, allowed func(net.Addr) error) (e
 
 // listenAt listens, and waits while at has a name that is not known yet, or still that of the
 // machine where the node was before.
-func (l *listening) listenAt(ctx context.Context, setting, at string) (net.Listener, error) {
-	var told troubles
+func (l *portOpener) listenAt(ctx context.Context, setting, at string) (net.Listener, error) {
+	var logged problemLog
 	defer l.waiting.set(nil)
 	for {
 		ln, err := l.open(ctx, "tcp", at)
-		lack := ownNameLack(at, err)
+		problem := ownNameProblem(at, err)
 		switch {
 		case err == nil:
 			return ln, nil
-		case lack == "":
+		case problem == "":
 			return nil, config.PortError(setting, err)
 		}
-		l.waiting.set([]string{lack})
-		told.see("name", lack, time.Now(), func(string) {
-			l.log.Warn("waiting: "+lack, zap.String("setting", setting), zap.String("address", at),
+		l.waiting.set([]string{problem})
+		logged.report("name", problem, time.Now(), func(string) {
+			l.log.Warn("waiting: "+problem, zap.String("setting", setting), zap.String("address", at),
 				zap.String("or", "set "+setting+" to 0.0.0.0:PORT, which needs no name"))
 		}, func() {})
 		if pace.Sleep(ctx, ownNameEvery) != nil {
-			return nil, errs.E(setting, errs.Unavailable, "stopped before it could listen: %s", lack)
+			return nil, errs.E(setting, errs.Unavailable, "stopped before it could listen: %s", problem)
 		}
 	}
 }
 
-// ownNameLack says what is wrong with the name in a listen address that time may mend; empty:
+// ownNameProblem says what is wrong with the name in a listen address that time may mend; empty:
 // nothing.
-func ownNameLack(at string, err error) string {
+func ownNameProblem(at string, err error) string {
 	host, _, _ := net.SplitHostPort(at)
 	if _, notIP := netip.ParseAddr(host); host == "" || notIP == nil {
 		return ""

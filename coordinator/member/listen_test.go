@@ -11,17 +11,17 @@ import (
 	"minikv/internal/config"
 )
 
-// TestOwnNames: only what a name service may still mend is waited for.
-func TestOwnNames(t *testing.T) {
+// TestOnlyNameResolutionErrorsAreRetried: only what a name service may still mend is waited for.
+func TestOnlyNameResolutionErrorsAreRetried(t *testing.T) {
 	unknown := &net.OpError{Op: "listen", Err: &net.DNSError{Err: "no such host", Name: "n1.test"}}
 	elsewhere := &net.OpError{Op: "listen", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}, Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}
 	busy := &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
-	require.Contains(t, ownNameLack("n1.test:1", unknown), "n1.test does not resolve yet")
-	require.Contains(t, ownNameLack("n1.test:1", elsewhere), "resolves to another machine, 192.0.2.1:1")
-	require.Empty(t, ownNameLack("n1.test:1", busy))
-	require.Empty(t, ownNameLack("192.0.2.1:1", elsewhere), "an address stays wrong")
-	require.Empty(t, ownNameLack(":1", busy))
-	require.Empty(t, ownNameLack("n1.test:1", nil))
+	require.Contains(t, ownNameProblem("n1.test:1", unknown), "n1.test does not resolve yet")
+	require.Contains(t, ownNameProblem("n1.test:1", elsewhere), "resolves to another machine, 192.0.2.1:1")
+	require.Empty(t, ownNameProblem("n1.test:1", busy))
+	require.Empty(t, ownNameProblem("192.0.2.1:1", elsewhere), "an address stays wrong")
+	require.Empty(t, ownNameProblem(":1", busy))
+	require.Empty(t, ownNameProblem("n1.test:1", nil))
 }
 
 // Raft may listen elsewhere than RPC; others must be told where.

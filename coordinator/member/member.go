@@ -91,27 +91,27 @@ func (p *Parts) volumes() []Volume {
 // Node is this one among the others.
 type Node struct {
 	Parts
-	cfg *config.Config
-	at  *Ports
-	log *zap.Logger
+	cfg   *config.Config
+	ports *Ports
+	log   *zap.Logger
 
 	ctx    context.Context // ends with Stop
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	name      *name
-	nameTaken atomic.Bool // the leader says that another node of the name lives
-	waiting   *Waiting
-	clock     clock
-	compared  atomic.Pointer[Comparison] // as this node last found as leader
-	silences  silences
+	name         *nameState
+	nameTaken    atomic.Bool // the leader says that another node of the name lives
+	waiting      *Waiting
+	clock        clockSkew
+	compared     atomic.Pointer[Comparison] // as this node last found as leader
+	statusErrors statusErrors
 }
 
 // New makes the node; Enter begins its life. waiting is told what the node waits for.
-func New(cfg *config.Config, at *Ports, parts Parts, waiting *Waiting, log *zap.Logger) *Node {
-	n := &Node{Parts: parts, cfg: cfg, at: at, log: log, name: newName(), waiting: waiting}
+func New(cfg *config.Config, ports *Ports, parts Parts, waiting *Waiting, log *zap.Logger) *Node {
+	n := &Node{Parts: parts, cfg: cfg, ports: ports, log: log, name: newNameState(), waiting: waiting}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.HeartbeatEvery = cmp.Or(n.HeartbeatEvery, announceEvery)
+	n.HeartbeatEvery = cmp.Or(n.HeartbeatEvery, defaultHeartbeatEvery)
 	if n.Dial == nil {
 		n.Dial = new(net.Dialer).DialContext
 	}
@@ -121,7 +121,7 @@ func New(cfg *config.Config, at *Ports, parts Parts, waiting *Waiting, log *zap.
 // Enter forms or joins the cluster, and waits until it is founded and the node takes part. What the
 // node does for the cluster goes on until Stop.
 func (n *Node) Enter(ctx context.Context) error {
-	if err := n.apart(ctx); err != nil {
+	if err := n.refuseSeparateStore(ctx); err != nil {
 		return err
 	}
 	if n.Group != nil {
@@ -129,17 +129,17 @@ func (n *Node) Enter(ctx context.Context) error {
 		n.wg.Go(n.promote)
 		n.wg.Go(n.compare)
 	}
-	n.wg.Go(n.announce)
+	n.wg.Go(n.sendHeartbeats)
 	n.wg.Go(n.watchPeers)
 	n.wg.Go(n.evictAll)
-	lacking, enough := context.WithCancel(ctx)
-	defer enough()
-	n.wg.Go(func() { n.watchLacks(lacking) })
+	waitCtx, stopWaiting := context.WithCancel(ctx)
+	defer stopWaiting()
+	n.wg.Go(func() { n.watchBlockers(waitCtx) })
 	layout, err := n.awaitLayout(ctx)
 	if err != nil {
 		return err
 	}
-	enough()
+	stopWaiting()
 	if was := layout.GetCluster().GetFsync(); was != n.cfg.Fsync && n.Others != nil {
 		return errs.E("fsync", errs.Invalid, "%q; the cluster was created with %q, which is the only value allowed", n.cfg.Fsync, was)
 	}
@@ -171,7 +171,7 @@ func (n *Node) pause(ctx context.Context, d time.Duration) bool {
 }
 
 func (n *Node) awaitLayout(ctx context.Context) (*metapb.Layout, error) {
-	for told := false; ; told = true {
+	for logged := false; ; logged = true {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		l, err := n.Leader.Layout(attempt)
 		cancel()
@@ -179,7 +179,7 @@ func (n *Node) awaitLayout(ctx context.Context) (*metapb.Layout, error) {
 			n.Layout.Found(l)
 			return l, nil
 		}
-		if !told {
+		if !logged {
 			n.log.Info("waiting for the cluster", zap.Strings("coordinators", n.cfg.Coordinators()))
 		}
 		select {

@@ -28,8 +28,8 @@ func enter(t *testing.T, n *Node) chan error {
 	return end
 }
 
-// TestOneNodeBeginsTheGroup (E1): the first by name does, once all say that they are empty.
-func TestOneNodeBeginsTheGroup(t *testing.T) {
+// TestOnlyFirstNodeFormsTheGroup (E1): the first by name does, once all say that they are empty.
+func TestOnlyFirstNodeFormsTheGroup(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		synctest.Test(t, func(t *testing.T) {
 			n, w := newNode(t, name)
@@ -39,10 +39,10 @@ func TestOneNodeBeginsTheGroup(t *testing.T) {
 			settle(time.Minute)
 			require.False(t, w.Formed(), "c has not answered")
 			require.Contains(t, strings.Join(n.waiting.Get(), "\n"), "c at c:1 is not responding correctly: another secret")
-			w.do(func() { w.statuses["c:1"] = empty("d") })
+			w.do(func() { w.statuses["c:1"] = emptyStatus("d") })
 			settle(time.Minute)
 			require.False(t, w.Formed(), "another node is at c's address")
-			w.do(func() { w.statuses["c:1"] = empty("c") })
+			w.do(func() { w.statuses["c:1"] = emptyStatus("c") })
 			settle(time.Minute)
 			require.Equal(t, name == "a", w.Formed())
 			if name == "a" {
@@ -55,8 +55,8 @@ func TestOneNodeBeginsTheGroup(t *testing.T) {
 	}
 }
 
-// TestAWipedNodeBeginsNoGroup (E1), although it is the first by name and empty.
-func TestAWipedNodeBeginsNoGroup(t *testing.T) {
+// TestWipedNodeFormsNoGroup (E1), although it is the first by name and empty.
+func TestWipedNodeFormsNoGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "a")
 		defer n.Stop()
@@ -71,38 +71,39 @@ func TestAWipedNodeBeginsNoGroup(t *testing.T) {
 	})
 }
 
-// TestAMemberServes: its volume has a number, and it follows the layout.
-func TestAMemberServes(t *testing.T) {
+// TestMemberGetsVolumeNumberAndLayoutUpdates: its volume has a number, and it follows the layout.
+func TestMemberGetsVolumeNumberAndLayoutUpdates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
 		defer n.Stop()
 		w.found()
 		require.NoError(t, <-enter(t, n))
-		require.Equal(t, uint32(7), volumeOf{w}.Number())
+		require.Equal(t, uint32(7), fakeVolume{w}.Number())
 		require.Empty(t, n.waiting.Get())
 		w.do(func() {
 			w.layout = proto.CloneOf(w.layout)
 			w.layout.Cluster.LayoutIndex = 9
 			w.reply = &coordpb.JoinReply{LayoutIndex: 9, Volumes: []*coordpb.NodeVolume{{Number: 8, Incarnation: make([]byte, 16)}}}
 		})
-		settle(announceEvery)
-		require.Equal(t, uint64(9), layoutOf{w}.Known().Cluster.LayoutIndex)
-		require.Equal(t, uint32(8), volumeOf{w}.Number())
+		settle(defaultHeartbeatEvery)
+		require.Equal(t, uint64(9), fakeLayout{w}.Known().Cluster.LayoutIndex)
+		require.Equal(t, uint32(8), fakeVolume{w}.Number())
 		w.do(func() { // a cluster that was made anew
 			w.layout = &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte{1}, Fsync: "always", LayoutIndex: 3}}
 			w.reply = &coordpb.JoinReply{Cluster: "01", LayoutIndex: 3}
 		})
-		settle(announceEvery)
-		require.Equal(t, uint64(3), layoutOf{w}.Known().Cluster.LayoutIndex)
+		settle(defaultHeartbeatEvery)
+		require.Equal(t, uint64(3), fakeLayout{w}.Known().Cluster.LayoutIndex)
 	})
 }
 
-// TestWhoDoesNotServe (E2): another fsync policy, a name that is taken, a copied data directory.
-func TestWhoDoesNotServe(t *testing.T) {
-	for want, change := range map[string]func(*world){
-		`"always"; the cluster was created with "never"`: func(w *world) { w.layout.Cluster.Fsync = "never" },
-		"names must be unique":                           func(w *world) { w.reply.Taken = "n lives" },
-		"a copy of this data directory":                  func(w *world) { w.reply.Copied, w.reply.End = "a at a:1", true },
+// TestEnterRefusesConflictingNodes (E2): another fsync policy, a name that is taken, a copied data
+// directory.
+func TestEnterRefusesConflictingNodes(t *testing.T) {
+	for want, change := range map[string]func(*fakeCluster){
+		`"always"; the cluster was created with "never"`: func(w *fakeCluster) { w.layout.Cluster.Fsync = "never" },
+		"names must be unique":                           func(w *fakeCluster) { w.reply.Taken = "n lives" },
+		"a copy of this data directory":                  func(w *fakeCluster) { w.reply.Copied, w.reply.End = "a at a:1", true },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n, w := newNode(t, "b")
@@ -114,8 +115,8 @@ func TestWhoDoesNotServe(t *testing.T) {
 	}
 }
 
-// TestAStoreOfItsOwnJoinsNoCluster: a process that ran alone leads itself.
-func TestAStoreOfItsOwnJoinsNoCluster(t *testing.T) {
+// TestSeparateStoreCannotJoinACluster: a process that ran alone leads itself.
+func TestSeparateStoreCannotJoinACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "d")
 		defer n.Stop()
@@ -131,8 +132,8 @@ func TestAStoreOfItsOwnJoinsNoCluster(t *testing.T) {
 	})
 }
 
-// TestACopyOfAMemberEndsIt (E2), at once: both would confirm blobs in each other's name.
-func TestACopyOfAMemberEndsIt(t *testing.T) {
+// TestCopiedDataDirectoryIsFatal (E2), at once: both would confirm blobs in each other's name.
+func TestCopiedDataDirectoryIsFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
 		defer n.Stop()
@@ -142,7 +143,7 @@ func TestACopyOfAMemberEndsIt(t *testing.T) {
 		settle(time.Minute)
 		require.NoError(t, w.fatal, "the other one may have ended")
 		w.do(func() { w.reply = &coordpb.JoinReply{Copied: "a at a:1", End: true} })
-		settle(announceEvery)
+		settle(defaultHeartbeatEvery)
 		require.True(t, errs.Is(w.fatal, errs.Conflict))
 	})
 }
@@ -171,9 +172,9 @@ func TestACoordinatorVotesOnceItHasCaughtUp(t *testing.T) {
 	})
 }
 
-// TestTheGroupFollowsMembers that ran alone before or have moved, and none that answers
-// where it is looked for.
-func TestTheGroupFollowsMembers(t *testing.T) {
+// TestLeaderUpdatesAddressesOfMovedMembers that ran alone before or have moved, and none that
+// answers where it is looked for.
+func TestLeaderUpdatesAddressesOfMovedMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
 		defer n.Stop()
@@ -217,18 +218,18 @@ func TestEvictGoesOnUntilNothingIsLeft(t *testing.T) {
 	})
 }
 
-// TestTheEndIsTold, also to a leader that has yet to be elected.
-func TestTheEndIsTold(t *testing.T) {
+// TestLeaveNotifiesTheLeader, also to a leader that has yet to be elected.
+func TestLeaveNotifiesTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
 		w.do(func() { w.reply = nil })
 		go n.Leave(true)
-		settle(leaveMax / 2)
+		settle(leaveTimeout / 2)
 		w.do(func() { w.reply = &coordpb.JoinReply{} })
-		settle(leaveAgain)
+		settle(leaveRetryDelay)
 		told := len(w.joined)
 		require.True(t, w.joined[told-1].Info.Leaving)
-		settle(leaveMax)
+		settle(leaveTimeout)
 		require.Len(t, w.joined, told, "once it was heard it is not told again")
 		w.do(func() { w.reply = nil })
 		n.Leave(false)
@@ -236,9 +237,9 @@ func TestTheEndIsTold(t *testing.T) {
 	})
 }
 
-// TestTheLeaderHereIsAskedWithoutRPC, as long as it leads.
-func TestTheLeaderHereIsAskedWithoutRPC(t *testing.T) {
-	here, remote := &world{leads: true, layout: &metapb.Layout{}}, &world{}
+// TestLocalLeaderIsCalledWithoutRPC, as long as it leads.
+func TestLocalLeaderIsCalledWithoutRPC(t *testing.T) {
+	here, remote := &fakeCluster{leads: true, layout: &metapb.Layout{}}, &fakeCluster{}
 	l := NewLeader(remote)
 	require.False(t, l.IsHere())
 	l.Own(here)

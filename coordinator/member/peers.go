@@ -18,18 +18,18 @@ const (
 	peersRepeat = time.Minute // what was said of one is said again
 )
 
-// peerTrouble is what is known to be wrong with a coordinator of the configuration.
-type peerTrouble struct {
-	cause string
-	since time.Time
-	told  time.Time
+// peerProblem is what is known to be wrong with a coordinator of the configuration.
+type peerProblem struct {
+	cause    string
+	since    time.Time
+	loggedAt time.Time
 }
 
 // watchPeers says which of the coordinators in cluster and join can't be asked, and why: a name
 // that does not resolve, nobody there, another secret, another node. Once, again each minute while
 // it lasts, and when it is over.
 func (n *Node) watchPeers() {
-	troubles := map[string]*peerTrouble{}
+	problems := map[string]*peerProblem{}
 	names := map[string]string{}
 	for _, p := range n.cfg.Cluster {
 		names[p.Address] = p.Name
@@ -39,10 +39,10 @@ func (n *Node) watchPeers() {
 	}
 	for {
 		for _, addr := range n.cfg.Coordinators() {
-			if addr == n.at.RPCAddress || names[addr] == n.cfg.Node {
+			if addr == n.ports.RPCAddress || names[addr] == n.cfg.Node {
 				continue
 			}
-			troubles[addr] = n.tellPeer(addr, names[addr], troubles[addr], n.checkPeer(addr, names[addr]))
+			problems[addr] = n.logPeer(addr, names[addr], problems[addr], n.checkPeer(addr, names[addr]))
 		}
 		if !n.pause(n.ctx, peersEvery) {
 			return
@@ -57,7 +57,7 @@ func (n *Node) checkPeer(addr, name string) error {
 
 // askPeer asks a coordinator how it is; it must be the node of that name, if there is one.
 func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, statusMax)
+	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 	defer cancel()
 	s, err := n.Others.StatusOf(ctx, addr)
 	switch {
@@ -67,7 +67,7 @@ func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
 	case errs.Is(err, errs.Unavailable) || errs.Is(err, errs.Timeout):
 		// The connection is shared and may be waiting after failures; whether the name exists and
 		// someone listens says more.
-		ctx, cancel := context.WithTimeout(n.ctx, statusMax)
+		ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 		defer cancel()
 		conn, derr := n.Dial(ctx, "tcp", addr)
 		if derr != nil {
@@ -78,7 +78,7 @@ func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
 	return s, err
 }
 
-func (n *Node) tellPeer(addr, name string, was *peerTrouble, err error) *peerTrouble {
+func (n *Node) logPeer(addr, name string, was *peerProblem, err error) *peerProblem {
 	if n.ctx.Err() != nil {
 		return was
 	}
@@ -94,11 +94,11 @@ func (n *Node) tellPeer(addr, name string, was *peerTrouble, err error) *peerTro
 		log.Info("a coordinator has become reachable", zap.Duration("after", now.Sub(was.since).Round(time.Second)))
 		return nil
 	case was == nil:
-		was = &peerTrouble{since: now}
-	case now.Sub(was.told) < peersRepeat && was.cause == fmt.Sprint(errs.KindOf(err)):
+		was = &peerProblem{since: now}
+	case now.Sub(was.loggedAt) < peersRepeat && was.cause == fmt.Sprint(errs.KindOf(err)):
 		return was
 	}
-	was.told, was.cause = now, fmt.Sprint(errs.KindOf(err))
+	was.loggedAt, was.cause = now, fmt.Sprint(errs.KindOf(err))
 	log.Warn("cannot reach a coordinator listed in --cluster or --join", zap.Error(err))
 	return was
 }

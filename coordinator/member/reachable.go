@@ -11,12 +11,12 @@ import (
 	"minikv/internal/errs"
 )
 
-// resolveMax bounds the question whether a name is this machine's.
-const resolveMax = 2 * time.Second
+// resolveTimeout bounds the question whether a name is this machine's.
+const resolveTimeout = 2 * time.Second
 
 // checkReachable refuses an address of this node on loopback when all the others are elsewhere:
 // they are told it and would call themselves. Gateways are called by nobody.
-func (l *listening) checkReachable(ctx context.Context, host string) error {
+func (l *portOpener) checkReachable(ctx context.Context, host string) error {
 	if !l.callable() || !l.unreachable(ctx, host) {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (l *listening) checkReachable(ctx context.Context, host string) error {
 
 // unreachable says that other machines can't call this one at host: it is loopback, or a name that
 // only here means loopback, on which RPC listens.
-func (l *listening) unreachable(ctx context.Context, host string) bool {
+func (l *portOpener) unreachable(ctx context.Context, host string) bool {
 	if host == "localhost" || net.ParseIP(host) != nil {
 		return onLoopback(ctx, host)
 	}
@@ -61,13 +61,13 @@ func onLoopback(ctx context.Context, host string) bool {
 	if host == "localhost" {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveMax)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
 	return err == nil && len(ips) > 0 && !slices.ContainsFunc(ips, func(ip net.IP) bool { return !ip.IsLoopback() })
 }
 
 // callable says that other nodes call this one: those without coordinator and volume only call.
-func (l *listening) callable() bool {
+func (l *portOpener) callable() bool {
 	return slices.ContainsFunc(l.cfg.Roles, func(r string) bool { return r != config.RoleGateway })
 }

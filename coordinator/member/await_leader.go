@@ -18,7 +18,7 @@ func (n *Node) others() (all []config.Peer) {
 		}
 	}
 	for _, address := range n.cfg.Join {
-		if address != n.at.RPCAddress {
+		if address != n.ports.RPCAddress {
 			all = append(all, config.Peer{Address: address})
 		}
 	}
@@ -49,7 +49,7 @@ func (n *Node) AwaitLeaderAmongOthers(ctx context.Context, why string) error {
 func (n *Node) othersHaveLeader() bool {
 	for _, p := range n.others() {
 		s, err := n.askPeer(p.Address, p.Name)
-		if err == nil && !s.Ready && s.LeaderAddress != "" && s.LeaderAddress != n.at.RPCAddress {
+		if err == nil && !s.Ready && s.LeaderAddress != "" && s.LeaderAddress != n.ports.RPCAddress {
 			s, err = n.askPeer(s.LeaderAddress, "") // it may not be in the settings
 		}
 		if err == nil && s.Ready {

@@ -20,68 +20,68 @@ import (
 
 // Times of looking what a node that has no cluster yet waits for.
 const (
-	lacksFirst = 500 * time.Millisecond
-	lacksEvery = 2 * time.Second
-	lacksQuiet = 3 * time.Second // others may still be starting
+	blockersFirst    = 500 * time.Millisecond
+	blockersEvery    = 2 * time.Second
+	blockersLogAfter = 3 * time.Second // others may still be starting
 )
 
 // Waiting is what a node that has no cluster yet waits for.
 type Waiting struct {
-	mu    sync.Mutex
-	lacks []string
+	mu      sync.Mutex
+	reasons []string
 }
 
-func (w *Waiting) set(lacks []string) {
+func (w *Waiting) set(reasons []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lacks = lacks
+	w.reasons = reasons
 }
 
 // Get is what keeps the node from serving; empty: nothing that it knows of.
 func (w *Waiting) Get() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.lacks)
+	return slices.Clone(w.reasons)
 }
 
-// watchLacks looks what the node waits for, and logs it when it changes and each minute,
+// watchBlockers looks what the node waits for, and logs it when it changes and each minute,
 // until there is a cluster.
-func (n *Node) watchLacks(ctx context.Context) {
-	var told troubles
+func (n *Node) watchBlockers(ctx context.Context) {
+	var logged problemLog
 	defer n.waiting.set(nil)
 	began := time.Now()
-	for n.pause(ctx, lacksFirst) {
-		lacks := n.lacks(ctx)
+	for n.pause(ctx, blockersFirst) {
+		reasons := n.blockers(ctx)
 		if ctx.Err() != nil || n.ctx.Err() != nil {
 			return
 		}
-		n.waiting.set(lacks)
-		if time.Since(began) >= lacksQuiet {
-			told.see("cluster", strings.Join(lacks, "; "), time.Now(), func(string) {
-				n.log.Warn("waiting for the cluster", zap.Strings("because", lacks))
+		n.waiting.set(reasons)
+		if time.Since(began) >= blockersLogAfter {
+			logged.report("cluster", strings.Join(reasons, "; "), time.Now(), func(string) {
+				n.log.Warn("waiting for the cluster", zap.Strings("because", reasons))
 			}, func() {})
 		}
-		if !n.pause(ctx, lacksEvery-lacksFirst) {
+		if !n.pause(ctx, blockersEvery-blockersFirst) {
 			return
 		}
 	}
 }
 
-// asked is what a coordinator of the configuration answers.
-type asked struct {
+// peerStatus is what a coordinator of the configuration answers.
+type peerStatus struct {
 	peer  config.Peer // Name is empty in join
 	reply *coordpb.StatusReply
 	err   error
 }
 
-// lacks asks all coordinators of the configuration and says what is missing for there to be a
+// blockers asks all coordinators of the configuration and says what is missing for there to be a
 // cluster.
-func (n *Node) lacks(ctx context.Context) []string {
+func (n *Node) blockers(ctx context.Context) []string {
 	peers := slices.Clone(n.cfg.Cluster)
 	for _, addr := range n.cfg.Join {
 		peers = append(peers, config.Peer{Address: addr})
 	}
-	all := make([]asked, len(peers))
+	all := make([]peerStatus, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
 		wg.Go(func() {
@@ -94,17 +94,17 @@ func (n *Node) lacks(ctx context.Context) []string {
 		})
 	}
 	wg.Wait()
-	return lacksOf(all)
+	return blockersOf(all)
 }
 
-// lacksOf says what the answers mean: who does not answer and why, who is not empty although nobody
-// leads, and what the leader waits for.
-func lacksOf(all []asked) (lacks []string) {
+// blockersOf says what the answers mean: who does not answer and why, who is not empty although
+// nobody leads, and what the leader waits for.
+func blockersOf(all []peerStatus) (reasons []string) {
 	formed := 0
 	var leader *coordpb.StatusReply
 	for _, a := range all {
 		if a.err != nil {
-			lacks = append(lacks, fmt.Sprintf("%s is not responding correctly: %s", nameOf(a.peer), causeText(a.err)))
+			reasons = append(reasons, fmt.Sprintf("%s is not responding correctly: %s", nameOf(a.peer), causeText(a.err)))
 			continue
 		}
 		if a.reply.Formed {
@@ -116,29 +116,29 @@ func lacksOf(all []asked) (lacks []string) {
 	}
 	if leader != nil {
 		if leader.Waiting != "" {
-			lacks = append(lacks, fmt.Sprintf("the leader %s: %s", leader.Node, leader.Waiting))
+			reasons = append(reasons, fmt.Sprintf("the leader %s: %s", leader.Node, leader.Waiting))
 		}
-		return lacks
+		return reasons
 	}
 	for _, a := range all {
 		switch {
 		case a.err != nil || !a.reply.Formed:
 		case a.reply.Cluster != "":
-			lacks = append(lacks, fmt.Sprintf("%s is not empty: it belongs to the cluster %s, which has no leader%s",
-				nameOf(a.peer), a.reply.Cluster, soughtElsewhere(a)))
+			reasons = append(reasons, fmt.Sprintf("%s is not empty: it belongs to the cluster %s, which has no leader%s",
+				nameOf(a.peer), a.reply.Cluster, expectedAddressNote(a)))
 		case formed < len(all):
-			lacks = append(lacks, fmt.Sprintf("%s is not empty: it belongs to a Raft group that has no leader", nameOf(a.peer)))
+			reasons = append(reasons, fmt.Sprintf("%s is not empty: it belongs to a Raft group that has no leader", nameOf(a.peer)))
 		}
 	}
-	if formed == len(all) && len(lacks) == 0 && len(all) > 0 {
-		lacks = append(lacks, "no leader is elected yet")
+	if formed == len(all) && len(reasons) == 0 && len(all) > 0 {
+		reasons = append(reasons, "no leader is elected yet")
 	}
-	return lacks
+	return reasons
 }
 
-// soughtElsewhere says where the group looks for a coordinator that has another
+// expectedAddressNote says where the group looks for a coordinator that has another
 // address; else nothing.
-func soughtElsewhere(a asked) string {
+func expectedAddressNote(a peerStatus) string {
 	for _, s := range a.reply.Servers {
 		if s.Incarnation == a.reply.Incarnation && s.Address != "" && s.Address != a.peer.Address {
 			return "; the other coordinators expect it at " + s.Address

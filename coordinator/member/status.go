@@ -33,7 +33,7 @@ func (n *Node) Coordinators(ctx context.Context) (all []*coordpb.StatusReply) {
 }
 
 func (n *Node) ask(ctx context.Context, addrs []string) []*coordpb.StatusReply {
-	ctx, cancel := context.WithTimeout(ctx, statusMax)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	replies := make([]*coordpb.StatusReply, len(addrs))
 	var wg sync.WaitGroup
@@ -41,7 +41,7 @@ func (n *Node) ask(ctx context.Context, addrs []string) []*coordpb.StatusReply {
 		wg.Go(func() {
 			var err error
 			replies[i], err = n.Others.StatusOf(ctx, a)
-			n.silences.heard(a, err)
+			n.statusErrors.set(a, err)
 		})
 	}
 	wg.Wait()
@@ -54,7 +54,7 @@ func (n *Node) StatusOf(ctx context.Context, m consensus.Member) (*coordpb.Statu
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusMax)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	s, err := n.Others.StatusOf(ctx, addr)
 	if err == nil && s.Incarnation != m.ID {
@@ -70,15 +70,15 @@ func (n *Node) LevelOf(ctx context.Context, m consensus.Member) (uint32, error) 
 }
 
 // WhySilent is why a coordinator did not answer when it was last asked; nil: it did.
-func (n *Node) WhySilent(addr string) error { return n.silences.why(addr) }
+func (n *Node) WhySilent(addr string) error { return n.statusErrors.get(addr) }
 
-// silences remembers what came of asking coordinators, by address.
-type silences struct {
+// statusErrors remembers what came of asking coordinators, by address.
+type statusErrors struct {
 	mu   sync.Mutex
 	errs map[string]error
 }
 
-func (s *silences) heard(addr string, err error) {
+func (s *statusErrors) set(addr string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.errs == nil {
@@ -87,7 +87,7 @@ func (s *silences) heard(addr string, err error) {
 	s.errs[addr] = err
 }
 
-func (s *silences) why(addr string) error {
+func (s *statusErrors) get(addr string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.errs[addr]

@@ -11,11 +11,11 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// follow gives members of the group the addresses at which they are now. One that ran alone before
-// has none there, and a node may have moved to another machine: another leader could not reach
-// them. told is what was logged last.
-func (n *Node) follow(members []consensus.Member, told *string) {
-	ctx, cancel := context.WithTimeout(n.ctx, statusMax)
+// updateAddresses gives members of the group the addresses at which they are now. One that ran
+// alone before has none there, and a node may have moved to another machine: another leader could
+// not reach them. told is what was logged last.
+func (n *Node) updateAddresses(members []consensus.Member, lastLogged *string) {
+	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 	known, err := n.Leader.Nodes(ctx)
 	cancel()
 	if err != nil {
@@ -26,10 +26,10 @@ func (n *Node) follow(members []consensus.Member, told *string) {
 			if m.ID != k.Info.GetCoordinator() {
 				continue
 			}
-			if now := n.moved(m, k); now != "" {
+			if now := n.newAddress(m, k); now != "" {
 				err := n.Group.Readdress(m.ID, now)
-				if text := fmt.Sprint(now, err); text != *told {
-					*told = text
+				if text := fmt.Sprint(now, err); text != *lastLogged {
+					*lastLogged = text
 					n.log.Info("a coordinator's address has changed", zap.String("node", k.Node), zap.String("address", now), zap.Error(err))
 				}
 			}
@@ -37,9 +37,9 @@ func (n *Node) follow(members []consensus.Member, told *string) {
 	}
 }
 
-// moved is the address of a member that answers where its node says, and not where the group
+// newAddress is the address of a member that answers where its node says, and not where the group
 // looks for it; else empty.
-func (n *Node) moved(m consensus.Member, k *coordpb.KnownNode) string {
+func (n *Node) newAddress(m consensus.Member, k *coordpb.KnownNode) string {
 	addr, _, err := raftnet.SplitAddress(m.Address)
 	if addr == k.Address || err == nil && n.memberAt(m.ID, addr) != nil {
 		return ""
@@ -53,10 +53,10 @@ func (n *Node) moved(m consensus.Member, k *coordpb.KnownNode) string {
 
 // memberAt is what the member says of itself at an address; nil: it is not there.
 func (n *Node) memberAt(id, addr string) *coordpb.StatusReply {
-	if id == n.Group.ID() && addr == n.at.RPCAddress {
+	if id == n.Group.ID() && addr == n.ports.RPCAddress {
 		return n.Status()
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, statusMax)
+	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 	defer cancel()
 	s, err := n.Others.StatusOf(ctx, addr)
 	if err != nil || s.Incarnation != id {

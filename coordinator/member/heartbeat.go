@@ -17,20 +17,20 @@ import (
 
 // Times of telling the leader.
 const (
-	announceEvery = time.Second
-	announceMax   = 5 * time.Second
-	leaveMax      = 500 * time.Millisecond
-	leaveAgain    = 20 * time.Millisecond
+	defaultHeartbeatEvery = time.Second
+	heartbeatTimeout      = 5 * time.Second
+	leaveTimeout          = 500 * time.Millisecond
+	leaveRetryDelay       = 20 * time.Millisecond
 )
 
-// announce tells the leader again and again that this node is there, with what it has.
-func (n *Node) announce() {
+// sendHeartbeats tells the leader again and again that this node is there, with what it has.
+func (n *Node) sendHeartbeats() {
 	last := ""
 	for {
-		ctx, cancel := context.WithTimeout(n.ctx, announceMax)
+		ctx, cancel := context.WithTimeout(n.ctx, heartbeatTimeout)
 		reply, err := n.Leader.Join(ctx, n.joinRequest())
 		if err == nil {
-			err = n.heard(ctx, reply)
+			err = n.handleReply(ctx, reply)
 		}
 		cancel()
 		if err != nil && n.ctx.Err() == nil && n.Layout.Known() != nil && err.Error() != last {
@@ -47,7 +47,7 @@ func (n *Node) joinRequest() *coordpb.JoinRequest {
 	r := n.request(n.Info())
 	r.Level = meta.Level
 	if n.Group != nil && !n.Group.Formed() {
-		r.Incarnation, r.RaftAddress, r.Voter = n.Group.ID(), raftnet.JoinAddresses(n.at.RPCAddress, n.at.RaftAddress), true
+		r.Incarnation, r.RaftAddress, r.Voter = n.Group.ID(), raftnet.JoinAddresses(n.ports.RPCAddress, n.ports.RaftAddress), true
 	}
 	for _, v := range n.volumes() {
 		r.Volumes = append(r.Volumes, v.Told())
@@ -56,23 +56,23 @@ func (n *Node) joinRequest() *coordpb.JoinRequest {
 }
 
 func (n *Node) request(info *coordpb.NodeInfo) *coordpb.JoinRequest {
-	return &coordpb.JoinRequest{Node: n.cfg.Node, Zone: n.cfg.Zone, Address: n.at.RPCAddress, Fsync: n.cfg.Fsync, Info: info}
+	return &coordpb.JoinRequest{Node: n.cfg.Node, Zone: n.cfg.Zone, Address: n.ports.RPCAddress, Fsync: n.cfg.Fsync, Info: info}
 }
 
-// heard takes in what the leader says of this node.
-func (n *Node) heard(ctx context.Context, r *coordpb.JoinReply) error {
+// handleReply takes in what the leader says of this node.
+func (n *Node) handleReply(ctx context.Context, r *coordpb.JoinReply) error {
 	now := time.Now()
 	n.nameTaken.Store(r.Taken != "" || r.Copied != "")
 	n.Heard(r)
 	if r.Copied != "" {
-		n.heardCopied(r)
+		n.handleCopied(r)
 	} else {
-		n.name.heard(r, now, n.log)
+		n.name.update(r, now, n.log)
 	}
-	n.clock.heard(r, now, n.log)
+	n.clock.update(r, now, n.log)
 
 	var err error
-	if l := n.Layout.Known(); l != nil && (l.GetCluster().GetLayoutIndex() < r.LayoutIndex || isAnother(l, r.Cluster)) {
+	if l := n.Layout.Known(); l != nil && (l.GetCluster().GetLayoutIndex() < r.LayoutIndex || isOtherCluster(l, r.Cluster)) {
 		err = n.Layout.Refresh(ctx)
 	}
 	for _, own := range n.volumes() {
@@ -89,15 +89,15 @@ func (n *Node) heard(ctx context.Context, r *coordpb.JoinReply) error {
 	return err
 }
 
-// isAnother says that the leader's cluster is not that of the layout: it was restored, or made
+// isOtherCluster says that the leader's cluster is not that of the layout: it was restored, or made
 // anew.
-func isAnother(l *metapb.Layout, cluster string) bool {
+func isOtherCluster(l *metapb.Layout, cluster string) bool {
 	return cluster != "" && cluster != hex.EncodeToString(l.GetCluster().GetId())
 }
 
-// heardCopied ends this process if another one that lives has its coordinator or volume: each
+// handleCopied ends this process if another one that lives has its coordinator or volume: each
 // would vote and confirm blobs in the name of both, and what one of them acknowledges may be lost.
-func (n *Node) heardCopied(r *coordpb.JoinReply) {
+func (n *Node) handleCopied(r *coordpb.JoinReply) {
 	if !r.End {
 		return // the other one may have ended just now
 	}
@@ -116,14 +116,14 @@ func (n *Node) heardCopied(r *coordpb.JoinReply) {
 
 // Leave tells the leader that this node ends in good order, so that nobody waits for it or keeps
 // its name. anew: a leader has just been elected, and may need a moment.
-func (n *Node) Leave(anew bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), leaveMax)
+func (n *Node) Leave(retry bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
 	info := n.Info()
 	info.Leaving = true
 	_, err := n.Leader.Join(ctx, n.request(info))
-	for err != nil && anew && ctx.Err() == nil {
-		time.Sleep(leaveAgain)
+	for err != nil && retry && ctx.Err() == nil {
+		time.Sleep(leaveRetryDelay)
 		_, err = n.Leader.Join(ctx, n.request(info))
 	}
 	if err != nil {

@@ -6,10 +6,10 @@ import (
 	"minikv/internal/errs"
 )
 
-// apart refuses to enter a cluster with a store of one's own: a node that ran alone would go on to
-// lead itself, while its volume gets shards of the cluster, too, and serves one of both. A node
-// that cluster lists is what others join.
-func (n *Node) apart(ctx context.Context) error {
+// refuseSeparateStore refuses to enter a cluster with a store of one's own: a node that ran alone
+// would go on to lead itself, while its volume gets shards of the cluster, too, and serves one of
+// both. A node that cluster lists is what others join.
+func (n *Node) refuseSeparateStore(ctx context.Context) error {
 	if _, founds := n.cfg.Founding(); founds || n.Group == nil || !n.Group.Formed() {
 		return nil
 	}
@@ -19,7 +19,7 @@ func (n *Node) apart(ctx context.Context) error {
 	}
 	own := n.Status().Cluster
 	for _, addr := range n.cfg.Coordinators() {
-		ctx, cancel := context.WithTimeout(ctx, statusMax)
+		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		s, err := n.Others.StatusOf(ctx, addr)
 		cancel()
 		if err == nil && own != "" && s.Cluster != "" && s.Cluster != own {
