@@ -11,10 +11,10 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// copiesReturns is how often the first of two processes must be heard after the second one, which
+// alternationsMin is how often the first of two processes must be heard after the second one, which
 // was heard in between, until it is sure that both live: the last words of one that has ended may
 // come late.
-const copiesReturns = 3
+const alternationsMin = 3
 
 // Processes are those that tell of themselves, by what only one of them can have: a coordinator or
 // a volume. Two that have the same one run with copies of one data directory. Each would vote, and
@@ -27,8 +27,8 @@ type Processes struct {
 // holders are who has a coordinator or a volume.
 type holders struct {
 	first, second process // the second is zero if there is none
-	returns       int     // of the first, after the second
-	sure          bool
+	alternations  int     // of the first, after the second
+	confirmed     bool
 	at            time.Time // when both were last known to live
 }
 
@@ -41,7 +41,7 @@ type process struct {
 
 // Heard takes in a Join. copied names another process with the same coordinator or volume, which
 // may have ended; end says that it has not. begun is set when that has just become known.
-func (p *Processes) Heard(r *coordpb.JoinRequest, now time.Time) (copied string, end bool, begun *coordpb.Copies) {
+func (p *Processes) Heard(r *coordpb.JoinRequest, now time.Time) (copied string, end bool, detected *coordpb.Copies) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	self := process{start: string(r.Info.GetStart()), name: processName(r), since: now, at: now, uptime: time.Duration(r.Info.GetUptimeMs()) * time.Millisecond}
@@ -49,7 +49,7 @@ func (p *Processes) Heard(r *coordpb.JoinRequest, now time.Time) (copied string,
 		return "", false, nil // a program of before
 	}
 	if r.Info.GetLeaving() {
-		p.left(self.start)
+		p.remove(self.start)
 		return "", false, nil
 	}
 	if p.byID == nil {
@@ -72,29 +72,29 @@ func (p *Processes) Heard(r *coordpb.JoinRequest, now time.Time) (copied string,
 			h = &holders{}
 			p.byID[id] = h
 		}
-		if h.heard(self, now) {
-			begun = h.copies()
+		if h.record(self, now) {
+			detected = h.copies()
 		}
 		if h.second.start == self.start && !h.at.IsZero() && now.Sub(h.at) < rivalForget {
-			copied, end = h.first.name, end || h.sure
+			copied, end = h.first.name, end || h.confirmed
 		}
 	}
-	return copied, end, begun
+	return copied, end, detected
 }
 
-// heard says whether it has just become sure that there are two.
-func (h *holders) heard(p process, now time.Time) bool {
+// record says whether it has just become sure that there are two.
+func (h *holders) record(p process, now time.Time) bool {
 	switch {
 	case p.start == h.first.start:
 		if h.second.at.After(h.first.at) {
-			h.returns++
+			h.alternations++
 		}
 		p.since = h.first.since
 		h.first = p
-		if h.sure || h.returns < copiesReturns {
+		if h.confirmed || h.alternations < alternationsMin {
 			return false
 		}
-		h.sure, h.at = true, now
+		h.confirmed, h.at = true, now
 		if h.second.since.Sub(h.first.since) < nodeSilent && h.second.uptime > h.first.uptime {
 			h.first, h.second = h.second, h.first // a new leader hears them in any order
 		}
@@ -104,11 +104,11 @@ func (h *holders) heard(p process, now time.Time) bool {
 	case p.start == h.second.start:
 		p.since = h.second.since
 		h.second = p
-		if h.sure {
+		if h.confirmed {
 			h.at = now
 		}
 	default:
-		h.second, h.returns, h.sure = p, 0, false
+		h.second, h.alternations, h.confirmed = p, 0, false
 	}
 	return false
 }
@@ -117,14 +117,14 @@ func (h *holders) copies() *coordpb.Copies {
 	return &coordpb.Copies{First: h.first.name, Second: h.second.name}
 }
 
-// left forgets a process that ends in good order.
-func (p *Processes) left(start string) {
+// remove forgets a process that ends in good order.
+func (p *Processes) remove(start string) {
 	for id, h := range p.byID {
 		switch start {
 		case h.first.start:
 			delete(p.byID, id)
 		case h.second.start:
-			h.returns, h.sure = 0, false
+			h.alternations, h.confirmed = 0, false
 		}
 	}
 }

@@ -38,11 +38,11 @@ const (
 // all that live within a second or two.
 type Nodes struct {
 	mu     sync.Mutex
-	byName map[string]*heardNode
-	told   map[string]string // settings that differ, as last logged
+	byName map[string]*nodeRecord
+	logged map[string]string // settings that differ, as last logged
 }
 
-type heardNode struct {
+type nodeRecord struct {
 	zone, address string
 	level         uint32 // of commands that its program knows
 	info          *coordpb.NodeInfo
@@ -90,32 +90,32 @@ func Check(r *coordpb.JoinRequest) error {
 //
 // before is the id of the node that this one replaces; nil: none. again says of a refusal that the
 // same one was given within rivalForget.
-func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (taken string, again bool, before []byte) {
+func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (taken string, repeated bool, replacedID []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.byName == nil {
-		n.byName = map[string]*heardNode{}
+		n.byName = map[string]*nodeRecord{}
 	}
 	was := n.byName[r.Node]
 	if r.Info.GetLeaving() {
-		if was != nil && !others(was.info, r.Info) {
+		if was != nil && !differentDirectories(was.info, r.Info) {
 			delete(n.byName, r.Node)
 		}
 		return "", false, nil
 	}
-	if was != nil && others(was.info, r.Info) {
+	if was != nil && differentDirectories(was.info, r.Info) {
 		silent := now.Sub(was.at)
-		if silent < nodeSilent && !established && !inItsPlace(was, r) {
-			again = was.rival == r.Address && now.Sub(was.rivalAt) < rivalForget
+		if silent < nodeSilent && !established && !isSuccessor(was, r) {
+			repeated = was.rival == r.Address && now.Sub(was.rivalAt) < rivalForget
 			was.rival, was.rivalAt = r.Address, now
-			return fmt.Sprintf("another node named %s, at %s and with a different data directory, is running", r.Node, was.address), again, nil
+			return fmt.Sprintf("another node named %s, at %s and with a different data directory, is running", r.Node, was.address), repeated, nil
 		}
-		before = was.info.GetId()
+		replacedID = was.info.GetId()
 	}
-	next := &heardNode{zone: r.Zone, address: r.Address, level: r.Level, info: r.Info, at: now, clock: clockHeard(was, r.Info, now)}
+	next := &nodeRecord{zone: r.Zone, address: r.Address, level: r.Level, info: r.Info, at: now, clock: clockFromHeartbeat(was, r.Info, now)}
 	switch {
-	case before != nil:
-		next.replaced, next.replacedAt = before, now
+	case replacedID != nil:
+		next.replaced, next.replacedAt = replacedID, now
 		if now.Sub(was.at) < nodeSilent { // both are established
 			next.rival, next.rivalAt = was.address, now
 		}
@@ -128,24 +128,24 @@ func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (
 		}
 	}
 	n.byName[r.Node] = next
-	return "", false, before
+	return "", false, replacedID
 }
 
-// others says that what two nodes tell of themselves comes from two data directories. A program
-// of before tells none.
-func others(a, b *coordpb.NodeInfo) bool {
+// differentDirectories says that what two nodes tell of themselves comes from two data directories.
+// A program of before tells none.
+func differentDirectories(a, b *coordpb.NodeInfo) bool {
 	return len(a.GetId()) > 0 && len(b.GetId()) > 0 && !bytes.Equal(a.Id, b.Id)
 }
 
-// inItsPlace says that a node answers where the other one did, which is no more, then. Only of
+// isSuccessor says that a node answers where the other one did, which is no more, then. Only of
 // nodes that others call: gateways may all tell the same address.
-func inItsPlace(was *heardNode, r *coordpb.JoinRequest) bool {
+func isSuccessor(was *nodeRecord, r *coordpb.JoinRequest) bool {
 	return was.address == r.Address && (len(r.Volumes) > 0 || r.Info.GetCoordinator() != "")
 }
 
 // forget drops those that were silent for long.
 func (n *Nodes) forget(now time.Time) {
-	maps.DeleteFunc(n.byName, func(_ string, h *heardNode) bool { return now.Sub(h.at) > nodeForget })
+	maps.DeleteFunc(n.byName, func(_ string, h *nodeRecord) bool { return now.Sub(h.at) > nodeForget })
 }
 
 // All are the nodes by name.
@@ -222,20 +222,20 @@ func (n *Nodes) OlderGateway(level uint32, now time.Time) string {
 
 // Changes are the differences to log: those that are new or other than before, and
 // those that are over.
-func (n *Nodes) Changes(now []*coordpb.Difference) (begun []*coordpb.Difference, over []string) {
+func (n *Nodes) Changes(current []*coordpb.Difference) (begun []*coordpb.Difference, over []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	was := n.told
-	n.told = map[string]string{}
-	for _, d := range now {
+	was := n.logged
+	n.logged = map[string]string{}
+	for _, d := range current {
 		text := strings.Join(GroupTexts(d), " | ")
-		n.told[d.Setting] = text
+		n.logged[d.Setting] = text
 		if was[d.Setting] != text {
 			begun = append(begun, d)
 		}
 	}
 	for setting := range was {
-		if n.told[setting] == "" {
+		if n.logged[setting] == "" {
 			over = append(over, setting)
 		}
 	}

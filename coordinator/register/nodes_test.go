@@ -20,9 +20,9 @@ func joinOf(name, id string, settings ...string) *coordpb.JoinRequest {
 	return r
 }
 
-// TestOneNodeOfEachName: another data directory is refused while the first one lives, and replaces
+// TestNodeNamesAreUnique: another data directory is refused while the first one lives, and replaces
 // it when it is silent.
-func TestOneNodeOfEachName(t *testing.T) {
+func TestNodeNamesAreUnique(t *testing.T) {
 	n, now := Nodes{}, time.Unix(1000, 0)
 	join := func(id string, established bool) (string, bool) {
 		taken, _, before := n.Heard(joinOf("n1", id), established, now)
@@ -61,7 +61,7 @@ func TestOneNodeOfEachName(t *testing.T) {
 	if taken, _, before := n.Heard(r, false, now); taken != "" || before == nil {
 		t.Fatal("a node in the place of the other was refused")
 	}
-	n.byName["n1"] = &heardNode{info: joinOf("n1", "b").Info, address: "b:5001", at: now, replaced: []byte("a")}
+	n.byName["n1"] = &nodeRecord{info: joinOf("n1", "b").Info, address: "b:5001", at: now, replaced: []byte("a")}
 	// What the metadata knows is never refused, whoever came first.
 	if taken, _ := join("a", true); taken != "" {
 		t.Fatal("an established node was refused")
@@ -139,8 +139,8 @@ func TestSettingsThatDiffer(t *testing.T) {
 	}
 }
 
-// TestWhatANodeTellsIsBounded.
-func TestWhatANodeTellsIsBounded(t *testing.T) {
+// TestCheckRefusesOversizedHeartbeats.
+func TestCheckRefusesOversizedHeartbeats(t *testing.T) {
 	long := strings.Repeat("x", infoTextMax+1)
 	for name, r := range map[string]*coordpb.JoinRequest{
 		"name": joinOf(long, "1"), "zone": {Zone: long}, "id": joinOf("n", "01234567890123456"), "setting": joinOf("n", "1", long, "m"),

@@ -12,25 +12,25 @@ import (
 
 // Times of knowing who reads.
 const (
-	// strangersMax is how long into its term a leader that no other one told waits for gateways.
-	strangersMax = 15 * time.Second
-	// toldLately is how old the word of another leader may be when a term begins.
-	toldLately = time.Minute
+	// unknownReadersWait is how long into its term a leader that no other one told waits for gateways.
+	unknownReadersWait = 15 * time.Second
+	// readerListAgeMax is how old the word of another leader may be when a term begins.
+	readerListAgeMax = time.Minute
 )
 
 // Readers are the nodes that may still read what was deleted, with what each last said of it. The
 // leader tells the other coordinators, since one of them may lead while a gateway is frozen or cut
 // off.
 type Readers struct {
-	mu   sync.Mutex
-	all  map[string]reader // by name and data directory
-	told time.Time         // when another leader last told of them
+	mu         sync.Mutex
+	all        map[string]reader // by name and data directory
+	receivedAt time.Time         // when another leader last told of them
 }
 
 type reader struct {
 	*coordpb.Reader
-	at   time.Time
-	here bool // it was heard by this coordinator
+	at     time.Time
+	direct bool // it was heard by this coordinator
 }
 
 func readerKey(node string, id []byte) string { return node + "\x00" + string(id) }
@@ -53,7 +53,7 @@ func (r *Readers) Heard(j *coordpb.JoinRequest, refused bool, now time.Time) {
 		r.all = map[string]reader{}
 	}
 	said := &coordpb.Reader{Node: j.Node, Id: bytes.Clone(j.Info.GetId()), Unread: j.Info.GetUnread()}
-	r.all[key] = reader{Reader: said, at: now, here: true}
+	r.all[key] = reader{Reader: said, at: now, direct: true}
 }
 
 // Tell is what other coordinators are told.
@@ -77,11 +77,11 @@ func (r *Readers) Listen(all []*coordpb.Reader, now time.Time) {
 		next[readerKey(x.Node, x.Id)] = reader{Reader: x, at: now.Add(-time.Duration(x.SilentMs) * time.Millisecond)}
 	}
 	for key, x := range r.all {
-		if x.here && now.Sub(x.at) < nodeSilent {
+		if x.direct && now.Sub(x.at) < nodeSilent {
 			next[key] = x
 		}
 	}
-	r.all, r.told = next, now
+	r.all, r.receivedAt = next, now
 }
 
 // Unread is an entry up to which no node needs what was deleted, in a term that lasts for age. One
@@ -92,8 +92,8 @@ func (r *Readers) Unread(now time.Time, age time.Duration) uint64 {
 	defer r.mu.Unlock()
 	r.forget(now)
 	wait := nodeSilent
-	if now.Add(-age).Sub(r.told) > toldLately {
-		wait = strangersMax
+	if now.Add(-age).Sub(r.receivedAt) > readerListAgeMax {
+		wait = unknownReadersWait
 	}
 	if age < wait || len(r.all) == 0 || len(r.all) >= nodesMax {
 		return 0

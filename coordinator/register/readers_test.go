@@ -7,9 +7,9 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestGatewaysThatANewLeaderDoesNotHear may still read: one that is frozen or cut off, and one
+// TestNewLeaderWaitsForSilentReaders may still read: one that is frozen or cut off, and one
 // whose name another one has by now.
-func TestGatewaysThatANewLeaderDoesNotHear(t *testing.T) {
+func TestNewLeaderWaitsForSilentReaders(t *testing.T) {
 	says := func(name, id string, unread uint64) *coordpb.JoinRequest {
 		r := joinOf(name, id)
 		r.Info.Unread = unread
@@ -38,7 +38,7 @@ func TestGatewaysThatANewLeaderDoesNotHear(t *testing.T) {
 	check("a new term", &next, time.Second, 0)
 	check("one is not heard", &next, nodeSilent, 7)
 	check("no leader told of others", &stranger, nodeSilent, 0)
-	check("all others have had time", &stranger, strangersMax, 9)
+	check("all others have had time", &stranger, unknownReadersWait, 9)
 
 	next.Heard(says("frozen", "another", 9), false, now)
 	check("another one has its name", &next, nodeSilent, 7)

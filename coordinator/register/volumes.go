@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// heardMax bounds what is remembered.
-const heardMax = 4096
+// volumesMax bounds what is remembered.
+const volumesMax = 4096
 
 // HeardVolume is what was last heard of a volume.
 type HeardVolume struct {
@@ -25,14 +25,14 @@ type Volumes struct {
 	since   time.Time              // this coordinator leads since then
 	volumes map[string]HeardVolume // by id
 	broken  map[string]bool        // ids of volumes whose disk is out of use
-	known   *metapb.Layout         // as of a moment ago; nil: not read yet in this term
+	layout  *metapb.Layout         // as of a moment ago; nil: not read yet in this term
 }
 
 // Begin starts a term: nobody was silent for longer than the term lasts.
 func (h *Volumes) Begin(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.since, h.known, h.broken = now, nil, nil
+	h.since, h.layout, h.broken = now, nil, nil
 }
 
 // Age is how long the term lasts.
@@ -49,13 +49,13 @@ func (h *Volumes) Heard(r *coordpb.JoinRequest, now time.Time) {
 		h.volumes = map[string]HeardVolume{}
 	}
 	for _, v := range r.Volumes {
-		if _, known := h.volumes[string(v.Incarnation)]; known || len(h.volumes) < heardMax {
+		if _, known := h.volumes[string(v.Incarnation)]; known || len(h.volumes) < volumesMax {
 			h.volumes[string(v.Incarnation)] = HeardVolume{Node: r.Node, Zone: r.Zone, At: now, Last: v}
 		}
 		delete(h.broken, string(v.Incarnation))
 	}
 	for _, d := range r.Info.GetDisks() {
-		if d.Cause != "" && len(d.Volume) > 0 && len(h.broken) < heardMax {
+		if d.Cause != "" && len(d.Volume) > 0 && len(h.broken) < volumesMax {
 			if h.broken == nil {
 				h.broken = map[string]bool{}
 			}
@@ -77,13 +77,13 @@ func (h *Volumes) All() []HeardVolume {
 func (h *Volumes) Layout() *metapb.Layout {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.known
+	return h.layout
 }
 
 func (h *Volumes) Keep(l *metapb.Layout) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.known = l
+	h.layout = l
 }
 
 // Silent is for how long a volume was not heard of.
