@@ -10,28 +10,28 @@ import (
 
 const aclRoot = "AccessControlPolicy"
 
-// aclTakers are the operations to which x-amz-acl and x-amz-grant-* say something.
-var aclTakers = map[string]bool{
+// aclOperations are the operations to which x-amz-acl and x-amz-grant-* say something.
+var aclOperations = map[string]bool{
 	"PutObject": true, "PostObject": true, "CopyObject": true, "CreateMultipartUpload": true, "PutObjectAcl": true,
 	"CreateBucket": true, "PutBucketAcl": true,
 }
 
 var (
-	ownersAll = iam.Grant{Permission: iam.FullControl}
-	allRead   = iam.Grant{Group: iam.AllUsers, Permission: iam.Read}
-	allWrite  = iam.Grant{Group: iam.AllUsers, Permission: iam.Write}
+	ownerFullControl = iam.Grant{Permission: iam.FullControl}
+	allRead          = iam.Grant{Group: iam.AllUsers, Permission: iam.Read}
+	allWrite         = iam.Grant{Group: iam.AllUsers, Permission: iam.Write}
 )
 
 // cannedACLs have no grants where they say no more than private.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#canned-acl
 var cannedACLs = map[string][]iam.Grant{
 	"private":                   nil,
-	"public-read":               {ownersAll, allRead},
-	"public-read-write":         {ownersAll, allRead, allWrite},
-	"authenticated-read":        {ownersAll, {Group: iam.AuthenticatedUsers, Permission: iam.Read}},
-	"log-delivery-write":        {ownersAll, {Group: iam.LogDelivery, Permission: iam.Write}, {Group: iam.LogDelivery, Permission: iam.ReadACP}},
-	"bucket-owner-read":         {ownersAll, {Group: iam.BucketOwner, Permission: iam.Read}},
-	"bucket-owner-full-control": {ownersAll, {Group: iam.BucketOwner, Permission: iam.FullControl}},
+	"public-read":               {ownerFullControl, allRead},
+	"public-read-write":         {ownerFullControl, allRead, allWrite},
+	"authenticated-read":        {ownerFullControl, {Group: iam.AuthenticatedUsers, Permission: iam.Read}},
+	"log-delivery-write":        {ownerFullControl, {Group: iam.LogDelivery, Permission: iam.Write}, {Group: iam.LogDelivery, Permission: iam.ReadACP}},
+	"bucket-owner-read":         {ownerFullControl, {Group: iam.BucketOwner, Permission: iam.Read}},
+	"bucket-owner-full-control": {ownerFullControl, {Group: iam.BucketOwner, Permission: iam.FullControl}},
 }
 
 // ownersOnly says whether a canned ACL grants nothing but to the owners of object and bucket.
@@ -58,7 +58,7 @@ var grantHeaders = []struct {
 
 // HasACL says whether the header has an ACL, and whether that gives full control to the bucket's
 // owner and nothing else: then buckets without ACLs take it, too.
-func HasACL(h http.Header, owner string) (given, ownersAll bool) {
+func HasACL(h http.Header, owner string) (given, ownerOnly bool) {
 	var a iam.ACL
 	for _, g := range grantHeaders {
 		for _, v := range headerValues(h, g.name) {
@@ -100,7 +100,7 @@ func ACLOfHeader(h http.Header, bucket bool, owner string, accounts *iam.Directo
 				g.ID = owner
 			}
 		}
-		return checkedACL(&a)
+		return normalizeACL(&a)
 	case len(a.Grants) > 0:
 		return nil, NewError(CodeInvalidRequest, "Specifying both Canned ACLs and Header Grants is not allowed")
 	case canned == "aws-exec-read":
@@ -113,8 +113,8 @@ func ACLOfHeader(h http.Header, bucket bool, owner string, accounts *iam.Directo
 	return &iam.ACL{Grants: grants}, nil
 }
 
-// checkedACL bounds an ACL; nil: it is the one that everything has.
-func checkedACL(a *iam.ACL) (*iam.ACL, error) {
+// normalizeACL bounds an ACL; nil: it is the one that everything has.
+func normalizeACL(a *iam.ACL) (*iam.ACL, error) {
 	if len(a.Grants) > object.GrantsMax {
 		return nil, Errorf(CodeMalformedACLError, "An ACL has at most %d grants; this one has %d.", object.GrantsMax, len(a.Grants))
 	}
@@ -220,7 +220,7 @@ func ParseACL(body []byte, owner string, accounts *iam.Directory) (*iam.ACL, err
 	if err != nil {
 		return nil, err
 	}
-	return checkedACL(&a)
+	return normalizeACL(&a)
 }
 
 func (x *XMLReader) grant(owner string, accounts *iam.Directory) (g iam.Grant, err error) {
@@ -265,7 +265,7 @@ func AppendACL(dst []byte, a *iam.ACL, owner string, nameOf func(id string) stri
 	dst = AppendRoot(dst, aclRoot)
 	dst = appendOwner(dst, "Owner", owner, nameOf(owner))
 	dst = append(dst, "<AccessControlList>"...)
-	grants := []iam.Grant{ownersAll}
+	grants := []iam.Grant{ownerFullControl}
 	if a != nil {
 		grants = a.Grants
 	}

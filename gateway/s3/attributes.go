@@ -26,7 +26,7 @@ func ParseAttributes(h http.Header) (p AttributesParams, err error) {
 			if s = strings.Trim(s, " \t"); s == "" {
 				continue
 			}
-			if !p.want(s) {
+			if !p.selectAttribute(s) {
 				return p, InvalidArgument(name, s, "Invalid attribute name specified.")
 			}
 			found = true
@@ -44,7 +44,7 @@ func ParseAttributes(h http.Header) (p AttributesParams, err error) {
 	return p, err
 }
 
-func (p *AttributesParams) want(s string) bool {
+func (p *AttributesParams) selectAttribute(s string) bool {
 	switch s {
 	case "ETag":
 		p.ETag = true

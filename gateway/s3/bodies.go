@@ -48,7 +48,7 @@ func ParseCreateBucket(body []byte) (NewBucket, error) {
 	if blank(body) {
 		return b, nil
 	}
-	var seen onlyOnce
+	var seen seenElements
 	err := ParseXML(body, "CreateBucketConfiguration", func(x *XMLReader) error {
 		return x.Children(func(name string) (err error) {
 			if !seen.first(name) {
@@ -115,7 +115,7 @@ func ParseDelete(body []byte) (DeleteRequest, error) {
 
 func (x *XMLReader) deleteItem() (DeleteItem, error) {
 	var it DeleteItem
-	var seen onlyOnce
+	var seen seenElements
 	err := x.Children(func(name string) (err error) {
 		if !seen.first(name) {
 			return MalformedXML()
@@ -136,13 +136,13 @@ func (x *XMLReader) deleteItem() (DeleteItem, error) {
 	return it, err
 }
 
-// onlyOnce finds elements that come twice; there are few, so a list does.
-type onlyOnce struct {
+// seenElements finds elements that come twice; there are few, so a list does.
+type seenElements struct {
 	names [12]string
 	n     int
 }
 
-func (o *onlyOnce) first(name string) bool {
+func (o *seenElements) first(name string) bool {
 	for _, s := range o.names[:o.n] {
 		if s == name {
 			return false
@@ -226,7 +226,7 @@ func ParseComplete(body []byte) ([]CompletePart, error) {
 func (x *XMLReader) completePart() (CompletePart, error) {
 	var p CompletePart
 	var etag string
-	var seen onlyOnce
+	var seen seenElements
 	err := x.Children(func(name string) error {
 		if !seen.first(name) {
 			return MalformedXML()

@@ -47,8 +47,8 @@ func TestParseCreateBucket(t *testing.T) {
 	requireCode(t, err, CodeMalformedXML, 400)
 }
 
-// wide is ASCII text in UTF-16, little-endian.
-func wide(s string) string { return strings.Join(strings.Split(s, ""), "\x00") + "\x00" }
+// utf16LE is ASCII text in UTF-16, little-endian.
+func utf16LE(s string) string { return strings.Join(strings.Split(s, ""), "\x00") + "\x00" }
 
 // What no XML body may be, tried on a body that is else right.
 func TestHostileXML(t *testing.T) {
@@ -56,8 +56,8 @@ func TestHostileXML(t *testing.T) {
 	for _, body := range []string{
 		good,
 		"\uFEFF" + good,
-		"\xff\xfe" + wide(good),
-		wide(`<?xml version="1.0" encoding="UTF-16"?>` + good),
+		"\xff\xfe" + utf16LE(good),
+		utf16LE(`<?xml version="1.0" encoding="UTF-16"?>` + good),
 		"<?xml version='1.0' encoding='utf8'?>\n" + good, // as Python's ElementTree writes it
 		"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<!-- c -->" + good + "\n<!-- c -->",
 		strings.Replace(good, "<Tagging>", "<Tagging"+ns+">", 1),
@@ -90,7 +90,7 @@ func TestHostileXML(t *testing.T) {
 	}
 }
 
-func TestDepthIsBounded(t *testing.T) {
+func TestXMLDepthIsBounded(t *testing.T) {
 	nested := func(n int) []byte {
 		return []byte("<r>" + strings.Repeat("<a>", n) + strings.Repeat("</a>", n) + "</r>")
 	}
@@ -102,7 +102,7 @@ func TestDepthIsBounded(t *testing.T) {
 }
 
 // A tag with very many attributes is refused before it is taken apart; quotes hide nothing.
-func TestTagsAreBounded(t *testing.T) {
+func TestXMLTagLengthIsBounded(t *testing.T) {
 	attrs := strings.Repeat(` a=">"`, 1<<20)
 	for _, body := range []string{
 		"<Delete" + attrs + "/>", "<Delete" + attrs, "<Delete><Object" + attrs + "><Key>k</Key></Object></Delete>",

@@ -104,7 +104,7 @@ func (c *Checksums) parseValue(op *Operation, h http.Header) error {
 				return Errorf(CodeInvalidRequest, "The header %s names no checksum algorithm. The algorithms are %s.", low, algorithmNames)
 			}
 			if !c.Value.IsZero() || len(values) > 1 {
-				return manyChecksums()
+				return multipleChecksums()
 			}
 			v, err := digest.Parse(a, strings.Trim(values[0], " "))
 			if err != nil || (v.Type == digest.Composite && op.Name != "CompleteMultipartUpload") {
@@ -116,7 +116,7 @@ func (c *Checksums) parseValue(op *Operation, h http.Header) error {
 	return nil
 }
 
-func manyChecksums() *Error {
+func multipleChecksums() *Error {
 	return NewError(CodeInvalidRequest, "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
 }
 
@@ -128,18 +128,19 @@ func (c *Checksums) parseTrailer(h http.Header) error {
 	a, ok := digest.AlgorithmOfHeader(strings.Trim(v[0], " \t"))
 	switch {
 	case len(v) > 1 || strings.Contains(v[0], ","):
-		return manyChecksums()
+		return multipleChecksums()
 	case !ok:
 		return NewError(CodeInvalidRequest, "The value specified in the x-amz-trailer header is not supported").With("Header", HeaderTrailer)
 	case !c.Value.IsZero():
-		return manyChecksums()
+		return multipleChecksums()
 	}
 	c.Trailer, c.Algorithm = a, a
 	return nil
 }
 
-// bodySummed are the operations whose SDK algorithm header promises a checksum of the body.
-var bodySummed = map[string]bool{"PutObject": true, "PostObject": true, "UploadPart": true, "DeleteObjects": true, "PutObjectTagging": true}
+// bodyChecksumOperations are the operations whose SDK algorithm header promises a checksum of the
+// body.
+var bodyChecksumOperations = map[string]bool{"PutObject": true, "PostObject": true, "UploadPart": true, "DeleteObjects": true, "PutObjectTagging": true}
 
 // algorithmNames is "[CRC32, CRC32C, ...]".
 var algorithmNames = strings.ReplaceAll(fmt.Sprint(digest.All()), " ", ", ")
@@ -156,9 +157,9 @@ func (c *Checksums) parseAlgorithm(op *Operation, h http.Header) error {
 			return NewError(CodeInvalidRequest, "Checksum algorithm provided is unsupported. Please try again with any of the valid types: "+algorithmNames)
 		case c.Algorithm != digest.None && a != c.Algorithm:
 			return Errorf(CodeInvalidRequest, "Value for %s header is invalid.", name)
-		case c.Algorithm == digest.None && bodySummed[op.Name] && name == HeaderChecksumAlgorithm:
+		case c.Algorithm == digest.None && bodyChecksumOperations[op.Name] && name == HeaderChecksumAlgorithm:
 			return nil // no parameter of these operations; minio-go sends it without a checksum
-		case c.Algorithm == digest.None && bodySummed[op.Name]:
+		case c.Algorithm == digest.None && bodyChecksumOperations[op.Name]:
 			return Errorf(CodeInvalidRequest, "%s specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.", name)
 		}
 		c.Algorithm = a
@@ -179,7 +180,7 @@ func (c *Checksums) parseType(op *Operation, h http.Header) error {
 		return c.createType()
 	case "CompleteMultipartUpload":
 		if c.Algorithm != digest.None && c.Type != digest.NoType && !digest.Possible(c.Algorithm, c.Type) {
-			return impossible(c.Algorithm, c.Type)
+			return incompatibleChecksumType(c.Algorithm, c.Type)
 		}
 	default: // the body's own checksum
 		if c.Type == digest.Composite {
@@ -198,12 +199,12 @@ func (c *Checksums) createType() error {
 	case c.Type == digest.NoType:
 		c.Type = digest.DefaultType(c.Algorithm)
 	case !digest.Possible(c.Algorithm, c.Type):
-		return impossible(c.Algorithm, c.Type)
+		return incompatibleChecksumType(c.Algorithm, c.Type)
 	}
 	return nil
 }
 
-func impossible(a digest.Algorithm, t digest.Type) *Error {
+func incompatibleChecksumType(a digest.Algorithm, t digest.Type) *Error {
 	return Errorf(CodeInvalidRequest, "The %s checksum type cannot be used with the %s checksum algorithm.", t, strings.ToLower(a.String()))
 }
 

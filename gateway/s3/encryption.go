@@ -54,30 +54,30 @@ type CustomerKey struct {
 	MD5 string // as it is told back
 }
 
-// seals says what an operation makes of the headers of encryption.
-type seals uint8
+// encryptionUse says what an operation makes of the headers of encryption.
+type encryptionUse uint8
 
 const (
-	sealsNothing seals = iota // they are not for it
-	sealsNew                  // it makes an object
-	sealsOpen                 // it reads one: a customer's key counts
-	sealsPart                 // so it does here; other headers were said when the upload began, and MinIO's clients repeat them
+	encryptionUnused encryptionUse = iota // they are not for it
+	encryptionCreate                      // it makes an object
+	encryptionRead                        // it reads one: a customer's key counts
+	encryptionUpload                      // so it does here; other headers were said when the upload began, and MinIO's clients repeat them
 )
 
-var sealsOf = map[string]seals{
-	"PutObject": sealsNew, "PostObject": sealsNew, "CopyObject": sealsNew, "CreateMultipartUpload": sealsNew,
-	"GetObject": sealsOpen, "HeadObject": sealsOpen, "GetObjectAttributes": sealsOpen,
-	"UploadPart": sealsPart, "UploadPartCopy": sealsPart, "CompleteMultipartUpload": sealsPart, "ListParts": sealsPart,
+var encryptionUses = map[string]encryptionUse{
+	"PutObject": encryptionCreate, "PostObject": encryptionCreate, "CopyObject": encryptionCreate, "CreateMultipartUpload": encryptionCreate,
+	"GetObject": encryptionRead, "HeadObject": encryptionRead, "GetObjectAttributes": encryptionRead,
+	"UploadPart": encryptionUpload, "UploadPartCopy": encryptionUpload, "CompleteMultipartUpload": encryptionUpload, "ListParts": encryptionUpload,
 }
 
 // checkEncryption refuses headers of encryption where they mean nothing.
 func checkEncryption(op *Operation, name, value string) error {
-	kind := sealsOf[op.Name]
+	kind := encryptionUses[op.Name]
 	name = strings.ToLower(name)
 	switch customer := strings.HasPrefix(name, headerCustomerKey) || name == HeaderCustomerAlgorithm; {
 	case strings.HasPrefix(name, OfSource) && (op.Name == "CopyObject" || op.Name == "UploadPartCopy"):
 		return nil
-	case kind == sealsNew, kind == sealsPart, customer && kind == sealsOpen:
+	case kind == encryptionCreate, kind == encryptionUpload, customer && kind == encryptionRead:
 		return nil
 	}
 	return InvalidArgument(name, value, name+" header is not supported for this operation.")
@@ -86,15 +86,15 @@ func checkEncryption(op *Operation, name, value string) error {
 // isEncryption says whether a header x-amz-* is one of encryption.
 func isEncryption(name string) bool {
 	name = strings.ToLower(name)
-	return strings.HasPrefix(name, HeaderEncryption) || strings.HasPrefix(name, headerOf(OfSource, HeaderEncryption))
+	return strings.HasPrefix(name, HeaderEncryption) || strings.HasPrefix(name, prefixedHeader(OfSource, HeaderEncryption))
 }
 
-// headerOf is the name of a header, or of the same one of a copy's source.
-func headerOf(of, name string) string {
-	if of == "" {
+// prefixedHeader is the name of a header, or of the same one of a copy's source.
+func prefixedHeader(prefix, name string) string {
+	if prefix == "" {
 		return name
 	}
-	return of + strings.TrimPrefix(name, "x-amz-")
+	return prefix + strings.TrimPrefix(name, "x-amz-")
 }
 
 // ParseEncryption reads how a new object is to be sealed. secure says whether the
@@ -122,27 +122,27 @@ func ParseEncryption(h http.Header, secure func() bool) (e Encryption, err error
 	}
 	e.BucketKey, e.HasBucketKey = strings.EqualFold(flag, "true"), flag != ""
 	if text != "" {
-		if e.Context, err = encryptionContext(text); err != nil {
+		if e.Context, err = parseEncryptionContext(text); err != nil {
 			return e, InvalidArgument(headerContext, text, err.Error())
 		}
 	}
 	return e, nil
 }
 
-// errContext is text for clients.
-type errContext string
+// contextError is text for clients.
+type contextError string
 
-func (e errContext) Error() string { return string(e) }
+func (e contextError) Error() string { return string(e) }
 
-// encryptionContext is Base64 of an object of JSON with texts, written in one way.
-func encryptionContext(text string) (string, error) {
+// parseEncryptionContext is Base64 of an object of JSON with texts, written in one way.
+func parseEncryptionContext(text string) (string, error) {
 	raw, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return "", errContext("The encryption context is not base64 encoded.")
+		return "", contextError("The encryption context is not base64 encoded.")
 	}
 	var pairs map[string]string
 	if len(raw) > contextMax || json.Unmarshal(raw, &pairs) != nil || pairs == nil {
-		return "", errContext("The encryption context must be a JSON object of strings, of at most 2 KiB.")
+		return "", contextError("The encryption context must be a JSON object of strings, of at most 2 KiB.")
 	}
 	out, err := json.Marshal(pairs) // sorted
 	return string(out), err
@@ -151,12 +151,12 @@ func encryptionContext(text string) (string, error) {
 // ParseCustomerKey reads the key that the client brings, of the object itself or (OfSource) of a
 // copy's source; nil: none.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ServerSideEncryptionCustomerKeys.html
-func ParseCustomerKey(h http.Header, of string, secure func() bool) (*CustomerKey, error) {
-	algorithm, key, sum := headerValue(h, headerOf(of, HeaderCustomerAlgorithm)), headerValue(h, headerOf(of, headerCustomerKey)), headerValue(h, headerOf(of, HeaderCustomerMD5))
+func ParseCustomerKey(h http.Header, prefix string, secure func() bool) (*CustomerKey, error) {
+	algorithm, key, sum := headerValue(h, prefixedHeader(prefix, HeaderCustomerAlgorithm)), headerValue(h, prefixedHeader(prefix, headerCustomerKey)), headerValue(h, prefixedHeader(prefix, HeaderCustomerMD5))
 	if algorithm == "" && key == "" && sum == "" {
 		return nil, nil
 	}
-	bad := func(name, message string) error { return InvalidArgument(headerOf(of, name), "", message) } // never the key itself
+	bad := func(name, message string) error { return InvalidArgument(prefixedHeader(prefix, name), "", message) } // never the key itself
 	raw, err := base64.StdEncoding.DecodeString(key)
 	switch {
 	case !secure():
@@ -164,7 +164,7 @@ func ParseCustomerKey(h http.Header, of string, secure func() bool) (*CustomerKe
 	case algorithm == "":
 		return nil, bad(HeaderCustomerAlgorithm, "Requests specifying Server Side Encryption with Customer provided keys must provide a valid encryption algorithm.")
 	case algorithm != AES256:
-		return nil, NewError(CodeInvalidEncryptionAlgorithmError, "").With("ArgumentName", headerOf(of, HeaderCustomerAlgorithm)).With("ArgumentValue", algorithm)
+		return nil, NewError(CodeInvalidEncryptionAlgorithmError, "").With("ArgumentName", prefixedHeader(prefix, HeaderCustomerAlgorithm)).With("ArgumentValue", algorithm)
 	case key == "":
 		return nil, bad(headerCustomerKey, "Requests specifying Server Side Encryption with Customer provided keys must provide an appropriate secret key.")
 	case err != nil || len(raw) != customerKeyLen:

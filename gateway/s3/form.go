@@ -13,10 +13,10 @@ const fileVariable = "${filename}"
 // follows the file does not count, but there may be no second one.
 type Form struct {
 	// Fields are by name in lower case. Repeated ones are joined by comma.
-	Fields map[string]string
-	Key    string
-	File   io.Reader
-	name   string // of the file, without folders
+	Fields   map[string]string
+	Key      string
+	File     io.Reader
+	filename string // of the file, without folders
 }
 
 // ReadForm reads a form up to the content of its file. 400 MalformedPOSTRequest;
@@ -48,7 +48,7 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 		return nil, InvalidArgument("key", "", "Bucket POST must contain a field named 'key'.  If it is specified, please check the order of the fields.")
 	}
 	if f.File == nil {
-		return nil, oneFile("0")
+		return nil, wrongFileCount("0")
 	}
 	return f, nil
 }
@@ -56,7 +56,7 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 // add takes a part: a field, or the file, whose content stays unread.
 func (f *Form) add(part *formPart) error {
 	if part.name == fileField {
-		f.name, f.File = part.file, part
+		f.filename, f.File = part.filename, part
 		return nil
 	}
 	value, err := io.ReadAll(part.Part)
@@ -74,18 +74,18 @@ func (f *Form) add(part *formPart) error {
 // expand puts the file's name into the fields. They may not grow beyond the limit by it. If the
 // file has no name, the variable stays as it is.
 func (f *Form) expand() error {
-	if f.name == "" {
+	if f.filename == "" {
 		return nil
 	}
 	size := 0
 	for _, value := range f.Fields {
-		size += len(value) + strings.Count(value, fileVariable)*len(f.name)
+		size += len(value) + strings.Count(value, fileVariable)*len(f.filename)
 	}
 	if size > formHeadMax {
-		return longForm()
+		return formTooLong()
 	}
 	for name, value := range f.Fields {
-		f.Fields[name] = strings.ReplaceAll(value, fileVariable, f.name)
+		f.Fields[name] = strings.ReplaceAll(value, fileVariable, f.filename)
 	}
 	return nil
 }

@@ -22,16 +22,16 @@ const fileField = "file"
 // formParts reads the parts of a form.
 type formParts struct {
 	parts *multipart.Reader
-	head  *formHead
+	head  *formLimitReader
 }
 
 // formPart is a part: a field, or the file, which it reads.
 type formPart struct {
 	*multipart.Part
-	from  *formParts
-	name  string // in lower case
-	file  string // its name, without folders
-	ended error
+	parts    *formParts
+	name     string // in lower case
+	filename string // its name, without folders
+	err      error
 }
 
 func newFormParts(body io.Reader, contentType string) (*formParts, error) {
@@ -40,7 +40,7 @@ func newFormParts(body io.Reader, contentType string) (*formParts, error) {
 	if err != nil || boundary == "" || len(boundary) > formBoundaryMax {
 		return nil, malformedForm()
 	}
-	head := &formHead{r: body, left: formHeadMax}
+	head := &formLimitReader{r: body, left: formHeadMax}
 	return &formParts{multipart.NewReader(bufio.NewReaderSize(head, formReadBytes), boundary), head}, nil
 }
 
@@ -61,41 +61,41 @@ func (p *formParts) next() (*formPart, error) {
 	}
 	path := validUTF8(params["filename"]) // some clients send folders too
 	return &formPart{
-		Part: part, from: p, name: strings.ToLower(params["name"]), file: path[strings.LastIndexAny(path, `/\`)+1:],
+		Part: part, parts: p, name: strings.ToLower(params["name"]), filename: path[strings.LastIndexAny(path, `/\`)+1:],
 	}, nil
 }
 
 // Read reads the file. It ends with an error when another one follows: a page that lets its user
 // choose several must send a form for each.
 func (p *formPart) Read(b []byte) (int, error) {
-	if p.ended != nil {
-		return 0, p.ended
+	if p.err != nil {
+		return 0, p.err
 	}
 	n, err := p.Part.Read(b)
 	if err == io.EOF {
-		p.from.head.left = formHeadMax
-		if another, nextErr := p.from.next(); nextErr == nil && another.name == fileField {
-			err = oneFile("2")
+		p.parts.head.left = formHeadMax
+		if another, nextErr := p.parts.next(); nextErr == nil && another.name == fileField {
+			err = wrongFileCount("2")
 		}
 	} else if err != nil {
 		err = formError(err)
 	}
-	p.ended = err
+	p.err = err
 	return n, err
 }
 
-// formHead ends a form whose file does not begin in time.
-type formHead struct {
+// formLimitReader ends a form whose file does not begin in time.
+type formLimitReader struct {
 	r    io.Reader
 	left int // bytes that may be read; -1: any number
 }
 
-func (h *formHead) Read(p []byte) (int, error) {
+func (h *formLimitReader) Read(p []byte) (int, error) {
 	if h.left < 0 {
 		return h.r.Read(p)
 	}
 	if h.left == 0 {
-		return 0, longForm()
+		return 0, formTooLong()
 	}
 	n, err := h.r.Read(p[:min(len(p), h.left)])
 	h.left -= n
@@ -114,10 +114,10 @@ func formError(err error) error {
 
 func malformedForm() *Error { return NewError(CodeMalformedPOSTRequest, "") }
 
-func longForm() *Error {
+func formTooLong() *Error {
 	return NewError(CodeMaxPostPreDataLengthExceededError, "").With("MaxPostPreDataLengthBytes", utoa(formHeadMax))
 }
 
-func oneFile(sent string) *Error {
+func wrongFileCount(sent string) *Error {
 	return InvalidArgument(fileField, sent, "POST requires exactly one file upload per request.")
 }

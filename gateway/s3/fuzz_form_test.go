@@ -21,7 +21,7 @@ func FuzzForm(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		form, err := ReadForm(bytes.NewReader(body), "multipart/form-data; boundary=x")
-		if !sane(t, err) {
+		if !succeeded(t, err) {
 			return
 		}
 		size := 0
@@ -31,21 +31,21 @@ func FuzzForm(f *testing.F) {
 				t.Fatalf("%q: %q", name, value)
 			}
 		}
-		if size > formHeadMax || form.Key == "" || strings.ContainsAny(form.name, `/\`) {
-			t.Fatalf("%d bytes of fields, key %q, file name %q", size, form.Key, form.name)
+		if size > formHeadMax || form.Key == "" || strings.ContainsAny(form.filename, `/\`) {
+			t.Fatalf("%d bytes of fields, key %q, file name %q", size, form.Key, form.filename)
 		}
 		h, err := form.Header()
-		if sane(t, err) {
+		if succeeded(t, err) {
 			_, err = ParseMetadata(h)
-			sane(t, err)
+			succeeded(t, err)
 		}
 		_, err = form.Tags()
-		sane(t, err)
+		succeeded(t, err)
 		if to := form.Redirect("b", "e"); strings.ContainsAny(to, "\r\n") {
 			t.Fatalf("redirect %q", to)
 		}
 		file, err := io.ReadAll(form.File)
-		sane(t, err)
+		succeeded(t, err)
 		if !bytes.Contains(body, file) {
 			t.Fatalf("%q is not in the body", file)
 		}
@@ -60,11 +60,11 @@ func FuzzPostPolicy(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text, key string) {
 		p, err := ParsePostPolicy(base64.StdEncoding.EncodeToString([]byte(text)))
-		if !sane(t, err) {
+		if !succeeded(t, err) {
 			return
 		}
 		form := &Form{Fields: map[string]string{"key": key}}
-		if !sane(t, p.Check(form, "b", policyTime)) {
+		if !succeeded(t, p.Check(form, "b", policyTime)) {
 			return
 		}
 		named := map[string]bool{}

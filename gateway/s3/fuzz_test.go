@@ -9,8 +9,8 @@ import (
 	"minikv/internal/object"
 )
 
-// sane says that err is nil or a 4xx or 501 of this package (W1).
-func sane(t *testing.T, err error) bool {
+// succeeded says that err is nil or a 4xx or 501 of this package (W1).
+func succeeded(t *testing.T, err error) bool {
 	t.Helper()
 	if err == nil {
 		return true
@@ -34,7 +34,7 @@ func FuzzXMLBodies(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if tags, err := ParseTagging(body); sane(t, err) {
+		if tags, err := ParseTagging(body); succeeded(t, err) {
 			again, err := ParseTagging(AppendTagging(nil, tags))
 			if err != nil || len(again) != len(tags) {
 				t.Fatalf("%v does not come back: %v", tags, err)
@@ -45,10 +45,10 @@ func FuzzXMLBodies(f *testing.F) {
 				}
 			}
 		}
-		if r, err := ParseDelete(body); sane(t, err) && (len(r.Objects) == 0 || len(r.Objects) > DeleteObjectsMax) {
+		if r, err := ParseDelete(body); succeeded(t, err) && (len(r.Objects) == 0 || len(r.Objects) > DeleteObjectsMax) {
 			t.Fatalf("%d objects", len(r.Objects))
 		}
-		if parts, err := ParseComplete(body); sane(t, err) {
+		if parts, err := ParseComplete(body); succeeded(t, err) {
 			for i, p := range parts {
 				if p.Number < 1 || p.Number > CompletePartsMax || (i > 0 && p.Number <= parts[i-1].Number) {
 					t.Fatalf("part %d is %d", i, p.Number)
@@ -56,7 +56,7 @@ func FuzzXMLBodies(f *testing.F) {
 			}
 		}
 		_, err := ParseCreateBucket(body)
-		sane(t, err)
+		succeeded(t, err)
 	})
 }
 
@@ -66,13 +66,13 @@ func FuzzRange(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string, size uint64) {
 		r, partial, err := ResolveRange(s, size)
-		if !sane(t, err) {
+		if !succeeded(t, err) {
 			return
 		}
 		if r.Length > size || r.Offset > size-r.Length || (partial && r.Length == 0) || (!partial && r != Range{0, size}) {
 			t.Fatalf("%q of %d: %v %v", s, size, r, partial)
 		}
-		if r, err := ParseCopySourceRange(s, size); sane(t, err) && (r.Length == 0 || r.Offset+r.Length > size) {
+		if r, err := ParseCopySourceRange(s, size); succeeded(t, err) && (r.Length == 0 || r.Offset+r.Length > size) {
 			t.Fatalf("%q of %d: %v", s, size, r)
 		}
 	})
@@ -83,7 +83,7 @@ func FuzzCopySource(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if keys, err := renameSources("bkt", s); sane(t, err) {
+		if keys, err := renameSources("bkt", s); succeeded(t, err) {
 			for _, key := range keys {
 				if _, err := object.ParseKey(string(key)); err != nil {
 					t.Fatal(err)
@@ -91,7 +91,7 @@ func FuzzCopySource(f *testing.F) {
 			}
 		}
 		c, err := ParseCopySource(s)
-		if !sane(t, err) {
+		if !succeeded(t, err) {
 			return
 		}
 		if _, err := object.ParseBucket(string(c.Bucket)); err != nil {
@@ -117,7 +117,7 @@ func FuzzQuery(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		q, err := ParseQuery(s)
-		if !sane(t, err) {
+		if !succeeded(t, err) {
 			return
 		}
 		for _, p := range q {
@@ -127,14 +127,14 @@ func FuzzQuery(f *testing.F) {
 		}
 		for _, method := range []string{"GET", "PUT", "POST", "DELETE", "HEAD"} {
 			op, err := Route(method, LevelObject, q, nil)
-			sane(t, err)
+			succeeded(t, err)
 			if err == nil && op.State == NotImplemented {
 				t.Fatalf("%s %q: %s without error", method, s, op.Name)
 			}
 		}
 		_, err = ParseList(q, true)
-		sane(t, err)
-		if p, err := ParseVersions(q); sane(t, err) && p.VersionMarker != "" && p.Marker == "" {
+		succeeded(t, err)
+		if p, err := ParseVersions(q); succeeded(t, err) && p.VersionMarker != "" && p.Marker == "" {
 			t.Fatalf("%q: a version without a key", s)
 		}
 	})
@@ -147,14 +147,14 @@ func FuzzTarget(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, uri, host string) {
 		target, err := ParseTarget(uri, host, []string{"example.com"})
-		if !sane(t, err) {
+		if !succeeded(t, err) {
 			return
 		}
 		if !strings.HasPrefix(target.RawPath, "/") || !utf8.ValidString(target.Key) {
 			t.Fatalf("%+v", target)
 		}
 		_, _, err = target.Names()
-		sane(t, err)
+		succeeded(t, err)
 		if target.VirtualHost {
 			return
 		}

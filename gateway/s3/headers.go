@@ -32,7 +32,7 @@ const headerConfirm = "x-amz-confirm-remove-self-bucket-access"
 // evaluated by another function of the package. Prefix rules end in '*'.
 var headerRules = map[string]headerRule{
 	"x-amz-acl":                         checkACL,
-	"x-amz-bucket-namespace":            only("global"),
+	"x-amz-bucket-namespace":            acceptOnly("global"),
 	"x-amz-bucket-object-lock-enabled":  checkBool,
 	"x-amz-grant-*":                     reject,
 	headerConfirm:                       checkBool,
@@ -44,8 +44,8 @@ var headerRules = map[string]headerRule{
 	headerStorageClass:                  checkStorageClass,
 	headerRedirect:                      checkRedirect,
 	"x-amz-write-offset-bytes":          reject,
-	headerRenameSource + "*":            reject,                  // but for RenameObject
-	"x-amz-object-annotation-directive": only("COPY", "EXCLUDE"), // there are none
+	headerRenameSource + "*":            reject,                        // but for RenameObject
+	"x-amz-object-annotation-directive": acceptOnly("COPY", "EXCLUDE"), // there are none
 	"x-amz-optional-object-attributes":  checkOptionalAttributes,
 }
 
@@ -84,7 +84,7 @@ func CheckHeaders(op *Operation, h http.Header) error {
 		if isEncryption(name) {
 			rule = func(name, value string) error { return checkEncryption(op, name, value) }
 		}
-		if rule == nil || aclTakers[op.Name] && isACL(name) || lockTakers[op.Name] && isLock(name) || op.Name == "RenameObject" && strings.EqualFold(name[:min(len(name), len(headerRenameSource))], headerRenameSource) {
+		if rule == nil || aclOperations[op.Name] && isACL(name) || lockOperations[op.Name] && isLock(name) || op.Name == "RenameObject" && strings.EqualFold(name[:min(len(name), len(headerRenameSource))], headerRenameSource) {
 			continue
 		}
 		for _, v := range values {
@@ -156,8 +156,8 @@ func checkBool(name, value string) error {
 	return InvalidArgument(name, value, "")
 }
 
-// only accepts these values, letter case ignored.
-func only(accepted ...string) headerRule {
+// acceptOnly accepts these values, letter case ignored.
+func acceptOnly(accepted ...string) headerRule {
 	return func(name, value string) error {
 		if slices.ContainsFunc(accepted, func(a string) bool { return strings.EqualFold(value, a) }) {
 			return nil

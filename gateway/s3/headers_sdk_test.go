@@ -36,7 +36,7 @@ func isEvaluated(low string) bool {
 
 // W5: every header that the SDK can send with a supported operation is evaluated or refused; none
 // is passed over by accident.
-func TestEveryHeaderOfTheSDKIsDecided(t *testing.T) {
+func TestEverySDKHeaderIsEvaluatedOrRefused(t *testing.T) {
 	c := &capture{}
 	client := sdkClient(c)
 	seen := map[string]bool{}

@@ -113,7 +113,7 @@ func (r *ListResult) appendV2(dst []byte) []byte {
 func (e *Entry) append(dst []byte, p *ListParams) []byte {
 	dst = append(dst, "<Contents>"...)
 	dst = appendEncoded(dst, "Key", e.Key, p.EncodingURL)
-	dst = e.appendFacts(dst)
+	dst = e.appendCommonFields(dst)
 	if p.FetchOwner {
 		dst = appendOwner(dst, "Owner", e.OwnerID, e.OwnerName)
 	}
@@ -124,9 +124,9 @@ func (e *Entry) append(dst []byte, p *ListParams) []byte {
 	return append(dst, "</Contents>"...)
 }
 
-// appendFacts appends what entries of all listings have. It writes whole pieces of XML, which takes
-// two thirds of the time that the general functions need.
-func (e *Entry) appendFacts(dst []byte) []byte {
+// appendCommonFields appends what entries of all listings have. It writes whole pieces of XML,
+// which takes two thirds of the time that the general functions need.
+func (e *Entry) appendCommonFields(dst []byte) []byte {
 	dst = appendModified(dst, e.ModifiedMS)
 	dst = appendETag(dst, e.ETag)
 	dst = appendChecksumKind(dst, e.ChecksumAlgorithm, e.ChecksumType)

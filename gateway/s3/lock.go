@@ -20,8 +20,8 @@ type ObjectLock struct {
 // none.
 type LockDefault struct{ Mode, Days, Years uint32 }
 
-// lockTakers are the operations to which x-amz-object-lock-* say something.
-var lockTakers = map[string]bool{"PutObject": true, "PostObject": true, "CopyObject": true, "CreateMultipartUpload": true}
+// lockOperations are the operations to which x-amz-object-lock-* say something.
+var lockOperations = map[string]bool{"PutObject": true, "PostObject": true, "CopyObject": true, "CreateMultipartUpload": true}
 
 const (
 	lockPrefix     = "x-amz-object-lock-"
@@ -98,7 +98,7 @@ func BypassesGovernance(h http.Header) bool {
 // ParseRetention reads the body of PutObjectRetention; an empty one removes the retention.
 func ParseRetention(body []byte) (l ObjectLock, err error) {
 	date := false
-	var seen onlyOnce
+	var seen seenElements
 	err = ParseXML(body, "Retention", func(x *XMLReader) error {
 		return x.Children(func(name string) error {
 			if name == "EventHold" || name == "EventHoldDuration" {

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSaidOnce: what says two things, or nothing, is refused; it must not be a matter of order how
-// long something is locked.
-func TestSaidOnce(t *testing.T) {
+// TestLockAndVersioningRefuseRepeatedOrMissingElements: what says two things, or nothing, is
+// refused; it must not be a matter of order how long something is locked.
+func TestLockAndVersioningRefuseRepeatedOrMissingElements(t *testing.T) {
 	retention, hold := func(b []byte) error { _, err := ParseRetention(b); return err }, func(b []byte) error { _, err := ParseLegalHold(b); return err }
 	bucket, versions := func(b []byte) error { _, err := ParseBucketLock(b); return err }, func(b []byte) error { _, err := ParseVersioning(b); return err }
 	const until, rule = "<RetainUntilDate>2031-01-01T00:00:00Z</RetainUntilDate>", "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>"

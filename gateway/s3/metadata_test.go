@@ -19,18 +19,18 @@ func TestParseMetadata(t *testing.T) {
 
 	h := make(http.Header)
 	m.SetHeader(h)
-	require.Equal(t, []string{"1,2"}, asWritten(h, "x-amz-meta-foo")) // exact case
-	require.Equal(t, []string{"=?UTF-8?B?w7w=?="}, asWritten(h, "x-amz-meta-bar_x"))
+	require.Equal(t, []string{"1,2"}, rawHeader(h, "x-amz-meta-foo")) // exact case
+	require.Equal(t, []string{"=?UTF-8?B?w7w=?="}, rawHeader(h, "x-amz-meta-bar_x"))
 	require.Equal(t, []string{"gzip"}, h["Content-Encoding"])
 	again, err := ParseMetadata(h.Clone())
 	require.NoError(t, err)
 	require.Equal(t, m.ContentType, again.ContentType)
 }
 
-// asWritten looks a header up without making its name canonical.
-func asWritten(h http.Header, name string) []string { return h[name] }
+// rawHeader looks a header up without making its name canonical.
+func rawHeader(h http.Header, name string) []string { return h[name] }
 
-func TestContentEncodingLosesFraming(t *testing.T) {
+func TestAWSChunkedIsRemovedFromContentEncoding(t *testing.T) {
 	for in, want := range map[string]string{
 		"aws-chunked": "", "aws-chunked,gzip": "gzip", "gzip,aws-chunked": "gzip", "gzip, AWS-Chunked, br": "gzip,br", "gzip": "gzip",
 		"gzip, br": "gzip, br",
@@ -63,7 +63,7 @@ func TestMetadataNeverBreaksLines(t *testing.T) {
 		require.NoError(t, err)
 		h := make(http.Header)
 		m.SetHeader(h)
-		require.False(t, hasControl(asWritten(h, "x-amz-meta-a")[0]), h)
+		require.False(t, hasControl(rawHeader(h, "x-amz-meta-a")[0]), h)
 	}
 }
 

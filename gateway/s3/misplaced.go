@@ -44,7 +44,7 @@ func Misplaced(method string, level Level, q Query, h http.Header) *Error {
 		return Errorf(CodeInvalidRequest, "The path does not fit the operation %s.%s", id, misplacedHelp)
 	}
 	if level != LevelService {
-		if level == LevelBucket && method == http.MethodPut && bucketParam(q) == "" && ofUpload(h) {
+		if level == LevelBucket && method == http.MethodPut && bucketParam(q) == "" && hasObjectHeaders(h) {
 			return NewError(CodeInvalidRequest, "The path names a bucket and no key, but the headers are those of an object."+misplacedHelp)
 		}
 		return nil
@@ -62,9 +62,9 @@ func Misplaced(method string, level Level, q Query, h http.Header) *Error {
 	return e
 }
 
-// ofUpload says whether headers are there that CreateBucket does not have, though SDKs send one of
-// them with every object.
-func ofUpload(h http.Header) bool {
+// hasObjectHeaders says whether headers are there that CreateBucket does not have, though SDKs send
+// one of them with every object.
+func hasObjectHeaders(h http.Header) bool {
 	for name := range h {
 		switch low := strings.ToLower(name); {
 		case low == headerCopySource, low == HeaderTrailer, low == HeaderSDKChecksumAlgorithm,

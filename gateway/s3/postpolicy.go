@@ -42,7 +42,7 @@ func ParsePostPolicy(encoded string) (*PostPolicy, error) {
 	switch {
 	case doc["expiration"] == nil:
 		return nil, invalidPolicy("Policy missing expiration.")
-	case json.Unmarshal(doc["expiration"], &expiration) != nil || !p.expires(expiration):
+	case json.Unmarshal(doc["expiration"], &expiration) != nil || !p.setExpiration(expiration):
 		return nil, invalidPolicy("Invalid 'expiration' value: " + string(doc["expiration"]))
 	case doc["conditions"] == nil:
 		return nil, invalidPolicy("Policy missing conditions.")
@@ -92,7 +92,7 @@ func strictJSON(text []byte) []byte {
 	return out
 }
 
-func (p *PostPolicy) expires(s string) bool {
+func (p *PostPolicy) setExpiration(s string) bool {
 	t, err := time.Parse(time.RFC3339, s)
 	p.expiration = t
 	return err == nil && strings.HasSuffix(s, "Z")
@@ -114,8 +114,8 @@ func (p *PostPolicy) add(raw json.RawMessage) error {
 	operator, _ := list[0].(string)
 	switch operator = strings.ToLower(operator); operator {
 	case "content-length-range":
-		from, ok1 := sizeOf(list[1])
-		to, ok2 := sizeOf(list[2])
+		from, ok1 := parseJSONSize(list[1])
+		to, ok2 := parseJSONSize(list[2])
 		if !ok1 || !ok2 {
 			return invalidPolicy("Invalid content-length-range: " + string(raw))
 		}
@@ -146,8 +146,8 @@ func (p *PostPolicy) addSimple(simple map[string]any) error {
 	return nil
 }
 
-// sizeOf reads a number, which may be written as a string.
-func sizeOf(v any) (uint64, bool) {
+// parseJSONSize reads a number, which may be written as a string.
+func parseJSONSize(v any) (uint64, bool) {
 	switch v := v.(type) {
 	case json.Number:
 		return parseUint(v.String())
@@ -161,7 +161,7 @@ func sizeOf(v any) (uint64, bool) {
 // 403 AccessDenied: expired, a condition that does not hold, or a field without one.
 func (p *PostPolicy) Check(f *Form, bucket string, now time.Time) error {
 	if !now.Before(p.expiration) {
-		return againstPolicy("Policy expired.")
+		return policyViolation("Policy expired.")
 	}
 	covered := map[string]bool{"policy": true, "signature": true, "awsaccesskeyid": true, "x-amz-signature": true}
 	for _, c := range p.conditions {
@@ -172,7 +172,7 @@ func (p *PostPolicy) Check(f *Form, bucket string, now time.Time) error {
 			value, has = bucket, !has || value == bucket
 		}
 		if !has || !c.holds(name, value) {
-			return againstPolicy("Policy Condition failed: " + c.String())
+			return policyViolation("Policy Condition failed: " + c.String())
 		}
 	}
 	var extra []string
@@ -186,12 +186,12 @@ func (p *PostPolicy) Check(f *Form, bucket string, now time.Time) error {
 	}
 	if len(extra) > 0 {
 		slices.Sort(extra)
-		return againstPolicy("Extra input fields: " + strings.Join(extra, ", "))
+		return policyViolation("Extra input fields: " + strings.Join(extra, ", "))
 	}
 	return nil
 }
 
-func againstPolicy(what string) *Error {
+func policyViolation(what string) *Error {
 	return NewError(CodeAccessDenied, "Invalid according to Policy: "+what)
 }
 

@@ -28,7 +28,7 @@ func (f *Form) Redirect(bucket, etag string) string {
 		return ""
 	}
 	if u.RawQuery != "" {
-		u.RawQuery = asURL(u.RawQuery) + "&"
+		u.RawQuery = escapeRawQuery(u.RawQuery) + "&"
 	}
 	u.RawQuery += "bucket=" + queryValue(bucket) + "&key=" + queryValue(f.Key) + "&etag=" + queryValue(etag)
 	return u.String()
@@ -37,9 +37,9 @@ func (f *Form) Redirect(bucket, etag string) string {
 // queryValue writes a space as %20, which readers of queries take wherever they take '+'.
 func queryValue(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-// asURL escapes what no URL may have, as browsers do in a query, and leaves all else as it is
-// written.
-func asURL(query string) string {
+// escapeRawQuery escapes what no URL may have, as browsers do in a query, and leaves all else as it
+// is written.
+func escapeRawQuery(query string) string {
 	var b strings.Builder
 	for _, c := range []byte(query) {
 		if c <= ' ' || c >= 0x7F || c == '"' || c == '<' || c == '>' {

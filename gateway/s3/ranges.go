@@ -66,12 +66,12 @@ func parseRange(s string) (first, last int64, ok bool) {
 	}
 	first, last = -1, -1
 	if a != "" {
-		if first, ok = digits(a); !ok {
+		if first, ok = parseDigits(a); !ok {
 			return 0, 0, false
 		}
 	}
 	if b != "" {
-		if last, ok = digits(b); !ok {
+		if last, ok = parseDigits(b); !ok {
 			return 0, 0, false
 		}
 	}
@@ -81,8 +81,8 @@ func parseRange(s string) (first, last int64, ok bool) {
 	return first, last, true
 }
 
-// digits reads decimal digits; more than fits saturates.
-func digits(s string) (int64, bool) {
+// parseDigits reads decimal digits; more than fits saturates.
+func parseDigits(s string) (int64, bool) {
 	var n int64
 	for i := 0; i < len(s); i++ {
 		c := s[i]

@@ -61,7 +61,7 @@ func TestRenameToken(t *testing.T) {
 }
 
 // Other operations do not pass the header over: a rename taken for a put would empty the object.
-func TestRenameSourceIsOfRenameObjectOnly(t *testing.T) {
+func TestOnlyRenameObjectAcceptsRenameSource(t *testing.T) {
 	h := http.Header{"X-Amz-Rename-Source": {"a"}, "X-Amz-Rename-Source-If-Match": {tagA}}
 	require.NoError(t, CheckHeaders(&Operation{Name: "RenameObject"}, h))
 	requireStatus(t, CheckHeaders(&Operation{Name: "PutObject"}, h), 501)

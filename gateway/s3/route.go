@@ -22,7 +22,7 @@ func Route(method string, level Level, q Query, h http.Header) (*Operation, erro
 	if method == http.MethodOptions {
 		return &Operation{Name: "Preflight", Method: method, Level: level, State: NotImplemented}, NewError(CodeAccessForbidden, "")
 	}
-	rows := tableOf(method, level)
+	rows := operationsFor(method, level)
 	if len(rows) == 0 {
 		return unknownOperation(method, level), methodNotAllowed(method, level, "")
 	}
@@ -151,15 +151,15 @@ func subresourceOf(method string, level Level, q Query) (string, error) {
 			return "", notImplemented("The query parameter " + p.Name)
 		}
 	}
-	if found != "" && !knows(method, level, found) {
+	if found != "" && !hasSubresource(method, level, found) {
 		return "", methodNotAllowed(method, level, found)
 	}
 	return found, nil
 }
 
-// knows says whether a line has the method, level and subresource.
-func knows(method string, level Level, sub string) bool {
-	for _, op := range tableOf(method, level) {
+// hasSubresource says whether a line has the method, level and subresource.
+func hasSubresource(method string, level Level, sub string) bool {
+	for _, op := range operationsFor(method, level) {
 		if op.Query == sub {
 			return true
 		}
@@ -225,10 +225,10 @@ func noMatch(method string, level Level, sub string) error {
 func methodNotAllowed(method string, level Level, sub string) *Error {
 	var allow, all []string
 	for _, m := range [...]string{"GET", "HEAD", "PUT", "POST", "DELETE"} {
-		if len(tableOf(m, level)) > 0 {
+		if len(operationsFor(m, level)) > 0 {
 			all = append(all, m)
 		}
-		if sub != "" && knows(m, level, sub) {
+		if sub != "" && hasSubresource(m, level, sub) {
 			allow = append(allow, m)
 		}
 	}
@@ -253,7 +253,7 @@ var byMethod = func() map[string]*[4][]*Operation {
 	return m
 }()
 
-func tableOf(method string, level Level) []*Operation {
+func operationsFor(method string, level Level) []*Operation {
 	if rows := byMethod[method]; rows != nil {
 		return rows[level&3]
 	}

@@ -13,8 +13,8 @@ type Tag struct{ Key, Value string }
 
 // tagLimit is how many tags there may be, and how a refusal of more begins.
 type tagLimit struct {
-	most int
-	text string
+	max     int
+	subject string
 }
 
 var (
@@ -127,20 +127,20 @@ func (x *XMLReader) Tag() (Tag, error) {
 }
 
 func (l tagLimit) exceeded() *Error {
-	return Errorf(CodeBadRequest, "%s cannot be greater than %d", l.text, l.most)
+	return Errorf(CodeBadRequest, "%s cannot be greater than %d", l.subject, l.max)
 }
 
 // checkTags checks a tag set.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-tagging.html
 func checkTags(tags []Tag, limit tagLimit) error {
-	if len(tags) > limit.most {
+	if len(tags) > limit.max {
 		return limit.exceeded()
 	}
 	for i, t := range tags {
 		switch {
-		case t.Key == "" || utf8.RuneCountInString(t.Key) > object.TagKeyMax || !tagText(t.Key):
+		case t.Key == "" || utf8.RuneCountInString(t.Key) > object.TagKeyMax || !validTagText(t.Key):
 			return NewError(CodeInvalidTag, "The TagKey you have provided is invalid").With("TagKey", t.Key)
-		case utf8.RuneCountInString(t.Value) > object.TagValueMax || !tagText(t.Value):
+		case utf8.RuneCountInString(t.Value) > object.TagValueMax || !validTagText(t.Value):
 			return NewError(CodeInvalidTag, "The TagValue you have provided is invalid").With("TagKey", t.Key).With("TagValue", t.Value)
 		case len(t.Key) >= 4 && strings.EqualFold(t.Key[:4], "aws:"):
 			return NewError(CodeInvalidTag, "System tags cannot be added/updated by requester").With("TagKey", t.Key)
@@ -154,9 +154,9 @@ func checkTags(tags []Tag, limit tagLimit) error {
 	return nil
 }
 
-// tagText says whether all characters are letters, marks, numbers, spaces, or one of + - = . _ : /
-// @.
-func tagText(s string) bool {
+// validTagText says whether all characters are letters, marks, numbers, spaces, or one of + - = . _
+// : / @.
+func validTagText(s string) bool {
 	for _, r := range s {
 		if !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.Z) && !strings.ContainsRune("+-=._:/@", r) {
 			return false

@@ -76,7 +76,7 @@ func ParseTarget(requestURI, host string, domains []string) (Target, error) {
 			t.OtherHost = host
 		}
 	}
-	t.level(path)
+	t.setLevel(path)
 	return t, nil
 }
 
@@ -84,10 +84,10 @@ func ParseTarget(requestURI, host string, domains []string) (Target, error) {
 func (t *Target) InHost(bucket string) {
 	path, _ := unescape(t.RawPath, false) // ParseTarget refused what is none
 	t.VirtualHost, t.Bucket, t.Key = true, bucket, path[1:]
-	t.level(t.Key)
+	t.setLevel(t.Key)
 }
 
-func (t *Target) level(path string) {
+func (t *Target) setLevel(path string) {
 	switch {
 	case t.Key != "":
 		t.Level = LevelObject

@@ -65,7 +65,7 @@ func TestParseTargetRefuses(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
+func TestTargetNamesAreValidated(t *testing.T) {
 	name := func(bucket, key string) error {
 		_, _, err := (&Target{Level: LevelObject, Bucket: bucket, Key: key}).Names()
 		return err

@@ -25,12 +25,12 @@ func FormatHTTPTime(ms int64) string {
 	if rest < 0 || days > daysMax {
 		return time.Unix(sec, 0).UTC().Format(http.TimeFormat)
 	}
-	y, m, d := civil(int(days))
+	y, m, d := civilDate(int(days))
 	var room [len(http.TimeFormat)]byte
 	dst := append(room[:0], "ThuFriSatSunMonTueWed"[days%7*3:][:3]...) // the first was a Thursday
-	dst = append(append2(append(dst, ", "...), d), ' ')
+	dst = append(appendTwoDigits(append(dst, ", "...), d), ' ')
 	dst = append(append(dst, "JanFebMarAprMayJunJulAugSepOctNovDec"[(m-1)*3:][:3]...), ' ')
-	dst = append(append2(append2(dst, y/100), y%100), ' ')
+	dst = append(appendTwoDigits(appendTwoDigits(dst, y/100), y%100), ' ')
 	return string(append(appendClock(dst, rest), " GMT"...))
 }
 
@@ -39,9 +39,9 @@ const daysMax = 2932896
 
 // appendClock appends the second of a day as "15:04:05".
 func appendClock(dst []byte, second int) []byte {
-	dst = append(append2(dst, second/3600), ':')
-	dst = append(append2(dst, second/60%60), ':')
-	return append2(dst, second%60)
+	dst = append(appendTwoDigits(dst, second/3600), ':')
+	dst = append(appendTwoDigits(dst, second/60%60), ':')
+	return appendTwoDigits(dst, second%60)
 }
 
 // AppendTime appends the instant as S3 XML has it: "2006-01-02T15:04:05.000Z", the same whole
@@ -53,19 +53,19 @@ func AppendTime(dst []byte, ms int64) []byte {
 	if rest < 0 || days > daysMax { // before 1970, after 9999: never in a listing
 		return time.Unix(sec, 0).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000Z")
 	}
-	y, m, d := civil(int(days))
-	dst = append2(dst, y/100)
-	dst = append(append2(dst, y%100), '-')
-	dst = append(append2(dst, m), '-')
-	dst = append(append2(dst, d), 'T')
+	y, m, d := civilDate(int(days))
+	dst = appendTwoDigits(dst, y/100)
+	dst = append(appendTwoDigits(dst, y%100), '-')
+	dst = append(appendTwoDigits(dst, m), '-')
+	dst = append(appendTwoDigits(dst, d), 'T')
 	return append(appendClock(dst, rest), ".000Z"...)
 }
 
-// civil turns days since 1970-01-01 (not negative) into year, month and day of the Gregorian
+// civilDate turns days since 1970-01-01 (not negative) into year, month and day of the Gregorian
 // calendar.
 //
 // Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms", civil_from_days.
-func civil(days int) (y, m, d int) {
+func civilDate(days int) (y, m, d int) {
 	days += 719468 // since 0000-03-01
 	era := days / 146097
 	doe := days - era*146097
@@ -82,7 +82,7 @@ func civil(days int) (y, m, d int) {
 	return y, m, d
 }
 
-func append2(dst []byte, n int) []byte {
+func appendTwoDigits(dst []byte, n int) []byte {
 	return append(dst, byte('0'+n/10%10), byte('0'+n%10))
 }
 

@@ -16,11 +16,11 @@ import (
 // kind 0: a key, 1: a common prefix. The CRC finds tokens that were cut or mistyped; a
 // token grants nothing.
 const (
-	tokenVersion   = 1
-	tokenOverhead  = 6
-	tokenKeyMax    = object.KeyBytesMax
-	tokenKindKey   = 0
-	tokenKindGroup = 1
+	tokenVersion    = 1
+	tokenOverhead   = 6
+	tokenKeyMax     = object.KeyBytesMax
+	tokenKindKey    = 0
+	tokenKindPrefix = 1
 )
 
 // appendToken makes the continuation token that begins after the last thing of a page: a key, or a
@@ -30,7 +30,7 @@ func appendToken(dst []byte, last string, prefix bool) []byte {
 	n := len(dst)
 	kind := byte(tokenKindKey)
 	if prefix {
-		kind = tokenKindGroup
+		kind = tokenKindPrefix
 	}
 	dst = append(dst, tokenVersion, kind)
 	dst = append(dst, last...)
@@ -47,12 +47,12 @@ func parseToken(s string) (last string, prefix bool, err error) {
 		return "", false, bad
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(s)
-	if err != nil || len(b) < tokenOverhead || b[0] != tokenVersion || b[1] > tokenKindGroup {
+	if err != nil || len(b) < tokenOverhead || b[0] != tokenVersion || b[1] > tokenKindPrefix {
 		return "", false, bad
 	}
 	n := len(b) - 4
 	if binary.BigEndian.Uint32(b[n:]) != crc32c.Checksum(b[:n]) {
 		return "", false, bad
 	}
-	return string(b[2:n]), b[1] == tokenKindGroup, nil
+	return string(b[2:n]), b[1] == tokenKindPrefix, nil
 }

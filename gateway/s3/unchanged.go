@@ -22,11 +22,11 @@ var unchangedWrites = map[string]struct {
 	root    string
 	content func(x *XMLReader) error
 }{
-	"PutBucketAbac": {"AbacStatus", (*XMLReader).disabled},
+	"PutBucketAbac": {"AbacStatus", (*XMLReader).requireDisabled},
 }
 
-// disabled wants a Status that says so.
-func (x *XMLReader) disabled() error {
+// requireDisabled wants a Status that says so.
+func (x *XMLReader) requireDisabled() error {
 	return x.Only("Status", func() error {
 		status, err := x.Trimmed()
 		switch {

@@ -20,7 +20,7 @@ func AppendVersioning(dst []byte, status string) []byte {
 // implemented.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketVersioning.html
 func ParseVersioning(body []byte) (status string, err error) {
-	var seen onlyOnce
+	var seen seenElements
 	err = ParseXML(body, "VersioningConfiguration", func(x *XMLReader) error {
 		return x.Children(func(name string) error {
 			text, err := x.Trimmed()

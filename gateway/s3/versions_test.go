@@ -10,7 +10,7 @@ import (
 )
 
 func readVersions(t testing.TB, r *ListResult) *s3.ListObjectVersionsOutput {
-	return read(t, func(c *s3.Client) func(context.Context, *s3.ListObjectVersionsInput, ...func(*s3.Options)) (*s3.ListObjectVersionsOutput, error) {
+	return readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.ListObjectVersionsInput, ...func(*s3.Options)) (*s3.ListObjectVersionsOutput, error) {
 		return c.ListObjectVersions
 	}, &s3.ListObjectVersionsInput{Bucket: bkt}, AppendVersions(nil, r))
 }
@@ -33,14 +33,14 @@ func TestVersionsReadBySDK(t *testing.T) {
 	require.Equal(t, "m>", *out.KeyMarker)
 	require.Equal(t, "null", *out.VersionIdMarker)
 	require.True(t, *out.IsTruncated)
-	require.Equal(t, awkward+"/", *out.NextKeyMarker) // a common prefix, which has no version
+	require.Equal(t, awkwardKey+"/", *out.NextKeyMarker) // a common prefix, which has no version
 	require.Nil(t, out.NextVersionIdMarker)
-	require.Equal(t, awkward+"/", *out.CommonPrefixes[0].Prefix)
+	require.Equal(t, awkwardKey+"/", *out.CommonPrefixes[0].Prefix)
 	require.Empty(t, out.DeleteMarkers)
 	require.Empty(t, out.EncodingType)
 	require.Len(t, out.Versions, 2)
 	v := out.Versions[0]
-	require.Equal(t, awkward, *v.Key)
+	require.Equal(t, awkwardKey, *v.Key)
 	require.Equal(t, "null", *v.VersionId)
 	require.True(t, *v.IsLatest)
 	require.Equal(t, when, *v.LastModified)

@@ -45,7 +45,7 @@ func (e *Entry) appendVersion(dst []byte, url bool) []byte {
 	dst = appendEncoded(dst, "Key", e.Key, url)
 	dst = AppendElement(dst, "VersionId", e.VersionID)
 	dst = appendBool(dst, "IsLatest", !e.Old)
-	dst = e.appendFacts(dst)
+	dst = e.appendCommonFields(dst)
 	dst = appendOwner(dst, "Owner", e.OwnerID, e.OwnerName)
 	return append(appendStorageClass(dst, e.StorageClass), "</Version>"...)
 }

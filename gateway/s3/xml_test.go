@@ -30,8 +30,8 @@ func (c canned) Do(r *http.Request) (*http.Response, error) {
 		Body: io.NopCloser(bytes.NewReader(c.body)), ContentLength: int64(len(c.body))}, nil
 }
 
-// read runs an operation of the SDK against a canned answer.
-func read[I, O any](t testing.TB, op func(*s3.Client) func(context.Context, *I, ...func(*s3.Options)) (*O, error), in *I, body []byte) *O {
+// readWithSDK runs an operation of the SDK against a canned answer.
+func readWithSDK[I, O any](t testing.TB, op func(*s3.Client) func(context.Context, *I, ...func(*s3.Options)) (*O, error), in *I, body []byte) *O {
 	t.Helper()
 	out, err := op(sdkClient(canned{200, body}))(context.Background(), in)
 	require.NoError(t, err, string(body))
@@ -43,13 +43,13 @@ var (
 	when     = time.Unix(modified/1000, 0).UTC()
 )
 
-const awkward = "a b+c%<&>\"'ü/日本#?;"
+const awkwardKey = "a b+c%<&>\"'ü/日本#?;"
 
 func sampleList(t testing.TB, p *ListParams) *ListResult {
-	return &ListResult{Bucket: "bkt", Params: p, Truncated: true, Next: awkward + "/", NextPrefix: true,
-		Prefixes: []string{awkward + "/"},
+	return &ListResult{Bucket: "bkt", Params: p, Truncated: true, Next: awkwardKey + "/", NextPrefix: true,
+		Prefixes: []string{awkwardKey + "/"},
 		Entries: []Entry{
-			{Key: awkward, ModifiedMS: modified, ETag: etag(t, tagA+"-3"), Size: 1 << 40, OwnerID: "id", OwnerName: "na&me",
+			{Key: awkwardKey, ModifiedMS: modified, ETag: etag(t, tagA+"-3"), Size: 1 << 40, OwnerID: "id", OwnerName: "na&me",
 				ChecksumAlgorithm: digest.CRC32C, ChecksumType: digest.Composite},
 			{Key: "plain", ModifiedMS: modified, ETag: etag(t, tagB)},
 		}}
@@ -57,7 +57,7 @@ func sampleList(t testing.TB, p *ListParams) *ListResult {
 
 func TestListV2ReadBySDK(t *testing.T) {
 	p := &ListParams{V2: true, Prefix: "p<", Delimiter: "&", MaxKeys: 3, FetchOwner: true, StartAfter: "s>", Token: "tok"}
-	out := read(t, func(c *s3.Client) func(context.Context, *s3.ListObjectsV2Input, ...func(*s3.Options)) (*s3.ListObjectsV2Output, error) {
+	out := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.ListObjectsV2Input, ...func(*s3.Options)) (*s3.ListObjectsV2Output, error) {
 		return c.ListObjectsV2
 	}, &s3.ListObjectsV2Input{Bucket: bkt}, AppendList(nil, sampleList(t, p)))
 	require.Equal(t, "bkt", *out.Name)
@@ -70,11 +70,11 @@ func TestListV2ReadBySDK(t *testing.T) {
 	require.Nil(t, out.StartAfter)
 	last, prefix, err := parseToken(*out.NextContinuationToken)
 	require.NoError(t, err)
-	require.Equal(t, awkward+"/", last)
+	require.Equal(t, awkwardKey+"/", last)
 	require.True(t, prefix)
-	require.Equal(t, awkward+"/", *out.CommonPrefixes[0].Prefix)
+	require.Equal(t, awkwardKey+"/", *out.CommonPrefixes[0].Prefix)
 	o := out.Contents[0]
-	require.Equal(t, awkward, *o.Key)
+	require.Equal(t, awkwardKey, *o.Key)
 	require.Equal(t, `"`+tagA+`-3"`, *o.ETag)
 	require.Equal(t, int64(1<<40), *o.Size)
 	require.Equal(t, when, *o.LastModified)
@@ -87,13 +87,13 @@ func TestListV2ReadBySDK(t *testing.T) {
 
 func TestListV1ReadBySDK(t *testing.T) {
 	get := func(p *ListParams) *s3.ListObjectsOutput {
-		return read(t, func(c *s3.Client) func(context.Context, *s3.ListObjectsInput, ...func(*s3.Options)) (*s3.ListObjectsOutput, error) {
+		return readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.ListObjectsInput, ...func(*s3.Options)) (*s3.ListObjectsOutput, error) {
 			return c.ListObjects
 		}, &s3.ListObjectsInput{Bucket: bkt}, AppendList(nil, sampleList(t, p)))
 	}
 	out := get(&ListParams{Marker: "m", Delimiter: "/", MaxKeys: 3, FetchOwner: true})
 	require.Equal(t, "m", *out.Marker)
-	require.Equal(t, awkward+"/", *out.NextMarker)
+	require.Equal(t, awkwardKey+"/", *out.NextMarker)
 	require.Equal(t, "id", *out.Contents[0].Owner.ID)
 	out = get(&ListParams{MaxKeys: 3})
 	require.Nil(t, out.NextMarker) // only with a delimiter
@@ -109,7 +109,7 @@ func TestListV1ReadBySDK(t *testing.T) {
 	require.Equal(t, *out.Contents[0].Key+"/", *out.NextMarker)
 }
 
-func TestControlCharactersStayApart(t *testing.T) {
+func TestControlCharactersAreEscapedDistinctly(t *testing.T) {
 	var b []byte
 	for c := byte(0); c < 0x20; c++ {
 		b = AppendElement(b, "K", string(rune(c)))
@@ -122,7 +122,7 @@ func TestControlCharactersStayApart(t *testing.T) {
 
 // Where a key only repeats the request, a parser must not fail of it: XML 1.0 has no control
 // characters, escaped or not.
-func TestEchoedKeysAreParsed(t *testing.T) {
+func TestEchoedKeysAreValidXML(t *testing.T) {
 	const key = "a\x01\x00\uFFFE\r\n\t<ü"
 	for _, body := range [][]byte{
 		AppendInitiate(nil, "bkt", key, "id"), AppendComplete(nil, "http://h/bkt/k", "bkt", key, etag(t, tagA+"-2"), digest.Checksum{}),
@@ -138,7 +138,7 @@ func TestEchoedKeysAreParsed(t *testing.T) {
 func TestBucketsReadBySDK(t *testing.T) {
 	body := AppendBuckets(nil, &BucketsResult{Params: &BucketsParams{Prefix: "b"}, OwnerID: "id", OwnerName: "me", Next: "b2",
 		Buckets: []BucketEntry{{"b1", modified, "us-east-1"}, {"b2", modified, ""}}})
-	out := read(t, func(c *s3.Client) func(context.Context, *s3.ListBucketsInput, ...func(*s3.Options)) (*s3.ListBucketsOutput, error) {
+	out := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.ListBucketsInput, ...func(*s3.Options)) (*s3.ListBucketsOutput, error) {
 		return c.ListBuckets
 	}, &s3.ListBucketsInput{}, body)
 	require.Equal(t, "me", *out.Owner.DisplayName)
@@ -153,7 +153,7 @@ func TestBucketsReadBySDK(t *testing.T) {
 
 func TestLocationReadBySDK(t *testing.T) {
 	for region, want := range map[string]types.BucketLocationConstraint{"us-east-1": "", "eu-west-1": "eu-west-1"} {
-		out := read(t, func(c *s3.Client) func(context.Context, *s3.GetBucketLocationInput, ...func(*s3.Options)) (*s3.GetBucketLocationOutput, error) {
+		out := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.GetBucketLocationInput, ...func(*s3.Options)) (*s3.GetBucketLocationOutput, error) {
 			return c.GetBucketLocation
 		}, &s3.GetBucketLocationInput{Bucket: bkt}, AppendLocation(nil, region))
 		require.Equal(t, want, out.LocationConstraint)
@@ -161,7 +161,7 @@ func TestLocationReadBySDK(t *testing.T) {
 }
 
 func TestACLReadBySDK(t *testing.T) {
-	out := read(t, func(c *s3.Client) func(context.Context, *s3.GetBucketAclInput, ...func(*s3.Options)) (*s3.GetBucketAclOutput, error) {
+	out := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.GetBucketAclInput, ...func(*s3.Options)) (*s3.GetBucketAclOutput, error) {
 		return c.GetBucketAcl
 	}, &s3.GetBucketAclInput{Bucket: bkt}, AppendACL(nil, nil, "id", func(string) string { return "me" }))
 	require.Equal(t, "id", *out.Owner.ID)
@@ -172,18 +172,18 @@ func TestACLReadBySDK(t *testing.T) {
 
 func TestDeleteResultsReadBySDK(t *testing.T) {
 	results := []DeleteResult{
-		{Key: awkward}, {Key: "v", VersionID: "null"}, {Key: "m", DeleteMarker: true, MarkerVersionID: "7"},
+		{Key: awkwardKey}, {Key: "v", VersionID: "null"}, {Key: "m", DeleteMarker: true, MarkerVersionID: "7"},
 		{Key: "bad", Err: NewError(CodeAccessDenied, "no & no")},
 	}
 	get := func(quiet bool) *s3.DeleteObjectsOutput {
-		return read(t, func(c *s3.Client) func(context.Context, *s3.DeleteObjectsInput, ...func(*s3.Options)) (*s3.DeleteObjectsOutput, error) {
+		return readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.DeleteObjectsInput, ...func(*s3.Options)) (*s3.DeleteObjectsOutput, error) {
 			return c.DeleteObjects
 		}, &s3.DeleteObjectsInput{Bucket: bkt, Delete: &types.Delete{Objects: []types.ObjectIdentifier{{Key: key}}}},
 			AppendDeleteResults(nil, results, quiet))
 	}
 	out := get(false)
 	require.Len(t, out.Deleted, 3)
-	require.Equal(t, awkward, *out.Deleted[0].Key)
+	require.Equal(t, awkwardKey, *out.Deleted[0].Key)
 	require.Equal(t, "null", *out.Deleted[1].VersionId)
 	require.Equal(t, "7", *out.Deleted[2].DeleteMarkerVersionId)
 	require.Equal(t, "AccessDenied", *out.Errors[0].Code)
@@ -202,7 +202,7 @@ func TestErrorReadBySDK(t *testing.T) {
 
 func TestCopyResultsReadBySDK(t *testing.T) {
 	sum := digest.Of(digest.SHA256, []byte("x"))
-	out := read(t, func(c *s3.Client) func(context.Context, *s3.CopyObjectInput, ...func(*s3.Options)) (*s3.CopyObjectOutput, error) {
+	out := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.CopyObjectInput, ...func(*s3.Options)) (*s3.CopyObjectOutput, error) {
 		return c.CopyObject
 	}, &s3.CopyObjectInput{Bucket: bkt, Key: key, CopySource: aws.String("bkt/k")}, AppendCopyObject(nil, etag(t, tagA+"-2"), modified, sum))
 	require.Equal(t, `"`+tagA+`-2"`, *out.CopyObjectResult.ETag)
@@ -210,7 +210,7 @@ func TestCopyResultsReadBySDK(t *testing.T) {
 	require.Equal(t, sum.String(), *out.CopyObjectResult.ChecksumSHA256)
 	require.Equal(t, types.ChecksumTypeFullObject, out.CopyObjectResult.ChecksumType)
 
-	part := read(t, func(c *s3.Client) func(context.Context, *s3.UploadPartCopyInput, ...func(*s3.Options)) (*s3.UploadPartCopyOutput, error) {
+	part := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.UploadPartCopyInput, ...func(*s3.Options)) (*s3.UploadPartCopyOutput, error) {
 		return c.UploadPartCopy
 	}, &s3.UploadPartCopyInput{Bucket: bkt, Key: key, CopySource: aws.String("bkt/k"), UploadId: key, PartNumber: aws.Int32(1)},
 		AppendCopyPart(nil, etag(t, tagA), modified, sum))
@@ -219,27 +219,27 @@ func TestCopyResultsReadBySDK(t *testing.T) {
 }
 
 func TestMultipartReadBySDK(t *testing.T) {
-	init := read(t, func(c *s3.Client) func(context.Context, *s3.CreateMultipartUploadInput, ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error) {
+	init := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.CreateMultipartUploadInput, ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error) {
 		return c.CreateMultipartUpload
-	}, &s3.CreateMultipartUploadInput{Bucket: bkt, Key: key}, AppendInitiate(nil, "bkt", awkward, "up<1>"))
-	require.Equal(t, []string{"bkt", awkward, "up<1>"}, []string{*init.Bucket, *init.Key, *init.UploadId})
+	}, &s3.CreateMultipartUploadInput{Bucket: bkt, Key: key}, AppendInitiate(nil, "bkt", awkwardKey, "up<1>"))
+	require.Equal(t, []string{"bkt", awkwardKey, "up<1>"}, []string{*init.Bucket, *init.Key, *init.UploadId})
 
 	sum := digest.Checksum{Algorithm: digest.CRC32, Type: digest.Composite, Parts: 2}
-	done := read(t, func(c *s3.Client) func(context.Context, *s3.CompleteMultipartUploadInput, ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
+	done := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.CompleteMultipartUploadInput, ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
 		return c.CompleteMultipartUpload
-	}, &s3.CompleteMultipartUploadInput{Bucket: bkt, Key: key, UploadId: key}, AppendComplete(nil, "http://h/bkt/k", "bkt", awkward, etag(t, tagA+"-2"), sum))
+	}, &s3.CompleteMultipartUploadInput{Bucket: bkt, Key: key, UploadId: key}, AppendComplete(nil, "http://h/bkt/k", "bkt", awkwardKey, etag(t, tagA+"-2"), sum))
 	require.Equal(t, `"`+tagA+`-2"`, *done.ETag)
 	require.Equal(t, "AAAAAA==-2", *done.ChecksumCRC32)
 	require.Equal(t, types.ChecksumTypeComposite, done.ChecksumType)
 	require.Equal(t, "http://h/bkt/k", *done.Location)
 
-	parts := read(t, func(c *s3.Client) func(context.Context, *s3.ListPartsInput, ...func(*s3.Options)) (*s3.ListPartsOutput, error) {
+	parts := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.ListPartsInput, ...func(*s3.Options)) (*s3.ListPartsOutput, error) {
 		return c.ListParts
-	}, &s3.ListPartsInput{Bucket: bkt, Key: key, UploadId: key}, AppendParts(nil, &PartsResult{Bucket: "bkt", Key: awkward,
+	}, &s3.ListPartsInput{Bucket: bkt, Key: key, UploadId: key}, AppendParts(nil, &PartsResult{Bucket: "bkt", Key: awkwardKey,
 		Params: &PartsParams{UploadID: "u", MaxParts: 2, Marker: 3}, InitiatorID: "id", OwnerName: "me", Truncated: true,
 		ChecksumAlgorithm: digest.CRC32, ChecksumType: digest.FullObject,
 		Parts: []Part{{4, modified, etag(t, tagA), 5, digest.Of(digest.CRC32, nil)}, {7, modified, etag(t, tagB), 6, digest.Checksum{}}}}))
-	require.Equal(t, awkward, *parts.Key)
+	require.Equal(t, awkwardKey, *parts.Key)
 	require.Equal(t, []string{"3", "7"}, []string{*parts.PartNumberMarker, *parts.NextPartNumberMarker})
 	require.Equal(t, int32(2), *parts.MaxParts)
 	require.True(t, *parts.IsTruncated)
@@ -248,14 +248,14 @@ func TestMultipartReadBySDK(t *testing.T) {
 	require.Equal(t, "AAAAAA==", *parts.Parts[0].ChecksumCRC32)
 	require.Equal(t, "id", *parts.Initiator.ID)
 
-	ups := read(t, func(c *s3.Client) func(context.Context, *s3.ListMultipartUploadsInput, ...func(*s3.Options)) (*s3.ListMultipartUploadsOutput, error) {
+	ups := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.ListMultipartUploadsInput, ...func(*s3.Options)) (*s3.ListMultipartUploadsOutput, error) {
 		return c.ListMultipartUploads
 	}, &s3.ListMultipartUploadsInput{Bucket: bkt}, AppendUploads(nil, &UploadsResult{Bucket: "bkt",
 		Params:  &UploadsParams{Prefix: "p", Delimiter: "/", MaxUploads: 9, KeyMarker: "km", UploadIDMarker: "um"},
-		Uploads: []Upload{{Key: awkward, UploadID: "u", InitiatedMS: modified, OwnerID: "id", OwnerName: "me"}}, Prefixes: []string{"p/"},
+		Uploads: []Upload{{Key: awkwardKey, UploadID: "u", InitiatedMS: modified, OwnerID: "id", OwnerName: "me"}}, Prefixes: []string{"p/"},
 		Truncated: true, NextKey: "nk", NextUploadID: "nu"}))
 	require.Equal(t, []string{"km", "um", "nk", "nu"}, []string{*ups.KeyMarker, *ups.UploadIdMarker, *ups.NextKeyMarker, *ups.NextUploadIdMarker})
-	require.Equal(t, awkward, *ups.Uploads[0].Key)
+	require.Equal(t, awkwardKey, *ups.Uploads[0].Key)
 	require.Equal(t, when, *ups.Uploads[0].Initiated)
 	require.Equal(t, "p/", *ups.CommonPrefixes[0].Prefix)
 }
@@ -263,7 +263,7 @@ func TestMultipartReadBySDK(t *testing.T) {
 func TestAttributesReadBySDK(t *testing.T) {
 	sum := digest.Checksum{Algorithm: digest.SHA1, Type: digest.Composite, Parts: 2}
 	get := func(a *Attributes) *s3.GetObjectAttributesOutput {
-		return read(t, func(c *s3.Client) func(context.Context, *s3.GetObjectAttributesInput, ...func(*s3.Options)) (*s3.GetObjectAttributesOutput, error) {
+		return readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.GetObjectAttributesInput, ...func(*s3.Options)) (*s3.GetObjectAttributesOutput, error) {
 			return c.GetObjectAttributes
 		}, &s3.GetObjectAttributesInput{Bucket: bkt, Key: key, ObjectAttributes: []types.ObjectAttributes{"ETag"}}, AppendAttributes(nil, a))
 	}
@@ -288,7 +288,7 @@ func TestAttributesReadBySDK(t *testing.T) {
 
 func TestTaggingReadBySDK(t *testing.T) {
 	body := AppendTagging(nil, []Tag{{"k<", "v&"}, {"e", ""}})
-	out := read(t, func(c *s3.Client) func(context.Context, *s3.GetObjectTaggingInput, ...func(*s3.Options)) (*s3.GetObjectTaggingOutput, error) {
+	out := readWithSDK(t, func(c *s3.Client) func(context.Context, *s3.GetObjectTaggingInput, ...func(*s3.Options)) (*s3.GetObjectTaggingOutput, error) {
 		return c.GetObjectTagging
 	}, &s3.GetObjectTaggingInput{Bucket: bkt, Key: key}, body)
 	require.Equal(t, "v&", *out.TagSet[0].Value)

@@ -53,20 +53,20 @@ func ParseXML(body []byte, root string, fn func(x *XMLReader) error) error {
 		return err
 	}
 	if start.Name.Local != root {
-		return x.located(MalformedXML())
+		return x.addLocation(MalformedXML())
 	}
 	if err := fn(x); err != nil {
-		return x.located(err)
+		return x.addLocation(err)
 	}
 	return x.epilog()
 }
 
-// whereMax bounds what an error repeats of a body, in bytes.
-const whereMax = 200
+// locationBytesMax bounds what an error repeats of a body, in bytes.
+const locationBytesMax = 200
 
-// located tells in a refusal which element it is about: AWS's words alone leave the client
+// addLocation tells in a refusal which element it is about: AWS's words alone leave the client
 // guessing.
-func (x *XMLReader) located(err error) error {
+func (x *XMLReader) addLocation(err error) error {
 	e, ok := err.(*Error)
 	if !ok || e.Code != CodeMalformedXML {
 		return err
@@ -75,7 +75,7 @@ func (x *XMLReader) located(err error) error {
 	if x.last != "" {
 		where += "/" + x.last
 	}
-	if len(where) <= whereMax {
+	if len(where) <= locationBytesMax {
 		e.Message += ": see " + strings.TrimPrefix(where, "/")
 	}
 	return e
