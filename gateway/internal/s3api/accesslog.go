@@ -21,19 +21,19 @@ func (c *call) LogAccess() {
 		return
 	}
 	if c.Terms.Owner == "" {
-		if valid(c.target.Bucket) {
-			e := c.entry()
+		if validBucketName(c.target.Bucket) {
+			e := c.accessLogEntry()
 			c.Port.AccessLog.Find(&e)
 		}
 		return
 	}
 	if c.Terms.Logging.Bucket != "" {
-		e := c.entry()
+		e := c.accessLogEntry()
 		c.Port.AccessLog.Add(c.Terms.Logging, &e)
-		c.writeDeleted(e)
+		c.logDeletedKeys(e)
 	}
 	if to := c.SourceTerms.Logging; to.Bucket != "" {
-		e := c.entry()
+		e := c.accessLogEntry()
 		e.Operation += "_GET"
 		e.Owner, e.Version, e.Size = c.SourceTerms.Owner, "", -1
 		if src, err := s3.ParseCopySource(c.Get("X-Amz-Copy-Source")); err == nil {
@@ -43,8 +43,8 @@ func (c *call) LogAccess() {
 	}
 }
 
-// writeDeleted adds a line for each key of a bulk delete.
-func (c *call) writeDeleted(e accesslog.Entry) {
+// logDeletedKeys adds a line for each key of a bulk delete.
+func (c *call) logDeletedKeys(e accesslog.Entry) {
 	e.Operation, e.Sent = "BATCH.DELETE.OBJECT", 0
 	for i := range c.deleted {
 		d := &c.deleted[i]
@@ -56,10 +56,10 @@ func (c *call) writeDeleted(e accesslog.Entry) {
 	}
 }
 
-func (c *call) entry() accesslog.Entry {
+func (c *call) accessLogEntry() accesslog.Entry {
 	e := c.AccessEntry()
 	e.Bucket, e.Operation, e.HostID = object.BucketOf(e.Bucket), c.logName(), c.Port.HostID()
-	if c.sized {
+	if c.objectSizeKnown {
 		e.Size = int64(c.objectSize)
 	}
 	if c.In == 0 { // else it is not known when the last byte came
@@ -82,19 +82,19 @@ var logNames = map[string]string{
 
 // logName is REST.GET.OBJECT for GetObject.
 func (c *call) logName() string {
-	port, method, of := "REST", c.HTTP.Method, "BUCKET"
+	port, method, resource := "REST", c.HTTP.Method, "BUCKET"
 	switch {
 	case method == http.MethodOptions && !c.website:
-		of = "PREFLIGHT"
+		resource = "PREFLIGHT"
 	case c.target.Key != "" || c.website:
-		of = "OBJECT"
+		resource = "OBJECT"
 	}
 	if c.op != nil {
 		if c.op.Query != "" {
-			of = logWords(c.op.Query)
+			resource = upperSnakeCase(c.op.Query)
 		}
 		if name := logNames[c.op.Name]; name != "" {
-			of = name
+			resource = name
 		}
 		if c.op.Name == "CopyObject" || c.op.Name == "UploadPartCopy" {
 			method = "COPY"
@@ -103,11 +103,11 @@ func (c *call) logName() string {
 	if c.website {
 		port = "WEBSITE"
 	}
-	return port + "." + method + "." + of
+	return port + "." + method + "." + resource
 }
 
-// logWords is PUBLIC_ACCESS_BLOCK for publicAccessBlock.
-func logWords(query string) string {
+// upperSnakeCase is PUBLIC_ACCESS_BLOCK for publicAccessBlock.
+func upperSnakeCase(query string) string {
 	var b strings.Builder
 	for _, r := range query {
 		if unicode.IsUpper(r) {
@@ -118,9 +118,9 @@ func logWords(query string) string {
 	return strings.ReplaceAll(b.String(), "-", "_")
 }
 
-// mayLogTo refuses a target that can never take the source's logs. Its permissions count only at
-// delivery: tools such as Terraform may set its policy afterwards.
-func (c *call) mayLogTo(to documents.Logging, source *metapb.BucketRow) error {
+// checkLoggingTarget refuses a target that can never take the source's logs. Its permissions count
+// only at delivery: tools such as Terraform may set its policy afterwards.
+func (c *call) checkLoggingTarget(to documents.Logging, source *metapb.BucketRow) error {
 	refuse := func(text string) error {
 		return s3.NewError(s3.CodeInvalidTargetBucketForLogging, text).With("TargetBucket", to.Bucket)
 	}

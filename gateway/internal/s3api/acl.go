@@ -12,16 +12,16 @@ import (
 // newACL is the ACL that the headers ask for, of an object that the permit lets the caller write;
 // nil: private. A bucket with BucketOwnerEnforced takes only bucket-owner-full-control.
 func (c *call) newACL(p *objects.Permit) (*iam.ACL, error) {
-	given, ownersAll := s3.HasACL(c.Headers, p.Bucket().Owner)
+	given, ownerOnly := s3.HasACL(c.Headers, p.Bucket().Owner)
 	if !given {
 		return nil, nil
 	}
-	if !ownersAll && p.TakesNoACL() {
+	if !ownerOnly && p.TakesNoACL() {
 		if err := c.s.objects.Renew(c.HTTP.Context(), p); err != nil {
 			return nil, err
 		}
 	}
-	return c.headerACL(false, p.Bucket().Owner, !ownersAll && p.TakesNoACL())
+	return c.headerACL(false, p.Bucket().Owner, !ownerOnly && p.TakesNoACL())
 }
 
 // headerACL parses the ACL in the headers. If the bucket refuses it, an invalid ACL is reported
@@ -34,9 +34,9 @@ func (c *call) headerACL(ofBucket bool, owner string, refused bool) (*iam.ACL, e
 	return acl, err
 }
 
-// sentACL reads the ACL that is to be set, from headers or a body. closed: the bucket takes only
+// readACL reads the ACL that is to be set, from headers or a body. closed: the bucket takes only
 // that which says what holds anyway.
-func (c *call) sentACL(owner string, closed bool) (*iam.ACL, error) {
+func (c *call) readACL(owner string, aclsDisabled bool) (*iam.ACL, error) {
 	var body []byte
 	if c.hasBody() {
 		var err error
@@ -44,16 +44,16 @@ func (c *call) sentACL(owner string, closed bool) (*iam.ACL, error) {
 			return nil, err
 		}
 	}
-	switch given, ownersAll := s3.HasACL(c.Headers, owner); {
+	switch given, ownerOnly := s3.HasACL(c.Headers, owner); {
 	case given && len(body) > 0:
 		return nil, s3.NewError(s3.CodeUnexpectedContent, "")
 	case given:
-		return c.headerACL(c.target.Level == s3.LevelBucket, owner, closed && !ownersAll)
+		return c.headerACL(c.target.Level == s3.LevelBucket, owner, aclsDisabled && !ownerOnly)
 	case len(body) == 0:
 		return nil, s3.NewError(s3.CodeMissingSecurityHeader, "")
 	}
 	acl, err := s3.ParseACL(body, owner, c.s.directory)
-	if err == nil && acl != nil && closed {
+	if err == nil && acl != nil && aclsDisabled {
 		err = s3.NewError(s3.CodeAccessControlListNotSupported, "")
 	}
 	return acl, err
@@ -64,7 +64,7 @@ func (c *call) putBucketACL() error {
 	if err != nil {
 		return err
 	}
-	acl, err := c.sentACL(permit.Bucket().Owner, permit.TakesNoACL())
+	acl, err := c.readACL(permit.Bucket().Owner, permit.TakesNoACL())
 	if err != nil {
 		return err
 	}
@@ -102,15 +102,15 @@ func (c *call) getBucketACL() error {
 
 func (c *call) putObjectACL() error {
 	res, err := c.s.objects.PutACL(c.HTTP.Context(), c.ask(), func(obj *objects.Object) (*iam.ACL, error) {
-		if err := c.present(obj.Row); err != nil {
+		if err := c.requireObject(obj.Row); err != nil {
 			return nil, err
 		}
-		return c.sentACL(obj.Owner, obj.TakesNoACL)
+		return c.readACL(obj.Owner, obj.TakesNoACL)
 	})
 	if err != nil {
 		return err
 	}
-	c.changed(res)
+	c.setChangedVersionHeader(res)
 	c.SendEmpty(http.StatusOK)
 	return nil
 }
@@ -120,7 +120,7 @@ func (c *call) getObjectACL() error {
 	if err != nil {
 		return err
 	}
-	c.versionOf(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
 	c.sendACL(obj.ACL, obj.Owner)
 	return nil
 }

@@ -45,8 +45,8 @@ func (c *call) missingAlias(err error) *s3.Error {
 	return s3.Errorf(s3.CodeNoSuchBucket, "The specified bucket does not exist: %s.", errs.Message(err)).With("BucketName", string(c.bucket))
 }
 
-// shownDocuments returns the documents that a request reads: of an alias, those of its moment.
-func (c *call) shownDocuments() (set documents.Set, err error) {
+// readDocuments returns the documents that a request reads: of an alias, those of its moment.
+func (c *call) readDocuments() (set documents.Set, err error) {
 	if isAlias(string(c.bucket)) {
 		_, set, err = c.s.objects.PastConfig(c.HTTP.Context(), c.ask())
 		return set, err
@@ -54,8 +54,8 @@ func (c *call) shownDocuments() (set documents.Set, err error) {
 	return c.s.objects.Documents(c.HTTP.Context(), c.ask())
 }
 
-// shownRow is shownDocuments for versioning and object lock.
-func (c *call) shownRow() (row *metapb.BucketRow, err error) {
+// readConfigRow is readDocuments for versioning and object lock.
+func (c *call) readConfigRow() (row *metapb.BucketRow, err error) {
 	if isAlias(string(c.bucket)) {
 		row, _, err = c.s.objects.PastConfig(c.HTTP.Context(), c.ask())
 		return row, err

@@ -51,7 +51,7 @@ func (s *Server) regionOf(b *metapb.BucketRow) string {
 }
 
 func (c *call) createBucket() error {
-	b, err := c.newBucket()
+	b, err := c.readCreateBucketBody()
 	if err != nil {
 		return err
 	}
@@ -59,28 +59,28 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
-	c.constraint, c.sentTags = b.Location, b.Tags
-	with := documents.Set{}
+	c.locationConstraint, c.sentTags = b.Location, b.Tags
+	docs := documents.Set{}
 	if len(b.Tags) > 0 {
-		with["tagging"] = documents.Tagging(b.Tags)
+		docs["tagging"] = documents.Tagging(b.Tags)
 	}
 	acl, err := s3.ACLOfHeader(c.Headers, true, c.Account.CanonicalID, c.s.directory)
 	if err != nil {
 		return err
 	}
 	if acl != nil {
-		with["acl"] = &documents.ACL{ACL: acl}
+		docs["acl"] = &documents.ACL{ACL: acl}
 	}
-	plain := len(with) == 0
+	plain := len(docs) == 0
 	if o := documents.Ownership(c.Get("X-Amz-Object-Ownership")); o != "" {
-		with[documents.OwnershipName], plain = o, plain && o == documents.ObjectWriter // which version 1df4e69 took again and again
+		docs[documents.OwnershipName], plain = o, plain && o == documents.ObjectWriter // which version 1df4e69 took again and again
 	}
 	lock := strings.EqualFold(c.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true")
 	cmd := &metapb.CreateBucket{Owner: c.Account.CanonicalID, Region: region, ObjectLock: lock}
 	if b.Location == irelandAlias && c.s.objects.HasLevel(object.LevelLimits) {
 		cmd.Location = b.Location
 	}
-	_, err = c.s.objects.CreateBucket(c.HTTP.Context(), c.ask(), cmd, with)
+	_, err = c.s.objects.CreateBucket(c.HTTP.Context(), c.ask(), cmd, docs)
 	if errs.Is(err, errs.BucketOwned) && c.s.region == "us-east-1" && plain && !lock {
 		err = nil // as AWS does there; but nothing that the bucket would not get is passed over in silence
 	}
@@ -114,8 +114,8 @@ func (s *Server) regionFor(location string) (string, error) {
 	return region, nil
 }
 
-// newBucket reads the body of CreateBucket, which may be missing altogether.
-func (c *call) newBucket() (s3.NewBucket, error) {
+// readCreateBucketBody reads the body of CreateBucket, which may be missing altogether.
+func (c *call) readCreateBucketBody() (s3.NewBucket, error) {
 	if !c.hasBody() {
 		return s3.NewBucket{}, nil
 	}
@@ -136,23 +136,23 @@ func (c *call) headBucket() error {
 	if err != nil {
 		return err
 	}
-	c.regionHeader(row)
+	c.setRegionHeader(row)
 	c.Set("x-amz-access-point-alias", "false")
 	c.Header()["Content-Type"] = s3port.XML
 	c.SendEmpty(http.StatusOK)
 	return nil
 }
 
-// regionHeader names the bucket's region, from which clients learn what to sign for.
-func (c *call) regionHeader(b *metapb.BucketRow) { c.Set("x-amz-bucket-region", c.s.regionOf(b)) }
+// setRegionHeader names the bucket's region, from which clients learn what to sign for.
+func (c *call) setRegionHeader(b *metapb.BucketRow) { c.Set("x-amz-bucket-region", c.s.regionOf(b)) }
 
 func (c *call) deleteBucket() error {
 	permit, err := c.allow()
 	if err != nil {
 		return err
 	}
-	if c.s.bound != "" && string(c.bucket) == c.s.bound { // also one that was there before it was bound, which its row does not know
-		return s3.Errorf(s3.CodeInvalidRequest, "The bucket %s is used by the REST API (rest-bucket) and cannot be deleted.", c.s.bound)
+	if c.s.restBucket != "" && string(c.bucket) == c.s.restBucket { // also one that was there before it was bound, which its row does not know
+		return s3.Errorf(s3.CodeInvalidRequest, "The bucket %s is used by the REST API (rest-bucket) and cannot be deleted.", c.s.restBucket)
 	}
 	if err := c.s.objects.DeleteBucket(c.HTTP.Context(), permit); err != nil {
 		if errs.Is(err, errs.BucketNotEmpty) { // listings of objects may show none

@@ -24,18 +24,18 @@ type call struct {
 	version string // versionId, as sent
 	region  string // of the bucket, once it was read
 
-	constraint          string   // where a new bucket is to be, as sent
-	sentTags            []s3.Tag // that came in the body
-	tagsRead, tagsAsked bool     // asked: by a condition, before they were read
-	sentLock            *s3.ObjectLock
-	lockAsked           bool
-	customerMD5         string // of the key that the client brought
+	locationConstraint   string   // where a new bucket is to be, as sent
+	sentTags             []s3.Tag // that came in the body
+	tagsRead, tagsNeeded bool     // asked: by a condition, before they were read
+	sentLock             *s3.ObjectLock
+	lockNeeded           bool
+	customerMD5          string // of the key that the client brought
 
 	// For access logs.
-	website    bool
-	sized      bool // objectSize is known
-	objectSize uint64
-	deleted    []s3.DeleteResult // of a bulk delete
+	website         bool
+	objectSizeKnown bool // objectSize is known
+	objectSize      uint64
+	deleted         []s3.DeleteResult // of a bulk delete
 
 	corsDecided bool
 }

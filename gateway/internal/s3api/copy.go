@@ -28,11 +28,11 @@ func (c *call) copySource() (objects.CopySource, error) {
 	}
 	c.SourceTerms.Pays = c.Get("X-Amz-Request-Payer") == "requester"
 	ask := objects.Ask{
-		Who: c.Account, Action: iam.GetObject, Bucket: src.Bucket, Key: src.Key, Version: src.VersionID, Expect: c.expect(expectedSourceOwner), Facts: c.fact,
+		Who: c.Account, Action: iam.GetObject, Bucket: src.Bucket, Key: src.Key, Version: src.VersionID, Expect: c.ownerCheck(expectedSourceOwner), Facts: c.conditionValues,
 		Accounts: c.s.directory, Terms: &c.SourceTerms,
 	}
 	if src.Plus != "" {
-		ask.Key, err = c.firstOf(ask, []object.Key{src.Key, src.Plus}, src.VersionID)
+		ask.Key, err = c.firstExistingKey(ask, []object.Key{src.Key, src.Plus}, src.VersionID)
 	}
 	var permit objects.Permit
 	if err == nil {
@@ -44,16 +44,16 @@ func (c *call) copySource() (objects.CopySource, error) {
 	if errs.Is(err, errs.NoSuchBucket) {
 		err = s3.NewError(s3.CodeNoSuchBucket, "").With("BucketName", string(src.Bucket))
 	}
-	customer, keyErr := c.sourceKey()
+	customer, keyErr := c.sourceCustomerKey()
 	if err == nil {
 		err = keyErr
 	}
 	return objects.CopySource{Permit: permit, Version: src.VersionID, Conditions: objects.ConditionsOf(&conditions), Customer: customer}, err
 }
 
-// firstOf is the first of the keys that has an object, or the first if none has: a header may be
-// read in several ways.
-func (c *call) firstOf(ask objects.Ask, keys []object.Key, version string) (object.Key, error) {
+// firstExistingKey is the first of the keys that has an object, or the first if none has: a header
+// may be read in several ways.
+func (c *call) firstExistingKey(ask objects.Ask, keys []object.Key, version string) (object.Key, error) {
 	if len(keys) == 1 {
 		return keys[0], nil
 	}
@@ -94,7 +94,7 @@ func (c *call) copyError(err error, src objects.CopySource) error {
 
 func (c *call) copyObject() error {
 	req := objects.CopyRequest{}
-	if err := c.copyHeaders(&req); err != nil {
+	if err := c.parseCopyHeaders(&req); err != nil {
 		return err
 	}
 	var err error
@@ -115,7 +115,7 @@ func (c *call) copyObject() error {
 	if req.Source, err = c.copySource(); err != nil {
 		return err
 	}
-	if c.unchanged(&req) {
+	if c.isNoOpCopy(&req) {
 		if changes, err := c.s.objects.ChangesEncryption(c.HTTP.Context(), &req); err != nil {
 			return c.copyError(err, req.Source)
 		} else if !changes {
@@ -127,27 +127,28 @@ func (c *call) copyObject() error {
 	if err != nil {
 		return c.copyError(err, req.Source)
 	}
-	c.wroteUntagged(&req.Permit, res)
+	c.setHeadersWithStoredTags(&req.Permit, res)
 	if res.NullVersion { // unlike other writes, a copy names the version null
-		c.changed(res)
+		c.setChangedVersionHeader(res)
 	}
-	c.sealed(res.Seal)
-	c.copied(&req.Source, res.SourceVersion, res.SourceNull)
+	c.setEncryptionHeaders(res.Seal)
+	c.setSourceVersionHeader(&req.Source, res.SourceVersion, res.SourceNull)
 	c.SendXML(func(dst []byte) []byte {
 		return s3.AppendCopyObject(dst, digest.ETagOf(res.Etag, res.EtagParts), res.ModifiedMs, objects.DigestChecksum(res.Checksum))
 	})
 	return nil
 }
 
-// copied tells which version was copied, if the source's bucket has versions.
-func (c *call) copied(src *objects.CopySource, version []byte, null bool) {
+// setSourceVersionHeader tells which version was copied, if the source's bucket has versions.
+func (c *call) setSourceVersionHeader(src *objects.CopySource, version []byte, null bool) {
 	if len(version) > 0 && src.Bucket().GetVersioning() != metapb.Versioning_UNVERSIONED {
 		c.Set("x-amz-copy-source-version-id", object.VersionText(version, null))
 	}
 }
 
-// copyHeaders reads directives, metadata, checksum algorithm and the conditions on the destination.
-func (c *call) copyHeaders(req *objects.CopyRequest) error {
+// parseCopyHeaders reads directives, metadata, checksum algorithm and the conditions on the
+// destination.
+func (c *call) parseCopyHeaders(req *objects.CopyRequest) error {
 	if c.Get("X-Amz-Copy-Source-Range") != "" { // only parts are copied from ranges
 		return s3.NotImplementedHeader("x-amz-copy-source-range")
 	}
@@ -165,7 +166,7 @@ func (c *call) copyHeaders(req *objects.CopyRequest) error {
 		return err
 	}
 	req.ReplaceAttributes, req.ReplaceTags, req.Checksum = d.ReplaceMetadata, d.ReplaceTags, sums.Algorithm
-	attributes, tags, err := c.describe()
+	attributes, tags, err := c.parseMetadataAndTags()
 	if err != nil {
 		return err
 	}
@@ -179,10 +180,10 @@ func (c *call) copyHeaders(req *objects.CopyRequest) error {
 	return nil
 }
 
-// unchanged says that the copy would put an object in its own place as it is, encryption aside.
+// isNoOpCopy says that the copy would put an object in its own place as it is, encryption aside.
 // Naming a storage class makes it legal, though it be the one the object has, as with S3. An alias
 // is another bucket, although its row has the name of the one that it shows.
-func (c *call) unchanged(req *objects.CopyRequest) bool {
+func (c *call) isNoOpCopy(req *objects.CopyRequest) bool {
 	return req.Source.Bucket().GetName() == string(c.bucket) && req.Source.Bucket().GetAlias() == "" && req.Source.Key() == c.key &&
 		(req.Source.Version == "" || req.Source.Bucket().GetVersioning() == metapb.Versioning_UNVERSIONED) &&
 		!req.ReplaceAttributes && !req.ReplaceTags && req.Checksum == 0 && c.Get("X-Amz-Storage-Class") == "" && req.Redirect == ""
@@ -218,8 +219,8 @@ func (c *call) uploadPartCopy() error {
 	if err != nil {
 		return c.copyError(err, src)
 	}
-	c.copied(&src, res.Source.GetVersion(), res.Source.GetNullVersion())
-	c.sealed(res.Upload.Seal)
+	c.setSourceVersionHeader(&src, res.Source.GetVersion(), res.Source.GetNullVersion())
+	c.setEncryptionHeaders(res.Upload.Seal)
 	c.SendXML(func(dst []byte) []byte {
 		return s3.AppendCopyPart(dst, digest.ETagOf(res.ETag[:], 0), res.ModifiedMs, partChecksum(res.Checksums, res.Upload))
 	})

@@ -14,9 +14,9 @@ import (
 	"minikv/internal/object"
 )
 
-// share lets the page that the request comes from read the answer, errors too, if the bucket's
-// rules do. A request without Origin costs nothing.
-func (c *call) share() {
+// applyBucketCORS lets the page that the request comes from read the answer, errors too, if the
+// bucket's rules do. A request without Origin costs nothing.
+func (c *call) applyBucketCORS() {
 	if len(c.HTTP.Header[s3port.HeaderOrigin]) == 0 || c.corsDecided {
 		return
 	}
@@ -25,7 +25,7 @@ func (c *call) share() {
 		return
 	}
 	if c.Auth == nil { // refused before the bucket was looked for in the host
-		_ = c.locate(c.HTTP.Method) // the request has its error already
+		_ = c.locateBucket(c.HTTP.Method) // the request has its error already
 	}
 	rules, err := c.corsRules()
 	if err != nil { // unknown rules allow nothing
@@ -83,7 +83,7 @@ func (c *preflightCall) Handle() error {
 	}
 	method = cmp.Or(method, http.MethodOptions) // which no rule allows
 	c.query, _ = s3.ParseQuery(c.target.RawQuery)
-	_ = c.locate(method) // what it refuses, it refuses to the request itself, too
+	_ = c.locateBucket(method) // what it refuses, it refuses to the request itself, too
 	rules, err := c.corsRules()
 	refusal := "" // the usual message
 	switch {

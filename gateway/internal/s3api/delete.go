@@ -102,7 +102,7 @@ func (c *call) deleteObjects() error {
 		c.Trail.Done(trail.Key{Name: object.Key(results[i].Key), Version: results[i].VersionID, Code: codeOf(results[i].Err)})
 	}
 	c.deleted = results
-	c.logDeleted(results)
+	c.logDeleteResults(results)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendDeleteResults(dst, results, req.Quiet) })
 	return nil
 }
@@ -118,9 +118,9 @@ func codeOf(e *s3.Error) string {
 // journals.
 const deletedLineMax = 16 << 10
 
-// logDeleted leaves a trace of what was deleted and what was not, and by which rule, which the line
-// of the request itself has no room for.
-func (c *call) logDeleted(results []s3.DeleteResult) {
+// logDeleteResults leaves a trace of what was deleted and what was not, and by which rule, which
+// the line of the request itself has no room for.
+func (c *call) logDeleteResults(results []s3.DeleteResult) {
 	if !c.s.log.Core().Enabled(zap.InfoLevel) {
 		return
 	}
@@ -161,7 +161,7 @@ func (c *call) deleteItems(permit objects.Permit, items []s3.DeleteItem) ([]s3.D
 		o := &items[i]
 		results[i] = s3.DeleteResult{Key: o.Key, VersionID: o.VersionID}
 		if _, err := s3.CheckKey(o.Key); err != nil {
-			results[i].Err = c.failure(err)
+			results[i].Err = c.s3Error(err)
 			continue
 		}
 		keys, at = append(keys, deleteKey(o.Key, o.VersionID, &o.Conditions)), append(at, i)

@@ -10,8 +10,8 @@ import (
 	"minikv/gateway/s3"
 )
 
-// document reads, writes or deletes the document that the operation names.
-func (c *call) document() error {
+// serveDocument reads, writes or deletes the document that the operation names.
+func (c *call) serveDocument() error {
 	t := documents.TypeOf(c.op.Query)
 	if t == nil {
 		return s3.Errorf(s3.CodeNotImplemented, "%s is not implemented.", c.op.Name)
@@ -38,7 +38,7 @@ func (c *call) document() error {
 }
 
 func (c *call) getDocument(t *documents.Type) error {
-	set, err := c.shownDocuments()
+	set, err := c.readDocuments()
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (c *call) getDocument(t *documents.Type) error {
 		c.SendXML(documents.Encryption{}.AppendXML)
 		return nil
 	case t.Missing == "":
-		return c.noneAnswer()
+		return c.sendUnsetConfiguration()
 	}
 	return s3.NewError(t.Missing, "").With("BucketName", string(c.bucket))
 }
@@ -76,7 +76,7 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 		return err
 	}
 	if to, ok := d.(documents.Logging); ok {
-		if err := c.mayLogTo(to, permit.Bucket()); err != nil {
+		if err := c.checkLoggingTarget(to, permit.Bucket()); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 
 // getPolicyStatus tells whether the bucket's policy or ACL opens it to everybody.
 func (c *call) getPolicyStatus() error {
-	set, err := c.shownDocuments()
+	set, err := c.readDocuments()
 	if err != nil {
 		return err
 	}

@@ -7,14 +7,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// secure says whether a customer's key may be sent with the request.
-func (c *call) secure() bool {
+// acceptsCustomerKey says whether a customer's key may be sent with the request.
+func (c *call) acceptsCustomerKey() bool {
 	return c.s.customerKeysPlain || c.Secure()
 }
 
 // encryption is how the object that the request makes is to be sealed.
 func (c *call) encryption() (objects.Encryption, error) {
-	e, err := s3.ParseEncryption(c.Headers, c.secure)
+	e, err := s3.ParseEncryption(c.Headers, c.acceptsCustomerKey)
 	switch {
 	case err != nil:
 	case e.Customer != nil:
@@ -30,7 +30,7 @@ func (c *call) encryption() (objects.Encryption, error) {
 
 // customerKey is the key that came with the request; nil: none did.
 func (c *call) customerKey() ([]byte, error) {
-	k, err := s3.ParseCustomerKey(c.Headers, "", c.secure)
+	k, err := s3.ParseCustomerKey(c.Headers, "", c.acceptsCustomerKey)
 	if k == nil || err != nil {
 		return nil, err
 	}
@@ -38,17 +38,17 @@ func (c *call) customerKey() ([]byte, error) {
 	return k.Key, nil
 }
 
-// sourceKey is that of a copy's source.
-func (c *call) sourceKey() ([]byte, error) {
-	k, err := s3.ParseCustomerKey(c.Headers, s3.OfSource, c.secure)
+// sourceCustomerKey is that of a copy's source.
+func (c *call) sourceCustomerKey() ([]byte, error) {
+	k, err := s3.ParseCustomerKey(c.Headers, s3.OfSource, c.acceptsCustomerKey)
 	if k == nil || err != nil {
 		return nil, err
 	}
 	return k.Key, nil
 }
 
-// sealed tells how an object is sealed.
-func (c *call) sealed(s *metapb.Seal) {
+// setEncryptionHeaders tells how an object is sealed.
+func (c *call) setEncryptionHeaders(s *metapb.Seal) {
 	switch s.GetKind() {
 	case object.SealedByStore:
 		c.Set(s3.HeaderEncryption, s3.AES256)

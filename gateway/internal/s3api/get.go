@@ -15,24 +15,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// read is a GetObject or HeadObject: what is asked for, then what was decided.
-type read struct {
-	c          *call
-	conditions s3.ReadConditions
-	overrides  s3.Overrides
-	part       uint32
-	checksum   bool
-	rangeText  string
-	customer   []byte // key
+// objectRead is a GetObject or HeadObject: what is asked for, then what was decided.
+type objectRead struct {
+	c           *call
+	conditions  s3.ReadConditions
+	overrides   s3.Overrides
+	part        uint32
+	checksum    bool
+	rangeText   string
+	customerKey []byte // key
 
-	off, n  uint64
-	status  int
-	partial string // Content-Range
-	etag    digest.ETag
+	off, n       uint64
+	status       int
+	contentRange string // Content-Range
+	etag         digest.ETag
 }
 
-func (c *call) parseRead() (*read, error) {
-	r := &read{c: c, rangeText: c.Get("Range")}
+func (c *call) parseRead() (*objectRead, error) {
+	r := &objectRead{c: c, rangeText: c.Get("Range")}
 	var err error
 	if r.conditions, err = s3.ParseReadConditions(c.Headers); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (c *call) parseRead() (*read, error) {
 	if r.overrides, err = s3.ParseOverrides(c.query, c.Account != iam.Anonymous); err != nil {
 		return nil, err
 	}
-	if r.customer, err = c.customerKey(); err != nil {
+	if r.customerKey, err = c.customerKey(); err != nil {
 		return nil, err
 	}
 	if r.part, err = s3.ParsePartNumber(c.query); err != nil {
@@ -55,8 +55,8 @@ func (c *call) parseRead() (*read, error) {
 	return r, nil
 }
 
-func (r *read) request(body bool) objects.GetRequest {
-	req := objects.GetRequest{Version: r.c.version, PartNumber: r.part, WantBody: body, Customer: r.customer}
+func (r *objectRead) request(body bool) objects.GetRequest {
+	req := objects.GetRequest{Version: r.c.version, PartNumber: r.part, WantBody: body, Customer: r.customerKey}
 	if body {
 		req.ReadOptions = payload.ReadOptions{Account: r.c.Account.ID(), Interrupt: r.c.InterruptResponse, Unsent: r.c.Unsent}
 	}
@@ -71,26 +71,27 @@ func (r *read) request(body bool) objects.GetRequest {
 	return req
 }
 
-// choose looks at the version that was found: presence, conditions, range, in this order.
-func (r *read) choose(obj *objects.Object) (off, n uint64, err error) {
+// checkAndSelectRange looks at the version that was found: presence, conditions, range, in this
+// order.
+func (r *objectRead) checkAndSelectRange(obj *objects.Object) (off, n uint64, err error) {
 	c := r.c
-	if err := c.present(obj.Row); err != nil {
+	if err := c.requireObject(obj.Row); err != nil {
 		return 0, 0, err
 	}
-	if err := obj.Unlock(r.customer); err != nil {
+	if err := obj.Unlock(r.customerKey); err != nil {
 		return 0, 0, err
 	}
 	r.etag = objects.RowETag(obj.Row)
 	if err := r.conditions.Check(r.etag, obj.Row.ModifiedMs); err != nil {
 		return 0, 0, r.withValidators(err, obj.Row)
 	}
-	err = r.span(obj)
+	err = r.selectRange(obj)
 	return r.off, r.n, err
 }
 
-// span finds which bytes are meant.
-func (r *read) span(obj *objects.Object) error {
-	r.off, r.n, r.status, r.partial = 0, obj.Size, http.StatusOK, ""
+// selectRange finds which bytes are meant.
+func (r *objectRead) selectRange(obj *objects.Object) error {
+	r.off, r.n, r.status, r.contentRange = 0, obj.Size, http.StatusOK, ""
 	if r.part > 0 {
 		off, n, err := obj.PartRange(r.part)
 		if err != nil {
@@ -98,7 +99,7 @@ func (r *read) span(obj *objects.Object) error {
 		}
 		r.off, r.n = off, n
 		if n > 0 {
-			r.status, r.partial = http.StatusPartialContent, s3.Range{Offset: off, Length: n}.ContentRange(obj.Size)
+			r.status, r.contentRange = http.StatusPartialContent, s3.Range{Offset: off, Length: n}.ContentRange(obj.Size)
 		}
 		return nil
 	}
@@ -110,12 +111,12 @@ func (r *read) span(obj *objects.Object) error {
 		return err
 	}
 	r.off, r.n = span.Offset, span.Length
-	r.status, r.partial = http.StatusPartialContent, span.ContentRange(obj.Size)
+	r.status, r.contentRange = http.StatusPartialContent, span.ContentRange(obj.Size)
 	return nil
 }
 
 // ifRange says whether the Range header counts. Source: RFC 9110, section 13.1.5.
-func (r *read) ifRange(row *metapb.ObjectRow) bool {
+func (r *objectRead) ifRange(row *metapb.ObjectRow) bool {
 	v := r.c.Get("If-Range")
 	if v == "" {
 		return true
@@ -128,7 +129,7 @@ func (r *read) ifRange(row *metapb.ObjectRow) bool {
 }
 
 // withValidators adds to a 304 what the client needs to keep its copy.
-func (r *read) withValidators(err error, row *metapb.ObjectRow) error {
+func (r *objectRead) withValidators(err error, row *metapb.ObjectRow) error {
 	e := s3.ErrorOf(err)
 	if e.Status != http.StatusNotModified {
 		return err
@@ -148,12 +149,12 @@ func (c *call) getObject() error {
 	if err != nil {
 		return err
 	}
-	obj, body, err := c.s.objects.Open(c.HTTP.Context(), c.ask(), r.request(true), r.choose)
+	obj, body, err := c.s.objects.Open(c.HTTP.Context(), c.ask(), r.request(true), r.checkAndSelectRange)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	r.headers(obj)
+	r.setHeaders(obj)
 	c.WriteHeader(r.status)
 	if _, err := body.WriteTo(c); err != nil {
 		return err // the header is out: fail breaks the connection (F5)
@@ -170,31 +171,31 @@ func (c *call) headObject() error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := r.choose(obj); err != nil {
+	if _, _, err := r.checkAndSelectRange(obj); err != nil {
 		return err
 	}
-	r.headers(obj)
+	r.setHeaders(obj)
 	c.WriteHeader(r.status)
 	return nil
 }
 
-// headers writes what describes the object and the bytes that follow.
-func (r *read) headers(obj *objects.Object) {
+// setHeaders writes what describes the object and the bytes that follow.
+func (r *objectRead) setHeaders(obj *objects.Object) {
 	c, h, row := r.c, r.c.Header(), obj.Row
-	c.objectSize, c.sized = obj.Size, true
+	c.objectSize, c.objectSizeKnown = obj.Size, true
 	m := obj.Metadata()
 	m.SetHeader(h)
 	r.overrides.Apply(h)
 	c.Set("ETag", r.etag.Quoted())
 	c.Set("Last-Modified", s3.FormatHTTPTime(row.ModifiedMs))
-	c.versionOf(obj.Bucket.Versioning, row.Version, row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, row.Version, row.NullVersion)
 	if c.version == "" {
-		c.expires(obj.Expires(c.HTTP.Context(), c.key))
+		c.setExpirationHeader(obj.Expires(c.HTTP.Context(), c.key))
 	}
 	h["Accept-Ranges"] = acceptRanges
 	c.SetUint("Content-Length", r.n)
-	if r.partial != "" {
-		c.Set("Content-Range", r.partial)
+	if r.contentRange != "" {
+		c.Set("Content-Range", r.contentRange)
 	}
 	if n := len(row.Tags); n > 0 && c.mayRead(obj, iam.GetObjectTagging) {
 		c.Set("x-amz-tagging-count", strconv.Itoa(n))
@@ -202,15 +203,15 @@ func (r *read) headers(obj *objects.Object) {
 	if status := c.Port.Replication.Header(c.HTTP.Context(), obj.Bucket, string(c.key), row); status != "" {
 		c.Set("x-amz-replication-status", status)
 	}
-	c.sealed(row.Seal)
+	c.setEncryptionHeaders(row.Seal)
 	if row.Lock != nil {
-		c.lockHeaders(obj)
+		c.setLockHeaders(obj)
 	}
 	if r.part > 0 && row.Parts > 0 {
 		c.SetUint("x-amz-mp-parts-count", uint64(row.Parts))
 	}
 	if r.checksum {
-		r.checksumHeaders(obj)
+		r.setChecksumHeaders(obj)
 	}
 }
 
@@ -224,9 +225,9 @@ func (c *call) mayRead(obj *objects.Object, action iam.Action) bool {
 
 var acceptRanges = []string{"bytes"}
 
-// checksumHeaders sends a checksum with the whole object, and with a part of an object whose
+// setChecksumHeaders sends a checksum with the whole object, and with a part of an object whose
 // checksum is COMPOSITE. The checksum of another part would be taken for that of the FULL_OBJECT.
-func (r *read) checksumHeaders(obj *objects.Object) {
+func (r *objectRead) setChecksumHeaders(obj *objects.Object) {
 	whole := objects.DigestChecksum(obj.Row.Checksum)
 	switch {
 	case whole.IsZero():
@@ -274,7 +275,7 @@ func (c *call) getObjectAttributes() error {
 		}
 	}
 	c.Set("Last-Modified", s3.FormatHTTPTime(obj.Row.ModifiedMs))
-	c.versionOf(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendAttributes(dst, &a) })
 	return nil
 }

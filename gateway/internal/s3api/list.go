@@ -17,7 +17,7 @@ func (c *call) listCurrent(v2 bool) error {
 		return err
 	}
 	if v2 && c.query.Get("metadata") == "true" && p.MaxKeys > 0 {
-		return c.listDescribed(&p)
+		return c.listWithMetadata(&p)
 	}
 	return c.list(&p, s3.AppendList)
 }
@@ -30,7 +30,7 @@ func (c *call) list(p *s3.ListParams, render func(dst []byte, r *s3.ListResult) 
 		if err != nil {
 			return err
 		}
-		c.regionHeader(row)
+		c.setRegionHeader(row)
 		c.SendXML(func(dst []byte) []byte { return render(dst, &res) })
 		return nil
 	}
@@ -40,7 +40,7 @@ func (c *call) list(p *s3.ListParams, render func(dst []byte, r *s3.ListResult) 
 	if err != nil {
 		return err
 	}
-	c.regionHeader(page.Bucket)
+	c.setRegionHeader(page.Bucket)
 	c.s.fillList(&res, page)
 	c.SendXML(func(dst []byte) []byte { return render(dst, &res) })
 	return nil

@@ -55,21 +55,21 @@ func (c *call) routeListener(op *s3.Operation, err error) (*s3.Operation, error)
 
 // eventPatterns returns the events that the request asks for.
 func (c *call) eventPatterns() (patterns []string, err error) {
-	silent := ""
+	unsupported := ""
 	for _, p := range c.query {
 		switch {
 		case p.Name != "events":
 		case event.Known(p.Value):
 			patterns = append(patterns, p.Value)
 		case event.Absent(p.Value):
-			silent = p.Value
+			unsupported = p.Value
 		default:
 			return nil, s3.InvalidArgument("events", p.Value, "The event is unknown. Use a name such as s3:ObjectCreated:* or s3:ObjectRemoved:*.")
 		}
 	}
 	switch {
 	case len(patterns) == 0:
-		return nil, s3.Errorf(s3.CodeNotImplemented, "The event %.80s is not implemented. Only changes of objects make events.", silent)
+		return nil, s3.Errorf(s3.CodeNotImplemented, "The event %.80s is not implemented. Only changes of objects make events.", unsupported)
 	case len(patterns) > listenEventsMax:
 		return nil, s3.Errorf(s3.CodeInvalidArgument, "The request names %d events; at most %d are allowed.", len(patterns), listenEventsMax)
 	}

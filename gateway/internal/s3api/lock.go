@@ -26,7 +26,7 @@ func lockOf(l *metapb.Lock) s3.ObjectLock {
 }
 
 func (c *call) getBucketLock() error {
-	row, err := c.shownRow()
+	row, err := c.readConfigRow()
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (c *call) getLegalHold() error {
 func (c *call) getLock(set func(s3.ObjectLock) bool, write func([]byte, s3.ObjectLock) []byte) error {
 	obj, err := c.stat()
 	if err != nil {
-		return c.first(err)
+		return c.authorizeBeforeError(err)
 	}
 	l := lockOf(obj.Row.Lock)
 	switch {
@@ -77,7 +77,7 @@ func (c *call) getLock(set func(s3.ObjectLock) bool, write func([]byte, s3.Objec
 	case !set(l):
 		return s3.NewError(s3.CodeNoSuchObjectLockConfiguration, "")
 	}
-	c.versionOf(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
 	c.SendXML(func(dst []byte) []byte { return write(dst, l) })
 	return nil
 }
@@ -99,7 +99,7 @@ func (c *call) putLock(parse func([]byte) (s3.ObjectLock, error)) error {
 		return err
 	}
 	c.sentLock = &l
-	if c.lockAsked { // by a condition, before the body was read
+	if c.lockNeeded { // by a condition, before the body was read
 		if permit, err = c.allow(); err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (c *call) putLock(parse func([]byte) (s3.ObjectLock, error)) error {
 	if err != nil {
 		return err
 	}
-	c.changed(res)
+	c.setChangedVersionHeader(res)
 	c.SendEmpty(http.StatusOK)
 	return nil
 }
@@ -121,8 +121,8 @@ func (c *call) retainUntil() (name, value string) {
 	return "x-amz-object-lock-retain-until-date", c.Get("X-Amz-Object-Lock-Retain-Until-Date")
 }
 
-// lockHeaders tells of the lock of an object those who may read it.
-func (c *call) lockHeaders(obj *objects.Object) {
+// setLockHeaders tells of the lock of an object those who may read it.
+func (c *call) setLockHeaders(obj *objects.Object) {
 	l := lockOf(obj.Row.Lock)
 	if l.Mode != 0 && c.mayRead(obj, iam.GetObjectRetention) {
 		c.Set("x-amz-object-lock-mode", s3.LockModeName(l.Mode))
@@ -133,8 +133,8 @@ func (c *call) lockHeaders(obj *objects.Object) {
 	}
 }
 
-// lockFact gives what the request has for a condition key s3:object-lock-NAME.
-func (c *call) lockFact(name string) []string {
+// lockConditionValues gives what the request has for a condition key s3:object-lock-NAME.
+func (c *call) lockConditionValues(name string) []string {
 	var l s3.ObjectLock
 	switch {
 	case c.continuesUpload():
@@ -142,7 +142,7 @@ func (c *call) lockFact(name string) []string {
 	case c.op.Name != "PutObjectRetention" && c.op.Name != "PutObjectLegalHold":
 		l, _ = s3.ParseLockHeaders(c.Headers) // what is wrong is refused elsewhere
 	case c.sentLock == nil:
-		c.lockAsked = true
+		c.lockNeeded = true
 		return policy.Settled
 	default:
 		l = *c.sentLock

@@ -29,8 +29,8 @@ func (c *call) createUpload() error {
 	if err != nil {
 		return err
 	}
-	c.aborts(o.permit.Bucket(), upload)
-	c.sealed(upload.Seal)
+	c.setAbortHeaders(o.permit.Bucket(), upload)
+	c.setEncryptionHeaders(upload.Seal)
 	if sums.Algorithm != digest.None {
 		c.Set(s3.HeaderChecksumAlgorithm, sums.Algorithm.String())
 		c.Set(s3.HeaderChecksumType, digest.Type(upload.ChecksumType).String())
@@ -51,7 +51,7 @@ func (c *call) partTarget() (number uint32, id objects.UploadID, err error) {
 	}
 	id, err = parseUploadID(c.query.Get("uploadId"))
 	if err != nil {
-		err = c.first(err)
+		err = c.authorizeBeforeError(err)
 	}
 	return number, id, err
 }
@@ -79,7 +79,7 @@ func (c *call) uploadPart() error {
 	if err != nil {
 		return err
 	}
-	c.sealed(res.Upload.Seal)
+	c.setEncryptionHeaders(res.Upload.Seal)
 	c.Set("ETag", digest.ETagOf(res.ETag[:], 0).Quoted())
 	sum := partChecksum(res.Checksums, res.Upload)
 	if body.Sums.Algorithm != digest.None {
@@ -105,7 +105,7 @@ func (c *call) completeUpload() error {
 	}
 	id, err := parseUploadID(c.query.Get("uploadId"))
 	if err != nil {
-		return c.first(err)
+		return c.authorizeBeforeError(err)
 	}
 	permit, err := c.allow()
 	if err != nil {
@@ -132,8 +132,8 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return c.completeError(err, parts)
 	}
-	c.wroteUntagged(&permit, res)
-	c.sealed(res.Seal)
+	c.setHeadersWithStoredTags(&permit, res)
+	c.setEncryptionHeaders(res.Seal)
 	c.SendXML(func(dst []byte) []byte {
 		return s3.AppendComplete(dst, c.location(), string(c.bucket), string(c.key), digest.ETagOf(res.Etag, res.EtagParts), objects.DigestChecksum(res.Checksum))
 	})
@@ -164,7 +164,7 @@ func (c *call) location() string {
 func (c *call) abortUpload() error {
 	id, err := parseUploadID(c.query.Get("uploadId"))
 	if err != nil {
-		return c.first(err)
+		return c.authorizeBeforeError(err)
 	}
 	permit, err := c.s.objects.AllowAbort(c.HTTP.Context(), c.ask(), id)
 	if err != nil {
@@ -184,7 +184,7 @@ func (c *call) listParts() error {
 	}
 	id, err := parseUploadID(p.UploadID)
 	if err != nil {
-		return c.first(err)
+		return c.authorizeBeforeError(err)
 	}
 	ans, err := c.s.objects.ListParts(c.HTTP.Context(), c.ask(), &metapb.ListPartsQuery{
 		UploadId: id[:], After: p.Marker, Limit: uint32(max(p.MaxParts, 1)),
@@ -203,7 +203,7 @@ func (c *call) listParts() error {
 		res.Parts = append(res.Parts, s3.Part{Number: row.Number, ModifiedMS: row.ModifiedMs, ETag: digest.ETagOf(row.Etag, 0), Size: row.Size,
 			Checksum: partChecksum(row.Checksums, ans.Upload)})
 	}
-	c.aborts(ans.Bucket, ans.Upload)
+	c.setAbortHeaders(ans.Bucket, ans.Upload)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendParts(dst, &res) })
 	return nil
 }

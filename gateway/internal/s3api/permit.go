@@ -15,7 +15,7 @@ import (
 // table of operations.
 func (c *call) ask() objects.Ask {
 	c.Terms.Pays = c.Get("X-Amz-Request-Payer") == "requester"
-	ask := objects.Ask{Terms: &c.Terms, Who: c.Account, Action: c.op.Action, Bucket: c.bucket, Key: c.key, Version: c.version, Expect: c.expect(expectedOwner), Facts: c.fact, Accounts: c.s.directory}
+	ask := objects.Ask{Terms: &c.Terms, Who: c.Account, Action: c.op.Action, Bucket: c.bucket, Key: c.key, Version: c.version, Expect: c.ownerCheck(expectedOwner), Facts: c.conditionValues, Accounts: c.s.directory}
 	if c.op.Level != s3.LevelObject || c.op.Action == iam.PutObject { // these ignore versionId
 		ask.Version = ""
 	}
@@ -43,8 +43,9 @@ func (c *call) bucketRow() (*metapb.BucketRow, error) {
 	return row, err
 }
 
-// first gives err to who may do what the request is: others are told only that they may not.
-func (c *call) first(err error) error {
+// authorizeBeforeError gives err to who may do what the request is: others are told only that they
+// may not.
+func (c *call) authorizeBeforeError(err error) error {
 	if _, denied := c.bucketRow(); denied != nil {
 		return denied
 	}
@@ -57,11 +58,11 @@ func (c *call) stat() (*objects.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return obj, c.present(obj.Row)
+	return obj, c.requireObject(obj.Row)
 }
 
-// exists gives errs.NoSuchBucket if there is no such bucket, whoever owns it.
-func (s *Server) exists(c *call, name object.Bucket) error {
+// requireBucket gives errs.NoSuchBucket if there is no such bucket, whoever owns it.
+func (s *Server) requireBucket(c *call, name object.Bucket) error {
 	_, err := s.objects.Bucket(c.HTTP.Context(), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: name})
 	return err
 }
@@ -72,8 +73,8 @@ const (
 	expectedSourceOwner = "X-Amz-Source-Expected-Bucket-Owner"
 )
 
-// expect is the check that such a header asks for; nil: there is none.
-func (c *call) expect(header string) func(owner string) error {
+// ownerCheck is the check that such a header asks for; nil: there is none.
+func (c *call) ownerCheck(header string) func(owner string) error {
 	want := c.Headers[header]
 	if len(want) == 0 {
 		return nil

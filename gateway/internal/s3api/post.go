@@ -65,17 +65,17 @@ func (c *call) postObject() error {
 	}
 	sums, err := c.Checksums(c.op)
 	if err == nil {
-		err = c.store(&s3port.Body{Reader: file, Size: -1, SizeMax: c.HTTP.ContentLength, Sums: sums})
+		err = c.storeObject(&s3port.Body{Reader: file, Size: -1, SizeMax: c.HTTP.ContentLength, Sums: sums})
 	}
 	if err != nil {
 		return err
 	}
-	c.posted()
+	c.sendPostResponse()
 	return nil
 }
 
-// posted answers as the form wants it.
-func (c *call) posted() {
+// sendPostResponse answers as the form wants it.
+func (c *call) sendPostResponse() {
 	//lint:ignore SA1008 Set writes names as AWS does
 	etag := c.Header()["ETag"][0]
 	if to := c.form.Redirect(string(c.bucket), etag); to != "" {

@@ -15,7 +15,7 @@ import (
 func (c *call) putObject() error {
 	body, err := c.OpenBody(c.op, object.PartBytesMax)
 	if err == nil {
-		err = c.store(body)
+		err = c.storeObject(body)
 	}
 	if err != nil {
 		return err
@@ -24,8 +24,9 @@ func (c *call) putObject() error {
 	return nil
 }
 
-// store puts the object that the request describes, and sets the headers that say what was stored.
-func (c *call) store(body *s3port.Body) error {
+// storeObject puts the object that the request describes, and sets the headers that say what was
+// stored.
+func (c *call) storeObject(body *s3port.Body) error {
 	conditions, err := s3.ParseWriteConditions(c.op, c.Headers)
 	if err != nil {
 		return err
@@ -42,11 +43,11 @@ func (c *call) store(body *s3port.Body) error {
 	if err != nil {
 		return err
 	}
-	c.objectSize, c.sized = res.Size, true
+	c.objectSize, c.objectSizeKnown = res.Size, true
 	c.Set("ETag", digest.ETagOf(res.Etag, res.EtagParts).Quoted())
-	c.wrote(res)
-	c.sealed(res.Seal)
-	c.expires(c.s.objects.Wrote(c.HTTP.Context(), &o.permit, res, o.tags, true))
+	c.setNewVersionHeader(res)
+	c.setEncryptionHeaders(res.Seal)
+	c.setExpirationHeader(c.s.objects.Wrote(c.HTTP.Context(), &o.permit, res, o.tags, true))
 	s3.SetChecksumHeader(c.Header(), objects.DigestChecksum(res.Checksum))
 	return nil
 }
@@ -64,7 +65,7 @@ type newObject struct {
 
 // newObject reads it, and asks whether the caller may write it.
 func (c *call) newObject() (o newObject, err error) {
-	if o.attributes, o.tags, err = c.describe(); err != nil {
+	if o.attributes, o.tags, err = c.parseMetadataAndTags(); err != nil {
 		return o, err
 	}
 	if o.permit, err = c.allow(); err != nil {
@@ -82,8 +83,8 @@ func (c *call) newObject() (o newObject, err error) {
 	return o, err
 }
 
-// describe reads the metadata and the tags that come in headers.
-func (c *call) describe() (*metapb.Attributes, []*metapb.Pair, error) {
+// parseMetadataAndTags reads the metadata and the tags that come in headers.
+func (c *call) parseMetadataAndTags() (*metapb.Attributes, []*metapb.Pair, error) {
 	m, err := s3.ParseMetadata(c.Headers)
 	if err != nil {
 		return nil, nil, err

@@ -27,7 +27,7 @@ func (c *call) renameObject() error {
 	}
 	ask := c.ask()
 	ask.Action = iam.GetObject
-	source, err := c.firstOf(ask, r.Sources, "")
+	source, err := c.firstExistingKey(ask, r.Sources, "")
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (c *call) renameError(err error, source object.Key) error {
 	case errs.Is(err, errs.Conflict):
 		return s3.NewError(s3.CodeIdempotencyParameterMismatch, "")
 	case errs.Is(err, errs.Precondition):
-		return s3.PreconditionFailed(strings.TrimPrefix(c.falseCondition(err), "x-amz-copy-source-"))
+		return s3.PreconditionFailed(strings.TrimPrefix(c.failedCondition(err), "x-amz-copy-source-"))
 	}
 	return err
 }

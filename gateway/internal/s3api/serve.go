@@ -24,10 +24,10 @@ func (c *call) Handle() error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	if err := c.locate(c.HTTP.Method); err != nil {
+	if err := c.locateBucket(c.HTTP.Method); err != nil {
 		return err
 	}
-	c.share()
+	c.applyBucketCORS()
 	op, routeErr := c.routeListener(c.routeReplication(s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers)))
 	c.op = op
 	if op != nil {
@@ -40,27 +40,27 @@ func (c *call) Handle() error {
 		if c.redirectToConsole() {
 			return nil
 		}
-		if err := c.anonymous(routeErr); err != nil {
+		if err := c.authorizeAnonymous(routeErr); err != nil {
 			return err
 		}
 	}
-	if err := covered(c.Auth, op); err != nil {
+	if err := checkV2Coverage(c.Auth, op); err != nil {
 		return err
 	}
-	if err := c.minioLost(); err != nil {
+	if err := c.refuseMisroutedMinIOAdmin(); err != nil {
 		return err
 	}
-	if err := c.controlAPI(); err != nil {
+	if err := c.refuseControlAPI(); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.minioReplica(), routeErr); err != nil {
+	if err := cmp.Or(c.refuseMinIOReplication(), routeErr); err != nil {
 		return err
 	}
-	if err := c.names(); err != nil {
+	if err := c.parseNames(); err != nil {
 		return err
 	}
 	if c.Account == iam.Anonymous {
-		c.followLink()
+		c.resolvePlusInRequest()
 	}
 	if err := s3.CheckHeaders(op, c.Headers); err != nil {
 		return err
@@ -77,11 +77,11 @@ func (c *call) Handle() error {
 	}
 	switch op.State {
 	case s3.NoneAnswer:
-		return c.noneAnswer()
+		return c.sendUnsetConfiguration()
 	case s3.Unchanged:
-		return c.keepConfiguration()
+		return c.acceptUnchangedConfiguration()
 	case s3.Document:
-		return c.document()
+		return c.serveDocument()
 	}
 	if op == listenOperation {
 		return c.listen()
@@ -141,13 +141,13 @@ func (c *call) redirectToConsole() bool {
 	return true
 }
 
-// anonymous refuses a request without credentials, unless it is allowed to all. It is told what is
-// wrong with it besides, and that a bucket does not exist, as AWS does.
-func (c *call) anonymous(routeErr error) error {
+// authorizeAnonymous refuses a request without credentials, unless it is allowed to all. It is told
+// what is wrong with it besides, and that a bucket does not exist, as AWS does.
+func (c *call) authorizeAnonymous(routeErr error) error {
 	if e := s3.ErrorOf(routeErr); e != nil && (e.Code == s3.CodeMethodNotAllowed || e.Code == s3.CodePreconditionFailed) {
 		return routeErr
 	}
-	if err := c.names(); err != nil {
+	if err := c.parseNames(); err != nil {
 		return err
 	}
 	if c.op == listenOperation {
@@ -172,8 +172,8 @@ func (c *call) anonymous(routeErr error) error {
 	return err
 }
 
-// names checks bucket, key and version id.
-func (c *call) names() (err error) {
+// parseNames checks bucket, key and version id.
+func (c *call) parseNames() (err error) {
 	if isAlias(c.target.Bucket) {
 		c.bucket, c.key, err = c.aliasNames()
 	} else {
@@ -196,18 +196,18 @@ func (c *call) names() (err error) {
 	return nil
 }
 
-// ofVersions are what versions have, by query: a delete marker refuses them also where it is only
-// the newest. So it does the writing of an ACL; who reads one finds no object.
-var ofVersions = map[string]bool{"tagging": true, "retention": true, "legal-hold": true}
+// versionSubresources are what versions have, by query: a delete marker refuses them also where it
+// is only the newest. So it does the writing of an ACL; who reads one finds no object.
+var versionSubresources = map[string]bool{"tagging": true, "retention": true, "legal-hold": true}
 
-// present refuses an absent object and a delete marker.
-func (c *call) present(row *metapb.ObjectRow) error {
+// requireObject refuses an absent object and a delete marker.
+func (c *call) requireObject(row *metapb.ObjectRow) error {
 	switch {
 	case row == nil && c.version != "":
 		return s3.NoSuchVersion(string(c.key), c.version)
 	case row == nil:
 		return s3.NewError(s3.CodeNoSuchKey, "").With("Key", string(c.key))
-	case row.DeleteMarker && (c.version != "" || ofVersions[c.op.Query] || c.op.Action == iam.PutObjectACL):
+	case row.DeleteMarker && (c.version != "" || versionSubresources[c.op.Query] || c.op.Action == iam.PutObjectACL):
 		return s3.IsDeleteMarker(c.HTTP.Method, object.VersionText(row.Version, row.NullVersion)).
 			WithHeader("Last-Modified", s3.FormatHTTPTime(row.ModifiedMs))
 	case row.DeleteMarker:

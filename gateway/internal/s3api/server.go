@@ -53,7 +53,7 @@ type Server struct {
 	anyRegion  bool
 	sites      []string // domains of websites
 	allDomains []string // those of the API and those of websites
-	bound      string   // the bucket of the REST API
+	restBucket string   // the bucket of the REST API
 
 	encrypts          bool
 	customerKeysPlain bool
@@ -61,15 +61,15 @@ type Server struct {
 	consoleURL        func(host string) string // may be nil
 	watches           *watch.Port              // may be nil
 
-	guesses guesses
-	hosts   hosts
+	ambiguousHost  ambiguousHostWarning
+	nonBucketHosts nonBucketHosts
 }
 
 // New returns a Server. Its methods Website, Preflight and Protocol are rows for the port's table.
 func New(port s3port.Config, cfg Config) *Server {
 	return &Server{
 		objects: port.Objects, directory: port.Directory, identity: port.Identities, verifier: port.Verifier, log: port.Log,
-		region: port.Region, anyRegion: cfg.AnyRegion, bound: cfg.RESTBucket,
+		region: port.Region, anyRegion: cfg.AnyRegion, restBucket: cfg.RESTBucket,
 		sites: cfg.Websites, allDomains: slices.Concat(port.Domains, cfg.Websites),
 		encrypts: cfg.Encrypts, customerKeysPlain: cfg.CustomerKeysPlain, defaultMaster: cfg.DefaultMaster,
 		consoleURL: cfg.ConsoleURL, watches: cfg.Watches,

@@ -11,7 +11,7 @@ func (c *call) getObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	c.versionOf(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendTagging(dst, tagsOf(obj.Row.Tags)) })
 	return nil
 }
@@ -30,7 +30,7 @@ func (c *call) putObjectTagging() error {
 		return err
 	}
 	c.sentTags, c.tagsRead = tags, true
-	if c.tagsAsked {
+	if c.tagsNeeded {
 		if permit, err = c.allow(); err != nil {
 			return err
 		}
@@ -39,7 +39,7 @@ func (c *call) putObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	c.changed(res)
+	c.setChangedVersionHeader(res)
 	c.SendEmpty(http.StatusOK)
 	return nil
 }
@@ -53,7 +53,7 @@ func (c *call) deleteObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	c.changed(res)
+	c.setChangedVersionHeader(res)
 	c.SendEmpty(http.StatusNoContent)
 	return nil
 }

@@ -34,9 +34,9 @@ func (c *call) verify(r *sigv4.Request) error {
 
 func isV2(t sigv4.AuthType) bool { return t == sigv4.AuthHeaderV2 || t == sigv4.AuthPresignedV2 }
 
-// covered refuses a request whose signature does not cover what selects its operation: version 2
-// signs a fixed list of parameters, so that whoever has a URL could add any other.
-func covered(auth *sigv4.Result, op *s3.Operation) error {
+// checkV2Coverage refuses a request whose signature does not cover what selects its operation:
+// version 2 signs a fixed list of parameters, so that whoever has a URL could add any other.
+func checkV2Coverage(auth *sigv4.Result, op *s3.Operation) error {
 	if !isV2(auth.Type) || op.Query == "" || op.Query == "list-type" || sigv4.SignedByV2(op.Query) {
 		return nil // either way of listing shows the same
 	}

@@ -10,28 +10,29 @@ import (
 	"minikv/proto/metapb"
 )
 
-// versionOf tells which version was read or written, if the bucket has versions.
-func (c *call) versionOf(v metapb.Versioning, version []byte, null bool) {
+// setVersionHeader tells which version was read or written, if the bucket has versions.
+func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) {
 	if v != metapb.Versioning_UNVERSIONED && len(version) > 0 {
 		c.Set("x-amz-version-id", object.VersionText(version, null))
 	}
 }
 
-// changed is versionOf for the result of a write to a version that was there.
-func (c *call) changed(res *metapb.PutResult) {
-	c.versionOf(res.GetVersioning(), res.GetVersion(), res.GetNullVersion())
+// setChangedVersionHeader is setVersionHeader for the result of a write to a version that was
+// there.
+func (c *call) setChangedVersionHeader(res *metapb.PutResult) {
+	c.setVersionHeader(res.GetVersioning(), res.GetVersion(), res.GetNullVersion())
 }
 
-// wrote tells which version a new object is. While versions are suspended it has no name of its
-// own, and S3 says none.
-func (c *call) wrote(res *metapb.PutResult) {
+// setNewVersionHeader tells which version a new object is. While versions are suspended it has no
+// name of its own, and S3 says none.
+func (c *call) setNewVersionHeader(res *metapb.PutResult) {
 	if !res.GetNullVersion() {
-		c.changed(res)
+		c.setChangedVersionHeader(res)
 	}
 }
 
 func (c *call) getVersioning() error {
-	row, err := c.shownRow()
+	row, err := c.readConfigRow()
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (c *call) listVersions() error {
 		if err != nil {
 			return err
 		}
-		c.regionHeader(row)
+		c.setRegionHeader(row)
 		c.SendXML(func(dst []byte) []byte { return s3.AppendVersions(dst, &res) })
 		return nil
 	}
@@ -89,7 +90,7 @@ func (c *call) listVersions() error {
 	if err != nil {
 		return err
 	}
-	c.regionHeader(page.Bucket)
+	c.setRegionHeader(page.Bucket)
 	c.s.fillVersions(&res, page)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendVersions(dst, &res) })
 	return nil

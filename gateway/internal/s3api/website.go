@@ -50,15 +50,15 @@ func (c *websiteCall) Handle() (err error) {
 		c.op, _ = s3.Route(http.MethodHead, s3.LevelObject, nil, nil)
 	}
 	c.website = true
-	c.share()
+	c.applyBucketCORS()
 	if err := c.LimitRate(); err != nil {
 		return err
 	}
-	return c.page()
+	return c.servePage()
 }
 
-// page answers with the page of the request's path, or sends the browser elsewhere.
-func (c *call) page() (err error) {
+// servePage answers with the page of the request's path, or sends the browser elsewhere.
+func (c *call) servePage() (err error) {
 	if c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead {
 		return s3.NewError(s3.CodeMethodNotAllowed, "").With("Method", c.HTTP.Method).WithHeader("Allow", "GET, HEAD")
 	}
@@ -89,20 +89,20 @@ func (c *call) page() (err error) {
 	if key == "" || strings.HasSuffix(key, "/") {
 		key += site.Index
 	}
-	key = c.linked(key)
+	key = c.resolvePlusInKey(key)
 	c.target.Key = key // for the logs
 	err = c.sendPage(key, 0)
 	if err == nil || c.Status != 0 {
 		return err
 	}
-	decided := c.Trail // what else is looked for is not what the visitor asked for
-	defer func() { c.Trail = decided }()
-	e := c.failure(err)
+	savedTrail := c.Trail // what else is looked for is not what the visitor asked for
+	defer func() { c.Trail = savedTrail }()
+	e := c.s3Error(err)
 	if e.Status == http.StatusNotModified || e.Status == http.StatusPreconditionFailed || e.Status == http.StatusRequestedRangeNotSatisfiable {
 		return err
 	}
-	if key == asked && (e.Status == http.StatusNotFound || e.Status == http.StatusForbidden) && c.hasPage(key+"/"+site.Index) {
-		c.sendElsewhere(http.StatusFound, c.onThisHost("/"+documents.EscapeKey(key+"/")))
+	if key == asked && (e.Status == http.StatusNotFound || e.Status == http.StatusForbidden) && c.isPublicObject(key+"/"+site.Index) {
+		c.sendRedirect(http.StatusFound, c.onThisHost("/"+documents.EscapeKey(key+"/")))
 		return nil
 	}
 	if rule := site.Rule(asked, e.Status); rule != nil {
@@ -122,14 +122,14 @@ func (c *call) sendPage(key string, status int) (err error) {
 	if c.key, err = object.ParseKey(key); err != nil {
 		return s3.NewError(s3.CodeNoSuchKey, "").With("Key", key)
 	}
-	r := &read{c: c}
+	r := &objectRead{c: c}
 	if status == 0 {
 		if r, err = c.parseRead(); err != nil {
 			return err
 		}
 	}
 	choose := func(obj *objects.Object) (off, n uint64, err error) {
-		off, n, err = r.choose(obj)
+		off, n, err = r.checkAndSelectRange(obj)
 		if err != nil || obj.Row.GetAttributes().GetRedirect() != "" || c.HTTP.Method == http.MethodHead {
 			n = 0
 		}
@@ -149,17 +149,17 @@ func (c *call) sendPage(key string, status int) (err error) {
 		default: // objects in buckets from before format level 10 keep their response headers
 			to = c.origin("", "") + to
 		}
-		c.sendElsewhere(http.StatusMovedPermanently, to)
+		c.sendRedirect(http.StatusMovedPermanently, to)
 		return nil
 	}
-	r.headers(obj)
+	r.setHeaders(obj)
 	c.WriteHeader(cmp.Or(status, r.status))
 	_, err = body.WriteTo(c)
 	return err
 }
 
-// hasPage says whether everybody may read such an object.
-func (c *call) hasPage(key string) bool {
+// isPublicObject says whether everybody may read such an object.
+func (c *call) isPublicObject(key string) bool {
 	ask := c.ask()
 	var err error
 	if ask.Key, err = object.ParseKey(key); err != nil {
@@ -171,7 +171,7 @@ func (c *call) hasPage(key string) bool {
 
 // redirect sends the browser to an escaped path, on this host or the one that the redirect names.
 func (c *call) redirect(to *documents.SiteRedirect, path string) {
-	c.sendElsewhere(cmp.Or(to.Status, http.StatusMovedPermanently), c.origin(to.Protocol, to.Host)+"/"+path)
+	c.sendRedirect(cmp.Or(to.Status, http.StatusMovedPermanently), c.origin(to.Protocol, to.Host)+"/"+path)
 }
 
 // onThisHost is the Location of a path of this website. It has no host, so that it is also right
@@ -200,21 +200,21 @@ func (c *call) withQuery(path string) string {
 func (c *call) origin(protocol, host string) string {
 	if protocol == "" {
 		protocol = "http"
-		if v := c.fact("aws:securetransport"); len(v) == 1 && v[0] == "true" {
+		if v := c.conditionValues("aws:securetransport"); len(v) == 1 && v[0] == "true" {
 			protocol = "https"
 		}
 	}
 	return protocol + "://" + cmp.Or(host, c.target.Host)
 }
 
-func (c *call) sendElsewhere(status int, location string) {
+func (c *call) sendRedirect(status int, location string) {
 	c.Set("Location", location)
 	c.SendEmpty(status)
 }
 
 // Fail implements request.Handler: it answers with an error as a page.
 func (c *websiteCall) Fail(err error) {
-	e := c.failure(err)
+	e := c.s3Error(err)
 	if e.Status == http.StatusNotModified {
 		c.call.Fail(err)
 		return

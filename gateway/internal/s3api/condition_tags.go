@@ -7,17 +7,17 @@ import (
 	"minikv/gateway/s3"
 )
 
-// taggable is what tags of a request are for.
-type taggable uint8
+// tagScope is what tags of a request are for.
+type tagScope uint8
 
 const (
-	objectTags taggable = iota
+	objectTags tagScope = iota
 	bucketTags
 )
 
-// askedTag reads a condition key that is about the tags of the request: the name of one, or ""
-// for the names of all.
-func askedTag(key string) (of taggable, name string, ok bool) {
+// parseTagConditionKey reads a condition key that is about the tags of the request: the name of
+// one, or "" for the names of all.
+func parseTagConditionKey(key string) (scope tagScope, name string, ok bool) {
 	switch key {
 	case "s3:requestobjecttagkeys":
 		return objectTags, "", true
@@ -31,16 +31,17 @@ func askedTag(key string) (of taggable, name string, ok bool) {
 	return bucketTags, name, ok
 }
 
-// givenTags answers for a tag that the request gives, or for the names of all (""). Where tags come
-// in a body, that is read once the request may be made but for them; then it is asked again.
-func (c *call) givenTags(of taggable, name string) []string {
+// tagConditionValues answers for a tag that the request gives, or for the names of all (""). Where
+// tags come in a body, that is read once the request may be made but for them; then it is asked
+// again.
+func (c *call) tagConditionValues(scope tagScope, name string) []string {
 	tags, settled := c.sentTags, false
 	op := c.op.Name
 	switch op {
 	case "PutObjectTagging":
-		settled = of == objectTags && !c.tagsRead
+		settled = scope == objectTags && !c.tagsRead
 	case "PutBucketTagging":
-		settled = of == bucketTags && !c.tagsRead
+		settled = scope == bucketTags && !c.tagsRead
 	case "CreateBucket":
 	case "PutObject", "CreateMultipartUpload", "PostObject":
 		tags = c.tagsInHeader()
@@ -49,13 +50,13 @@ func (c *call) givenTags(of taggable, name string) []string {
 			tags = c.tagsInHeader()
 		}
 	default:
-		settled = of == objectTags && c.continuesUpload()
+		settled = scope == objectTags && c.continuesUpload()
 	}
 	if settled {
-		c.tagsAsked = true
+		c.tagsNeeded = true
 		return policy.Settled
 	}
-	if ofBucket := op == "CreateBucket" || op == "PutBucketTagging"; ofBucket != (of == bucketTags) {
+	if ofBucket := op == "CreateBucket" || op == "PutBucketTagging"; ofBucket != (scope == bucketTags) {
 		return nil
 	}
 	var values []string

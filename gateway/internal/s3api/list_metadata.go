@@ -11,16 +11,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// listDescribed is a page with the metadata and tags of those objects that the caller may read.
+// listWithMetadata is a page with the metadata and tags of those objects that the caller may read.
 // MinIO's clients ask for it with metadata=true, and `mc find` compares them.
-func (c *call) listDescribed(p *s3.ListParams) error {
+func (c *call) listWithMetadata(p *s3.ListParams) error {
 	page, err := c.s.objects.List(c.HTTP.Context(), c.ask(), &metapb.ListObjectsQuery{
 		Prefix: p.Prefix, Delimiter: p.Delimiter, After: p.After, Limit: uint32(p.MaxKeys),
 	})
 	if err != nil {
 		return err
 	}
-	c.regionHeader(page.Bucket)
+	c.setRegionHeader(page.Bucket)
 	res := s3.ListResult{Bucket: string(c.bucket), Params: p, Truncated: page.Truncated}
 	for _, e := range page.Entries {
 		if page.Truncated {
@@ -31,7 +31,7 @@ func (c *call) listDescribed(p *s3.ListParams) error {
 			continue
 		}
 		out := c.s.entryOf(e.Key, e.Row)
-		out.Described = described(e.Row)
+		out.Described = listingMetadata(e.Row)
 		res.Entries = append(res.Entries, out)
 	}
 	c.SendXML(func(dst []byte) []byte { return s3.AppendList(dst, &res) })
@@ -51,7 +51,7 @@ func (s *Server) entryOf(key string, row *metapb.ObjectRow) s3.Entry {
 // elementName is what an element of XML can be called.
 var elementName = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
 
-func described(row *metapb.ObjectRow) *s3.Described {
+func listingMetadata(row *metapb.ObjectRow) *s3.Described {
 	d, a := new(s3.Described), row.GetAttributes()
 	add := func(name, value string) {
 		if value != "" && elementName.MatchString(name) {

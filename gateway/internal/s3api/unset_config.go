@@ -6,9 +6,9 @@ import (
 	"minikv/gateway/s3"
 )
 
-// noneAnswer answers for configuration that was never set.
-func (c *call) noneAnswer() error {
-	if err := c.exist(); err != nil {
+// sendUnsetConfiguration answers for configuration that was never set.
+func (c *call) sendUnsetConfiguration() error {
+	if err := c.requireTarget(); err != nil {
 		return err
 	}
 	body, err := c.op.None()
@@ -26,9 +26,9 @@ func (c *call) noneAnswer() error {
 	return nil
 }
 
-// keepConfiguration answers a write of configuration that asks for what holds anyway.
-func (c *call) keepConfiguration() error {
-	if err := c.exist(); err != nil {
+// acceptUnchangedConfiguration answers a write of configuration that asks for what holds anyway.
+func (c *call) acceptUnchangedConfiguration() error {
+	if err := c.requireTarget(); err != nil {
 		return err
 	}
 	var body []byte
@@ -45,11 +45,11 @@ func (c *call) keepConfiguration() error {
 	return nil
 }
 
-// exist asks for the request's bucket or object.
-func (c *call) exist() error {
+// requireTarget asks for the request's bucket or object.
+func (c *call) requireTarget() error {
 	if c.target.Level == s3.LevelObject {
 		if _, err := c.stat(); err != nil {
-			return c.first(err)
+			return c.authorizeBeforeError(err)
 		}
 		return nil
 	}

@@ -10,16 +10,16 @@ import (
 	"minikv/gateway/s3"
 )
 
-// creates are the operations after which a key has another object.
-var creates = map[string]bool{"PutObject": true, "CopyObject": true, "CompleteMultipartUpload": true, "PostObject": true, "RenameObject": true}
+// publishingOperations are the operations after which a key has another object.
+var publishingOperations = map[string]bool{"PutObject": true, "CopyObject": true, "CompleteMultipartUpload": true, "PostObject": true, "RenameObject": true}
 
-// describing are the operations whose headers describe a new object.
-var describing = map[string]bool{"PutObject": true, "CopyObject": true, "CreateMultipartUpload": true, "PostObject": true}
+// newObjectOperations are the operations whose headers describe a new object.
+var newObjectOperations = map[string]bool{"PutObject": true, "CopyObject": true, "CreateMultipartUpload": true, "PostObject": true}
 
-// uses reports whether the operation acts on the parameter or header that a condition key comes
-// from. Several operations share an action, and a parameter that one of them ignores must not
-// satisfy a condition: x-amz-acl in a rename, say, or x-amz-copy-source in a form.
-func (c *call) uses(key string) bool {
+// usesConditionKey reports whether the operation acts on the parameter or header that a condition
+// key comes from. Several operations share an action, and a parameter that one of them ignores must
+// not satisfy a condition: x-amz-acl in a rename, say, or x-amz-copy-source in a form.
+func (c *call) usesConditionKey(key string) bool {
 	op := c.op.Name
 	switch key {
 	case "s3:prefix", "s3:delimiter", "s3:max-keys":
@@ -35,7 +35,7 @@ func (c *call) uses(key string) bool {
 	}
 	name, _ := strings.CutPrefix(key, "s3:")
 	switch {
-	case !ofObject(name), describing[op], c.continuesUpload():
+	case !describesObject(name), newObjectOperations[op], c.continuesUpload():
 		return true
 	case name == "x-amz-acl", strings.HasPrefix(name, "x-amz-grant-"):
 		return op == "PutObjectAcl" || op == "PutBucketAcl" || op == "CreateBucket"
@@ -46,9 +46,9 @@ func (c *call) uses(key string) bool {
 // continuesUpload reports whether the request is about a multipart upload that has begun.
 func (c *call) continuesUpload() bool { return c.op.Query == "uploadId" || c.op.Query2 == "uploadId" }
 
-// fact gives what the request has for a condition key of a policy; nil: nothing.
-func (c *call) fact(key string) []string {
-	if !c.uses(key) {
+// conditionValues gives what the request has for a condition key of a policy; nil: nothing.
+func (c *call) conditionValues(key string) []string {
+	if !c.usesConditionKey(key) {
 		return nil
 	}
 	switch key {
@@ -60,23 +60,23 @@ func (c *call) fact(key string) []string {
 	case "s3:max-keys":
 		return c.maxKeys()
 	case "s3:locationconstraint": // none is none, as on AWS, also for the usual region
-		if c.constraint == "" {
+		if c.locationConstraint == "" {
 			return nil
 		}
-		return []string{c.constraint}
+		return []string{c.locationConstraint}
 	case "s3:objectcreationoperation":
-		return []string{strconv.FormatBool(creates[c.op.Name])}
+		return []string{strconv.FormatBool(publishingOperations[c.op.Name])}
 	case "s3:x-amz-copy-source":
 		return copySourceNames(c.Get("X-Amz-Copy-Source"))
 	}
 	if name, ok := strings.CutPrefix(key, "s3:object-lock-"); ok {
-		return c.lockFact(name)
+		return c.lockConditionValues(name)
 	}
-	if of, name, ok := askedTag(key); ok {
-		return c.givenTags(of, name)
+	if scope, name, ok := parseTagConditionKey(key); ok {
+		return c.tagConditionValues(scope, name)
 	}
 	if c.continuesUpload() {
-		if name, ok := strings.CutPrefix(key, "s3:"); ok && ofObject(name) && c.Get(http.CanonicalHeaderKey(name)) == "" {
+		if name, ok := strings.CutPrefix(key, "s3:"); ok && describesObject(name) && c.Get(http.CanonicalHeaderKey(name)) == "" {
 			return policy.Settled
 		}
 	}
@@ -93,8 +93,9 @@ func (c *call) maxKeys() []string {
 	return []string{cmp.Or(v, strconv.Itoa(s3.PageMax))}
 }
 
-// ofObject are headers that describe an object. Of an upload in parts they come when it begins.
-func ofObject(header string) bool {
+// describesObject are headers that describe an object. Of an upload in parts they come when it
+// begins.
+func describesObject(header string) bool {
 	switch header {
 	case "x-amz-acl", "x-amz-storage-class", "x-amz-website-redirect-location":
 		return true

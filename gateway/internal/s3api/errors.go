@@ -12,8 +12,8 @@ import (
 	"minikv/internal/object"
 )
 
-// failure makes the S3 error of whatever went wrong.
-func (c *call) failure(err error) *s3.Error {
+// s3Error makes the S3 error of whatever went wrong.
+func (c *call) s3Error(err error) *s3.Error {
 	e, complete := c.ErrorOf(err)
 	if complete {
 		return e
@@ -34,7 +34,7 @@ func (c *call) failure(err error) *s3.Error {
 	case s3.CodeNoSuchUpload:
 		e.With("UploadId", c.query.Get("uploadId"))
 	case s3.CodePreconditionFailed:
-		e.With("Condition", c.falseCondition(err))
+		e.With("Condition", c.failedCondition(err))
 	case s3.CodeInvalidArgument:
 		if c.version != "" && object.RefusalOf(err).Version {
 			e.With("ArgumentName", "versionId").With("ArgumentValue", c.version)
@@ -62,7 +62,7 @@ func withPart(e *s3.Error, p object.RefusedPart) {
 // completeError adds to the refusal of a part what the client said of it. Another type of checksum
 // than the upload's is no damage on the way, which clients would send again.
 func (c *call) completeError(err error, parts []s3.CompletePart) error {
-	e := c.failure(err)
+	e := c.s3Error(err)
 	switch {
 	case e.Code == s3.CodeBadDigest && object.RefusalOf(err).ChecksumType:
 		return s3.NewError(s3.CodeInvalidRequest, "The checksum type of the request differs from the one that the upload was created with.")
@@ -93,9 +93,9 @@ var conditionNames = map[object.Condition]string{
 	object.SourceIfUnmodifiedSince: "x-amz-copy-source-If-Unmodified-Since",
 }
 
-// falseCondition names the condition that was refused. A refusal that names none was of
+// failedCondition names the condition that was refused. A refusal that names none was of
 // one of the request's.
-func (c *call) falseCondition(err error) string {
+func (c *call) failedCondition(err error) string {
 	if name, ok := conditionNames[object.RefusalOf(err).Condition]; ok {
 		return name
 	}
@@ -109,9 +109,9 @@ func (c *call) falseCondition(err error) string {
 
 // Fail implements request.Handler.
 func (c *call) Fail(err error) {
-	e := c.failure(err)
+	e := c.s3Error(err)
 	if c.Status == 0 {
-		c.share()
+		c.applyBucketCORS()
 	}
 	if e.Code == s3.CodeAccessDenied && c.target.Level == s3.LevelBucket { // SDKs ask for it without credentials
 		if denied := (*objects.Denied)(nil); errors.As(err, &denied) && denied.Bucket != nil {

@@ -16,10 +16,10 @@ const (
 	minioAdminPrefix = "/minio/admin/"
 )
 
-// controlAPI refuses requests of S3 Control, AWS's API beside S3, as AWS does where it has none.
-// Terraform asks there first for the tags of a bucket, and goes on with GetBucketTagging when it
-// hears this code in this form.
-func (c *call) controlAPI() error {
+// refuseControlAPI refuses requests of S3 Control, AWS's API beside S3, as AWS does where it has
+// none. Terraform asks there first for the tags of a bucket, and goes on with GetBucketTagging when
+// it hears this code in this form.
+func (c *call) refuseControlAPI() error {
 	if c.Get("X-Amz-Account-Id") == "" || !strings.HasPrefix(c.target.RawPath, controlPrefix) {
 		return nil
 	}
@@ -27,15 +27,15 @@ func (c *call) controlAPI() error {
 	return s3.NewError(s3.CodeMethodNotAllowed, "S3 Control is not implemented. For bucket tags, use GetBucketTagging and PutBucketTagging.")
 }
 
-// minioLost tells clients of the admin API that sign for a region what is wrong, unless there is a
-// bucket that they mean.
-func (c *call) minioLost() error {
+// refuseMisroutedMinIOAdmin tells clients of the admin API that sign for a region what is wrong,
+// unless there is a bucket that they mean.
+func (c *call) refuseMisroutedMinIOAdmin() error {
 	if c.target.VirtualHost || !strings.HasPrefix(c.target.RawPath, minioAdminPrefix) {
 		return nil
 	}
 	bucket, _, err := c.target.Names()
 	if err == nil {
-		err = c.s.exists(c, bucket)
+		err = c.s.requireBucket(c, bucket)
 	}
 	if !errs.Is(err, errs.NoSuchBucket) {
 		return nil
@@ -44,8 +44,9 @@ func (c *call) minioLost() error {
 	return s3.Errorf(s3.CodeNotImplemented, "The bucket minio does not exist. Requests to MinIO's admin API must be signed with an empty region.")
 }
 
-// minioReplica refuses a request of MinIO's bucket replication, which dictates the version id.
-func (c *call) minioReplica() error {
+// refuseMinIOReplication refuses a request of MinIO's bucket replication, which dictates the
+// version id.
+func (c *call) refuseMinIOReplication() error {
 	const header = "X-Minio-Source-Replication-Request"
 	if !c.query.Has("versionId") || len(c.Headers[header]) == 0 {
 		return nil
