@@ -42,25 +42,25 @@ func (c *call) Handle() error {
 		return err
 	}
 	form, malformed := url.ParseQuery(string(body))
-	c.nameAction(service, form.Get("Action"))
+	c.setOperationName(service, form.Get("Action"))
 	if service == unsigned {
-		return c.unsignedVerb(form, malformed)
+		return c.runUnsignedAction(form, malformed)
 	}
 	if err := c.RequireSignedBody(c.Port.Verifier, service, body); err != nil {
-		return c.unknownToken(err)
+		return c.convertUnknownKeyError(err)
 	}
 	if malformed != nil {
 		return s3.NewError(s3.CodeInvalidArgument, "")
 	}
-	return c.verb(service, form)
+	return c.runAction(service, form)
 }
 
 // Fail implements request.Handler.
 func (c *call) Fail(err error) { c.FailAs(err, s3port.QueryErrors) }
 
-// nameAction has logs and metrics name the action of a request, whether it succeeds or not. An
-// action that does not exist keeps the general name, since clients choose it freely.
-func (c *call) nameAction(service, action string) {
+// setOperationName has logs and metrics name the action of a request, whether it succeeds or not.
+// An action that does not exist keeps the general name, since clients choose it freely.
+func (c *call) setOperationName(service, action string) {
 	if service == unsigned {
 		service = identity.STS
 	}
@@ -69,8 +69,8 @@ func (c *call) nameAction(service, action string) {
 	}
 }
 
-// unsignedVerb does what needs no signature: a token of somebody else stands in its place.
-func (c *call) unsignedVerb(form url.Values, malformed error) error {
+// runUnsignedAction does what needs no signature: a token of somebody else stands in its place.
+func (c *call) runUnsignedAction(form url.Values, malformed error) error {
 	switch {
 	case malformed != nil:
 		return s3.NewError(s3.CodeInvalidArgument, "")
@@ -78,11 +78,11 @@ func (c *call) unsignedVerb(form url.Values, malformed error) error {
 		return &s3.Error{Code: "MissingAuthenticationToken", Status: http.StatusForbidden, Message: "Request is missing Authentication Token"}
 	}
 	c.Account, c.Auth = iam.Anonymous, &sigv4.Result{Identity: sigv4.Identity{Type: sigv4.AuthAnonymous}}
-	return c.verb(identity.STS, form)
+	return c.runAction(identity.STS, form)
 }
 
-// unknownToken has these services' code for an access key that nobody has.
-func (c *call) unknownToken(err error) error {
+// convertUnknownKeyError has these services' code for an access key that nobody has.
+func (c *call) convertUnknownKeyError(err error) error {
 	if e, _ := c.ErrorOf(err); e.Code == s3.CodeInvalidAccessKeyId {
 		return &s3.Error{Code: "InvalidClientTokenId", Status: http.StatusForbidden, Message: "The security token included in the request is invalid."}
 	}
@@ -95,8 +95,8 @@ var namespaces = map[string]string{
 	identity.IAM: "https://iam.amazonaws.com/doc/2010-05-08/",
 }
 
-// verb does what a form asks of IAM or STS.
-func (c *call) verb(service string, form url.Values) error {
+// runAction does what a form asks of IAM or STS.
+func (c *call) runAction(service string, form url.Values) error {
 	action := form.Get("Action")
 	answer, err := c.Port.Identities.Do(c.HTTP.Context(), service, action, c.IdentityAsk(c.ConditionKey, func(q any) error { return identity.Fill(form, q) }))
 	if err != nil {
