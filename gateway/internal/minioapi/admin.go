@@ -54,41 +54,41 @@ type call struct {
 
 // minioCall is how a verb of MinIO's API is written. Bodies and answers with secrets are sealed.
 type minioCall struct {
-	sealed bool // its body
-	seals  bool // its answer
-	silent bool // 204, and no answer
-	reads  bool // GET
+	encryptedRequest  bool // its body
+	encryptedResponse bool // its answer
+	noContent         bool // 204, and no answer
+	get               bool // GET
 }
 
 var minioCalls = map[string]minioCall{
-	"add-user":                    {sealed: true},
+	"add-user":                    {encryptedRequest: true},
 	"remove-user":                 {},
 	"set-user-status":             {},
-	"user-info":                   {reads: true},
-	"list-users":                  {reads: true, seals: true},
+	"user-info":                   {get: true},
+	"list-users":                  {get: true, encryptedResponse: true},
 	"update-group-members":        {},
 	"set-group-status":            {},
-	"group":                       {reads: true},
-	"groups":                      {reads: true},
+	"group":                       {get: true},
+	"groups":                      {get: true},
 	"add-canned-policy":           {},
 	"remove-canned-policy":        {},
-	"info-canned-policy":          {reads: true},
-	"list-canned-policies":        {reads: true},
+	"info-canned-policy":          {get: true},
+	"list-canned-policies":        {get: true},
 	"set-user-or-group-policy":    {},
-	"idp/builtin/policy/attach":   {sealed: true, seals: true},
-	"idp/builtin/policy/detach":   {sealed: true, seals: true},
-	"add-service-account":         {sealed: true, seals: true},
-	"update-service-account":      {sealed: true, silent: true},
-	"delete-service-account":      {silent: true},
-	"info-service-account":        {reads: true, seals: true},
-	"info-access-key":             {reads: true, seals: true},
-	"list-service-accounts":       {reads: true, seals: true},
-	"list-access-keys-bulk":       {reads: true, seals: true},
-	"idp/builtin/policy-entities": {reads: true, seals: true},
-	"get-bucket-quota":            {reads: true},
+	"idp/builtin/policy/attach":   {encryptedRequest: true, encryptedResponse: true},
+	"idp/builtin/policy/detach":   {encryptedRequest: true, encryptedResponse: true},
+	"add-service-account":         {encryptedRequest: true, encryptedResponse: true},
+	"update-service-account":      {encryptedRequest: true, noContent: true},
+	"delete-service-account":      {noContent: true},
+	"info-service-account":        {get: true, encryptedResponse: true},
+	"info-access-key":             {get: true, encryptedResponse: true},
+	"list-service-accounts":       {get: true, encryptedResponse: true},
+	"list-access-keys-bulk":       {get: true, encryptedResponse: true},
+	"idp/builtin/policy-entities": {get: true, encryptedResponse: true},
+	"get-bucket-quota":            {get: true},
 	"set-bucket-quota":            {},
-	"datausageinfo":               {reads: true},
-	"info":                        {reads: true},
+	"datausageinfo":               {get: true},
+	"info":                        {get: true},
 }
 
 // liveCalls are the calls that respond with a stream.
@@ -97,7 +97,7 @@ var liveCalls = []string{"trace", "log"}
 // Calls returns the names of all calls that are implemented.
 func Calls() []string {
 	names := slices.AppendSeq(append(slices.Clone(liveCalls), setConfigCall), maps.Keys(minioCalls))
-	return slices.AppendSeq(slices.AppendSeq(names, maps.Keys(minioArchives)), maps.Keys(remoteCalls))
+	return slices.AppendSeq(slices.AppendSeq(names, maps.Keys(transferCalls)), maps.Keys(remoteCalls))
 }
 
 // Handle implements request.Handler.
@@ -105,8 +105,8 @@ func (c *call) Handle() error {
 	c.Operation, c.Headers = "MinIOAdmin", c.HTTP.Header
 	path, query, _ := strings.Cut(c.HTTP.RequestURI, "?")
 	name := strings.TrimPrefix(path, minioVersion)
-	if a, ok := minioArchives[name]; ok {
-		return c.archive(name, query, a)
+	if a, ok := transferCalls[name]; ok {
+		return c.serveTransferCall(name, query, a)
 	}
 	body, err := c.ReadShortBody()
 	if err != nil {
@@ -116,28 +116,28 @@ func (c *call) Handle() error {
 		return err
 	}
 	if slices.Contains(liveCalls, name) {
-		return c.live(name, query)
+		return c.serveLiveCall(name, query)
 	}
 	if err := c.LimitRate(); err != nil {
 		return err
 	}
 	if remoteCalls[name] != "" {
-		return c.remoteCall(name, query, body)
+		return c.serveRemoteCall(name, query, body)
 	}
 	if name == setConfigCall {
 		c.Operation = "MinIOAdmin:" + name
 		return c.setConfig(body)
 	}
-	how, known := minioCalls[name]
+	spec, known := minioCalls[name]
 	if !known {
 		return notImplemented(name)
 	}
 	c.Operation = "MinIOAdmin:" + name
-	if how.reads != (c.HTTP.Method == http.MethodGet) {
+	if spec.get != (c.HTTP.Method == http.MethodGet) {
 		return s3.NewError(s3.CodeMethodNotAllowed, "")
 	}
 	var key *minioadmin.Key
-	if how.sealed {
+	if spec.encryptedRequest {
 		body, key, err = minioadmin.Open(c.HTTP.Context(), c.Found.Secret, nil, body)
 		if errors.Is(err, minioadmin.ErrSealed) {
 			return s3.NewError(s3.CodeInvalidRequest, "Cannot read the request: "+err.Error()+".")
@@ -163,17 +163,17 @@ func (c *call) Handle() error {
 	if info, ok := answer.(interface{ SetTargets([]string) }); ok {
 		info.SetTargets(c.Port.Notify.MinIOARNs())
 	}
-	if how.seals && key == nil {
+	if spec.encryptedResponse && key == nil {
 		if key, err = minioadmin.NewKey(c.HTTP.Context(), c.Found.Secret); err != nil {
 			return err
 		}
 	}
-	return c.sendMinIO(how, key, answer)
+	return c.sendMinIO(spec, key, answer)
 }
 
-func (c *call) sendMinIO(how minioCall, key *minioadmin.Key, answer any) error {
+func (c *call) sendMinIO(spec minioCall, key *minioadmin.Key, answer any) error {
 	switch {
-	case how.silent:
+	case spec.noContent:
 		c.SendEmpty(http.StatusNoContent)
 		return nil
 	case answer == nil:
@@ -181,7 +181,7 @@ func (c *call) sendMinIO(how minioCall, key *minioadmin.Key, answer any) error {
 		return nil
 	}
 	text, err := json.Marshal(answer)
-	if err == nil && how.seals {
+	if err == nil && spec.encryptedResponse {
 		text, err = key.Seal(text)
 	}
 	if err != nil {

@@ -14,22 +14,22 @@ import (
 	"minikv/sigv4"
 )
 
-// minioArchiveMax is the longest zip that is taken.
-const minioArchiveMax = 32 << 20
+// archiveBytesMax is the longest zip that is taken.
+const archiveBytesMax = 32 << 20
 
-// archiveTurn lets a process work on one archive at a time. The budget for bodies covers only the
-// zip file, whose contents may take much more memory.
-var archiveTurn = make(chan struct{}, 1)
+// archiveSemaphore lets a process work on one archive at a time. The budget for bodies covers only
+// the zip file, whose contents may take much more memory.
+var archiveSemaphore = make(chan struct{}, 1)
 
-// minioArchive is a call of MinIO's admin API that takes or gives a zip: `mc admin cluster`. Only
+// transferCall is a call of MinIO's admin API that takes or gives a zip: `mc admin cluster`. Only
 // the store's root may do it: there are secrets in it.
-type minioArchive struct {
+type transferCall struct {
 	method string // "": GET and PUT
 	do     func(c *call, query url.Values, body []byte) error
 	small  bool // it has no archive and no secret, and authorizes its caller itself
 }
 
-var minioArchives = map[string]minioArchive{
+var transferCalls = map[string]transferCall{
 	"export-iam":             {http.MethodGet, (*call).exportIAM, false},
 	"import-iam":             {http.MethodPut, (*call).importIAM, false},
 	"import-iam-v2":          {http.MethodPut, (*call).importIAM, false},
@@ -41,8 +41,8 @@ var minioArchives = map[string]minioArchive{
 	"minikv-storage-rules":   {"", (*call).storageRules, true},
 }
 
-// archive does such a call. The body is read once its sender is known.
-func (c *call) archive(name, query string, a minioArchive) error {
+// serveTransferCall does such a call. The body is read once its sender is known.
+func (c *call) serveTransferCall(name, query string, a transferCall) error {
 	if err := c.RequireSignature(c.verifier, sigv4.ServiceS3); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (c *call) archive(name, query string, a minioArchive) error {
 		return err
 	}
 	c.Operation = "MinIOAdmin:" + name
-	limit := minioArchiveMax
+	limit := archiveBytesMax
 	if a.small {
 		limit = object.DocumentBytesMax
 	}
@@ -81,8 +81,8 @@ func (c *call) archive(name, query string, a minioArchive) error {
 		return a.do(c, params, body)
 	}
 	select {
-	case archiveTurn <- struct{}{}:
-		defer func() { <-archiveTurn }()
+	case archiveSemaphore <- struct{}{}:
+		defer func() { <-archiveSemaphore }()
 	case <-c.HTTP.Context().Done():
 		return c.HTTP.Context().Err()
 	}

@@ -54,8 +54,8 @@ var bucketFiles = []bucketFile{
 // expiryTime is what MinIO adds to lifecycle rules.
 var expiryTime = regexp.MustCompile(`<ExpiryUpdatedAt>[^<]*</ExpiryUpdatedAt>`)
 
-// may is the question whether the caller may do something with a bucket.
-func (c *call) may(action iam.Action, bucket object.Bucket) objects.Ask {
+// ask is the question whether the caller may do something with a bucket.
+func (c *call) ask(action iam.Action, bucket object.Bucket) objects.Ask {
 	ask := objects.Ask{Who: c.Account, Action: action, Bucket: bucket, Facts: c.conditionKey, Accounts: c.Port.Directory}
 	if c.Port.Audits() {
 		ask.Heard = c.Trail.Object
@@ -69,14 +69,14 @@ const bucketsPage = 1000
 func (c *call) exportBuckets(query url.Values, _ []byte) error {
 	var rows []*metapb.BucketRow
 	if name := query.Get("bucket"); name != "" {
-		row, err := c.Port.Objects.Bucket(c.HTTP.Context(), c.may("s3:GetBucketVersioning", object.Bucket(name)))
+		row, err := c.Port.Objects.Bucket(c.HTTP.Context(), c.ask("s3:GetBucketVersioning", object.Bucket(name)))
 		if err != nil {
 			return err
 		}
 		rows = append(rows, row)
 	} else {
 		for q := (&metapb.ListBucketsQuery{Limit: bucketsPage}); ; {
-			page, err := c.Port.Objects.ListBucketsFor(c.HTTP.Context(), c.may(iam.ListAllMyBuckets, ""), q)
+			page, err := c.Port.Objects.ListBucketsFor(c.HTTP.Context(), c.ask(iam.ListAllMyBuckets, ""), q)
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func (c *call) exportBuckets(query url.Values, _ []byte) error {
 	files := map[string][]byte{}
 	var names []string
 	for _, row := range rows {
-		set, err := c.Port.Objects.Documents(c.HTTP.Context(), c.may(iam.GetBucketPolicy, object.Bucket(row.Name)))
+		set, err := c.Port.Objects.Documents(c.HTTP.Context(), c.ask(iam.GetBucketPolicy, object.Bucket(row.Name)))
 		if errs.Is(err, errs.NoSuchBucket) {
 			continue // it was deleted meanwhile
 		}
@@ -138,42 +138,42 @@ func (c *call) importBuckets(query url.Values, body []byte) error {
 	if err != nil {
 		return s3.NewError(s3.CodeInvalidRequest, "Cannot read the body: "+err.Error()+".")
 	}
-	of := map[string]map[string][]byte{}
+	byBucket := map[string]map[string][]byte{}
 	for name, text := range files {
 		bucket, file, ok := strings.Cut(name, "/")
 		if !ok || !slices.ContainsFunc(bucketFiles, func(f bucketFile) bool { return f.name == file }) {
 			continue
 		}
-		if of[bucket] == nil {
-			of[bucket] = map[string][]byte{}
+		if byBucket[bucket] == nil {
+			byBucket[bucket] = map[string][]byte{}
 		}
-		of[bucket][file] = text
+		byBucket[bucket][file] = text
 	}
 	if to := query.Get("bucket"); to != "" { // its own settings, or those of the only bucket
-		has := slices.Collect(maps.Keys(of))
+		names := slices.Collect(maps.Keys(byBucket))
 		switch {
-		case of[to] != nil:
-			has = []string{to}
-		case len(has) != 1:
-			return s3.Errorf(s3.CodeInvalidRequest, "The file has the settings of %d buckets, and none of %s.", len(has), to)
+		case byBucket[to] != nil:
+			names = []string{to}
+		case len(names) != 1:
+			return s3.Errorf(s3.CodeInvalidRequest, "The file has the settings of %d buckets, and none of %s.", len(names), to)
 		}
-		of = map[string]map[string][]byte{to: of[has[0]]}
+		byBucket = map[string]map[string][]byte{to: byBucket[names[0]]}
 	}
 	a := importedBuckets{map[string]map[string]any{}}
-	for _, name := range slices.Sorted(maps.Keys(of)) {
+	for _, name := range slices.Sorted(maps.Keys(byBucket)) {
 		status := map[string]any{}
 		a.Buckets[name] = status
 		bucket, err := object.ParseBucket(name)
 		if err == nil {
-			err = c.makeBucket(bucket, of[name]["object-lock.xml"] != nil)
+			err = c.ensureBucket(bucket, byBucket[name]["object-lock.xml"] != nil)
 		}
 		if err != nil {
 			status["error"] = plainMessage(c, err)
 			continue
 		}
 		for _, f := range bucketFiles {
-			text, has := of[name][f.name]
-			if !has {
+			text, names := byBucket[name][f.name]
+			if !names {
 				continue
 			}
 			switch {
@@ -182,7 +182,7 @@ func (c *call) importBuckets(query url.Values, body []byte) error {
 			case f.set != nil:
 				err = f.set(c, bucket, text)
 			default:
-				err = c.setDocumentOf(bucket, documents.TypeOf(f.document), text)
+				err = c.setDocument(bucket, documents.TypeOf(f.document), text)
 			}
 			if errs.Is(err, errs.Canceled) {
 				return err
@@ -207,8 +207,8 @@ func plainMessage(c *call, err error) string {
 	return e.Message
 }
 
-func (c *call) makeBucket(name object.Bucket, lock bool) error {
-	_, err := c.Port.Objects.CreateBucket(c.HTTP.Context(), c.may(iam.CreateBucket, name), &metapb.CreateBucket{
+func (c *call) ensureBucket(name object.Bucket, lock bool) error {
+	_, err := c.Port.Objects.CreateBucket(c.HTTP.Context(), c.ask(iam.CreateBucket, name), &metapb.CreateBucket{
 		Owner: c.Account.CanonicalID, Region: c.Port.Region, ObjectLock: lock,
 	}, documents.Set{})
 	if errs.Is(err, errs.BucketOwned) {
@@ -217,10 +217,10 @@ func (c *call) makeBucket(name object.Bucket, lock bool) error {
 	return err
 }
 
-func (c *call) setDocumentOf(bucket object.Bucket, t *documents.Type, text []byte) error {
+func (c *call) setDocument(bucket object.Bucket, t *documents.Type, text []byte) error {
 	c.tagsPending = t.Name == "tagging"
 	defer func() { c.tagsPending, c.tags = false, nil }()
-	permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.may(t.Write, bucket))
+	permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.ask(t.Write, bucket))
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ func (c *call) setLockFile(bucket object.Bucket, text []byte) error {
 	if err != nil {
 		return err
 	}
-	permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.may(iam.PutBucketObjectLock, bucket))
+	permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.ask(iam.PutBucketObjectLock, bucket))
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (c *call) setVersioningFile(bucket object.Bucket, text []byte) error {
 	if err != nil {
 		return err
 	}
-	permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.may(iam.PutBucketVersioning, bucket))
+	permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.ask(iam.PutBucketVersioning, bucket))
 	if err != nil {
 		return err
 	}
@@ -280,18 +280,18 @@ func (*call) versioningFile(row *metapb.BucketRow) ([]byte, error) {
 	return s3.AppendVersioning(nil, bucketconfig.VersioningWords[row.Versioning]), nil
 }
 
-func (c *call) quotaVerb(name string, query url.Values, body []byte) (any, error) {
+func (c *call) runQuotaCall(name string, query url.Values, body []byte) (any, error) {
 	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(query, body, q) })
 	return c.Port.Identities.Do(c.HTTP.Context(), identity.MinIO, name, ask)
 }
 
 func (c *call) setQuotaFile(bucket object.Bucket, text []byte) error {
-	_, err := c.quotaVerb("set-bucket-quota", url.Values{"bucket": {string(bucket)}}, text)
+	_, err := c.runQuotaCall("set-bucket-quota", url.Values{"bucket": {string(bucket)}}, text)
 	return request.IdentityError(err)
 }
 
 func (c *call) quotaFile(row *metapb.BucketRow) ([]byte, error) {
-	q, err := c.quotaVerb("get-bucket-quota", url.Values{"bucket": {row.Name}}, nil)
+	q, err := c.runQuotaCall("get-bucket-quota", url.Values{"bucket": {row.Name}}, nil)
 	if err != nil {
 		return nil, request.IdentityError(err)
 	}

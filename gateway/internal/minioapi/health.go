@@ -12,11 +12,11 @@ import (
 	"minikv/sigv4"
 )
 
-// legacyHealth are the paths at which MinIO tells on its S3 port whether it lives and
+// healthPaths are the paths at which MinIO tells on its S3 port whether it lives and
 // serves: probes of Kubernetes and balancers made for it, and `mc ready`, ask there. An
 // anonymous request for such a path is a probe, even if a bucket named minio has that key; a
 // signed one means the object.
-var legacyHealth = map[string]bool{ // true: it must serve, not only live
+var healthPaths = map[string]bool{ // true: it must serve, not only live
 	"/minio/health/live": false, "/minio/health/ready": true, "/minio/health/cluster": true, "/minio/health/cluster/read": true,
 }
 
@@ -35,7 +35,7 @@ func isHealth(p *s3port.Port, r *http.Request) bool {
 		return false
 	}
 	target, err := p.Target(r)
-	if _, known := legacyHealth[target.RawPath]; err != nil || !known || target.VirtualHost {
+	if _, known := healthPaths[target.RawPath]; err != nil || !known || target.VirtualHost {
 		return false
 	}
 	signed, err := p.ParseSigned(r)
@@ -59,7 +59,7 @@ func (c *healthCall) Handle() (err error) {
 	if _, asks := query.Lookup("maintenance"); asks {
 		return s3.Errorf(s3.CodeNotImplemented, "The maintenance check is not implemented. Use minikv status to see whether a node can be stopped.")
 	}
-	if legacyHealth[c.target.RawPath] {
+	if healthPaths[c.target.RawPath] {
 		if err := c.ready(c.HTTP.Context()); err != nil {
 			return errs.WrapKind("gateway.health", errs.Unavailable, err)
 		}

@@ -29,13 +29,13 @@ func (c *call) importRecord(query url.Values, body []byte) error {
 		if !c.Port.Identities.HasLevel(object.LevelDocuments) { // storing it would raise the level
 			return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low to record imports. Run `minikv format raise`.")
 		}
-		if err := c.setDocumentOf(bucket, documents.TypeOf(documents.ImportRecordName), body); err != nil {
+		if err := c.setDocument(bucket, documents.TypeOf(documents.ImportRecordName), body); err != nil {
 			return err
 		}
 		c.SendEmpty(http.StatusNoContent)
 		return nil
 	}
-	set, err := c.Port.Objects.Documents(c.HTTP.Context(), c.may(iam.GetBucketPolicy, bucket))
+	set, err := c.Port.Objects.Documents(c.HTTP.Context(), c.ask(iam.GetBucketPolicy, bucket))
 	if err != nil {
 		return err
 	}

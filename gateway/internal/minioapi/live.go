@@ -63,7 +63,7 @@ const (
 	traceTypeNotice = 1 << 0
 )
 
-func (c *call) live(name, query string) error {
+func (c *call) serveLiveCall(name, query string) error {
 	c.Operation = "MinIOAdmin:" + name
 	params, err := url.ParseQuery(query)
 	switch {

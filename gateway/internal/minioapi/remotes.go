@@ -58,7 +58,7 @@ func (t *remoteTarget) url() string {
 	return "http://" + t.Endpoint
 }
 
-func (c *call) remoteCall(name, query string, body []byte) error {
+func (c *call) serveRemoteCall(name, query string, body []byte) error {
 	c.Operation = "MinIOAdmin:" + name
 	params, err := url.ParseQuery(query)
 	switch {
@@ -91,7 +91,7 @@ func (c *call) remoteCall(name, query string, body []byte) error {
 	if err != nil {
 		return replication.MinIOError(err)
 	}
-	return c.sendMinIO(minioCall{silent: answer == nil}, nil, answer)
+	return c.sendMinIO(minioCall{noContent: answer == nil}, nil, answer)
 }
 
 func (c *call) listRemotes(ctx context.Context, scope *ops.ReplicationScope) ([]remoteTarget, error) {
@@ -192,7 +192,7 @@ func (c *call) setReplicationFile(bucket object.Bucket, text []byte) error {
 		return s3.NewError(s3.CodeNotImplemented, "This server does not replicate buckets.")
 	}
 	return c.Port.Replication.SetRules(c.WithRequester(c.HTTP.Context(), ops.RightSetBucketTarget), func() (*metapb.BucketRow, error) {
-		permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.may("s3:PutReplicationConfiguration", bucket))
+		permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.ask("s3:PutReplicationConfiguration", bucket))
 		return permit.Bucket(), err
 	}, rules)
 }

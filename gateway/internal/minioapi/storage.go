@@ -23,7 +23,7 @@ func (c *call) storageRules(query url.Values, body []byte) error {
 	if err != nil {
 		return err
 	}
-	row, err := c.Port.Objects.Bucket(c.HTTP.Context(), c.may(iam.ListBucket, bucket))
+	row, err := c.Port.Objects.Bucket(c.HTTP.Context(), c.ask(iam.ListBucket, bucket))
 	if err != nil {
 		return err
 	}

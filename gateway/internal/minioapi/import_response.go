@@ -29,16 +29,16 @@ type (
 	}
 )
 
-// of is the list for a kind of identity.
-func (n *identityNames) of(kind string) *[]string {
-	return ofKind(kind, &n.Policies, &n.Users, &n.Groups, &n.ServiceAccounts)
+// listFor is the list for a kind of identity.
+func (n *identityNames) listFor(kind string) *[]string {
+	return selectByKind(kind, &n.Policies, &n.Users, &n.Groups, &n.ServiceAccounts)
 }
 
-func (n *identityFailures) of(kind string) *[]identityFailure {
-	return ofKind(kind, &n.Policies, &n.Users, &n.Groups, &n.ServiceAccounts)
+func (n *identityFailures) listFor(kind string) *[]identityFailure {
+	return selectByKind(kind, &n.Policies, &n.Users, &n.Groups, &n.ServiceAccounts)
 }
 
-func ofKind[T any](kind string, policies, users, groups, keys T) T {
+func selectByKind[T any](kind string, policies, users, groups, keys T) T {
 	switch kind {
 	case identity.KindPolicy:
 		return policies
@@ -54,13 +54,13 @@ func importedIAM(taken []identity.Taken) *importedIdentities {
 	a := &importedIdentities{Taken: taken}
 	for _, t := range taken {
 		if t.Why != "" {
-			to := a.Failed.of(t.Kind)
+			to := a.Failed.listFor(t.Kind)
 			*to = append(*to, identityFailure{t.Name + " (" + t.Why + ")"})
 			continue
 		}
-		to := a.Skipped.of(t.Kind)
+		to := a.Skipped.listFor(t.Kind)
 		if t.Made {
-			to = a.Added.of(t.Kind)
+			to = a.Added.listFor(t.Kind)
 		}
 		*to = append(*to, t.Name)
 	}
