@@ -47,7 +47,7 @@ func openArchive(text []byte) (*zip.Reader, error) {
 func checkValues(files map[string][]byte) error {
 	total := 0
 	for path, text := range files {
-		name, ok := strings.CutPrefix(path, identitiesFolder)
+		name, ok := strings.CutPrefix(path, identitiesDir)
 		if !ok {
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 func archiveOf(t testing.TB, file, text string) []byte {
-	b, err := WriteArchive([]string{identitiesFolder + file}, func(string) []byte { return []byte(text) })
+	b, err := WriteArchive([]string{identitiesDir + file}, func(string) []byte { return []byte(text) })
 	require.NoError(t, err)
 	return b
 }

@@ -18,7 +18,7 @@ import (
 // Prefix is that of the paths of all calls.
 const Prefix = "/minio/admin/v3/"
 
-const answerBytesMax = 64 << 20
+const responseBytesMax = 64 << 20
 
 // Client calls the admin API of a MinIO server, or of this store.
 type Client struct {
@@ -93,11 +93,11 @@ func (c *Client) Do(ctx context.Context, q Call, into any) error {
 		return err
 	}
 	defer a.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(a.Body, answerBytesMax+1))
+	text, err := io.ReadAll(io.LimitReader(a.Body, responseBytesMax+1))
 	switch {
 	case err != nil:
 		return err
-	case len(text) > answerBytesMax:
+	case len(text) > responseBytesMax:
 		return errors.New("the response is too large")
 	case a.StatusCode >= http.StatusMultipleChoices:
 		r := &Refusal{Status: a.StatusCode, Code: a.Status}
@@ -105,10 +105,10 @@ func (c *Client) Do(ctx context.Context, q Call, into any) error {
 		r.Status = a.StatusCode
 		return r
 	}
-	return c.read(ctx, text, into)
+	return c.decodeResponse(ctx, text, into)
 }
 
-func (c *Client) read(ctx context.Context, text []byte, into any) (err error) {
+func (c *Client) decodeResponse(ctx context.Context, text []byte, into any) (err error) {
 	if raw, ok := into.(*[]byte); ok {
 		*raw = text
 		return nil

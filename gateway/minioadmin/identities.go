@@ -100,7 +100,7 @@ type Mapping struct {
 	UpdatedAt time.Time `json:"updatedAt,omitzero"`
 }
 
-const identitiesFolder = "iam-assets/"
+const identitiesDir = "iam-assets/"
 
 func (x *Identities) files() map[string]any {
 	return map[string]any{
@@ -168,7 +168,7 @@ func ReadIdentities(text []byte) (*Identities, error) {
 	}
 	x, found := new(Identities), false
 	for name, into := range x.files() {
-		b, ok := files[identitiesFolder+name]
+		b, ok := files[identitiesDir+name]
 		if !ok {
 			continue
 		}
@@ -178,7 +178,7 @@ func ReadIdentities(text []byte) (*Identities, error) {
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("it has no %s: only archives from `mc admin cluster iam export` are supported", path.Clean(identitiesFolder))
+		return nil, fmt.Errorf("it has no %s: only archives from `mc admin cluster iam export` are supported", path.Clean(identitiesDir))
 	}
 	if err := x.checkSizes(); err != nil {
 		return nil, err
@@ -199,7 +199,7 @@ func (x *Identities) Archive() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		names[i] = identitiesFolder + name
+		names[i] = identitiesDir + name
 		texts[names[i]] = b
 	}
 	return WriteArchive(names, func(name string) []byte { return texts[name] })

@@ -34,8 +34,8 @@ var ciphers = []sio.Algorithm{sio.AES_256_GCM, sio.ChaCha20Poly1305}
 // ErrSealed says that a text was not sealed with the secret, or is damaged.
 var ErrSealed = errors.New("the body is not encrypted with the secret key of the caller")
 
-// turn bounds the memory for keys: each takes 64 MiB while it is made.
-var turn = make(chan struct{}, 1)
+// deriveSemaphore bounds the memory for keys: each takes 64 MiB while it is made.
+var deriveSemaphore = make(chan struct{}, 1)
 
 // Key seals texts for who has a secret, and opens theirs.
 type Key struct {
@@ -56,11 +56,11 @@ func newKey(ctx context.Context, secret string, salt [saltBytes]byte, cipher byt
 		return nil, ErrSealed
 	}
 	select {
-	case turn <- struct{}{}:
+	case deriveSemaphore <- struct{}{}:
 	case <-ctx.Done():
 		return nil, errs.Wrap("minioadmin", ctx.Err())
 	}
-	defer func() { <-turn }()
+	defer func() { <-deriveSemaphore }()
 	s, err := ciphers[cipher].Stream(argon2.IDKey([]byte(secret), salt[:], keyTime, keyKiB, keyThreads, keyBytes))
 	return &Key{salt, cipher, s}, err
 }
