@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// The actions of S3, by what they are done on.
+// These lists hold the S3 actions, grouped by the type of resource that they apply to.
+//
 // Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 var (
 	objectActionNames = strings.Fields(`AbortMultipartUpload BypassGovernanceRetention DeleteObject
@@ -41,7 +42,7 @@ var (
 	accountActionNames = strings.Fields(`ListAllMyBuckets`)
 )
 
-// actionSet is a set of the actions of S3.
+// actionSet is a bit set of S3 actions, indexed by their position in actionNames.
 type actionSet [3]uint64
 
 func (a *actionSet) add(i int)      { a[i/64] |= 1 << (i % 64) }
@@ -53,10 +54,12 @@ func (a *actionSet) intersects(b *actionSet) bool {
 var (
 	actionNames      = slices.Concat(objectActionNames, bucketActionNames, accountActionNames)
 	lowerActionNames = strings.Fields(strings.ToLower(strings.Join(actionNames, " ")))
-	actionNumbers    = map[string]int{} // by name in lower case, and as AWS writes it, both with s3:
-	objectActions    actionSet
-	bucketActions    actionSet
-	allActions       actionSet
+	// actionNumbers maps an action with its "s3:" prefix to its index in actionNames. It has each
+	// action in AWS's spelling and in lower case.
+	actionNumbers = map[string]int{}
+	objectActions actionSet
+	bucketActions actionSet
+	allActions    actionSet
 )
 
 func init() {
@@ -72,7 +75,8 @@ func init() {
 	}
 }
 
-// actionNumber returns the number of an action that this package names, without its prefix.
+// actionNumber returns the index in actionNames of an S3 action, given without the "s3:" prefix. It
+// panics if the action is unknown.
 func actionNumber(name string) int {
 	i := slices.Index(actionNames, name)
 	if i < 0 {
@@ -81,8 +85,9 @@ func actionNumber(name string) int {
 	return i
 }
 
-// otherActions are patterns of actions of other services than S3.
+// otherActions holds a statement's action patterns for services other than S3.
 type otherActions struct {
+	// the patterns come from NotAction
 	not      bool
 	patterns []pattern // in lower case
 }
@@ -91,7 +96,7 @@ func parseOtherActions(values []string, not bool) (o otherActions, err error) {
 	o.not = not
 	for _, v := range values {
 		if v = strings.ToLower(v); strings.HasPrefix(v, "s3:") {
-			continue // it names none of them
+			continue // an s3: pattern cannot match an action of another service
 		}
 		p, err := parsePattern(v, true, false)
 		if err != nil {
@@ -102,21 +107,24 @@ func parseOtherActions(values []string, not bool) (o otherActions, err error) {
 	return o, nil
 }
 
-// minioPrefix is that of the actions of MinIO's admin API. Only statements that begin with it allow
-// them: neither "*", which may come with the names of buckets alone, nor a NotAction is meant so.
-// A Deny applies to them in every spelling.
+// minioPrefix is the prefix of the actions of MinIO's admin API. Only an Action pattern with this
+// prefix can allow them, because the author of a "*" (which may be meant only for buckets) or of a
+// NotAction does not intend to grant admin rights. A Deny applies to them through any matching
+// pattern.
 const minioPrefix = "admin:"
 
-// UndoPrefix is that of the actions of soft delete. As with minioPrefix, only statements that begin
-// with it allow them, so that a key that can destroy data cannot also erase its history.
+// UndoPrefix is the prefix of the soft delete actions. As with MinIO's admin: actions, only an
+// Action pattern with this prefix can allow them, so that a key that can destroy data cannot also
+// erase its history.
 const UndoPrefix = "undo:"
 
 var undoActions = prefixed(UndoPrefix, []string{"Read", "Restore", "Configure"})
 
-// IsUndo reports whether an action is one of soft delete.
+// IsUndo reports whether action is a soft delete action.
 func IsUndo(action string) bool { return slices.Contains(undoActions, action) }
 
-// filterMinIOActions are those of patterns that name something in MinIO, but no object or bucket.
+// filterMinIOActions returns the patterns that begin with admin:, kms: or undo:. A statement with
+// only such actions needs no Resource, as in MinIO.
 func filterMinIOActions(patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(s string) bool {
 		s = strings.ToLower(s)
@@ -134,8 +142,8 @@ func (o *otherActions) match(r *Request) bool {
 	return o.not
 }
 
-// parseActions finds the actions of S3 that patterns name, whatever their case. lax: others may be
-// named, too.
+// parseActions returns the set of S3 actions that the patterns match, ignoring case. A pattern that
+// matches no S3 action is an error, unless lax is set to accept actions of other services.
 func parseActions(patterns []string, lax bool) (actionSet, error) {
 	var set actionSet
 	for _, s := range patterns {
@@ -164,18 +172,19 @@ func parseActions(patterns []string, lax bool) (actionSet, error) {
 	return set, nil
 }
 
-// matchesS3 says whether a service is S3, too: *:* names all actions.
+// matchesS3 reports whether the service part of an action pattern, such as the first * in "*:*",
+// matches "s3".
 func matchesS3(service string) bool {
 	p, err := parsePattern(service, true, false)
 	steps := stepsMax
 	return err == nil && p.match("s3", &steps)
 }
 
-// OnObjects says whether an action is one on objects.
+// OnObjects reports whether action is an S3 action that applies to objects.
 func OnObjects(action string) bool {
 	i, ok := actionNumbers[action]
 	return ok && objectActions.has(i)
 }
 
-// Known says whether s is an action of S3 that policies can name.
+// Known reports whether s is an S3 action that policies can name.
 func Known(s string) bool { _, ok := actionNumbers[s]; return ok }

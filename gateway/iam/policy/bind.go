@@ -2,7 +2,7 @@ package policy
 
 import "slices"
 
-// Names are the ARNs of the users, roles and sessions that the policy names.
+// Names returns the ARNs of the users, roles and sessions that the policy names as principals.
 func (p *Policy) Names() []string {
 	var all []string
 	for i := range p.statements {
@@ -15,15 +15,16 @@ func (p *Policy) Names() []string {
 	return all
 }
 
-// Bind puts ids in the place of ARNs. They were found when the policy was stored: who is made anew
-// under the name later is another. For who has just parsed the policy.
+// Bind replaces principal ARNs with the unique IDs that they had when the policy was stored, so
+// that a user or role that is later re-created under the same name does not match. Bind modifies
+// the policy, so call it only right after parsing.
 func (p *Policy) Bind(ids map[string]string) {
 	if len(ids) == 0 {
 		return
 	}
 	for i := range p.statements {
 		who := p.statements[i].principals
-		if len(who.arns) == 0 { // as in the one that identities' policies share
+		if len(who.arns) == 0 { // leaves the shared everyone value unmodified
 			continue
 		}
 		who.arns = slices.DeleteFunc(who.arns, func(arn string) bool {

@@ -10,27 +10,30 @@ import (
 	"unicode/utf8"
 )
 
-// condition compares what a request has for a key with values.
+// condition is one entry of a statement's Condition element. It compares the request's values for a
+// condition key with the values in the policy.
 type condition struct {
 	key           string
 	name          string      // the key as the policy spells it
-	tests         []valueTest // one for each value: any of them may match
-	negated       bool        // none may match
+	tests         []valueTest // one for each value in the policy; one match is enough
+	negated       bool        // the condition holds if no test matches
 	ifExists      bool
 	forAll        bool // ForAllValues
 	forAny        bool // ForAnyValue
-	null          bool // the key has no value; nothing is compared
-	limitsCallers bool // to few callers: see Public
-	// variables are the keys whose values its own have.
+	null          bool // the Null operator, which checks only whether the key has a value
+	limitsCallers bool // the condition keeps an Allow from being public; see Policy.Public
+	// variables lists the condition keys that the policy's values use as ${...} variables.
 	variables []string
-	// prefixes are its values, if it allows listings by their prefix.
+	// prefixes holds the policy's values if this is a positive condition on s3:prefix. Policy.Places
+	// uses them to find the prefixes that a caller may list.
 	prefixes []pattern
 }
 
-// valueTest says whether a value of the request matches one of the policy.
+// valueTest reports whether a value of the request matches one value of the policy.
 type valueTest func(r *Request, have string) bool
 
-// operator makes the test for a value of the policy. false: that value can't be compared this way.
+// operator is a condition operator, such as StringEquals. Its compile function builds the test for
+// one value of the policy, and returns false if the value is invalid for the operator.
 type operator struct {
 	negated bool
 	compile func(want string, variables bool) (valueTest, bool)
@@ -66,7 +69,8 @@ var operators = map[string]operator{
 	"Null":                      {false, boolTest},
 }
 
-// stringOperator compares by equal, or as a pattern: one that is not wild matches only itself.
+// stringOperator returns the compile function of a String operator. If wild is set, * and ? are
+// wildcards. If equal is not nil, it compares the strings instead of pattern matching.
 func stringOperator(wild bool, equal func(a, b string) bool) func(string, bool) (valueTest, bool) {
 	return func(want string, variables bool) (valueTest, bool) {
 		p, err := parsePattern(want, wild, variables)
@@ -86,7 +90,8 @@ func stringOperator(wild bool, equal func(a, b string) bool) func(string, bool) 
 	}
 }
 
-// foldMax is how much longer a text can be than one that equals it but for case.
+// foldMax is the largest factor by which the byte lengths of two strings can differ if they are
+// equal under case folding.
 const foldMax = utf8.UTFMax
 
 func (p pattern) textLen() (n int) {
@@ -96,7 +101,7 @@ func (p pattern) textLen() (n int) {
 	return n
 }
 
-// literalText is the text of a pattern without wildcards.
+// literalText returns the text of a pattern that has no wildcards or variables.
 func (p pattern) literalText() string {
 	if len(p) == 1 {
 		return p[0].text
@@ -119,7 +124,7 @@ func numericOperator(holds func(int) bool) func(string, bool) (valueTest, bool) 
 }
 
 func parseNumber(s string) (*big.Rat, bool) {
-	if len(s) > 40 || strings.ContainsAny(s, "/eEpP_xX") { // a fraction, or a number that grows past all bounds
+	if len(s) > 40 || strings.ContainsAny(s, "/eEpP_xX") { // rejects fractions, and exponents that could make the number huge
 		return nil, false
 	}
 	return new(big.Rat).SetString(s)
@@ -139,7 +144,7 @@ func parseDate(s string) (time.Time, bool) {
 	if len(s) > 40 {
 		return time.Time{}, false
 	}
-	if n, ok := parseNumber(s); ok && n.IsInt() && n.Num().IsInt64() && len(s) > 4 { // a year alone is ISO 8601
+	if n, ok := parseNumber(s); ok && n.IsInt() && n.Num().IsInt64() && len(s) > 4 { // up to four digits are an ISO 8601 year, not Unix time
 		return time.Unix(n.Num().Int64(), 0), true
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02", "2006-01", "2006"} {
@@ -192,7 +197,8 @@ func parsePrefix(s string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, a.BitLen()), true
 }
 
-// arnTest compares by segments: no wildcard matches past a colon, but in the last one.
+// arnTest compiles an ARN comparison, which matches each of the six segments separately. A wildcard
+// matches a colon only in the last segment.
 func arnTest(want string, variables bool) (valueTest, bool) {
 	parts := strings.SplitN(want, ":", 6)
 	if len(parts) != 6 {
@@ -258,11 +264,11 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 				}
 				c.tests = append(c.tests, t)
 				if c.key == "s3:prefix" && !c.negated && !c.null {
-					p, _ := parsePattern(v, name == "StringLike", variables) // as the test has it
+					p, _ := parsePattern(v, name == "StringLike", variables) // compile has already validated v
 					c.prefixes = append(c.prefixes, p)
 				}
 				if variables && strings.Contains(v, "${") {
-					p, _ := parsePattern(v, true, true) // as the test has it
+					p, _ := parsePattern(v, true, true) // compile has already validated v
 					c.variables = p.variables(c.variables)
 				}
 			}
@@ -273,6 +279,7 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 	return all, nil
 }
 
+// holds reports whether the condition is true, given the request's values for its key.
 func (c *condition) holds(r *Request, have []string) bool {
 	if c.null {
 		if len(have) == 0 || isAnonymousUserID(c.key, have) {
@@ -292,7 +299,7 @@ func (c *condition) holds(r *Request, have []string) bool {
 	return slices.ContainsFunc(have, func(h string) bool { return c.matchesAny(r, h) }) != c.negated
 }
 
-// matchesAny says whether a value of the request matches any of the policy's.
+// matchesAny reports whether one value of the request matches any value of the policy.
 func (c *condition) matchesAny(r *Request, have string) bool {
 	for _, t := range c.tests {
 		if t(r, have) {

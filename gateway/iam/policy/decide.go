@@ -2,42 +2,43 @@ package policy
 
 import "strings"
 
-// Request is all that a decision looks at.
+// Request holds all inputs of a policy evaluation.
 type Request struct {
 	Who      *Principal
-	Action   string // s3:GetObject
-	Resource string // BUCKET or BUCKET/KEY; of other services an ARN
+	Action   string // such as s3:GetObject
+	Resource string // BUCKET or BUCKET/KEY, or an ARN for other services
 	// Prefix makes the request one for every resource that begins with Resource. An Allow must cover
 	// all of them, and a Deny applies if it can cover one.
 	Prefix bool
-	// Implied says that Action is the admin: equivalent of the request's own action. Only a statement
-	// that names it with admin: applies then.
+	// Implied reports that Action is the MinIO admin: equivalent of the request's real action. Only
+	// statements that name Action with the admin: prefix apply then, even a Deny.
 	Implied bool
-	// Values gives what the request has for a condition key, whose name is in lower case but for the
-	// name of a tag. nil: nothing for any.
+	// Values returns the request's values for a condition key, spelled as KeyName returns it. If
+	// Values is nil, no key has a value.
 	Values func(key string) []string
-	// Missing is called with each condition key and variable that has no value, in the statements
-	// that match the request otherwise. It may be nil.
+	// Missing, if not nil, is called with each condition key or variable that has no value, in the
+	// statements that otherwise match the request.
 	Missing func(key string)
 
-	stepsLeft int // that are left
+	stepsLeft int // remaining pattern matching budget; see stepsMax
 
 	denying int
 }
 
-// Denying returns the position, from 1, of the statement that has denied the request, or 0.
+// Denying returns the 1-based position of the statement that denied the request, or 0 if no
+// statement did.
 func (r *Request) Denying() int { return r.denying }
 
-// Settled is what Values gives for a key that was judged before, when an upload in parts began: its
-// parts do not say it again. Then the statement that asks for it denies nothing any more, and
-// allows.
+// Settled is a sentinel that Request.Values returns for a key that is checked in another step. For
+// example, the headers of a multipart upload are checked when it is created, and its parts do not
+// repeat them. A condition on such a key is true in an Allow and false in a Deny.
 var Settled = []string{"settled"}
 
-// AnyValue is what Values gives for a key whose value is not known yet. A Deny that asks for it
-// applies, and an Allow does not.
+// AnyValue is a sentinel that Request.Values returns for a key whose value is not known yet. A
+// condition on such a key is true in a Deny and false in an Allow.
 var AnyValue = []string{"any"}
 
-// isSentinel reports whether values is Settled or AnyValue itself.
+// isSentinel reports whether values is the very slice special, which is Settled or AnyValue.
 func isSentinel(values, special []string) bool { return len(values) == 1 && &values[0] == &special[0] }
 
 func (r *Request) values(key string) []string {
@@ -47,25 +48,26 @@ func (r *Request) values(key string) []string {
 	return r.Values(key)
 }
 
-// Verdict is what a policy says of a request.
+// Verdict is the result of evaluating one policy for a request.
 type Verdict struct {
 	Effect Effect
-	Sid    string // of the statement that decided
-	Named  Named  // how an Allow names the caller
+	Sid    string // Sid of the deciding statement
+	Named  Named  // how specifically an Allow names the caller
 }
 
-// Effect is allowed, denied, or neither.
+// Effect is the outcome of an evaluation: Allow, Deny, or Silent if no statement applies (AWS's
+// implicit deny).
 type Effect uint8
 
-// The effects.
+// These are the values of Effect.
 const (
 	Silent Effect = iota
 	Allow
 	Deny
 )
 
-// Decide says what the policy has about a request. A Deny counts more than any Allow, and so does a
-// policy that takes too long.
+// Decide evaluates the policy for a request. A matching Deny overrides every Allow. The result is
+// also Deny if pattern matching exceeds its step limit.
 func (p *Policy) Decide(r *Request) Verdict {
 	r.stepsLeft = stepsMax
 	v := p.decide(r)
@@ -78,7 +80,8 @@ func (p *Policy) Decide(r *Request) Verdict {
 func (p *Policy) decide(r *Request) (v Verdict) {
 	action, known := actionNumbers[r.Action]
 	first, arn := firstBytes(r.Resource), strings.HasPrefix(r.Resource, "arn:")
-	strongest := Itself // closer no Allow names the caller, and further ones change nothing
+	// Once an Allow names the caller this specifically, further Allows cannot change the verdict.
+	strongest := Itself
 	if r.Who.Role != "" && len(p.statements) > 0 && p.statements[0].principals != everyone {
 		strongest = Session
 	}
@@ -102,8 +105,8 @@ func (p *Policy) decide(r *Request) (v Verdict) {
 	return v
 }
 
-// Some says whether the policy may allow the action on one object or another: each is asked about
-// later. It never denies.
+// Some returns an Allow if the policy may allow the action on some object, ignoring resources and
+// conditions. It never returns a Deny. The caller must authorize each object separately later.
 func (p *Policy) Some(r *Request) (v Verdict) {
 	action, known := actionNumbers[r.Action]
 	for i := range p.statements {
@@ -116,33 +119,36 @@ func (p *Policy) Some(r *Request) (v Verdict) {
 	return v
 }
 
-// matchesAction says whether the statement names the action.
+// matchesAction reports whether the statement applies to the request's action. If known is set,
+// action is the index of an S3 action.
 func (s *statement) matchesAction(r *Request, action int, known bool) bool {
 	switch {
 	case known:
 		return s.actions.has(action)
 	case strings.HasPrefix(r.Action, "s3:"):
-		return s.deny // what no policy can name may be meant by a Deny
+		return s.deny // fail closed: any Deny covers an S3 action that policies cannot name
 	case strings.HasPrefix(r.Action, minioPrefix) && (!s.deny || r.Implied), strings.HasPrefix(r.Action, UndoPrefix) && !s.deny:
 		return s.minio.match(r)
 	}
 	return s.others.match(r)
 }
 
-// coversResource says whether the statement is about the request's resource. One that names a
-// variable without value covers nothing that it allows, and all that it may deny.
+// coversResource reports whether the statement applies to the request's resource. If the outcome
+// depends on a variable without a value, a Deny applies and an Allow does not.
 func (s *statement) coversResource(r *Request) bool {
 	resource, onBucket := strings.CutPrefix(r.Resource, resourcePrefix)
 	admin := strings.HasPrefix(r.Action, minioPrefix)
 	if admin && (!onBucket || len(s.resources)+len(s.arns) == 0) && s.minio.match(r) {
-		return true // as in MinIO, only the admin: actions on a bucket have a resource, and it is optional
+		// As in MinIO, only the admin: actions on a bucket have a resource, and the statement may omit
+		// it.
+		return true
 	}
 	var named, unknown bool
-	if strings.HasPrefix(resource, "arn:") || admin && !onBucket { // no bucket's name has a colon
+	if strings.HasPrefix(resource, "arn:") || admin && !onBucket { // a bucket name cannot contain a colon
 		named, unknown = s.matchesAnyPattern(r, s.arns, resource)
 	} else if named, unknown = s.matchesS3Resource(r, resource); admin && !named && !strings.Contains(resource, "/") {
 		var too bool
-		named, too = s.matchesS3Resource(r, resource+"/") // MinIO takes BUCKET/* for the bucket
+		named, too = s.matchesS3Resource(r, resource+"/") // MinIO lets BUCKET/* match the bucket itself
 		unknown = unknown || too
 	}
 	switch {
@@ -154,7 +160,8 @@ func (s *statement) coversResource(r *Request) bool {
 	return s.notResource
 }
 
-// matchesS3Resource is names for a bucket or an object.
+// matchesS3Resource is like matchesAnyPattern for a bucket or an object. It tries the statement's
+// S3 resources, and then its ARNs with wildcards before the bucket name.
 func (s *statement) matchesS3Resource(r *Request, resource string) (named, unknown bool) {
 	if named, unknown = s.matchesAnyPattern(r, s.resources, resource); named || len(s.wildcardARNs) == 0 {
 		return named, unknown
@@ -163,12 +170,12 @@ func (s *statement) matchesS3Resource(r *Request, resource string) (named, unkno
 	return named, unknown || too
 }
 
-// matchesAnyPattern says whether one of the patterns is that of a resource. unknown: it may be, by
-// a variable without value.
+// matchesAnyPattern reports whether one of the patterns matches the resource. The result unknown
+// reports that a pattern might match, but has a variable without a value.
 func (s *statement) matchesAnyPattern(r *Request, patterns []pattern, resource string) (named, unknown bool) {
 	for _, p := range patterns {
 		if !s.notResource && !r.Prefix && len(p) > 0 && p[0].kind == literal && !strings.HasPrefix(resource, p[0].text) {
-			continue // whatever its variables hold
+			continue // no values of the variables can make the pattern match
 		}
 		switch full, ok := p.expand(r); {
 		case !ok:
@@ -180,18 +187,19 @@ func (s *statement) matchesAnyPattern(r *Request, patterns []pattern, resource s
 	return false, unknown
 }
 
-// matchesPattern compares one of the statement's patterns with a resource, or with all that begin
-// with it.
+// matchesPattern compares one of the statement's patterns with a resource or, if r.Prefix is set,
+// with all resources that begin with it.
 func (s *statement) matchesPattern(r *Request, p pattern, resource string) bool {
 	switch {
 	case !r.Prefix:
 		return p.match(resource, &r.stepsLeft)
-	case s.deny != s.notResource: // one match takes a right away
+	case s.deny != s.notResource: // a single matching key is enough to withhold the permission
 		return p.canStartWithLimited(resource, &r.stepsLeft)
 	}
 	return len(p) > 0 && p[len(p)-1].kind == anyText && p.match(resource, &r.stepsLeft)
 }
 
+// conditionsHold reports whether all conditions of the statement are true for the request.
 func (s *statement) conditionsHold(r *Request) bool {
 	all := true
 	for i := 0; i < len(s.conditions) && (all || r.Missing != nil); i++ {

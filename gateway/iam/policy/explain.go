@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Span is a part of a policy's text, in bytes. To is exclusive.
+// Span is a range of byte offsets in a policy's text. To is exclusive.
 type Span struct{ From, To int }
 
-// attachTo gives an *Error this position, unless it has one.
+// attachTo sets the span as the position of err, if err is an *Error without a position, and
+// returns err.
 func (s Span) attachTo(err error) error {
 	if e, ok := err.(*Error); ok && e.Span == (Span{}) {
 		e.Span = s
@@ -17,8 +18,8 @@ func (s Span) attachTo(err error) error {
 	return err
 }
 
-// spanQuotedIn finds the longest name or string in the member that a message contains. Without one,
-// it is the member's name.
+// spanQuotedIn returns the position of the longest name or string in the member's value that
+// appears in an error message. If there is none, it returns the position of the member's name.
 func (m member) spanQuotedIn(message string) Span {
 	best, longest := m.span, 0
 	consider := func(text string, at Span) {
@@ -43,8 +44,9 @@ func (m member) spanQuotedIn(message string) Span {
 	return best
 }
 
-// Deciding finds the statement whose verdict Decide returns, and its position in Text. The index is
-// -1 if the policy is silent, or takes too long.
+// Deciding returns the index of the statement that determines the result of Decide, and its
+// position in Text. The index is -1 if no statement applies or the evaluation exceeds its step
+// limit.
 func (p *Policy) Deciding(r *Request) (index int, at Span) {
 	whole := p.Decide(r)
 	if whole.Effect == Silent || r.stepsLeft < 0 {
@@ -59,25 +61,27 @@ func (p *Policy) Deciding(r *Request) (index int, at Span) {
 	return -1, Span{}
 }
 
-// Vocabulary lists the actions of S3, the condition keys and the condition operators that policies
-// can use. A key that ends with a slash needs the name of a tag.
+// Vocabulary lists the S3 actions, condition keys and condition operators that policies can use. A
+// key that ends with a slash must be followed by a tag name.
 func Vocabulary() (actions, keys, conditionOperators []string) {
 	withValues := keyNames[:slices.Index(keyNames, firstKeyWithoutValue)]
 	return prefixed("s3:", actionNames), slices.Concat(withValues, tagKeyNames, foreignKeys), slices.Sorted(maps.Keys(operators))
 }
 
-// firstKeyWithoutValue begins the keyNames that never have a value here.
+// firstKeyWithoutValue is the first of the entries at the end of keyNames that never have a value
+// in minikv.
 const firstKeyWithoutValue = "aws:AssumedRoot"
 
-// Place is a part of a bucket that an Allow mentions. Only a decision tells what is allowed there.
+// Place is a key prefix in a bucket that an Allow statement mentions. It is only a candidate: an
+// authorization decision must determine what is allowed there.
 type Place struct {
-	Prefix string // what all keys of the place begin with
+	Prefix string // the literal prefix of all keys that the pattern matches
 	Sample string // a key or listing prefix that the statement's pattern matches
 	Named  bool   // the pattern spells out the bucket's name
 }
 
-// Places lists where in a bucket the policy may allow something to the request's caller. The action
-// and the resource of the request do not matter.
+// Places returns the key prefixes in a bucket under which the policy may allow something to the
+// request's caller. It ignores the request's action and resource.
 func (p *Policy) Places(r *Request, bucket string) (all []Place) {
 	for i := range p.statements {
 		s := &p.statements[i]
@@ -114,7 +118,7 @@ func (p pattern) cutAtSlash() (bucket, key pattern, found bool) {
 	return p, nil, false
 }
 
-// literalPrefix is the text in front of the first wildcard.
+// literalPrefix returns the pattern's text up to its first wildcard or variable.
 func (p pattern) literalPrefix() string {
 	if i := slices.IndexFunc(p, func(x piece) bool { return x.kind != literal }); i >= 0 {
 		p = p[:i]
@@ -122,7 +126,7 @@ func (p pattern) literalPrefix() string {
 	return p.literalText()
 }
 
-// sample is a shortest text that a pattern without variables matches.
+// sample returns a shortest string that the pattern matches. The pattern must have no variables.
 func (p pattern) sample() string {
 	var b strings.Builder
 	for _, x := range p {

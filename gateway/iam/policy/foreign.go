@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// foreignActions are spelled correctly, though most of them authorize nothing here. Policies that
-// come from AWS or MinIO name them, and Lint accepts them.
+// foreignActions lists valid actions of AWS and MinIO, most of which authorize nothing in minikv.
+// Lint accepts them because imported policies name them.
 var foreignActions = slices.Concat(
-	// Actions of S3 on other resources than buckets and objects.
+	// These S3 actions apply to resources other than buckets and objects.
 	prefixed("s3:", strings.Fields(`
 		AssociateAccessGrantsIdentityCenter CreateAccessGrant CreateAccessGrantsInstance
 		CreateAccessGrantsLocation CreateAccessPoint CreateAccessPointForObjectLambda CreateJob
@@ -36,7 +36,7 @@ var foreignActions = slices.Concat(
 		PutStorageLensConfiguration PutStorageLensConfigurationTagging
 		SubmitMultiRegionAccessPointRoutes UpdateAccessGrantsLocation UpdateJobPriority
 		UpdateJobStatus UpdateStorageLensGroup`)),
-	// Actions that MinIO adds to S3.
+	// MinIO adds these actions to S3.
 	prefixed("s3:", strings.Fields(`
 		DeleteBucketCors ForceDeleteBucket HeadBucket ListenBucketNotification ListenNotification
 		PutObjectFanOut ResetBucketReplicationState`)),
@@ -53,10 +53,11 @@ var foreignActions = slices.Concat(
 		SetBucketQuota SetBucketTarget SetTier SiteReplicationAdd SiteReplicationDisable
 		SiteReplicationInfo SiteReplicationOperation SiteReplicationRemove SiteReplicationResync
 		StartBatchJob StorageInfo TopLocksInfo UpdatePolicyAssociation UpdateServiceAccount`)),
-	// Actions that are not operations here, or that resemble one closely enough to look misspelled.
+	// These actions are not minikv operations, or resemble one closely enough that Lint would report a
+	// misspelling.
 	strings.Fields(`iam:UpdateGroupStatus kms:Decrypt kms:DeletePolicy kms:Encrypt kms:GenerateDataKey
 		kms:GetPolicy kms:ListPolicies kms:SetPolicy sts:AssumeRoot sts:TagSession`),
 )
 
-// foreignKeys are the condition keys of IAM and STS that have values here.
+// foreignKeys lists the IAM and STS condition keys that have values in minikv.
 var foreignKeys = strings.Fields(`iam:PolicyARN sts:ExternalId sts:RoleSessionName`)

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// head is how the buckets and objects of a statement begin. Heads stand side by side, and most
-// statements of a long policy are passed over by them alone: else each request would go
-// through all the policy.
+// head holds up to the first eight bytes of the literal prefix that all S3 resources of a statement
+// share. Zero matches every resource. A policy stores its heads in one compact slice, so that a
+// decision can skip most statements of a long policy without loading them.
 type head uint64
 
 func headOf(s *statement) head {
@@ -29,7 +29,8 @@ func headOf(s *statement) head {
 	return head(firstBytes(common))
 }
 
-// firstBytes are up to eight.
+// firstBytes packs up to the first eight bytes of s into an integer, big-endian and padded with
+// zeros.
 func firstBytes(s string) (first uint64) {
 	for i := range min(len(s), 8) {
 		first |= uint64(s[i]) << (56 - 8*i)
@@ -37,8 +38,9 @@ func firstBytes(s string) (first uint64) {
 	return first
 }
 
-// mayMatch is false only for statements that do not cover the resource.
+// mayMatch reports whether the statement may cover a resource whose firstBytes are first. It is
+// always true for an ARN.
 func (h head) mayMatch(first uint64, arn bool) bool {
-	rest := bits.TrailingZeros64(uint64(h)) &^ 7 // of eight bytes, those that the head does not have
+	rest := bits.TrailingZeros64(uint64(h)) &^ 7 // the number of padding bits, in whole bytes
 	return arn || first>>rest == uint64(h)>>rest
 }

@@ -8,10 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// node is a value of JSON. encoding/json would take repeated names and names in another case.
+// node is a parsed JSON value. Policies are not decoded into structs, because encoding/json accepts
+// duplicate names and matches names case-insensitively.
 type node struct {
-	kind    byte   // of: { [ " 0 (a number) t (a boolean) n (null)
-	text    string // of a string, number or boolean
+	kind    byte   // one of {, [, " (string), 0 (number), t (boolean) and n (null)
+	text    string // the value of a string, number or boolean
 	list    []node
 	members []member
 	span    Span
@@ -20,10 +21,10 @@ type node struct {
 type member struct {
 	name  string
 	value node
-	span  Span // of the name
+	span  Span // the position of the name
 }
 
-// depthMax is more than any policy has: conditions have four levels.
+// depthMax limits the nesting of JSON values. No valid policy comes close to it.
 const depthMax = 16
 
 func parseJSON(text []byte) (node, error) {
@@ -48,7 +49,8 @@ type decoder struct {
 	text []byte
 }
 
-// spanSince is the span of what was read after an offset, without the separators in front of it.
+// spanSince returns the span of the input that was read after offset, without leading white space
+// and separators.
 func (d decoder) spanSince(offset int64) Span {
 	end := int(d.InputOffset())
 	return Span{end - len(bytes.TrimLeft(d.text[offset:end], " \t\r\n,:")), end}
@@ -114,7 +116,8 @@ func readValue(d decoder, depth int) (node, error) {
 	return n, nil
 }
 
-// texts is a scalar or a list of them; a list of one and its element mean the same.
+// texts returns the values of a scalar or of a list of scalars, since policies treat a scalar like
+// a list of one. It returns false for any other node.
 func (n node) texts() ([]string, bool) {
 	switch n.kind {
 	case '"', '0', 't':

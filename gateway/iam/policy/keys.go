@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// The condition keys that policies may name. Those after the empty line never have a value
-// here: there are no virtual networks, organizations and access points.
+// keyNames lists the condition keys that policies may name. The keys after the empty line never
+// have a value, because minikv has no virtual networks, organizations or access points.
+//
 // Sources: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html
 // and https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 var keyNames = strings.Fields(`aws:CurrentTime aws:EpochTime aws:MultiFactorAuthAge aws:MultiFactorAuthPresent
@@ -37,22 +38,23 @@ var keyNames = strings.Fields(`aws:CurrentTime aws:EpochTime aws:MultiFactorAuth
 	s3:max-annotation-results s3:object-lock-event-hold s3:object-lock-event-hold-duration-days
 	s3:resourceArnBeingAuthorized`)
 
-// Keys that name a tag, whose own name follows.
+// tagKeyNames lists the prefixes of the condition keys that end in a tag name.
 var tagKeyNames = strings.Fields(`aws:PrincipalTag/ aws:RequestTag/ aws:ResourceTag/ s3:BucketTag/
 	s3:ExistingObjectTag/ s3:RequestObjectTag/`)
 
-// The same in lower case.
+// knownKeys and tagKeys are keyNames and tagKeyNames in lower case.
 var (
 	knownKeys = setOf(strings.ToLower(strings.Join(keyNames, " ")))
 	tagKeys   = strings.Fields(strings.ToLower(strings.Join(tagKeyNames, " ")))
 )
 
-// unsupportedKeys are keys whose values are not known when a request for a bucket is decided: its
-// tags. Those of identities are.
+// unsupportedKeys lists the prefixes of the condition keys for bucket tags, whose values are not
+// available when an S3 request is authorized. The tags of identities are available.
 var unsupportedKeys = []string{"s3:buckettag/", "aws:resourcetag/"}
 
-// Unanswered is such a key that the policy asks for about buckets: the policy would not mean what
-// it says. "": there is none.
+// Unanswered returns an unsupported condition key, one for bucket tags, that a statement with S3
+// actions uses. Such a policy would not work as written. It returns "" if the policy has no such
+// key.
 func (p *Policy) Unanswered() string {
 	for i := range p.statements {
 		s := &p.statements[i]
@@ -68,7 +70,8 @@ func (p *Policy) Unanswered() string {
 	return ""
 }
 
-// webIdentityClaims of web identities are keys, too: issuer.example/path:sub.
+// webIdentityClaims lists the token claims that can be condition keys, in the form
+// issuer.example/path:sub.
 var webIdentityClaims = setOf("sub aud oaud azp amr")
 
 func cutLast(s, sep string) (before, after string, ok bool) {
@@ -88,8 +91,8 @@ func setOf(lists ...string) map[string]bool {
 	return set
 }
 
-// KeyName is a key's name as this package compares it: in lower case but for the name of a tag,
-// which AppendTag compares.
+// KeyName returns the canonical spelling of a condition key: lower case, except for a tag name
+// after the slash. AppendTag compares tag names.
 func KeyName(s string) string {
 	name, tag, ok := strings.Cut(s, "/")
 	if !ok {
@@ -98,7 +101,7 @@ func KeyName(s string) string {
 	return strings.ToLower(name) + "/" + tag
 }
 
-// KnownKey says whether policies can ask for a key, by its KeyName.
+// KnownKey reports whether policies can use a condition key, given by its KeyName.
 func KnownKey(name string) bool {
 	if knownKeys[name] {
 		return true

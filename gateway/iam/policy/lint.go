@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// Problem is a part of a policy that can be stored, but cannot do what its author means.
+// Problem is a part of a policy that is valid enough to be stored, but cannot do what its author
+// intends.
 type Problem struct {
 	Message string
 	// Unsupported is true if MinIO refuses a policy with this problem.
 	Unsupported bool
-	Span        Span // of the action or condition key
+	Span        Span // the position of the action or condition key
 }
 
-// Lint finds misspelled actions and condition keys, and statements that never apply to one of their
-// actions. It is for policies that are being written: a stored policy loads whatever Lint says.
-// others are the actions that the store has besides those of S3 and of MinIO's admin API. A text
-// that is not a policy has no problems, since parsing refuses it.
+// Lint finds misspelled actions and condition keys, and statements that can never apply to one of
+// their actions. It is meant for new policies; a stored policy loads regardless of its problems.
+// The argument others lists the store's actions besides those of S3 and of MinIO's admin API. Lint
+// returns nil for invalid JSON, which the parser rejects anyway.
 func Lint(text []byte, others []string) []Problem {
 	root, err := parseJSON(text)
 	if err != nil {
@@ -39,7 +40,7 @@ func Lint(text []byte, others []string) []Problem {
 	return l.found
 }
 
-// field returns a member of an object, or the zero node.
+// field returns the named member of a JSON object, or the zero node.
 func (n node) field(name string) node {
 	for _, m := range n.members {
 		if m.name == name {
@@ -50,16 +51,18 @@ func (n node) field(name string) node {
 }
 
 type linter struct {
-	actions []string // all that are spelled correctly
+	actions []string // all valid action names
 	where   string
-	current node // the statement
+	current node // the statement being checked
 	found   []Problem
 }
 
-// problemsMax bounds the report, and the searches for similar names that one policy can cause.
+// problemsMax limits the number of reported problems, and thereby the searches for similar names
+// that one policy can cause.
 const problemsMax = 20
 
-// report adds a problem. The first argument is the action or condition key that has it.
+// report records a problem. The subject is the offending action or condition key, and is the first
+// operand of format.
 func (l *linter) report(unsupported bool, format, subject string, a ...any) {
 	message := l.where + ": " + fmt.Sprintf(format, append([]any{subject}, a...)...)
 	l.found = append(l.found, Problem{message, unsupported, member{value: l.current}.spanQuotedIn(subject)})
@@ -108,8 +111,8 @@ func (l *linter) statement(n node) {
 // typoMax is the largest edit distance at which a name counts as a misspelling of another.
 const typoMax = 2
 
-// action checks the spelling of an action. Those of S3 and of MinIO's admin API are all known. Any
-// other service may have actions that this store lacks, so only a near miss is reported.
+// action checks the spelling of an action. All actions of S3 and of MinIO's admin API are known.
+// Other services may have actions that minikv lacks, so for them only a near miss is reported.
 func (l *linter) action(action string) {
 	lower := strings.ToLower(action)
 	p, err := parsePattern(lower, true, false)
@@ -125,7 +128,8 @@ func (l *linter) action(action string) {
 	}
 }
 
-// key checks the spelling of a condition key, as action does that of an action.
+// key checks the spelling of a condition key. Outside the aws: and s3: namespaces, it reports only
+// near misses and keys that are specific to MinIO.
 func (l *linter) key(key string) {
 	name := KeyName(key)
 	service, _, _ := strings.Cut(name, ":")
@@ -150,10 +154,10 @@ func (l *linter) key(key string) {
 	}
 }
 
-// resourceActions returns the actions of S3 that can apply to one of a statement's resources.
+// resourceActions returns the S3 actions that can apply to at least one of a statement's resources.
 func resourceActions(resource node) (set actionSet) {
 	values, ok := resource.texts()
-	if !ok { // NotResource, or a trust policy
+	if !ok { // the statement has NotResource, or belongs to a trust policy
 		return allActions
 	}
 	for _, v := range values {

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// naivePolicy decides again, from the text of the policy and by the words of the documentation:
-// slowly, with none of this package's code. It knows the operators that randomPolicy uses.
+// naivePolicy is a slow reference evaluator that follows AWS's documentation and shares no
+// evaluation code with this package. It supports only the operators that randomPolicy uses.
 type naivePolicy struct {
 	Statement []struct {
 		Effect                  string
@@ -39,7 +39,7 @@ func texts(v any) []string {
 	return nil
 }
 
-// cachedRegexp compiles once what is asked for often.
+// cachedRegexp compiles a regular expression and caches the result.
 func cachedRegexp(text string) *regexp.Regexp {
 	if regexpCache[text] == nil {
 		regexpCache[text] = regexp.MustCompile(text)
@@ -99,7 +99,7 @@ func (n *naivePolicy) decide(r *Request) Effect {
 			}
 			return s.Effect == "Deny" || len(r.values("aws:username")) > 0 || !strings.Contains(fmt.Sprint(s.NotResource), "${")
 		}
-		// An identity's policy names no principal, and a role's trust policy no resource.
+		// An identity-based policy has no Principal, and a trust policy has no Resource.
 		applies := (s.Principal == nil && s.NotPrincipal == nil || s.Principal != nil && anyOf(texts(s.Principal), who) || s.NotPrincipal != nil && !anyOf(texts(s.NotPrincipal), spared)) &&
 			(s.Action != nil && anyOf(texts(s.Action), act) || s.NotAction != nil && !anyOf(texts(s.NotAction), act)) &&
 			(s.Resource == nil && s.NotResource == nil || s.Resource != nil && anyOf(texts(s.Resource), res) || s.NotResource != nil && others())
@@ -125,7 +125,7 @@ func naiveConditionHolds(r *Request, name, key string, wants []string) bool {
 	ifExists := strings.HasSuffix(name, "IfExists")
 	name = strings.TrimSuffix(name, "IfExists")
 	not := strings.Contains(name, "Not")
-	one := func(h string) bool { // without the negation
+	one := func(h string) bool { // ignores the operator's negation
 		return anyOf(wants, func(w string) bool {
 			if strings.Contains(name, "Like") {
 				return glob(w, h, false)
@@ -184,7 +184,7 @@ func randomPolicy(r *rand.Rand, k kind) []byte {
 		s := map[string]any{"Effect": pick(r, "Allow", "Allow", "Deny")}
 		who := map[string]any{"AWS": pickOneOrTwo(r, "*", "111111111111", "222222222222")}
 		if k == identityPolicy {
-			// whoever has it
+			// An identity-based policy has no Principal.
 		} else if s["Effect"] == "Deny" && r.IntN(4) == 0 {
 			s["NotPrincipal"] = who
 		} else {
@@ -237,8 +237,8 @@ func randomRequest(r *rand.Rand, k kind) *Request {
 	return q
 }
 
-// TestDecideAgreesWithNaiveEvaluator: random policies say of random requests what a slow and simple
-// second evaluator says.
+// TestDecideAgreesWithNaiveEvaluator compares Decide with the reference evaluator on random
+// policies and requests.
 func TestDecideAgreesWithNaiveEvaluator(t *testing.T) {
 	for _, k := range []kind{bucketPolicy, identityPolicy, trustPolicy} {
 		compareWithNaiveEvaluator(t, k)
@@ -269,7 +269,8 @@ func compareWithNaiveEvaluator(t *testing.T, k kind) {
 	}
 }
 
-// FuzzParse: whatever is sent is refused with a message, or read again as it was kept.
+// FuzzParse checks that any input is either rejected with an *Error or yields a policy that can be
+// evaluated without a panic.
 func FuzzParse(f *testing.F) {
 	for seed := range uint64(5) {
 		f.Add(randomPolicy(rand.New(rand.NewPCG(seed, 1)), kind(seed%3)))
@@ -310,7 +311,8 @@ func TestPatternsMatchLikeRegexps(t *testing.T) {
 	}
 }
 
-// A pattern can be made to take long, for a text that is made for it.
+// A crafted pattern can take very long to match a crafted key. The step limit ends the evaluation
+// with a Deny.
 func TestSlowPatternIsDeniedAtStepLimit(t *testing.T) {
 	slow := strings.Repeat(`"arn:aws:s3:::b/*`+strings.Repeat("?a", 250)+`b*",`, 36)
 	p := mustParse(t, `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":[`+slow+`"arn:aws:s3:::b/*"]}}`)

@@ -7,13 +7,13 @@ import (
 	"unicode/utf8"
 )
 
-// pattern is a text with wildcards and variables.
+// pattern is a compiled string with wildcards and policy variables.
 type pattern []piece
 
 type piece struct {
 	kind pieceKind
-	text string // the text, or the variable's name
-	// defaultValue is what a variable without a value stands for; nil: nothing.
+	text string // the literal text, or the variable's name
+	// defaultValue, if not nil, replaces a variable that has no value.
 	defaultValue *string
 }
 
@@ -23,10 +23,11 @@ const (
 	literal  pieceKind = iota
 	anyText            // *
 	anyChar            // ?
-	variable           // ${name} or ${name, 'otherwise'}
+	variable           // ${name} or ${name, 'default'}
 )
 
-// parsePattern reads a text; wild: * and ? are wildcards; variables: ${...} are variables.
+// parsePattern compiles s. If wild is set, * and ? are wildcards. If variables is set, ${...} is a
+// policy variable.
 func parsePattern(s string, wild, variables bool) (pattern, error) {
 	var p pattern
 	text := func(s string) {
@@ -80,7 +81,7 @@ func parsePattern(s string, wild, variables bool) (pattern, error) {
 			i += n
 		}
 	}
-	return slices.Clone(p), nil // of its size: a thousand users may have thousands
+	return slices.Clone(p), nil // drops spare capacity, since many patterns stay cached
 }
 
 // variables appends the names of the pattern's variables.
@@ -93,8 +94,9 @@ func (p pattern) variables(to []string) []string {
 	return to
 }
 
-// expand is the pattern with the values of its variables, which are plain text whatever they hold.
-// false: one of them has no value.
+// expand returns the pattern with its variables replaced by the request's values. The values are
+// literal text, even if they contain * or ?. It returns false if a variable has no single value and
+// no default.
 func (p pattern) expand(r *Request) (pattern, bool) {
 	for i := range p {
 		if p[i].kind == variable {
@@ -127,12 +129,12 @@ func (p pattern) substitute(r *Request) (pattern, bool) {
 	return full, true
 }
 
-// stepsMax is how many steps the patterns of one decision may take: those that people write take
-// some hundred. One can be written that takes a second for a long key.
+// stepsMax limits the pattern matching steps of one policy evaluation. Ordinary policies take a few
+// hundred steps, but without a limit a crafted pattern could take a second on a long key.
 const stepsMax = 1 << 16
 
-// match says whether s is of the pattern, which has no variables. It counts steps down,
-// and gives up below 0.
+// match reports whether the pattern, which must have no variables, matches all of s. It decrements
+// *steps as it works, and fails once *steps is negative.
 func (p pattern) match(s string, steps *int) bool {
 	first := p.nextStar(0)
 	n, ok := p[:first].matchPrefix(s, steps)
@@ -148,7 +150,7 @@ func (p pattern) match(s string, steps *int) bool {
 		return false
 	}
 	s = s[:len(s)-n]
-	for i := first + 1; i < last; { // what stands between two * is looked for from the left
+	for i := first + 1; i < last; { // take the leftmost match of each section between two stars
 		end := p.nextStar(i)
 		if n, ok = p[i:end].find(s, steps); !ok {
 			return false
@@ -158,7 +160,7 @@ func (p pattern) match(s string, steps *int) bool {
 	return true
 }
 
-// nextStar is where the next * stands, from i on.
+// nextStar returns the index of the first * at or after piece i, or len(p) if there is none.
 func (p pattern) nextStar(i int) int {
 	for i < len(p) && p[i].kind != anyText {
 		i++
@@ -166,7 +168,8 @@ func (p pattern) nextStar(i int) int {
 	return i
 }
 
-// matchPrefix says how many bytes at the beginning of s the pattern matches, which has no *.
+// matchPrefix matches a pattern without * against the start of s, and returns the length of the
+// match in bytes.
 func (p pattern) matchPrefix(s string, steps *int) (n int, ok bool) {
 	for i := range p {
 		if *steps--; *steps < 0 {
@@ -185,7 +188,8 @@ func (p pattern) matchPrefix(s string, steps *int) (n int, ok bool) {
 	return n, true
 }
 
-// matchSuffix is begins for the end of s.
+// matchSuffix matches a pattern without * against the end of s, and returns the length of the match
+// in bytes.
 func (p pattern) matchSuffix(s string, steps *int) (n int, ok bool) {
 	for i := len(p) - 1; i >= 0; i-- {
 		if *steps--; *steps < 0 {
@@ -205,7 +209,7 @@ func (p pattern) matchSuffix(s string, steps *int) (n int, ok bool) {
 	return n, true
 }
 
-// find is where the first match in s ends.
+// find returns the end offset of the first match in s of a pattern without *.
 func (p pattern) find(s string, steps *int) (end int, ok bool) {
 	for at := 0; *steps >= 0; {
 		if len(p) > 0 && p[0].kind == literal {
@@ -227,16 +231,17 @@ func (p pattern) find(s string, steps *int) (end int, ok bool) {
 	return 0, false
 }
 
-// canStartWith says whether the pattern can match a text that begins with s. Variables
-// may stand for anything.
+// canStartWith reports whether the pattern matches some string that begins with s. Variables match
+// any text.
 func (p pattern) canStartWith(s string) bool {
 	steps := math.MaxInt
 	return p.canStartWithLimited(s, &steps)
 }
 
-// canStartWithLimited is canStartWith for a request. It counts steps down, and gives up below 0.
+// canStartWithLimited is canStartWith with a step budget. It decrements *steps as it works, and
+// fails once *steps is negative.
 func (p pattern) canStartWithLimited(s string, steps *int) bool {
-	type state struct{ piece, at int } // at: bytes of a plain piece that are used up
+	type state struct{ piece, at int } // at counts the matched bytes of a literal piece
 	now := map[state]bool{}
 	var add func(state)
 	add = func(x state) {

@@ -5,62 +5,64 @@ import (
 	"strings"
 )
 
-// BytesMax is the size of the largest policy of a bucket.
+// BytesMax is the maximum size of a bucket policy in bytes.
 const BytesMax = 20480
 
-// Error says what is wrong with a policy.
+// Error describes why a policy is invalid.
 type Error struct {
 	Message string
-	Span    Span // of the mistake; empty: the policy as a whole
+	Span    Span // the position of the mistake, or zero for the whole policy
 }
 
 func (e *Error) Error() string { return e.Message }
 
 func malformed(format string, a ...any) error { return &Error{Message: fmt.Sprintf(format, a...)} }
 
-// Policy is one that was read. Not changed by anybody.
+// Policy is a parsed policy. It is immutable, except for Bind.
 type Policy struct {
 	text       []byte
 	statements []statement
-	heads      []head // of the statements
+	heads      []head // one for each statement
 }
 
+// statement is one compiled statement of a policy.
 type statement struct {
-	// Nearly every decision looks at these and no others: they share a line of the processor's cache.
+	// The fields from deny to resources are grouped to share a CPU cache line, because most decisions
+	// read no others.
 	deny        bool
 	notResource bool
 	principals  *principals
 	actions     actionSet
-	resources   []pattern // behind arn:aws:s3:::
+	resources   []pattern // S3 resources, without the prefix arn:aws:s3:::
 
 	conditions   []condition
 	sid          string
-	wildcardARNs []pattern    // of arns, those that may mean buckets, too: arn:*:s3:::b/*
-	arns         []pattern    // whole ones, that may mean other services
-	others       otherActions // of other services
-	minio        otherActions // of MinIO's admin API, which have no resources
+	wildcardARNs []pattern    // the arns that can also match S3 resources, such as arn:*:s3:::b/*
+	arns         []pattern    // full ARN patterns, which may match other services
+	others       otherActions // actions of services other than S3
+	minio        otherActions // admin:, kms: and undo: actions, which need no Resource
 	span         Span
 }
 
-// kind of a policy: to whom or what it belongs.
+// kind is the type of a policy, which determines the elements that its statements must have.
 type kind uint8
 
 const (
 	bucketPolicy   kind = iota
-	identityPolicy      // of a user, group, role, key or session: it names no principals
-	trustPolicy         // of a role: who may become it. It names no resources
+	identityPolicy      // a policy of a user, group, role, key or session; it has no Principal
+	trustPolicy         // a role's trust policy; it has no Resource
 )
 
 const resourcePrefix = "arn:aws:s3:::"
 
-// Parse reads the policy of a bucket. An *Error tells what is wrong with it.
+// Parse parses a bucket policy. It returns an *Error if the policy is invalid.
 func Parse(text []byte) (*Policy, error) { return parse(text, bucketPolicy) }
 
-// ParseIdentity reads a policy that belongs to who it is about. What it says of other services
-// matches nothing here.
+// ParseIdentity parses an identity-based policy, such as that of a user, group or role. It accepts
+// actions and resources of services that minikv lacks; they never match a request.
 func ParseIdentity(text []byte) (*Policy, error) { return parse(text, identityPolicy) }
 
-// ParseTrust reads the policy of a role that says who may become it.
+// ParseTrust parses a role's trust policy, which determines who may assume the role.
 func ParseTrust(text []byte) (*Policy, error) { return parse(text, trustPolicy) }
 
 func parse(text []byte, k kind) (*Policy, error) {
@@ -185,7 +187,7 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 		if has["Resource"] || has["NotResource"] {
 			return s, malformed("Has prohibited field Resource")
 		}
-		has["Resource"], s.notResource = true, true // of none: all
+		has["Resource"], s.notResource = true, true // an empty NotResource matches every resource
 	}
 	for _, pair := range [][2]string{{"Effect", "Effect"}, {"Principal", "NotPrincipal"}, {"Action", "NotAction"}, {"Resource", "NotResource"}} {
 		switch {
@@ -233,8 +235,8 @@ func parseResources(n node, k kind, variables bool) (s3, arns []pattern, err err
 	return s3, arns, nil
 }
 
-// Check refuses what makes no sense in the policy of the bucket: resources of others, and actions
-// that none of a statement's resources knows.
+// Check returns an *Error if the policy is not valid for the given bucket: if a resource matches
+// neither the bucket nor its objects, or if none of a statement's actions applies to its resources.
 func (p *Policy) Check(bucket string) error {
 	for i := range p.statements {
 		s := &p.statements[i]
@@ -261,7 +263,7 @@ func (p *Policy) Check(bucket string) error {
 	return nil
 }
 
-// variablesAsWildcards is the pattern with variables that may stand for anything.
+// variablesAsWildcards returns a copy of the pattern in which each variable is replaced by *.
 func (p pattern) variablesAsWildcards() pattern {
 	q := make(pattern, len(p))
 	for i, x := range p {
@@ -273,8 +275,8 @@ func (p pattern) variablesAsWildcards() pattern {
 	return q
 }
 
-// Keys are the condition keys that the policy asks for, as variables too, in lower case
-// but for names of tags.
+// Keys returns the KeyName of each condition key that the policy uses in a condition or as a
+// variable.
 func (p *Policy) Keys() []string {
 	var all []string
 	for i := range p.statements {
@@ -283,7 +285,7 @@ func (p *Policy) Keys() []string {
 	return all
 }
 
-// Together is one policy with the statements of all.
+// Together returns a policy with the statements of all given policies.
 func Together(all ...*Policy) *Policy {
 	if len(all) == 1 {
 		return all[0]
@@ -305,5 +307,5 @@ func (s *statement) keys(to []string) []string {
 	return to
 }
 
-// Text is the policy as its author wrote it.
+// Text returns the policy's JSON as its author wrote it.
 func (p *Policy) Text() []byte { return p.text }

@@ -14,7 +14,8 @@ func mustParse(t *testing.T, text string) *Policy {
 	return p
 }
 
-// policyWith is a policy of one statement, with what a test is not about filled in.
+// policyWith returns a policy with one statement that has the elements in rest, and defaults for
+// the required elements that rest lacks.
 func policyWith(rest string) string {
 	s := `{"Version":"2012-10-17","Statement":[{"Sid":"s",` + rest
 	for _, d := range [][2]string{{`"Effect"`, `"Allow"`}, {`Principal"`, `"*"`}, {`Action"`, `"s3:GetObject"`}, {`Resource"`, `"arn:aws:s3:::b/*"`}} {
@@ -226,8 +227,8 @@ func TestPublic(t *testing.T) {
 	}
 }
 
-// TestWildcardsInARNAndServiceMatchS3: wildcards before the name of a bucket or an action count in
-// the policies of users.
+// In identity-based policies, wildcards in an ARN before the bucket name, or in the service part of
+// an action, can match S3 requests.
 func TestWildcardsInARNAndServiceMatchS3(t *testing.T) {
 	for resource, want := range map[string]Effect{
 		"arn:*:s3:::b/*": Deny, "arn:aws:s3:*:*:b/*": Deny, "arn:*": Deny, "arn:aws:s3*": Deny, "arn:aws:s3:::b*": Deny, "*": Deny,
@@ -247,8 +248,8 @@ func TestWildcardsInARNAndServiceMatchS3(t *testing.T) {
 	}
 }
 
-// TestVerdictReportsMostSpecificPrincipal: an Allow that names the very session counts beside one
-// that names its role, in any order.
+// If one Allow names a role session and another names its role or everybody, the verdict reports
+// the session, whatever the order of the statements.
 func TestVerdictReportsMostSpecificPrincipal(t *testing.T) {
 	const role, session = "arn:aws:iam::111111111111:role/r", "arn:aws:sts::111111111111:assumed-role/r/s"
 	for _, who := range [][2]string{{role, session}, {session, role}, {"*", session}} {
@@ -261,8 +262,8 @@ func TestVerdictReportsMostSpecificPrincipal(t *testing.T) {
 	}
 }
 
-// TestMinIOActions: actions of MinIO's admin API need no resource, and are allowed by their name
-// only.
+// TestMinIOActions checks that the actions of MinIO's admin API need no Resource, and that only
+// patterns with the admin: prefix allow them.
 func TestMinIOActions(t *testing.T) {
 	for statement, want := range map[string]Effect{
 		`{"Effect":"Allow","Action":["admin:*","kms:*"]}`:                                       Allow,

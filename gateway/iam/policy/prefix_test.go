@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A request for a prefix is allowed only if that for each of its keys is.
+// A request for a prefix is allowed only if the request for each key under the prefix is allowed.
 func TestPrefixIsAllowedOnlyIfAllItsKeysAre(t *testing.T) {
 	text := func(letters string) *rapid.Generator[string] {
 		return rapid.StringOfN(rapid.RuneFrom([]rune(letters)), 0, 3, -1)

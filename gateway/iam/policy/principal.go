@@ -6,58 +6,64 @@ import (
 	"strings"
 )
 
-// Principal is who asks.
+// Principal identifies the caller of a request in the terms of a policy's Principal element.
 type Principal struct {
-	Account   string // 12 digits; "": anonymous
-	Canonical string // its canonical id
-	ARN       string // of the user, role or session; of an account's root: arn:aws:iam::ACCOUNT:root
-	ID        string // of the user; of a role's session ROLEID:SESSION
-	Role      string // ARN of the role whose session it is
-	Service   string // logging.s3.amazonaws.com; then there is no account
-	Provider  string // ARN of who vouches for somebody who has no account
+	Account   string // the 12-digit account ID, or "" for a caller without an account
+	Canonical string // the account's canonical ID
+	// ARN is the ARN of the user, role or session. For an account's root it is
+	// arn:aws:iam::ACCOUNT:root.
+	ARN  string
+	ID   string // the user's unique ID, or ROLEID:SESSION for a role session
+	Role string // the role's ARN, for a role session
+	// Service is set instead of Account for a service principal, such as logging.s3.amazonaws.com.
+	Service  string
+	Provider string // the identity provider's ARN, for a federated caller
 }
 
 // AnonymousID is the value of aws:PrincipalAccount and aws:userid in an unsigned request.
 const AnonymousID = "anonymous"
 
-// isAnonymousUserID reports whether the values are the aws:userid of an unsigned request. Null and
-// policy variables treat it as no value: stored policies use them to tell signed requests from
-// others, and "home/${aws:userid}/*" must not open a folder to everybody.
+// isAnonymousUserID reports whether values is the aws:userid of an unsigned request. The Null
+// operator and policy variables treat that ID as absent, because stored policies use them to
+// distinguish signed requests, and "home/${aws:userid}/*" must not open a prefix to everybody.
 func isAnonymousUserID(key string, values []string) bool {
 	return key == "aws:userid" && len(values) == 1 && values[0] == AnonymousID
 }
 
-// Named says how a statement names the caller.
+// Named describes how specifically a statement's Principal element matches the caller.
 type Named uint8
 
-// The ways, from the widest on.
+// The values of Named are ordered from the least to the most specific match.
 const (
 	NotNamed Named = iota
-	Account        // by its account: that leaves to the account which of its users may
-	Itself         // as itself, or as anybody
-	Session        // as the very session of a role
+	// Account means that only the caller's account is named, which delegates the decision to the
+	// policies of that account.
+	Account
+	Itself  // the caller's user or role is named, or the principal is "*"
+	Session // the caller's role session is named
 )
 
-// principals is who a statement is about.
+// principals is a statement's parsed Principal or NotPrincipal element.
 type principals struct {
 	not          bool // NotPrincipal
 	everyone     bool
 	accounts     []string
-	canonicalIDs []string // canonical
+	canonicalIDs []string
 	arns         []string
-	boundIDs     []string // ids that stand for ARNs: see Policy.Bind
-	providers    []string // by providers
+	boundIDs     []string // unique IDs that replace ARNs; see Policy.Bind
+	providers    []string // Federated principals
 	services     []string
 }
 
 var (
 	accountID    = regexp.MustCompile(`^[0-9]{12}$`)
-	canonicalID  = regexp.MustCompile(`^[^*?]{1,256}$`) // as users may have it
+	canonicalID  = regexp.MustCompile(`^[^*?]{1,256}$`) // configured users may have arbitrary canonical IDs
 	principalARN = regexp.MustCompile(`^arn:aws:(iam::[0-9]{12}:(root|(user|role)/[^*?]+)|iam::cloudfront:user/[^*?]+|` +
 		`sts::[0-9]{12}:(assumed-role/[^*?/]+|federated-user)/[^*?/]+)$`)
 )
 
-// everyone is who the statements of an identity's policy are about: whoever has it.
+// everyone is the principal of all statements in identity-based policies, which apply to any caller
+// that has the policy.
 var everyone = &principals{everyone: true}
 
 func parsePrincipals(n node) (*principals, error) {
@@ -105,24 +111,26 @@ func (p *principals) add(kind, v string) bool {
 	case "Service":
 		p.services = append(p.services, v)
 		return strings.HasSuffix(v, ".amazonaws.com") && !strings.ContainsAny(v, "*?")
-	case "Federated": // such callers come as roles
+	case "Federated": // such callers get access by assuming a role
 		p.providers = append(p.providers, v)
 		return v != "" && !strings.ContainsAny(v, "*?")
 	}
 	return false
 }
 
+// match returns how specifically the element matches the caller, taking NotPrincipal into account.
 func (p *principals) match(who *Principal) Named {
 	named := p.named(who)
 	if !p.not {
 		return named
 	}
-	// NotPrincipal must list the account beside each user that it spares, so the account itself
-	// spares only its root.
+	// A NotPrincipal must list the account along with each user that it exempts, so listing the
+	// account exempts only the account's root.
 	if named == NotNamed || named == Account && who.Account != "" && who.ARN != "arn:aws:iam::"+who.Account+":root" {
 		return Itself
 	}
-	// Likewise, it lists the role beside each session that it spares.
+	// A NotPrincipal must list the role along with each session that it exempts, so if it lists
+	// sessions of the role, the role's other sessions are not exempt.
 	if named == Itself && !p.everyone && who.Role != "" && p.namesSessionOfRole(who) {
 		return Itself
 	}
@@ -144,7 +152,7 @@ func (p *principals) named(who *Principal) Named {
 		case slices.Contains(p.providers, who.Provider):
 			return Itself
 		case p.everyone:
-			return Account // enough to be denied
+			return Account // a Deny to "*" applies to a federated caller, but "*" does not name it
 		}
 		return NotNamed
 	case who.Service != "" && slices.Contains(p.services, who.Service):
@@ -163,7 +171,7 @@ func (p *principals) named(who *Principal) Named {
 	return NotNamed
 }
 
-// isBound says whether the policy names the caller by its id, or that of its role.
+// isBound reports whether the bound IDs include the unique ID of the caller or of its role.
 func (p *principals) isBound(who *Principal) bool {
 	if len(p.boundIDs) == 0 || who.ID == "" {
 		return false

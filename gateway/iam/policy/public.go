@@ -2,16 +2,17 @@ package policy
 
 import "strings"
 
-// limitingKeys are the condition keys that keep a statement from being public, if their values are
-// fixed.
+// limitingKeys lists the condition keys that keep a statement from being public if they are
+// compared with fixed values.
+//
 // Source: "The meaning of public" in
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html
 var limitingKeys = setOf(`aws:sourceip aws:sourcearn aws:sourceaccount aws:sourcevpc aws:sourcevpce
 	aws:sourceowner aws:userid aws:principalorgid aws:principalaccount aws:principalarn
 	s3:x-amz-server-side-encryption-aws-kms-key-id s3:dataaccesspointarn s3:dataaccesspointaccount`)
 
-// Public says whether the policy lets everybody do something: an Allow to all that no condition
-// with a fixed value limits.
+// Public reports whether the policy grants public access: it has an Allow for all principals that
+// no condition restricts to a fixed set of callers.
 func (p *Policy) Public() bool {
 	for i := range p.statements {
 		if s := &p.statements[i]; !s.deny && s.principals.everyone && !s.limited() {
@@ -30,14 +31,14 @@ func (s *statement) limited() bool {
 	return false
 }
 
-// limitsCallers says whether the condition holds for few callers only. The widest network that
-// counts as few is a /8, or a /32 of IPv6.
+// limitsCallers reports whether a condition restricts a statement enough that the statement is not
+// public. The widest network that qualifies is a /8 in IPv4 and a /32 in IPv6.
 func limitsCallers(c *condition, operator string, wants []string) bool {
 	if !limitingKeys[c.key] || c.negated || c.ifExists || c.forAll || c.null {
 		return false
 	}
 	for _, w := range wants {
-		if c.key == "s3:dataaccesspointarn" { // of an account, any will do
+		if c.key == "s3:dataaccesspointarn" { // the access point's name may have wildcards if its account is fixed
 			w, _, _ = strings.Cut(w, ":accesspoint/")
 		}
 		if operator == "IpAddress" {

@@ -2,7 +2,7 @@ package policy
 
 import "strings"
 
-// Lists of actions that share condition keys.
+// These constants list S3 actions that share condition keys.
 const (
 	listings    = "ListBucket ListBucketVersions"
 	newObjects  = "PutObject BypassGovernanceRetention"
@@ -12,12 +12,13 @@ const (
 	objectTags  = newObjects + " PutObjectTagging PutObjectVersionTagging"
 	retentions  = "PutObject PutObjectRetention"
 	annotations = "DeleteObjectAnnotation DeleteObjectVersionAnnotation PutObjectAnnotation PutObjectVersionAnnotation"
-	// AWS sets the tags of a bucket with TagResource. Here PutBucketTagging does that.
+	// AWS authorizes bucket tagging with TagResource, and minikv also with PutBucketTagging.
 	bucketTags = "CreateBucket TagResource PutBucketTagging"
 )
 
-// scopes has the condition keys that only some actions of S3 have, with those actions. A key that
-// ends with a slash stands for all tags. All actions of S3 have every other key.
+// scopes maps each condition key that is defined for only some S3 actions to those actions. A key
+// that ends with a slash stands for all tag names. Every other key is defined for all S3 actions.
+//
 // Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 var scopes = actionSets(map[string]string{
 	"s3:prefix":    listings,
@@ -81,7 +82,8 @@ func actionSets(lists map[string]string) map[string]*actionSet {
 	return sets
 }
 
-// scopeOf returns the actions of S3 that have a key, given by its KeyName. nil: all of them.
+// scopeOf returns the S3 actions for which a condition key, given by its KeyName, is defined. It
+// returns nil if the key is defined for all of them.
 func scopeOf(key string) *actionSet {
 	if i := strings.IndexByte(key, '/'); i >= 0 {
 		key = key[:i+1]
@@ -90,7 +92,7 @@ func scopeOf(key string) *actionSet {
 }
 
 // Defines reports whether a condition key, given by its KeyName, can have a value when an action is
-// authorized. Actions of other services have no key of S3.
+// authorized. No s3: key is defined for the actions of other services.
 func Defines(action, key string) bool {
 	i, ofS3 := actionNumbers[action]
 	if !ofS3 {
@@ -100,6 +102,6 @@ func Defines(action, key string) bool {
 	return scope == nil || scope.has(i)
 }
 
-// ActionSpecific reports whether only some actions of S3 have a condition key, given by its
-// KeyName.
+// ActionSpecific reports whether a condition key, given by its KeyName, is defined for only some S3
+// actions.
 func ActionSpecific(key string) bool { return scopeOf(key) != nil }

@@ -6,11 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Every key of S3 that comes from a request has a row in the table, or belongs to all actions.
+// Every s3: condition key that can have a value is either listed in scopes or known to be defined
+// for all S3 actions.
 func TestEveryKeyHasAScope(t *testing.T) {
 	ofAll := setOf(`s3:authtype s3:resourceaccount s3:signatureage s3:signatureversion s3:tlsversion s3:x-amz-content-sha256`)
 	for _, name := range keyNames {
-		if name == "aws:AssumedRoot" { // the first of those that never have a value
+		if name == "aws:AssumedRoot" { // the keys from here on never have a value
 			break
 		}
 		if key := KeyName(name); key[:3] == "s3:" {
@@ -40,7 +41,8 @@ func TestNotPrincipalExemptsOnlyListedPrincipals(t *testing.T) {
 	}
 }
 
-// AWS's example lists a session, its role and its account, and spares only that session.
+// AWS's NotPrincipal example lists a session, its role and its account, and exempts only that
+// session.
 func TestNotPrincipalExemptsOnlyListedSessions(t *testing.T) {
 	const role, session = "arn:aws:iam::222222222222:role/r", "arn:aws:sts::222222222222:assumed-role/r/"
 	for _, ids := range []map[string]string{nil, {role: "AROA1", session + "one": "AROA1:one"}} {

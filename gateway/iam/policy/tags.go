@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// AppendTag appends the value of a tag if a condition key asks for that tag. The names in condition
-// keys are not case-sensitive, so an object with the tags "Team" and "team" has two values for one
-// key.
+// AppendTag appends a tag's value to values if the tag's name equals asked, the tag name in a
+// condition key. The comparison ignores case, so an object with the tags "Team" and "team" has two
+// values for one key.
 func AppendTag(values []string, asked, name, value string) []string {
 	if !strings.EqualFold(asked, name) || slices.Contains(values, value) {
 		return values
@@ -15,7 +15,7 @@ func AppendTag(values []string, asked, name, value string) []string {
 	return append(values, value)
 }
 
-// namesTag reports whether a condition key, given by its KeyName, asks for the value of a tag.
+// namesTag reports whether a condition key, given by its KeyName, refers to the value of a tag.
 func namesTag(key string) bool {
 	prefix, _, ok := strings.Cut(key, "/")
 	return ok && strings.HasSuffix(prefix, "tag")
