@@ -6,31 +6,32 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// ACL is what a bucket or an object grants. nil: it is private, as everything begins.
+// ACL is the access control list of a bucket or an object. A nil ACL is private, which is the
+// default.
 type ACL struct{ Grants []Grant }
 
-// Grant gives a permission to an account or to a group of them.
+// Grant gives a permission to an account or to a predefined group.
 type Grant struct {
-	ID         string // canonical id of an account; "" without a Group: the owner
+	ID         string // the grantee's canonical ID; if ID and Group are both zero, the owner
 	Group      Group
 	Permission Permission
 }
 
-// Group is who a grant means that names no account. The numbers are those of proto/meta.proto.
+// Group is a predefined group of grantees. The numbers match proto/meta.proto.
 type Group uint32
 
-// The groups.
+// These are the values of Group.
 const (
-	AllUsers           Group = 1 // anonymous ones, too
-	AuthenticatedUsers Group = 2 // whoever has signed, of any account
+	AllUsers           Group = 1 // everybody, including anonymous callers
+	AuthenticatedUsers Group = 2 // any caller that signed its request, from any account
 	LogDelivery        Group = 3
-	BucketOwner        Group = 4 // of the bucket that the object goes to; stored by id
+	BucketOwner        Group = 4 // the owner of the object's bucket; stored as a grant to its ID
 )
 
-// Permission is a sum of those below. The numbers are those of proto/meta.proto.
+// Permission is a bit mask of ACL permissions. The numbers match proto/meta.proto.
 type Permission uint32
 
-// The permissions.
+// These are the values of Permission.
 const (
 	Read        Permission = 1
 	Write       Permission = 2
@@ -39,23 +40,24 @@ const (
 	FullControl            = Read | Write | ReadACP | WriteACP
 )
 
-// IsPrivate says whether the ACL says no more than that the owner has full control.
+// IsPrivate reports whether the ACL only grants the owner full control.
 func (a *ACL) IsPrivate() bool {
 	return a == nil || len(a.Grants) == 1 && a.Grants[0] == Grant{Permission: FullControl}
 }
 
-// Public says whether the ACL grants anything to everybody, or to everybody with a key.
+// Public reports whether the ACL has a grant to AllUsers or AuthenticatedUsers.
 func (a *ACL) Public() bool {
 	return a != nil && slices.ContainsFunc(a.Grants, func(g Grant) bool { return g.Group == AllUsers || g.Group == AuthenticatedUsers })
 }
 
-// Shared says whether the ACL grants anything to others than the owner.
+// Shared reports whether the ACL has a grant to anyone but the owner.
 func (a *ACL) Shared() bool {
 	return a != nil && slices.ContainsFunc(a.Grants, func(g Grant) bool { return g.ID != "" || g.Group != 0 })
 }
 
-// grantsTo says whether somebody who does not own it has all of a permission, perhaps by several
-// grants: as one of a group, or only because it names the account.
+// grantsTo checks whether the ACL's grants together give all of permission p to a caller that is
+// not the owner. It returns policy.Itself if grants to groups suffice, policy.Account if a grant to
+// the caller's account is needed, and otherwise policy.NotNamed.
 func (a *ACL) grantsTo(who *Account, p Permission) policy.Named {
 	var group, account Permission
 	for i := 0; a != nil && i < len(a.Grants); i++ {
@@ -75,8 +77,10 @@ func (a *ACL) grantsTo(who *Account, p Permission) policy.Named {
 	return policy.Account
 }
 
-// What ACLs let others do. WRITE of a bucket is all that an upload in parts takes, and means
-// nothing on an object.
+// These tables map each action that an object's or a bucket's ACL can allow to the permission that
+// it requires. WRITE on a bucket covers all steps of a multipart upload. WRITE on an object has no
+// effect.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions
 var (
 	objectACLPermissions = map[Action]Permission{
@@ -90,8 +94,10 @@ var (
 	}
 )
 
-// objectOwnerActions is what the owner of an object may do with it in a bucket of another account.
-// What ACLs open, too, is closed there to the bucket's owner, and to whom its policy allows it.
+// objectOwnerActions lists the actions that an object's owner may perform on it in another
+// account's bucket. For those that are also in objectACLPermissions, neither owning the bucket nor
+// the bucket policy gives access to such an object.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/about-object-ownership.html
 var objectOwnerActions = map[Action]bool{
 	GetObject: true, GetObject.OnVersion(): true, GetObjectACL: true, GetObjectACL.OnVersion(): true,
@@ -99,17 +105,18 @@ var objectOwnerActions = map[Action]bool{
 	GetObjectTagging: true, GetObjectTagging.OnVersion(): true,
 }
 
-// initiatorActions is what who began an upload may do with it.
+// initiatorActions lists the actions that the initiator of a multipart upload may perform on it.
 var initiatorActions = map[Action]bool{AbortMultipartUpload: true, ListUploadParts: true}
 
-// OfOwner says whether it counts for the action who owns the object.
+// OfOwner reports whether the authorization of an action depends on who owns the object.
 func OfOwner(a Action) bool { return objectOwnerActions[a] }
 
-// ByObject says whether the ACL of an object may allow the action: then it is no refusal yet that
-// the bucket does not.
+// ByObject reports whether an object's ACL can allow the action. If so, the action cannot be
+// refused on the bucket's rules alone.
 func ByObject(a Action) bool { return objectACLPermissions[a] != 0 }
 
-// Counting is the ACL if it counts in the bucket, else nil.
+// Counting returns the effective ACL: a itself, or nil if the bucket's ownership controls or public
+// access block make it ignore a.
 func (r *Rules) Counting(a *ACL) *ACL {
 	if a == nil || r != nil && (r.Enforced || r.IgnorePublic && a.Public()) {
 		return nil
@@ -117,7 +124,7 @@ func (r *Rules) Counting(a *ACL) *ACL {
 	return a
 }
 
-// Public says whether the rules open the bucket to everybody.
+// Public reports whether the bucket has a public policy or an effective public ACL.
 func (r *Rules) Public() bool {
 	return r != nil && (r.Policy != nil && r.Policy.Public() || r.Counting(r.ACL).Public())
 }

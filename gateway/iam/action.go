@@ -6,17 +6,19 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// Action is what a request does, in AWS's words.
+// Action is the name of an IAM action, such as "s3:GetObject".
+//
 // Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 type Action string
 
-// The actions that code names; the others stand in the table of operations only.
+// These are the actions that code refers to by name. The others appear only as strings, mostly in
+// the table of S3 operations.
 const (
 	ListAllMyBuckets           Action = "s3:ListAllMyBuckets"
 	CreateBucket               Action = "s3:CreateBucket"
-	TagResource                Action = "s3:TagResource" // to make a bucket with tags
+	TagResource                Action = "s3:TagResource" // needed to create a bucket with tags
 	DeleteBucket               Action = "s3:DeleteBucket"
-	PutBucketOwnershipControls Action = "s3:PutBucketOwnershipControls" // also to make a bucket with them
+	PutBucketOwnershipControls Action = "s3:PutBucketOwnershipControls" // also needed to create a bucket with ownership controls
 	ListBucket                 Action = "s3:ListBucket"
 	ListBucketVersions         Action = "s3:ListBucketVersions"
 	GetBucketCORS              Action = "s3:GetBucketCORS"
@@ -36,9 +38,9 @@ const (
 	GetObjectACL               Action = "s3:GetObjectAcl"
 	PutObjectACL               Action = "s3:PutObjectAcl"
 	GetBucketACL               Action = "s3:GetBucketAcl"
-	PutBucketACL               Action = "s3:PutBucketAcl" // also to make a bucket that is not private
+	PutBucketACL               Action = "s3:PutBucketAcl" // also needed to create a bucket with a non-private ACL
 	PutBucketVersioning        Action = "s3:PutBucketVersioning"
-	PutBucketObjectLock        Action = "s3:PutBucketObjectLockConfiguration" // also to make a bucket with locks
+	PutBucketObjectLock        Action = "s3:PutBucketObjectLockConfiguration" // also needed to create a bucket with object lock
 	GetObjectRetention         Action = "s3:GetObjectRetention"
 	PutObjectRetention         Action = "s3:PutObjectRetention"
 	GetObjectLegalHold         Action = "s3:GetObjectLegalHold"
@@ -52,11 +54,12 @@ const (
 	DeleteBucketPolicy         Action = "s3:DeleteBucketPolicy"
 )
 
-// ReadPast is needed besides the action of a request to read a bucket as of a past moment.
+// ReadPast is required, in addition to the request's own action, to read a bucket as of a past
+// moment.
 const ReadPast Action = "undo:Read"
 
-// OnVersion is what the action is for who names a version of the object: s3:GetObjectVersion for
-// s3:GetObject. Those without such a form stay as they are.
+// OnVersion returns the action that applies when a request names an object version, such as
+// s3:GetObjectVersion for s3:GetObject. An action without such a variant is returned unchanged.
 func (a Action) OnVersion() Action {
 	if v := strings.Replace(string(a), "Object", "ObjectVersion", 1); policy.Known(v) {
 		return Action(v)

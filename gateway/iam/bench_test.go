@@ -9,8 +9,8 @@ import (
 	"minikv/internal/object"
 )
 
-// BenchmarkDecide decides a GET for a thousand users in turn, each with a policy of 20 KB of its
-// own. Users of the settings have none: the difference is what users cost.
+// BenchmarkDecide authorizes a GET for a thousand stored users in turn, each with its own 20 KB
+// policy. The baseline "settings" is a configured user, which has no policies.
 func BenchmarkDecide(b *testing.B) {
 	var text strings.Builder
 	text.WriteString(`{"Version":"2012-10-17","Statement":[`)

@@ -2,86 +2,92 @@ package iam
 
 import "minikv/gateway/iam/policy"
 
-// Request is all that a decision may look at.
+// Request holds all inputs of an authorization decision.
 type Request struct {
-	Who    *Account // never nil: who has not signed is Anonymous
+	Who    *Account // never nil; Anonymous for an unsigned request
 	Action Action
-	Bucket *Bucket // nil: there is none yet, or the action is on none
-	Name   string  // of the bucket that there is not yet
-	Key    string  // "": the bucket itself; of an action on objects: each that the request will name
+	Bucket *Bucket // nil if the action has no bucket or the bucket does not exist yet
+	Name   string  // the resource if Bucket is nil: a bucket name or an ARN
+	// Key is the object's key. It is empty for an action on the bucket itself, and in the preliminary
+	// check of a request whose keys are authorized one by one later.
+	Key string
 	// KeyIsPrefix makes the request one for all keys that begin with Key; see policy.Request.Prefix.
 	KeyIsPrefix bool
-	// Implied is policy.Request.Implied.
+	// Implied marks Action as the MinIO admin: equivalent of the real action; see
+	// policy.Request.Implied.
 	Implied bool
-	// Facts gives what the conditions of policies ask about the request; see policy.Request. It is
-	// only asked for keys that the action has (policy.Defines). nil: nothing.
+	// Facts returns the values of a condition key; see policy.Request.Values. It is called only for
+	// keys that are defined for the action (policy.Defines). If Facts is nil, no key has a value.
 	Facts func(key string) []string
-	// PartOf is the write that needs this action as a further permission, such as the PutObject
-	// that sets tags or an ACL. The request has the condition keys of that write, too.
+	// PartOf is the write that needs Action as an additional permission, such as a PutObject that sets
+	// tags or an ACL. The condition keys of that write are then defined for this request too.
 	PartOf Action
 	// Missing is called with condition keys that have no value; see policy.Request. It may be nil.
 	Missing func(key string)
-	// ACL is that of the object, if the action is on one that was read. nil: it is
-	// private, or unknown.
+	// ACL is the object's ACL. It is nil if the object is private or has not been read.
 	ACL *ACL
-	// Owner is the canonical id of who owns the object, or began the upload. "": unknown, or the
-	// bucket's.
+	// Owner is the canonical ID of the object's owner or the upload's initiator. If it is empty, the
+	// bucket's owner is assumed.
 	Owner string
 }
 
-// Bucket is what a decision knows of one.
+// Bucket holds the properties of a bucket that affect authorization.
 type Bucket struct {
 	Name  string
-	Owner string // canonical id
-	Rules *Rules // nil: its documents have none
+	Owner string // canonical ID
+	Rules *Rules // nil if the bucket has no access configuration
 }
 
-// Rules is what the documents of a bucket say about who may do what.
+// Rules is the access configuration of a bucket, collected from its documents.
 type Rules struct {
-	Policy *policy.Policy // nil: none
-	ACL    *ACL           // of the bucket itself. nil: private
-	// Enforced: no ACL counts, neither the bucket's nor those of its objects.
+	Policy *policy.Policy // nil if the bucket has no policy
+	ACL    *ACL           // the bucket's own ACL; nil if private
+	// Enforced is set for the ownership BucketOwnerEnforced, which disables the ACLs of the bucket and
+	// of its objects.
 	Enforced bool
-	// IgnorePublic: no ACL counts that is public.
+	// IgnorePublic is S3's IgnorePublicAcls setting, which makes public ACLs ineffective.
 	IgnorePublic bool
-	// RequesterPays: others must agree to pay for their requests, which nobody anonymous can.
+	// RequesterPays requires other accounts to agree to pay for their requests, which rules out
+	// anonymous requests.
 	RequesterPays bool
-	// Restricted: a bucket that is public allows nothing to other accounts.
+	// Restricted is S3's RestrictPublicBuckets setting: if the bucket is public, other accounts get no
+	// access to it.
 	Restricted bool
-	// NotPublic and NotPublicACL: no further policy, or ACL, may be public.
+	// NotPublic and NotPublicACL are S3's BlockPublicPolicy and BlockPublicAcls settings, which reject
+	// new public policies and new public ACLs.
 	NotPublic, NotPublicACL bool
 }
 
-// Decision says whether a request may be done, and which layer of rules said so.
+// Decision records whether a request is allowed, and which rule decided that.
 type Decision struct {
 	Allowed bool
-	Denied  bool // in so many words, so that nothing else may allow it
+	Denied  bool // an explicit Deny, which nothing can override
 	By      Layer
-	Policy  string // the name of the user's, group's or role's policy that said so
-	Sid     string // of the policy's statement that said so
-	Denying int    // the position, from 1, of the statement that denied it; 0: none did
-	Limited bool   // the policy of the caller's key or session does not allow it
+	Policy  string // the name of the deciding identity-based policy
+	Sid     string // the Sid of the deciding statement
+	Denying int    // the 1-based position of the denying statement, or 0
+	Limited bool   // the key or session policy does not allow the action
 }
 
-// Layer is a kind of rule.
+// Layer is the kind of rule that made a decision.
 type Layer string
 
-// The layers.
+// These are the values of Layer.
 const (
-	ByNobody   Layer = ""        // nothing allows it
-	ByAccount  Layer = "account" // each account may list and make its own buckets
-	ByOwner    Layer = "owner"   // the owner of a bucket may do everything with it; see objectOwnerActions
+	ByNobody   Layer = ""        // no rule allows the request
+	ByAccount  Layer = "account" // every account may list and create its own buckets
+	ByOwner    Layer = "owner"   // the owner of the bucket or object; see objectOwnerActions
 	ByService  Layer = "service"
 	ByPolicy   Layer = "policy"   // the bucket's policy
-	ByACL      Layer = "acl"      // of the bucket, or of the object
+	ByACL      Layer = "acl"      // the ACL of the bucket or of the object
 	ByIdentity Layer = "identity" // a policy of the user, its groups or its role
 	BySession  Layer = "session"  // the policy of a key or session
 )
 
-// Decide says who may do what; every port asks it and nothing else. It is pure: all that it looks
-// at is in the request. What no rule allows is refused, to root as to anybody.
+// Decide authorizes an S3 request, whichever API it arrived on. The result depends only on r. A
+// request that no rule allows is refused, even if the caller is the store's root.
 //
-// Source of the order:
+// The order of evaluation follows
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
 func Decide(r *Request) Decision {
 	if r.Who == Service {
@@ -110,8 +116,8 @@ func Decide(r *Request) Decision {
 	return Decision{Allowed: true, By: own.layer, Policy: own.name, Sid: own.Sid}
 }
 
-// implicitDeny is the refusal of what nothing allows: that of the key's or session's policy, if the
-// caller may do it by any other key.
+// implicitDeny returns the refusal for a request that nothing allows. It names BySession as the
+// cause if only the key or session policy stands in the way.
 func (o *identityVerdict) implicitDeny() Decision {
 	if o.limited && o.Effect == policy.Allow {
 		return Decision{By: BySession}
@@ -119,18 +125,20 @@ func (o *identityVerdict) implicitDeny() Decision {
 	return Decision{}
 }
 
-// bucketlessActions are the actions on no bucket, or on one that there is not yet.
+// bucketlessActions lists the actions that can be authorized without a bucket: listing buckets, and
+// creating one with its initial configuration.
 var bucketlessActions = map[Action]bool{
 	ListAllMyBuckets: true, CreateBucket: true, TagResource: true, PutBucketOwnershipControls: true, PutBucketACL: true,
 	PutBucketVersioning: true, PutBucketObjectLock: true,
 }
 
-// decideOnBucket asks the bucket's policy, who owns it, and the ACLs. Who has an account decides
-// besides by own, what its own policies say: they count for its account's buckets, and without them
-// a rule that names another account, or the whole of its own, gives it nothing.
+// decideOnBucket combines own, the verdict of the caller's policies, with the bucket policy,
+// ownership and ACLs. In the caller's own account, an Allow in own is enough, and so is a rule of
+// the bucket that names the caller rather than only its account. Across accounts, both sides must
+// allow the request.
 //
-// The policy itself is the owner's account's alone, and cannot be closed to that account's root:
-// else a mistake in it would lock everybody out for good.
+// Only the owner's account can read or change the bucket policy. That policy cannot deny this to
+// the account's root, because a mistake would otherwise lock everybody out permanently.
 func (r *Request) decideOnBucket(own *identityVerdict) Decision {
 	owner := r.Who != Anonymous && r.Bucket.Owner != "" && r.Bucket.Owner == r.Who.CanonicalID
 	identityAllows := own.Effect == policy.Allow && !own.limited
@@ -139,11 +147,12 @@ func (r *Request) decideOnBucket(own *identityVerdict) Decision {
 		return Decision{}
 	}
 	rules := r.Bucket.Rules
-	grantsApply := owner || r.Who == LogService || rules == nil || !rules.Restricted || !rules.Public() // what lets others in counts
+	grantsApply := owner || r.Who == LogService || rules == nil || !rules.Restricted || !rules.Public() // false if RestrictPublicBuckets excludes the caller
 	foreignObject := r.Owner != "" && r.Owner != r.Bucket.Owner
-	closedToBucketOwner := foreignObject && objectACLPermissions[r.Action] != 0 // to who has the bucket, and to whom its policy lets in
+	closedToBucketOwner := foreignObject && objectACLPermissions[r.Action] != 0 // neither owning the bucket nor its policy gives access
 	objectOwner := foreignObject && grantsApply && r.Who != Anonymous && r.Owner == r.Who.CanonicalID && (objectOwnerActions[r.Action] || initiatorActions[r.Action])
-	// counts says whether the caller gains by a rule of the bucket that names it so.
+	// suffices reports whether a bucket policy or ACL that names the caller this specifically is
+	// enough to allow the request.
 	suffices := func(named policy.Named) bool {
 		switch {
 		case !grantsApply || named == policy.NotNamed:
@@ -170,7 +179,7 @@ func (r *Request) decideOnBucket(own *identityVerdict) Decision {
 		return Decision{Allowed: true, By: own.layer, Policy: own.name, Sid: own.Sid}
 	case suffices(r.byACL()):
 		return Decision{Allowed: true, By: ByACL}
-	case owner && identityAllows: // but the object is another's
+	case owner && identityAllows: // the object belongs to another account
 		return Decision{By: ByOwner}
 	case owner:
 		return own.implicitDeny()
@@ -178,8 +187,9 @@ func (r *Request) decideOnBucket(own *identityVerdict) Decision {
 	return Decision{}
 }
 
-// DecideIdentity says who may do what with identities, whose name is an ARN: an account's root, and
-// whom its policies allow it.
+// DecideIdentity authorizes a request from the caller's own policies alone, as for IAM, KMS and
+// admin actions. The resource is r.Name. An account's root is allowed everything that its key or
+// session policy permits.
 func DecideIdentity(r *Request) Decision {
 	own := r.Who.Rights().evaluate(r, false)
 	allowed := own.Effect == policy.Allow && !own.limited
@@ -200,14 +210,15 @@ func (r *Request) byACL() policy.Named {
 	return named
 }
 
-// anyObject says that the request is about objects that it names later.
+// anyObject reports whether the request is the preliminary check of an object action, whose keys
+// are authorized individually later.
 func (r *Request) anyObject() bool {
 	return r.Key == "" && !r.KeyIsPrefix && policy.OnObjects(string(r.Action))
 }
 
-// policyRequest is the request as policies are asked.
+// policyRequest converts the request to the input of a policy evaluation.
 func (r *Request) policyRequest() *policy.Request {
-	x := &struct { // one allocation
+	x := &struct { // allocates the request and its principal together
 		policy.Request
 		who policy.Principal
 	}{who: r.Who.principal()}
@@ -237,25 +248,28 @@ func (r *Request) evaluate(p *policy.Policy, q *policy.Request) policy.Verdict {
 	return p.Decide(q)
 }
 
-// Anonymous is who has not signed a request. Its canonical id is AWS's.
+// Anonymous is the caller of an unsigned request. It has the canonical ID that AWS uses for
+// anonymous users.
 var Anonymous = &Account{CanonicalID: "65a011a29cdf8ec533ec3d1ccaae921c", DisplayName: "anonymous"}
 
-// LogService brings access logs into buckets whose policy or ACL lets it.
+// LogService is the caller that delivers access logs. The target bucket's policy or ACL must allow
+// its writes.
 var LogService = &Account{CanonicalID: "3272ee65a908a7677109fedda345db8d9554ba26398b2ca10581de88777e2b61", DisplayName: "s3-log-service"}
 
-// OriginService copies objects into a bucket from its origin, whatever policies say of
-// those who write there.
+// OriginService is the caller that copies objects into a bucket from its origin. Policies and ACLs
+// do not apply to it.
 var OriginService = &Account{DisplayName: "minikv-origin"}
 
 var originActions = map[Action]bool{
 	PutObject: true, PutObjectTagging: true, PutObjectRetention: true, PutObjectLegalHold: true, AbortMultipartUpload: true,
 }
 
-// ReplicationService reads the objects of a bucket to send them to its remotes.
+// ReplicationService is the caller that reads a bucket's objects to send them to replication
+// targets.
 var ReplicationService = &Account{DisplayName: "minikv-replication"}
 
-// Service is the server itself, when it looks which buckets there are, makes those of its settings
-// and asks which pages may use one.
+// Service is the server itself as a caller. It may list buckets and their keys, create buckets, and
+// read CORS and website configurations.
 var Service = &Account{DisplayName: "minikv"}
 
 func serviceLayer(a Action) Layer {

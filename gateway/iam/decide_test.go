@@ -37,8 +37,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// What another account owns in a bucket is its own to read and to open; the bucket's
-// owner may delete it.
+// An account can read its object in another account's bucket and set its ACL. The bucket's owner
+// can delete the object, but needs a grant to read it.
 func TestDecideOnObjectOfAnotherAccount(t *testing.T) {
 	alice, bob, carol := &Account{CanonicalID: "alice"}, &Account{CanonicalID: "bob"}, &Account{CanonicalID: "carol"}
 	toAlice := &ACL{Grants: []Grant{{Permission: FullControl}, {ID: "alice", Permission: Read}}}
@@ -60,7 +60,7 @@ func TestDecideOnObjectOfAnotherAccount(t *testing.T) {
 	}
 }
 
-// A key that was removed while its request ran lets nobody do anything more, whoever had it.
+// A key that was removed during a request allows nothing more, even if it belonged to root.
 func TestRemovedCallerIsDenied(t *testing.T) {
 	gone := &Account{CanonicalID: "alice", Root: true, Stored: NewStored(&Rights{Root: true, Gone: true})}
 	if d := Decide(&Request{Who: gone, Action: GetObject, Bucket: &Bucket{Name: "b", Owner: "alice"}, Key: "k"}); d.Allowed || gone.Operator() {

@@ -1,6 +1,6 @@
 package iam
 
-// Former names of actions.
+// These are former names of actions.
 const (
 	// Deprecated: Use ListUploads.
 	ListBucketMultipartUploads = ListUploads
@@ -8,6 +8,6 @@ const (
 	ListMultipartUploadParts = ListUploadParts
 	// Deprecated: Use Action("s3:GetBucketLocation").
 	GetBucketLocation Action = "s3:GetBucketLocation"
-	// Deprecated: Each configuration of a bucket has an action of its own.
+	// Deprecated: Each bucket configuration has its own action.
 	GetBucketConfiguration Action = "s3:GetBucketConfiguration"
 )

@@ -7,8 +7,8 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// Statement finds the statement that made a decision about the request, in a policy of the caller
-// or of the bucket. The policy is nil if no such statement decided.
+// Statement finds the statement that produced decision d for the request, in one of the caller's
+// policies or in the bucket policy. It returns a nil policy if no such statement decided.
 func (r *Request) Statement(d Decision) (p *policy.Policy, index int, at policy.Span) {
 	var candidates []*policy.Policy
 	switch d.By {
@@ -29,8 +29,8 @@ func (r *Request) Statement(d Decision) (p *policy.Policy, index int, at policy.
 	return nil, -1, policy.Span{}
 }
 
-// Places lists the parts of the request's bucket that the caller's own policies mention, and those
-// that the bucket's policy mentions for the caller.
+// Places returns the key prefixes in the request's bucket that the caller's own policies mention,
+// and those that the bucket policy mentions for the caller.
 func (r *Request) Places() (own, granted []policy.Place) {
 	q := r.policyRequest()
 	if x := r.Who.Rights(); x != nil {
@@ -49,10 +49,10 @@ func (r *Request) Places() (own, granted []policy.Place) {
 
 var principalARN = regexp.MustCompile(`^arn:aws:(?:iam|sts)::([0-9]{12}):(root|user|role|assumed-role)(?:/(?:.*/)?([^/]+))?$`)
 
-// Simulated makes up a caller, to test a policy of owner's. name is "anonymous", "owner", a
-// 12-digit account ID, or the ARN of an account, user, role or session; else the result is nil.
-// A caller of owner's account has no policies, and one of another account is allowed everything by
-// its own.
+// Simulated returns a fictitious caller for testing a policy that belongs to owner. The name must
+// be "anonymous", "owner", a 12-digit account ID, or the ARN of an account, user, role or session;
+// otherwise the result is nil. A user or role in owner's account has no policies, and one in
+// another account has a policy that allows everything.
 func Simulated(name string, owner *Account) *Account {
 	switch {
 	case name == "anonymous":

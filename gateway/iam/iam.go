@@ -1,4 +1,9 @@
-// Package iam defines accounts and their access keys, and makes authorization decisions. Pure.
+// Package iam defines accounts and callers, and makes authorization decisions. It does no I/O.
+//
+// An [Account] identifies the caller of a request, [Rights] holds the caller's policies, and
+// [Directory] indexes the users from the server's configuration. [Decide] combines the caller's
+// policies with a bucket's [Rules] into a [Decision]. Start reading there, in decide.go. Package
+// policy implements the policy language.
 package iam
 
 import (
@@ -6,20 +11,23 @@ import (
 	"sync/atomic"
 )
 
-// Account owns buckets and objects. Every configured user is an account of its own.
+// Account is the owner of buckets and objects, and also represents a caller within that account.
+// Every configured user is a separate account.
 type Account struct {
 	AccessKey   string
 	CanonicalID string // any string; by default 64 hexadecimal digits
 	AccountID   string // 12 digits, for ARNs
 	DisplayName string
 	Email       string
-	Root        bool // the operator; no special rights on others' buckets
-	// Stored is what the metadata says of a user, role or key in the account; nil: it is one of the
-	// settings, which is the root of an account of its own.
+	// Root marks the store's administrator, who has no special rights on the buckets of other
+	// accounts.
+	Root bool
+	// Stored holds the rights of a user, role or key that is stored in the metadata. It is nil for a
+	// configured user, which is the root of its own account.
 	Stored *Stored
 }
 
-// ARN names the caller in policies.
+// ARN returns the ARN by which policies name the caller.
 func (a *Account) ARN() string {
 	if x := a.Rights(); x != nil && x.ARN != "" {
 		return x.ARN
@@ -27,39 +35,40 @@ func (a *Account) ARN() string {
 	return "arn:aws:iam::" + a.AccountID + ":root"
 }
 
-// Owns says whether the account can own what it writes: who has not signed and the
-// server's own services can't.
+// Owns reports whether the caller can own the objects that it writes. Anonymous callers and the
+// server's own services cannot.
 func (a *Account) Owns() bool { return a != Anonymous && a != LogService && a.CanonicalID != "" }
 
-// User is an account with its secret, as configured.
+// User is a configured account with its secret key.
 type User struct {
 	Account
 	SecretKey string
 }
 
-// Directory finds accounts. Safe for concurrent use.
+// Directory looks up the accounts of the configured users. It is safe for concurrent use.
 type Directory struct{ current atomic.Pointer[index] }
 
 type index struct {
 	byKey map[string]User
 	byID  map[string]*Account
-	email map[string]*Account // in lower case
+	email map[string]*Account // by email address in lower case
 }
 
-// NewDirectory indexes users; later ones with the same access key win.
+// NewDirectory returns a Directory of users. If several have the same access key, the last one
+// wins.
 func NewDirectory(users []User) *Directory {
 	d := new(Directory)
 	d.Replace(users)
 	return d
 }
 
-// Replace puts others in the place of all users.
+// Replace atomically replaces all users of the directory.
 func (d *Directory) Replace(users []User) {
 	x := &index{byKey: make(map[string]User, len(users)), byID: make(map[string]*Account, len(users)), email: make(map[string]*Account)}
 	for _, u := range users {
 		x.byKey[u.AccessKey] = u
 		a := u.Account
-		if x.byID[u.CanonicalID] == nil { // else it is another key of the account
+		if x.byID[u.CanonicalID] == nil { // further users with this ID are additional keys of the account
 			x.byID[u.CanonicalID] = &a
 			if a.Email != "" {
 				x.email[strings.ToLower(a.Email)] = &a
@@ -69,13 +78,13 @@ func (d *Directory) Replace(users []User) {
 	d.current.Store(x)
 }
 
-// Secret gives the secret of an access key.
+// Secret returns the secret key of a configured access key.
 func (d *Directory) Secret(accessKey string) (string, bool) {
 	u, ok := d.current.Load().byKey[accessKey]
 	return u.SecretKey, ok
 }
 
-// ByKey gives the account of an access key, nil if there is none.
+// ByKey returns the account of a configured access key, or nil if there is none.
 func (d *Directory) ByKey(accessKey string) *Account {
 	x := d.current.Load()
 	u, ok := x.byKey[accessKey]
@@ -85,7 +94,8 @@ func (d *Directory) ByKey(accessKey string) *Account {
 	return x.byID[u.CanonicalID]
 }
 
-// ByID gives the account with a canonical id, nil if there is none.
+// ByID returns the account with a canonical ID, or nil if the ID is neither configured nor has the
+// form of a stored account's ID. It does not check that a stored account exists.
 func (d *Directory) ByID(canonicalID string) *Account {
 	if a := d.current.Load().byID[canonicalID]; a != nil {
 		return a
@@ -93,13 +103,13 @@ func (d *Directory) ByID(canonicalID string) *Account {
 	return storedAccount(canonicalID)
 }
 
-// Configured gives the account of the settings with a canonical id, nil if there is none.
+// Configured returns the configured account with a canonical ID, or nil if there is none.
 func (d *Directory) Configured(canonicalID string) *Account {
 	return d.current.Load().byID[canonicalID]
 }
 
-// ByDigits gives the account with an id of 12 digits: one of the settings, or as the metadata would
-// have it.
+// ByDigits returns the configured account with a 12-digit account ID or, if there is none,
+// StoredAccount(accountID).
 func (d *Directory) ByDigits(accountID string) *Account {
 	for _, a := range d.current.Load().byID {
 		if a.AccountID == accountID {
@@ -109,7 +119,7 @@ func (d *Directory) ByDigits(accountID string) *Account {
 	return StoredAccount(accountID)
 }
 
-// ByEmail gives the account with an address, nil if there is none.
+// ByEmail returns the configured account with an email address, or nil if there is none.
 func (d *Directory) ByEmail(address string) *Account {
 	return d.current.Load().email[strings.ToLower(address)]
 }

@@ -13,24 +13,24 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// statement is read by a second evaluator as it is, and as JSON by the first. Conditions have a
-// test of their own, see gateway/iam/policy.
+// statement is a policy statement that the reference evaluator reads directly and Decide reads as
+// JSON. It has no conditions, which package policy tests.
 type statement struct {
 	Effect           string
 	Principal        map[string][]string `json:",omitempty"`
 	Action, Resource []string
 }
 
-// scenario is all that decides: who asks, with its own policies and limits, and the rules of the
-// bucket b, which belongs to the account 1.
+// scenario holds all inputs of a decision: the caller with its policies and limits, and the rules
+// of the bucket "b", which belongs to the account first.
 type scenario struct {
-	account, arn, role string // account "": anonymous
+	account, arn, role string // account is "" for an anonymous caller
 	root               bool
 	own, limits        [][]statement
 	policy             []statement
 	acl, objects       *ACL
-	writer             string // account that owns the objects; "": the bucket's
-	rules              Rules  // but for the policy and the ACL
+	writer             string // the account that owns the objects; "" for the bucket's owner
+	rules              Rules  // without the policy and the ACL
 }
 
 const first, second = "111111111111", "222222222222"
@@ -104,7 +104,7 @@ func randomScenario(r *rand.Rand) *scenario {
 	return w
 }
 
-// cachedRegexp compiles once what is asked for often.
+// cachedRegexp compiles a regular expression and caches the result.
 func cachedRegexp(text string) *regexp.Regexp {
 	if regexpCache[text] == nil {
 		regexpCache[text] = regexp.MustCompile(text)
@@ -120,7 +120,8 @@ func anyMatches(patterns []string, s string) bool {
 	})
 }
 
-// naive decides by the words of AWS's documentation, with none of this package's code.
+// naive is a reference evaluator that follows AWS's documentation and shares no evaluation code
+// with this package.
 func (w *scenario) naive(action, resource string) bool {
 	says := func(all []statement, effect string) bool {
 		return slices.ContainsFunc(all, func(s statement) bool {
@@ -145,9 +146,9 @@ func (w *scenario) naive(action, resource string) bool {
 		limited = limited || !says(p, "Allow")
 	}
 
-	// Whom others' objects in the bucket are open to, their owners say, and not the bucket's policy.
+	// Only its owner controls who can read another account's object; the bucket policy does not.
 	theirs := w.writer == second && (action == "s3:GetObject" || action == "s3:GetObjectAcl")
-	// What the bucket grants: to the session alone, to the caller, or to its account.
+	// Determine whether the bucket grants access to the session, to the caller, or to its account.
 	var session, itself, account, public bool
 	for _, s := range w.policy {
 		who := s.Principal["AWS"]
@@ -198,7 +199,7 @@ func (w *scenario) naive(action, resource string) bool {
 	return own && !limited && (account || theirs && w.account == second)
 }
 
-// decide asks the package.
+// decide evaluates the scenario with Decide.
 func (w *scenario) decide(t *testing.T, action, key string) Decision {
 	parse := func(all []statement, by func([]byte) (*policy.Policy, error)) *policy.Policy {
 		text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": all})
@@ -226,8 +227,8 @@ func (w *scenario) decide(t *testing.T, action, key string) Decision {
 	return Decide(&Request{Who: who, Action: Action(action), Key: key, ACL: w.objects, Owner: w.writer, Bucket: &Bucket{Name: "b", Owner: first, Rules: &rules}})
 }
 
-// TestDecideAgreesWithNaiveEvaluator: a second and simple evaluator says the same of users,
-// sessions and accounts, by policies, limits, ACLs and blocks of public access.
+// TestDecideAgreesWithNaiveEvaluator compares Decide with the reference evaluator on random
+// callers, policies, limits, ACLs and public access blocks.
 func TestDecideAgreesWithNaiveEvaluator(t *testing.T) {
 	allowed := 0
 	const worlds = 1500

@@ -6,22 +6,22 @@ import (
 	"strings"
 )
 
-// StoredAccount is an account of the metadata by its 12 digits. They stand in its canonical id,
-// too, so that who has one knows the other.
+// StoredAccount returns the Account for the 12-digit ID of an account that is stored in the
+// metadata. Its canonical ID begins with those digits, so each ID can be derived from the other.
 func StoredAccount(digits string) *Account {
 	h := sha256.Sum256([]byte("minikv stored account " + digits))
 	return &Account{AccountID: digits, CanonicalID: digits + hex.EncodeToString(h[:])[len(digits):], DisplayName: digits}
 }
 
-// IsStored reports whether a canonical id is that of an account of the metadata, which may have
-// been removed. The other accounts come from the settings.
+// IsStored reports whether a canonical ID belongs to an account that is, or once was, stored in the
+// metadata, as opposed to a configured account. It checks only the form of the ID.
 func IsStored(canonicalID string) bool { return storedAccount(canonicalID) != nil }
 
-// accountDigits is how many digits an account id has.
+// accountDigits is the length of an account ID.
 const accountDigits = 12
 
-// storedAccount finds an account of the metadata by its canonical id; nil: the id is not one of
-// those.
+// storedAccount returns the stored account with a canonical ID, or nil if StoredAccount cannot have
+// produced that ID.
 func storedAccount(canonicalID string) *Account {
 	if len(canonicalID) != 2*sha256.Size || strings.Trim(canonicalID[:accountDigits], "0123456789") != "" {
 		return nil
@@ -32,7 +32,8 @@ func storedAccount(canonicalID string) *Account {
 	return nil
 }
 
-// ARN is the name of something in an account. path begins and ends with a slash.
+// ARN returns the ARN of an IAM entity, such as a user or role. The path must begin and end with a
+// slash; an empty path means "/".
 func ARN(accountID, kind, path, name string) string {
 	if path == "" {
 		path = "/"
@@ -40,7 +41,8 @@ func ARN(accountID, kind, path, name string) string {
 	return "arn:aws:iam::" + accountID + ":" + kind + path + name
 }
 
-// Managed are the policies that all accounts have, by ARN.
+// Managed maps the ARN of each built-in managed policy, which every account can use, to its JSON.
+//
 // Source: https://docs.aws.amazon.com/aws-managed-policy/latest/reference/policy-list.html
 var Managed = map[string]string{
 	managedPrefix + "AdministratorAccess": allowAll("*", "undo:*"),
@@ -51,8 +53,8 @@ var Managed = map[string]string{
 	managedPrefix + "IAMReadOnlyAccess": `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 		`"Action":["iam:Get*","iam:List*","iam:GenerateCredentialReport","iam:SimulatePrincipalPolicy"],"Resource":"*"}]}`,
 
-	// Those of MinIO that AWS has nothing like.
-	managedPrefix + "writeonly":   allowAll("s3:PutObject", "s3:PutObjectTagging"), // there the one allows the other
+	// These built-in policies of MinIO have no equivalent on AWS.
+	managedPrefix + "writeonly":   allowAll("s3:PutObject", "s3:PutObjectTagging"), // in MinIO, PutObject also allows tags
 	managedPrefix + "diagnostics": allowAll("admin:ServerInfo"),
 }
 

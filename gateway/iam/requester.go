@@ -14,51 +14,52 @@ import (
 // authorize all of it in advance. A nil Requester is the server itself, which may do everything.
 type Requester struct {
 	Who   *Account
-	Right Action                    // the operation's undo: or admin: action; "": S3 has authorized it
+	Right Action                    // the operation's undo: or admin: action; "" if S3 has authorized it
 	Facts func(key string) []string // see Request.Facts
-	// Heard is called with decisions for the audit log. It may be nil.
+	// Heard, if not nil, is called with authorization decisions for the audit log.
 	Heard func(action Action, resource string, d Decision)
 }
 
 type requesterKey struct{}
 
-// WithRequester returns the context of an operation that r has asked for.
+// WithRequester returns a context that carries r as the caller of an operation.
 func WithRequester(ctx context.Context, r *Requester) context.Context {
 	return context.WithValue(ctx, requesterKey{}, r)
 }
 
-// RequesterOf returns the caller of an operation, or nil.
+// RequesterOf returns the Requester that WithRequester stored in ctx, or nil.
 func RequesterOf(ctx context.Context) *Requester {
 	r, _ := ctx.Value(requesterKey{}).(*Requester)
 	return r
 }
 
-// Keys are all keys that begin with Prefix, whether they exist or not.
+// Keys is the set of all object keys that begin with Prefix, whether they exist or not.
 type Keys struct {
 	Prefix string
 	Exact  bool // only the key that equals Prefix
 }
 
-// Work is what an operation will do with some keys of a bucket.
+// Work describes the actions that an operation will perform on some keys of a bucket.
 type Work struct {
 	Bucket *Bucket
 	Keys
-	Needs   []Action // must be allowed
-	Effects []Action // need no Allow, but no policy may deny them
-	// OtherAccounts is the explicit word of the store's root that the bucket may be of another
-	// account.
+	Needs   []Action // actions that must be allowed
+	Effects []Action // actions that need no Allow, but that no policy may deny
+	// OtherAccounts records that the store's root explicitly asked to include buckets of other
+	// accounts.
 	OtherAccounts bool
 }
 
-// MayUse reports whether the caller has its Right on a bucket with that owner. The name "*" stands
-// for all buckets of the caller's account. The store's root has it on the buckets of all accounts,
-// so that it can manage their space and fail them over; their objects are subject to Authorize.
+// MayUse reports whether the caller is allowed the action r.Right on a bucket with the given owner.
+// The name "*" stands for all buckets of the caller's account. The store's root passes for the
+// buckets of all accounts, so that it can manage their space and fail them over; access to their
+// objects is still subject to Authorize.
 func (r *Requester) MayUse(bucket, owner string) bool {
 	return r == nil || r.Who.Operator() || r.Who.CanonicalID == owner && r.decideRight(bucket, nil).Allowed
 }
 
-// MayUseKeys is MayUse for an operation that concerns only some keys. The Right on all of them is
-// then enough.
+// MayUseKeys is like MayUse for an operation that concerns only some keys. It is then enough that
+// r.Right is allowed on all of those keys.
 func (r *Requester) MayUseKeys(bucket, owner string, keys Keys) bool {
 	if r == nil || r.Who.Operator() {
 		return true
@@ -70,7 +71,8 @@ func (r *Requester) MayUseKeys(bucket, owner string, keys Keys) bool {
 	return d.Allowed || !d.Denied && r.decideRight(bucket, &keys).Allowed
 }
 
-// decideRight decides about the Right on a bucket, or on keys of it.
+// decideRight authorizes the action r.Right on a bucket or, if keys is not nil, on those keys of
+// the bucket.
 func (r *Requester) decideRight(bucket string, keys *Keys) Decision {
 	if r.Right == "" {
 		return Decision{Allowed: true}
@@ -90,8 +92,8 @@ func (r *Requester) decideRight(bucket string, keys *Keys) Decision {
 }
 
 // Authorize returns an error of kind errs.AccessDenied unless the caller may have the work done on
-// each of its keys. It decides without looking at the objects, so a Deny that can apply to any of
-// the keys refuses the work. The caller must have checked MayUse or MayUseKeys.
+// each of its keys. It decides without reading the objects, so a Deny that can apply to any of the
+// keys refuses the work. Call it only after MayUse or MayUseKeys has succeeded.
 func (r *Requester) Authorize(w Work) error {
 	const op = "iam.Authorize"
 	if r == nil {
@@ -121,8 +123,9 @@ func (r *Requester) Authorize(w Work) error {
 	return nil
 }
 
-// factsOf returns the condition keys of work. Those that describe an object can have any value.
-// Those that describe the headers of one request do not apply.
+// factsOf returns the condition key lookup for w. Keys that describe an object are policy.AnyValue,
+// since any object may be affected. Keys that describe the headers of a single request are
+// policy.Settled.
 func (r *Requester) factsOf(w *Work) func(key string) []string {
 	return func(key string) []string {
 		switch {

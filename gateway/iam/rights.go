@@ -9,35 +9,39 @@ import (
 	"minikv/internal/object"
 )
 
-// Held is a policy that a caller has: the name of a managed one, HOLDER/NAME of one that a user,
-// group or role has alone.
+// Held is a named identity-based policy of a caller. Name is the name of a managed policy, or
+// HOLDER/NAME for an inline policy of a user, group or role.
 type Held struct {
 	Name string
 	*policy.Policy
 }
 
-// Rights is what the metadata says of a caller: one copy, which nobody changes.
+// Rights is an immutable snapshot of the identity and policies of a caller that is stored in the
+// metadata.
 type Rights struct {
 	*object.CallerRules
 
-	ARN    string // of the user, or of the session
-	Role   string // ARN of the role whose session it is; "": none
-	Name   string // for aws:username; "": a session
+	ARN    string // the ARN of the user or session
+	Role   string // the role's ARN for a role session, else ""
+	Name   string // for aws:username; "" for a role session
 	UserID string // for aws:userid
 	Tags   map[string]string
-	// Said is what the issuer of a web identity said of the caller, by condition key.
+	// Said holds the claims of a web identity token, by condition key.
 	Said map[string][]string
 
-	// Session: the caller has a session token, and no key of its own.
+	// Session reports that the caller uses a session token rather than a long-term access key.
 	Session bool
-	Issued  time.Time // of the token
-	// Root: the caller is its account's root, and may do all that no limit forbids.
+	Issued  time.Time // when the session token was issued
+	// Root reports that the caller is its account's root, which is restricted only by Limits.
 	Root bool
-	// Policies are those of the caller and its groups. What one of them allows is allowed.
+	// Policies holds the identity-based policies of the caller and its groups. An Allow in any of them
+	// is enough.
 	Policies []Held
-	// Limits are those of its key and session. What one of them does not allow is not.
+	// Limits holds the policies of the caller's access key and session. Each of them must allow a
+	// request.
 	Limits []*policy.Policy
-	// Gone: the caller is no more, or not any more who he was.
+	// Gone reports that the caller or its credentials were removed or replaced. All its requests are
+	// then denied.
 	Gone bool
 }
 
@@ -57,21 +61,22 @@ func (x *Rights) Subject() string {
 	return ""
 }
 
-// Stored is the copy of a caller's rights by which one request is decided.
+// Stored holds the Rights by which one request is authorized. They can be replaced while the
+// request runs, if they turn out to be stale.
 type Stored struct{ current atomic.Pointer[Rights] }
 
-// NewStored begins with a copy.
+// NewStored returns a Stored that holds r.
 func NewStored(r *Rights) *Stored {
 	s := new(Stored)
 	s.current.Store(r)
 	return s
 }
 
-// Replace puts a newer copy in the place of the last.
+// Replace atomically installs a newer snapshot of the caller's rights.
 func (s *Stored) Replace(r *Rights) { s.current.Store(r) }
 
-// Rights is what the metadata says of the caller; nil: it is one of the settings, which is the root
-// of its account, or nobody.
+// Rights returns the current snapshot of the caller's rights. It returns nil for callers that are
+// not stored in the metadata: configured users, services and Anonymous.
 func (a *Account) Rights() *Rights {
 	if a == nil || a.Stored == nil {
 		return nil
@@ -79,13 +84,15 @@ func (a *Account) Rights() *Rights {
 	return a.Stored.current.Load()
 }
 
-// Operator says whether the caller is the store's root, by a key that nothing limits.
+// Operator reports whether the caller is the store's root and no key or session policy restricts
+// it.
 func (a *Account) Operator() bool {
 	x := a.Rights()
 	return a.Root && (x == nil || !x.Gone && len(x.Limits) == 0)
 }
 
-// Rules names the copy of the caller's rights; nil: it has none.
+// Rules returns the version of the caller's cached rights, which the coordinators check for
+// staleness. It returns nil for a caller that is not stored in the metadata.
 func (a *Account) Rules() *object.CallerRules {
 	if r := a.Rights(); r != nil {
 		return r.CallerRules
@@ -93,7 +100,8 @@ func (a *Account) Rules() *object.CallerRules {
 	return nil
 }
 
-// ID tells callers apart: the users and roles of an account, too.
+// ID returns a unique identifier of the caller, which also distinguishes the users and roles within
+// an account.
 func (a *Account) ID() string {
 	if r := a.Rules(); r != nil && r.ID != "" {
 		return r.ID
@@ -101,7 +109,7 @@ func (a *Account) ID() string {
 	return a.CanonicalID
 }
 
-// UserID is who the caller is, for aws:userid.
+// UserID returns the caller's value for the condition key aws:userid.
 func (a *Account) UserID() string {
 	if r := a.Rights(); r != nil {
 		return r.UserID
@@ -109,16 +117,19 @@ func (a *Account) UserID() string {
 	return a.AccountID
 }
 
-// identityVerdict is what the caller's own side says to a request.
+// identityVerdict is the combined verdict of the caller's own policies, including those of its key
+// and session.
 type identityVerdict struct {
 	policy.Verdict
 	layer   Layer
-	name    string // of the policy
-	limited bool   // by its key or session
-	denying int    // position of the statement that denies
+	name    string // the name of the deciding policy
+	limited bool   // a key or session policy does not allow the request
+	denying int    // the 1-based position of the denying statement
 }
 
-// evaluate asks the caller's own policies. Who has no rows is the root of its account.
+// evaluate evaluates the caller's own policies for r. A nil x allows everything, as for an
+// account's root, unless the caller is Anonymous or LogService. If anyObject is set, evaluate
+// checks only whether the action may be allowed on some object.
 func (x *Rights) evaluate(r *Request, anyObject bool) (o identityVerdict) {
 	if x != nil && x.Gone {
 		return identityVerdict{Verdict: policy.Verdict{Effect: policy.Deny}, layer: ByNobody}
@@ -160,7 +171,7 @@ func (x *Rights) evaluate(r *Request, anyObject bool) (o identityVerdict) {
 	return o
 }
 
-// Principal is the caller as policies name it.
+// Principal returns the caller in the form that a policy's Principal element is matched against.
 func (a *Account) Principal() *policy.Principal {
 	p := a.principal()
 	return &p
