@@ -1,4 +1,6 @@
-// Package facts supplies the values of policy condition keys for an HTTP request, on any port.
+// Package facts supplies the values of policy condition keys, such as aws:SourceIp. [Request]
+// derives them from an HTTP request of any API, and [Simulation] supplies them for policy
+// simulations. Start reading at [Request.Value].
 package facts
 
 import (
@@ -16,17 +18,20 @@ import (
 	"minikv/sigv4"
 )
 
-// Request is one as a port knows it.
+// Request is an HTTP request together with its caller and the result of its authentication.
 type Request struct {
 	*http.Request
 	Who     *iam.Account
 	At      time.Time
-	Proxies []netip.Prefix // whose word is taken for the client's address
-	Auth    *sigv4.Result  // nil: by HTTP Basic
-	Said    http.Header    // the header, with what the query or a form says in its place
+	Proxies []netip.Prefix // trusted proxies, whose X-Forwarded-* headers are believed
+	Auth    *sigv4.Result  // nil if no signature was checked, as with HTTP Basic
+	// Said holds the effective request headers, including those that were sent as query parameters or
+	// form fields.
+	Said http.Header
 }
 
-// Value gives what the request has for a condition key in lower case; nil: nothing.
+// Value returns the request's values for a condition key, spelled as policy.KeyName returns it. It
+// returns nil if the key has no value.
 func (r *Request) Value(key string) []string {
 	switch key {
 	case "aws:sourceip":
@@ -47,7 +52,7 @@ func (r *Request) Value(key string) []string {
 	case "aws:viaawsservice", "aws:principalisawsservice":
 		return singleValue("false")
 	case "aws:principalarn":
-		if x := r.Who.Rights(); x != nil && x.Role != "" { // the same for all sessions of the role
+		if x := r.Who.Rights(); x != nil && x.Role != "" { // all sessions of a role have the role's ARN
 			return singleValue(x.Role)
 		}
 	case "aws:tokenissuetime":
@@ -55,7 +60,7 @@ func (r *Request) Value(key string) []string {
 			return singleValue(x.Issued.UTC().Format(time.RFC3339))
 		}
 		return nil
-	case "aws:multifactorauthpresent": // keys that last do not have it, as on AWS
+	case "aws:multifactorauthpresent": // absent for long-term access keys, as on AWS
 		if x := r.Who.Rights(); x != nil && x.Session {
 			return singleValue("false")
 		}
@@ -93,7 +98,7 @@ func (r *Request) s3Value(name string) []string {
 		if signed {
 			return singleValue(strconv.FormatInt(max(0, r.At.Sub(r.Auth.Time).Milliseconds()), 10))
 		}
-	case "if-none-match": // a write with any other value may replace an object
+	case "if-none-match": // only "*" guarantees that a write does not replace an object
 		if slices.Contains(r.headerValue(name), "*") {
 			return singleValue("*")
 		}
@@ -101,8 +106,8 @@ func (r *Request) s3Value(name string) []string {
 		return r.headerValue(name)
 	case "x-amz-content-sha256":
 		switch {
-		case r.Auth != nil && r.Auth.Type == sigv4.AuthPostForm: // a form ignores such a field
-		case signed && r.Auth.Payload.Line != "": // a presigned URL has a value without the header
+		case r.Auth != nil && r.Auth.Type == sigv4.AuthPostForm: // form uploads ignore this field
+		case signed && r.Auth.Payload.Line != "": // a presigned URL has a value even without the header
 			return singleValue(r.Auth.Payload.Line)
 		default:
 			return r.headerValue(name)
@@ -120,9 +125,9 @@ var authTypes = map[sigv4.AuthType]string{
 	sigv4.AuthHeaderV2: "REST-HEADER", sigv4.AuthPostForm: "POST",
 }
 
-// headerValue gives the value of a header, by its name in lower case, as the handlers read it: all
-// lines of a list of grantees, and the first line of any other header. An empty value counts as
-// none.
+// headerValue returns the value of a header, given in lower case, as the handlers read it: all
+// lines of an x-amz-grant-* header, and the first line of any other header. It returns nil for an
+// empty value.
 func (r *Request) headerValue(name string) []string {
 	lines := r.Said.Values(name)
 	if !strings.HasPrefix(name, "x-amz-grant-") {
@@ -131,7 +136,8 @@ func (r *Request) headerValue(name string) []string {
 	return singleValue(strings.Trim(strings.Join(lines, ","), ", \t"))
 }
 
-// callerValue: each configured user is the root of an account of its own, but with a name.
+// callerValue returns the values of a condition key that describes the caller. A configured user
+// counts as the root of its own account, but also has an aws:username, which is its access key.
 func (r *Request) callerValue(key string) []string {
 	if r.Who == nil || r.Who == iam.Anonymous {
 		switch key {
@@ -180,16 +186,17 @@ func singleValue(s string) []string {
 	return []string{s}
 }
 
-// Address is the client's address for logs and rate limits. If a trusted proxy sent a malformed
-// X-Forwarded-For, it is the address of that proxy.
+// Address returns the client's IP address for logs and rate limits. If a trusted proxy sent a
+// malformed X-Forwarded-For, it returns the address of that proxy.
 func (r *Request) Address() string {
 	address, _ := r.clientAddress()
 	return address
 }
 
-// clientAddress finds the client's address: behind trusted proxies, it is the last entry of
-// X-Forwarded-For that is not such a proxy. known is false if that entry is malformed, since the
-// proxy's own address would let the client into the proxy's network.
+// clientAddress returns the client's IP address. Behind trusted proxies, that is the last entry of
+// X-Forwarded-For that is not a trusted proxy. If that entry is malformed, it returns the proxy's
+// address and known is false: policies must not see that address, or the client would appear to be
+// in the proxy's network.
 func (r *Request) clientAddress() (address string, known bool) {
 	address = r.RemoteAddr
 	if host, _, err := net.SplitHostPort(address); err == nil {
@@ -236,7 +243,7 @@ func (r *Request) isTrustedProxy(host string) bool {
 	return false
 }
 
-// Secure says whether the request came by TLS, to a trusted proxy at least.
+// Secure reports whether the client used TLS, either to this server or to a trusted proxy.
 func (r *Request) Secure() bool {
 	if r.TLS != nil {
 		return true

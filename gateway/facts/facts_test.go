@@ -12,7 +12,7 @@ import (
 	"minikv/gateway/iam"
 )
 
-// An address that a client writes into a header counts only if a trusted proxy passed it on.
+// An address in X-Forwarded-For is used for aws:SourceIp only if a trusted proxy passed it on.
 func TestSourceIp(t *testing.T) {
 	proxies := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	for _, c := range []struct {

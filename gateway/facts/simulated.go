@@ -8,11 +8,12 @@ import (
 	"minikv/gateway/iam"
 )
 
-// Simulation is a request that nobody has sent. Its condition keys have the values that were given.
-// Others have a value only if it follows from the time, the caller or the owner of the resource.
+// Simulation supplies the condition keys of a simulated request. A key has the values that were
+// passed to Give. Any other key has a value only if it follows from the time, the caller or the
+// owner of the resource.
 type Simulation struct {
 	Who   *iam.Account
-	Owner string // account id of the resource's owner; "": unknown
+	Owner string // the account ID of the resource's owner, or "" if unknown
 	// Missing lists the keys that were passed to Miss, each once.
 	Missing []string
 
@@ -28,7 +29,7 @@ func (s *Simulation) Give(key string, values ...string) {
 	s.given[key] = append(s.given[key], values...)
 }
 
-// Value is for iam.Request.Facts.
+// Value returns the values of a condition key. Use it as iam.Request.Facts.
 func (s *Simulation) Value(key string) []string {
 	if values, given := s.given[strings.ToLower(key)]; given {
 		return values
@@ -45,7 +46,7 @@ func (s *Simulation) Value(key string) []string {
 	return (&Request{Who: s.Who, At: time.Now()}).Value(key)
 }
 
-// Miss is for iam.Request.Missing.
+// Miss records that a policy used a condition key without a value. Use it as iam.Request.Missing.
 func (s *Simulation) Miss(key string) {
 	if !slices.ContainsFunc(s.Missing, func(k string) bool { return strings.EqualFold(k, key) }) {
 		s.Missing = append(s.Missing, key)
