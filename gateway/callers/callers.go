@@ -1,10 +1,12 @@
 // Package callers is the credential cache: it resolves an access key or session token to a caller
-// and its permissions.
+// and its permissions. [Callers] is the cache, [Found] is the caller of one request, and [Session]
+// is the content of a session token. Start reading at [Callers.Verify].
 //
-// Configured users are in memory. Others are in the metadata, and are kept here: a copy of what a
-// caller may do is good as long as the coordinators, who are told of it with each question and each
-// write, do not say that it is old (see object.Caller). Then it is read anew, and the request is
-// decided by that. No refusal comes from a copy: an unknown key is looked for each time.
+// Configured users are always in memory. All other callers are read from the metadata and cached.
+// Every metadata read and write carries the version of the cached permissions, and the coordinators
+// report if it is stale (see object.Caller). The permissions are then reloaded, and the request is
+// authorized with the new ones. Authentication never fails because of the cache: unknown keys are
+// not cached, and a wrong signature causes a reload.
 package callers
 
 import (
@@ -27,26 +29,26 @@ import (
 	"minikv/sigv4"
 )
 
-// Bounds of the callers that are kept: how many, and the bytes of their rows, which take some times
-// as much when their policies are parsed.
+// These constants limit the number of cached callers and the encoded size of their rows. The parsed
+// policies take several times as much memory as the rows.
 const (
 	cacheEntriesMax = 10000
 	cacheBytesMax   = 32 << 20
 )
 
-// ErrGone is what a request is told whose key was removed, disabled or given another
-// secret while it ran.
+// ErrGone is returned to a request whose access key was removed, disabled or given a new secret
+// while the request ran.
 var ErrGone = errs.E("callers", errs.AccessDenied, "the access key is no longer valid")
 
-// Callers finds callers. Safe for concurrent use.
+// Callers looks up and caches the callers of requests. It is safe for concurrent use.
 type Callers struct {
 	settings *iam.Directory
 	now      func() time.Time
 	store    atomic.Pointer[store]
 
 	mu       sync.Mutex
-	cache    map[string]*cacheEntry // by access key
-	bytes    int                    // that were kept since it was empty
+	cache    map[string]*cacheEntry // by cacheEntry.cacheKey
+	bytes    int                    // the size of all rows added since the cache was last cleared
 	policies policyCache
 }
 
@@ -55,26 +57,26 @@ type store struct {
 	ring *keyring.Ring
 }
 
-// New finds configured users until Open.
+// New returns a Callers that finds only configured users until Open is called.
 func New(settings *iam.Directory) *Callers {
 	return &Callers{settings: settings, now: time.Now, cache: make(map[string]*cacheEntry)}
 }
 
-// Open also finds those in the metadata from now on.
+// Open enables the lookup of callers that are stored in the metadata.
 func (c *Callers) Open(meta metadata.Store, ring *keyring.Ring) { c.store.Store(&store{meta, ring}) }
 
-// Found is who holds an access key, for one request.
+// Found is the caller of one request, with the credentials that it was found by.
 type Found struct {
 	AccessKey string
 	Account   *iam.Account
 	Secret    string
-	caller    *caller // nil: of the settings
+	caller    *caller // nil for a configured user
 	key       sigv4.Key
-	fresh     bool // the key was looked for just now
+	fresh     bool // the secret is current, rather than from the cache
 }
 
-// Holds says whether the secret is that of the key. The work is the same whether the key exists or
-// not.
+// Holds reports whether secret is the caller's secret key. It takes the same time if f is nil, so
+// that timing does not reveal whether an access key exists.
 func (f *Found) Holds(secret string) bool {
 	want := ""
 	if f != nil {
@@ -84,10 +86,11 @@ func (f *Found) Holds(secret string) bool {
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && want != ""
 }
 
-// Stored says that the metadata knows the caller, not the settings.
+// Stored reports whether the caller comes from the metadata rather than from the configuration.
 func (f *Found) Stored() bool { return f != nil && f.caller != nil }
 
-// Session is what the caller's session token says, or nil for an access key. Do not modify it.
+// Session returns the content of the caller's session token, or nil for a long-term access key. Do
+// not modify it.
 func (f *Found) Session() *Session {
 	if !f.Stored() {
 		return nil
@@ -95,8 +98,9 @@ func (f *Found) Session() *Session {
 	return f.caller.entry.session
 }
 
-// Renew reads anew what the caller may do, for what is decided without the metadata: nothing else
-// tells that the key was removed meanwhile. ErrGone: it was.
+// Renew reloads the caller's permissions. Operations that do not access the metadata need it,
+// because they would not otherwise notice stale permissions. It returns ErrGone if the access key
+// is no longer valid.
 func (f *Found) Renew(ctx context.Context) error {
 	if !f.Stored() {
 		return nil
@@ -104,7 +108,8 @@ func (f *Found) Renew(ctx context.Context) error {
 	return f.caller.Renew(ctx, nil)
 }
 
-// Context is that of what the request does from now on.
+// Context returns a context that carries the caller, so that metadata reads and writes check
+// whether its cached permissions are stale.
 func (f *Found) Context(ctx context.Context) context.Context {
 	if f == nil || f.caller == nil {
 		return ctx
@@ -112,7 +117,7 @@ func (f *Found) Context(ctx context.Context) context.Context {
 	return object.WithCaller(ctx, f.caller)
 }
 
-// Actor names the caller in the history of a bucket.
+// Actor returns the name under which a bucket's history records the caller's changes.
 func (f *Found) Actor() string {
 	user := ""
 	switch x := f.Account.Rights(); {
@@ -125,7 +130,8 @@ func (f *Found) Actor() string {
 	return object.Actor(f.AccessKey, user, f.Account.AccountID)
 }
 
-// Find looks for an access key. nil: nobody holds it.
+// Find returns the caller with an access key, possibly from the cache. It returns nil if the key is
+// unknown or not valid.
 func (c *Callers) Find(ctx context.Context, accessKey string) (*Found, error) {
 	if secret, ok := c.settings.Secret(accessKey); ok {
 		return &Found{AccessKey: accessKey, Account: c.settings.ByKey(accessKey), Secret: secret, fresh: true}, nil
@@ -139,8 +145,8 @@ func (c *Callers) Find(ctx context.Context, accessKey string) (*Found, error) {
 	return c.loadAndCache(ctx, accessKey)
 }
 
-// Again looks for the key of a request whose signature was wrong, unless that was just done: its
-// secret may be another by now. nil: it is still wrong.
+// Again reloads f's access key after its secret did not match, because the cached secret may be
+// stale. It returns nil if f did not come from the cache or the key is no longer valid.
 func (c *Callers) Again(ctx context.Context, f *Found) (*Found, error) {
 	if f == nil || f.fresh {
 		return nil, nil
@@ -180,7 +186,7 @@ func (c *Callers) evict(k *cacheEntry) {
 }
 
 func (c *Callers) newFound(k *cacheEntry, r *iam.Rights, fresh bool) *Found {
-	x := &struct { // one allocation for a request
+	x := &struct { // one allocation for each request
 		Found
 		account iam.Account
 		stored  iam.Stored
@@ -194,37 +200,41 @@ func (c *Callers) newFound(k *cacheEntry, r *iam.Rights, fresh bool) *Found {
 	return &x.Found
 }
 
-// cacheEntry is the holder of a key. Another secret makes another one.
+// cacheEntry is the cached caller of an access key or session token. Its rights are updated in
+// place, but a new secret gets a new entry.
 type cacheEntry struct {
-	account     iam.Account // without rights
+	account     iam.Account // without Stored, which each request sets on its own copy
 	secret      string
-	secretIndex uint64    // when the secret was set
-	expires     time.Time // zero: never
-	size        int       // of the rows
+	secretIndex uint64    // the Raft index that set the secret or began the session
+	expires     time.Time // zero if the credentials never expire
+	size        int       // the encoded size of the caller's rows, in bytes
 	derived     sigv4.Derived
 	rights      atomic.Pointer[iam.Rights]
-	rightsIndex atomic.Uint64 // index of the state that the rights were read from
-	token       string        // of a session
-	session     *Session      // what the token says
-	// cacheKey is by what it is kept: the access key, or what stands for the token.
+	rightsIndex atomic.Uint64 // the Raft index at which rights was read
+	token       string        // the session token, or "" for a long-term access key
+	session     *Session      // the decoded token
+	// cacheKey is the entry's key in the cache: the access key, or the SHA-256 of the session token.
 	cacheKey string
-	reload   func(context.Context) (*cacheEntry, error) // reads it anew
-	// configured is its account in the settings as it was then; nil: it was not in them.
-	configured    *iam.Account
-	baseUnchanged func() bool // of a session: the key of the settings behind it is still the same. nil: none is
+	reload   func(context.Context) (*cacheEntry, error) // reads the caller from the metadata again
+	// configured is the caller's account in the configuration when the entry was loaded, or nil if the
+	// account was not configured.
+	configured *iam.Account
+	// baseUnchanged reports whether the configured access key that created a session still has the
+	// same secret and account. It is nil for all other callers.
+	baseUnchanged func() bool
 }
 
 func (k *cacheEntry) valid(now time.Time) bool {
 	return !k.rights.Load().Gone && (k.expires.IsZero() || now.Before(k.expires))
 }
 
-// usable says that what is kept may be used. It is read anew when the settings have changed: the
-// account may be there no more.
+// usable reports whether a cache entry is still valid. An entry of a configured account is invalid
+// after a reload of the configuration, which may have removed the account.
 func (c *Callers) usable(k *cacheEntry) bool {
 	return k != nil && k.valid(c.now()) && c.settings.Configured(k.account.CanonicalID) == k.configured
 }
 
-// caller is who one request is made for. Implements object.Caller.
+// caller implements object.Caller for one request.
 type caller struct {
 	callers *Callers
 	entry   *cacheEntry
@@ -234,8 +244,8 @@ type caller struct {
 // Rules implements object.Caller.
 func (c *caller) Rules() *object.CallerRules { return c.who.Rules() }
 
-// Renew implements object.Caller. It reads always, since what others have read may be older than
-// the state that this request has seen.
+// Renew implements object.Caller. It always reads the metadata, because the rights that other
+// requests have cached may be older than the state that this request has seen.
 func (c *caller) Renew(ctx context.Context, _ *object.CallerRules) error {
 	k, err := c.entry.reload(ctx)
 	if err != nil {
@@ -249,7 +259,9 @@ func (c *caller) Renew(ctx context.Context, _ *object.CallerRules) error {
 		c.who.Stored.Replace(&gone)
 		return ErrGone
 	}
-	if sameSecret { // the key was given the same secret once more, or made anew with it: the signature holds
+	// The key was updated or re-created with the same secret, so the request's signature is still
+	// valid.
+	if sameSecret {
 		c.callers.addToCache(k)
 		c.who.Stored.Replace(k.rights.Load())
 		return nil
@@ -264,7 +276,8 @@ func (c *caller) Renew(ctx context.Context, _ *object.CallerRules) error {
 	return nil
 }
 
-// load reads the holder of a key. nil: there is none who may use it.
+// load reads the caller of an access key from the metadata. It returns nil if the key, its user or
+// its account is missing or disabled, or if the key has expired.
 func (c *Callers) load(ctx context.Context, s *store, accessKey string) (*cacheEntry, error) {
 	ctx = object.WithCaller(ctx, nil)
 	a, err := s.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Caller{Caller: &metapb.CallerQuery{AccessKey: accessKey}}})
@@ -300,5 +313,5 @@ func (c *Callers) load(ctx context.Context, s *store, accessKey string) (*cacheE
 	return k, nil
 }
 
-// SecretPurpose is for what the secret of an access key is sealed.
+// SecretPurpose returns the key ring purpose under which the secret of an access key is encrypted.
 func SecretPurpose(accessKey string) string { return keyring.SecretPurpose(accessKey) }

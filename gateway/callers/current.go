@@ -5,8 +5,9 @@ import (
 	"errors"
 )
 
-// Current finds who holds an access key, with its session token if it has one, as of now and not
-// from the cache. nil: nobody does. Configured users are found without the metadata.
+// Current returns the caller with an access key and an optional session token, with up-to-date
+// rather than cached permissions. It returns nil if the credentials are not valid. Configured users
+// are found without reading the metadata.
 func (c *Callers) Current(ctx context.Context, accessKey, token string) (*Found, error) {
 	found, err := c.findCredential(ctx, accessKey, token)
 	switch {

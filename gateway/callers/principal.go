@@ -9,8 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Principal is a user, a group, a role or an account's root with all that it may do, by its id.
-// nil: there is none. It is for questions about what somebody may do, not for requests.
+// Principal loads a user, group, role or account root with its policies, by its unique ID. It
+// returns nil if there is none. It serves permission queries and simulations, not the
+// authentication of requests.
 func (c *Callers) Principal(ctx context.Context, id string) (*iam.Account, error) {
 	s := c.store.Load()
 	if s == nil {

@@ -7,9 +7,9 @@ import (
 	"minikv/sigv4"
 )
 
-// Verify finds who holds the key that a request names, and has its signature verified. If that
-// fails, the secret may be another by now, and is read anew: no refusal comes from what is kept
-// here. Found is nil for an anonymous request only.
+// Verify looks up the credentials that a request names, and calls verify to check its signature. If
+// the check fails with a cached secret, Verify reloads the secret and tries again, so a stale cache
+// never causes a refusal. On success, the Found is nil only for an anonymous request.
 func (c *Callers) Verify(ctx context.Context, r *sigv4.Request, verify func() (*sigv4.Result, error)) (*sigv4.Result, *Found, error) {
 	accessKey, token := r.Named()
 	found, err := c.findCredential(ctx, accessKey, token)
@@ -46,7 +46,7 @@ func (c *Callers) findCredential(ctx context.Context, accessKey, token string) (
 	return c.Find(ctx, accessKey)
 }
 
-// setKey gives the request what was found of its key.
+// setKey gives r the signing key of a stored caller. For any other caller, it clears r.Key.
 func (f *Found) setKey(r *sigv4.Request) {
 	r.Key = nil
 	if f.Stored() {

@@ -11,12 +11,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// accountOf is the account that a caller belongs to: one of the settings, or one that has a row.
-// nil: there is none any more, and nobody of it gets in.
+// accountOf returns the account that an access key belongs to, which is either configured or
+// described by row. It returns nil if the account was removed or disabled, which locks out all its
+// callers.
 func (c *Callers) accountOf(key *metapb.AccessKeyRow, row *metapb.IdentityRow) *iam.Account {
 	if a := c.settings.Configured(key.Account); a != nil {
 		account := *a
-		account.Root = a.Root && key.Owner == key.Account && key.Policy == "" // a further key of the operator
+		account.Root = a.Root && key.Owner == key.Account && key.Policy == "" // only for an unrestricted key of the store's root itself
 		return &account
 	}
 	if row == nil || row.Name == "" || row.Disabled {
@@ -29,7 +30,8 @@ func (c *Callers) accountOf(key *metapb.AccessKeyRow, row *metapb.IdentityRow) *
 	return a
 }
 
-// rightsOf makes what a caller may do of its rows. nil: there is no such caller any more.
+// rightsOf builds the rights of a user or an account's root from its metadata rows. It returns nil
+// if the user was removed or disabled.
 func (c *Callers) rightsOf(row *metapb.CallerAnswer, account *iam.Account, index uint64) *iam.Rights {
 	key, who := row.Key, row.Caller
 	r := &iam.Rights{CallerRules: object.NewCallerRules(key.GetOwner(), account.CanonicalID, index)}
@@ -49,10 +51,10 @@ func (c *Callers) rightsOf(row *metapb.CallerAnswer, account *iam.Account, index
 	return r
 }
 
-// policiesOf are the policies of a caller and its groups.
+// policiesOf returns the inline and attached policies of a caller and its groups.
 func (c *Callers) policiesOf(row *metapb.CallerAnswer) (all []iam.Held) {
 	for _, who := range append(slices.Clone(row.Groups), row.Caller) {
-		if who.Disabled { // a group that counts for nothing meanwhile
+		if who.Disabled { // the policies of a disabled group do not apply
 			continue
 		}
 		for _, p := range who.Inline {
@@ -67,7 +69,8 @@ func (c *Callers) policiesOf(row *metapb.CallerAnswer) (all []iam.Held) {
 	return all
 }
 
-// managedPolicy finds a managed policy: one that all accounts have, or one of the rows.
+// managedPolicy returns the JSON and the name of a managed policy, which is either built in or in
+// rows. It returns empty strings if the policy is not found.
 func managedPolicy(id string, rows []*metapb.IdentityRow) (text, name string) {
 	if text, ok := iam.Managed[id]; ok {
 		return text, id[strings.LastIndexByte(id, '/')+1:]
@@ -80,7 +83,8 @@ func managedPolicy(id string, rows []*metapb.IdentityRow) (text, name string) {
 	return "", ""
 }
 
-// DefaultVersion is the version of a managed policy that counts; nil: it is none.
+// DefaultVersion returns the version of a managed policy that is in effect, or nil if the row has
+// no such version.
 func DefaultVersion(row *metapb.IdentityRow) *metapb.PolicyVersion {
 	for _, v := range row.Versions {
 		if v.Number == row.DefaultVersion {
@@ -90,8 +94,8 @@ func DefaultVersion(row *metapb.IdentityRow) *metapb.PolicyVersion {
 	return nil
 }
 
-// SameTagKey reports whether two keys name the same tag of an identity or session: their case does
-// not count.
+// SameTagKey reports whether two keys name the same tag of an identity or session. The comparison
+// ignores case.
 func SameTagKey(a, b string) bool { return strings.EqualFold(strings.ToLower(a), strings.ToLower(b)) }
 
 func tagsOf(row *metapb.IdentityRow) map[string]string {
@@ -105,17 +109,19 @@ func tagsOf(row *metapb.IdentityRow) map[string]string {
 	return m
 }
 
-// policyCache keeps policies parsed: many callers have the same.
+// policyCache caches parsed policies by their text, because many callers share the same policies.
 type policyCache struct {
 	mu    sync.Mutex
 	all   map[string]*policy.Policy
 	bytes int
 }
 
-// policyCacheBytesMax bounds the texts that are kept parsed, which take some times as much.
+// policyCacheBytesMax limits the total text size of the cached policies. Their parsed form takes
+// several times as much memory.
 const policyCacheBytesMax = 8 << 20
 
-// parse reads a stored policy. One that can't be read denies all: it might have denied this.
+// parse returns the parsed form of a stored policy. If the text cannot be parsed, it returns a
+// policy that denies everything, because the text may contain a Deny.
 func (t *policyCache) parse(text string) *policy.Policy {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,36 +19,39 @@ import (
 	"minikv/sigv4"
 )
 
-// Session is what a session token says. It is sealed and not stored: a token costs the metadata
-// nothing, and ends with whom it speaks for.
+// Session is the content of a session token. The token is encrypted and self-contained, so it takes
+// no space in the metadata. It becomes invalid when the identity behind it is removed.
 type Session struct {
 	AccessKey string `json:"k"`
 	Secret    string `json:"s"`
-	// Of is the id of the role, user or account whose rights it has, in the account.
+	// Of is the unique ID of the role, user or account root whose rights the session has.
 	Of      string `json:"o"`
 	Account string `json:"a"`
-	Name    string `json:"n,omitempty"` // of a role's session
-	// Base is the key that the session was made with, if it has that key's rights: it ends with it.
+	Name    string `json:"n,omitempty"` // the name of a role session
+	// Base is the access key that created the session, if the session has that key's rights. The
+	// session ends when that key is removed or its secret changes.
 	Base     string            `json:"b,omitempty"`
-	BaseHash []byte            `json:"h,omitempty"` // of its secret
-	Policies []string          `json:"p,omitempty"` // that limit it
+	BaseHash []byte            `json:"h,omitempty"` // HashSecret of the secret of Base
+	Policies []string          `json:"p,omitempty"` // session policies, which restrict its rights
 	Tags     map[string]string `json:"t,omitempty"`
-	// Said is what the issuer of a web identity said of who has it, by condition key.
+	// Said holds the claims of the web identity token, by condition key.
 	Said    map[string][]string `json:"v,omitempty"`
-	Began   uint64              `json:"i"` // index of the state that allowed it
+	Began   uint64              `json:"i"` // the Raft index at which the session was authorized
 	Issued  int64               `json:"w"` // in seconds since 1970
 	Expires int64               `json:"e"` // in seconds since 1970
-	// SingleSignOn marks a session that the web console has begun for a person, who never gets its
-	// secret.
+	// SingleSignOn marks a session that the web console has started for a person, who never receives
+	// its secret.
 	SingleSignOn bool `json:"c,omitempty"`
 }
 
-// TokenMax is how long a token may be: browsers and proxies drop longer ones.
+// TokenMax is the maximum length of a session token in bytes. Browsers and proxies drop longer
+// values.
 const TokenMax = 4096
 
 const sessionPurpose = "session token"
 
-// Token seals the session. errs.EntityTooLarge: its policies and tags are too long.
+// Token encrypts the session into a session token. It returns errs.EntityTooLarge if the session's
+// policies and tags make the token longer than TokenMax.
 func (s *Session) Token(ctx context.Context, ring *keyring.Ring) (string, error) {
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -65,19 +68,20 @@ func (s *Session) Token(ctx context.Context, ring *keyring.Ring) (string, error)
 	return token, nil
 }
 
-// HashSecret is what a session keeps of its base's secret.
+// HashSecret returns the value of Session.BaseHash for the secret of the session's base key.
 func HashSecret(secret string) []byte {
 	h := sha256.Sum256([]byte("minikv session of " + secret))
 	return h[:16]
 }
 
-// findSession finds who holds a session token. nil: nobody.
+// findSession returns the caller with a session token, or nil if the token is not valid. An expired
+// token is an error.
 func (c *Callers) findSession(ctx context.Context, accessKey, token string) (*Found, error) {
 	if len(token) > TokenMax {
 		return nil, nil
 	}
 	h := sha256.Sum256([]byte(token))
-	name := string(h[:]) // no access key is so
+	name := string(h[:]) // a raw hash does not collide with the access keys in the cache
 	c.mu.Lock()
 	k := c.cache[name]
 	c.mu.Unlock()
@@ -114,7 +118,8 @@ func (c *Callers) findSession(ctx context.Context, accessKey, token string) (*Fo
 	return c.newFound(k, k.rights.Load(), true), nil
 }
 
-// loadSession reads what a session may do. nil: it has ended.
+// loadSession reads the rights of a session from the metadata. It returns nil if the session was
+// revoked, or its identity or base key is no longer valid.
 func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cacheEntry, error) {
 	ctx = object.WithCaller(ctx, nil)
 	q := &metapb.CallerQuery{Id: x.Of}
@@ -131,7 +136,9 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 		reload: func(ctx context.Context) (*cacheEntry, error) { return c.loadSession(ctx, s, x) }}
 	switch {
 	case settings:
-		k.baseUnchanged = func() bool { // a key of the settings changes without the metadata
+		// A configured key can change without any change to the metadata, so each use of the session must
+		// check it.
+		k.baseUnchanged = func() bool {
 			secret, ok := c.settings.Secret(x.Base)
 			of := c.settings.ByKey(x.Base)
 			return ok && of != nil && of.CanonicalID == x.Of && string(HashSecret(secret)) == string(x.BaseHash)
@@ -145,7 +152,7 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 		if err != nil || base == nil || string(HashSecret(base.secret)) != string(x.BaseHash) {
 			return nil, err
 		}
-		if !base.expires.IsZero() && base.expires.Before(k.expires) { // the key got an end since
+		if !base.expires.IsZero() && base.expires.Before(k.expires) { // the base key got an earlier expiry after the session began
 			k.expires = base.expires
 		}
 	}
@@ -162,14 +169,16 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 	var rights *iam.Rights
 	if row.Caller.GetKind() == object.KindRole {
 		rights = c.roleRights(row, account, x, a.Index)
-	} else if x.Base != "" { // so that who can seal tokens does not become root by that
+		// Any session that is not a role's needs a base key, so that the ability to encrypt tokens is not
+		// enough to become root.
+	} else if x.Base != "" {
 		rights = c.rightsOf(row, account, a.Index)
 	}
 	if rights == nil {
 		return nil, nil
 	}
 	rights.Session, rights.Issued = true, time.Unix(x.Issued, 0)
-	if len(x.Policies) > 0 { // what one of them allows, the session may
+	if len(x.Policies) > 0 { // an Allow in any one session policy is enough
 		all := make([]*policy.Policy, len(x.Policies))
 		for i, p := range x.Policies {
 			all[i] = c.policies.parse(p)
@@ -184,7 +193,7 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 	return k, nil
 }
 
-// roleRights is what a session of a role may do.
+// roleRights builds the rights of a role session. It returns nil if the role is disabled.
 func (c *Callers) roleRights(row *metapb.CallerAnswer, account *iam.Account, x *Session, index uint64) *iam.Rights {
 	role := row.Caller
 	if role.Disabled {
