@@ -6,8 +6,8 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Accelerate says whether a bucket was asked to have faster ways to it: Enabled or Suspended. There
-// are none here, and nothing depends on it.
+// Accelerate is a bucket's Transfer Acceleration status, Enabled or Suspended. It is only stored
+// and has no effect.
 type Accelerate string
 
 // AppendXML implements Document.

@@ -5,10 +5,10 @@ import (
 	"minikv/gateway/s3"
 )
 
-// ACL is a bucket's. A private one is not stored.
+// ACL is a bucket's access control list. A private ACL is not stored.
 type ACL struct{ *iam.ACL }
 
-// AppendXML implements Document. It names no owner: the bucket does.
+// AppendXML implements Document. The XML omits the owner, which is stored in the bucket's row.
 func (a *ACL) AppendXML(dst []byte) []byte {
 	return s3.AppendACL(dst, a.ACL, "", func(string) string { return "" })
 }
@@ -21,7 +21,8 @@ func parseACL(body []byte) (Document, error) {
 	return &ACL{a}, nil
 }
 
-// RulesOf is what a bucket's documents say about who may do what; nil: nothing.
+// RulesOf collects the access configuration from a bucket's documents. It returns nil if the bucket
+// has none.
 func RulesOf(set Set) *iam.Rules {
 	p, _ := set["policy"].(*Policy)
 	acl, _ := set["acl"].(*ACL)
@@ -43,8 +44,9 @@ func RulesOf(set Set) *iam.Rules {
 	return r
 }
 
-// Allowed refuses a document that a bucket with such rules can't get: 403 AccessDenied for what its
-// access block keeps out, 400 for ACLs beside BucketOwnerEnforced.
+// Allowed checks whether a bucket with the rules r may store the document d. It returns 403
+// AccessDenied if the public access block forbids d, and a 400 error if d would combine ACLs with
+// BucketOwnerEnforced.
 func Allowed(d Document, r *iam.Rules) error {
 	if r == nil {
 		return nil
@@ -64,7 +66,8 @@ func Allowed(d Document, r *iam.Rules) error {
 	return nil
 }
 
-// AllowedACL is Allowed for the ACL of an object, too.
+// AllowedACL checks a new ACL of a bucket or an object against the bucket's ownership controls and
+// public access block.
 func AllowedACL(a *iam.ACL, r *iam.Rules) error {
 	switch {
 	case a == nil || r == nil:

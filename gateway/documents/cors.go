@@ -11,41 +11,45 @@ import (
 	"minikv/gateway/s3"
 )
 
-// CORS is the rules by which browsers let pages of other origins use a bucket: at least one, and
-// the first that fits counts.
+// CORS is a bucket's cross-origin resource sharing configuration. It has at least one rule, and the
+// first matching rule applies.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ManageCorsUsing.html
 type CORS []CORSRule
 
-// CORSRule is one of them. Origins and Headers may have one '*' each, which stands for any text.
+// CORSRule is one rule of a CORS configuration. Each entry of Origins and Headers may contain one
+// '*', which matches any text.
 type CORSRule struct {
 	ID      string
 	Methods []string
 	Origins []string
-	Headers []string // that a page may send
-	Expose  []string // that a page may read
-	MaxAge  string   // seconds for which browsers keep the answer; "": they decide
+	Headers []string // request headers that a page may send
+	Expose  []string // response headers that a page may read
+	MaxAge  string   // seconds that browsers may cache a preflight response; "" if unset
 }
 
-// corsMethods are those that a rule may name.
+// corsMethods lists the HTTP methods that a CORS rule may allow.
 var corsMethods = []string{"GET", "PUT", "HEAD", "POST", "DELETE"}
 
-// Bounds of the rules, those of AWS; and of the headers that are compared with them, since anybody
-// may ask.
+// These are AWS's limits for a CORS configuration, except for corsRequestHeadersMax. That constant
+// limits the headers in a preflight request, which anybody can send without credentials.
 const (
 	corsRulesMax          = 100
-	corsIDMax             = 255      // characters
-	corsBytesMax          = 64 << 10 // of all elements with a value
+	corsIDMax             = 255      // in characters
+	corsBytesMax          = 64 << 10 // the total size of the rules' XML elements
 	corsRequestHeadersMax = 256
 )
 
-// defaultExposeHeaders is what pages may read of answers where a setting, not a rule, lets them in.
-// '*' does not count for requests with cookies, so what pages need most has its name.
+// defaultExposeHeaders lists the response headers that pages may read when the server's CORS
+// setting applies instead of a bucket's rule. Browsers ignore '*' for requests with cookies, so the
+// most useful headers are listed by name.
 var defaultExposeHeaders = []string{
 	"ETag", "Accept-Ranges", "Content-Disposition", "Content-Encoding", "Content-Range", "Date", "Retry-After",
 	"x-amz-bucket-region", "x-amz-request-id", "x-amz-version-id", "*",
 }
 
-// OpenTo lets pages of the origins do all that S3 has. No origins: nil.
+// OpenTo returns a configuration that allows the given origins all S3 methods and request headers.
+// It returns nil if origins is empty.
 func OpenTo(origins []string) CORS {
 	if len(origins) == 0 {
 		return nil
@@ -53,11 +57,11 @@ func OpenTo(origins []string) CORS {
 	return CORS{{Methods: corsMethods, Origins: origins, Headers: []string{"*"}, Expose: defaultExposeHeaders}}
 }
 
-// CORSMethod says whether a rule may name the method.
+// CORSMethod reports whether a CORS rule may allow the HTTP method.
 func CORSMethod(method string) bool { return slices.Contains(corsMethods, method) }
 
-// For finds the rule for a page that wants to use a method and to send headers, whose names are in
-// lower case; nil: none.
+// For returns the first rule that allows the origin, the method and all the request headers, or nil
+// if no rule does. The header names must be in lower case.
 func (c CORS) For(origin, method string, headers []string) *CORSRule {
 	if len(headers) > corsRequestHeadersMax {
 		return nil
@@ -71,8 +75,8 @@ func (c CORS) For(origin, method string, headers []string) *CORSRule {
 	return nil
 }
 
-// Origin is what the answer to a page of the origin names: "*" if the rule does, "" if
-// the rule does not fit.
+// Origin returns the Access-Control-Allow-Origin value for a request from origin: "*" if the rule
+// lists "*", origin itself if another entry matches, and otherwise "".
 func (r *CORSRule) Origin(origin string) string {
 	if slices.Contains(r.Origins, "*") {
 		return "*"
@@ -92,7 +96,7 @@ func (r *CORSRule) allowsHeaders(headers []string) bool {
 	return true
 }
 
-// matches compares the whole text with a pattern that has at most one '*'.
+// matches reports whether the whole text matches a pattern that has at most one '*'.
 func matches(pattern, text string) bool {
 	before, after, any := strings.Cut(pattern, "*")
 	if !any {
@@ -118,7 +122,7 @@ func (c CORS) AppendXML(dst []byte) []byte {
 	return s3.AppendClose(dst, "CORSConfiguration")
 }
 
-// appendList appends an element for each value, also for an empty one.
+// appendList appends an XML element for each value, including empty values.
 func appendList(dst []byte, name string, values []string) []byte {
 	for _, v := range values {
 		dst = s3.AppendElement(dst, name, v)
@@ -134,7 +138,7 @@ func (c CORS) HasEmptyValue() bool {
 	})
 }
 
-// appendNonEmpty appends an element for each value that is not empty.
+// appendNonEmpty appends an XML element for each value that is not empty.
 func appendNonEmpty(dst []byte, name string, values ...string) []byte {
 	for _, v := range values {
 		if v != "" {
@@ -172,7 +176,8 @@ func parseCORS(body []byte) (Document, error) {
 	return rules, nil
 }
 
-// parseCORSRule also gives the size of the rule's elements.
+// parseCORSRule parses one CORSRule element, and also returns the size of its child elements in
+// bytes.
 func parseCORSRule(x *s3.XMLReader) (r CORSRule, size int, err error) {
 	err = x.Children(func(name string) error {
 		v, err := x.Trimmed()
@@ -209,7 +214,8 @@ func checkCORSID(id string) error {
 	return nil
 }
 
-// add checks and adds a value of which a rule may have several.
+// add validates the value of a repeatable element, such as AllowedOrigin, and appends it to the
+// rule.
 func (r *CORSRule) add(name, v string) error {
 	switch name {
 	case "AllowedMethod":
@@ -226,7 +232,7 @@ func (r *CORSRule) add(name, v string) error {
 		} else {
 			r.Headers = append(r.Headers, v)
 		}
-	case "ExposeHeader": // is sent as part of a header
+	case "ExposeHeader": // the value is sent in a response header, so it must be valid there
 		if strings.Contains(v, "*") {
 			return s3.Errorf(s3.CodeInvalidRequest, "ExposeHeader %q has a wildcard, which only AllowedHeader may have.", v)
 		}

@@ -1,8 +1,11 @@
-// Package documents parses, validates and encodes bucket configuration: what clients may send, what
-// is stored, and what they read back. Pure.
+// Package documents parses, validates and encodes bucket configurations, such as the policy, CORS
+// rules and lifecycle rules. It does no I/O.
 //
-// To add one, write its parser (with s3.ParseXML) and a line in types, and give its operations the
-// state s3.Document.
+// A [Document] is one parsed configuration, a [Type] describes one kind of document, and a [Set]
+// holds all documents of a bucket. Start reading at the table types in documents.go.
+//
+// To add a kind of document, write its parser (with s3.ParseXML), add a row to types, and give its
+// S3 operations the state s3.Document.
 package documents
 
 import (
@@ -11,28 +14,34 @@ import (
 	"minikv/internal/errs"
 )
 
-// Document is one that was parsed. Not changed by anybody.
+// Document is a parsed bucket configuration. It is shared between requests and must not be
+// modified.
 type Document interface {
-	// AppendXML appends what GET answers. That is also what is stored: parsed again it is the same.
+	// AppendXML appends the document's encoding, which is both the body of the GET response and the
+	// stored form. Parsing it yields the same document.
 	AppendXML(dst []byte) []byte
 }
 
-// Choosy is a Document that not every bucket can have.
+// Choosy is implemented by a Document that is valid only for some buckets. Suits returns an error
+// if the document is not valid for the named bucket.
 type Choosy interface {
 	Suits(bucket string) error
 }
 
 // Type is a kind of document.
 type Type struct {
-	Name    string     // in the query of its operations, and in the store
-	Create  iam.Action // to make a bucket that has one; "": none is made with it
-	Write   iam.Action // to store or remove it
-	Missing s3.Code    // what GET answers where there is none; "": see s3.Operation.None
-	// Parse checks what a client sends, as AWS does. A nil Document asks for none.
+	Name   string     // the S3 subresource, such as "cors", and the name in the metadata
+	Create iam.Action // needed to create a bucket with this document; "" if that is impossible
+	Write  iam.Action // needed to store the document; see also Remove
+	// Missing is the error code of a GET if the bucket has no such document. If it is empty,
+	// s3.Operation.None supplies the response.
+	Missing s3.Code
+	// Parse parses and validates a request body, as AWS does. A nil Document without an error means
+	// that the document is to be removed.
 	Parse func(body []byte) (Document, error)
 }
 
-// Remove is the action of who removes the document.
+// Remove returns the action that is needed to remove the document.
 func (t *Type) Remove() iam.Action {
 	switch t.Write {
 	case iam.PutBucketPolicy:
@@ -61,7 +70,7 @@ var types = []Type{
 	{ImportRecordName, "", iam.PutBucketPolicy, "", parseImportRecord},
 }
 
-// TypeOf finds a type by its name; nil: there is none.
+// TypeOf returns the document type with the given name, or nil if there is none.
 func TypeOf(name string) *Type {
 	for i := range types {
 		if types[i].Name == name {
@@ -71,10 +80,11 @@ func TypeOf(name string) *Type {
 	return nil
 }
 
-// Set is the documents of a bucket by the names of their types.
+// Set holds the documents of a bucket, by type name.
 type Set map[string]Document
 
-// Stored adds a document from the store. Those of types that only newer versions know are left out.
+// Stored parses a document that was read from the metadata and adds it to the set. It ignores
+// unknown types, which a newer release may have written.
 func (s Set) Stored(name string, text []byte) error {
 	t := TypeOf(name)
 	if t == nil {

@@ -11,7 +11,8 @@ import (
 	"minikv/internal/lifecycle"
 )
 
-// FuzzDocuments: what a client sends is refused, or read from the store as it was taken.
+// FuzzDocuments checks that every parser either rejects its input or returns a document that
+// survives encoding and parsing unchanged.
 func FuzzDocuments(f *testing.F) {
 	f.Add([]byte("<Tagging><TagSet><Tag><Key>a</Key><Value>b c</Value></Tag></TagSet></Tagging>"))
 	f.Add([]byte("<Tagging><TagSet><Tag><Key>&#x2028;</Key><Value> </Value></Tag></TagSet></Tagging>"))
@@ -43,7 +44,7 @@ func FuzzDocuments(f *testing.F) {
 			if err := kept.Stored(kind.Name, d.AppendXML(nil)); err != nil || !reflect.DeepEqual(kept[kind.Name], d) {
 				t.Errorf("%s: %#v became %#v, %v", kind.Name, d, kept[kind.Name], err)
 			}
-			if l, ok := d.(Lifecycle); ok { // the leader reads it, too
+			if l, ok := d.(Lifecycle); ok { // the leader parses the stored XML with lifecycle.Parse
 				if r, err := lifecycle.Parse(l.AppendXML(nil)); err != nil || !reflect.DeepEqual(r, l.Rules) {
 					t.Errorf("%#v became %#v, %v", l.Rules, r, err)
 				}
@@ -62,7 +63,7 @@ func TestStoredSkipsUnknownDocumentTypes(t *testing.T) {
 	}
 }
 
-// TestMalformedXMLErrorNamesElement: AWS only says that something is wrong in the XML.
+// A MalformedXML error names the path of the offending element, which AWS's message does not.
 func TestMalformedXMLErrorNamesElement(t *testing.T) {
 	for body, where := range map[string]string{
 		"<Tagging/>": ": see Tagging",

@@ -4,16 +4,17 @@ import (
 	"minikv/gateway/s3"
 )
 
-// EncryptionName is the name of the document's type.
+// EncryptionName is the type name of the Encryption document.
 const EncryptionName = "encryption"
 
-// Encryption is how a bucket has new objects sealed of which their writers say nothing.
+// Encryption is a bucket's default encryption, which applies to new objects whose requests specify
+// none.
 type Encryption struct {
-	KMS       bool   // by a key that has a name, or else (Master is "") by the store's own
-	Master    string // as clients name it
+	KMS       bool   // SSE-KMS rather than SSE-S3
+	Master    string // the KMS key as the client named it; "" for the store's default key
 	BucketKey bool
-	Blocked   bool // nobody may bring a key of his own
-	Unblocked bool // the client said that everybody may, and wants to read that
+	Blocked   bool // SSE-C is refused
+	Unblocked bool // the client explicitly blocked NONE, which GET must echo
 }
 
 // AppendXML implements Document.
@@ -39,7 +40,9 @@ func (e Encryption) AppendXML(dst []byte) []byte {
 	return append(dst, "</Rule></ServerSideEncryptionConfiguration>"...)
 }
 
-// parseEncryption: one rule. The key is looked for when an object is written, not here.
+// parseEncryption parses a default encryption configuration, which has exactly one rule. It does
+// not check that the KMS key exists; that happens when an object is written.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketEncryption.html
 func parseEncryption(body []byte) (Document, error) {
 	var e Encryption
@@ -90,7 +93,7 @@ func parseEncryption(body []byte) (Document, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case algorithm == "": // only what is blocked was said
+	case algorithm == "": // the rule names no algorithm, as when it only blocks SSE-C
 		algorithm = s3.AES256
 	case algorithm == s3.AES256 && e.Master != "":
 		return nil, s3.InvalidArgument("KMSMasterKeyID", e.Master, "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms")

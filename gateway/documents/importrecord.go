@@ -7,11 +7,11 @@ import (
 	"minikv/gateway/s3"
 )
 
-// ImportRecordName is the name of the document's type. No S3 operation has it.
+// ImportRecordName is the type name of the ImportRecord document, which no S3 operation exposes.
 const ImportRecordName = "importRecord"
 
-// ImportRecord is JSON in which `minikv import` notes what it has copied into a bucket. The server
-// only keeps it.
+// ImportRecord is JSON in which `minikv import` records what it has copied into a bucket. The
+// server stores it without interpreting it.
 type ImportRecord []byte
 
 // AppendXML implements Document.

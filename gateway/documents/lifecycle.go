@@ -7,19 +7,24 @@ import (
 	"minikv/internal/lifecycle"
 )
 
-// Lifecycle is the rules by which a bucket's objects expire.
+// Lifecycle is a bucket's lifecycle configuration: the rules that expire objects, change their
+// storage class and abort uploads.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html
 type Lifecycle struct{ *lifecycle.Rules }
 
-// The smallest objects that move to other classes unless a rule names a size. The two values
-// differ only for archives, but clients wait until they read what they have written.
+// These constants are the name and the values of the header that sets the default minimum object
+// size for transitions. The two values differ only for archive classes, which minikv lacks. The
+// value is stored anyway, because clients poll until they read back what they wrote.
 const (
 	minimumSizeHeader  = "x-amz-transition-default-minimum-object-size"
 	minimumSizeDefault = "all_storage_classes_128K"
 	minimumSizeVaries  = "varies_by_storage_class"
 )
 
-// Headed is a Document of which a part is a header.
+// Headed is implemented by a Document that has one setting in an HTTP header instead of in the
+// body. WithHeader returns a copy with the setting from a request, and Header returns the header
+// for the response.
 type Headed interface {
 	WithHeader(get func(name string) string) (Document, error)
 	Header() (name, value string)

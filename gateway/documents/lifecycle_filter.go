@@ -7,7 +7,7 @@ import (
 	"minikv/internal/lifecycle"
 )
 
-// filter reads Filter or, within it, And.
+// filter parses a Filter element if outer is set, and otherwise the And element inside it.
 func (p *ruleParser) filter(outer bool) (*lifecycle.Filter, error) {
 	f := new(lifecycle.Filter)
 	n := 0
@@ -36,7 +36,7 @@ func (p *ruleParser) filter(outer bool) (*lifecycle.Filter, error) {
 		return nil, s3.MalformedXML()
 	case f.Above != nil && f.Below != nil && *f.Above >= *f.Below-1:
 		return nil, s3.NewError(s3.CodeInvalidRequest, "'ObjectSizeGreaterThan' must leave room below 'ObjectSizeLessThan'.")
-	case outer && f.And == nil && n > 1: // as if And was around them
+	case outer && f.And == nil && n > 1: // several criteria without And are treated as if And enclosed them
 		f = &lifecycle.Filter{And: f}
 	}
 	return f, nil
@@ -65,8 +65,9 @@ func (p *ruleParser) size(name string) (*int64, error) {
 	return &n, err
 }
 
-// archiveClasses are the storage classes whose objects must be restored before they are read. Rules
-// that name them are refused, like uploads: the objects would stay readable.
+// archiveClasses lists the storage classes whose objects must be restored before they are read.
+// minikv has no archive and the objects would stay readable, so transitions to these classes are
+// refused, as are uploads.
 var archiveClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 
 // transition reads a Transition or a NoncurrentVersionTransition.

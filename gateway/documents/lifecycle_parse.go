@@ -14,16 +14,16 @@ import (
 	"minikv/internal/lifecycle"
 )
 
-// Bounds, those of AWS.
+// These are AWS's limits for a lifecycle configuration.
 const (
 	lifecycleRulesMax = 1000
-	lifecycleIDMax    = 255 // characters
+	lifecycleIDMax    = 255 // in characters
 	lifecycleKeepMax  = 100
 )
 
 func parseLifecycle(body []byte) (Document, error) {
 	rules := new(lifecycle.Rules)
-	var unsupported error // what is asked for and not there; what is wrong comes first
+	var unsupported error // reported last, so that validation errors take precedence
 	err := s3.ParseXML(body, "LifecycleConfiguration", func(x *s3.XMLReader) error {
 		return x.Children(func(name string) (err error) {
 			if name == "TransitionDefaultMinimumObjectSize" && rules.Smallest == "" {
@@ -58,7 +58,8 @@ func parseLifecycle(body []byte) (Document, error) {
 	return Lifecycle{rules}, nil
 }
 
-// assignRuleIDs gives those without an ID one that is the same whenever the same rules come again.
+// assignRuleIDs rejects duplicate rule IDs, and gives each rule without an ID one that is derived
+// from its content, so that the same rules always get the same IDs.
 func assignRuleIDs(rules []lifecycle.Rule) error {
 	used := make(map[string]bool, len(rules))
 	for _, r := range rules {
@@ -79,15 +80,15 @@ func assignRuleIDs(rules []lifecycle.Rule) error {
 	return nil
 }
 
-// ruleParser reads one rule.
+// ruleParser parses one lifecycle rule.
 type ruleParser struct {
 	lifecycle.Rule
 	x           *s3.XMLReader
 	seen        []string
-	unsupported error // a transition to an archive
+	unsupported error // set if the rule has a transition to an archive class
 }
 
-// firstOccurrence says that an element comes for the first time.
+// firstOccurrence records an element name, and reports whether the rule had no such element yet.
 func (p *ruleParser) firstOccurrence(name string) bool {
 	if slices.Contains(p.seen, name) {
 		return false
@@ -137,7 +138,7 @@ func (p *ruleParser) rule() error {
 	return err
 }
 
-// check is for what only shows in the whole rule.
+// check validates the constraints that involve several elements of the rule.
 func (p *ruleParser) check() error {
 	marker := p.Expiration != nil && p.Expiration.Marker != nil
 	switch {
@@ -158,7 +159,7 @@ func (p *ruleParser) text() (*string, error) {
 	return &s, err
 }
 
-// days reads a number of days.
+// days parses a positive number of days into *to.
 func (p *ruleParser) days(to *int, name string) error {
 	n, err := p.number()
 	if err == nil && (n < 1 || n > 1<<31-1) {
@@ -180,7 +181,7 @@ func (p *ruleParser) number() (int64, error) {
 	return n, nil
 }
 
-// date reads a midnight.
+// date parses a date, which must be at midnight UTC, and returns it in lifecycle.DateFormat.
 func (p *ruleParser) date() (string, error) {
 	s, err := p.x.Trimmed()
 	if err != nil {
@@ -203,7 +204,7 @@ func (p *ruleParser) expiration() (*lifecycle.Expiration, error) {
 	e := new(lifecycle.Expiration)
 	n := 0
 	err := p.x.Children(func(name string) (err error) {
-		if n++; n > 1 { // one of them
+		if n++; n > 1 { // Expiration must have exactly one child element
 			return s3.MalformedXML()
 		}
 		switch name {

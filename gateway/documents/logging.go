@@ -5,15 +5,17 @@ import (
 	"minikv/internal/object"
 )
 
-// Logging says where lines about a bucket's requests are brought. The zero value: nowhere.
+// Logging is a bucket's access log configuration: the bucket and prefix that its logs are delivered
+// to. The zero value disables logging.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_LoggingEnabled.html
 type Logging struct {
 	Bucket, Prefix string
-	Partition      string // whose date the keys have after the prefix; "": they have no folders
-	Simple         bool   // they have none since the client said so, who wants to read that
+	Partition      string // EventTime or DeliveryTime for date-partitioned log keys, else ""
+	Simple         bool   // the client explicitly chose SimplePrefix, which GET must echo
 }
 
-// The dates that folders of logs may have.
+// These values of Logging.Partition select the date by which log keys are partitioned.
 const (
 	EventTime    = "EventTime"
 	DeliveryTime = "DeliveryTime"
@@ -74,10 +76,10 @@ func parseLogging(body []byte) (Document, error) {
 	return l, nil
 }
 
-// loggingPrefixMax leaves room in a key for what follows the prefix.
+// loggingPrefixMax limits TargetPrefix, to leave room for the rest of a log object's key.
 const loggingPrefixMax = object.KeyBytesMax - 256
 
-// keyFormat reads one of the formats.
+// keyFormat parses TargetObjectKeyFormat, which contains either SimplePrefix or PartitionedPrefix.
 func (l *Logging) keyFormat(x *s3.XMLReader) error {
 	return x.Children(func(name string) error {
 		if l.Simple || l.Partition != "" {

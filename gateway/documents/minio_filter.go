@@ -8,11 +8,11 @@ import (
 	"minikv/internal/object"
 )
 
-// MinIOFilter selects keys for a notification rule with an ARN of MinIO, or for a listener. In both
-// values, * stands for any text and ? for one character.
+// MinIOFilter selects keys for a notification rule with a MinIO ARN, or for a notification
+// listener. In Prefix and Suffix, * matches any text and ? matches one character.
 type MinIOFilter struct{ Prefix, Suffix string }
 
-// Check refuses the values that MinIO refuses.
+// Check returns an error if the prefix or suffix is too long or has more than one *, as MinIO does.
 func (f MinIOFilter) Check() error {
 	for _, value := range []string{f.Prefix, f.Suffix} {
 		switch {
@@ -25,7 +25,7 @@ func (f MinIOFilter) Check() error {
 	return nil
 }
 
-// Start returns the text with which all matching keys begin.
+// Start returns the literal prefix that all matching keys have.
 func (f MinIOFilter) Start() string {
 	if i := strings.IndexAny(f.Prefix, "*?"); i >= 0 {
 		return f.Prefix[:i]
@@ -38,8 +38,9 @@ func (f MinIOFilter) Matches(key string) bool {
 	return matchWildcards(f.Prefix+"*", key) && matchWildcards("*"+f.Suffix, key)
 }
 
-// matchWildcards compares a whole text with a pattern. After a mismatch it lets the last * take one
-// more character, which is enough since an earlier * gains nothing by taking more.
+// matchWildcards reports whether the whole text matches a pattern with * and ?. After a mismatch it
+// lets the last * consume one more character. That is enough, since an earlier * gains nothing by
+// consuming more.
 func matchWildcards(pattern, text string) bool {
 	var afterStar, resume string
 	for starred := false; text != ""; {

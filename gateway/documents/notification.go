@@ -13,52 +13,54 @@ import (
 	"minikv/internal/object"
 )
 
-// NotificationName is the name of the document's type, and NotificationWorkers the kind of the
-// workers that deliver its events.
+// NotificationName is the type name of the Notification document, and NotificationWorkers is the
+// kind of the workers that deliver its events.
 const (
 	NotificationName    = "notification"
 	NotificationWorkers = "notify"
 )
 
-// Bounds of a configuration.
+// These are the limits for a notification configuration.
 const (
 	notificationRulesMax  = 100 // as in AWS
-	notificationEventsMax = 64  // of a rule: more than there are
-	notificationTextMax   = 255 // characters of an ID, an ARN and an event
+	notificationEventsMax = 64  // for each rule; more than the number of event types
+	notificationTextMax   = 255 // in characters, for an ID, an ARN or an event name
 )
 
-// Notification says which events of a bucket go to which targets. It has at least one rule.
+// Notification is a bucket's event notification configuration, which routes events to targets. It
+// has at least one rule.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_NotificationConfiguration.html
 type Notification struct {
 	Rules []NotificationRule
-	// Targets are the targets of the rules as NAME:TYPE. They are set before the document is stored,
-	// and become the bucket's workers.
+	// Targets lists the targets of the rules as NAME:TYPE. It must be set before the document is
+	// stored, because the bucket gets one worker for each target.
 	Targets []string
 }
 
 // NotificationRule sends some events to one target.
 type NotificationRule struct {
-	Element string // of the ARN: Queue, Topic or CloudFunction
+	Element string // the XML element that holds the ARN: Queue, Topic or CloudFunction
 	ID, ARN string
 	Events  []string
-	Filters []NotificationFilter // as the client wrote them, since some compare what they read
+	Filters []NotificationFilter // kept verbatim, since some clients compare what they read back
 
-	// TargetName is from the ARN. Only MinIO's ARNs have a TargetType.
+	// TargetName and TargetType are parsed from the ARN. Only MinIO's ARNs have a TargetType.
 	TargetName, TargetType string
 }
 
-// NotificationFilter is a prefix or a suffix of keys.
+// NotificationFilter restricts a rule to the keys with a prefix or a suffix.
 type NotificationFilter struct{ Name, Value string }
 
-// notificationServices are the services in the ARNs of each element.
+// notificationServices maps each target element to the AWS service that its ARN must name.
 var notificationServices = map[string]string{"Queue": "sqs", "Topic": "sns", "CloudFunction": "lambda"}
 
-// Names reports whether the rule's ARN names a target.
+// Names reports whether the rule's ARN refers to the target with the given name and type.
 func (r *NotificationRule) Names(name, targetType string) bool {
 	return r.TargetName == name && (r.TargetType == "" || r.TargetType == targetType)
 }
 
-// IsMinIO reports whether the rule has an ARN of MinIO.
+// IsMinIO reports whether the rule's ARN has MinIO's format.
 func (r *NotificationRule) IsMinIO() bool { return r.TargetType != "" }
 
 func (r *NotificationRule) filter(name string) string {
@@ -70,7 +72,8 @@ func (r *NotificationRule) filter(name string) string {
 	return ""
 }
 
-// Prefix returns what all keys that the rule matches begin with, however its filter is read.
+// Prefix returns a literal prefix of all keys that the rule matches. It ends before the first
+// character that could be a wildcard or URL encoding.
 func (r *NotificationRule) Prefix() string {
 	prefix := r.filter("prefix")
 	if i := strings.IndexAny(prefix, "*?%+"); i >= 0 {
@@ -79,8 +82,8 @@ func (r *NotificationRule) Prefix() string {
 	return prefix
 }
 
-// MatchesKey applies the filters. With an ARN of AWS, a value may also be URL-encoded. With one of
-// MinIO, they are a MinIOFilter.
+// MatchesKey reports whether key passes the rule's prefix and suffix filters. With an AWS ARN, a
+// filter value may also be URL-encoded. With a MinIO ARN, the values form a MinIOFilter.
 func (r *NotificationRule) MatchesKey(key string) bool {
 	prefix, suffix := r.filter("prefix"), r.filter("suffix")
 	if r.IsMinIO() {
@@ -118,8 +121,9 @@ func (r *NotificationRule) appendXML(dst []byte) []byte {
 	return s3.AppendClose(dst, r.Element+"Configuration")
 }
 
-// parseNotification does not judge the names of events and targets: which exist depends on the
-// gateway's version and settings, and a stored document must stay readable.
+// parseNotification parses a notification configuration. It does not validate the names of events
+// and targets, because the valid names depend on the gateway's release and settings, and a stored
+// document must stay readable.
 func parseNotification(body []byte) (Document, error) {
 	n := new(Notification)
 	err := s3.ParseXML(body, "NotificationConfiguration", func(x *s3.XMLReader) error {
@@ -143,7 +147,7 @@ func parseNotification(body []byte) (Document, error) {
 		return nil, err
 	}
 	for i := range n.Rules {
-		if r := &n.Rules[i]; r.ID == "" && !r.IsMinIO() { // the same whenever the rule comes again
+		if r := &n.Rules[i]; r.ID == "" && !r.IsMinIO() { // a hash gives the same rule the same ID every time
 			sum := sha256.Sum256(r.appendXML(nil))
 			r.ID = hex.EncodeToString(sum[:12])
 		}
@@ -225,7 +229,7 @@ func (r *NotificationRule) parseFilter(x *s3.XMLReader) error {
 	})
 }
 
-// parseARN finds the target's name. The region and the account do not matter.
+// parseARN sets the rule's target from its ARN. It ignores the region and the AWS account.
 func (r *NotificationRule) parseARN() error {
 	service := notificationServices[r.Element]
 	p := strings.Split(r.ARN, ":")
@@ -236,7 +240,7 @@ func (r *NotificationRule) parseARN() error {
 	case p[1] != "aws" && !strings.HasPrefix(p[1], "aws-"):
 	case service != "lambda" && len(p) == 6:
 		r.TargetName = p[5]
-	case service == "lambda" && p[5] == "function" && (len(p) == 7 || len(p) == 8): // with a version
+	case service == "lambda" && p[5] == "function" && (len(p) == 7 || len(p) == 8): // an eighth field is the function's version
 		r.TargetName = p[6]
 	}
 	if r.TargetName == "" {
@@ -250,8 +254,8 @@ func (r *NotificationRule) parseARN() error {
 	return nil
 }
 
-// checkPairs refuses rules that overlap, as AWS does. Rules with MinIO's ARNs may overlap, but not
-// repeat one another.
+// checkPairs rejects duplicate IDs and overlapping rules, as AWS does. Rules with MinIO's ARNs may
+// overlap, but must not be identical.
 func (n *Notification) checkPairs() error {
 	for i := range n.Rules {
 		a := &n.Rules[i]
@@ -262,7 +266,7 @@ func (n *Notification) checkPairs() error {
 					"if the prefixes are overlapping for the same event type.")
 			case a.ID != "" && a.ID == b.ID:
 				return s3.InvalidArgument("Id", a.ID, "Same ID used for multiple configurations. IDs must be unique.")
-			case a.repeats(&b): // mc event add --ignore-existing looks for these words
+			case a.repeats(&b): // mc event add --ignore-existing matches the text of this error
 				return s3.NewError(s3.CodeInvalidArgument, "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, or "+
 					"overlapping combinations of prefixes and suffixes for the same event types: the same rule appears twice.")
 			}

@@ -13,7 +13,7 @@ const (
 	minioQueue = "arn:minio:sqs::q:webhook"
 )
 
-// queueRule has filters as pairs of a name and a value.
+// queueRule returns the XML of a QueueConfiguration. The filters are alternating names and values.
 func queueRule(arn, event string, filters ...string) string {
 	text := fmt.Sprintf("<QueueConfiguration><Queue>%s</Queue><Event>s3:%s</Event><Filter><S3Key>", arn, event)
 	for i := 0; i < len(filters); i += 2 {
@@ -75,7 +75,7 @@ func TestNotificationFilters(t *testing.T) {
 	}
 }
 
-// FuzzNotification: what is stored can be read again, and is the same.
+// FuzzNotification checks that an accepted configuration survives encoding and parsing unchanged.
 func FuzzNotification(f *testing.F) {
 	for _, c := range notificationCases {
 		f.Add(c.rules)

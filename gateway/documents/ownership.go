@@ -2,30 +2,33 @@ package documents
 
 import "minikv/gateway/s3"
 
-// Ownership says who owns what others write into a bucket, and whether its ACLs count. A bucket
-// without it has ACLs; who owns its objects depends on the format level at which it was created.
+// Ownership is a bucket's Object Ownership setting, which determines who owns the objects that
+// other accounts write, and whether ACLs apply. In a bucket without the setting, ACLs apply, and
+// ownership depends on the format level at which the bucket was created.
 type Ownership string
 
-// The ownerships.
+// These are the values of Ownership.
 const (
-	ObjectWriter Ownership = "ObjectWriter" // their writers do
-	// BucketOwnerPreferred: likewise, but what comes with the ACL bucket-owner-full-control
-	// is the bucket owner's.
+	// ObjectWriter makes the writer of an object its owner.
+	ObjectWriter Ownership = "ObjectWriter"
+	// BucketOwnerPreferred is like ObjectWriter, except that the bucket's owner owns the objects that
+	// are written with the ACL bucket-owner-full-control.
 	BucketOwnerPreferred Ownership = "BucketOwnerPreferred"
-	// BucketOwnerEnforced: the bucket's owner does, and no ACL gives anybody anything or can be set.
+	// BucketOwnerEnforced makes the bucket's owner own every object. ACLs have no effect and cannot be
+	// set.
 	BucketOwnerEnforced Ownership = "BucketOwnerEnforced"
 )
 
-// OwnershipOf is the ownership that a bucket's documents say; "": none.
+// OwnershipOf returns the Object Ownership setting in a bucket's documents, or "" if there is none.
 func OwnershipOf(set Set) Ownership {
 	o, _ := set[OwnershipName].(Ownership)
 	return o
 }
 
-// OwnershipName is the name of the document.
+// OwnershipName is the type name of the Ownership document.
 const OwnershipName = "ownershipControls"
 
-// Writers says whether others may own what they write.
+// Writers reports whether other accounts can own the objects that they write.
 func (o Ownership) Writers() bool { return o == ObjectWriter || o == BucketOwnerPreferred }
 
 // AppendXML implements Document.

@@ -2,8 +2,8 @@ package documents
 
 import "minikv/gateway/s3"
 
-// RequesterPays is the document of buckets whose requests others make only if they agree to pay.
-// Nobody gets a bill here.
+// RequesterPays is the document of a Requester Pays bucket, in which other accounts must agree to
+// pay for their requests. minikv enforces the agreement but bills nobody.
 type RequesterPays struct{}
 
 // AppendXML implements Document.
@@ -20,7 +20,7 @@ func parseRequestPayment(body []byte) (Document, error) {
 			return err
 		})
 	})
-	if err != nil || payer != "Requester" { // as without a document
+	if err != nil || payer != "Requester" { // BucketOwner is the default, so no document is stored
 		return nil, err
 	}
 	return RequesterPays{}, nil

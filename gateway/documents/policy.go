@@ -12,11 +12,13 @@ import (
 // Policy is a bucket's policy.
 type Policy struct {
 	*policy.Policy
-	// IDs of whom it names, as they were when it was stored.
+	// IDs maps the ARN of each principal in the policy to the unique ID that it has when the policy is
+	// stored; see policy.Policy.Bind.
 	IDs map[string]string
 }
 
-// AppendXML implements Document: the text as its author wrote it, which is JSON.
+// AppendXML implements Document. Despite its name, it appends the policy's JSON as its author wrote
+// it.
 func (p *Policy) AppendXML(dst []byte) []byte { return append(dst, p.Text()...) }
 
 func parsePolicy(body []byte) (Document, error) {
@@ -30,7 +32,8 @@ func parsePolicy(body []byte) (Document, error) {
 	return &Policy{Policy: p}, nil
 }
 
-// Suits implements Choosy: it refuses resources of other buckets, and what is not implemented.
+// Suits implements Choosy. It rejects a policy with resources of other buckets or with condition
+// keys that are not implemented.
 func (p *Policy) Suits(bucket string) error {
 	if key := p.Unanswered(); key != "" {
 		return s3.Errorf(s3.CodeNotImplemented, "The condition key %s is not implemented.", key)
@@ -41,7 +44,7 @@ func (p *Policy) Suits(bucket string) error {
 	return nil
 }
 
-// LooksAtTags says that a condition asks for the tags that objects have.
+// LooksAtTags reports whether the policy uses the condition key s3:ExistingObjectTag.
 func (p *Policy) LooksAtTags() bool {
 	return slices.ContainsFunc(p.Keys(), func(key string) bool { return strings.HasPrefix(key, "s3:existingobjecttag/") })
 }

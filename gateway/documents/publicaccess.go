@@ -7,19 +7,18 @@ import (
 	"minikv/gateway/s3"
 )
 
-// PublicAccessBlock is the switches of a bucket against public access, in the order of
-// publicSwitches.
+// PublicAccessBlock holds a bucket's Block Public Access settings, in this order:
 //
-//   - BlockPublicAcls refuses new ACLs for AllUsers and AuthenticatedUsers, on bucket and objects
-//   - IgnorePublicAcls lets them be written and gives nobody anything by them
-//   - BlockPublicPolicy refuses a new policy that is public
-//   - RestrictPublicBuckets leaves a bucket with such a policy or ACL to its own account
+//   - BlockPublicAcls rejects new bucket and object ACLs for AllUsers or AuthenticatedUsers.
+//   - IgnorePublicAcls accepts such ACLs, but they have no effect.
+//   - BlockPublicPolicy rejects a new policy that is public.
+//   - RestrictPublicBuckets limits a bucket with a public policy or ACL to its own account.
 type PublicAccessBlock [4]bool
 
 var publicSwitches = []string{"BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"}
 
-// AppendXML implements Document. It has also those that the client left out: programs read all of
-// them.
+// AppendXML implements Document. It includes the settings that the client omitted, because clients
+// expect to read all four.
 func (p PublicAccessBlock) AppendXML(dst []byte) []byte {
 	const root = "PublicAccessBlockConfiguration"
 	dst = s3.AppendRoot(dst, root)
@@ -29,7 +28,7 @@ func (p PublicAccessBlock) AppendXML(dst []byte) []byte {
 	return s3.AppendClose(dst, root)
 }
 
-// Has says whether a switch is on.
+// Has reports whether the named setting, such as "BlockPublicAcls", is on.
 func (p PublicAccessBlock) Has(name string) bool { return p[slices.Index(publicSwitches, name)] }
 
 func parsePublicAccessBlock(body []byte) (Document, error) {
@@ -46,7 +45,7 @@ func parsePublicAccessBlock(body []byte) (Document, error) {
 			if err != nil {
 				return err
 			}
-			if p[i], err = strconv.ParseBool(text); err != nil { // AWS's examples have TRUE
+			if p[i], err = strconv.ParseBool(text); err != nil { // accepts TRUE, which AWS's examples use
 				return s3.MalformedXML()
 			}
 			return nil

@@ -9,13 +9,13 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Limits of a replication configuration, as on AWS.
+// These are AWS's limits for a replication configuration.
 const (
 	replicationRulesMax = 1000
 	replicationIDMax    = 255
 )
 
-// The beginnings of the ARNs that name a destination.
+// These are the prefixes of the ARNs that can name a replication destination.
 const (
 	BucketARNPrefix = "arn:aws:s3:::"
 	RemoteARNPrefix = "arn:minio:replication:"
@@ -24,13 +24,13 @@ const (
 // Switch is the Status of an element of a replication rule. It is empty if the element is absent.
 type Switch string
 
-// The values of a Switch.
+// These are the values of Switch.
 const (
 	Enabled  Switch = "Enabled"
 	Disabled Switch = "Disabled"
 )
 
-// SwitchOf returns Enabled or Disabled.
+// SwitchOf returns Enabled if on is true, and otherwise Disabled.
 func SwitchOf(on bool) Switch {
 	if on {
 		return Enabled
@@ -44,14 +44,14 @@ type Replication struct {
 	Rules []ReplicationRule
 }
 
-// ReplicationRule says which objects go to a destination.
+// ReplicationRule selects the objects that are replicated to one destination.
 type ReplicationRule struct {
 	ID       string
 	Status   Switch
 	Priority int
 	Prefix   string
 	Tags     []s3.Tag
-	Legacy   bool // the first version of the schema: a Prefix instead of a Filter
+	Legacy   bool // the rule has the first schema version, with Prefix instead of Filter
 
 	DeleteMarkers        Switch
 	DeleteVersions       Switch // MinIO's DeleteReplication
@@ -62,10 +62,11 @@ type ReplicationRule struct {
 	Destination  string // an ARN
 	StorageClass string
 	KMSKey       string // ReplicaKmsKeyID
-	Metrics      Switch // they are always exported
+	Metrics      Switch // no effect, since replication metrics are always exported
 }
 
-// DestinationOf returns the ARN that a rule sends to. Older MinIO clients put it into Role.
+// DestinationOf returns the ARN of a rule's destination. Older MinIO clients put that ARN into
+// Role.
 func (r *Replication) DestinationOf(rule *ReplicationRule) string {
 	if strings.HasPrefix(r.Role, RemoteARNPrefix) {
 		return r.Role
@@ -114,7 +115,7 @@ func parseReplication(body []byte) (Document, error) {
 	return r, nil
 }
 
-// check refuses rules that cannot be told apart, and names those without an ID.
+// check rejects duplicate rule IDs and priorities, and assigns IDs to the rules that have none.
 func (r *Replication) check() error {
 	ids, priorities := map[string]bool{}, map[int]bool{}
 	for _, rule := range r.Rules {
@@ -136,7 +137,8 @@ func (r *Replication) check() error {
 	return nil
 }
 
-// uniqueChildren is XMLReader.Children for an element in which only one name may repeat.
+// uniqueChildren is like XMLReader.Children, but rejects duplicate child elements, except for those
+// with the name in repeats.
 func uniqueChildren(x *s3.XMLReader, repeats string, f func(name string) error) error {
 	var seen []string
 	return x.Children(func(name string) error {
@@ -209,8 +211,8 @@ func (r *ReplicationRule) parsePriority(x *s3.XMLReader) error {
 	return nil
 }
 
-// parseFilter reads Filter or, within it, And. MinIO's clients send all three children of a Filter,
-// and leave the unused ones empty.
+// parseFilter parses a Filter element if outer is set, and otherwise the And element inside it.
+// MinIO's clients send all three children of a Filter, and leave the unused ones empty.
 func (r *ReplicationRule) parseFilter(x *s3.XMLReader, outer bool) error {
 	return uniqueChildren(x, "Tag", func(name string) error {
 		switch {
@@ -232,7 +234,7 @@ func (r *ReplicationRule) parseFilter(x *s3.XMLReader, outer bool) error {
 	})
 }
 
-// replicationTagsMax is how many tags an object can have.
+// replicationTagsMax limits the tags in a filter to the number of tags that an object can have.
 const replicationTagsMax = 10
 
 func (r *ReplicationRule) parseTag(x *s3.XMLReader) error {
@@ -309,12 +311,12 @@ func (r *ReplicationRule) parseDestination(x *s3.XMLReader) error {
 	})
 }
 
-// replicaClasses are the storage classes that a rule may ask of its destination.
+// replicaClasses lists the storage classes that a rule may request at its destination.
 var replicaClasses = []string{
 	"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE",
 }
 
-// parse reads an element that has only a Status.
+// parse parses an element whose only child is Status.
 func (s *Switch) parse(x *s3.XMLReader) error {
 	return uniqueChildren(x, "", func(name string) error { return s.parseChild(x, name) })
 }
@@ -326,7 +328,8 @@ func (s *Switch) parseChild(x *s3.XMLReader, name string) error {
 	return s.parseText(x)
 }
 
-// parseText accepts an empty Status, which MinIO's clients send for an absent element.
+// parseText parses the text of a Status element. It accepts an empty Status, which MinIO's clients
+// send for an absent element.
 func (s *Switch) parseText(x *s3.XMLReader) error {
 	text, err := x.OneOf(string(Enabled), string(Disabled), "")
 	*s = Switch(text)

@@ -45,7 +45,8 @@ func TestReplicationRefusals(t *testing.T) {
 	}
 }
 
-// What is stored parses again, and is then stored in the same way.
+// FuzzReplication checks that the stored form of an accepted configuration parses again and has the
+// same encoding.
 func FuzzReplication(f *testing.F) {
 	f.Add(replicationOf(enabled+toBucket+"<Prefix>a</Prefix>", enabled+toBucket+"<Prefix>b</Prefix><ID>rule-1</ID>"))
 	f.Add(replicationOf(enabled + toBucket + "<Priority>2</Priority><Filter><Prefix/><And><Prefix>p</Prefix><Tag><Key>k</Key><Value/></Tag></And><Tag/></Filter>" +

@@ -2,7 +2,7 @@ package documents
 
 import "minikv/gateway/s3"
 
-// Tagging is the tags of a bucket, at least one.
+// Tagging holds the tags of a bucket. It is never empty.
 type Tagging []s3.Tag
 
 // AppendXML implements Document.

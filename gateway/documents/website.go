@@ -9,31 +9,34 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Website says how a bucket is served as a website.
+// Website is a bucket's static website configuration.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_WebsiteConfiguration.html
 type Website struct {
-	All   *SiteRedirect // where all requests are sent; then there is nothing else
-	Index string        // what is added to keys that end in a slash, or to none
-	Error string        // key of the page for errors; "": none
+	All   *SiteRedirect // if set, redirects all requests, and the other fields are empty
+	Index string        // appended to a key that is empty or ends in a slash
+	Error string        // the key of the error page, or ""
 	Rules []SiteRule
 }
 
-// SiteRule sends requests elsewhere.
+// SiteRule is a website routing rule, which redirects the requests that match its condition.
 type SiteRule struct {
-	Prefix string // of the key; "": any
-	Status int    // of the answer, which is an error; 0: the key alone decides, before it is looked for
+	Prefix string // the key prefix to match; "" matches every key
+	// Status is the HTTP error status that the rule applies to. If it is 0, the rule applies before
+	// the object is looked up.
+	Status int
 	To     SiteRedirect
 }
 
-// SiteRedirect is where a request is sent. What is empty stays as it was.
+// SiteRedirect is the target of a redirect. An empty field leaves that part of the URL unchanged.
 type SiteRedirect struct {
 	Host, Protocol string
-	Status         int     // 0: 301
-	Prefix         *string // instead of the rule's
-	Key            *string // instead of the whole key
+	Status         int     // the HTTP status of the redirect; 0 means 301
+	Prefix         *string // replaces the key prefix that the rule matched
+	Key            *string // replaces the whole key
 }
 
-// SiteRulesMax is how many rules a website may have.
+// SiteRulesMax is the maximum number of routing rules of a website.
 const SiteRulesMax = 50
 
 // AppendXML implements Document.
@@ -241,14 +244,15 @@ func readStatus(x *s3.XMLReader, from, to int, message string) (int, error) {
 	return n, nil
 }
 
-// isHost says whether s can be the host of a URL, with a port or not.
+// isHost reports whether s has only the characters of a URL's host and optional port.
 func isHost(s string) bool {
 	return s != "" && strings.IndexFunc(s, func(r rune) bool {
 		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("-._:[]", r))
 	}) < 0
 }
 
-// Rule finds the first rule for a key; status is that of the answer, or 0 before there is one.
+// Rule returns the first routing rule that matches a key and an HTTP error status, or nil. Pass the
+// status 0 before the object has been looked up.
 func (w *Website) Rule(key string, status int) *SiteRule {
 	for i := range w.Rules {
 		if r := &w.Rules[i]; r.Status == status && strings.HasPrefix(key, r.Prefix) {
@@ -258,8 +262,9 @@ func (w *Website) Rule(key string, status int) *SiteRule {
 	return nil
 }
 
-// NewPath is where a redirect by the rule leads, as URLs have it. What the rule puts in may say
-// more than a path: "#!/" and "resize?key=" are usual.
+// NewPath returns the URL-escaped path, without the leading slash, to which the rule redirects a
+// key. The rule's replacement may contain a fragment or a query, as in "#!/" or "resize?key=",
+// which is preserved.
 func (r *SiteRule) NewPath(key string) string {
 	switch {
 	case r.To.Key != nil:
@@ -270,10 +275,11 @@ func (r *SiteRule) NewPath(key string) string {
 	return EscapeKey(key)
 }
 
-// EscapeKey is a key as the path of a URL has it, without the first slash.
+// EscapeKey escapes an object key for use as a URL path. It adds no leading slash.
 func EscapeKey(key string) string { return (&url.URL{Path: key}).EscapedPath() }
 
-// EscapeURL escapes what no URL has.
+// EscapeURL percent-encodes the bytes that are never valid in a URL, and leaves reserved characters
+// such as ? and # unchanged.
 func EscapeURL(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
