@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// aclOf is the ACL of a row; nil: private.
+// aclOf converts a stored ACL to an iam.ACL. A nil ACL, which is private, stays nil.
 func aclOf(row *metapb.Acl) *iam.ACL {
 	if row == nil {
 		return nil
@@ -33,12 +33,13 @@ func protoACL(a *iam.ACL) *metapb.Acl {
 	return row
 }
 
-// TakesNoACL says whether the bucket's ownership is BucketOwnerEnforced.
+// TakesNoACL reports whether the bucket's ownership is BucketOwnerEnforced, which disables ACLs.
 func (p *Permit) TakesNoACL() bool { return p.bucket.takesNoACL() }
 
 func (b bucketAccess) takesNoACL() bool { return b.rules != nil && b.rules.Enforced }
 
-// ACL is the bucket's; nil: it is private, or what it has does not count.
+// ACL returns the effective ACL of the permit's bucket, or nil if the bucket is private or its ACL
+// is ignored.
 func (p *Permit) ACL() *iam.ACL {
 	if p.bucket.rules == nil {
 		return nil
@@ -46,8 +47,8 @@ func (p *Permit) ACL() *iam.ACL {
 	return p.bucket.rules.Counting(p.bucket.rules.ACL)
 }
 
-// raiseLevelForACL makes sure that the cluster takes the ACL of what the permit's write makes.
-// errs.Outdated names a node that must be updated first.
+// raiseLevelForACL raises the format level to object.LevelACL if the write will store an ACL with
+// its object. It returns errs.Outdated if a node must be upgraded first.
 func (o *Objects) raiseLevelForACL(ctx context.Context, p *Permit, a *iam.ACL) error {
 	if _, a = p.ask.ownerAndACL(p.bucket, a); a == nil {
 		return nil
@@ -55,9 +56,10 @@ func (o *Objects) raiseLevelForACL(ctx context.Context, p *Permit, a *iam.ACL) e
 	return o.raiseLevel(ctx, object.LevelACL)
 }
 
-// PutACL replaces the ACL of an object by what choose says, who sees the object first; nil: it is
-// private. The result names the version; it may lack the rest. errs.NoSuchKey, *Denied,
-// errs.Unavailable: an object of another owner came meanwhile.
+// PutACL replaces an object's ACL with the one that choose returns for the object. A nil ACL makes
+// the object private. Only the version fields of the result are guaranteed to be set. PutACL
+// returns errs.NoSuchKey if there is no object, a *Denied if the request is refused, and
+// errs.Unavailable if an object with a different owner replaced it during the call.
 func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*iam.ACL, error)) (*metapb.PutResult, error) {
 	const op = "objects.PutACL"
 	if err := ask.requireAction(iam.PutObjectACL); err != nil {
@@ -80,7 +82,9 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 			return nil, err
 		}
 		cmd := &metapb.PutAcl{Key: string(ask.Key), Version: ask.Version, Acl: protoACL(to)}
-		if ask.Who.CanonicalID != obj.Bucket.Owner { // perhaps the object's ACL allows it, and is changed meanwhile
+		// The object's own ACL may be what allows this request, so the command must fail if that ACL
+		// changes first.
+		if ask.Who.CanonicalID != obj.Bucket.Owner {
 			cmd.By = obj.Row.GetAcl()
 		}
 		p := Permit{ask: ask, callerRules: ask.Who.Rules()}
@@ -114,7 +118,8 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 	}
 }
 
-// AllowSource is Allow for the source of a copy, which its own ACL may open, too.
+// AllowSource is like Allow for the source of a copy. If the bucket's rules do not allow the read,
+// it also consults the ACL of the source object.
 func (o *Objects) AllowSource(ctx context.Context, ask Ask) (Permit, error) {
 	p, err := o.Allow(ctx, ask)
 	if !errs.Is(err, errs.AccessDenied) {
@@ -137,7 +142,8 @@ func (o *Objects) AllowSource(ctx context.Context, ask Ask) (Permit, error) {
 	return p, err
 }
 
-// checkUploadACL refuses to complete an upload to a public object if the bucket takes none since.
+// checkUploadACL refuses to complete an upload with a public ACL if the bucket has turned on
+// BlockPublicAcls since the upload began.
 func (o *Objects) checkUploadACL(ctx context.Context, t *UploadTarget) error {
 	as := *t
 	return o.authorizeWith(ctx, &t.Permit, func(b bucketAccess) error {
@@ -145,7 +151,7 @@ func (o *Objects) checkUploadACL(ctx context.Context, t *UploadTarget) error {
 			return err
 		}
 		up, err := o.openUpload(ctx, &as)
-		if errs.Is(err, errs.NoSuchUpload) { // perhaps it was completed, and the answer was lost
+		if errs.Is(err, errs.NoSuchUpload) { // this may be the retry of a completion whose response was lost
 			return nil
 		}
 		if err != nil {

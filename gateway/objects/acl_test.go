@@ -15,7 +15,8 @@ import (
 
 var public = &iam.ACL{Grants: []iam.Grant{{Group: iam.AllUsers, Permission: iam.Read | iam.WriteACP}}}
 
-// An ACL that an old coordinator does not know is refused before the client sends its body.
+// If an old coordinator prevents raising the format level, a write with an ACL is refused before
+// its body is read.
 func TestObjectACLsRequireFormatLevel(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
@@ -34,7 +35,8 @@ func TestObjectACLsRequireFormatLevel(t *testing.T) {
 	}
 }
 
-// Who may do something only by an object's ACL may not do it any more if that changes on the way.
+// An operation that only the object's ACL allows is denied if that ACL is gone before the command
+// is applied.
 func TestACLRevokedDuringWriteDeniesIt(t *testing.T) {
 	other := &iam.Account{CanonicalID: "other"}
 	for name, do := range map[string]func(w *fixture) error{

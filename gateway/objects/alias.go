@@ -13,13 +13,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// An alias is a read-only bucket that shows another one as of a moment. The metadata answers for it
-// with the real bucket's row, so today's rules of that bucket decide.
+// An alias is a read-only bucket that shows another bucket as of a past moment. Metadata queries
+// for an alias return the row of the real bucket, so that bucket's current rules authorize the
+// request.
 
-// nameOf returns the name under which a bucket was asked for.
+// nameOf returns the name by which a bucket was requested: its alias, if any, or else its own name.
 func nameOf(row *metapb.BucketRow) string { return cmp.Or(row.GetAlias(), row.GetName()) }
 
-// aliasActions are all that can be done with an alias.
+// aliasActions lists the only actions that are permitted on an alias.
 var aliasActions = map[iam.Action]bool{
 	iam.GetObject: true, iam.GetObjectAttributes: true, iam.GetObjectTagging: true, iam.ListBucket: true, "s3:GetBucketLocation": true,
 
@@ -31,8 +32,9 @@ var aliasActions = map[iam.Action]bool{
 	"s3:GetReplicationConfiguration": true,
 }
 
-// PastConfig reads the configuration of an alias as of its moment: the documents, and the
-// versioning and object lock of the row. errs.NoSuchBucket if that is not kept; *Denied.
+// PastConfig returns the configuration of an alias as of its moment: the bucket's row, with its
+// versioning and object lock settings, and its documents. It returns errs.NoSuchBucket if that
+// configuration was not kept, and a *Denied if the request is refused.
 func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, documents.Set, error) {
 	const op = "objects.PastConfig"
 	allowed, err := o.Bucket(ctx, ask)
@@ -55,8 +57,8 @@ func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, d
 	return row, set, nil
 }
 
-// mayReadPast is the further check of a request to an alias: only the bucket's own account may read
-// its past, and only with the right undo:Read.
+// mayReadPast performs the additional authorization of a request to an alias. The action must be
+// read-only, and the caller must belong to the bucket's account and be allowed undo:Read.
 func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 	if a.Who == iam.Service {
 		return nil
@@ -83,7 +85,8 @@ func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 	return nil
 }
 
-// fillPage asks on while the metadata has ended a page of an alias early, so that no page is short.
+// fillPage continues the listing of an alias while the coordinator has ended the page early, so
+// that the client does not get a short page.
 func (o *Objects) fillPage(ctx context.Context, q *metapb.ListObjectsQuery, page *metapb.ListObjectsAnswer) error {
 	for page.Resume != "" {
 		a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{
@@ -98,7 +101,7 @@ func (o *Objects) fillPage(ctx context.Context, q *metapb.ListObjectsQuery, page
 			return errs.E("objects.List", errs.Unavailable, "the alias has changed during the listing")
 		}
 		if len(page.Entries) == int(q.Limit) && len(next.Entries) > 0 {
-			return nil // it is full, and truncated
+			return nil // the page is full and stays marked as truncated
 		}
 		page.Entries, page.Truncated, page.Resume = append(page.Entries, next.Entries...), next.Truncated, next.Resume
 	}

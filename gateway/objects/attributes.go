@@ -5,7 +5,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// AttributesOf is metadata of an object as rows hold it.
+// AttributesOf converts an object's S3 metadata to the form that object rows store.
 func AttributesOf(m *s3.Metadata) *metapb.Attributes {
 	a := &metapb.Attributes{
 		ContentType: m.ContentType, ContentEncoding: m.ContentEncoding, ContentLanguage: m.ContentLanguage,
@@ -18,7 +18,7 @@ func AttributesOf(m *s3.Metadata) *metapb.Attributes {
 	return a
 }
 
-// MetadataOf is the reverse of AttributesOf.
+// MetadataOf is the inverse of AttributesOf.
 func MetadataOf(a *metapb.Attributes) s3.Metadata {
 	m := s3.Metadata{
 		ContentType: a.GetContentType(), ContentEncoding: a.GetContentEncoding(), ContentLanguage: a.GetContentLanguage(),
@@ -34,18 +34,21 @@ func MetadataOf(a *metapb.Attributes) s3.Metadata {
 	return m
 }
 
-// Metadata is the object's, for response headers. Buckets from before format level 10 keep the B
-// encoding for all values, because clients compare these headers without decoding them.
+// Metadata returns the object's metadata for response headers. Buckets from before format level 10
+// keep the RFC 2047 B encoding for all values that need encoding, because clients compare these
+// headers without decoding them.
 func (obj *Object) Metadata() s3.Metadata {
 	m := MetadataOf(obj.Row.GetAttributes())
 	m.QEncoding = obj.Bucket.GetObjectWriter()
 	return m
 }
 
-// neverETag matches no ETag: it stands for an If-Match whose value is not one.
+// neverETag matches no ETag. It represents an If-Match or If-None-Match header that contains no
+// valid ETag.
 const neverETag = "-"
 
-// ConditionsOf is what a read, a copy or a write over REST asks of an object. nil: nothing.
+// ConditionsOf converts the conditional headers of a read, a copy or a REST write to their metadata
+// form. It returns nil if there are none.
 func ConditionsOf(c *s3.ReadConditions) *metapb.Conditions {
 	if !c.Any() {
 		return nil
@@ -58,7 +61,8 @@ func ConditionsOf(c *s3.ReadConditions) *metapb.Conditions {
 	return out
 }
 
-// MatchOf is the value of an If-Match or If-None-Match.
+// MatchOf converts an If-Match or If-None-Match header to its metadata form: whether it is "*", and
+// its ETags.
 func MatchOf(m s3.Match) (any bool, etags []string) {
 	if !m.Set {
 		return false, nil

@@ -18,12 +18,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// batchWriters is how many large bodies of one batch are prepared side by side: enough for a
-// group commit.
+// batchWriters is the number of large bodies of one batch that are written concurrently. It is
+// enough for the volumes to sync them in a group commit.
 const batchWriters = 16
 
-// BatchOp is one operation of a batch: a put if Put is set, a move to the key if From is,
-// else a delete or a get.
+// BatchOp is one operation of a batch. It is a put if Put is set, a move from the key From to Key
+// if From is set, and otherwise a delete or a get.
 type BatchOp struct {
 	Key        object.Key
 	Conditions *metapb.Conditions
@@ -31,20 +31,20 @@ type BatchOp struct {
 	From       object.Key
 	Delete     bool
 	Get        bool
-	Version    string // of a delete or get; "": the newest
+	Version    string // the version to delete or get; "" for the current one
 }
 
-// BatchPut is what a batch puts. The caller bounds the total of the values and keeps them
-// unchanged during the call.
+// BatchPut is the object that a put in a batch stores. The caller must limit the total size of the
+// values, and must not modify them during the call.
 type BatchPut struct {
 	Value      []byte
 	Attributes *metapb.Attributes
 	Tags       []*metapb.Pair
-	Owner      string           // Batch sets it
-	Checksum   digest.Algorithm // None: CRC64NVME
+	Owner      string           // set by Batch
+	Checksum   digest.Algorithm // digest.None selects CRC64NVME
 }
 
-// BatchError is a batch that was refused as a whole because of one operation.
+// BatchError reports that a whole batch was refused because of one of its operations.
 type BatchError struct {
 	Op  int // index of the operation; 0 when it is not known
 	Err error
@@ -52,12 +52,13 @@ type BatchError struct {
 
 func (e *BatchError) Error() string { return e.Err.Error() }
 
-// Unwrap gives the refusal, with its kind.
+// Unwrap returns the error of the failed operation.
 func (e *BatchError) Unwrap() error { return e.Err }
 
-// Batch does all of the operations or none, in one decision; results are in the order of the
-// operations. A refusal is a *BatchError, unless the asker may not do one of them: *Denied. The
-// ask's action and key are those of each operation.
+// Batch applies all of the operations or none, in one Raft entry (I5), and returns their results in
+// order. It ignores the action and key in ask, and authorizes each operation separately. It returns
+// a *Denied if the caller may not perform an operation, and a *BatchError if the coordinator
+// refuses the batch.
 func (o *Objects) Batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResult, error) {
 	for try := 1; ; try++ {
 		res, err := o.batchOfGets(ctx, ask, ops)
@@ -67,7 +68,7 @@ func (o *Objects) Batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 		if err == nil {
 			o.fetchValues(ctx, res)
 		}
-		if !errs.Is(err, errs.SourceChanged) { // of a move, since it was authorized
+		if !errs.Is(err, errs.SourceChanged) { // SourceChanged means that a move's source changed after authorization
 			return res, err
 		}
 		if try == openTriesMax {
@@ -115,7 +116,7 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 	}
 	res, err := o.publish(ctx, op, writes, func(written []*metapb.Written) *metapb.Command {
 		cmd := &metapb.Batch{Bucket: p.ref(), Ops: make([]*metapb.BatchOp, len(ops))}
-		changed := map[object.Key]bool{} // by an earlier operation, so that what was read is gone
+		changed := map[object.Key]bool{} // keys that earlier operations modify, whose digests no longer apply
 		for i := range ops {
 			cmd.Ops[i] = &metapb.BatchOp{Key: string(ops[i].Key), Conditions: ops[i].Conditions, Version: ops[i].Version}
 			switch {
@@ -151,19 +152,19 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 	return &BatchResult{BatchResult: res.GetBatch(), Bucket: p.bucket.BucketRow}, nil
 }
 
-// BatchResult is what became of a batch, in a bucket as it was then.
+// BatchResult holds the results of a batch, and the row of its bucket at the time of the batch.
 type BatchResult struct {
 	*metapb.BatchResult
 	Bucket *metapb.BucketRow
 
-	// entries has the row and inline bytes of each result; nil: none has such bytes. It is a pointer
-	// so that the type stays comparable.
+	// entries holds the row and inline data of each result. It may be nil if no result has inline
+	// data. It is a pointer so that the type stays comparable.
 	entries *[]ListEntry
 }
 
-// mayBatch asks for each operation on its key.
+// mayBatch authorizes each operation of a batch on its own key.
 func mayBatch(ask *Ask, b bucketAccess, ops []BatchOp) error {
-	moved := map[object.Key]object.Key{} // to the key that the object had before the batch
+	moved := map[object.Key]object.Key{} // maps a move's target to the object's key before the batch
 	for i := range ops {
 		ask := ask.forBatchOp(&ops[i])
 		if from := ops[i].From; from != "" {
@@ -192,7 +193,8 @@ func mayBatch(ask *Ask, b bucketAccess, ops []BatchOp) error {
 	return nil
 }
 
-// forBatchOp is the ask for an operation of a batch, which has its own conditions.
+// forBatchOp returns a copy of the authorization request with the version and the condition keys of
+// one batch operation.
 func (a Ask) forBatchOp(op *BatchOp) Ask {
 	a.Version = op.Version
 	return a.withPreconditions(op.Conditions).withConditionKeys(func(key string) ([]string, bool) {
@@ -203,9 +205,10 @@ func (a Ask) forBatchOp(op *BatchOp) Ask {
 	})
 }
 
-// writeAll prepares the values of the puts. The smallest stay inline, small ones share one call to
-// each volume, and large ones are written side by side. None is staged: a batch shares its calls
-// already, and would only pay for a second write. Writes are returned with an error too.
+// writeAll prepares the values of a batch's puts. The smallest values stay inline, small ones share
+// one call to each volume, and large ones are written concurrently. Nothing is staged, because a
+// batch already shares its volume calls and staging would only add a second write. The writes are
+// returned even with an error, so that the caller can abort them.
 func (o *Objects) writeAll(ctx context.Context, bucket *metapb.BucketRow, account string, ops []BatchOp, puts []int, s *writeCipher) ([]*payload.Write, error) {
 	writes := make([]*payload.Write, len(puts))
 	if len(puts) == 0 {

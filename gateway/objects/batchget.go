@@ -8,9 +8,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// batchOfGets answers a batch of only gets with one linearizable read, which includes the inline
-// bytes. It returns nil and no error if the batch must be proposed: it has other operations, the
-// leader runs an older program, or objects may have to be fetched from the bucket's origin.
+// batchOfGets serves a batch that has only gets with one linearizable read, which includes the
+// inline data. It returns nil and no error if the batch must be proposed instead: if it has other
+// operations, if the leader runs an older release, or if objects may have to be fetched from the
+// bucket's origin.
 func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResult, error) {
 	if slices.ContainsFunc(ops, func(op BatchOp) bool { return !op.Get }) {
 		return nil, nil
@@ -50,7 +51,8 @@ func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*Bat
 	return res, nil
 }
 
-// fetchValues reads the inline bytes of the objects that a batch has got, with few queries.
+// fetchValues loads the inline data of the objects that a batch's gets returned, in as few queries
+// as possible.
 func (o *Objects) fetchValues(ctx context.Context, res *BatchResult) {
 	if res.entries == nil {
 		if !slices.ContainsFunc(res.Results, func(r *metapb.BatchOpResult) bool { return r.Row.GetInline() }) {
@@ -65,7 +67,7 @@ func (o *Objects) fetchValues(ctx context.Context, res *BatchResult) {
 	}
 }
 
-// Entry returns what get number i has found at a key, for OpenRow.
+// Entry returns the object that the get at index i found at key, in the form that OpenRow takes.
 func (r *BatchResult) Entry(i int, key string) ListEntry {
 	e := ListEntry{Row: r.Results[i].Row}
 	if r.entries != nil {

@@ -13,8 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// nullMeta decides everything at once; nullVolume costs nothing: what is left is this
-// package and payload.
+// nullMeta is a coordinator that accepts every command immediately. With nullVolume, it lets the
+// benchmarks measure only this package and package payload.
 type nullMeta struct {
 	layout *metapb.Layout
 	row    *metapb.ObjectRow

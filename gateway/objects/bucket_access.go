@@ -13,22 +13,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// bucketAccess is a bucket with what its documents say about who may do what. The zero value is
-// none.
+// bucketAccess is a bucket row together with the settings from its documents that authorization and
+// writes need. The zero value stands for no bucket.
 type bucketAccess struct {
 	*metapb.BucketRow
-	rules     *iam.Rules // nil: none
+	rules     *iam.Rules // nil if the bucket has no access configuration
 	logging   documents.Logging
 	ownership documents.Ownership
-	// encryption is of new objects; nil: as the store has it.
+	// encryption is the bucket's default encryption. If it is nil, the store's default applies.
 	encryption *documents.Encryption
 
-	objects *Objects        // reads what conditions ask of its objects; nil: that is not known
-	ctx     context.Context // of the request
-	sources sourceRows      // nil: every look reads the object again
+	objects *Objects        // reads objects for policy conditions; nil if they cannot be read
+	ctx     context.Context // the request's context
+	sources sourceRows      // if not nil, caches the rows that readObject reads
 }
 
-// loadAccess finds the rules of a bucket as a read has found it: of its revision, or a newer one.
+// loadAccess returns the bucketAccess for a bucket row, with the documents of the row's revision or
+// a newer one.
 func (o *Objects) loadAccess(ctx context.Context, row *metapb.BucketRow) (bucketAccess, error) {
 	if row.GetRevision() == 0 {
 		return bucketAccess{BucketRow: row, objects: o, ctx: ctx}, nil
@@ -40,9 +41,10 @@ func (o *Objects) loadAccess(ctx context.Context, row *metapb.BucketRow) (bucket
 	return bucketAccess{row, documents.RulesOf(set), loggingOf(set), ownershipOf(row, set), encryptionOf(set), o, ctx, nil}, nil
 }
 
-// ownershipOf is the ownership in effect. Without ownership controls, a bucket that was created at
-// format level 10 or later is ObjectWriter, and the owner of an older bucket owns every object. So
-// does the owner of a bucket that was never shared, which saves reading objects for their owner.
+// ownershipOf returns the Object Ownership in effect. Without ownership controls, a bucket that was
+// created at format level 10 or later is ObjectWriter, and the owner of an older bucket owns every
+// object. So does the owner of a bucket that never had a policy or an ACL, which saves reading
+// objects to find their owner.
 func ownershipOf(row *metapb.BucketRow, set documents.Set) documents.Ownership {
 	o := documents.OwnershipOf(set)
 	if o == "" && row.ObjectWriter && row.Shared {
@@ -56,6 +58,7 @@ func loggingOf(set documents.Set) documents.Logging {
 	return l
 }
 
+// readAccess reads the current row of a bucket and returns its bucketAccess.
 func (o *Objects) readAccess(ctx context.Context, name object.Bucket) (bucketAccess, error) {
 	row, err := o.bucket(ctx, name)
 	if err != nil {
@@ -64,7 +67,7 @@ func (o *Objects) readAccess(ctx context.Context, name object.Bucket) (bucketAcc
 	return o.loadAccess(ctx, row)
 }
 
-// authorizeOnRow answers an ask for its bucket as a read has found it.
+// authorizeOnRow authorizes ask against a bucket row that a metadata read returned.
 func (o *Objects) authorizeOnRow(ctx context.Context, ask *Ask, row *metapb.BucketRow) error {
 	if nameOf(row) != string(ask.Bucket) {
 		return errs.E("objects.judge", errs.AccessDenied, "a row of the bucket %q", row.GetName())
@@ -76,8 +79,9 @@ func (o *Objects) authorizeOnRow(ctx context.Context, ask *Ask, row *metapb.Buck
 	return ask.authorize(b)
 }
 
-// authorizeRead answers an ask for an object that was looked for. Who may not list the bucket is
-// not told that there is none; who may is, unless he is denied to look.
+// authorizeRead authorizes a read against the result of an object lookup, and sets the owner and
+// ACL of obj. If the object does not exist, the caller needs permission to list the bucket to learn
+// that, and must not be explicitly denied the read.
 func (o *Objects) authorizeRead(ctx context.Context, ask *Ask, obj *Object) (err error) {
 	ctx, span := tracing.Start(ctx, "authorize")
 	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
@@ -89,7 +93,7 @@ func (o *Objects) authorizeRead(ctx context.Context, ask *Ask, obj *Object) (err
 	obj.Owner = b.ownerOf(obj.Row.GetOwner())
 	obj.TakesNoACL, obj.ACL = b.takesNoACL(), b.rules.Counting(ask.object.acl)
 	err = ask.authorize(b)
-	if err == nil && ask.Action == iam.GetObjectAttributes { // which are those that a GET tells
+	if err == nil && ask.Action == iam.GetObjectAttributes { // the attributes reveal what a GET would, so s3:GetObject is needed too
 		err = ask.authorizeAction(iam.GetObject, ask.Key, b)
 	}
 	if err == nil && ask.Action == iam.GetObjectTagging {
@@ -104,7 +108,8 @@ func (o *Objects) authorizeRead(ctx context.Context, ask *Ask, obj *Object) (err
 	return ask.mayLearnExistence(b)
 }
 
-// mayLearnExistence asks for the right to learn whether the ask's key is in the bucket.
+// mayLearnExistence authorizes s3:ListBucket with the request's key as the prefix, which a caller
+// needs to learn whether that key exists.
 func (a Ask) mayLearnExistence(b bucketAccess) error {
 	prefix := []string{string(a.Key)}
 	return a.withConditionKeys(func(key string) ([]string, bool) {
@@ -115,8 +120,8 @@ func (a Ask) mayLearnExistence(b bucketAccess) error {
 	}).authorizeAction(iam.ListBucket, "", b)
 }
 
-// Ruled is a bucket as decisions know it, for questions about what somebody may do.
-// errs.NoSuchBucket.
+// Ruled returns a bucket with its access rules, for permission queries and simulations. It
+// authorizes nothing, and returns errs.NoSuchBucket if there is no such bucket.
 func (o *Objects) Ruled(ctx context.Context, name string) (*iam.Bucket, error) {
 	b, err := o.readAccess(object.WithCaller(ctx, nil), object.Bucket(name))
 	if err != nil {
@@ -128,10 +133,11 @@ func (o *Objects) Ruled(ctx context.Context, name string) (*iam.Bucket, error) {
 // Settings are the access rules and the default encryption of a bucket.
 type Settings struct {
 	Bucket     *iam.Bucket
-	Encryption string // of new objects: "", AES256 or aws:kms
+	Encryption string // the default for new objects: "", AES256 or aws:kms
 }
 
-// SettingsOf reads the settings of a listed bucket. It authorizes nothing. errs.NoSuchBucket.
+// SettingsOf returns the settings of a bucket from a listing. It authorizes nothing, and returns
+// errs.NoSuchBucket if the bucket has since been deleted.
 func (o *Objects) SettingsOf(ctx context.Context, row *metapb.BucketRow) (Settings, error) {
 	b, err := o.loadAccess(ctx, row)
 	if err != nil {

@@ -8,13 +8,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of what is remembered of buckets.
+// These constants limit the bucket cache.
 const (
-	bucketCacheTTL = time.Second // a quota or setting that a gateway looks at before it writes takes effect within this time
-	bucketCacheMax = 1024        // rows
+	// bucketCacheTTL is also the longest delay until a gateway's writes see a changed bucket setting.
+	bucketCacheTTL = time.Second
+	bucketCacheMax = 1024 // the number of rows
 )
 
-// bucketCache is the bucket rows that were read a moment ago.
+// bucketCache holds recently read bucket rows, which save a PUT its metadata read.
 type bucketCache struct {
 	mu   sync.Mutex
 	rows map[object.Bucket]cachedBucket
@@ -22,11 +23,11 @@ type bucketCache struct {
 
 type cachedBucket struct {
 	row *metapb.BucketRow
-	at  time.Time // when it was asked for
+	at  time.Time // when the query for the row was sent
 }
 
-// put remembers a row that was asked for at a time: how it was afterwards, its answer does not
-// say, however late it came.
+// put caches a bucket row whose query was sent at the time asked. The row's age counts from then,
+// because a slow response may not reflect later changes.
 func (r *bucketCache) put(name object.Bucket, row *metapb.BucketRow, asked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,8 +39,9 @@ func (r *bucketCache) put(name object.Bucket, row *metapb.BucketRow, asked time.
 	}
 }
 
-// get is a row that was asked for at most a second ago; nil if there is none. It is good for writes
-// only: their decision names the bucket as it was, and finds out that it is another now.
+// get returns a row that is younger than bucketCacheTTL, or nil. The row may be stale, so only
+// writes may be authorized with it: their command names the bucket's ID and revision, and the
+// coordinator refuses it if those have changed.
 func (r *bucketCache) get(name object.Bucket) *metapb.BucketRow {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,8 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// slowMeta answers a question about a bucket after a while, with the row as it was when it was
-// asked.
+// slowMeta responds to a bucket query after a delay, with the row as it was when the query arrived.
 type slowMeta struct {
 	Metadata
 	row  *metapb.BucketRow
@@ -21,12 +20,12 @@ type slowMeta struct {
 
 func (m *slowMeta) Read(context.Context, *metapb.Query) (*metapb.Answer, error) {
 	row, late := m.row, m.late
-	time.Sleep(late) // of the bubble
+	time.Sleep(late) // fake time in the synctest bubble
 	return &metapb.Answer{A: &metapb.Answer_Bucket{Bucket: row}}, nil
 }
 
-// TestCachedBucketAgesFromStartOfQuery: a late answer is no newer than one to a later question,
-// and not good for another second.
+// A slow response does not replace the cached row from a later query, and its time in the cache
+// counts from when its query was sent.
 func TestCachedBucketAgesFromStartOfQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before, after := &metapb.BucketRow{Id: []byte("before")}, &metapb.BucketRow{Id: []byte("after")}

@@ -13,8 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// CreateBucket makes the ask's bucket, with the documents or not at all. errs.BucketExists,
-// errs.BucketOwned, *Denied, errs.Outdated: a node must be updated before buckets have documents.
+// CreateBucket atomically creates the bucket that ask names, with the given documents. It returns
+// errs.BucketExists or errs.BucketOwned if the name is taken, a *Denied if the request is refused,
+// and errs.Outdated if a node must be upgraded before buckets can have documents.
 func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateBucket, with documents.Set) (*metapb.BucketRow, error) {
 	for try := 0; ; try++ {
 		rules := ask.Who.Rules()
@@ -32,7 +33,7 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 		if owns := documents.OwnershipOf(with); owns.Writers() && err == nil {
 			err = o.raiseLevel(ctx, object.LevelOwner)
 			if owns == documents.ObjectWriter && errs.Is(err, errs.Outdated) && o.meta.Layout().GetCluster().GetLevel() < object.LevelDocuments {
-				delete(with, documents.OwnershipName) // version 1df4e69 takes it, and does not store it
+				delete(with, documents.OwnershipName) // release 1df4e69 accepts ObjectWriter without storing it
 				err = nil
 			}
 		}
@@ -62,7 +63,7 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 	}
 }
 
-// mayCreate asks for a new bucket with documents.
+// mayCreate authorizes the creation of a bucket and of each of its initial documents.
 func (a Ask) mayCreate(with documents.Set) error {
 	err := a.requireAction(iam.CreateBucket)
 	if err == nil {
@@ -79,7 +80,8 @@ func (a Ask) mayCreate(with documents.Set) error {
 	return err
 }
 
-// DeleteBucket removes an empty bucket. errs.BucketNotEmpty, errs.InvalidRequest: the REST API's.
+// DeleteBucket removes an empty bucket. It returns errs.BucketNotEmpty if the bucket is not empty,
+// and errs.InvalidRequest if it is the bucket of the REST API.
 func (o *Objects) DeleteBucket(ctx context.Context, p Permit) error {
 	const op = "objects.DeleteBucket"
 	if err := p.requireAction(iam.DeleteBucket); err != nil {
@@ -91,7 +93,8 @@ func (o *Objects) DeleteBucket(ctx context.Context, p Permit) error {
 	return err
 }
 
-// Bucket reads the row of the ask's bucket. errs.NoSuchBucket, *Denied.
+// Bucket reads the row of the bucket that ask names, and authorizes ask against it. It returns
+// errs.NoSuchBucket if there is no such bucket, and a *Denied if the request is refused.
 func (o *Objects) Bucket(ctx context.Context, ask Ask) (*metapb.BucketRow, error) {
 	row, err := o.bucket(ctx, ask.Bucket)
 	if err == nil {
@@ -103,6 +106,7 @@ func (o *Objects) Bucket(ctx context.Context, ask Ask) (*metapb.BucketRow, error
 	return row, nil
 }
 
+// bucket reads a bucket's row without authorization, and stores it in the bucket cache.
 func (o *Objects) bucket(ctx context.Context, name object.Bucket) (*metapb.BucketRow, error) {
 	const op = "objects.Bucket"
 	asked := time.Now()
@@ -119,14 +123,13 @@ func (o *Objects) bucket(ctx context.Context, name object.Bucket) (*metapb.Bucke
 	return a.GetBucket(), nil
 }
 
-// ListBuckets is ListBucketsFor for the server's own work, which has no request that conditions
-// could ask about.
+// ListBuckets is ListBucketsFor without condition keys, for the server's own work.
 func (o *Objects) ListBuckets(ctx context.Context, who *iam.Account, q *metapb.ListBucketsQuery) (*metapb.ListBucketsAnswer, error) {
 	return o.ListBucketsFor(ctx, Ask{Who: who, Action: iam.ListAllMyBuckets}, q)
 }
 
-// ListBucketsFor is a page of buckets by name: of the asker's account, or of any owner for
-// iam.Service.
+// ListBucketsFor returns a page of the buckets of the caller's account, sorted by name. For
+// iam.Service, it lists the buckets of q.Owner, or of all owners.
 func (o *Objects) ListBucketsFor(ctx context.Context, ask Ask, q *metapb.ListBucketsQuery) (*metapb.ListBucketsAnswer, error) {
 	if err := ask.requireAction(iam.ListAllMyBuckets); err != nil {
 		return nil, err
@@ -138,7 +141,7 @@ func (o *Objects) ListBucketsFor(ctx context.Context, ask Ask, q *metapb.ListBuc
 	if err != nil {
 		return nil, errs.Wrap("objects.ListBuckets", err)
 	}
-	if err := ask.On(nil); err != nil { // after the read, which tells whether his rights are others
+	if err := ask.On(nil); err != nil { // authorize after the read, which refreshes stale cached permissions
 		return nil, err
 	}
 	if a.GetListBuckets() == nil {

@@ -9,18 +9,19 @@ import (
 	"minikv/internal/object"
 )
 
-// cachedPermitWatch is a write whose permit came from a row that the gateway remembered (Allow). If
-// its bytes take longer than such a row is good for, the row is read after all. A client of a
-// gateway that reaches no coordinator so hears of it as soon as if it had been read first, not when
-// the volumes have timed out.
+// cachedPermitWatch is the context of a write whose permit came from the bucket cache. If the write
+// takes longer than bucketCacheTTL, the watch reads the bucket's row, and cancels the write if no
+// coordinator is available. The client of a partitioned gateway thus gets an error about as soon as
+// it would without the cache, instead of after the volume timeouts.
 type cachedPermitWatch struct {
 	context.Context
 	cancel   context.CancelCauseFunc
 	timer    *time.Timer
-	finished atomic.Bool // nobody ends the context any more
+	finished atomic.Bool // set by the first of finish and the cancellation
 }
 
-// watchCachedPermit begins to watch a write; written ends it.
+// watchCachedPermit starts the watch for a write to a bucket. Call finish when the write has
+// returned.
 func (o *Objects) watchCachedPermit(ctx context.Context, bucket object.Bucket) *cachedPermitWatch {
 	s := new(cachedPermitWatch)
 	s.Context, s.cancel = context.WithCancelCause(ctx)
@@ -32,8 +33,9 @@ func (o *Objects) watchCachedPermit(ctx context.Context, bucket object.Bucket) *
 	return s
 }
 
-// finish takes the error of the write and gives its cause. The context lasts as long as its
-// parent: the slowest replicas still take their blobs.
+// finish stops the watch and returns the write's error, or the reason for the cancellation if the
+// watch canceled the write. It does not cancel the context, because the slowest replicas may still
+// be receiving their blobs.
 func (s *cachedPermitWatch) finish(err error) error {
 	s.timer.Stop()
 	if s.finished.Swap(true) && err != nil {

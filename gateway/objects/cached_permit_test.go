@@ -14,8 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// partitionedCluster is a gateway's sight of a cluster that it does not reach: volumes hang, and
-// metadata can't be read after a while.
+// partitionedCluster simulates a gateway that cannot reach its cluster. While cut is set, volume
+// writes hang and metadata reads fail after a delay.
 type partitionedCluster struct {
 	Metadata
 	*memVolume
@@ -24,7 +24,7 @@ type partitionedCluster struct {
 
 func (c *partitionedCluster) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	if c.cut {
-		time.Sleep(6 * time.Second) // of the bubble
+		time.Sleep(6 * time.Second) // fake time in the synctest bubble
 		return nil, errs.E("", errs.Unavailable, "no coordinator answers")
 	}
 	return c.Metadata.Read(ctx, q)
@@ -40,8 +40,8 @@ func (c *partitionedCluster) Prepare(ctx context.Context, id object.BlobID, ep o
 	return c.memVolume.Prepare(ctx, id, ep, data)
 }
 
-// TestWriteWithCachedPermitDetectsUnreachableCluster as soon if the bucket's row was remembered as
-// if it was read.
+// A write with a cached permit reports an unreachable cluster only bucketCacheTTL later than a
+// write that reads the bucket first.
 func TestWriteWithCachedPermitDetectsUnreachableCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &partitionedCluster{Metadata: newFakeMeta(1 << 20), memVolume: newMemVolume()}

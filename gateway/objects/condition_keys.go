@@ -2,8 +2,8 @@ package objects
 
 import "minikv/proto/metapb"
 
-// withConditionKeys returns the ask with other values for some condition keys: those for which
-// value reports true.
+// withConditionKeys returns a copy of the authorization request that overrides the condition keys
+// for which value reports true.
 func (a Ask) withConditionKeys(value func(key string) ([]string, bool)) Ask {
 	facts := a.Facts
 	a.Facts = func(key string) []string {
@@ -16,7 +16,8 @@ func (a Ask) withConditionKeys(value func(key string) ([]string, bool)) Ask {
 	return a
 }
 
-// withPreconditions returns the ask for one key of a request, which has its own conditions.
+// withPreconditions returns a copy of the authorization request whose condition keys s3:if-match
+// and s3:if-none-match come from c. It is for requests with separate preconditions for each key.
 func (a Ask) withPreconditions(c *metapb.Conditions) Ask {
 	return a.withConditionKeys(func(key string) ([]string, bool) {
 		switch {
@@ -25,6 +26,6 @@ func (a Ask) withPreconditions(c *metapb.Conditions) Ask {
 		case key == "s3:if-match":
 			return c.GetIfMatch(), true
 		}
-		return nil, key == "s3:if-none-match" // a write with an ETag there may replace an object
+		return nil, key == "s3:if-none-match" // only "*" guarantees that a write does not replace an object
 	})
 }

@@ -14,38 +14,39 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of verifying contents.
+// These constants limit the memory use of VerifyContents.
 const (
-	contentsPage   = 500       // keys of one listing
-	contentsBuffer = 256 << 10 // bytes read at once; the reader holds two more of at most 1 MiB
+	contentsPage   = 500       // entries in one page of a listing
+	contentsBuffer = 256 << 10 // bytes in one read; the reader has two more buffers of up to 1 MiB
 )
 
-// ContentsOptions say what VerifyContents reads.
+// ContentsOptions configures VerifyContents.
 type ContentsOptions struct {
-	Bucket string // only this one; "": all
-	// Pace waits until n bytes may be read. nil: as fast as it goes.
+	Bucket string // the bucket to verify, or "" for all buckets
+	// Pace, if not nil, blocks until n more bytes may be read.
 	Pace func(ctx context.Context, n int64) error
 }
 
-// WrongContent is an object whose bytes are not what is told of them.
+// WrongContent describes an object whose data does not match its metadata or cannot be read.
 type WrongContent struct {
 	Bucket, Key, Version string
 	Kind                 string // "etag", "checksum", "part etag", "part checksum", "size", "unread"
 	Text                 string
 }
 
-// Contents is what VerifyContents did so far.
+// Contents holds the running totals of VerifyContents.
 type Contents struct {
-	Buckets, Objects, Bytes int64 // each version is an object
-	Wrong                   int64 // objects with something wrong
+	Buckets, Objects, Bytes int64 // each version counts as an object
+	Wrong                   int64 // objects with at least one mismatch
 	Unread                  int64 // objects that could not be read to their end
-	Changed                 int64 // objects that were overwritten or deleted meanwhile
-	Sealed                  int64 // objects that were not read: only their writers' keys open them
+	Changed                 int64 // objects that were overwritten or deleted during the check
+	Sealed                  int64 // SSE-C objects, which cannot be read without the client's key
 }
 
-// VerifyContents reads every object, older versions too, as a GET does, from any good replica, and
-// compares its ETag and its checksum, and those of its parts, with its bytes. It holds one object's
-// buffers at a time. found and progress are called as it goes; an error of theirs ends it.
+// VerifyContents reads every object version as a GET does, from any intact replica, and compares
+// its data with the ETags and checksums of the object and its parts. It reads one object at a time.
+// It calls found for each problem and progress after each object, and stops if either returns an
+// error.
 func (o *Objects) VerifyContents(ctx context.Context, opt ContentsOptions, found func(WrongContent) error, progress func(Contents) error) (Contents, error) {
 	const op = "objects.VerifyContents"
 	v := &contentsVerifier{o: o, opt: opt, found: found, progress: progress, buf: make([]byte, contentsBuffer)}
@@ -71,7 +72,7 @@ func (o *Objects) VerifyContents(ctx context.Context, opt ContentsOptions, found
 	}
 }
 
-// contentsVerifier is one run of VerifyContents.
+// contentsVerifier holds the state of one call of VerifyContents.
 type contentsVerifier struct {
 	o        *Objects
 	opt      ContentsOptions
@@ -79,7 +80,7 @@ type contentsVerifier struct {
 	progress func(Contents) error
 	buf      []byte
 	totals   Contents
-	bad      bool // something is wrong with the present object
+	bad      bool // the current object has a mismatch
 }
 
 func (v *contentsVerifier) finding(obj *Object, key, kind, text string) WrongContent {
@@ -90,13 +91,14 @@ func (v *contentsVerifier) finding(obj *Object, key, kind, text string) WrongCon
 	return WrongContent{Bucket: obj.Bucket.GetName(), Key: key, Version: version, Kind: kind, Text: text}
 }
 
-// reportMismatch reports one thing that is wrong.
+// reportMismatch marks the current object as wrong and passes the mismatch to the found callback.
 func (v *contentsVerifier) reportMismatch(obj *Object, key, kind, format string, args ...any) error {
 	v.bad = true
 	return v.found(v.finding(obj, key, kind, fmt.Sprintf(format, args...)))
 }
 
-// body reads an object part by part, or as one, and compares.
+// body reads an object's data, part by part if it is a multipart object, and compares it with the
+// recorded ETag and checksum.
 func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, body *payload.Reader) error {
 	want := DigestChecksum(obj.Row.Checksum)
 	need := digest.Options{MD5: obj.Row.EtagParts == 0}
@@ -144,8 +146,8 @@ func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, bo
 	return nil
 }
 
-// parts reads the parts of an object in their order. An object of parts whose body is one whole run
-// has one part, and no row of it.
+// parts verifies the parts of a multipart object in order. A multipart object whose body is one
+// whole run has a single part and no part row.
 func (v *contentsVerifier) parts(ctx context.Context, obj *Object, key string, body *payload.Reader, a digest.Algorithm, whole *digest.Hasher,
 	etag *digest.ETagJoiner, join *digest.Joiner) error {
 	if len(obj.Row.GetBodyId()) == 0 {
@@ -176,7 +178,7 @@ func (v *contentsVerifier) parts(ctx context.Context, obj *Object, key string, b
 	return nil
 }
 
-// part reads one part and compares it with its row.
+// part reads one part and compares its digests with those in its row.
 func (v *contentsVerifier) part(ctx context.Context, obj *Object, key string, body *payload.Reader, p *metapb.PartRow, a digest.Algorithm,
 	whole *digest.Hasher, etag *digest.ETagJoiner, join *digest.Joiner) error {
 	need := digest.Options{MD5: true}
@@ -214,7 +216,7 @@ func (v *contentsVerifier) part(ctx context.Context, obj *Object, key string, bo
 	return join.Add(sums.Checksum(a), p.Size)
 }
 
-// read gives n bytes of a body to w, at the pace.
+// read copies n bytes of body to w, throttled by ContentsOptions.Pace.
 func (v *contentsVerifier) read(ctx context.Context, body *payload.Reader, n uint64, w io.Writer) error {
 	for n > 0 {
 		p := v.buf[:min(n, uint64(len(v.buf)))]

@@ -12,7 +12,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// verifyAll verifies the bucket and gives what was found, as "key kind".
+// verifyAll runs VerifyContents on the bucket "b", and returns the totals and the sorted findings
+// as "key kind".
 func verifyAll(t *testing.T, w *fixture) (Contents, []string) {
 	t.Helper()
 	var found []string
@@ -27,7 +28,8 @@ func verifyAll(t *testing.T, w *fixture) (Contents, []string) {
 	return did, found
 }
 
-// putComposite makes the key an object of parts with right tags and a composite SHA-256.
+// putComposite stores a multipart object at key, with correct ETags and a composite SHA-256
+// checksum.
 func putComposite(t *testing.T, w *fixture, key string, parts ...[]byte) {
 	t.Helper()
 	var etag digest.ETagJoiner
@@ -55,7 +57,8 @@ func putComposite(t *testing.T, w *fixture, key string, parts ...[]byte) {
 	row.Etag, row.Checksum = tag.Sum[:], ProtoChecksum(join.Checksum())
 }
 
-// TestVerifyContents: what is right is not complained of, and each thing that is wrong is named.
+// TestVerifyContents checks that intact objects produce no findings, and that each wrong ETag or
+// checksum is reported.
 func TestVerifyContents(t *testing.T) {
 	w := newFixture(t, 64<<10, Options{})
 	for i := range 3 {

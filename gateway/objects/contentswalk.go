@@ -35,7 +35,7 @@ func (v *contentsVerifier) bucket(ctx context.Context, name string) error {
 	}
 }
 
-// versions verifies all objects of a bucket that has versions.
+// versions verifies all object versions of a versioned bucket.
 func (v *contentsVerifier) versions(ctx context.Context, name string) error {
 	q := &metapb.ListVersionsQuery{Bucket: name, Limit: contentsPage}
 	for {
@@ -68,7 +68,7 @@ func (v *contentsVerifier) next(ctx context.Context, bucket, key, version string
 	return v.progress(v.totals)
 }
 
-// object verifies what the key holds now, or one of its versions.
+// object verifies one version of a key, or the current object if version is empty.
 func (v *contentsVerifier) object(ctx context.Context, bucket, key, version string) error {
 	v.bad = false
 	req := GetRequest{Bucket: object.Bucket(bucket), Key: object.Key(key), Version: version, WantBody: true}

@@ -12,38 +12,43 @@ import (
 	"minikv/proto/metapb"
 )
 
-// CopySource is what a copy reads.
+// CopySource identifies the object that a copy reads.
 type CopySource struct {
 	Permit                        // for iam.GetObject on the key
-	Version    string             // as the client wrote it; "": the current one
+	Version    string             // the version ID as the client sent it; "" for the current version
 	Conditions *metapb.Conditions // x-amz-copy-source-if-*
-	Customer   []byte             // the key that seals it, if its writer brought one
+	Customer   []byte             // the source's SSE-C key, or nil
 }
 
-// CopyRequest copies an object without moving bytes, unless the copy is sealed otherwise.
+// CopyRequest holds the arguments of Copy.
 type CopyRequest struct {
-	Permit     // for iam.PutObject on the key of the destination
+	Permit     // for iam.PutObject on the destination key
 	Source     CopySource
-	Conditions *metapb.Conditions // on the destination
-	// ReplaceAttributes and ReplaceTags are the directives; without them the source's are kept.
+	Conditions *metapb.Conditions // preconditions on the destination
+	// ReplaceAttributes and ReplaceTags select S3's REPLACE directive for the metadata and the tags.
+	// If they are false, the copy gets the source's.
 	ReplaceAttributes bool
 	Attributes        *metapb.Attributes
 	ReplaceTags       bool
 	Tags              []*metapb.Pair
-	ACL               *iam.ACL     // nil: private, whatever the source's is
-	Lock              *metapb.Lock // nil: the bucket's default, whatever the source's is
-	// StorageClass and Redirect are the copy's beside attributes of the source, whose own are not
-	// copied. "": STANDARD, and none.
+	ACL               *iam.ACL     // nil for a private copy; the source's ACL is never copied
+	Lock              *metapb.Lock // nil for the bucket's default; the source's lock is never copied
+	// StorageClass and Redirect apply when the other attributes come from the source, because these
+	// two are never copied. Empty values mean STANDARD and no redirect.
 	StorageClass, Redirect string
-	// Checksum asks for a checksum of the whole object; if the source has none of that algorithm, its
-	// bytes are read once. None: the source's, which may be COMPOSITE.
+	// Checksum requests a full-object checksum. If the source has none with that algorithm, its data
+	// is read once to compute it. With digest.None, the copy keeps the source's checksum, which may be
+	// COMPOSITE.
 	Checksum digest.Algorithm
-	// Encryption is the copy's, whatever the source's is; but what is sealed does not become plain.
+	// Encryption is the encryption of the copy, which is not inherited from the source. However, the
+	// copy of an encrypted source is always encrypted, with SSE-S3 if nothing else applies.
 	Encryption Encryption
 }
 
-// Copy makes an object that references the source's body. errs.NoSuchKey, errs.NoSuchVersion,
-// errs.DeleteMarker: the source; errs.Precondition: either's conditions.
+// Copy creates an object that shares the source's data. It normally writes no data, unless the copy
+// is encrypted differently. It returns errs.NoSuchKey, errs.NoSuchVersion or errs.DeleteMarker if
+// the source is missing, and errs.Precondition if a condition on the source or the destination
+// fails.
 func (o *Objects) Copy(ctx context.Context, req CopyRequest) (*metapb.PutResult, error) {
 	const op = "objects.Copy"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
@@ -86,8 +91,8 @@ func (o *Objects) Copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 	}
 }
 
-// authorizeTagCopy sees to it that tags come along only for who may read them there and write them
-// here. Others copy what has none.
+// authorizeTagCopy checks that the caller may read the source's tags and write tags at the
+// destination. A caller without these permissions can still copy a source that has no tags.
 func (o *Objects) authorizeTagCopy(ctx context.Context, req *CopyRequest) error {
 	err := o.authorizeExtras(ctx, &req.Source.Permit, nil, iam.GetObjectTagging)
 	if err == nil {
@@ -105,7 +110,7 @@ func (o *Objects) authorizeTagCopy(ctx context.Context, req *CopyRequest) error 
 	if len(src.Row.Tags) > 0 {
 		return err
 	}
-	req.ReplaceTags = true // nor those that it gets meanwhile
+	req.ReplaceTags = true // do not copy tags that the source gets after this check
 	return nil
 }
 
@@ -143,9 +148,10 @@ func (o *Objects) copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 	return res.GetPut(), nil
 }
 
-// readSource finds what the copy has otherwise than its source: the storage class and where it
-// redirects, which it puts into the request's attributes, and a checksum that the source lacks.
-// expect is the version of which that is true; nil: any.
+// readSource reads the source if the copy may differ from it. It puts a different storage class or
+// redirect into req.Attributes, and returns a requested checksum that the source lacks as sum. The
+// result expect is the source version that these values or the permit depend on, or nil if any
+// version will do.
 func (o *Objects) readSource(ctx context.Context, req *CopyRequest) (expect []byte, sum *metapb.Checksum, err error) {
 	summed := req.Checksum != digest.None
 	if req.ReplaceAttributes && !summed && !req.Source.dependsOnObject() {
@@ -182,13 +188,15 @@ func (o *Objects) readSource(ctx context.Context, req *CopyRequest) (expect []by
 	return src.Row.Version, sum, nil
 }
 
-// row is the source as a command names it, of the given version or any.
+// row returns the source as a command refers to it. If expect or seen is not nil, the command fails
+// unless the source still has that version or that object.Seen digest.
 func (s *CopySource) row(expect, seen []byte) *metapb.Source {
 	return &metapb.Source{Seen: seen, Bucket: s.ref(), Key: string(s.Key()), Version: s.Version, Conditions: s.Conditions, Expect: expect}
 }
 
-// sourceOf reads the source's row, and what more the request says. It refuses what Apply would
-// refuse.
+// sourceOf reads the row of a copy's source, with the extra data that req asks for, and checks the
+// source's permit against it. For a missing source or a delete marker, it returns the error that
+// the coordinator would.
 func (o *Objects) sourceOf(ctx context.Context, s *CopySource, req GetRequest) (*Object, error) {
 	const op = "objects.source"
 	req.Bucket, req.Key, req.Version, req.Customer = s.ask.Bucket, s.Key(), s.Version, s.Customer
@@ -197,7 +205,7 @@ func (o *Objects) sourceOf(ctx context.Context, s *CopySource, req GetRequest) (
 		s.ask.setObject(src.Row)
 		err = o.recheckOnRow(ctx, &s.Permit, src.Bucket)
 	}
-	if err == nil && s.dependsOnObject() { // whatever else was asked for
+	if err == nil && s.dependsOnObject() { // check the read itself too, since a custom rule may not include it
 		err = o.authorizeOnRow(ctx, &s.ask, src.Bucket)
 	}
 	switch {

@@ -12,22 +12,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// CopyPartRequest makes a part of a range of an object. Bytes are written only if the source is
-// inline, is encrypted differently, or has the range in too many pieces.
+// CopyPartRequest holds the arguments of CopyPart.
 type CopyPartRequest struct {
 	UploadTarget
 	Number uint32
 	Source CopySource
-	// Range is off, n, both in bytes; nil: the whole source. Past the source's end: errs.Invalid.
+	// Range is the offset and length in bytes, or nil for the whole source. A range that extends past
+	// the end of the source is errs.Invalid.
 	Range *[2]uint64
-	// Customer is the key that came for the upload; nil: none.
+	// Customer is the upload's SSE-C key, or nil.
 	Customer []byte
 
 	to destination
 }
 
-// CopyPart references a range of the source. The range is read once for its digests, unless it is
-// exactly one recorded part or a whole plain object with the upload's checksum.
+// CopyPart creates a part that references a range of an existing object. It writes data only if the
+// source is inline, is encrypted differently, or stores the range in too many slices. It reads the
+// range once to compute its digests, unless the range is exactly one part or a whole single-part
+// object that already has the upload's checksum.
 func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResult, error) {
 	const op = "objects.CopyPart"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
@@ -64,8 +66,8 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 	}
 }
 
-// copyPart reads the digests of one version of the source and proposes the part;
-// errs.SourceChanged: that version is gone.
+// copyPart makes one attempt at CopyPart: it gets the digests of one version of the source, and
+// proposes the part. It returns errs.SourceChanged if that version is gone.
 func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm digest.Algorithm, s *writeCipher) (*PartResult, error) {
 	defer o.readers.enter()()
 	var hint uint64
@@ -86,7 +88,7 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm 
 	if n > src.Size-off {
 		return nil, errs.E("objects.CopyPart", errs.Invalid, "Range specified is not valid for source object of size: %d", src.Size)
 	}
-	if n > object.PartBytesMax { // before it is read for its digests
+	if n > object.PartBytesMax { // fail before the range is read for its digests
 		return nil, errs.E("objects.CopyPart", errs.EntityTooLarge, "%d bytes of the source; a part has at most %d", n, uint64(object.PartBytesMax))
 	}
 	if err := o.unlockSource(ctx, &req.Source, src); err != nil {
@@ -130,8 +132,9 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm 
 	return made, nil
 }
 
-// rewritePart stores a range as a part with bytes of its own, after the coordinator has refused to
-// reference so many pieces. That refusal comes after it has checked the conditions on the source.
+// rewritePart stores a range as a part with its own copy of the data, after the coordinator has
+// refused to reference so many slices. The coordinator checks the source's conditions before that
+// refusal, so they need no second check.
 func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Object, off, n uint64, own digest.Algorithm, s *writeCipher) (*PartResult, error) {
 	w, err := o.writeRange(ctx, req.to, src, off, n, own, s.encryptionKey())
 	if err != nil {
@@ -150,7 +153,7 @@ func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Ob
 	return made, nil
 }
 
-// writeRange writes a range of a source that has no run to reference, or is sealed otherwise.
+// writeRange copies a range of a source to new blobs, for when the source's data cannot be shared.
 func (o *Objects) writeRange(ctx context.Context, to destination, src *Object, off, n uint64, own digest.Algorithm, key *seal.Key) (*payload.Write, error) {
 	r, err := src.openRange(ctx, off, n)
 	if err != nil {
@@ -160,8 +163,8 @@ func (o *Objects) writeRange(ctx context.Context, to destination, src *Object, o
 	return o.write(ctx, Body{Reader: r, Size: int64(n), to: to}, digest.SetOf(own), 0, key)
 }
 
-// recordedDigests gives the digests of a range if rows have them: of exactly one part, or of a
-// whole object that is not made of parts.
+// recordedDigests returns the ETag and checksum of a range if the metadata already has them. That
+// requires the range to be exactly one part, or the whole of a single-part object.
 func (obj *Object) recordedDigests(off, n uint64, own digest.Algorithm) (*PartResult, bool) {
 	etag, sums := obj.Row.Etag, []*metapb.Checksum{obj.Row.Checksum}
 	if obj.Row.Parts > 0 {
@@ -186,7 +189,8 @@ func (obj *Object) recordedDigests(off, n uint64, own digest.Algorithm) (*PartRe
 	return nil, false
 }
 
-// partAt is the part that is exactly the range, if it is on the page that came with the row.
+// partAt returns the part that covers exactly the given range, or nil. It searches only the page of
+// parts that was read with the object's row.
 func (obj *Object) partAt(off, n uint64) *metapb.PartRow {
 	for _, p := range obj.parts {
 		if p.Completed && p.Offset == off && p.Size == n {
@@ -196,8 +200,8 @@ func (obj *Object) partAt(off, n uint64) *metapb.PartRow {
 	return nil
 }
 
-// computeDigests reads a range once for its MD5 and a checksum; at most as much as a part has,
-// since the client waits.
+// computeDigests reads a range to compute its MD5 and one checksum. The range is limited to the
+// maximum size of a part, because the client waits for the read.
 func (obj *Object) computeDigests(ctx context.Context, off, n uint64, own digest.Algorithm) (digest.Sums, error) {
 	if n > object.PartBytesMax {
 		return digest.Sums{}, errs.E("objects.sums", errs.InvalidRequest,

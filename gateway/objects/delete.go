@@ -9,16 +9,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Delete deletes keys or versions of one bucket in one entry, at most 1,000; each has its own
-// result, in order. The permit is for iam.DeleteObject; who may not delete one of the keys finds
-// errs.AccessDenied in its result. DeleteKey.Bypass is what he asks for; he gets it if he has the
-// right.
+// Delete deletes up to 1,000 keys or versions of one bucket in one Raft entry, and returns one
+// result for each, in order. The permit must be for iam.DeleteObject. A key that the caller may not
+// delete gets errs.AccessDenied as its result. DeleteKey.Bypass requests a bypass of GOVERNANCE
+// retention, and is cleared if the caller lacks that permission.
 func (o *Objects) Delete(ctx context.Context, p Permit, keys []*metapb.DeleteKey) (*metapb.DeleteResults, error) {
 	const op = "objects.Delete"
 	if err := p.requireAction(iam.DeleteObject); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	results := make([]*metapb.DeleteResult, len(keys)) // nil: allowed
+	results := make([]*metapb.DeleteResult, len(keys)) // until the proposal, nil marks a key that may be deleted
 	bypass := make([]bool, len(keys))
 	for i, k := range keys {
 		bypass[i] = k.Bypass
@@ -61,7 +61,7 @@ func (o *Objects) Delete(ctx context.Context, p Permit, keys []*metapb.DeleteKey
 	return &metapb.DeleteResults{Results: results}, nil
 }
 
-// forDeleteKey is the ask about one of several keys.
+// forDeleteKey returns a copy of the authorization request for one key and version of a delete.
 func (a Ask) forDeleteKey(k *metapb.DeleteKey) Ask {
 	if key := object.Key(k.Key); key != a.Key {
 		a.Key, a.object = key, nil
@@ -70,7 +70,8 @@ func (a Ask) forDeleteKey(k *metapb.DeleteKey) Ask {
 	return a
 }
 
-// mayDelete is the refusal of one key; nil: it may be deleted.
+// mayDelete authorizes the deletion of one key. It returns nil if that is allowed, and otherwise
+// the failed result for the key.
 func mayDelete(ask *Ask, b bucketAccess, k *metapb.DeleteKey) *metapb.DeleteResult {
 	one := *ask
 	if ask.Key == "" { // each key of a bulk delete has its own conditions
@@ -87,8 +88,9 @@ func mayDelete(ask *Ask, b bucketAccess, k *metapb.DeleteKey) *metapb.DeleteResu
 	return &metapb.DeleteResult{Failed: true, Kind: uint32(errs.AccessDenied), Message: errs.Message(err)}
 }
 
-// PutTags replaces an object's tags; none deletes them, for which the permit is one for
-// iam.DeleteObjectTagging. The result names the version; it may lack the rest.
+// PutTags replaces an object's tags. An empty list deletes them, and then a permit for
+// iam.DeleteObjectTagging is accepted too. Only the version fields of the result are guaranteed to
+// be set.
 func (o *Objects) PutTags(ctx context.Context, p Permit, version string, tags []*metapb.Pair) (*metapb.PutResult, error) {
 	const op = "objects.PutTags"
 	action := iam.PutObjectTagging
@@ -109,7 +111,7 @@ func (o *Objects) PutTags(ctx context.Context, p Permit, version string, tags []
 		if !errs.Is(err, errs.SourceChanged) || try == openTriesMax {
 			break
 		}
-		if err := o.reauthorize(ctx, &p); err != nil { // it has other tags since it was asked
+		if err := o.reauthorize(ctx, &p); err != nil { // the object changed after it was authorized
 			return nil, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ProtoChecksum is a checksum as rows hold it; nil for none.
+// ProtoChecksum converts a checksum to its metadata form. It returns nil for the zero checksum.
 func ProtoChecksum(c digest.Checksum) *metapb.Checksum {
 	if c.IsZero() {
 		return nil
@@ -17,7 +17,8 @@ func ProtoChecksum(c digest.Checksum) *metapb.Checksum {
 	return &metapb.Checksum{Algorithm: uint32(c.Algorithm), Type: uint32(c.Type), Value: append([]byte(nil), c.Bytes()...), Parts: c.Parts}
 }
 
-// DigestChecksum is the checksum of a row; zero for none, and for what this version does not know.
+// DigestChecksum is the inverse of ProtoChecksum. It returns the zero checksum for nil, and for an
+// algorithm that this release does not know.
 func DigestChecksum(p *metapb.Checksum) digest.Checksum {
 	a := digest.Algorithm(p.GetAlgorithm())
 	if !a.Valid() || len(p.GetValue()) != a.Size() {
@@ -28,12 +29,12 @@ func DigestChecksum(p *metapb.Checksum) digest.Checksum {
 	return c
 }
 
-// RowETag is the entity tag of a row.
+// RowETag returns the ETag of an object row.
 func RowETag(row *metapb.ObjectRow) digest.ETag {
 	return digest.ETagOf(row.GetEtag(), row.GetEtagParts())
 }
 
-// orDefault is the algorithm that is computed when none was asked for.
+// orDefault returns the algorithm a, or the default CRC64NVME if a is digest.None.
 func orDefault(a digest.Algorithm) digest.Algorithm {
 	if a == digest.None {
 		return digest.CRC64NVME
@@ -41,8 +42,8 @@ func orDefault(a digest.Algorithm) digest.Algorithm {
 	return a
 }
 
-// checksumsToCompute is the set of algorithms to compute: the recorded one and those the body asks
-// for.
+// checksumsToCompute returns the set of the algorithm to be recorded and the algorithms in
+// Body.Want.
 func checksumsToCompute(recorded digest.Algorithm, want []uint32) digest.Set {
 	s := digest.SetOf(recorded)
 	for _, a := range want {
@@ -51,7 +52,7 @@ func checksumsToCompute(recorded digest.Algorithm, want []uint32) digest.Set {
 	return s
 }
 
-// digestsOf is what Body.Check sees.
+// digestsOf builds the argument of Body.Check from the computed sums.
 func digestsOf(sums *digest.Sums, want []uint32) Digests {
 	d := Digests{Size: sums.Size, MD5: sums.MD5}
 	for _, a := range want {
@@ -62,8 +63,8 @@ func digestsOf(sums *digest.Sums, want []uint32) Digests {
 	return d
 }
 
-// recordedChecksums are those kept with a part: the upload's own first, then the
-// others that were computed.
+// recordedChecksums returns the checksums to store with a part: first the one with the upload's
+// algorithm, then the others that the client sent.
 func recordedChecksums(sums *digest.Sums, own digest.Algorithm, want []uint32) []*metapb.Checksum {
 	out := []*metapb.Checksum{ProtoChecksum(sums.Checksum(own))}
 	done := digest.SetOf(own)
@@ -76,8 +77,8 @@ func recordedChecksums(sums *digest.Sums, own digest.Algorithm, want []uint32) [
 	return out
 }
 
-// raiseLevelForChecksums makes sure that the cluster takes checksums of the algorithms.
-// errs.Outdated names a node that must be updated first.
+// raiseLevelForChecksums raises the format level if the set has an algorithm that older releases do
+// not know. It returns errs.Outdated if a node must be upgraded first.
 func (o *Objects) raiseLevelForChecksums(ctx context.Context, set digest.Set) error {
 	if !set.Above(digest.SHA256) {
 		return nil

@@ -12,8 +12,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Documents reads the documents of the ask's bucket: of one revision, and not older than the
-// question. errs.NoSuchBucket, *Denied.
+// Documents returns the configuration documents of the bucket that ask names. They all belong to
+// one revision, which is at least as new as the start of the call. It returns errs.NoSuchBucket if
+// there is no such bucket, and a *Denied if the request is refused.
 func (o *Objects) Documents(ctx context.Context, ask Ask) (documents.Set, error) {
 	const op = "objects.Documents"
 	row, err := o.bucket(ctx, ask.Bucket)
@@ -30,11 +31,11 @@ func (o *Objects) Documents(ctx context.Context, ask Ask) (documents.Set, error)
 	return set, nil
 }
 
-// documentsOf reads the documents of a bucket as a read has found it: of its revision, or a newer
-// one.
+// documentsOf returns a bucket's documents at the revision of row or a newer one, from the cache if
+// possible.
 func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (documents.Set, error) {
 	const op = "objects.Documents"
-	if row.Revision == 0 { // only clusters in which all know documents have other revisions
+	if row.Revision == 0 { // the bucket has never had a document
 		return nil, nil
 	}
 	if set, ok := o.documents.get(row); ok {
@@ -62,8 +63,8 @@ func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (docum
 	return set, nil
 }
 
-// SetDocument stores a document of the permit's bucket; nil removes it. errs.Outdated: a node
-// must be updated first.
+// SetDocument stores a document of the permit's bucket, or removes it if d is nil. It returns
+// errs.Outdated if a node must be upgraded first.
 func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, d documents.Document) error {
 	const op = "objects.SetDocument"
 	action, text, bound := t.Remove(), []byte(nil), []*metapb.Pair(nil)
@@ -84,7 +85,7 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 		return documents.Allowed(d, b.rules)
 	})
 	if policy, ok := d.(*documents.Policy); ok && err == nil && policy.LooksAtTags() {
-		err = o.raiseLevel(ctx, object.LevelIdentity) // writes name what they were allowed by
+		err = o.raiseLevel(ctx, object.LevelIdentity) // writes must be able to carry a digest of the tags that allowed them
 	}
 	if cors, ok := d.(documents.CORS); ok && err == nil && cors.HasEmptyValue() && !o.HasLevel(object.LevelLimits) {
 		// Older gateways could not parse the stored rules, and would refuse every request to the bucket.
@@ -107,7 +108,7 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 	asked := time.Now()
 	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		if d == nil && p.bucket.Revision == 0 {
-			return nil // it never had any
+			return nil // the bucket has never had a document, so there is nothing to remove
 		}
 		return &metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: &metapb.SetBucketConfig{
 			Bucket: p.ref(), Name: t.Name, Document: text, Expires: d != nil && t.Name == lifecycleName, Bound: bound, Workers: workers,
@@ -119,8 +120,9 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 	return err
 }
 
-// notificationWorkers returns the workers that a notification configuration needs; d is nil for an
-// empty one. That does not raise the format level: below it, no bucket has workers.
+// notificationWorkers returns the workers that a notification configuration needs. A nil d removes
+// the configuration, and does not raise the format level, because no bucket has workers below
+// object.LevelChanges.
 func (o *Objects) notificationWorkers(ctx context.Context, bucket *metapb.BucketRow, d documents.Document) (*metapb.WorkerSet, error) {
 	if n, ok := d.(*documents.Notification); ok {
 		return &metapb.WorkerSet{Kind: documents.NotificationWorkers, Names: n.Targets}, o.raiseLevel(ctx, object.LevelChanges)
@@ -131,8 +133,8 @@ func (o *Objects) notificationWorkers(ctx context.Context, bucket *metapb.Bucket
 	return nil, nil
 }
 
-// parsedBytes is about what a text takes at most once it is parsed: each value in a list and each
-// wildcard or variable of a policy is something of its own.
+// parsedBytes estimates an upper bound of the memory that a document takes once it is parsed. Each
+// list element, wildcard and variable adds a fixed overhead.
 func parsedBytes(text []byte) int {
 	n := 4 * len(text)
 	for _, b := range text {
@@ -144,14 +146,15 @@ func parsedBytes(text []byte) int {
 	return n
 }
 
-// documentCacheBytesMax bounds the documents that are kept parsed, with a row for each bucket.
+// documentCacheBytesMax limits the estimated memory of the document cache, in which each entry
+// counts an extra documentCacheEntryBytes.
 const (
 	documentCacheBytesMax   = 16 << 20
 	documentCacheEntryBytes = 256
 )
 
-// documentCache keeps the documents of buckets by revision: another revision has others, and none
-// is changed.
+// documentCache caches the parsed documents of buckets by bucket ID and revision. Entries never go
+// stale, because every change creates a new revision.
 type documentCache struct {
 	mu    sync.Mutex
 	sets  map[revision]documents.Set
@@ -159,7 +162,7 @@ type documentCache struct {
 }
 
 type revision struct {
-	bucket string // its id
+	bucket string // the bucket's ID
 	number uint64
 }
 

@@ -15,35 +15,37 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Encryption is how an object is to be sealed. The zero value: as its bucket has it, or else the
-// store.
+// Encryption specifies the server-side encryption of a new object. The zero value selects the
+// bucket's default, or else the store's.
 type Encryption struct {
-	Kind      uint32 // object.SealedBy...; 0: see above
-	Master    string // of SealedByMaster: a key as the client names it; "": the store's own
+	Kind      uint32 // one of the object.SealedBy constants, or 0 for the default
+	Master    string // the SSE-KMS key as the client named it; "" for the store's default key
 	Context   string
 	BucketKey bool
-	Customer  []byte // of SealedByCustomer: the key
+	Customer  []byte // the SSE-C key
 	// WithoutDefault is the Kind for an object whose bucket and store have no default encryption.
 	WithoutDefault uint32
 
-	HasBucketKey bool // the client chose BucketKey; else the bucket's default can turn it on
+	HasBucketKey bool // the client set BucketKey, so the bucket's default does not apply
 }
 
-// Keys finds the keys that seal objects. Implemented by gateway/kms.
+// Keys provides the keys that encrypt objects. Package gateway/kms implements it.
 type Keys interface {
-	// Master finds the key that a client names, and asks whether the asker may seal with it, or open.
-	// It gives the key's ARN. owner has the bucket: where a service writes, names are those of its
-	// keys.
+	// Master resolves the name of a KMS key to its ARN, and checks that the caller may encrypt with
+	// the key or, if open is set, decrypt with it. If the caller is a service, the name is resolved in
+	// the account of owner, the bucket's owner.
 	Master(ctx context.Context, ask *Ask, owner, name string, open bool) (arn string, err error)
-	// Newest is the key that seals now, itself sealed by a master key; "": by the store's own.
+	// Newest returns the current data key under a KMS key, or under the store's default key if master
+	// is empty.
 	Newest(ctx context.Context, master string) (seal.Key, error)
-	// ByID is the secret of such a key.
+	// ByID returns the secret of the data key with the given ID.
 	ByID(ctx context.Context, id []byte) ([]byte, error)
-	// Forget what is known: the store has lost a key.
+	// Forget drops all cached data keys, because the store may have lost one of them.
 	Forget()
 }
 
-// writeCipher is how one write is sealed. nil: it is not.
+// writeCipher holds the encryption metadata and the key of one write. A nil *writeCipher means that
+// the write is not encrypted.
 type writeCipher struct {
 	seal *metapb.Seal
 	key  seal.Key
@@ -63,11 +65,12 @@ func (s *writeCipher) encryptionKey() *seal.Key {
 	return &s.key
 }
 
-// errDefaultEncryptionChanged says that a bucket got another default encryption since the bytes of
-// a write were sealed.
+// errDefaultEncryptionChanged reports that a bucket's default encryption changed after a write had
+// chosen its encryption. The write must start over with the new default.
 var errDefaultEncryptionChanged = errors.New("the default encryption of the bucket has changed")
 
-// defaultEncryption is how a bucket has objects sealed of which their writers say nothing.
+// defaultEncryption returns the encryption of objects whose requests specify none: the bucket's
+// default, or else the store's.
 func (o *Objects) defaultEncryption(b bucketAccess) Encryption {
 	switch e := b.encryption; {
 	case e == nil:
@@ -78,8 +81,9 @@ func (o *Objects) defaultEncryption(b bucketAccess) Encryption {
 	return Encryption{Kind: object.SealedByStore}
 }
 
-// cipherForWrite finds the key for a write to the permit's bucket. If that gets another default
-// meanwhile, the decision of the write fails with errDefaultEncryptionChanged.
+// cipherForWrite chooses the encryption and the key for a write to the permit's bucket. If a change
+// of the bucket's default later invalidates that choice, the proposal fails with
+// errDefaultEncryptionChanged.
 func (o *Objects) cipherForWrite(ctx context.Context, p *Permit, want Encryption) (*writeCipher, error) {
 	if want.Kind == object.SealedByCustomer && p.bucket.encryption != nil && p.bucket.encryption.Blocked {
 		return nil, accessDenied("the bucket does not accept objects encrypted with customer-provided keys (SSE-C)")
@@ -96,7 +100,8 @@ func (o *Objects) cipherForWrite(ctx context.Context, p *Permit, want Encryption
 	return o.newCipher(ctx, &p.ask, p.bucket.GetOwner(), used)
 }
 
-// withDefault fills in what a request leaves open from the default encryption of its bucket.
+// withDefault completes the encryption that a request specifies from the defaults of its bucket and
+// the store.
 func (o *Objects) withDefault(want Encryption, b bucketAccess) Encryption {
 	e := want
 	if e.Kind == 0 {
@@ -138,7 +143,8 @@ func (o *Objects) newCipher(ctx context.Context, ask *Ask, owner string, want En
 	return s, nil
 }
 
-// cipherForPart is how a part is sealed: like its upload. customer is the key that came with it.
+// cipherForPart returns the encryption and the key for a part, which match those of its upload. The
+// argument customer is the SSE-C key that was sent with the part.
 func (o *Objects) cipherForPart(ctx context.Context, ask *Ask, up *metapb.Seal, customer []byte) (*writeCipher, error) {
 	if err := checkCustomerKey(up, customer, partNeedsCustomerKey, errWrongPartKey); err != nil || up == nil {
 		return nil, err
@@ -160,7 +166,7 @@ func (o *Objects) cipherForPart(ctx context.Context, ask *Ask, up *metapb.Seal, 
 	return s, nil
 }
 
-// Texts that clients get for a key that is missing or not wanted. Source: what S3 answers.
+// These are S3's error messages for an SSE-C key that is missing or not applicable.
 const (
 	needsCustomerKey = "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object."
 	needsNoKey       = "The encryption parameters are not applicable to this object."
@@ -168,7 +174,8 @@ const (
 	partNeedsCustomerKey = "The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate encryption parameters."
 )
 
-// A wrong customer key is 403 for a read, and 400 for a part of an upload, as on S3.
+// errWrongKey returns the 403 error for a read with the wrong SSE-C key. For a part of an upload,
+// S3 responds with 400 instead; see errWrongPartKey.
 func errWrongKey() error {
 	return &errs.Error{Op: "objects.Unlock", Kind: errs.AccessDenied, Msg: "wrong customer key", Cause: s3.NewError(s3.CodeAccessDenied,
 		"Requests specifying Server Side Encryption with Customer provided keys must provide the correct secret key.")}
@@ -178,7 +185,8 @@ func errWrongPartKey() error {
 	return errs.E("objects.Unlock", errs.InvalidRequest, "The provided encryption parameters did not match the ones used originally.")
 }
 
-// Unlock checks the key that came with a request to read the object; nil: none did.
+// Unlock checks the SSE-C key of a request to read the object. It fails if the key is wrong, is
+// missing (nil) for an SSE-C object, or is given for any other object.
 func (obj *Object) Unlock(customer []byte) error {
 	return checkCustomerKey(obj.Row.GetSeal(), customer, needsCustomerKey, errWrongKey)
 }
@@ -196,7 +204,8 @@ func checkCustomerKey(s *metapb.Seal, customer []byte, missing string, wrong fun
 	return nil
 }
 
-// mayDecrypt asks for the right to decrypt by the key that has a name and sealed the object.
+// mayDecrypt checks that the caller may decrypt with the object's KMS key. It succeeds if the
+// object is not encrypted with a named KMS key.
 func (o *Objects) mayDecrypt(ctx context.Context, ask *Ask, row *metapb.ObjectRow) error {
 	if row.GetSeal().GetMaster() == "" {
 		return nil
@@ -205,7 +214,8 @@ func (o *Objects) mayDecrypt(ctx context.Context, ask *Ask, row *metapb.ObjectRo
 	return err
 }
 
-// decryptionKeys finds the ciphers of what was sealed; nil: the seal is none.
+// decryptionKeys returns a function that provides the ciphers to decrypt an object's data. It
+// returns nil if the object is not encrypted.
 func (o *Objects) decryptionKeys(s *metapb.Seal, customer []byte) payload.Keys {
 	if s == nil {
 		return nil
@@ -231,7 +241,7 @@ func (o *Objects) keysOrNone() Keys {
 	return o.keys
 }
 
-// noKeys is for gateways that were given none.
+// noKeys implements Keys for a gateway without Options.Keys. All its lookups fail.
 type noKeys struct{}
 
 var errNoKeys = errs.E("objects.keys", errs.Locked, "this gateway has no keys to decrypt objects")
@@ -243,8 +253,10 @@ func (noKeys) Newest(context.Context, string) (seal.Key, error) { return seal.Ke
 func (noKeys) ByID(context.Context, []byte) ([]byte, error)     { return nil, errNoKeys }
 func (noKeys) Forget()                                          {}
 
-// etagOf is the ETag of a whole body: its MD5, but where that would tell of bytes that others may
-// not know. Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_Object.html
+// etagOf returns the ETag of a whole body: its MD5, or random bytes with SSE-KMS and SSE-C, where
+// the MD5 would reveal information about the plaintext.
+//
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_Object.html
 func etagOf(s *metapb.Seal, sums *digest.Sums) (etag [16]byte) {
 	if object.HidesMD5(s) {
 		rand.Read(etag[:]) // never fails
@@ -253,7 +265,8 @@ func etagOf(s *metapb.Seal, sums *digest.Sums) (etag [16]byte) {
 	return sums.MD5
 }
 
-// reencrypt writes a body once more that was written, but otherwise sealed.
+// reencrypt reads back the prepared write w, which was encrypted with was, and writes it again
+// encrypted with now. Either may be nil for no encryption. It always aborts w.
 func (o *Objects) reencrypt(ctx context.Context, w *payload.Write, to destination, was, now *writeCipher, want digest.Set, inlineMax int) (*payload.Write, error) {
 	defer w.Abort()
 	written, err := w.Written(ctx)
@@ -278,7 +291,7 @@ func (o *Objects) reencrypt(ctx context.Context, w *payload.Write, to destinatio
 	return o.write(ctx, Body{Reader: r, Size: int64(w.Size()), to: to}, want, inlineMax, now.encryptionKey())
 }
 
-// encryptionOf is the default that a bucket's documents have; nil: none.
+// encryptionOf returns the default encryption in a bucket's documents, or nil if there is none.
 func encryptionOf(set documents.Set) *documents.Encryption {
 	if e, ok := set[documents.EncryptionName].(documents.Encryption); ok {
 		return &e

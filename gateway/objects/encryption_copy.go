@@ -11,16 +11,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// encryptCopy says how the copy is sealed. Unless the source is sealed alike, its bytes are
-// written anew; then the copy has an ETag and a checksum of its own. It names the version
-// of which that is true.
+// encryptCopy chooses the encryption of a copy and records it in made. If the copy cannot share the
+// source's data, encryptCopy rewrites the data, gives the copy its own ETag and checksum, and
+// returns the write. It sets *expect to the source version if the result depends on that version.
 func (o *Objects) encryptCopy(ctx context.Context, req *CopyRequest, expect *[]byte, made *metapb.CopyObject) ([]*payload.Write, error) {
 	want := req.Encryption
 	if want.Kind == 0 {
 		want = o.defaultEncryption(req.bucket)
 	}
 	if want.Kind == 0 && len(req.Source.Customer) == 0 && o.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
-		return nil, nil // nothing is sealed
+		return nil, nil // below this format level, no source can be encrypted
 	}
 	leave := o.readers.enter()
 	defer leave()
@@ -34,7 +34,7 @@ func (o *Objects) encryptCopy(ctx context.Context, req *CopyRequest, expect *[]b
 	if len(*expect) > 0 && !bytes.Equal(*expect, src.Row.Version) {
 		return nil, errs.E("objects.Copy", errs.SourceChanged, "the source was replaced since it was read")
 	}
-	if want.Kind == 0 && src.Row.Seal != nil && req.Encryption.Kind == 0 { // what is sealed does not become plain
+	if want.Kind == 0 && src.Row.Seal != nil && req.Encryption.Kind == 0 { // the copy of an encrypted object must stay encrypted
 		req.Encryption = Encryption{Kind: object.SealedByStore}
 	}
 	s, err := o.cipherForWrite(ctx, &req.Permit, req.Encryption)
@@ -42,7 +42,7 @@ func (o *Objects) encryptCopy(ctx context.Context, req *CopyRequest, expect *[]b
 		return nil, err
 	}
 	made.Seal = s.row()
-	overflows := src.Row.Staged && o.staging.backlogged() // the copy would be staged, too
+	overflows := src.Row.Staged && o.staging.backlogged() // sharing staged data would add the copy to the full backlog
 	if !overflows && sameEncryption(made.Seal, src.Row.Seal, want.Customer, req.Source.Customer) {
 		if src.Row.Seal != nil {
 			made.Seal.Customer, *expect = src.Row.Seal.Customer, src.Row.Version
@@ -68,14 +68,14 @@ func (o *Objects) encryptCopy(ctx context.Context, req *CopyRequest, expect *[]b
 }
 
 // ChangesEncryption reports whether a copy of an object onto itself counts as a change of its
-// encryption: the request names one, gives a customer key for the source, or gets a default. A
-// default that the bucket's owner has set always counts, that of the store only for a plain object.
+// encryption: the request specifies one, has an SSE-C key for the source, or gets a default. The
+// bucket's default always counts, and the store's default counts only for an unencrypted object.
 func (o *Objects) ChangesEncryption(ctx context.Context, req *CopyRequest) (bool, error) {
 	switch {
 	case req.Encryption.Kind != 0 || len(req.Source.Customer) > 0:
 		return true, nil
 	case req.Source.bucket.encryption != nil:
-		return true, o.Renew(ctx, &req.Permit) // its row may be older than the default
+		return true, o.Renew(ctx, &req.Permit) // the permit's cached bucket row may predate the default
 	case o.encrypt.Kind == 0:
 		return false, nil
 	}
@@ -83,8 +83,8 @@ func (o *Objects) ChangesEncryption(ctx context.Context, req *CopyRequest) (bool
 	return err == nil && src.Row.Seal == nil, err
 }
 
-// copiedChecksum is the algorithm of a copy that is written anew: the one asked for, or the
-// source's.
+// copiedChecksum returns the checksum algorithm of a copy whose data is rewritten: the requested
+// one, or else the source's.
 func copiedChecksum(req *CopyRequest, src *metapb.ObjectRow) digest.Algorithm {
 	if req.Checksum != digest.None {
 		return req.Checksum
@@ -92,7 +92,8 @@ func copiedChecksum(req *CopyRequest, src *metapb.ObjectRow) digest.Algorithm {
 	return orDefault(DigestChecksum(src.Checksum).Algorithm)
 }
 
-// unlockSource checks the key that came for a source, and whether the asker may decrypt it.
+// unlockSource checks the SSE-C key for a copy's source, and that the caller may use the source's
+// KMS key.
 func (o *Objects) unlockSource(ctx context.Context, s *CopySource, src *Object) error {
 	if err := src.Unlock(s.Customer); err != nil {
 		return err
@@ -100,8 +101,8 @@ func (o *Objects) unlockSource(ctx context.Context, s *CopySource, src *Object) 
 	return o.mayDecrypt(ctx, &s.ask, src.Row)
 }
 
-// sameEncryption says whether bytes of a source can stand in its copy as they are. a and b are the
-// keys that clients brought for them.
+// sameEncryption reports whether a copy and its source are encrypted in the same way, so that they
+// can share data. The arguments a and b are their SSE-C keys.
 func sameEncryption(to, from *metapb.Seal, a, b []byte) bool {
 	return object.SealedAlike(to, from) && (to.GetKind() != object.SealedByCustomer || bytes.Equal(a, b))
 }

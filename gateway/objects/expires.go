@@ -11,14 +11,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TTLRule names, where rules are named, the time that an object was given by its writer.
+// TTLRule is the rule name that is reported for an object that expires by its own TTL rather than
+// by a lifecycle rule.
 const TTLRule = "ttl"
 
-// lifecycleName is the document with the rules.
+// lifecycleName is the type name of the lifecycle document.
 const lifecycleName = "lifecycle"
 
-// Expires says when the object goes by itself, and by which rule of its bucket. What can't be read
-// says nothing: answers tell it by the way.
+// Expires returns when the object expires, and by which lifecycle rule or TTL. It ignores lifecycle
+// rules that cannot be read, because the result only supplements a response.
 func (obj *Object) Expires(ctx context.Context, key object.Key) (due lifecycle.Due) {
 	if obj.Row.GetDeleteMarker() {
 		return due
@@ -36,7 +37,8 @@ func (o *Objects) expires(ctx context.Context, b *metapb.BucketRow, key string, 
 	return o.lifecycleRules(ctx, b).Object(o.day, lifecycle.Object{Key: key, Size: row.GetSize(), Tags: tagsOf(row)}, time.UnixMilli(row.GetModifiedMs()))
 }
 
-// Wrote says it for the result of a write. Tags that the writer did not name are read.
+// Wrote returns when the object that a write just created expires by the bucket's lifecycle rules.
+// If named is set, tags are the object's tags; otherwise Wrote reads them from the metadata.
 func (o *Objects) Wrote(ctx context.Context, p *Permit, res *metapb.PutResult, tags []*metapb.Pair, named bool) lifecycle.Due {
 	b := o.latestBucket(p)
 	if !b.GetExpires() {
@@ -53,12 +55,13 @@ func (o *Objects) Wrote(ctx context.Context, p *Permit, res *metapb.PutResult, t
 	return o.expires(ctx, b, string(p.Key()), row)
 }
 
-// Aborts says when an upload is given up.
+// Aborts returns when the bucket's lifecycle rules will abort a multipart upload.
 func (o *Objects) Aborts(ctx context.Context, b *metapb.BucketRow, up *metapb.UploadRow) lifecycle.Due {
 	return o.lifecycleRules(ctx, b).Upload(o.day, up.GetKey(), time.UnixMilli(up.GetInitiatedMs()))
 }
 
-// latestBucket is the permit's bucket as it was when the write was decided, or after.
+// latestBucket returns the row of the permit's bucket, or the cached row if that has a newer
+// revision.
 func (o *Objects) latestBucket(p *Permit) *metapb.BucketRow {
 	if row := o.buckets.get(p.ask.Bucket); row.GetRevision() > p.bucket.GetRevision() {
 		return row
@@ -66,7 +69,7 @@ func (o *Objects) latestBucket(p *Permit) *metapb.BucketRow {
 	return p.bucket.BucketRow
 }
 
-// lifecycleRules is nil if there are none.
+// lifecycleRules returns a bucket's lifecycle rules, or nil if it has none or they cannot be read.
 func (o *Objects) lifecycleRules(ctx context.Context, b *metapb.BucketRow) *lifecycle.Rules {
 	if !b.GetExpires() {
 		return nil
@@ -79,7 +82,7 @@ func (o *Objects) lifecycleRules(ctx context.Context, b *metapb.BucketRow) *life
 	return l.Rules
 }
 
-// tagsOf goes through the tags of an object.
+// tagsOf returns an iterator over the tags of an object.
 func tagsOf(row *metapb.ObjectRow) func(yield func(key, value string) bool) {
 	return func(yield func(key, value string) bool) {
 		for _, t := range row.GetTags() {

@@ -16,14 +16,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeMeta is a coordinator of one bucket "b", just real enough to read back what was decided.
+// fakeMeta is a fake coordinator with one bucket, "b". It applies just enough of each command for
+// tests to read back what they wrote.
 type fakeMeta struct {
 	mu      sync.Mutex
 	layout  *metapb.Layout
 	bucket  *metapb.BucketRow
 	rows    map[string]*metapb.ObjectRow
 	uploads map[string]*metapb.UploadRow
-	parts   map[string][]*metapb.PartRow // of an upload or body, by number
+	parts   map[string][]*metapb.PartRow // by upload or body ID, in the order of their numbers
 	bodies  map[string]*metapb.BodyRow
 	inline  map[string]*metapb.InlineRow // by version
 	version byte
@@ -32,9 +33,10 @@ type fakeMeta struct {
 	commands    []*metapb.Command
 	queries     []*metapb.Query
 	refreshes   int
-	fixedShards bool // no shard moves; else a refresh finds all of them moved
-	// before answers in place of the fake, if it gives a result or an error. It holds no lock: in a
-	// bubble, who waits for one keeps time from passing.
+	fixedShards bool // if false, each RefreshLayout increments all shard epochs
+	// before, if set, is called with each command and its 1-based number. A non-nil result or error
+	// replaces the fake's response. It runs without the lock, because a goroutine that waits for a
+	// mutex stops the clock of a synctest bubble.
 	before func(n int, cmd *metapb.Command) (*metapb.Result, error)
 }
 
@@ -205,7 +207,8 @@ func (m *fakeMeta) getObject(q *metapb.GetObjectQuery) *metapb.GetObjectAnswer {
 	return a
 }
 
-// page gives parts from an offset or, if that is 0, a number on.
+// page returns up to limit parts, starting at the byte offset off or, if off is 0, at the given
+// part number.
 func (m *fakeMeta) page(id string, off uint64, number, limit uint32) (out []*metapb.PartRow, more bool) {
 	for _, p := range m.parts[id] {
 		if off > 0 && p.Offset+p.Size <= off || off == 0 && p.Number < number {
@@ -282,8 +285,8 @@ func (v *memVolume) ReadAt(_ context.Context, id object.BlobID, dst []byte, off 
 	return copy(dst, b[off:]), nil
 }
 
-// fixture is an Objects over fakes. finish closes it, which sends all hints, before the
-// volume is looked at.
+// fixture is an Objects with a fake coordinator and volume. Call finish before inspecting the
+// volume, to flush the pending commit and abort hints.
 type fixture struct {
 	*Objects
 	meta *fakeMeta
@@ -300,7 +303,7 @@ func newFixture(t testing.TB, blobSize uint32, opt Options) *fixture {
 
 func (w *fixture) finish() { w.once.Do(w.Objects.Close) }
 
-// ownerAsk is the question of the owner of the bucket.
+// ownerAsk returns an authorization request by the owner of the bucket "b".
 func ownerAsk(action iam.Action, key object.Key) Ask {
 	return Ask{Who: &iam.Account{CanonicalID: theBucket.Owner}, Action: action, Bucket: "b", Key: key}
 }
@@ -324,7 +327,7 @@ func (w *fixture) mustPut(t testing.TB, key string, b []byte) *metapb.PutResult 
 	return res
 }
 
-// read gives n bytes from off of a key.
+// read returns n bytes at offset off of the object at key.
 func (w *fixture) read(key string, off, n uint64) ([]byte, error) {
 	_, r, err := w.Open(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{WantBody: true, Offset: off},
 		func(obj *Object) (uint64, uint64, error) {
@@ -340,7 +343,7 @@ func (w *fixture) read(key string, off, n uint64) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// upload opens an upload in the fake.
+// upload creates a multipart upload directly in the fake coordinator.
 func (w *fixture) upload(id byte, algorithm, typ uint32) UploadTarget {
 	t := UploadTarget{Permit: ownerPermit(iam.PutObject, object.Key(fmt.Sprintf("upload-%d", id))), ID: UploadID{id}}
 	w.meta.uploads[string(t.ID[:])] = &metapb.UploadRow{Id: t.ID[:], Key: string(t.Key()), ChecksumAlgorithm: algorithm, ChecksumType: typ}

@@ -10,23 +10,25 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Footprint is how some objects are stored. Data that several of them share counts for each.
+// Footprint describes the storage that a set of objects uses. Data that several objects share is
+// counted for each of them.
 type Footprint struct {
-	Objects, Bytes uint64 // versions, and their size for clients
-	// Objects with compressed data, and its size before and after compression.
+	Objects, Bytes uint64 // the number of versions, and their size as clients see it
+	// Compressed counts the objects with compressed data. CompressedFrom and CompressedTo are the size
+	// of that data before and after compression.
 	Compressed, CompressedFrom, CompressedTo uint64
-	Inline                                   uint64 // bytes in the metadata
+	Inline                                   uint64 // bytes stored in the metadata
 	Pools                                    map[object.Code]*PoolFootprint
 }
 
 // PoolFootprint is the part of a Footprint in one pool.
 type PoolFootprint struct {
 	Bytes    uint64 // after compression and encryption
-	RawBytes uint64 // with parity, or of all replicas
+	RawBytes uint64 // including parity or all replicas
 }
 
-// MeasureObject adds the current version of a key, or another one, to f. Errors: errs.NoSuchBucket,
-// errs.NoSuchKey.
+// MeasureObject adds one version of a key to f, or the current object if version is empty. It
+// returns errs.NoSuchBucket or errs.NoSuchKey if there is no such object.
 func (o *Objects) MeasureObject(ctx context.Context, f *Footprint, bucket, key, version string) error {
 	obj, err := o.stat(ctx, GetRequest{Bucket: object.Bucket(bucket), Key: object.Key(key), Version: version})
 	if err != nil {
@@ -95,7 +97,7 @@ func (o *Objects) measure(ctx context.Context, f *Footprint, row *metapb.ObjectR
 	return nil
 }
 
-// addRun adds the share of a run that n of its bytes have.
+// addRun adds the proportional storage of n bytes of a run to f.
 func (f *Footprint) addRun(run *metapb.Run, n, replicas uint64) {
 	if n == 0 || n > run.GetLength() {
 		return

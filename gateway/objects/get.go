@@ -13,56 +13,59 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of reading.
+// These constants limit retries and page sizes.
 const (
-	openTriesMax   = 4    // a version that vanishes between its row and its first byte
-	firstPartsPage = 32   // part rows that come with the object's row
-	partsPageMax   = 1000 // part rows of one query
+	openTriesMax   = 4    // attempts if an object keeps changing after its row was read
+	firstPartsPage = 32   // part rows that are read together with the object's row
+	partsPageMax   = 1000 // part rows in one query
 )
 
-// GetRequest names a version of an object and says what is likely to be read of it, so that one
-// metadata read is enough.
+// GetRequest names an object version and hints at what will be read of it, so that one metadata
+// read is enough.
 type GetRequest struct {
-	Bucket  object.Bucket // this and Key are the ask's
+	Bucket  object.Bucket // Stat and Open set Bucket and Key from the Ask
 	Key     object.Key
-	Version string // as the client wrote it; "": the current one
-	// PartNumber asks for one part, 1 to 10,000. 0: none.
+	Version string // the version ID as the client sent it; "" for the current version
+	// PartNumber selects one part, from 1 to 10,000. Zero selects none.
 	PartNumber uint32
-	// WantBody says that bytes will be read, from Offset on; with FromEnd, Offset counts back from
-	// the end. Only a hint.
+	// WantBody hints that data will be read, starting at Offset. If FromEnd is set, Offset counts back
+	// from the end.
 	WantBody bool
-	// Customer is the key that came with the request; nil: none.
+	// Customer is the request's SSE-C key, or nil.
 	Customer []byte
 	Offset   uint64
 	FromEnd  bool
-	// ReadOptions say for whom the bytes are read.
+	// ReadOptions names the account that the read's memory is charged to, and how to interrupt a
+	// stalled client.
 	payload.ReadOptions
 }
 
-// Object is a version as one metadata read found it.
+// Object is an object version as one metadata read returned it.
 type Object struct {
 	Bucket *metapb.BucketRow
-	Row    *metapb.ObjectRow // nil: no such key or version. It may be a delete marker
-	Size   uint64            // of the whole object, in bytes
-	// Owner is the canonical id of the object's, once an ask was answered.
+	Row    *metapb.ObjectRow // nil if there is no such key or version; may be a delete marker
+	Size   uint64            // the size of the whole object, in bytes
+	// Owner is the canonical ID of the object's owner. Stat and Open set it.
 	Owner string
-	// ACL is the object's, likewise; nil: private, or the bucket takes none.
+	// ACL is the object's effective ACL, which Stat and Open set. It is nil if the object is private
+	// or the bucket ignores the ACL.
 	ACL        *iam.ACL
 	TakesNoACL bool // see Permit.TakesNoACL
-	// Part is the row of the part that PartNumber asked for. nil: no such part, or a body that
-	// is not made of parts.
+	// Part is the row of the part that GetRequest.PartNumber selected. It is nil if there is no such
+	// part or the object has no parts.
 	Part *metapb.PartRow
 
 	objects *Objects
-	key     string            // without a request
-	request *GetRequest       // nil: made by OfRow
-	inline  *metapb.InlineRow // nil: not asked for, or the bytes are elsewhere
-	parts   []*metapb.PartRow // the first page, from about the wanted offset on
-	more    bool              // parts follow after the page
+	key     string            // set only if request is nil
+	request *GetRequest       // nil if the Object comes from objectFromEntry
+	inline  *metapb.InlineRow // nil if the data was not requested or is not inline
+	parts   []*metapb.PartRow // the first page of parts, from about the requested offset
+	more    bool              // more parts follow that page
 }
 
-// Stat reads a version's row, linearizably and in one metadata read. A missing key is not an error
-// here: Row is nil. errs.NoSuchBucket, *Denied.
+// Stat reads the row of an object version in one linearizable metadata read, and authorizes ask
+// against it. A missing key is not an error; the result then has a nil Row. Stat returns
+// errs.NoSuchBucket if there is no such bucket, and a *Denied if the request is refused.
 func (o *Objects) Stat(ctx context.Context, ask Ask, req GetRequest) (*Object, error) {
 	req.Bucket, req.Key = ask.Bucket, ask.Key
 	obj, err := o.stat(ctx, req)
@@ -100,10 +103,13 @@ func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
 	return obj, nil
 }
 
-// Open reads a version: its row, by which the ask is answered; then choose looks at it (conditions,
-// range) and says which n bytes from off are wanted, and then the first bytes, verified. Should the
-// version vanish in between, it starts over, a few times; choose is then called again. choose's
-// error is returned as it is, with the object. n = 0 gives an empty Reader. Close the Reader.
+// Open reads the row of an object version, authorizes ask against it, and returns a Reader for its
+// data, which the caller must close. The callback choose evaluates the request's conditions and
+// range, and returns the offset and length to read; a length of 0 gives an empty Reader. An error
+// from choose is returned unchanged, with the object.
+//
+// The first bytes are read and verified before Open returns. If the version is deleted before that,
+// Open starts over a few times, and calls choose again.
 func (o *Objects) Open(ctx context.Context, ask Ask, req GetRequest, choose func(*Object) (off, n uint64, err error)) (*Object, *payload.Reader, error) {
 	if err := ask.requireAction(iam.GetObject); err != nil {
 		return nil, nil, err
@@ -153,8 +159,8 @@ func (o *Objects) open(ctx context.Context, req GetRequest, decide func(*Object)
 	}
 }
 
-// OpenRow reads the whole body of a row from a listing or a batch, if the asker may do that with
-// its key.
+// OpenRow returns a Reader for the whole body of an entry from a listing or a batch, if the caller
+// may read that key.
 func (o *Objects) OpenRow(ctx context.Context, ask Ask, bucket *metapb.BucketRow, e ListEntry) (*payload.Reader, error) {
 	if err := o.MayRead(ctx, ask, bucket, e); err != nil {
 		return nil, err
@@ -163,7 +169,7 @@ func (o *Objects) OpenRow(ctx context.Context, ask Ask, bucket *metapb.BucketRow
 	return obj.openRange(ctx, 0, obj.Size)
 }
 
-// MayRead returns the refusal that OpenRow would, without reading the body.
+// MayRead returns the authorization error that OpenRow would return, without reading the body.
 func (o *Objects) MayRead(ctx context.Context, ask Ask, bucket *metapb.BucketRow, e ListEntry) error {
 	if e.hiddenTags != nil {
 		e.Row = proto.CloneOf(e.Row)
@@ -183,14 +189,15 @@ func (o *Objects) objectFromEntry(bucket *metapb.BucketRow, e ListEntry) *Object
 	return &Object{Bucket: bucket, Row: e.Row, Size: e.Row.GetSize(), key: e.Key, objects: o, inline: e.Inline, more: true}
 }
 
-// Allows answers a further ask about the object.
+// Allows reports whether an additional authorization request on the object is allowed.
 func (obj *Object) Allows(ctx context.Context, ask Ask) bool {
 	ask.object = objectAccessOf(obj.Row)
 	return obj.objects.authorizeOnRow(ctx, &ask, obj.Bucket) == nil
 }
 
-// PartRange is where part number of the object lies. An object that is not made of parts is its own
-// part 1. Other numbers are errs.InvalidPartNumber. Only for the PartNumber that was asked for.
+// PartRange returns the offset and length of a part, which must be the one that
+// GetRequest.PartNumber selected. An object without parts counts as its own part 1. For any other
+// number, PartRange returns errs.InvalidPartNumber.
 func (obj *Object) PartRange(number uint32) (off, n uint64, err error) {
 	switch {
 	case obj.Part != nil && obj.Part.Number == number:
@@ -201,10 +208,10 @@ func (obj *Object) PartRange(number uint32) (off, n uint64, err error) {
 	return 0, 0, errs.E("objects.PartRange", errs.InvalidPartNumber, "the object has no part %d", number)
 }
 
-// openRange reads n bytes from off on; they must lie within the object, else errs.InvalidRange.
-// The first bytes are read and verified before it returns. errs.SourceChanged: the version is
-// gone, stat again (Open does). Whoever calls it has asked for the right to read, which the
-// object does not know.
+// openRange returns a Reader for n bytes at offset off, after it has read and verified the first
+// bytes. It does no authorization. It returns errs.InvalidRange if the range is not within the
+// object, and errs.SourceChanged if the version is gone, in which case the caller should read the
+// row again.
 func (obj *Object) openRange(ctx context.Context, off, n uint64) (*payload.Reader, error) {
 	const op = "objects.openRange"
 	if off > obj.Size || n > obj.Size-off {
@@ -248,7 +255,8 @@ func (obj *Object) openRange(ctx context.Context, off, n uint64) (*payload.Reade
 	return nil, errs.WrapKind(op, errs.Unavailable, err)
 }
 
-// replaced says whether the key has another version now than this one.
+// replaced reports whether the version has been overwritten or deleted since it was read. An object
+// from a listing or a batch is assumed to have been.
 func (obj *Object) replaced(ctx context.Context) (bool, error) {
 	if obj.request == nil {
 		return true, nil

@@ -15,13 +15,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A version that vanishes before its first byte is not an error: the new one is read.
+// If a version is deleted before its first byte is read, Open reads the new version instead of
+// failing.
 func TestOpenRetriesWhenVersionIsReplaced(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
 	calls := 0
 	_, r, err := w.Open(context.Background(), ownerAsk(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
-		if calls++; calls == 1 { // overwritten and collected in this moment
+		if calls++; calls == 1 { // overwrite the object and delete its old blobs
 			w.vol.blobs = map[object.BlobID][]byte{}
 			w.mustPut(t, "k", pattern(200, 2))
 		}
@@ -51,7 +52,7 @@ func TestOpenFailsIfVersionKeepsChanging(t *testing.T) {
 	require.Equal(t, openTriesMax, calls)
 }
 
-// Bytes that are missing while the version is still there are a failure, never "no such key" (I6).
+// Blobs that are missing while their version still exists cause an error, never "no such key" (I6).
 func TestLostBytesAreUnavailable(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
@@ -63,7 +64,7 @@ func TestLostBytesAreUnavailable(t *testing.T) {
 	require.Equal(t, errs.Corrupt, errs.KindOf(err))
 }
 
-// multipart stores an object of parts of the given sizes and gives its bytes.
+// multipart stores a multipart object with parts of the given sizes, and returns its key and data.
 func (w *fixture) multipart(t testing.TB, id byte, sizes ...int) (key string, want []byte) {
 	t.Helper()
 	up := w.upload(id, 0, 0)
@@ -94,7 +95,7 @@ func TestRangesOfParts(t *testing.T) {
 		if err != nil || !bytes.Equal(want[off:off+n], got) {
 			rt.Fatalf("range differs: %v", err)
 		}
-		// A hint that was wrong costs a query and nothing else.
+		// A wrong offset hint costs an extra query, but the data is still correct.
 		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{WantBody: true, Offset: uint64(len(want) - off)})
 		if err != nil {
 			rt.Fatal(err)
@@ -134,7 +135,7 @@ func TestManyPartsAreReadInPages(t *testing.T) {
 
 func TestPartNumbers(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
-	key, _ := w.multipart(t, 1, 10, 20, 30) // numbers 1, 4, 7
+	key, _ := w.multipart(t, 1, 10, 20, 30) // the part numbers are 1, 4 and 7
 	for number, want := range map[uint32][2]uint64{1: {0, 10}, 4: {10, 20}, 7: {30, 30}} {
 		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
 		require.NoError(t, err)
@@ -158,7 +159,7 @@ func TestPartNumbers(t *testing.T) {
 	require.Equal(t, errs.InvalidPartNumber, errs.KindOf(err))
 }
 
-// Part rows that leave a gap or do not add up are refused: bytes never shift.
+// A read fails, rather than returning shifted data, if the part rows have a gap or do not add up.
 func TestDamagedPartRows(t *testing.T) {
 	for name, damage := range map[string]func([]*metapb.PartRow) []*metapb.PartRow{
 		"gap":           func(p []*metapb.PartRow) []*metapb.PartRow { return append(p[:1:1], p[2]) },
@@ -181,8 +182,8 @@ func TestDamagedPartRows(t *testing.T) {
 	}
 }
 
-// A slice that is too short would shift the rest of its part, even of a range that
-// ends within the part.
+// A slice that is too short would shift the rest of its part, so the read must fail even if its
+// range ends within the part.
 func TestDamagedSlices(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	key, want := w.multipart(t, 1, 100)
@@ -282,7 +283,7 @@ func TestCopyPart(t *testing.T) {
 	require.NoError(t, copyOf("plain", nil))
 }
 
-// A source that was replaced between reading and deciding is read again.
+// CopyPart reads its source again if the source is replaced between the read and the proposal.
 func TestCopyPartOfAChangingSource(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
@@ -300,8 +301,8 @@ func TestCopyPartOfAChangingSource(t *testing.T) {
 	require.Equal(t, "new", string(w.meta.commands[2].GetCopyPart().Source.Expect))
 }
 
-// A source that is overwritten again and again is no false condition of the client's: it may try
-// again.
+// A copy whose source keeps being overwritten fails with errs.Unavailable, which clients retry,
+// rather than with a failed precondition.
 func TestCopiesOfASourceThatKeepsChanging(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
@@ -341,7 +342,7 @@ func TestCopy(t *testing.T) {
 	require.NotEmpty(t, last().Source.Expect)
 }
 
-// Both permits of a copy are asked for again.
+// After errs.StaleBucket, a copy reauthorizes the permits of both its source and its destination.
 func TestCopyReauthorizesSourceAndDestination(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))

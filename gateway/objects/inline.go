@@ -14,26 +14,32 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of small bodies that go into the metadata.
+// These constants govern the small bodies that are stored inline in the metadata.
 const (
-	inlineBatchMax    = 512 << 10        // of all bytes that one command may carry
-	inlineOverheadMax = 1 << 20          // of the rest of a command that carries some: coordinators take 2 MiB
-	raiseInterval     = 10 * time.Second // that a gateway asks the coordinators whether all of them know inline bytes
+	inlineBatchMax = 512 << 10 // total inline bytes in one command
+	// inlineOverheadMax limits the rest of a command that has inline data. Coordinators accept
+	// commands of up to 2 MiB.
+	inlineOverheadMax = 1 << 20
+	raiseInterval     = 10 * time.Second // between attempts to raise the format level for inline data
 	raiseTimeout      = 5 * time.Second
 )
 
-// inlinePolicy says which bodies go into the metadata.
+// inlinePolicy decides which bodies are stored inline, and raises the format level that this
+// requires.
 type inlinePolicy struct {
-	max         int
-	onRefused   func(error) // may be nil
-	begun       time.Time
-	nextRaise   atomic.Int64 // nanoseconds after begun, before which nobody asks again; a wall clock that is set back puts it off no further
+	max       int
+	onRefused func(error) // may be nil
+	begun     time.Time
+	// nextRaise is the earliest time of the next attempt to raise the level, in nanoseconds after
+	// begun. It uses the monotonic clock, so setting the wall clock back does not delay it.
+	nextRaise   atomic.Int64
 	raising     sync.WaitGroup
-	lastRefusal atomic.Pointer[string] // what was said last about why it is refused
+	lastRefusal atomic.Pointer[string] // the message of the latest failure to raise the level
 }
 
-// currentMax is the size of the largest body that goes there now. Until every coordinator is known
-// to understand that, it is 0, and the first that would like to asks them.
+// currentMax returns the size of the largest body that may be stored inline. It returns 0 while the
+// format level is below object.LevelInline, and then tries to raise the level in the background, at
+// most once in each raiseInterval.
 func (i *inlinePolicy) currentMax(m Metadata) int {
 	if i.max == 0 || m.Layout().GetCluster().GetLevel() >= object.LevelInline {
 		return i.max
@@ -45,8 +51,9 @@ func (i *inlinePolicy) currentMax(m Metadata) int {
 	return 0
 }
 
-// inlineShare is the size up to which each body of a batch fits into its command. It is 0 when the
-// rest of the command needs the room: what fits without bytes fits.
+// inlineShare returns the size up to which each body of a batch may be inline in its command. It
+// returns 0 if the rest of the command needs the space, so that inline data never makes a valid
+// batch too large.
 func inlineShare(ops []BatchOp) int {
 	rest, bodies := 0, 0
 	for n := range ops {
@@ -66,22 +73,23 @@ func inlineShare(ops []BatchOp) int {
 	return inlineBatchMax / max(bodies, 1)
 }
 
-// Bytes of a command for an operation, a put and a tag beside what is of any length: digests,
-// numbers, and what frames them.
+// These are the estimated bytes that an operation, a put and a tag add to a command besides their
+// variable-length fields: digests, numbers and protobuf framing.
 const (
 	opOverhead  = 16
 	putOverhead = 128
 	tagOverhead = 8
 )
 
-// raiseLevel raises the cluster's level. It fails as long as a coordinator is of an older program,
-// or does not answer; each reason is told once.
+// raiseLevel tries to raise the format level to object.LevelInline. That fails while a coordinator
+// runs an older release or does not respond. A failure is passed to onRefused unless it repeats the
+// previous one.
 func (i *inlinePolicy) raiseLevel(m Metadata) {
 	ctx, cancel := context.WithTimeout(context.Background(), raiseTimeout)
 	defer cancel()
 	_, err := m.Do(ctx, &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelInline}}})
 	if err == nil {
-		_ = m.RefreshLayout(ctx) // it comes by itself, later
+		_ = m.RefreshLayout(ctx) // on failure, a later background refresh gets the new level
 		return
 	}
 	why := err.Error()
@@ -90,8 +98,9 @@ func (i *inlinePolicy) raiseLevel(m Metadata) {
 	}
 }
 
-// inlineRange is Range of a version whose bytes are in the metadata: they came with its
-// row, or are asked for. Staged bytes may be on volumes by then.
+// inlineRange implements openRange for an inline object, and queries the data unless it was read
+// with the row. If the mover has since moved a staged object, inlineRange reads it from the
+// volumes.
 func (obj *Object) inlineRange(ctx context.Context, off, n uint64, opt payload.ReadOptions) (*payload.Reader, error) {
 	o, found := obj.objects, &metapb.InlineBytes{Row: obj.inline}
 	if obj.inline == nil && n > 0 {
@@ -109,7 +118,7 @@ func (obj *Object) inlineRange(ctx context.Context, off, n uint64, opt payload.R
 	return o.store.NewInlineReader(ctx, found.Row, off, n, opt)
 }
 
-// inlineVersion is the version under which the metadata has the bytes of an object.
+// inlineVersion returns the version ID under which the metadata stores an object's inline data.
 func inlineVersion(row *metapb.ObjectRow) []byte {
 	if len(row.InlineOf) > 0 {
 		return row.InlineOf
@@ -117,8 +126,8 @@ func inlineVersion(row *metapb.ObjectRow) []byte {
 	return row.Version
 }
 
-// readInline reads the bytes of the first versions: of as many as fit into an answer, and only of
-// one if the leader runs an older program.
+// readInline reads the inline data for a prefix of versions: as many as fit into one response, or
+// only the first if the leader runs an older release.
 func (o *Objects) readInline(ctx context.Context, versions [][]byte) ([]*metapb.InlineBytes, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Inlines{Inlines: &metapb.InlinesQuery{Versions: versions}}})
 	if found := a.GetInlines().GetFound(); len(found) > 0 || err != nil && !errs.Is(err, errs.Unsupported) {
@@ -128,8 +137,8 @@ func (o *Objects) readInline(ctx context.Context, versions [][]byte) ([]*metapb.
 	return []*metapb.InlineBytes{{Row: a.GetInline()}}, err
 }
 
-// fetchInline gives entries the inline bytes that they lack, with one query, and reports whether
-// another call would get more. Errors are left to OpenRow, which asks for what is still lacking.
+// fetchInline loads the missing inline data of entries with one query, and reports whether another
+// call would load more. It ignores errors, because OpenRow queries any data that is still missing.
 func (o *Objects) fetchInline(ctx context.Context, entries []ListEntry) (more bool) {
 	var lacking []*ListEntry
 	var versions [][]byte

@@ -20,14 +20,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// newInlineFixture is a world whose coordinators know bodies in the metadata.
+// newInlineFixture returns a fixture at the format level for inline objects, which stores up to max
+// bytes inline.
 func newInlineFixture(t *testing.T, max uint32) *fixture {
 	w := newFixture(t, max*10, Options{InlineMax: int(max)})
 	w.meta.layout.Cluster.Level = object.LevelInline
 	return w
 }
 
-// Bodies up to the bound go into no volume, larger ones do, and all read alike.
+// Bodies up to InlineMax are stored inline and larger ones on volumes, and both kinds read back
+// correctly.
 func TestInlinePutAndGet(t *testing.T) {
 	w := newInlineFixture(t, 100)
 	for _, n := range []int{0, 1, 99, 100, 101, 1000, 5000} {
@@ -53,7 +55,7 @@ func TestInlinePutAndGet(t *testing.T) {
 	require.Zero(t, w.Memory().Writes+w.Memory().Reads)
 }
 
-// A body that is refused after it was read leaves nothing, wherever it would have gone.
+// An inline body whose Check fails is not proposed, and its memory is released.
 func TestInlineBodyIsChecked(t *testing.T) {
 	w := newInlineFixture(t, 100)
 	bad := errors.New("the trailer says otherwise")
@@ -65,7 +67,7 @@ func TestInlineBodyIsChecked(t *testing.T) {
 	require.Zero(t, w.Memory().Writes)
 }
 
-// Damaged bytes are not given away (I10).
+// Corrupt inline data is never served (I10).
 func TestCorruptInlineDataIsDetected(t *testing.T) {
 	w := newInlineFixture(t, 100)
 	w.mustPut(t, "k", pattern(10, 1))
@@ -82,7 +84,7 @@ func TestCorruptInlineDataIsDetected(t *testing.T) {
 	require.Equal(t, errs.Corrupt, errs.KindOf(err))
 }
 
-// Rows of listings and batches come without bytes; they are asked for by version.
+// A row from a listing or a batch may lack its inline data, which is then queried by version ID.
 func TestInlineDataIsFetchedByVersion(t *testing.T) {
 	w := newInlineFixture(t, 100)
 	b := pattern(10, 1)
@@ -131,8 +133,8 @@ func TestInlineBatchIsBounded(t *testing.T) {
 	}
 }
 
-// A batch that fits without its values fits: they go to volumes when its keys and
-// conditions take the room.
+// If a batch's keys take up the space in its command, its values are written to volumes instead of
+// inline, so that the command stays within the size limit.
 func TestBatchWithLongKeysWritesValuesToVolumes(t *testing.T) {
 	w := newInlineFixture(t, 4<<10)
 	var ops []BatchOp
@@ -152,7 +154,7 @@ func TestBatchWithLongKeysWritesValuesToVolumes(t *testing.T) {
 	require.Len(t, w.vol.blobs, 120)
 }
 
-// Part copies of such a source bring the bytes as a run, on volumes.
+// A part that is copied from an inline object gets its own run on the volumes.
 func TestCopyPartOfInlineSourceWritesRun(t *testing.T) {
 	w := newInlineFixture(t, 100)
 	b := pattern(50, 1)
@@ -169,8 +171,8 @@ func TestCopyPartOfInlineSourceWritesRun(t *testing.T) {
 	require.Len(t, w.vol.committed, 1)
 }
 
-// As long as a coordinator does not know such commands, bodies go to volumes, and
-// nobody waits or fails.
+// While a coordinator is too old for inline data, small bodies are written to volumes, and no write
+// waits or fails.
 func TestInlineRequiresFormatLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told []error
@@ -202,7 +204,7 @@ func TestInlineRequiresFormatLevel(t *testing.T) {
 		w.mustPut(t, "k", pattern(10, 2))
 		synctest.Wait()
 		require.Equal(t, 2, asked())
-		require.Len(t, told, 1) // the same reason, told once
+		require.Len(t, told, 1) // a repeated reason is reported only once
 		require.ErrorContains(t, told[0], "update it first")
 		time.Sleep(raiseInterval)
 		old = false
@@ -223,7 +225,7 @@ func TestInlineRequiresFormatLevel(t *testing.T) {
 	})
 }
 
-// A closed Objects leaves nobody asking.
+// Close waits for the background attempt to raise the format level.
 func TestCloseWaitsForInlineLevelRaise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t, 1000, Options{InlineMax: 100})

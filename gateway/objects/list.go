@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ListPage is the state of a bucket's names at one committed index.
+// ListPage is one page of a bucket listing. It shows the bucket at a single Raft index (I4).
 type ListPage struct {
 	Bucket    *metapb.BucketRow
 	Entries   []ListEntry
@@ -21,16 +21,17 @@ type ListPage struct {
 // ListEntry is a key with its row, or a common prefix.
 type ListEntry struct {
 	Key string
-	Row *metapb.ObjectRow // nil: Key is a common prefix
-	// Inline is the row's bytes, if they were asked for and came along.
+	Row *metapb.ObjectRow // nil if Key is a common prefix
+	// Inline is the object's inline data, if the query requested it and it has been loaded.
 	Inline *metapb.InlineRow
-	// hiddenTags were removed from Row, since the asker may not read them. Policies still test them.
-	// It is a pointer so that the type stays comparable.
+	// hiddenTags holds the tags that were removed from Row because the caller may not read them.
+	// Policy conditions still test them. It is a pointer so that the type stays comparable.
 	hiddenTags *[]*metapb.Pair
 }
 
-// List is a page of the current objects of the ask's bucket, with the attributes and tags of those
-// that the asker may read. errs.NoSuchBucket, *Denied.
+// List returns a page of the current objects in the bucket that ask names. It omits the attributes
+// and tags that the caller may not read. It returns errs.NoSuchBucket if there is no such bucket,
+// and a *Denied if the request is refused.
 func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery) (*ListPage, error) {
 	if err := ask.requireAction(iam.ListBucket, iam.ListBucketVersions); err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 			b.setEffectiveOwner(&row.Owner)
 		}
 	}
-	if b.rules == nil && !b.ownership.Writers() && ask.Who.Rights() == nil { // only its owner lists it, who owns all
+	if b.rules == nil && !b.ownership.Writers() && ask.Who.Rights() == nil { // the caller is the bucket's owner and may read every object
 		return page, nil
 	}
 	for i := range page.Entries {
@@ -72,7 +73,7 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 	return page, nil
 }
 
-// Names is a page as S3 lists it.
+// Names is one page of a listing, with only the fields that S3's listings show.
 type Names struct {
 	Bucket    *metapb.BucketRow
 	Entries   []Name
@@ -86,7 +87,7 @@ type Name struct {
 	Summary
 }
 
-// ListNames is List without what S3's listings don't show.
+// ListNames is like List, but decodes only the fields that S3's listings show.
 func (o *Objects) ListNames(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery) (*Names, error) {
 	const op = "objects.ListNames"
 	if err := ask.requireAction(iam.ListBucket, iam.ListBucketVersions); err != nil {
@@ -111,7 +112,7 @@ func (o *Objects) ListNames(ctx context.Context, ask Ask, q *metapb.ListObjectsQ
 			continue
 		}
 		if err := s.read(e.Row); err != nil {
-			return nil, errs.WrapKind(op, errs.Corrupt, err) // a page is never silently short
+			return nil, errs.WrapKind(op, errs.Corrupt, err) // a page is never silently incomplete (I4)
 		}
 		page.Entries[i].Summary = s
 		page.Entries[i].Owner = b.ownerOf(s.Owner)
@@ -133,17 +134,18 @@ func (o *Objects) list(ctx context.Context, q *metapb.ListObjectsQuery, may func
 			continue
 		}
 		if err := proto.Unmarshal(e.Row, &rows[i]); err != nil {
-			return nil, errs.WrapKind(op, errs.Corrupt, err) // a page is never silently short
+			return nil, errs.WrapKind(op, errs.Corrupt, err) // a page is never silently incomplete (I4)
 		}
 		page.Entries[i].Row = &rows[i]
 	}
 	if q.WantInline {
-		o.fetchInline(ctx, page.Entries) // those that had no room in the page
+		o.fetchInline(ctx, page.Entries) // loads the inline data that did not fit into the page
 	}
 	return page, nil
 }
 
-// listEncoded is a page with encoded rows, of a bucket that may says yes to.
+// listEncoded reads a page of a listing whose rows are still encoded. It calls may with the
+// bucket's row to authorize the listing.
 func (o *Objects) listEncoded(ctx context.Context, op string, q *metapb.ListObjectsQuery, may func(*metapb.BucketRow) error) (*metapb.ListObjectsAnswer, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: q}})
 	if err != nil {

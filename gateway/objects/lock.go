@@ -9,9 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// SetBucketLock lets objects of the permit's bucket be locked, for good, and sets what new ones
-// get; nil: nothing. errs.InvalidBucketState: the bucket has no versions; errs.Outdated: a node
-// must be updated first.
+// SetBucketLock permanently enables object lock on the permit's bucket, and sets the default
+// retention of new objects; a nil d means no default. It returns errs.InvalidBucketState if
+// versioning is not enabled, and errs.Outdated if a node must be upgraded first.
 func (o *Objects) SetBucketLock(ctx context.Context, p Permit, d *metapb.LockDefault) error {
 	const op = "objects.SetBucketLock"
 	if err := p.requireAction(iam.PutBucketObjectLock); err != nil {
@@ -26,9 +26,10 @@ func (o *Objects) SetBucketLock(ctx context.Context, p Permit, d *metapb.LockDef
 	return err
 }
 
-// SetLock changes the legal hold of a version, if the lock says something of that, else its
-// retention. bypass: GOVERNANCE may be weakened, if the asker has the right. errs.AccessDenied: the
-// lock that there is keeps it from that; errs.InvalidRequest: the bucket has no locks.
+// SetLock sets the legal hold of a version if l specifies one, and otherwise its retention. If
+// bypass is set and the caller has that permission, GOVERNANCE retention may be weakened. SetLock
+// returns errs.AccessDenied if the existing lock forbids the change, and errs.InvalidRequest if the
+// bucket does not have object lock.
 func (o *Objects) SetLock(ctx context.Context, p Permit, version string, l *metapb.Lock, bypass bool) (*metapb.PutResult, error) {
 	const op = "objects.SetLock"
 	action := iam.PutObjectRetention
@@ -60,7 +61,7 @@ func (o *Objects) SetLock(ctx context.Context, p Permit, version string, l *meta
 	return res.GetPut(), nil
 }
 
-// requireObjectLock refuses locks in a bucket that has none.
+// requireObjectLock returns errs.InvalidRequest unless the bucket has object lock enabled.
 func requireObjectLock(b bucketAccess) error {
 	if b.GetObjectLock() {
 		return nil
@@ -68,14 +69,14 @@ func requireObjectLock(b bucketAccess) error {
 	return errs.E("", errs.InvalidRequest, "%s", object.NoLock)
 }
 
-// mayBypassGovernance says whether the asker may remove what GOVERNANCE keeps. That he may not is
-// no refusal yet: it may not be kept.
+// mayBypassGovernance reports whether the caller may bypass GOVERNANCE retention. The decision is
+// not logged, because a denial matters only if the version turns out to be locked.
 func (a Ask) mayBypassGovernance(b bucketAccess) bool {
 	a.Heard = nil
 	return a.authorizeAction(iam.BypassGovernance, a.Key, b) == nil
 }
 
-// lockActions is what a write does besides that brings a lock.
+// lockActions returns the additional actions that a write needs in order to set the lock l.
 func lockActions(l *metapb.Lock) (too []iam.Action) {
 	if l.GetMode() != 0 {
 		too = append(too, iam.PutObjectRetention)

@@ -13,17 +13,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// moveObjectsMax is how many objects one command moves. It shares the calls to volumes and their
-// syncs well, and Apply takes only a few milliseconds for it.
+// moveObjectsMax is the number of staged objects that one command moves. It is large enough to
+// amortize the volume calls and syncs, and small enough that applying the command takes only a few
+// milliseconds.
 const moveObjectsMax = 512
 
-// Mover returns the worker that moves staged objects to volumes. It runs whatever Options.Staging
-// says, so that objects staged earlier, or by other gateways, are moved, too.
+// Mover returns the worker that moves staged objects to volumes. It runs regardless of
+// Options.Staging, so that objects staged earlier, or by other gateways, are moved too.
 func (o *Objects) Mover() worker.Task {
 	return worker.Task{Name: object.Mover, Store: true, HasWork: o.hasStaged, Run: o.moveStaged}
 }
 
-// hasStaged also keeps a gateway that stages nothing informed of the backlog.
+// hasStaged reports whether any object waits to be moved. It also records the size of the backlog
+// and whether the mover found the volumes full, which a gateway that stages nothing would not
+// otherwise learn.
 func (o *Objects) hasStaged(row *metapb.WorkerRow, all *metapb.WorkersAnswer) bool {
 	o.staging.backlogBytes.Store(all.StagedBytes)
 	if all.StagedObjects > 0 && errs.Kind(row.ErrorKind) == errs.StorageFull {
@@ -32,11 +35,11 @@ func (o *Objects) hasStaged(row *metapb.WorkerRow, all *metapb.WorkersAnswer) bo
 	return all.StagedObjects > 0
 }
 
-// moveStaged moves pages of staged objects until it has moved one that is not full. What is staged
-// meanwhile gathers for the next call.
+// moveStaged moves pages of staged objects until it has moved the last page. Objects that are
+// staged after that accumulate for the next call.
 func (o *Objects) moveStaged(ctx context.Context, turn *worker.Turn) error {
-	// The position saves looking through the deleted rows before it. Only objects that could not be
-	// moved are left there.
+	// Starting at the worker's saved position avoids scanning the deleted rows before it. Only objects
+	// that could not be moved remain before that position.
 	page, err := o.stagedAfter(ctx, turn.Row().Position)
 	if err == nil && len(page.Objects) == 0 {
 		page, err = o.stagedAfter(ctx, nil)
@@ -93,7 +96,7 @@ func (o *Objects) movePage(ctx context.Context, turn *worker.Turn, page []*metap
 	return damaged
 }
 
-// writeMany puts small bodies on volumes.
+// writeMany writes small bodies to the volumes, and records whether the volumes are full.
 func (o *Objects) writeMany(ctx context.Context, writes []*payload.Write) error {
 	if len(writes) == 0 {
 		return nil

@@ -12,29 +12,29 @@ import (
 	"minikv/proto/metapb"
 )
 
-// UploadID names a multipart upload: 16 bytes.
+// UploadID identifies a multipart upload.
 type UploadID [16]byte
 
-// UploadTarget is an upload to write to.
+// UploadTarget identifies a multipart upload and carries the permit to modify it.
 type UploadTarget struct {
 	Permit // for iam.PutObject on the upload's key, or iam.AbortMultipartUpload to abort it
 	ID     UploadID
 }
 
-// CreateUploadRequest opens a multipart upload.
+// CreateUploadRequest holds the arguments of CreateUpload.
 type CreateUploadRequest struct {
 	Permit     // for iam.PutObject on the key
 	Attributes *metapb.Attributes
 	Tags       []*metapb.Pair
-	ACL        *iam.ACL     // of the object; nil: private
-	Lock       *metapb.Lock // likewise; nil: the bucket's default
-	// Checksum and ChecksumType as the client asked; None, NoType: CRC64NVME is computed.
+	ACL        *iam.ACL     // the object's ACL; nil for a private object
+	Lock       *metapb.Lock // the object's lock; nil for the bucket's default
+	// Checksum and ChecksumType are the client's choice. If both are zero, CRC64NVME is computed.
 	Checksum     digest.Algorithm
 	ChecksumType digest.Type
-	Encryption   Encryption // of the object, and of each part
+	Encryption   Encryption // applies to the object and to each part
 }
 
-// CreateUpload opens a multipart upload.
+// CreateUpload starts a multipart upload.
 func (o *Objects) CreateUpload(ctx context.Context, req CreateUploadRequest) (*metapb.UploadRow, error) {
 	const op = "objects.CreateUpload"
 	err := req.requireAction(iam.PutObject)
@@ -71,29 +71,30 @@ func (o *Objects) CreateUpload(ctx context.Context, req CreateUploadRequest) (*m
 	return res.GetUpload(), nil
 }
 
-// PutPartRequest is one part to store.
+// PutPartRequest holds the arguments of PutPart.
 type PutPartRequest struct {
 	UploadTarget
 	Number uint32 // 1 to 10,000
-	// Customer is the key that came with the part; nil: none.
+	// Customer is the SSE-C key that was sent with the part, or nil.
 	Customer []byte
-	// Body's Want names the algorithms that the client sent; the upload's own is computed besides.
+	// Body is the part's data. Body.Want lists the checksum algorithms that the client sent; the
+	// upload's own algorithm is computed as well.
 	Body Body
 }
 
-// PartResult says what a part became.
+// PartResult describes a stored part.
 type PartResult struct {
-	ETag       [16]byte // MD5
+	ETag       [16]byte // the MD5, or random bytes with SSE-KMS and SSE-C
 	Size       uint64
 	ModifiedMs int64
 	Checksums  []*metapb.Checksum
 	Upload     *metapb.UploadRow
-	// Source is the row that CopyPart read; nil after PutPart.
+	// Source is the row of the object that CopyPart read. PutPart leaves it nil.
 	Source *metapb.ObjectRow
 }
 
-// PutPart stores a part. errs.NoSuchUpload before a byte is read when there is none;
-// other errors as Put.
+// PutPart stores a part of a multipart upload. If the upload does not exist, it returns
+// errs.NoSuchUpload without reading the body. Its other errors are those of Put.
 func (o *Objects) PutPart(ctx context.Context, req PutPartRequest) (*PartResult, error) {
 	const op = "objects.PutPart"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
@@ -134,12 +135,13 @@ func (o *Objects) PutPart(ctx context.Context, req PutPartRequest) (*PartResult,
 	return made, nil
 }
 
-// sameAlgorithm refuses a part with a checksum of another algorithm than its upload asked for, and
-// without one if the object's is to be made of those of its parts. A FULL_OBJECT upload's parts
-// need none. An upload that asked for none takes any: aws-sdk-go-v2 sends CRC32 with UploadPart by
-// default, and names no algorithm when it creates the upload.
+// sameAlgorithm rejects a part whose checksum algorithm differs from its upload's, and a part
+// without a checksum if the upload's type is COMPOSITE. The parts of a FULL_OBJECT upload need no
+// checksum. An upload without an algorithm accepts any, because aws-sdk-go-v2 sends CRC32 with
+// UploadPart by default but names no algorithm when it creates the upload.
 //
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity-upload.html
+// Source:
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity-upload.html
 func sameAlgorithm(up *metapb.UploadRow, want []uint32) error {
 	name := func(a uint32) string {
 		if a == 0 {
@@ -162,12 +164,13 @@ func sameAlgorithm(up *metapb.UploadRow, want []uint32) error {
 	return nil
 }
 
-// upload names the upload.
+// upload returns the reference to the upload for a command.
 func (t *UploadTarget) upload() *metapb.UploadRef {
 	return &metapb.UploadRef{Bucket: t.ref(), Key: string(t.Key()), UploadId: t.ID[:]}
 }
 
-// openUpload reads the upload's row; errs.NoSuchUpload.
+// openUpload reads the upload's row, and rechecks the permit against the bucket row of the same
+// read. It returns errs.NoSuchUpload if the upload does not exist.
 func (o *Objects) openUpload(ctx context.Context, t *UploadTarget) (*metapb.UploadRow, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetUpload{GetUpload: &metapb.GetUploadQuery{
 		Bucket: string(t.ask.Bucket), Key: string(t.Key()), UploadId: t.ID[:],
@@ -187,18 +190,19 @@ func (o *Objects) openUpload(ctx context.Context, t *UploadTarget) (*metapb.Uplo
 	return a.GetGetUpload().Upload, nil
 }
 
-// CompleteRequest asks for an upload to become an object.
+// CompleteRequest holds the arguments of CompleteUpload.
 type CompleteRequest struct {
 	UploadTarget
 	Parts        []*metapb.CompletePart
 	Conditions   *metapb.Conditions
-	Checksum     *metapb.Checksum // of the whole object, as the client gave it
+	Checksum     *metapb.Checksum // the checksum of the whole object, as the client sent it
 	ObjectSize   *uint64          // x-amz-mp-object-size
-	ChecksumType digest.Type      // as the client gave it
-	Brought      *metapb.Brought  // see PutRequest
+	ChecksumType digest.Type      // as the client sent it
+	Brought      *metapb.Brought  // set if the object is copied from the bucket's origin
 }
 
-// CompleteUpload publishes the object. Repeating it gives the same answer.
+// CompleteUpload assembles the parts and publishes the object. An identical retry gets the same
+// result (I8).
 func (o *Objects) CompleteUpload(ctx context.Context, req CompleteRequest) (*metapb.PutResult, error) {
 	const op = "objects.CompleteUpload"
 	err := req.requireAction(iam.PutObject)
@@ -223,7 +227,8 @@ func (o *Objects) CompleteUpload(ctx context.Context, req CompleteRequest) (*met
 	return res.GetPut(), nil
 }
 
-// AbortUpload drops an upload and its parts. errs.NoSuchUpload.
+// AbortUpload deletes a multipart upload and its parts. It returns errs.NoSuchUpload if the upload
+// does not exist.
 func (o *Objects) AbortUpload(ctx context.Context, t UploadTarget) error {
 	const op = "objects.AbortUpload"
 	if err := t.requireAction(iam.AbortMultipartUpload); err != nil {
@@ -235,8 +240,9 @@ func (o *Objects) AbortUpload(ctx context.Context, t UploadTarget) error {
 	return err
 }
 
-// ListParts is a page of the parts of an open upload of the ask's key. errs.NoSuchBucket, *Denied,
-// errs.NoSuchUpload.
+// ListParts returns a page of the parts of an open upload to the key that ask names. It returns
+// errs.NoSuchBucket or errs.NoSuchUpload if either does not exist, and a *Denied if the request is
+// refused.
 func (o *Objects) ListParts(ctx context.Context, ask Ask, q *metapb.ListPartsQuery) (*metapb.ListPartsAnswer, error) {
 	const op = "objects.ListParts"
 	if err := ask.requireAction(iam.ListUploadParts); err != nil {
@@ -266,7 +272,8 @@ func (o *Objects) ListParts(ctx context.Context, ask Ask, q *metapb.ListPartsQue
 	return a.GetListParts(), nil
 }
 
-// ListUploads is a page of the open uploads of the ask's bucket. errs.NoSuchBucket, *Denied.
+// ListUploads returns a page of the open uploads in the bucket that ask names. It returns
+// errs.NoSuchBucket if there is no such bucket, and a *Denied if the request is refused.
 func (o *Objects) ListUploads(ctx context.Context, ask Ask, q *metapb.ListUploadsQuery) (*metapb.ListUploadsAnswer, error) {
 	const op = "objects.ListUploads"
 	if err := ask.requireAction(iam.ListUploads); err != nil {

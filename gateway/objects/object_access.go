@@ -11,22 +11,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// objectAccess is the object of an ask as it was when it was read. Copies of the ask share it.
+// objectAccess holds the state of an object that authorization depends on: its ACL, owner and tags.
+// It is loaded on demand, and copies of an Ask share it.
 type objectAccess struct {
 	read           bool
-	row            *metapb.ObjectRow // nil: there is none
+	row            *metapb.ObjectRow // nil if the object does not exist
 	acl            *iam.ACL
-	usedInDecision bool              // its tags or owner were asked for, so that the answer holds for these only
-	tagsFetchedFor *metapb.ObjectRow // the row whose tags were read from the origin
+	usedInDecision bool              // a decision used the tags or owner, and is valid only for this row
+	tagsFetchedFor *metapb.ObjectRow // the row whose tags were fetched from the origin
 
-	tagsUnknown bool // a decision that depends on them is a refusal
+	tagsUnknown bool // any decision that needs the tags must be a refusal
 }
 
 func objectAccessOf(row *metapb.ObjectRow) *objectAccess {
 	return &objectAccess{read: true, row: row, acl: aclOf(row.GetAcl())}
 }
 
-// setObject tells the ask, and its copies, what its object is.
+// setObject records row as the object of the authorization request and of the copies that share its
+// objectAccess.
 func (a *Ask) setObject(row *metapb.ObjectRow) {
 	if a.object == nil {
 		a.object = new(objectAccess)
@@ -43,18 +45,18 @@ func (l *objectAccess) grants() *iam.ACL {
 
 const existingTag = "s3:existingobjecttag/"
 
-// conditionKeys gives the conditions of policies what the request can't tell: of the bucket and its
-// object, which is read when a condition asks for its tags.
+// conditionKeys adds the condition keys that depend on the bucket or the object to those of the
+// request. It reads the object only if a policy refers to its tags.
 type conditionKeys struct {
 	Ask
 	bucket bucketAccess
-	err    error // of the reading
+	err    error // set if the object's tags could not be read
 }
 
 func (f *conditionKeys) value(key string) []string {
 	switch {
 	case key == "s3:resourceaccount" || key == "aws:resourceaccount":
-		if f.bucket.BucketRow == nil && f.Who.AccountID != "" { // a new bucket, or the list of the asker's
+		if f.bucket.BucketRow == nil && f.Who.AccountID != "" { // creating a bucket, or listing the caller's buckets
 			return []string{f.Who.AccountID}
 		}
 		if owner := f.bucket.GetOwner(); owner != "" && f.Accounts != nil {
@@ -65,7 +67,7 @@ func (f *conditionKeys) value(key string) []string {
 		return nil
 	case strings.HasPrefix(key, existingTag):
 		return f.tag(key[len(existingTag):])
-	case key == "s3:versionid": // also of a copy's source, and of each key that a bulk delete names
+	case key == "s3:versionid": // also set for a copy's source and for each key of a bulk delete
 		if f.Version == "" {
 			return nil
 		}
@@ -100,7 +102,7 @@ func (f *conditionKeys) tag(name string) []string {
 	return tagValues(tags, name)
 }
 
-// tagValues returns the values of the tag that a condition key asks for.
+// tagValues returns the values of the tags whose names equal asked, ignoring case.
 func tagValues(tags []*metapb.Pair, asked string) (values []string) {
 	for _, t := range tags {
 		values = policy.AppendTag(values, asked, t.Name, t.Value)
@@ -108,7 +110,8 @@ func tagValues(tags []*metapb.Pair, asked string) (values []string) {
 	return values
 }
 
-// readObject reads the object as it is now.
+// readObject reads an object's row into l. If b.sources is set, it reads the current object of each
+// key only once.
 func (b bucketAccess) readObject(l *objectAccess, key object.Key, version string) error {
 	row, known := b.sources[key]
 	if !known || version != "" {
@@ -125,13 +128,16 @@ func (b bucketAccess) readObject(l *objectAccess, key object.Key, version string
 	return nil
 }
 
-// dependsOnObject says that the permit was given by the owner, the ACL or the tags of the object.
+// dependsOnObject reports whether the permit was granted on the basis of the object's owner, ACL or
+// tags.
 func (p *Permit) dependsOnObject() bool {
 	l := p.ask.object
 	return p.byObject || l != nil && l.usedInDecision
 }
 
-// objectDigest names the object by which the permit was given; nil: any will do.
+// objectDigest returns the object.Seen digest of the object that the permit depends on, so that the
+// coordinator refuses the write if that object has changed. It returns nil if the permit does not
+// depend on the object, or if the format level cannot be raised to support the check.
 func (p *Permit) objectDigest(ctx context.Context, o *Objects) []byte {
 	if l := p.ask.object; p.dependsOnObject() && l != nil && l.read && o.raiseLevel(ctx, object.LevelIdentity) == nil {
 		return object.Seen(l.row)

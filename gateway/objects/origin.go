@@ -10,19 +10,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Origin reads n bytes from off on of an object whose row object.AtOrigin knows.
-// errs.SourceChanged: it is another one by now. Implemented by gateway/origin.
+// Origin reads objects that are still at their bucket's origin (see object.AtOrigin). Open returns
+// n bytes at offset off, or errs.SourceChanged if the object has changed there. Package
+// gateway/origin implements it.
 type Origin interface {
 	Open(ctx context.Context, bucket *metapb.BucketRow, key string, row *metapb.ObjectRow, off, n uint64) (io.ReadCloser, error)
 }
 
-// OriginTags is an Origin that reads the tags of its objects, which their rows may lack.
+// OriginTags is an Origin that can fetch the tags of its objects, which their rows may lack.
 type OriginTags interface {
 	Tags(ctx context.Context, bucket *metapb.BucketRow, key string, row *metapb.ObjectRow) ([]*metapb.Pair, error)
 }
 
-// tagsOf returns the tags of an object that was read. If it is still at the origin, they are
-// fetched and put into its row.
+// tagsOf returns the tags of an object that has been read. If the object is still at the origin,
+// tagsOf fetches the tags and stores them in its row.
 func (b bucketAccess) tagsOf(l *objectAccess, key object.Key) (_ []*metapb.Pair, err error) {
 	if l.tagsFetchedFor == l.row || len(l.row.GetTags()) > 0 || !object.AtOrigin(l.row) || b.objects == nil {
 		return l.row.GetTags(), nil
@@ -35,7 +36,7 @@ func (b bucketAccess) tagsOf(l *objectAccess, key object.Key) (_ []*metapb.Pair,
 	return l.row.Tags, err
 }
 
-// originRange is Range of an object whose bytes are not here yet.
+// originRange implements openRange for an object that is still at its bucket's origin.
 func (obj *Object) originRange(ctx context.Context, off, n uint64) (*payload.Reader, error) {
 	key, opt := obj.key, payload.ReadOptions{}
 	if obj.request != nil {

@@ -13,7 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ownerOf is who owns an object or upload whose row names an owner.
+// ownerOf returns the effective owner of an object or upload whose row records the owner named.
+// That is the bucket's owner unless the bucket lets writers own objects.
 func (b bucketAccess) ownerOf(named string) string {
 	if named == "" || !b.ownership.Writers() {
 		return b.GetOwner()
@@ -21,15 +22,16 @@ func (b bucketAccess) ownerOf(named string) string {
 	return named
 }
 
-// setEffectiveOwner puts the owner into a row that is to be shown.
+// setEffectiveOwner replaces the owner field of a row with the effective owner, before the row is
+// shown to a client.
 func (b bucketAccess) setEffectiveOwner(named *string) {
-	if owner := b.ownerOf(*named); owner != *named { // else readers may share it
+	if owner := b.ownerOf(*named); owner != *named { // skip a needless write, since other readers may share the row
 		*named = owner
 	}
 }
 
-// ownerAndACL says who will own what the asker writes into the bucket, and which ACL it gets. Who
-// has no account owns nothing.
+// ownerAndACL returns the owner and the normalized ACL of an object that the caller writes into the
+// bucket. Anonymous callers and services never own objects.
 func (a *Ask) ownerAndACL(b bucketAccess, acl *iam.ACL) (owner string, got *iam.ACL) {
 	owner = b.GetOwner()
 	if b.ownership.Writers() && a.Who.Owns() && !(b.ownership == documents.BucketOwnerPreferred && isBucketOwnerFullControl(acl)) {
@@ -40,7 +42,8 @@ func (a *Ask) ownerAndACL(b bucketAccess, acl *iam.ACL) (owner string, got *iam.
 
 // mayWriteWithACL authorizes the ACL of a new object that owner will own. An anonymous writer does
 // not own the object, so that the bucket's owner can read it, but may choose its ACL like any other
-// writer unless a policy denies that. Buckets from before format level 10 need an explicit Allow.
+// writer unless a policy denies that. In buckets from before format level 10, an anonymous writer
+// needs an explicit Allow.
 func (a Ask) mayWriteWithACL(owner string, b bucketAccess) error {
 	a.owner = owner
 	if a.Who == iam.Anonymous && b.GetObjectWriter() && b.ownership.Writers() {
@@ -54,12 +57,14 @@ func (a Ask) mayWriteWithACL(owner string, b bucketAccess) error {
 	return a.authorizeAction(iam.PutObjectACL, a.Key, b)
 }
 
-// isBucketOwnerFullControl says whether the ACL is bucket-owner-full-control.
+// isBucketOwnerFullControl reports whether a is the canned ACL bucket-owner-full-control.
 func isBucketOwnerFullControl(a *iam.ACL) bool {
 	return a != nil && len(a.Grants) == 2 && a.Grants[1] == iam.Grant{Group: iam.BucketOwner, Permission: iam.FullControl}
 }
 
-// normalizeACL is an ACL as the row of an object has it that owner owns.
+// normalizeACL converts an ACL to the form that is stored with an object of the given owner. The
+// group BucketOwner becomes that account's ID, the object's owner becomes the empty ID, and a
+// private ACL becomes nil.
 func normalizeACL(a *iam.ACL, owner, bucketOwner string) *iam.ACL {
 	if a == nil {
 		return nil
@@ -83,13 +88,16 @@ func normalizeACL(a *iam.ACL, owner, bucketOwner string) *iam.ACL {
 	return own
 }
 
-// ownerAndACL is makes for the permit of a write, as its command says it.
+// ownerAndACL returns the owner and the ACL of the object that the permit's write creates, in the
+// form that a command takes.
 func (p *Permit) ownerAndACL(acl *iam.ACL) (owner string, got *metapb.Acl) {
 	owner, acl = p.ask.ownerAndACL(p.bucket, acl)
 	return owner, protoACL(acl)
 }
 
-// initiator names who begins an upload that will be owner's; "": owner does, or nobody keeps it.
+// initiator returns the canonical ID to record as the initiator of an upload whose object owner
+// will own. It returns "" if the caller is that owner, cannot own objects, or the bucket does not
+// let writers own objects.
 func (p *Permit) initiator(owner string) string {
 	if who := p.ask.Who; p.bucket.ownership.Writers() && who.Owns() && who.CanonicalID != owner {
 		return who.CanonicalID
@@ -102,8 +110,9 @@ func (o *Objects) HasLevel(level uint32) bool {
 	return o.meta.Layout().GetCluster().GetLevel() >= level
 }
 
-// startedBy is the initiator that listings show for an upload whose object owner will own. It is
-// nil if that is owner itself, or if the store's format level cannot hold it.
+// startedBy returns the initiator that listings show for an upload whose object owner will own. It
+// returns nil if the caller is owner itself, or if the store's format level cannot record an
+// initiator.
 func (o *Objects) startedBy(who *iam.Account, owner string) *metapb.Principal {
 	switch rights := who.Rights(); {
 	case !o.HasLevel(object.LevelLimits) || who.CanonicalID == "":
@@ -119,8 +128,9 @@ func (o *Objects) startedBy(who *iam.Account, owner string) *metapb.Principal {
 	return &metapb.Principal{Id: who.CanonicalID, Name: who.DisplayName}
 }
 
-// objectOwner finds who owns what an ask is about, where that may be another account than the
-// bucket's: then the object is read, unless it was. "": the bucket's owner does.
+// objectOwner returns the owner of the request's object if that can differ from the bucket's owner
+// and affects the action. It reads the object if necessary. An empty result stands for the bucket's
+// owner.
 func (a *Ask) objectOwner(b bucketAccess, action iam.Action) (string, error) {
 	switch {
 	case !b.ownership.Writers():
@@ -142,7 +152,8 @@ func (a *Ask) objectOwner(b bucketAccess, action iam.Action) (string, error) {
 	return a.object.row.GetOwner(), nil
 }
 
-// AllowAbort is Allow for who aborts an upload: who began it may, too.
+// AllowAbort is like Allow for aborting a multipart upload. It also allows the account that
+// initiated the upload.
 func (o *Objects) AllowAbort(ctx context.Context, ask Ask, id UploadID) (Permit, error) {
 	p, err := o.Allow(ctx, ask)
 	if !errs.Is(err, errs.AccessDenied) || !ask.Who.Owns() {

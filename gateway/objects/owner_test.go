@@ -19,8 +19,8 @@ var (
 		`<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>`)}
 )
 
-// Who owns an object is decided by the bucket as it is when the object is there, not
-// when its write began.
+// An object's owner follows the bucket's ownership setting at the time the object is published, not
+// at the start of the write.
 func TestOwnershipChangeDuringPutSetsOwner(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 1}
@@ -41,7 +41,8 @@ func TestOwnershipChangeDuringPutSetsOwner(t *testing.T) {
 	require.Equal(t, "other", w.meta.commands[1].GetPutObject().Object.Owner)
 }
 
-// The bucket's owner may copy his object, but not the one of another account that took its place.
+// The bucket's owner may copy its own object, but not another account's object that replaces it
+// during the copy.
 func TestCopyIsDeniedWhenSourceChangesOwner(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
@@ -65,7 +66,8 @@ func TestCopyIsDeniedWhenSourceChangesOwner(t *testing.T) {
 	require.NotEmpty(t, sent.GetCopyObject().Source.Seen)
 }
 
-// Writers own nothing before every node knows that they may.
+// An ownership setting that lets writers own objects takes effect only at a format level that every
+// node supports.
 func TestWriterOwnershipRequiresFormatLevel(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
@@ -86,7 +88,8 @@ func TestWriterOwnershipRequiresFormatLevel(t *testing.T) {
 	require.Empty(t, w.meta.commands[len(w.meta.commands)-1].GetCreateBucket().Documents)
 }
 
-// What comes without an account, such as access logs, belongs to the bucket's owner.
+// Objects that are written by anonymous callers or services, such as access logs, belong to the
+// bucket's owner.
 func TestServicesOwnNothing(t *testing.T) {
 	b := bucketAccess{BucketRow: theBucket, ownership: documents.ObjectWriter}
 	for _, who := range []*iam.Account{iam.Anonymous, iam.LogService, iam.OriginService} {

@@ -11,12 +11,12 @@ import (
 
 // PartsPage is a page of a completed object's parts.
 type PartsPage struct {
-	Parts []*metapb.PartRow // completed ones, by number; Offset and Size say where they lie
+	Parts []*metapb.PartRow // sorted by number; Offset and Size locate each part in the object
 	More  bool
 }
 
-// Parts lists the parts of a completed multipart object after a part number, at most limit (1 to
-// 1,000). An object without parts has none.
+// Parts returns up to limit (1 to 1,000) parts of a completed multipart object, starting after the
+// given part number. For any other object, the page is empty.
 func (obj *Object) Parts(ctx context.Context, after, limit uint32) (*PartsPage, error) {
 	if len(obj.Row.GetBodyId()) == 0 {
 		return &PartsPage{}, nil
@@ -25,7 +25,8 @@ func (obj *Object) Parts(ctx context.Context, after, limit uint32) (*PartsPage, 
 	return page, errs.Wrap("objects.Parts", err)
 }
 
-// bodyParts reads a page; a body that is gone is errs.BlobMissing.
+// bodyParts reads a page of the parts of a multipart body. It returns errs.BlobMissing if the body
+// has been deleted.
 func (o *Objects) bodyParts(ctx context.Context, q *metapb.BodyPartsQuery) (*PartsPage, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_BodyParts{BodyParts: q}})
 	if err != nil {
@@ -47,18 +48,20 @@ func (o *Objects) bodyParts(ctx context.Context, q *metapb.BodyPartsQuery) (*Par
 	return page, nil
 }
 
-// partWalk gives the slices of a body of parts from an offset on, page by page.
+// partWalk iterates over the slices of a multipart body from an offset, and reads the part rows
+// page by page.
 type partWalk struct {
 	obj    *Object
-	parts  []*metapb.PartRow // still to come, of this page
+	parts  []*metapb.PartRow // the remaining parts of the current page
 	more   bool
 	after  uint32 // last part number seen
-	at     uint64 // offset in the body of the next byte
+	at     uint64 // the offset of the next byte in the body
 	slices []*metapb.Slice
 }
 
-// partSlices begins at off, below the object's size; the page that came with the row is used
-// if it reaches there.
+// partSlices returns an iterator over the object's slices from off, which must be less than the
+// object's size. It starts with the parts that were read with the object's row, if they include
+// off.
 func (obj *Object) partSlices(off uint64) payload.Slices {
 	w := &partWalk{obj: obj, at: off, more: true}
 	for i, p := range obj.parts {
@@ -83,8 +86,8 @@ func (w *partWalk) next(ctx context.Context) (*metapb.Slice, error) {
 	return s, nil
 }
 
-// part opens the part that holds the next byte. It checks that parts follow one another without a
-// gap and that a part's slices make up its size, so that no row damaged or misread can shift bytes.
+// part advances to the part that holds the next byte. It checks that the parts are contiguous and
+// that a part's slices add up to its size, so that a damaged row cannot shift the data.
 func (w *partWalk) part(ctx context.Context) (bool, error) {
 	const op = "objects.partWalk"
 	if len(w.parts) == 0 {
@@ -114,7 +117,7 @@ func (w *partWalk) part(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// page reads the parts from the next byte on.
+// page reads the next page of part rows, starting at the part that holds the next byte.
 func (w *partWalk) page(ctx context.Context) error {
 	q := &metapb.BodyPartsQuery{BodyId: w.obj.Row.GetBodyId(), Limit: partsPageMax}
 	if w.after == 0 {
@@ -130,7 +133,8 @@ func (w *partWalk) page(ctx context.Context) error {
 	return nil
 }
 
-// skipBytes is slices without their first skip bytes. The rows are shared, so it changes none.
+// skipBytes returns the slices without their first skip bytes. It does not modify its argument,
+// because rows are shared.
 func skipBytes(slices []*metapb.Slice, skip uint64) []*metapb.Slice {
 	for len(slices) > 0 && skip >= slices[0].Length {
 		skip -= slices[0].Length

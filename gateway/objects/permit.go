@@ -15,49 +15,74 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Ask is the question whether somebody may do something.
+// A write is authorized in these steps, for which Put is the model:
+//
+//  1. Before the body is read, the handler calls Allow, which checks the main action and returns a
+//     Permit. For a PUT, the bucket's row may come from a cache and be up to a second old.
+//  2. The operation calls requireAction to verify that the permit is for its action.
+//  3. authorizeExtras checks the permissions for the request's ACL, tags, lock and preconditions,
+//     and stores these checks in the permit as its rule. A refusal that is based on a cached row is
+//     checked again with a fresh row (Renew).
+//  4. A metadata read that happens before the proposal, as in checkConditionsEarly, also returns
+//     the bucket's row. recheckOnRow checks the permit against it before anything is revealed.
+//  5. cipherForWrite adds a check to the permit that the bucket's default encryption is unchanged.
+//  6. The command names the bucket's ID and revision (Permit.ref) and the version of the caller's
+//     cached permissions. The coordinator refuses the command if any of them is stale.
+//  7. After such a refusal, propose calls reauthorize, which reads the bucket again and repeats the
+//     permit's checks. If they pass, propose submits the command again with the same blobs.
+//
+// A read needs no permit. It is authorized against the rows that its own metadata query returns
+// (see authorizeRead).
+
+// Ask is an authorization request: a caller, an action and a resource.
 type Ask struct {
 	Who    *iam.Account // never nil; see iam.Anonymous
 	Action iam.Action
 	Bucket object.Bucket
-	Key    object.Key // "": the bucket itself, or each key that a request names
-	// Version is the key's, as the client wrote it; "": the current one, for which
-	// actions have other names.
+	Key    object.Key // "" for the bucket itself, or if each key is authorized later
+	// Version is the version ID as the client sent it, or "" for the current version. If it is set,
+	// the versioned variant of Action is authorized, such as s3:GetObjectVersion.
 	Version string
-	// Expect refuses an owner of the bucket that the client did not expect. nil: any will do.
+	// Expect, if not nil, is called with the bucket's owner, and returns an error if the client
+	// expected a different one (x-amz-expected-bucket-owner).
 	Expect func(owner string) error
-	// Facts gives what the conditions of policies ask about the request. nil: nothing.
+	// Facts returns the request's values for a policy condition key. If it is nil, the request
+	// supplies no values.
 	Facts func(key string) []string
-	// Heard is told of each decision, with the ask as it was for that. nil: nobody is.
+	// Heard, if not nil, is called with each authorization decision and the Ask that it applies to.
 	Heard func(Ask, iam.Decision)
-	// Accounts knows whose buckets are, for conditions. nil: it is not told.
+	// Accounts maps a bucket's owner to its account ID for aws:ResourceAccount. If it is nil, that key
+	// has no value for an existing bucket.
 	Accounts *iam.Directory
 
-	// Terms are of the request and its bucket. nil: nobody asks for them.
+	// Terms, if not nil, carries the request's Requester Pays agreement, and receives the bucket's
+	// billing and logging settings.
 	Terms *Terms
 
-	object *objectAccess // at the key; nil: it was not read
-	owner  string        // of the object that a write makes, or of the upload; "": the object's own
+	object *objectAccess // the object at Key; nil if it has not been read
+	owner  string        // overrides the object's owner, for a new object or an upload
 
-	partOf iam.Action // see iam.Request
+	partOf iam.Action // see iam.Request.PartOf
 }
 
-// Denied is the refusal of an Ask, of kind errs.AccessDenied unless Expect gave another.
+// Denied is the error for a refused Ask. Its kind is errs.AccessDenied, unless Ask.Expect returned
+// another kind.
 type Denied struct {
-	Bucket   *metapb.BucketRow // nil: the ask was about none
-	Decision iam.Decision      // who refuses it; names of policies are for logs, not for clients
-	Action   iam.Action        // as policies name it; "": no rule refuses it
-	Resource string            // the key, with the bucket in front; "": none
+	Bucket   *metapb.BucketRow // nil if the request had no bucket
+	Decision iam.Decision      // the policy names in it are for logs, not for clients
+	Action   iam.Action        // as policies name it; "" if the refusal is not due to permissions
+	Resource string            // BUCKET or BUCKET/KEY; "" if the refusal is not due to permissions
 	cause    error
-	final    bool // a policy denies it, or Expect does: nothing else may allow it
+	final    bool // an explicit Deny or another refusal that no Allow can override
 }
 
 func (d *Denied) Error() string { return d.cause.Error() }
 
-// Unwrap gives the reason.
+// Unwrap returns the cause of the refusal.
 func (d *Denied) Unwrap() error { return d.cause }
 
-// On answers the ask for a bucket that has no documents, or for none (nil).
+// On authorizes the request against a bucket that has never had documents, or without a bucket if
+// row is nil. It refuses any other bucket, because it cannot load its rules.
 func (a *Ask) On(row *metapb.BucketRow) error {
 	if row.GetRevision() != 0 {
 		return errs.E("objects.Ask", errs.AccessDenied, "the access rules of the bucket %s are not loaded", a.Bucket)
@@ -65,7 +90,9 @@ func (a *Ask) On(row *metapb.BucketRow) error {
 	return a.authorize(bucketAccess{BucketRow: row})
 }
 
-// authorize answers the ask for a bucket and its rules.
+// authorize decides the request against a bucket and its rules, and returns a *Denied if it is
+// refused. Besides policies and ACLs, it enforces the restrictions of aliases, Requester Pays,
+// read-only standbys and Ask.Expect.
 func (a *Ask) authorize(b bucketAccess) error {
 	row := b.BucketRow
 	action := a.Action
@@ -119,7 +146,7 @@ func (a *Ask) resource() string {
 	return string(a.Bucket) + "/" + string(a.Key)
 }
 
-// requireAction refuses an ask for another action than those that it is for.
+// requireAction returns errs.AccessDenied unless the request is for one of the given actions.
 func (a *Ask) requireAction(actions ...iam.Action) error {
 	if slices.Contains(actions, a.Action) {
 		return nil
@@ -127,7 +154,8 @@ func (a *Ask) requireAction(actions ...iam.Action) error {
 	return errs.E("objects.Ask", errs.AccessDenied, "%q is no question for this", a.Action)
 }
 
-// authorizeAction is on for another action, or on another key of the bucket.
+// authorizeAction authorizes another action, possibly on another key of the bucket, for the same
+// caller and request.
 func (a Ask) authorizeAction(action iam.Action, key object.Key, b bucketAccess) error {
 	if key != a.Key {
 		a.object, a.owner = nil, ""
@@ -143,27 +171,30 @@ func setsProperty(action iam.Action) bool {
 	return strings.HasPrefix(string(action), "s3:Put") || action == iam.TagResource
 }
 
-// Permit is an ask that was granted. Writes take one, and name in their decision the bucket as it
-// was then. If it was made anew or has other rules meanwhile, they ask again by themselves. The
-// zero Permit permits nothing.
+// Permit is a granted Ask, which every write requires. The write's command names the bucket ID and
+// revision that the permit was granted for. If the bucket has been re-created or its rules have
+// changed, the write is authorized again automatically. The zero Permit permits nothing.
 type Permit struct {
 	ask    Ask
 	bucket bucketAccess
-	// rule decides in place of the ask what the write needs. nil: what was asked for.
+	// rule, if not nil, replaces ask as the check that is repeated on reauthorization. It covers all
+	// permissions that the write needs.
 	rule func(bucketAccess) error
-	// checkEncryption says whether bytes that were written already are still sealed as the bucket has
-	// it. nil: any will do.
+	// checkEncryption, if not nil, returns errDefaultEncryptionChanged if the encryption chosen for
+	// the write no longer matches the bucket's default.
 	checkEncryption func(bucketAccess) error
-	// cached: the row was not read for it.
+	// cached reports that the bucket's row came from the bucket cache and may be stale.
 	cached bool
-	// byObject: the ACL of the object allowed it, so it must be the version that was read.
+	// byObject reports that the object's ACL allowed the request, so the permit is valid only for the
+	// version that was read.
 	byObject bool
-	// callerRules is the copy of what the asker may do by which it was decided. nil: the settings have
-	// it.
+	// callerRules is the version of the caller's cached permissions that the permit is based on. It is
+	// nil for a caller that is not stored in the metadata.
 	callerRules *object.CallerRules
 }
 
-// Grant gives the permit for an ask, if a bucket without documents allows it.
+// Grant returns a permit if ask is allowed on the bucket, which must never have had documents. Use
+// Objects.Allow for any other bucket.
 func Grant(row *metapb.BucketRow, ask Ask) (Permit, error) {
 	if row.GetRevision() != 0 {
 		return Permit{}, ask.On(row)
@@ -185,14 +216,15 @@ func grant(b bucketAccess, ask Ask) (Permit, error) {
 	return Permit{ask: ask, bucket: b, callerRules: rules}, nil
 }
 
-// Allow asks for a write, before its body is read. errs.NoSuchBucket, *Denied.
+// Allow authorizes a write before its body is read, and returns the permit for it. It returns
+// errs.NoSuchBucket if there is no such bucket, and a *Denied if the request is refused.
 func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
 	ctx, span := tracing.Start(ctx, "authorize")
 	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
-	if ask.Action == iam.PutObject || ask.Action == iam.ReplicateObject { // spares the most frequent write its metadata read
+	if ask.Action == iam.PutObject || ask.Action == iam.ReplicateObject { // the bucket cache saves the most frequent writes a metadata read
 		if row := o.buckets.get(ask.Bucket); row != nil {
 			if b, err := o.loadAccess(ctx, row); err == nil {
-				if p, err := grant(b, ask); err == nil { // a refusal may be as old as the row
+				if p, err := grant(b, ask); err == nil { // a refusal may be stale, so it is checked below with a fresh row
 					p.cached = true
 					return p, nil
 				}
@@ -206,13 +238,13 @@ func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
 	return grant(b, ask)
 }
 
-// Key is the key that the permit is for.
+// Key returns the object key that the permit is for.
 func (p *Permit) Key() object.Key { return p.ask.Key }
 
-// Bucket is the bucket as it was when the permit was given. Callers do not change it.
+// Bucket returns the bucket row that the permit was granted against. Callers must not modify it.
 func (p *Permit) Bucket() *metapb.BucketRow { return p.bucket.BucketRow }
 
-// requireAction refuses a permit for another action.
+// requireAction returns errs.AccessDenied unless the permit was granted for the given action.
 func (p *Permit) requireAction(action iam.Action) error {
 	if p.bucket.BucketRow == nil || p.ask.Action != action {
 		return errs.E("", errs.AccessDenied, "a permit for %q is none for %s", p.ask.Action, action)
@@ -220,7 +252,8 @@ func (p *Permit) requireAction(action iam.Action) error {
 	return nil
 }
 
-// authorizeWith says what the write needs, now and whenever it asks again.
+// authorizeWith checks rule against the permit's bucket, and installs it as the check to repeat on
+// reauthorization. If rule fails on a cached bucket row, authorizeWith retries it with a fresh row.
 func (o *Objects) authorizeWith(ctx context.Context, p *Permit, rule func(bucketAccess) error) error {
 	p.rule = rule
 	err := rule(p.bucket)
@@ -230,8 +263,8 @@ func (o *Objects) authorizeWith(ctx context.Context, p *Permit, rule func(bucket
 	return err
 }
 
-// Renew asks anew if the bucket's row was not read for the permit: what it refuses may be as old as
-// that.
+// Renew authorizes the permit again with a fresh bucket row if it was granted from the bucket
+// cache. Call it before refusing a request because of the bucket's settings, which may be stale.
 func (o *Objects) Renew(ctx context.Context, p *Permit) error {
 	if !p.cached {
 		return nil
@@ -240,8 +273,8 @@ func (o *Objects) Renew(ctx context.Context, p *Permit) error {
 	return o.reauthorize(ctx, p)
 }
 
-// hideMissingKey is what a write is told that found no object at a key of the bucket: err, which
-// says so, if the asker may list the bucket. Other errors stay.
+// hideMissingKey replaces an errs.NoSuchKey with a denial if the caller may not list the bucket, so
+// that the caller cannot learn which keys exist. It returns other errors unchanged.
 func (p *Permit) hideMissingKey(key object.Key, err error) error {
 	if !errs.Is(err, errs.NoSuchKey) {
 		return err
@@ -254,8 +287,8 @@ func (p *Permit) hideMissingKey(key object.Key, err error) error {
 	return err
 }
 
-// authorizeExtras: the write also does other things with the key, and gives its object an ACL. nil:
-// none.
+// authorizeExtras authorizes what a write does besides its main action: the additional actions on
+// its key, and setting acl if that is not nil. These checks become part of the permit's rule.
 func (o *Objects) authorizeExtras(ctx context.Context, p *Permit, acl *iam.ACL, actions ...iam.Action) error {
 	if acl == nil && len(actions) == 0 {
 		return nil
@@ -280,8 +313,9 @@ func (o *Objects) authorizeExtras(ctx context.Context, p *Permit, acl *iam.ACL, 
 	})
 }
 
-// extraActions is what a write does besides: to learn whether an ETag, a size or a time is that of
-// an object takes the right to read it.
+// extraActions returns the additional actions that a write needs for its preconditions and tags. A
+// precondition on an ETag, size or time reveals information about the object, so it requires
+// s3:GetObject.
 func extraActions(c *metapb.Conditions, tags []*metapb.Pair) (too []iam.Action) {
 	if comparesObject(c) {
 		too = append(too, iam.GetObject)
@@ -297,15 +331,18 @@ func comparesObject(c *metapb.Conditions) bool {
 		c.IfModifiedSinceS != nil || c.IfUnmodifiedSinceS != nil)
 }
 
-// needsObject: the key must have an object, and a write that finds none says so.
+// needsObject reports whether the preconditions include If-Match, which makes a write fail with
+// errs.NoSuchKey if its key has no object.
 func needsObject(c *metapb.Conditions) bool { return c.GetIfMatchAny() || len(c.GetIfMatch()) > 0 }
 
-// ref names the bucket as it was when the permit was given.
+// ref returns a command's reference to the bucket, with the ID and revision that the permit was
+// granted for.
 func (p *Permit) ref() *metapb.BucketRef {
 	return &metapb.BucketRef{Name: p.bucket.Name, Id: p.bucket.Id, Revision: p.bucket.Revision, Alias: p.bucket.Alias}
 }
 
-// reauthorize asks anew.
+// reauthorize reads the bucket again, and the object too if it had been read, and repeats the
+// permit's checks against the new state.
 func (o *Objects) reauthorize(ctx context.Context, p *Permit) error {
 	b, err := o.readAccess(ctx, p.ask.Bucket)
 	if err != nil {
@@ -320,8 +357,9 @@ func (o *Objects) reauthorize(ctx context.Context, p *Permit) error {
 	return p.recheck(b)
 }
 
-// recheckOnRow asks anew for the bucket as a read on the way has found it: the name may be
-// another's since the permit was given, and nothing of that bucket may be told.
+// recheckOnRow repeats the permit's checks against a bucket row that a later read returned. The
+// name may belong to another account's bucket by then, and the response must reveal nothing about
+// that bucket.
 func (o *Objects) recheckOnRow(ctx context.Context, p *Permit, row *metapb.BucketRow) error {
 	b, err := o.loadAccess(ctx, row)
 	if err != nil {
@@ -330,6 +368,7 @@ func (o *Objects) recheckOnRow(ctx context.Context, p *Permit, row *metapb.Bucke
 	return p.recheck(b)
 }
 
+// recheck repeats the permit's authorization and encryption checks against b.
 func (p *Permit) recheck(b bucketAccess) error {
 	rule := p.rule
 	if rule == nil {

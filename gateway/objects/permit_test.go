@@ -13,7 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A bucket that was made anew, or has other rules: asked again, and the same blobs proposed again.
+// If the bucket was re-created or its rules changed, the write is authorized again and proposes the
+// same blobs.
 func TestStaleWriteIsReauthorizedAndRetried(t *testing.T) {
 	for _, kind := range []errs.Kind{errs.StaleBucket, errs.StaleIAM} {
 		w := newFixture(t, 1000, Options{})
@@ -53,7 +54,8 @@ func TestReauthorizationIsBoundedAndCanDeny(t *testing.T) {
 	require.Len(t, w.vol.aborted, 2)
 }
 
-// A permit is good for one action, and says by itself which bucket and key.
+// Every write refuses the zero Permit and a permit for another action, without accessing the
+// metadata.
 func TestPermitsAreForOneAction(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	read, write := ownerPermit(iam.GetObject, "k"), ownerPermit(iam.PutObject, "k")
@@ -102,7 +104,8 @@ func TestPermitsAreForOneAction(t *testing.T) {
 	require.Empty(t, w.meta.queries)
 }
 
-// Who may not delete some of the keys has the others deleted, and each result stands at its key.
+// A bulk delete removes the keys that the caller may delete, refuses the others, and returns the
+// results in the order of the keys.
 func TestDeleteAuthorizesEachKey(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
@@ -113,7 +116,7 @@ func TestDeleteAuthorizesEachKey(t *testing.T) {
 		return &metapb.Result{Value: &metapb.Result_Deletes{Deletes: res}}, nil
 	}
 	question, asked := ownerAsk(iam.DeleteObject, ""), 0
-	question.Expect = func(string) error { // stands for a rule about keys
+	question.Expect = func(string) error { // simulates a policy that denies the key "b"
 		if asked++; asked == 3 {
 			return errs.E("test", errs.AccessDenied, "not b")
 		}
@@ -131,8 +134,8 @@ func TestDeleteAuthorizesEachKey(t *testing.T) {
 	require.Len(t, w.meta.commands, 1)
 }
 
-// Between the permit and the write the bucket's name went to another account: nothing of what is in
-// its bucket is told.
+// If the bucket's name passes to another account after the permit was granted, the write is denied
+// and its error reveals nothing about the new bucket.
 func TestWritesRevealNothingAboutRecreatedBucket(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))

@@ -13,15 +13,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// staleShardTriesMax is how often a decision is proposed again that is refused because a shard
-// moved, though no newer epoch of a shard is known.
+// staleShardTriesMax limits how often a command is proposed again after errs.StaleShardEpoch while
+// the refreshed layout shows no newer shard epoch.
 const staleShardTriesMax = 3
 
-// write prepares a body's blobs, if it has more than inlineMax bytes, sealed by the key (nil: as
-// they are), and lets the body be checked; an error leaves nothing behind.
+// write reads a body, prepares its blobs on the volumes, and calls body.Check. A body of up to
+// inlineMax bytes stays in memory instead. The data is encrypted if key is not nil. On an error,
+// write aborts any blobs that it has prepared.
 func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
 	if err := o.raiseLevelForChecksums(ctx, set); err != nil {
-		return nil, err // before its client sends the body
+		return nil, err // fail before the client sends the body
 	}
 	r := body.Reader
 	if r == nil {
@@ -51,8 +52,9 @@ func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMa
 	return w, nil
 }
 
-// publish proposes the decision that makes the writes visible (O1), again after a shard moved, and
-// tells the volumes what became of their blobs, if that is certain (O2).
+// publish proposes the command that makes the prepared writes visible (O1), and retries it if a
+// shard has moved. It then commits or aborts the blobs on the volumes, but only if the outcome is
+// certain (O2). After errDefaultEncryptionChanged it leaves the blobs to the caller.
 func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Write,
 	build func([]*metapb.Written) *metapb.Command, permits ...*Permit) (*metapb.Result, error) {
 	for stale, last := 0, uint64(0); ; stale++ {
@@ -60,7 +62,7 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 		for i, w := range writes {
 			var err error
 			if written[i], err = w.Written(ctx); err != nil {
-				abort(writes) // all earlier proposals were refused
+				abort(writes) // safe, because all earlier proposals were refused
 				return nil, errs.Wrap(op, err)
 			}
 		}
@@ -73,7 +75,7 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 				writes[i].Abort()
 			}
 			for _, w := range writes {
-				w.Commit() // unless it is aborted
+				w.Commit() // does nothing if the write was just aborted
 			}
 			return res, nil
 		}
@@ -83,7 +85,7 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 			}
 		}
 		if errs.Is(err, errs.StaleEpoch) {
-			_ = o.meta.RefreshLayout(ctx) // for the client's retry
+			_ = o.meta.RefreshLayout(ctx) // lets the client's retry use the current epoch
 			o.keysOrNone().Forget()
 		}
 		if refused && !errors.Is(err, errDefaultEncryptionChanged) {
@@ -93,7 +95,8 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 	}
 }
 
-// shardEpochSum is a number that differs when a shard of the writes has moved.
+// shardEpochSum returns the sum of the shard epochs of the writes, which changes when one of their
+// shards has moved.
 func shardEpochSum(written []*metapb.Written) (sum uint64) {
 	for _, w := range written {
 		for _, s := range w.GetShards() {

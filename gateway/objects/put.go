@@ -14,32 +14,38 @@ import (
 	"minikv/proto/metapb"
 )
 
-// earlyCheckBytes is the size of a body from which its conditions are looked at before it is read,
-// too.
+// earlyCheckBytes is the body size from which a PUT's preconditions are also checked before the
+// body is read.
 const earlyCheckBytes = 1 << 20
 
-// PutRequest is one object to store.
+// PutRequest holds the arguments of Put.
 type PutRequest struct {
 	Permit     // for iam.PutObject on the key
 	Body       Body
-	Conditions *metapb.Conditions // nil: none
+	Conditions *metapb.Conditions // nil for an unconditional write
 	Attributes *metapb.Attributes
 	Tags       []*metapb.Pair
-	ACL        *iam.ACL      // nil: private
-	Lock       *metapb.Lock  // nil: the bucket's default
-	TTL        time.Duration // after which it goes by itself; 0: by the rules of the bucket alone
-	// Encryption is how it is sealed.
+	ACL        *iam.ACL      // nil for a private object
+	Lock       *metapb.Lock  // nil for the bucket's default retention
+	TTL        time.Duration // the object's lifetime; if 0, only lifecycle rules expire it
+	// Encryption is the encryption that the client requested.
 	Encryption Encryption
-	// Brought: it comes from the origin of the bucket. nil: from a client.
+	// Brought is set if the object is copied from the bucket's origin. It is nil for a client's write.
 	Brought *metapb.Brought
-	// Checksum is the algorithm recorded with the object. None: CRC64NVME.
+	// Checksum is the algorithm of the checksum that is stored with the object. digest.None selects
+	// CRC64NVME.
 	Checksum digest.Algorithm
 }
 
-// Put stores an object: its bytes on a write quorum first, then one decision (O1). Errors of the
-// body's Reader and Check come back wrapped, and nothing is stored. errs.Unavailable: no write
-// quorum; errs.StorageFull; errs.SlowDown: no memory for the body; errs.Precondition,
-// errs.NoSuchKey (If-Match of nothing): the conditions; errs.IndeterminateResult: nobody knows.
+// Put stores an object: it writes the data to a quorum of volumes, and then proposes one command
+// that publishes it (O1). If the body's Reader or Check fails, Put stores nothing and returns that
+// error, wrapped. Other errors include:
+//
+//   - errs.Unavailable if there is no write quorum;
+//   - errs.StorageFull if there is no space;
+//   - errs.SlowDown if there is no memory for the body;
+//   - errs.Precondition if a condition fails, or errs.NoSuchKey if If-Match finds no object;
+//   - errs.IndeterminateResult if it is unknown whether the write took effect.
 func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, error) {
 	const op = "objects.Put"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
@@ -85,7 +91,8 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 	}
 }
 
-// publishPut stages an inline body of more than keep bytes.
+// publishPut proposes the command that publishes a written object. It marks an inline body of more
+// than keep bytes as staged, so that the mover later moves it to the volumes.
 func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Write, own digest.Algorithm, sealed *metapb.Seal, keep int) (*metapb.PutResult, error) {
 	etag := etagOf(sealed, &w.Sums)
 	made := &metapb.NewObject{
@@ -109,7 +116,7 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 }
 
 func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
-	if !req.cached || req.Body.Size >= 0 && req.Body.Size <= int64(inlineMax) { // then no volume is waited for
+	if !req.cached || req.Body.Size >= 0 && req.Body.Size <= int64(inlineMax) { // a fresh permit, or a body that skips the volumes, needs no watch
 		return o.write(ctx, req.Body, set, inlineMax, key)
 	}
 	s := o.watchCachedPermit(ctx, req.ask.Bucket)
@@ -117,8 +124,9 @@ func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set,
 	return w, s.finish(err)
 }
 
-// checkConditionsEarly refuses a large body whose conditions are false already, before it is read.
-// The decision itself is Apply's.
+// checkConditionsEarly refuses a PUT with a large or unknown size before its body is read, if its
+// If-Match or If-None-Match already fails. This is only an optimization: the coordinator checks the
+// conditions when it applies the command.
 func (o *Objects) checkConditionsEarly(ctx context.Context, req *PutRequest) error {
 	c := req.Conditions
 	if c == nil || req.Body.Size >= 0 && req.Body.Size < earlyCheckBytes || !c.IfNoneMatchAny && len(c.IfMatch) == 0 {

@@ -47,8 +47,8 @@ func TestPutAndGet(t *testing.T) {
 	require.Len(t, w.vol.committed, len(w.vol.blobs))
 }
 
-// The body is checked with what was computed before anything is proposed; a failing
-// check stores nothing.
+// Body.Check receives the computed digests before anything is proposed, and nothing is stored if it
+// fails.
 func TestBodyIsCheckedBeforeProposal(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	b := pattern(5000, 1)
@@ -95,7 +95,7 @@ func TestRecordedChecksum(t *testing.T) {
 	}
 }
 
-// O2: blobs are aborted after a refusal that is certain, and never in doubt (I7).
+// Blobs are aborted after a definite refusal, and never if the outcome is unknown (O2, I7).
 func TestAbortRules(t *testing.T) {
 	certain := map[errs.Kind]bool{
 		errs.Precondition: true, errs.NoSuchBucket: true, errs.NoSuchKey: true, errs.StaleBucket: true, errs.StaleIAM: true,
@@ -130,7 +130,7 @@ func testAbort(t *testing.T, kind errs.Kind, want bool) {
 	})
 }
 
-// A refusal in the result's own words counts as well.
+// A refusal that is reported in Result.Failed, rather than as an error, also aborts the blobs.
 func TestFailedResultAbortsBlobs(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(int, *metapb.Command) (*metapb.Result, error) {
@@ -142,7 +142,8 @@ func TestFailedResultAbortsBlobs(t *testing.T) {
 	require.Len(t, w.vol.aborted, 1)
 }
 
-// In doubt after a refusal: send nothing, since the last attempt may still take effect (I7).
+// If a refused attempt is followed by one with an unknown outcome, the blobs are not aborted, since
+// the last attempt may still take effect (I7).
 func TestUnknownOutcomeAfterRefusalAbortsNothing(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(n int, _ *metapb.Command) (*metapb.Result, error) {
@@ -171,7 +172,8 @@ func TestStaleShardEpochProposesAgain(t *testing.T) {
 	require.Equal(t, first.LowestEpoch, second.LowestEpoch)
 }
 
-// A large body whose condition is false already is not read; a small one is left to the decision.
+// A large body is not read if its precondition already fails. For a small body, only the
+// coordinator checks the precondition.
 func TestFailedConditionIsRefusedBeforeLargeBodyIsRead(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
@@ -200,7 +202,7 @@ func TestFailedConditionIsRefusedBeforeLargeBodyIsRead(t *testing.T) {
 	require.NoError(t, err, "the fake decides nothing")
 }
 
-// A write ends after its limit, before anything is proposed.
+// A write that exceeds Options.WriteLimit fails with a timeout, and nothing is proposed.
 func TestWriteLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t, 1000, Options{WriteLimit: time.Hour})
@@ -211,7 +213,7 @@ func TestWriteLimit(t *testing.T) {
 	})
 }
 
-// slowReader gives a byte every minute of fake time.
+// slowReader yields one byte for each minute of fake time.
 type slowReader struct{}
 
 func (slowReader) Read(p []byte) (int, error) {
@@ -258,7 +260,7 @@ func TestBatchThatIsRefused(t *testing.T) {
 	require.Len(t, w.vol.aborted, 2)
 }
 
-// One value that cannot be stored aborts the others, and nothing is proposed.
+// If one value of a batch cannot be stored, the others are aborted and nothing is proposed.
 func TestBatchThatCannotBeWritten(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	n := 0
@@ -295,12 +297,13 @@ func TestList(t *testing.T) {
 	require.Equal(t, pattern(10, 1)[2:5], got)
 }
 
-// A checksum that an old coordinator does not know is refused before the client sends its body.
+// If an old coordinator does not support a checksum algorithm, the write is refused before its body
+// is read.
 func TestNewChecksumsRequireFormatLevel(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 		require.EqualValues(t, object.LevelChecksums, cmd.GetRaiseLevel().GetLevel())
-		return nil, errs.E("fake", errs.NotProposed, "c1 is old") // as the first release says it
+		return nil, errs.E("fake", errs.NotProposed, "c1 is old") // the first release reports an outdated node as NotProposed
 	}
 	_, err := w.Put(t.Context(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Checksum: digest.XXHASH3,
 		Body: Body{Reader: iotest.ErrReader(errors.New("read")), Size: 10}})

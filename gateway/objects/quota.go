@@ -8,17 +8,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// quotaCheckBytes is the size of a body from which its quotas are asked before it is read.
+// quotaCheckBytes is the body size from which quotas are checked before the body is read.
 const quotaCheckBytes = 8 << 20
 
-// checkQuota refuses a body that is larger than all that its bucket or account may hold, before it
-// is read. What they hold already is counted by Apply: the object may take the place of another.
+// checkQuota refuses a body that exceeds the entire quota of its bucket or account, before the body
+// is read. It ignores the current usage, because the object may replace another one. The
+// coordinator enforces the exact quota when it applies the write.
 func (o *Objects) checkQuota(ctx context.Context, p *Permit, size int64) error {
 	if size < quotaCheckBytes || o.meta.Layout().GetCluster().GetLevel() < object.LevelIdentity {
 		return nil
 	}
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{
-		Account: p.Bucket().Owner, Prefix: string(p.ask.Bucket), Limit: 1, // the first is the bucket itself
+		Account: p.Bucket().Owner, Prefix: string(p.ask.Bucket), Limit: 1, // the bucket sorts first among the names with this prefix
 	}}})
 	if err != nil {
 		return err

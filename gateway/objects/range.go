@@ -7,8 +7,9 @@ import (
 	"minikv/gateway/payload"
 )
 
-// OpenRange reads n bytes from off on of an object that Stat has found, if the asker may read it.
-// errs.SourceChanged: the version is gone. Close the Reader.
+// OpenRange returns a Reader for n bytes at offset off of an object that Stat returned, if the
+// caller may read it. The Reader must be closed. OpenRange returns errs.SourceChanged if the
+// version is gone.
 func (obj *Object) OpenRange(ctx context.Context, ask Ask, off, n uint64) (*payload.Reader, error) {
 	if err := ask.requireAction(iam.GetObject); err != nil {
 		return nil, err

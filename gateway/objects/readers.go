@@ -5,21 +5,22 @@ import (
 	"sync"
 )
 
-// readers knows which deleted bytes may still be read here. A read uses the metadata as it was when
-// the read began, or later, so it needs nothing that was deleted before.
+// readers tracks the reads in progress on this gateway, so that the blobs of deleted objects are
+// not removed while they may still be read. A read sees the metadata as of its start or later, so
+// it never needs data that was deleted before it began.
 type readers struct {
 	mu     sync.Mutex
-	groups []*readerGroup // those of now are last
+	groups []*readerGroup // oldest first
 }
 
-// readerGroup are readers that began when the entry from was known to be decided.
+// readerGroup counts the open reads that began after the Raft index from was known to be committed.
 type readerGroup struct {
 	from uint64
 	open int
 }
 
-// enter is called before the metadata is read; leave, once or more often, when the
-// bytes are.
+// enter registers a read, and must be called before the read queries the metadata. Call leave when
+// the data has been read; further calls of leave have no effect.
 func (r *readers) enter() (leave func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,9 +40,9 @@ func (r *readers) enter() (leave func()) {
 	}
 }
 
-// safeIndex hears of a decided entry and gives one up to which nobody here, now or later,
-// reads what was deleted. Reads are linearizable: whoever enters from now on finds the
-// metadata at decided or later.
+// safeIndex records that the Raft index decided is committed. It returns an index such that no
+// current or future read on this gateway needs data that was deleted at or before it. Reads are
+// linearizable, so every later read sees the metadata at decided or newer.
 func (r *readers) safeIndex(decided uint64) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,9 +54,11 @@ func (r *readers) safeIndex(decided uint64) uint64 {
 	return r.groups[0].from
 }
 
-// Unread hears of an entry that the coordinators have decided and gives one up to which nobody
-// reads through this gateway, now or later, what was deleted. 0: none is known.
+// Unread records that the Raft index decided is committed. It returns an index such that no current
+// or future read on this gateway needs data that was deleted at or before it, or 0 if no such index
+// is known.
 func (o *Objects) Unread(decided uint64) uint64 { return o.readers.safeIndex(decided) }
 
-// Reading keeps what is deleted from now on readable until leave is called. Open does it by itself.
+// Reading registers a read, so that data deleted after this call stays readable until leave is
+// called. Open does this automatically.
 func (o *Objects) Reading() (leave func()) { return o.readers.enter() }

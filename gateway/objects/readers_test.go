@@ -10,10 +10,11 @@ import (
 	"minikv/internal/object"
 )
 
-// TestOpenReadersDelayDeletion, and nothing longer than they read.
+// An open read holds back the removal of data that was deleted after it began, but only until it
+// ends.
 func TestOpenReadersDelayDeletion(t *testing.T) {
 	var r readers
-	first := r.enter() // before anything was heard
+	first := r.enter() // begins before any committed index is known
 	require.Zero(t, r.safeIndex(10))
 	second := r.enter()
 	require.Zero(t, r.safeIndex(20))
@@ -29,7 +30,7 @@ func TestOpenReadersDelayDeletion(t *testing.T) {
 	require.Len(t, r.groups, 1)
 }
 
-// TestCopiesRegisterAsReadersOfSource, which must stay until they have its digests.
+// Copy and CopyPart keep their source's data from being removed while they compute its digests.
 func TestCopiesRegisterAsReadersOfSource(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(3000, 1))

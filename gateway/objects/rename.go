@@ -12,22 +12,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// RenameRequest gives an object another key in its bucket.
+// RenameRequest holds the arguments of Rename.
 type RenameRequest struct {
 	Permit           // for iam.PutObject on the new key
 	Source           object.Key
 	SourceConditions *metapb.Conditions
-	Conditions       *metapb.Conditions // on what the new key has
-	// Token makes the request repeatable: for some days it succeeds again at every gateway, and
-	// changes nothing. Request is a digest of what the client asked for; another one under the
-	// same token is errs.Conflict. "": none.
+	Conditions       *metapb.Conditions // preconditions on the new key
+	// Token, if not empty, makes the request idempotent: for some days, a retry on any gateway
+	// succeeds and changes nothing. Request is a digest of the client's parameters. Reusing a token
+	// with a different digest is errs.Conflict.
 	Token   string
 	Request []byte
 }
 
-// Rename moves no bytes: readers find the object under one of its keys, never under both or none.
-// errs.NoSuchKey: there is no source, or If-Match needs an object; errs.Precondition;
-// errs.Outdated: a node must be updated first.
+// Rename atomically moves an object to another key in its bucket, without copying data. Readers
+// find the object under exactly one of the two keys. Rename returns errs.NoSuchKey if the source is
+// missing or If-Match finds no object at the new key, errs.Precondition if a condition fails, and
+// errs.Outdated if a node must be upgraded first.
 func (o *Objects) Rename(ctx context.Context, req RenameRequest) error {
 	const op = "objects.Rename"
 	if err := req.requireAction(iam.PutObject); err != nil {
@@ -64,11 +65,12 @@ func (o *Objects) Rename(ctx context.Context, req RenameRequest) error {
 	return err
 }
 
-// sourceRows are the objects that one authorization of moves has read, by key. A nil row: the key
-// had no object.
+// sourceRows holds the object rows that were read to authorize moves, by key. A nil row means that
+// the key had no object.
 type sourceRows map[object.Key]*metapb.ObjectRow
 
-// attach starts an authorization, in which the bucket reads each object at most once.
+// attach clears s for a new round of authorization, and returns a copy of b that reads each object
+// at most once and records it in s.
 func (s sourceRows) attach(b bucketAccess) bucketAccess {
 	clear(s)
 	b.sources = s
@@ -76,8 +78,8 @@ func (s sourceRows) attach(b bucketAccess) bucketAccess {
 }
 
 // sourceDigest returns the digest with which the coordinator refuses a move whose source has
-// changed since it was authorized. nil: the authorization did not read it, or the format level has
-// no such check.
+// changed since it was authorized. It returns nil if the authorization did not read the source, or
+// if the format level has no such check.
 func (o *Objects) sourceDigest(read sourceRows, key object.Key) []byte {
 	if row, ok := read[key]; ok && o.HasLevel(object.LevelLimits) {
 		return object.Seen(row)
@@ -88,12 +90,13 @@ func (o *Objects) sourceDigest(read sourceRows, key object.Key) []byte {
 // move is a rename, or a move in a batch.
 type move struct {
 	from, to                     object.Key
-	originalKey                  object.Key // where the object is before the request
+	originalKey                  object.Key // the object's key before the request; earlier moves may differ from it
 	conditions, sourceConditions *metapb.Conditions
 }
 
-// authorize authorizes all that a move does. It takes the right to read, too: else a caller who may
-// only write and delete could move an object to a key that it may read.
+// authorize authorizes a move: writing the new key, and reading and deleting the old one. Without
+// the read permission, a caller that may only write and delete could move an object to a key that
+// it may read.
 func (m move) authorize(ask Ask, b bucketAccess) error {
 	err := ask.authorizeAction(iam.PutObject, m.to, b)
 	for _, action := range []iam.Action{iam.GetObject, iam.DeleteObject} {
@@ -110,8 +113,8 @@ func (m move) authorize(ask Ask, b bucketAccess) error {
 	return m.authorizeTagsAndACL(ask, b)
 }
 
-// authorizeTagsAndACL authorizes the tags and the ACL that an object takes along, as if a PUT to
-// the new key had them in its headers. The object is read only if the answer depends on it.
+// authorizeTagsAndACL authorizes the tags and the ACL that a moved object keeps, as if a PUT to the
+// new key had them in its headers. It reads the object only if the decision depends on it.
 func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
 	var source objectAccess
 	row := func() *metapb.ObjectRow {
@@ -152,8 +155,8 @@ func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
 	return failed
 }
 
-// movedConditionKey gives the condition keys that describe the tags, the ACL and the attributes of
-// a moved object. It reports false for other keys.
+// movedConditionKey returns the values of a condition key that describes the tags, the ACL or the
+// attributes of a moved object. It reports false for other keys.
 func movedConditionKey(key string, row func() *metapb.ObjectRow) (values []string, found bool) {
 	if name, ok := strings.CutPrefix(key, "s3:requestobjecttag/"); ok {
 		return tagValues(row().GetTags(), name), true

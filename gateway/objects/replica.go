@@ -14,24 +14,27 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replicator is the initiator of the uploads that a primary begins in its standby.
+// replicator is the initiator that is recorded for the uploads that a primary starts in its
+// standby.
 var replicator = &metapb.Principal{Id: "minikv-primary", Name: "minikv-primary"}
 
 // ReplicaRequest is a write that a primary sends to its standby. The coordinators refuse it with
-// errs.InvalidBucketState if it is of another pair or term, or if it comes late.
+// errs.InvalidBucketState if it belongs to another pair or term, or if it arrives late.
 type ReplicaRequest struct {
-	Permit  // for iam.ReplicateObject on the key; for iam.ReplicateDelete to remove or add a marker
+	// Permit is for iam.ReplicateObject on the key, or for iam.ReplicateDelete to remove a version or
+	// add a delete marker.
+	Permit
 	Replica *metapb.Replica
 
-	// Of an object or a new upload:
+	// Attributes, Seal, KMSKey and SameKey describe an object or a new upload.
 	Attributes *metapb.Attributes
-	Seal       *metapb.Seal // how the primary has encrypted it
-	KMSKey     string       // with SSE-KMS: the name of the primary's key; "": its store's own
-	SameKey    *bool        // is set to true if this store uses its key of that name; may be nil
-	// Of an object or a part:
+	Seal       *metapb.Seal // how the primary encrypted the object
+	KMSKey     string       // the name of the primary's SSE-KMS key; "" for its store's default key
+	SameKey    *bool        // if not nil, is set to whether this store uses its key named KMSKey
+	// Body and Checksums describe the data of an object or a part.
 	Body      Body
-	Checksums []*metapb.Checksum // which the body must have
-	// Of an upload that has begun:
+	Checksums []*metapb.Checksum // checksums that the body must match
+	// Upload is the ID of an upload that BeginReplica started.
 	Upload []byte
 }
 
@@ -39,7 +42,8 @@ func (r *ReplicaRequest) upload() *metapb.UploadRef {
 	return &metapb.UploadRef{Bucket: r.ref(), Key: string(r.Key()), UploadId: r.Upload}
 }
 
-// refuseWrite refuses the actions that change objects, in a bucket that is read-only for clients.
+// refuseWrite returns an error if the action modifies objects and the bucket is read-only for
+// clients, as a standby is.
 func refuseWrite(action iam.Action, b *metapb.BucketRow) error {
 	if b.GetPair() == nil {
 		return nil
@@ -54,8 +58,8 @@ func refuseWrite(action iam.Action, b *metapb.BucketRow) error {
 	return nil
 }
 
-// mayReplicate checks the permit of a write. Tags and replacing a version need rights of their
-// own.
+// mayReplicate authorizes a replicated write. Replacing a version also needs iam.ReplicateDelete,
+// and tags also need iam.ReplicateTags.
 func (o *Objects) mayReplicate(ctx context.Context, r *ReplicaRequest) error {
 	err := r.requireAction(iam.ReplicateObject)
 	if err == nil && r.Replica.GetReplace() {
@@ -67,10 +71,10 @@ func (o *Objects) mayReplicate(ctx context.Context, r *ReplicaRequest) error {
 	return o.authorizeExtras(ctx, &r.Permit, nil, iam.ReplicateTags)
 }
 
-// cipherForReplica encrypts as the primary does, with the keys of this store. For SSE-KMS it uses
-// the key with the name of the primary's key, so that the same policies protect the object, and
-// without one the bucket's default key. What the primary has not encrypted follows the bucket's
-// default.
+// cipherForReplica chooses the same kind of encryption as the primary, with the keys of this store.
+// For SSE-KMS it uses the key with the name of the primary's key, so that the same policies protect
+// the object, or the bucket's default key if there is no such key. An object that the primary did
+// not encrypt gets the bucket's default encryption.
 func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*writeCipher, error) {
 	want := Encryption{Kind: r.Seal.GetKind()}
 	switch want.Kind {
@@ -78,7 +82,7 @@ func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*wri
 	case object.SealedByMaster:
 		want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey
 		if r.KMSKey != "" {
-			want.Master = "alias/" + r.KMSKey // of the bucket's account, also if the name looks like an ARN
+			want.Master = "alias/" + r.KMSKey // resolves in the bucket's account, even if the name looks like an ARN
 			s, err := o.newCipher(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
 			if r.SameKey != nil {
 				*r.SameKey = err == nil
@@ -94,8 +98,9 @@ func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*wri
 	return o.newCipher(ctx, &r.ask, r.bucket.GetOwner(), o.withDefault(want, r.bucket))
 }
 
-// asService returns the request of the sender as one of the store itself. The sender needs no
-// permission for a key that the primary has chosen: it only makes fewer callers able to read.
+// asService returns a copy of the authorization request with iam.ReplicationService as its caller.
+// The sender needs no permission for a KMS key that the primary has chosen, because the key only
+// reduces the set of callers that can read the object.
 func (r *ReplicaRequest) asService() *Ask {
 	ask := r.ask
 	ask.Who = iam.ReplicationService
@@ -126,7 +131,8 @@ func (o *Objects) writeReplica(ctx context.Context, r *ReplicaRequest, inlineMax
 	return w, nil
 }
 
-// PutReplica stores an object of the primary. If the version is there, it amends it instead.
+// PutReplica stores an object version from the primary. If the version already exists, PutReplica
+// amends it instead, like AmendReplica.
 func (o *Objects) PutReplica(ctx context.Context, r ReplicaRequest) error {
 	const op = "objects.PutReplica"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
@@ -160,7 +166,7 @@ func (o *Objects) PutReplica(ctx context.Context, r ReplicaRequest) error {
 }
 
 // AmendReplica gives a version the primary's tags, lock and storage class, or adds a delete marker.
-// errs.NoSuchKey: the standby lacks the object.
+// It returns errs.NoSuchKey if the standby lacks the object.
 func (o *Objects) AmendReplica(ctx context.Context, r ReplicaRequest) error {
 	err := r.requireAction(iam.ReplicateDelete)
 	if !r.Replica.GetVersion().GetDeleteMarker() {
@@ -172,8 +178,9 @@ func (o *Objects) AmendReplica(ctx context.Context, r ReplicaRequest) error {
 	return o.amendReplica(ctx, &r, new(metapb.AmendReplica))
 }
 
-// RemoveReplica removes a version. A lock that keeps it is errs.AccessDenied. With keepLocked, a
-// legal hold and GOVERNANCE keep it whatever rights the sender has.
+// RemoveReplica removes a version from the standby. It returns errs.AccessDenied if an object lock
+// protects the version. With keepLocked, a legal hold or GOVERNANCE retention protects it
+// regardless of the sender's permissions.
 func (o *Objects) RemoveReplica(ctx context.Context, r ReplicaRequest, keepLocked bool) error {
 	if err := r.requireAction(iam.ReplicateDelete); err != nil {
 		return err
@@ -189,8 +196,9 @@ func (o *Objects) amendReplica(ctx context.Context, r *ReplicaRequest, op *metap
 	return err
 }
 
-// BeginReplica begins the upload of a multipart object of the primary, and returns its id. The
-// primary sends one object of a key at a time, so it has abandoned its earlier uploads of the key.
+// BeginReplica starts the upload of a multipart object from the primary, and returns its ID. It
+// aborts the primary's earlier uploads of the key, which are abandoned because the primary sends
+// one object of a key at a time.
 func (o *Objects) BeginReplica(ctx context.Context, r ReplicaRequest) ([]byte, error) {
 	if err := o.mayReplicate(ctx, &r); err != nil {
 		return nil, err
@@ -214,13 +222,13 @@ func (o *Objects) BeginReplica(ctx context.Context, r ReplicaRequest) ([]byte, e
 	for _, e := range open.GetListUploads().GetEntries() {
 		if up := e.Upload; up.GetKey() == string(r.Key()) && up.StartedBy.GetId() == replicator.Id && bytes.Compare(up.Id, id) < 0 {
 			r.Upload = up.Id
-			_ = o.AbortReplica(ctx, r) // it only takes space
+			_ = o.AbortReplica(ctx, r) // a leftover upload only wastes space
 		}
 	}
 	return id, err
 }
 
-// PutReplicaPart stores a part under the primary's number and ETag.
+// PutReplicaPart stores a part with the part number and ETag that it has on the primary.
 func (o *Objects) PutReplicaPart(ctx context.Context, r ReplicaRequest, number uint32, etag []byte) error {
 	const op = "objects.PutReplicaPart"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
@@ -251,7 +259,8 @@ func (o *Objects) PutReplicaPart(ctx context.Context, r ReplicaRequest, number u
 	return err
 }
 
-// CompleteReplica publishes an upload. If the version is there, it amends it instead.
+// CompleteReplica publishes an upload from the primary. If the version already exists,
+// CompleteReplica amends it instead, like AmendReplica.
 func (o *Objects) CompleteReplica(ctx context.Context, r ReplicaRequest, parts []*metapb.CompletePart) error {
 	if err := o.mayReplicate(ctx, &r); err != nil {
 		return err
@@ -262,13 +271,13 @@ func (o *Objects) CompleteReplica(ctx context.Context, r ReplicaRequest, parts [
 		}}}
 	}, &r.Permit)
 	if errs.Is(err, errs.Precondition) {
-		_ = o.AbortReplica(ctx, r) // it only takes space
+		_ = o.AbortReplica(ctx, r) // a leftover upload only wastes space
 		return o.amendReplica(ctx, &r, new(metapb.AmendReplica))
 	}
 	return err
 }
 
-// AbortReplica drops an upload and its parts.
+// AbortReplica deletes an upload from the primary and its parts.
 func (o *Objects) AbortReplica(ctx context.Context, r ReplicaRequest) error {
 	if err := r.requireAction(iam.ReplicateObject); err != nil {
 		return err

@@ -11,51 +11,55 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Options of an Objects. The zero value works.
+// Options configures an Objects. The zero value is valid.
 type Options struct {
-	// BudgetBytes bounds the memory of bodies that come in; half as much again is for bodies
-	// that go out. 0: 256 MiB.
+	// BudgetBytes limits the memory for incoming bodies. Outgoing bodies get an additional half of
+	// this amount. Zero means 256 MiB.
 	BudgetBytes int64
-	// BudgetWait is how long a body waits for memory before errs.SlowDown. 0: 30 s.
+	// BudgetWait is how long a body waits for memory before it fails with errs.SlowDown. Zero means 30
+	// s.
 	BudgetWait time.Duration
-	// InlineMax is the size of the largest object whose bytes go into the metadata instead of volumes.
-	// 0: none; most: object.InlineMax.
+	// InlineMax is the size of the largest object that is stored in the metadata instead of on
+	// volumes. It is capped at object.InlineMax. Zero disables inline storage.
 	InlineMax int
-	// OnInlineRefused is told why small bodies go to volumes nevertheless, for logs; may be nil.
+	// OnInlineRefused, if not nil, is called with the reason why the format level cannot be raised for
+	// inline storage, so that it can be logged.
 	OnInlineRefused func(error)
-	// Staging says which objects go into the metadata first, and to volumes later.
+	// Staging selects the objects that are first stored in the metadata and later moved to volumes.
 	Staging Staging
-	// WriteLimit ends a single put, part or batch, as the fencing horizon demands. 0: 24 h.
+	// WriteLimit is the timeout of one put, part or batch. Writes must end before their blobs fall
+	// behind the garbage collection horizon. Zero means 24 h.
 	WriteLimit time.Duration
-	// Day is how long one is for rules by which objects expire. 0: 24 h.
+	// Day is the length of a day in lifecycle rules. Zero means 24 h.
 	Day time.Duration
-	// VolumeTimeout ends one call to a volume. 0: 30 s.
+	// VolumeTimeout is the timeout of one call to a volume. Zero means 30 s.
 	VolumeTimeout time.Duration
-	// OnBadReplica is told of each replica that failed a read or a write, for logs and counters; may
-	// be nil. It must not block.
+	// OnBadReplica, if not nil, is called for each replica that fails a read or a write, for logs and
+	// metrics. It must not block.
 	OnBadReplica func(volume uint32, blob object.BlobID, err error)
-	// Keys seal objects; nil: only clients' own do.
+	// Keys provides the keys that encrypt objects. If it is nil, only SSE-C is available.
 	Keys Keys
-	// Encrypt is how objects are sealed of which neither their writer nor their bucket says anything.
+	// Encrypt is the store's default encryption, which applies if neither the request nor the bucket
+	// specifies one.
 	Encrypt Encryption
-	// Origin gives the bytes of objects that are still at the origin of their bucket.
-	// nil: there are none.
+	// Origin reads the objects that are still at their bucket's origin. If it is nil, such reads fail.
 	Origin Origin
-	// Distance says how far away a volume is; reads begin at the nearest. nil: all are alike.
+	// Distance ranks a volume by proximity, so that reads try the nearest one first. If it is nil, all
+	// volumes are equally near.
 	Distance func(*metapb.VolumeRow) int
-	// Slow reports whether requests should avoid a volume. nil: none is slow.
+	// Slow, if not nil, reports whether requests should avoid a volume.
 	Slow func(volume uint32) bool
-	// Away and Full report whether a volume is down, or has no space. nil: none is.
+	// Away and Full, if not nil, report whether a volume is down and whether it has no space.
 	Away, Full func(volume uint32) bool
-	// Claimed reports whether a rebuild needs the free space of a volume. nil: none is.
+	// Claimed, if not nil, reports whether a rebuild needs the free space of a volume.
 	Claimed func(volume uint32) bool
-	// Unsynced says that the volumes run with an fsync policy other than "always".
+	// Unsynced indicates that the volumes run with an fsync policy other than "always".
 	Unsynced bool
-	// Compression applies to objects for which no storage rule sets one. Unset: off.
+	// Compression applies to objects for which no storage rule sets one. The zero value means off.
 	Compression object.Compression
 }
 
-// Objects does with objects what a gateway does. Safe for concurrent use.
+// Objects performs a gateway's operations on buckets and objects. It is safe for concurrent use.
 type Objects struct {
 	meta       Metadata
 	store      *payload.Store
@@ -66,14 +70,14 @@ type Objects struct {
 	readers    readers
 	inline     inlinePolicy
 	staging    staging
-	keys       Keys // nil: there are none
+	keys       Keys // nil if the gateway has no encryption keys
 	encrypt    Encryption
 	origin     Origin
 
 	compression object.Compression
 }
 
-// New makes an Objects over a coordinator and volumes. Close it.
+// New returns an Objects that uses the given coordinator and volumes. The caller must close it.
 func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 	if opt.WriteLimit <= 0 {
 		opt.WriteLimit = 24 * time.Hour
@@ -106,22 +110,23 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 	}
 }
 
-// Close sends the hints that wait and ends the goroutines. Calls must have ended, Readers be
-// closed, and volumes still be open.
+// Close sends the pending commit and abort hints, and stops the background goroutines. All calls
+// must have returned, all Readers must be closed, and the volumes must still be open.
 func (o *Objects) Close() {
 	o.inline.raising.Wait()
 	o.store.Close()
 }
 
-// Memory is what bodies hold.
+// Memory returns statistics about the memory that request and response bodies use.
 func (o *Objects) Memory() payload.Memory { return o.store.Memory() }
 
-// Hold takes memory for a document that is read as a whole; see payload.Store.
+// Hold reserves about n bytes of the body memory budget for a request body that is read into memory
+// as a whole; see payload.Store.Hold.
 func (o *Objects) Hold(ctx context.Context, account string, interrupt func(), n int64) (*payload.Held, error) {
 	return o.store.Hold(ctx, account, interrupt, n)
 }
 
-// placement shows payload the parts of Metadata and Volumes that it needs.
+// placement adapts Metadata and Volumes to the interface that package payload needs.
 type placement struct {
 	meta    Metadata
 	volumes Volumes
@@ -133,17 +138,18 @@ func (p placement) Volume(number uint32) (payload.Volume, bool) {
 	return p.volumes.Volume(number)
 }
 
-// reauthorizeMax bounds how often one write asks again: tools set a bucket's documents one after
-// the other.
+// reauthorizeMax limits how often one write is authorized again and retried. Several retries can be
+// needed, because tools set a bucket's documents in quick succession.
 const reauthorizeMax = 10
 
-// propose proposes a command, and asks again for its permits when a bucket was made anew or has
-// other rules. build may give nil: there is nothing to decide. refused says that no attempt took
-// or will take effect.
+// propose submits the command that build returns. If the coordinator reports that a bucket or the
+// caller's permissions have changed, propose reauthorizes the permits and calls build again. If
+// build returns nil, nothing is proposed. The result refused reports that no attempt took effect or
+// ever will.
 func (o *Objects) propose(ctx context.Context, op string, build func() *metapb.Command, permits ...*Permit) (res *metapb.Result, refused bool, err error) {
 	for try := 0; ; try++ {
 		for _, p := range permits {
-			if p.callerRules != p.ask.Who.Rules() { // an answer has shown since that he may do other things
+			if p.callerRules != p.ask.Who.Rules() { // the caller's permissions were reloaded after the permit was granted
 				if err := o.reauthorize(ctx, p); err != nil {
 					return res, true, errs.Wrap(op, err)
 				}
@@ -180,7 +186,8 @@ func (o *Objects) propose(ctx context.Context, op string, build func() *metapb.C
 	}
 }
 
-// clientOf describes the request that makes a command, if a change feed will record that.
+// clientOf returns a description of the client that sent the request, if the bucket of a permit has
+// a change feed to record it. Otherwise it returns nil.
 func clientOf(ctx context.Context, permits []*Permit) *metapb.Client {
 	for _, p := range permits {
 		if !p.bucket.GetFeed() {
@@ -193,13 +200,13 @@ func clientOf(ctx context.Context, permits []*Permit) *metapb.Client {
 	return nil
 }
 
-// Refused says whether an error of Metadata.Do means that the command surely neither took
-// effect nor ever will. When in doubt it does not (O2): session loss, timeouts and
-// unclassified errors are doubt.
+// Refused reports whether an error from Metadata.Do guarantees that the command did not take effect
+// and never will. It returns false when in doubt (O2), as after a lost session, a timeout or an
+// unclassified error.
 func Refused(err error) bool {
 	switch errs.KindOf(err) {
 	case errs.Other, errs.Unavailable, errs.SlowDown, errs.Corrupt, errs.UnknownSession, errs.BlobMissing,
-		errs.Conflict, // "the run is published already": its blobs are alive
+		errs.Conflict, // may mean that the run is already published, so its blobs are in use
 		errs.Canceled, errs.Timeout, errs.IndeterminateResult:
 		return false
 	}

@@ -14,14 +14,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// movingStore is a store of one replica whose shards move again and again: before a volume stores a
-// blob, after it, and before a decision.
+// movingStore is a fake store with one replica of each shard. It moves a shard before and after a
+// volume stores a blob, and before a command is applied.
 type movingStore struct {
 	*fakeMeta
 	volumes map[uint32]*memVolume
 
 	mu    sync.Mutex
-	moves int // still to come
+	moves int // the number of moves left
 }
 
 func newMovingStore(blobSize uint32) *movingStore {
@@ -33,9 +33,9 @@ func newMovingStore(blobSize uint32) *movingStore {
 	return s
 }
 
-func (s *movingStore) RefreshLayout(context.Context) error { return nil } // Layout is of now
+func (s *movingStore) RefreshLayout(context.Context) error { return nil } // Layout is always current
 
-// move has a shard go to the next volume, if there are moves left.
+// move reassigns a shard to the next volume, if there are moves left.
 func (s *movingStore) move(shard uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,7 +51,8 @@ func (s *movingStore) move(shard uint32) {
 	row.Members = []uint32{row.Members[0]%uint32(len(s.volumes)) + 1}
 }
 
-// check is what a coordinator asks of a decision.
+// check validates a command as a coordinator would: its shard epochs must be current, and each
+// shard's volume must have the blobs.
 func (s *movingStore) check(cmd *metapb.Command) error {
 	var all []*metapb.Written
 	switch op := cmd.Op.(type) {
@@ -102,8 +103,8 @@ func (v movingVolume) Prepare(ctx context.Context, id object.BlobID, ep object.E
 	return v.memVolume.Prepare(ctx, id, ep, data)
 }
 
-// TestWritesSucceedWhileShardsMove: however often shards move while a body is written and decided,
-// the write follows them, and what is decided is where the shards are.
+// A write succeeds no matter how often shards move while it runs, and its blobs end up on the
+// shards' current volumes.
 func TestWritesSucceedWhileShardsMove(t *testing.T) {
 	s := newMovingStore(1000)
 	o := New(s, s, Options{})

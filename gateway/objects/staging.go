@@ -8,17 +8,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Staging says which small objects are acknowledged from the Raft log and moved to volumes later.
-// It has no effect below the format level object.LevelWorkers. The zero value stages nothing.
+// Staging selects the small objects that are acknowledged from the Raft log and moved to volumes
+// later. It has no effect below the format level object.LevelWorkers. The zero value stages
+// nothing.
 type Staging struct {
-	// NewStores turns staging on in stores that were created at that level, AllStores in all.
+	// NewStores turns staging on in stores that were created at object.LevelWorkers or later.
+	// AllStores turns it on in every store that has reached that level.
 	NewStores, AllStores bool
 	// Max is the size of the largest staged object, at most object.InlineMax.
 	Max int
-	// InlineMax is that of Options while staging is on, if it is larger: smaller objects are not
-	// worth a move.
+	// InlineMax replaces Options.InlineMax while staging is on, if it is larger. Objects up to this
+	// size stay inline, because they are not worth moving.
 	InlineMax int
-	// BacklogBytes is how much may wait for its move. Above it, objects go to volumes at once.
+	// BacklogBytes limits the staged data that waits to be moved. Above the limit, objects are written
+	// directly to volumes. Zero means no limit.
 	BacklogBytes uint64
 }
 
@@ -27,20 +30,22 @@ func (s Staging) On(c *metapb.ClusterRow) bool {
 	return s.AllStores && c.GetLevel() >= object.LevelWorkers || s.NewStores && c.GetCreatedLevel() >= object.LevelWorkers
 }
 
-// staging decides where the bytes of small objects go.
+// staging holds the state that decides whether small objects are staged or written directly to
+// volumes.
 type staging struct {
 	Staging
-	// backlogBytes is the staged bytes of the whole store, as of the last answer that had them. Each
-	// write that stages an object gets one, so the backlog exceeds its limit only by the requests
-	// that are running.
+	// backlogBytes is the size of the staged data in the whole store, as last reported by the
+	// coordinator. Each write that stages an object updates it, so the backlog exceeds its limit only
+	// by the requests in flight.
 	backlogBytes atomic.Uint64
-	// volumesFull is set from a write that the volumes have refused for lack of space until one
-	// that they take. Meanwhile small objects go to volumes, too, and get the same answer (I11).
+	// volumesFull is set when the volumes refuse a write for lack of space, and cleared when they
+	// accept one. While it is set, nothing is staged, so that small objects get the same 507 as large
+	// ones (I11).
 	volumesFull atomic.Bool
 }
 
-// inlineLimits returns the size of the largest body that stays in the metadata for good, and of the
-// largest that goes there at all.
+// inlineLimits returns two body sizes: a body of up to keep bytes stays inline permanently, and a
+// larger one of up to most bytes is staged.
 func (o *Objects) inlineLimits() (keep, most int) {
 	s := &o.staging
 	keep = o.inline.currentMax(o.meta)
@@ -58,14 +63,14 @@ func (s *staging) backlogged() bool {
 	return s.BacklogBytes > 0 && s.backlogBytes.Load() >= s.BacklogBytes
 }
 
-// recordResult takes the result of a command.
+// recordResult updates the size of the backlog from the result of a command.
 func (s *staging) recordResult(res *metapb.Result) {
 	if n := res.GetStagedBytes(); n > 0 {
 		s.backlogBytes.Store(n)
 	}
 }
 
-// recordVolumeWrite takes the outcome of a write to volumes.
+// recordVolumeWrite updates volumesFull from the outcome of a write to the volumes.
 func (s *staging) recordVolumeWrite(err error) {
 	if full := errs.Is(err, errs.StorageFull); (full || err == nil) && s.volumesFull.Load() != full {
 		s.volumesFull.Store(full)

@@ -9,14 +9,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// destination is what decides how a body is stored.
+// destination holds the bucket and the object attributes that determine a body's erasure code and
+// compression.
 type destination struct {
 	bucket     *metapb.BucketRow
-	attributes *metapb.Attributes // of the object
+	attributes *metapb.Attributes // the attributes of the new object
 }
 
-// StorageOf is how new objects of a storage class are stored in a bucket. With a nil bucket, it is
-// the store's setting.
+// StorageOf returns the erasure code and compression for new objects of a storage class in a
+// bucket. With a nil bucket, it returns the store's setting.
 func (o *Objects) StorageOf(bucket *metapb.BucketRow, class string) object.Storage {
 	l := o.meta.Layout()
 	fallback := object.Storage{Code: object.Code(l.GetCluster().GetDefaultPool()), Compression: object.CompressOff}
@@ -26,22 +27,22 @@ func (o *Objects) StorageOf(bucket *metapb.BucketRow, class string) object.Stora
 	return object.StorageOf(l, bucket.GetStorage(), class, fallback)
 }
 
-// storage is the code for a body, and whether to compress it.
+// storage returns the erasure code for a body, and whether to compress the body.
 func (o *Objects) storage(to destination, encrypted bool) (code object.Code, compress bool) {
 	s, encoding := o.StorageOf(to.bucket, to.attributes.GetStorageClass()), to.attributes.GetContentEncoding()
 	compress = s.Compression == object.CompressEncrypted || s.Compression == object.CompressOn && !encrypted
-	// The level is checked because the bucket's row may be newer than the layout.
+	// The format level is checked because the bucket's row may be newer than the layout.
 	return s.Code, compress && (encoding == "" || strings.EqualFold(encoding, "identity")) && o.HasLevel(object.LevelPools)
 }
 
-// SetStorage changes a storage rule. It applies to this gateway's next write, and within seconds to
-// those of the others.
+// SetStorage changes a storage rule. The rule applies to this gateway's next write, and within
+// seconds to the writes of other gateways.
 func (o *Objects) SetStorage(ctx context.Context, op *metapb.SetStorage) error {
 	_, _, err := o.propose(ctx, "objects.SetStorage", func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetStorage{SetStorage: op}}
 	})
 	if err == nil && op.Bucket != "" {
-		_, err = o.bucket(ctx, object.Bucket(op.Bucket)) // replaces the remembered row
+		_, err = o.bucket(ctx, object.Bucket(op.Bucket)) // refreshes the bucket cache
 	}
 	if err != nil {
 		return err
@@ -49,5 +50,5 @@ func (o *Objects) SetStorage(ctx context.Context, op *metapb.SetStorage) error {
 	return o.meta.RefreshLayout(ctx)
 }
 
-// Counts are this gateway's totals of erasure coding and compression.
+// Counts returns this gateway's erasure coding and compression counters.
 func (o *Objects) Counts() payload.Counts { return o.store.Counts() }

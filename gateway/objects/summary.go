@@ -6,21 +6,21 @@ import (
 	"minikv/internal/digest"
 )
 
-// Summary is what S3's listings show of an object.
+// Summary holds the fields of an object that S3's listings show.
 type Summary struct {
 	Size              uint64
-	ModifiedMS        int64 // since 1970
+	ModifiedMS        int64 // Unix time in milliseconds
 	ETag              digest.ETag
-	ChecksumAlgorithm digest.Algorithm // None: the object has no checksum
+	ChecksumAlgorithm digest.Algorithm // digest.None if the object has no checksum
 	ChecksumType      digest.Type
 	Version           []byte
 	NullVersion       bool
 	Owner             string
-	StorageClass      string // "": STANDARD
+	StorageClass      string // "" means STANDARD
 }
 
-// Fields of metapb.ObjectRow, Checksum and Attributes, with their type on the wire. FuzzSummary
-// compares them with the generated code.
+// These are the protobuf tags (field number and wire type) of the fields of metapb.ObjectRow,
+// Checksum and Attributes that a Summary needs. FuzzSummary checks them against the generated code.
 const (
 	varint = uint64(protowire.VarintType)
 	text   = uint64(protowire.BytesType)
@@ -40,8 +40,9 @@ const (
 	attributesStorageClass = 8<<3 | text
 )
 
-// read takes what it shows from an encoded metapb.ObjectRow. Whole rows took half of the time of a
-// listing. Its texts before are those of the row before, and mostly the same.
+// read fills s from an encoded metapb.ObjectRow. It decodes only the needed fields, because
+// decoding whole rows would dominate the cost of a listing. It reuses the strings that s has from
+// the previous row, which are usually the same.
 func (s *Summary) read(row []byte) error {
 	owner, class := s.Owner, s.StorageClass
 	*s = Summary{}
@@ -83,7 +84,7 @@ func (s *Summary) read(row []byte) error {
 	})
 }
 
-// textOf does not allocate if the text is the likely one.
+// textOf converts b to a string, without allocating if b equals likely.
 func textOf(b []byte, likely string) string {
 	if string(b) == likely {
 		return likely
@@ -91,7 +92,8 @@ func textOf(b []byte, likely string) string {
 	return string(b)
 }
 
-// eachField calls f with each field of an encoded message: a number or bytes, as its type says.
+// eachField calls f with the tag and value of each field of an encoded protobuf message. The value
+// is n for a varint field and b for a length-delimited field.
 func eachField(message []byte, f func(field, n uint64, b []byte) error) error {
 	for len(message) > 0 {
 		number, kind, used := protowire.ConsumeTag(message)

@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// FuzzSummary: a summary shows what the whole row says.
+// FuzzSummary checks that Summary.read agrees with a full decoding of the row.
 func FuzzSummary(f *testing.F) {
 	for _, row := range []*metapb.ObjectRow{
 		{},
@@ -30,7 +30,7 @@ func FuzzSummary(f *testing.F) {
 		err := before.read(raw)
 		row := new(metapb.ObjectRow)
 		if proto.Unmarshal(raw, row) != nil {
-			return // it also looks into what a listing does not show
+			return // Unmarshal also validates fields that Summary.read skips
 		}
 		require.NoError(t, err)
 		require.Equal(t, Summary{

@@ -7,25 +7,26 @@ import (
 	"minikv/internal/errs"
 )
 
-// accessDenied is an errs.AccessDenied whose reason the client may know.
+// accessDenied returns an errs.AccessDenied whose reason is shown to the client.
 func accessDenied(why string) error {
 	return &errs.Error{Op: "objects.Ask", Kind: errs.AccessDenied, Msg: why, Cause: s3.NewError(s3.CodeAccessDenied, "Access Denied: "+why+".")}
 }
 
-// Terms are what goes with an ask besides the right to do something: what its request says, and
-// what the bucket's documents say to that.
+// Terms carries the billing and logging details of an authorization. The caller sets Pays, and the
+// authorization fills in the other fields.
 type Terms struct {
-	Pays bool // the request agrees to pay for itself
+	Pays bool // the request has x-amz-request-payer
 
-	// Filled in with the answer, also when it is a refusal.
-	Owner         string            // of the bucket; "": it was not looked at
-	Logging       documents.Logging // where lines about its requests go
+	// The authorization sets the following fields, even if it refuses the request.
+	Owner         string            // the bucket's owner; "" if the bucket was not read
+	Logging       documents.Logging // where the bucket's access logs are delivered
 	RequesterPays bool
-	Charged       bool // the request pays for itself
-	ByACL         bool // an ACL allowed it
+	Charged       bool // the requester is charged for the request
+	ByACL         bool // an ACL allowed the request
 }
 
-// applyTerms notes the bucket's terms, and refuses a request that does not agree to them.
+// applyTerms fills in a.Terms from the bucket. In a Requester Pays bucket, it refuses another
+// account's request that does not agree to pay.
 func (a *Ask) applyTerms(b bucketAccess, allowed bool, by iam.Layer) error {
 	pays := b.rules != nil && b.rules.RequesterPays
 	if t := a.Terms; t != nil && b.BucketRow != nil {

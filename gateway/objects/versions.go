@@ -10,8 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// SetVersioning begins or suspends versions in the permit's bucket. errs.Outdated: a node
-// must be updated first.
+// SetVersioning enables or suspends versioning in the permit's bucket. It returns errs.Outdated if
+// a node must be upgraded first.
 func (o *Objects) SetVersioning(ctx context.Context, p Permit, to metapb.Versioning) error {
 	const op = "objects.SetVersioning"
 	if err := p.requireAction(iam.PutBucketVersioning); err != nil {
@@ -26,12 +26,12 @@ func (o *Objects) SetVersioning(ctx context.Context, p Permit, to metapb.Version
 	return err
 }
 
-// AfterNull is the AfterVersion of who goes on after the null version of a key. It is no version of
-// ours, but clients take the last id that they were shown.
+// AfterNull is the ListVersionsQuery.AfterVersion that resumes a listing after a key's null
+// version. It is not a real version ID, but clients use the last ID that they saw as their marker.
 var AfterNull = []byte("null")
 
-// nullVersionPosition is where the null version of a key stands among its versions; before all of
-// them, if it has none any more.
+// nullVersionPosition returns the internal version ID of a key's null version. If the key has none,
+// it returns an ID that is listed before all of the key's versions.
 func (o *Objects) nullVersionPosition(ctx context.Context, bucket object.Bucket, key object.Key) ([]byte, error) {
 	obj, err := o.stat(ctx, GetRequest{Bucket: bucket, Key: key, Version: object.NullVersion})
 	if err != nil {
@@ -43,7 +43,7 @@ func (o *Objects) nullVersionPosition(ctx context.Context, bucket object.Bucket,
 	return obj.Row.Version, nil
 }
 
-// ListVersions is a page of versions and delete markers of the ask's bucket.
+// ListVersions returns a page of the versions and delete markers in the bucket that ask names.
 func (o *Objects) ListVersions(ctx context.Context, ask Ask, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
 	if err := ask.requireAction(iam.ListBucketVersions); err != nil {
 		return nil, err

@@ -9,17 +9,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// WatchRights say what a caller may learn of the changes of a bucket, beyond what a listing shows.
+// WatchRights describes what a caller may see of a bucket's changes, beyond what a listing shows.
 type WatchRights struct {
-	Versions bool // version ids, and the changes of noncurrent versions
-	Callers  bool // who made a change, and from where
+	Versions bool // version IDs, and the changes of noncurrent versions
+	Callers  bool // the identity and address of the client that made a change
 
 	ask    Ask
 	bucket bucketAccess
 }
 
-// AllowWatch answers an ask for s3:ListBucket by the bucket as a read of its feed has found it.
-// *Denied; errs.NoSuchBucket if it is deleted and its rules are no longer known.
+// AllowWatch authorizes an Ask for s3:ListBucket against the bucket row that a read of the change
+// feed returned, and determines what else the caller may see. It returns a *Denied if the request
+// is refused, and errs.NoSuchBucket if the bucket was deleted and its rules are no longer known.
 func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow) (*WatchRights, error) {
 	if err := ask.requireAction(iam.ListBucket); err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow
 		return nil, err
 	}
 	ask.Heard = nil
-	if ask.Terms != nil { // the further questions are not what the request is logged for
+	if ask.Terms != nil { // the following checks must not change the Terms that get logged
 		ask.Terms = &Terms{Pays: ask.Terms.Pays}
 	}
 	versions := ask.authorizeAction(iam.ListBucketVersions, "", b) == nil
@@ -40,8 +41,8 @@ func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow
 	return &WatchRights{Versions: versions, Callers: ask.authorizeAction("s3:GetBucketNotification", "", b) == nil, ask: ask, bucket: b}, nil
 }
 
-// MayRead reports whether the caller may read the version that a change concerns, whatever its tags
-// and its ACL are.
+// MayRead reports whether the caller may read the version that a change concerns, regardless of its
+// tags and ACL, which the change does not record.
 func (w *WatchRights) MayRead(c *metapb.ChangeRow) bool {
 	ask := w.ask
 	ask.Action, ask.Key = iam.GetObject, object.Key(c.Key)
@@ -53,7 +54,8 @@ func (w *WatchRights) MayRead(c *metapb.ChangeRow) bool {
 }
 
 // MayDecrypt reports whether the caller may use the KMS key of the version that a change concerns,
-// which HeadObject needs too. A change does not name the key, so only an account's root qualifies.
+// which HeadObject needs too. A change does not name the key, so for SSE-KMS only the unrestricted
+// root of the bucket's account qualifies.
 func (w *WatchRights) MayDecrypt(c *metapb.ChangeRow) bool {
 	return c.SealKind != object.SealedByMaster || w.ask.Who.CanonicalID == w.bucket.Owner && w.ask.Who.Unlimited()
 }
@@ -75,7 +77,7 @@ func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, err
 		})
 	}
 	if err == nil && !o.HasLevel(object.LevelChanges) && !ask.Who.Operator() {
-		// Raising the level prevents a return to an older release, which no reader may cause.
+		// Raising the level prevents a downgrade to an older release, so only root may cause it.
 		err = errs.E(op, errs.InvalidRequest, "watching needs format level %d: ask root to run minikv format raise", object.LevelChanges)
 	}
 	if err == nil {
