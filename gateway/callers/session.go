@@ -169,9 +169,9 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 	var rights *iam.Rights
 	if row.Caller.GetKind() == object.KindRole {
 		rights = c.roleRights(row, account, x, a.Index)
-		// Any session that is not a role's needs a base key, so that the ability to encrypt tokens is not
-		// enough to become root.
 	} else if x.Base != "" {
+		// A session that is not a role's needs a base key, so that the ability to encrypt tokens is
+		// not enough to become root.
 		rights = c.rightsOf(row, account, a.Index)
 	}
 	if rights == nil {

@@ -28,7 +28,7 @@ type Choosy interface {
 	Suits(bucket string) error
 }
 
-// Type is a kind of document.
+// Type describes one kind of bucket configuration: its name, its IAM actions and its parser.
 type Type struct {
 	Name   string     // the S3 subresource, such as "cors", and the name in the metadata
 	Create iam.Action // needed to create a bucket with this document; "" if that is impossible

@@ -66,7 +66,7 @@ type Decision struct {
 	Policy  string // the name of the deciding identity-based policy
 	Sid     string // the Sid of the deciding statement
 	Denying int    // the 1-based position of the denying statement, or 0
-	Limited bool   // the key or session policy does not allow the action
+	Limited bool   // set by DecideIdentity if a key or session policy does not allow it
 }
 
 // Layer is the kind of rule that made a decision.

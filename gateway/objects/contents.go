@@ -228,7 +228,7 @@ func (v *contentsVerifier) read(ctx context.Context, body *payload.Reader, n uin
 		if _, err := io.ReadFull(body, p); err != nil {
 			return err
 		}
-		w.Write(p) // hashers do not fail
+		w.Write(p) // w is a hasher, which never returns an error
 		v.totals.Bytes += int64(len(p))
 		n -= uint64(len(p))
 	}

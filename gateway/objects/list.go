@@ -18,7 +18,7 @@ type ListPage struct {
 	Truncated bool
 }
 
-// ListEntry is a key with its row, or a common prefix.
+// ListEntry is one entry of a listing: a key with its object row, or a common prefix.
 type ListEntry struct {
 	Key string
 	Row *metapb.ObjectRow // nil if Key is a common prefix
@@ -57,7 +57,7 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 	}
 	for i := range page.Entries {
 		e := &page.Entries[i]
-		if e.Row == nil || object.AtOrigin(e.Row) && e.Row.Attributes == nil { // nothing to hide
+		if e.Row == nil || object.AtOrigin(e.Row) && e.Row.Attributes == nil { // the entry has no attributes or tags to hide
 			continue
 		}
 		read := ask
@@ -80,7 +80,7 @@ type Names struct {
 	Truncated bool
 }
 
-// Name is a key with its summary, or a common prefix.
+// Name is one entry of a Names page: a key with its object's Summary, or a common prefix.
 type Name struct {
 	Key    string
 	Prefix bool

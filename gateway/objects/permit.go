@@ -31,8 +31,8 @@ import (
 //  7. After such a refusal, propose calls reauthorize, which reads the bucket again and repeats the
 //     permit's checks. If they pass, propose submits the command again with the same blobs.
 //
-// A read needs no permit. It is authorized against the rows that its own metadata query returns
-// (see authorizeRead).
+// A GET or HEAD needs no permit. It is authorized against the rows that its own metadata query
+// returns (see authorizeRead).
 
 // Ask is an authorization request: a caller, an action and a resource.
 type Ask struct {

@@ -90,7 +90,7 @@ func (o *Objects) sourceDigest(read sourceRows, key object.Key) []byte {
 // move is a rename, or a move in a batch.
 type move struct {
 	from, to                     object.Key
-	originalKey                  object.Key // the object's key before the request; earlier moves may differ from it
+	originalKey                  object.Key // the object's key before any earlier moves of the same batch
 	conditions, sourceConditions *metapb.Conditions
 }
 

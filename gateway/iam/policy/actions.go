@@ -87,7 +87,7 @@ func actionNumber(name string) int {
 
 // otherActions holds a statement's action patterns for services other than S3.
 type otherActions struct {
-	// the patterns come from NotAction
+	// not is set if the patterns come from a NotAction element.
 	not      bool
 	patterns []pattern // in lower case
 }
