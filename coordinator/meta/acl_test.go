@@ -14,15 +14,15 @@ func putACLCommand(b *metapb.BucketRef, key string, to, by *metapb.Acl) *metapb.
 	return &metapb.Command{Op: &metapb.Command_PutAcl{PutAcl: &metapb.PutAcl{Bucket: b, Key: key, Acl: to, By: by}}}
 }
 
-// TestObjectsBeginPrivate: an object has the ACL that it was written with and no other;
-// a rename is no write.
-func TestObjectsBeginPrivate(t *testing.T) {
+// TestObjectHasOnlyTheACLItWasWrittenWith: an object has the ACL that it was written with and no
+// other; a rename is no write.
+func TestObjectHasOnlyTheACLItWasWrittenWith(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	public := &metapb.Acl{Grants: []*metapb.Grant{{Permission: 15}, {Group: 1, Permission: 1}}}
 	o := newObject("x", 5)
 	o.Acl = public
-	h.do(putCommand(b, "k", o, h.written(5), nil))
+	h.do(putCommand(b, "k", o, h.newWrite(5), nil))
 	require.EqualValues(t, object.LevelACL, h.m.cluster.Level)
 	equal(t, public, h.get(b, "k").Acl)
 
@@ -50,8 +50,9 @@ func TestObjectsBeginPrivate(t *testing.T) {
 	equal(t, public, h.get(b, "parts").Acl)
 }
 
-// TestAsSeen: what was allowed by an object's tags or ACL takes no effect once it has others.
-func TestAsSeen(t *testing.T) {
+// TestCommandIsRefusedAfterTagsOrACLChange: what was allowed by an object's tags or ACL takes no
+// effect once it has others.
+func TestCommandIsRefusedAfterTagsOrACLChange(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	h.put(b, "k", 3)

@@ -9,14 +9,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestAudit: a sound state has nothing dangling; of one with rows taken out, each row that
-// pointed there is told.
-func TestAudit(t *testing.T) {
+// TestAuditReportsDanglingReferences: a sound state has nothing dangling; of one with rows taken
+// out, each row that pointed there is told.
+func TestAuditReportsDanglingReferences(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	var runs [][]byte
 	for i := range 7 {
-		w := h.written(testBlobSize)
+		w := h.newWrite(testBlobSize)
 		o := newObject("x", testBlobSize)
 		if i < 3 {
 			o.Checksum = crc64("x")

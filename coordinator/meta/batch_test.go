@@ -10,7 +10,7 @@ import (
 )
 
 func (h *harness) batchPut(key string, size uint64, c *metapb.Conditions) *metapb.BatchOp {
-	return &metapb.BatchOp{Key: key, Conditions: c, Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Object: newObject(key, size), Written: h.written(size)}}}
+	return &metapb.BatchOp{Key: key, Conditions: c, Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Object: newObject(key, size), Written: h.newWrite(size)}}}
 }
 
 func batchDelete(key string) *metapb.BatchOp {
@@ -58,7 +58,7 @@ func TestBatchIsAllOrNothing(t *testing.T) {
 	require.Equal(t, uint32(2), r.FailedOp)
 	require.Nil(t, h.get(b, "new"))
 	require.NotNil(t, h.get(b, "old"))
-	require.Equal(t, uint32(RunNone), h.state(w.GetPut().Written))
+	require.Equal(t, uint32(RunNone), h.runState(w.GetPut().Written))
 	h.do(batchCommand(b, w)) // the same blobs under another decision
 
 	r = h.refused(errs.Invalid, batchCommand(b, batchDelete("old"), &metapb.BatchOp{Key: "x"}))
@@ -91,5 +91,5 @@ func TestLargeBatch(t *testing.T) {
 	h.do(batchCommand(b, ops...))
 	require.Zero(t, h.stats().Objects)
 	h.drain()
-	require.Zero(t, h.rows(tableRuns))
+	require.Zero(t, h.countRows(tableRuns))
 }

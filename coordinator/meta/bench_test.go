@@ -20,7 +20,7 @@ func (g *gateway) putEntry(b *metapb.BucketRef, n int) []byte {
 		o := newObject("content", 1024)
 		o.Checksum = crc64("content")
 		o.Attributes = &metapb.Attributes{ContentType: "application/octet-stream"}
-		c := g.next(h.stamped(putCommand(b, g.benchKey(g.sequence), o, h.written(1024), nil)))
+		c := g.next(h.stamped(putCommand(b, g.benchKey(g.sequence), o, h.newWrite(1024), nil)))
 		g.lowest = g.sequence - min(g.sequence-1, uint64(n))
 		e.Commands = append(e.Commands, c)
 	}
@@ -43,9 +43,9 @@ func (g *gateway) batchEntry(b *metapb.BucketRef, n int, inline bool) []byte {
 	content := strings.Repeat("c", 100)
 	ops := make([]*metapb.BatchOp, n)
 	for i := range ops {
-		put := &metapb.BatchPut{Object: newObject(content, 100), Written: inlined(content)}
+		put := &metapb.BatchPut{Object: newObject(content, 100), Written: inlineWrite(content)}
 		if !inline {
-			put = &metapb.BatchPut{Object: newObject(content, 1024), Written: g.h.written(1024)}
+			put = &metapb.BatchPut{Object: newObject(content, 1024), Written: g.h.newWrite(1024)}
 		}
 		put.Object.Checksum = crc64(content)
 		ops[i] = &metapb.BatchOp{Key: g.benchKey(g.sequence*uint64(n) + uint64(i)), Op: &metapb.BatchOp_Put{Put: put}}
@@ -105,8 +105,8 @@ func benchApply(b *testing.B, n int, keys uint64, entry func(*gateway, *metapb.B
 	b.ReportMetric(float64(b.N*n)/b.Elapsed().Seconds(), "puts/s")
 }
 
-// filled has n objects.
-func filled(b *testing.B, n int) (*harness, []string) {
+// filledHarness has n objects.
+func filledHarness(b *testing.B, n int) (*harness, []string) {
 	h := newHarness(b, 1)
 	g, ref := h.gateway(1), h.bucket("photos")
 	for i := 0; i < n; i += 500 {
@@ -124,7 +124,7 @@ func filled(b *testing.B, n int) (*harness, []string) {
 }
 
 func BenchmarkMetaGet(b *testing.B) {
-	h, keys := filled(b, 100_000)
+	h, keys := filledHarness(b, 100_000)
 	b.ReportAllocs()
 	i := uint32(0)
 	for b.Loop() {
@@ -139,7 +139,7 @@ func BenchmarkMetaGet(b *testing.B) {
 
 // BenchmarkList1000 reads pages of 1,000 and decodes each row as a gateway does.
 func BenchmarkList1000(b *testing.B) {
-	h, keys := filled(b, 100_000)
+	h, keys := filledHarness(b, 100_000)
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
@@ -167,9 +167,9 @@ func BenchmarkComplete10000(b *testing.B) {
 		u := h.upload(ref, "f", digest.None, 0)
 		batch := h.db.NewBatch()
 		for n := uint32(1); n <= 10000; n++ {
-			u.name(n, "same")
+			u.listPart(n, "same")
 			row := &metapb.PartRow{Number: n, Etag: newObject("same", 0).Etag, Size: partSize, Checksums: []*metapb.Checksum{crc64("same")}}
-			row.Slices = []*metapb.Slice{{Run: h.written(partSize).Run, Length: partSize}}
+			row.Slices = []*metapb.Slice{{Run: h.newWrite(partSize).Run, Length: partSize}}
 			require.NoError(b, setRow(batch, partKey(u.ref.UploadId, n), row))
 			require.NoError(b, setRow(batch, runKey(row.Slices[0].Run.Base), &metapb.RunRow{Run: row.Slices[0].Run, References: 1}))
 		}
@@ -182,7 +182,7 @@ func BenchmarkComplete10000(b *testing.B) {
 
 func BenchmarkCheckCommand(b *testing.B) {
 	h := newHarness(b, 3)
-	c := h.stamped(putCommand(h.bucket("photos"), "k", newObject("x", 1024), h.written(1024), nil))
+	c := h.stamped(putCommand(h.bucket("photos"), "k", newObject("x", 1024), h.newWrite(1024), nil))
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := CheckCommand(c); err != nil {
@@ -194,7 +194,7 @@ func BenchmarkCheckCommand(b *testing.B) {
 // BenchmarkHash reads every row, as coordinators do to compare themselves.
 func BenchmarkHash(b *testing.B) {
 	const objects = 100_000
-	h, _ := filled(b, objects)
+	h, _ := filledHarness(b, objects)
 	for b.Loop() {
 		if _, err := h.m.Hash(); err != nil {
 			b.Fatal(err)
@@ -209,7 +209,7 @@ func BenchmarkCheckFields(b *testing.B) {
 	h := newHarness(b, 3)
 	o := newObject("content", 1024)
 	o.Checksum = crc64("content")
-	c := h.stamped(putCommand(h.bucket("photos"), "k", o, h.written(1024), nil))
+	c := h.stamped(putCommand(h.bucket("photos"), "k", o, h.newWrite(1024), nil))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := CheckFields(c); err != nil {

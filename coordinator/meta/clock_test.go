@@ -28,8 +28,8 @@ func acceptCommand(ms int64) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_AcceptClock{AcceptClock: &metapb.AcceptClock{TimeMs: ms}}}
 }
 
-// hourPasses is the tick of an epoch that lasted an hour by the monotonic clock.
-func (h *harness) hourPasses() {
+// tickHour is the tick of an epoch that lasted an hour by the monotonic clock.
+func (h *harness) tickHour() {
 	c := tick(h.m.cluster.Epoch)
 	c.GetTickEpoch().LastedMs = hourMs
 	h.do(c)
@@ -37,7 +37,7 @@ func (h *harness) hourPasses() {
 
 // A leader whose clock is 40 days behind takes writes. The next leader, whose clock is right,
 // must not find them due an hour later.
-func TestWritesOfAClockBehindDoNotExpireEarly(t *testing.T) {
+func TestWritesUnderASlowClockDoNotExpireEarly(t *testing.T) {
 	rules, err := lifecycle.Parse([]byte(`<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>` +
 		`<Expiration><Days>30</Days></Expiration>` +
 		`<NoncurrentVersionExpiration><NoncurrentDays>30</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`))
@@ -47,14 +47,14 @@ func TestWritesOfAClockBehindDoNotExpireEarly(t *testing.T) {
 	b, kept := h.bucket("plain"), h.bucket("versions")
 	kept.Revision = h.do(setVersioning(kept, metapb.Versioning_ENABLED)).GetBucket().Revision
 	h.put(kept, "k", 1)
-	h.hourPasses()
+	h.tickHour()
 	require.Equal(t, int64(testTime), h.m.cluster.SureMs, "the state machine knows better than the next leader")
 
 	h.time = testTime - 40*dayMs
 	h.put(b, "rule", 1)
 	o := newObject("ttl", 1)
 	o.TtlMs = 30 * dayMs
-	h.do(putCommand(b, "ttl", o, h.written(1), nil))
+	h.do(putCommand(b, "ttl", o, h.newWrite(1), nil))
 	h.put(kept, "k", 1)
 
 	h.time = testTime + hourMs
@@ -75,7 +75,7 @@ func TestAClockAheadDoesNotShortenRetention(t *testing.T) {
 	version := object.VersionText(h.put(b, "k", 1).Version, false)
 	h.time += 365 * dayMs
 	for hours := 1; hours < 30*24-2; hours++ {
-		h.hourPasses()
+		h.tickHour()
 		r := h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: version})).GetDeletes().Results[0]
 		require.True(t, r.Failed, "a COMPLIANCE retention of 720 hours has ended after %d", hours)
 	}
@@ -95,17 +95,17 @@ func TestAClockAheadDoesNotExtendRetention(t *testing.T) {
 func TestAWrongFirstTickIsNotTrusted(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	h.time = testTime + 365*dayMs
-	h.hourPasses()
+	h.tickHour()
 	h.time = testTime
 	for range 48 {
 		h.time += hourMs
-		h.hourPasses()
+		h.tickHour()
 	}
 	h.epoch = h.m.cluster.Epoch
 	b := h.lockedBucket("b", nil)
 	o := newObject("k", 1)
 	o.Lock = &metapb.Lock{Mode: object.Compliance, UntilMs: h.time + 30*dayMs}
-	r := h.try(putCommand(b, "k", o, h.written(1), nil))
+	r := h.try(putCommand(b, "k", o, h.newWrite(1), nil))
 	require.False(t, r.Failed, "two days after the clock was corrected, a retention of 30 days: %s", r.Message)
 }
 
@@ -117,7 +117,7 @@ func TestTrustedTimeCatchesUp(t *testing.T) {
 		hours   int64
 	}{{object.LevelLimits, true, 2}, {object.LevelLimits, false, 1}, {object.LevelSealed, false, 2}} {
 		h := harnessAt(t, c.level)
-		h.hourPasses()
+		h.tickHour()
 		h.time += dayMs
 		cmd := tick(h.m.cluster.Epoch)
 		cmd.GetTickEpoch().LastedMs, cmd.GetTickEpoch().ClockTrusted = hourMs, c.checked

@@ -44,9 +44,10 @@ func dropPool(code object.Code) *metapb.Command {
 
 const stripedSize = testBlobSize + 5
 
-// striped is a run of one stripe and a replicated tail. Its first ShardWrite is that of the tail.
-func (h *harness) striped() (w *metapb.Written, first object.BlobID) {
-	w, l := h.written(stripedSize), h.layout()
+// stripedWrite is a run of one stripe and a replicated tail. Its first ShardWrite is that of the
+// tail.
+func (h *harness) stripedWrite() (w *metapb.Written, first object.BlobID) {
+	w, l := h.newWrite(stripedSize), h.layout()
 	base := object.RunBase(w.Run.Base)
 	w.Run.Ranges, w.Shards = []*metapb.CounterRange{{Count: 1, Pool: uint32(testCode)}, {First: 1, Count: 1}}, nil
 	ids := []object.BlobID{base.Blob(1)}
@@ -94,17 +95,17 @@ func TestStripeNeedsAllPieces(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
 	for i := 1; i <= 4; i++ {
-		w, _ := h.striped()
+		w, _ := h.stripedWrite()
 		w.Shards[i].Confirmations[0].Volumes = []uint32{6}
 		h.refused(errs.Unavailable, putStriped(b, "k", w))
 		w.Shards = slices.Delete(w.Shards, i, i+1)
 		h.refused(errs.Unavailable, putStriped(b, "k", w))
 	}
-	w, _ := h.striped()
+	w, _ := h.stripedWrite()
 	w.Run.Ranges[0].Pool = 0
 	h.refused(errs.Invalid, putStriped(b, "k", w))
 
-	w, first := h.striped()
+	w, first := h.stripedWrite()
 	moving := h.do(join(layout.Of(h.layout(), first), []uint32{6}, []uint32{2})).GetShard()
 	h.refused(errs.StaleShardEpoch, putStriped(b, "k", w))
 	w.Shards[2].Epoch = moving.Epoch
@@ -116,7 +117,7 @@ func TestStripeNeedsAllPieces(t *testing.T) {
 	equal(t, &metapb.PoolStats{Pool: uint32(testCode), Stripes: 1, Bytes: testBlobSize}, StatsOfPool(h.stats(), uint32(testCode)))
 }
 
-func TestSlotsStayApart(t *testing.T) {
+func TestSlotMovesKeepPiecesApart(t *testing.T) {
 	h := codedHarness(t)
 	slot := h.layout().Slots[0]
 	for _, to := range []uint32{3, 7, 9} { // has a sibling; third in its zone; older program
@@ -135,11 +136,11 @@ func TestSlotsStayApart(t *testing.T) {
 	h.refused(errs.Conflict, setState(4, VolumeIn, VolumeRemoved, true))
 }
 
-// TestLostPiecesHoldUpTheReleaseOnly, and their rows go with their run.
-func TestLostPiecesHoldUpTheReleaseOnly(t *testing.T) {
+// TestLostPiecesBlockReleaseButNotFlip, and their rows go with their run.
+func TestLostPiecesBlockReleaseButNotFlip(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
-	w, first := h.striped()
+	w, first := h.stripedWrite()
 	h.do(putStriped(b, "k", w))
 	h.do(reportOf(first.Run().Blob(0), 1, MissingLost)) // where an older gateway looks for the blob
 	h.do(reportOf(first.Sibling(9), 2, MissingLost))
@@ -149,12 +150,12 @@ func TestLostPiecesHoldUpTheReleaseOnly(t *testing.T) {
 	h.do(reportOf(first, 6, MissingUnconfirmed))
 	slot = h.do(flip(slot)).GetShard()
 	for range 3 {
-		ticked(h, 1)
+		advanceEpoch(h, 1)
 	}
 	h.refused(errs.Unavailable, release(slot, 2))
 	h.remove(b, "k")
 	h.drain()
-	require.Zero(t, h.rows(tableMissing)+h.rows(tableMissingCounts))
+	require.Zero(t, h.countRows(tableMissing)+h.countRows(tableMissingCounts))
 	h.do(release(slot, 2))
 }
 
@@ -162,8 +163,8 @@ func TestLostPiecesHoldUpTheReleaseOnly(t *testing.T) {
 func TestDropPool(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
-	w, _ := h.striped()
-	late, _ := h.striped()
+	w, _ := h.stripedWrite()
+	late, _ := h.stripedWrite()
 	h.do(putStriped(b, "k", w))
 	h.remove(b, "k")
 	h.refused(errs.Conflict, dropPool(testCode))
@@ -195,7 +196,7 @@ func TestAuditNamesLostUploads(t *testing.T) {
 func TestAuditNamesLostObjects(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
-	w, _ := h.striped()
+	w, _ := h.stripedWrite()
 	h.do(putStriped(b, "lost one", w))
 	h.put(b, "other", 10)
 	a := h.read(&metapb.Query{Q: &metapb.Query_Audit{Audit: &metapb.AuditQuery{LostRuns: [][]byte{w.Run.Base}}}})
@@ -206,7 +207,7 @@ func TestAuditNamesTheLostVersion(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
 	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
-	w, _ := h.striped()
+	w, _ := h.stripedWrite()
 	h.do(putStriped(b, "key", w))
 	id := object.VersionText(h.get(b, "key").Version, false)
 	h.put(b, "key", 10)

@@ -34,7 +34,7 @@ func (h *harness) documents(bucket string, names ...string) (*metapb.BucketRow, 
 
 // What was allowed under other documents is refused, whatever it writes; with the revision of now
 // it is done.
-func TestEachWriteNamesTheRevision(t *testing.T) { // M9
+func TestWritesWithAStaleRevisionAreRefused(t *testing.T) { // M9
 	h := newHarness(t, 1)
 	b, other := h.bucket("photos"), h.bucket("other")
 	h.put(b, "k", 5)
@@ -50,7 +50,7 @@ func TestEachWriteNamesTheRevision(t *testing.T) { // M9
 		"tags":         {Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: before, Key: "k"}}},
 		"batch":        batchCommand(before, batchDelete("k")),
 		"upload":       createUpload(before, "k"),
-		"part":         u.partCommand(1, "k", h.written(5)),
+		"part":         u.partCommand(1, "k", h.newWrite(5)),
 		"complete":     completeCommand(u.complete()),
 		"abort":        u.abort(),
 		"document":     setConfig(before, "policy", "1"),
@@ -69,7 +69,7 @@ func TestEachWriteNamesTheRevision(t *testing.T) { // M9
 }
 
 // A gateway that knows no documents reads nothing of a bucket that has had some, and all of others.
-func TestOldGatewaysReadNothingOfBucketsWithDocuments(t *testing.T) {
+func TestOldGatewaysCannotReadBucketsWithDocuments(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	queries := func(bucket string) []*metapb.Query {
@@ -95,7 +95,7 @@ func TestOldGatewaysReadNothingOfBucketsWithDocuments(t *testing.T) {
 	}
 }
 
-func TestBoundsOfDocuments(t *testing.T) {
+func TestDocumentLimits(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	large := strings.Repeat("x", object.DocumentBytesMax)
@@ -119,7 +119,7 @@ func TestBoundsOfDocuments(t *testing.T) {
 
 // Documents and revisions are those of a map that is changed likewise, whatever is restarted in
 // between.
-func TestDocumentsAreThoseOfAModel(tb *testing.T) {
+func TestDocumentsMatchModel(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
 		type bucket struct {
@@ -165,7 +165,7 @@ func TestDocumentsAreThoseOfAModel(tb *testing.T) {
 				require.Equal(t, model[name].documents, all)
 				rows += len(all)
 			}
-			require.Equal(t, rows, h.rows(tableConfig))
+			require.Equal(t, rows, h.countRows(tableConfig))
 		}
 	})
 }

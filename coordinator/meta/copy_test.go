@@ -23,7 +23,7 @@ func copyCommand(op *metapb.CopyObject) *metapb.Command {
 func TestCopyCountsReferences(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
-	w := h.written(5)
+	w := h.newWrite(5)
 	o := newObject("x", 5)
 	o.Attributes, o.Tags = &metapb.Attributes{ContentType: "text/plain"}, []*metapb.Pair{{Name: "a", Value: "b"}}
 	h.do(putCommand(b, "a", o, w, nil))
@@ -44,10 +44,10 @@ func TestCopyCountsReferences(t *testing.T) {
 	require.Empty(t, h.get(b, "b").Tags)
 
 	h.remove(b, "a")
-	require.Equal(t, uint32(RunAlive), h.state(w))
+	require.Equal(t, uint32(RunAlive), h.runState(w))
 	require.Empty(t, h.queue())
 	h.remove(b, "b")
-	require.Equal(t, uint32(RunDying), h.state(w))
+	require.Equal(t, uint32(RunDying), h.runState(w))
 }
 
 func TestCopySharesABody(t *testing.T) {
@@ -63,10 +63,10 @@ func TestCopySharesABody(t *testing.T) {
 	require.Equal(t, []any{f.EtagParts, f.Parts, f.BodyId}, []any{g.EtagParts, g.Parts, g.BodyId})
 	h.remove(b, "f")
 	h.drain()
-	require.Equal(t, 2, h.rows(tableParts))
+	require.Equal(t, 2, h.countRows(tableParts))
 	h.remove(b, "g")
 	h.drain()
-	require.Zero(t, h.rows(tableParts)+h.rows(tableBodies)+h.rows(tableRuns))
+	require.Zero(t, h.countRows(tableParts)+h.countRows(tableBodies)+h.countRows(tableRuns))
 }
 
 // TestCopyRefusals (I6).
@@ -126,7 +126,7 @@ func TestCopyPartReferencesSlices(t *testing.T) {
 	}
 	cmd := &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: op}}
 	h.do(cmd)
-	u.name(1, "slice")
+	u.listPart(1, "slice")
 	h.do(cmd) // overwrites itself
 	list := h.read(&metapb.Query{Q: &metapb.Query_BodyParts{BodyParts: &metapb.BodyPartsQuery{BodyId: u.ref.UploadId}}}).GetBodyParts()
 	require.Nil(t, list.Body, "not complete yet")
@@ -139,11 +139,11 @@ func TestCopyPartReferencesSlices(t *testing.T) {
 	}
 	h.remove(b, "src")
 	h.drain()
-	require.Equal(t, uint32(RunAlive), h.state(one))
-	require.Equal(t, uint32(RunAlive), h.state(two))
+	require.Equal(t, uint32(RunAlive), h.runState(one))
+	require.Equal(t, uint32(RunAlive), h.runState(two))
 	h.remove(b, "dst")
 	h.drain()
-	require.Zero(t, h.rows(tableRuns)+h.rows(tableParts)+h.rows(tableQueue))
+	require.Zero(t, h.countRows(tableRuns)+h.countRows(tableParts)+h.countRows(tableQueue))
 }
 
 func TestCopyPartRefusals(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func TestDamageTellsUnreadableFromRepairable(t *testing.T) {
+func TestDamageDistinguishesUnreadableFromRepairable(t *testing.T) {
 	h := codedHarness(t)
 	h.do(raiseCommand(Level))
 	h.do(setSoftDelete("", 60))
@@ -19,7 +19,7 @@ func TestDamageTellsUnreadableFromRepairable(t *testing.T) {
 	repairable := func(spare uint32, volumes ...uint32) *metapb.Damage {
 		return &metapb.Damage{Pools: []*metapb.PoolDamage{{Pool: uint32(testCode), Spare: spare}}, Volumes: volumes}
 	}
-	w, first := h.striped()
+	w, first := h.stripedWrite()
 	h.do(putStriped(b, "k", w))
 	h.do(reportOf(first, 2, MissingDamaged))
 	equal(t, repairable(1, 2), damage())
@@ -61,7 +61,7 @@ func TestDamageOfASnapshotIsUnreadable(t *testing.T) {
 		return h.read(&metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true, Away: []uint32{3, 4}}}}).GetStats().Damage
 	}
 	putDamaged := func(key string) {
-		w, first := h.striped()
+		w, first := h.stripedWrite()
 		h.do(putStriped(b, key, w))
 		h.do(reportOf(first, 2, MissingDamaged))
 	}

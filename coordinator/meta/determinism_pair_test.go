@@ -13,7 +13,7 @@ import (
 
 // pair draws a change of roles, a request of a primary, or the saving of versions. It mostly
 // returns nil for a bucket that is not part of a pair.
-func (w *world) pair(t *rapid.T, b *metapb.BucketRef, key string, size uint64, written *metapb.Written) *metapb.Command {
+func (w *commandGenerator) pair(t *rapid.T, b *metapb.BucketRef, key string, size uint64, written *metapb.Written) *metapb.Command {
 	row := new(metapb.BucketRow)
 	if _, err := load(w.h.db, bucketKey(b.Name), row); err != nil {
 		t.Fatal(err)

@@ -14,16 +14,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// world draws commands that a busy cluster would see, sensible or not.
-type world struct {
-	h       *harness
-	buckets []*metapb.BucketRef
-	uploads []*upload
-	gate    []*gateway
-	past    []*metapb.Command
+// commandGenerator draws commands that a busy cluster would see, sensible or not.
+type commandGenerator struct {
+	h        *harness
+	buckets  []*metapb.BucketRef
+	uploads  []*upload
+	gateways []*gateway
+	past     []*metapb.Command
 }
 
-func (w *world) command(t *rapid.T) *metapb.Command {
+func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 	h := w.h
 	b := rapid.SampledFrom(w.buckets).Draw(t, "bucket")
 	key := rapid.SampledFrom([]string{"a", "b", "dir/a", "dir/b"}).Draw(t, "key")
@@ -31,13 +31,13 @@ func (w *world) command(t *rapid.T) *metapb.Command {
 	u := rapid.SampledFrom(w.uploads).Draw(t, "upload")
 	cond := rapid.SampledFrom([]*metapb.Conditions{nil, nil, {IfNoneMatchAny: true}, {IfMatchAny: true}}).Draw(t, "conditions")
 	cond = proto.Clone(cond).(*metapb.Conditions)
-	written := h.written(size)
+	written := h.newWrite(size)
 	if size == 3 && rapid.Bool().Draw(t, "inline") {
-		written = inlined(key + "123"[len(key)%3:])
+		written = inlineWrite(key + "123"[len(key)%3:])
 		size = uint64(len(written.Inline.Data))
 	}
 	if size == 3 && h.m.cluster.Level >= object.LevelWorkers {
-		written = staged("abc")
+		written = stagedWrite("abc")
 	}
 	lock := rapid.SampledFrom([]*metapb.Lock{nil, nil, {Hold: 1}, {Hold: 2}, {Mode: 1, UntilMs: testTime + hourMs}, {Mode: 2, UntilMs: testTime + dayMs}}).Draw(t, "lock")
 	lock = proto.Clone(lock).(*metapb.Lock)
@@ -93,7 +93,7 @@ func (w *world) command(t *rapid.T) *metapb.Command {
 		}
 		var own *metapb.Written
 		if src.Inline {
-			own = h.written(src.Size - src.Size/2)
+			own = h.newWrite(src.Size - src.Size/2)
 		}
 		return &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
 			Upload: u.ref, Number: 2, Source: &metapb.Source{Bucket: b, Key: key, Expect: src.Version}, Offset: src.Size / 2,
@@ -151,7 +151,7 @@ func (w *world) command(t *rapid.T) *metapb.Command {
 }
 
 // expire names versions as they are, or nearly so.
-func (w *world) expire(t *rapid.T, b *metapb.BucketRef) *metapb.Command {
+func (w *commandGenerator) expire(t *rapid.T, b *metapb.BucketRef) *metapb.Command {
 	var items []*metapb.ExpireItem
 	for _, e := range w.h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 100}).GetEntries() {
 		items = append(items, &metapb.ExpireItem{
@@ -163,7 +163,7 @@ func (w *world) expire(t *rapid.T, b *metapb.BucketRef) *metapb.Command {
 }
 
 // identity changes users, groups and keys of two accounts.
-func (w *world) identity(t *rapid.T) *metapb.Command {
+func (w *commandGenerator) identity(t *rapid.T) *metapb.Command {
 	account := rapid.SampledFrom([]string{"alice", "bob"}).Draw(t, "account")
 	one := func(what string, of ...string) string { return rapid.SampledFrom(of).Draw(t, what) }
 	any := w.h.read(&metapb.Query{Q: &metapb.Query_Identities{Identities: &metapb.IdentitiesQuery{Account: account}}}).GetIdentities().Any
@@ -188,7 +188,7 @@ func (w *world) identity(t *rapid.T) *metapb.Command {
 }
 
 // send gives a command to a session, none, or repeats an old one.
-func (w *world) send(t *rapid.T) *metapb.Command {
+func (w *commandGenerator) send(t *rapid.T) *metapb.Command {
 	if len(w.past) > 0 && rapid.IntRange(0, 9).Draw(t, "again") == 0 {
 		return rapid.SampledFrom(w.past).Draw(t, "past")
 	}
@@ -197,7 +197,7 @@ func (w *world) send(t *rapid.T) *metapb.Command {
 		c.Caller = &metapb.CallerRef{Id: "U", Account: "alice", Seen: w.h.index - rapid.Uint64Range(0, min(w.h.index, 5)).Draw(t, "seen")}
 	}
 	c = proto.Clone(w.h.stamped(c)).(*metapb.Command)
-	if g := rapid.SampledFrom(append(w.gate, nil)).Draw(t, "session"); g != nil {
+	if g := rapid.SampledFrom(append(w.gateways, nil)).Draw(t, "session"); g != nil {
 		g.next(c)
 		g.lowest = max(g.lowest, g.sequence-min(g.sequence, rapid.Uint64Range(0, 5).Draw(t, "outstanding")))
 	}
@@ -211,7 +211,7 @@ func (w *world) send(t *rapid.T) *metapb.Command {
 func TestReplicasAgree(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h, other := newHarness(rapidTB{tb, t}, 1), emptyHarness(rapidTB{tb, t})
-		w := &world{h: h}
+		w := &commandGenerator{h: h}
 		var entries []*metapb.Entry
 		var answers [][]*metapb.Result
 		send := func(cmds ...*metapb.Command) []*metapb.Result {
@@ -224,7 +224,7 @@ func TestReplicasAgree(tb *testing.T) {
 			entries, answers = append(entries, e), append(answers, rs)
 			return rs
 		}
-		entries = append(entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{h.first()}})
+		entries = append(entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}})
 		answers = append(answers, nil)
 		// A store may begin at either of the last levels, and be raised in the middle.
 		send(h.stamped(raiseCommand(rapid.SampledFrom([]uint32{1, object.LevelSealed, object.LevelLimits, Level, Level}).Draw(t, "level"))))
@@ -239,7 +239,7 @@ func TestReplicasAgree(tb *testing.T) {
 			w.uploads = append(w.uploads, &upload{h: h, ref: &metapb.UploadRef{Bucket: w.buckets[i], Key: "dir/a", UploadId: up.Id}})
 			g := &gateway{h: h, id: append(make([]byte, idLen-1), byte(i)), lowest: 1}
 			send(h.stamped(&metapb.Command{Op: &metapb.Command_OpenSession{OpenSession: &metapb.OpenSession{Id: g.id}}}))
-			w.gate = append(w.gate, g)
+			w.gateways = append(w.gateways, g)
 		}
 		kept := map[string]int64{}
 		for range rapid.IntRange(1, 40).Draw(t, "entries") {
@@ -268,7 +268,7 @@ func TestReplicasAgree(tb *testing.T) {
 	})
 }
 
-func (w *world) rebind(b *metapb.BucketRow) {
+func (w *commandGenerator) rebind(b *metapb.BucketRow) {
 	for _, ref := range w.buckets {
 		if ref.Name == b.Name {
 			ref.Id, ref.Revision = b.Id, b.Revision
@@ -276,8 +276,8 @@ func (w *world) rebind(b *metapb.BucketRow) {
 	}
 }
 
-// first is the command that newHarness applied.
-func (h *harness) first() *metapb.Command {
+// createClusterCommand is the command that newHarness applied.
+func (h *harness) createClusterCommand() *metapb.Command {
 	return &metapb.Command{
 		Level: 1, TimeMs: testTime, Seed: append(make([]byte, 15), 1), Op: &metapb.Command_CreateCluster{CreateCluster: testCluster(1)},
 	}
@@ -394,7 +394,7 @@ func audit(t *rapid.T, h *harness) {
 	auditDocuments(t, h)
 	s := h.stats()
 	require.Equal(t, []uint64{inlineObjects, inlineBytes}, []uint64{s.InlineObjects, s.InlineBytes})
-	require.Equal(t, []uint64{objects, bytes, uint64(h.rows(tableQueue)), uint64(h.rows(tableUploads)), uint64(h.rows(tableBuckets)), uint64(h.rows(tableSessions))},
+	require.Equal(t, []uint64{objects, bytes, uint64(h.countRows(tableQueue)), uint64(h.countRows(tableUploads)), uint64(h.countRows(tableBuckets)), uint64(h.countRows(tableSessions))},
 		[]uint64{s.Objects, s.Bytes, s.Queued, s.Uploads, s.Buckets, s.Sessions})
 }
 
@@ -414,7 +414,7 @@ func TestUnknownLevelOrFieldStopsApply(t *testing.T) { // M7
 			b := h.bucket("photos")
 			before := h.hash()
 			e := &metapb.Entry{Level: Level, Commands: []*metapb.Command{
-				h.stamped(createBucket("x", "alice")), h.stamped(putCommand(b, "k", newObject("x", 5), h.written(5), nil)),
+				h.stamped(createBucket("x", "alice")), h.stamped(putCommand(b, "k", newObject("x", 5), h.newWrite(5), nil)),
 			}}
 			edit(e)
 			raw, err := EncodeEntry(nil, e)

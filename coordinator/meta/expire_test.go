@@ -27,9 +27,9 @@ func (h *harness) tag(b *metapb.BucketRef, key, value string) {
 	}}})
 }
 
-// TestExpire removes what was seen some random writes, tags and deletes ago: only what is still the
-// same may go, and nothing else.
-func TestExpire(tb *testing.T) {
+// TestExpireRemovesOnlyUnchangedVersions removes what was seen some random writes, tags and deletes
+// ago: only what is still the same may go, and nothing else.
+func TestExpireRemovesOnlyUnchangedVersions(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
 		b := h.bucket("b")
@@ -68,9 +68,9 @@ func TestExpire(tb *testing.T) {
 					i.Keep = rapid.Uint32Range(0, 2).Draw(t, "keep")
 				}
 				was := all()
-				want := afterExpire(was, i, h.bucketRow("b").Versioning)
+				want := expectedSurvivors(was, i, h.bucketRow("b").Versioning)
 				h.do(expireCommand(b, i))
-				require.Equal(t, want, withoutNew(was, all()))
+				require.Equal(t, want, survivingIndexes(was, all()))
 			}
 			auditUsage(t, h)
 		}
@@ -81,8 +81,8 @@ func (h *harness) bucketRow(name string) *metapb.BucketRow {
 	return h.read(&metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}}).GetBucket()
 }
 
-// afterExpire is which versions stay by the documentation: indexes into the list.
-func afterExpire(list []*metapb.VersionEntry, i *metapb.ExpireItem, mode metapb.Versioning) (stay []int) {
+// expectedSurvivors is which versions stay by the documentation: indexes into the list.
+func expectedSurvivors(list []*metapb.VersionEntry, i *metapb.ExpireItem, mode metapb.Versioning) (stay []int) {
 	above := uint32(0) // older versions of the key that are newer than the one
 	covered := false   // the object gets a delete marker, or goes in a bucket without versions
 	for n, e := range list {
@@ -110,8 +110,8 @@ func afterExpire(list []*metapb.VersionEntry, i *metapb.ExpireItem, mode metapb.
 	return stay
 }
 
-// withoutNew is which of the old versions are still there.
-func withoutNew(was, is []*metapb.VersionEntry) (stay []int) {
+// survivingIndexes is which of the old versions are still there.
+func survivingIndexes(was, is []*metapb.VersionEntry) (stay []int) {
 	for n, e := range was {
 		if slices.ContainsFunc(is, func(o *metapb.VersionEntry) bool { return bytes.Equal(o.Row.Version, e.Row.Version) }) {
 			stay = append(stay, n)
@@ -128,7 +128,7 @@ func TestExpireDue(t *testing.T) {
 	put := func(key string, ttl int64) {
 		o := newObject(key, 1)
 		o.TtlMs = ttl
-		h.do(putCommand(b, key, o, h.written(1), nil))
+		h.do(putCommand(b, key, o, h.newWrite(1), nil))
 	}
 	put("goes", 10)
 	put("later", 20)
@@ -158,7 +158,7 @@ func TestExpireDue(t *testing.T) {
 	b.Revision = h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket().Revision
 	h.do(expireDueCommand(testTime+20, 0))
 	require.True(t, h.get(b, "later").DeleteMarker)
-	require.Zero(t, h.rows(tableDue))
+	require.Zero(t, h.countRows(tableDue))
 }
 
 // TestExpireUploads ends those that were named, and refuses what was decided by rules of before.
@@ -184,26 +184,26 @@ func TestExpireUploads(t *testing.T) {
 	require.False(t, h.do(&metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: &metapb.SetBucketConfig{Bucket: b, Name: ExpiresName}}}).GetBucket().Expires)
 }
 
-// TestExpireDueOfOlderVersions: one whose time came while a newer one covered it goes when it comes
-// up.
-func TestExpireDueOfOlderVersions(t *testing.T) {
+// TestOverdueVersionExpiresWhenItBecomesCurrent: one whose time came while a newer one covered it
+// goes when it comes up.
+func TestOverdueVersionExpiresWhenItBecomesCurrent(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	b.Revision = h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket().Revision
 	o := newObject("k", 1)
 	o.TtlMs = 10
-	h.do(putCommand(b, "k", o, h.written(1), nil))
+	h.do(putCommand(b, "k", o, h.newWrite(1), nil))
 	newer := h.put(b, "k", 1)
 	h.do(expireDueCommand(testTime+10, 0))
 	require.False(t, h.get(b, "k").DeleteMarker)
 	h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: object.VersionText(newer.Version, false)}))
 	h.do(expireDueCommand(testTime+10, 0))
 	require.True(t, h.get(b, "k").DeleteMarker)
-	require.Zero(t, h.rows(tableDue))
+	require.Zero(t, h.countRows(tableDue))
 }
 
-// TestEachItemKeepsItsOwn: two rules may have another number of newer versions stay.
-func TestEachItemKeepsItsOwn(t *testing.T) {
+// TestExpireAppliesKeepPerItem: two rules may have another number of newer versions stay.
+func TestExpireAppliesKeepPerItem(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	b.Revision = h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket().Revision

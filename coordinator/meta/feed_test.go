@@ -59,7 +59,7 @@ type follower struct {
 	versions map[string]bool   // key and version id
 }
 
-func (f *follower) take(t require.TestingT, c *metapb.ChangeRow) {
+func (f *follower) applyChange(t require.TestingT, c *metapb.ChangeRow) {
 	require.Equal(t, f.at+1, c.Number)
 	require.False(t, stampBefore(c.Stamp, f.stamp))
 	f.at, f.stamp = c.Number, c.Stamp
@@ -85,7 +85,7 @@ func (f *follower) follow(t require.TestingT, h *harness, b *metapb.BucketRef) {
 	for more := true; more; {
 		a := h.changes(&metapb.ChangesQuery{BucketId: b.Id, After: f.at, Limit: 3})
 		for _, c := range a.Changes {
-			f.take(t, c)
+			f.applyChange(t, c)
 		}
 		more = f.at < a.Feed.GetHead()
 	}
@@ -115,8 +115,8 @@ func auditFeeds(t require.TestingT, h *harness) {
 func TestReplayingTheFeedGivesTheBucket(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
-		w, followers := &world{h: h}, map[string]*follower{}
-		entries, answers := []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.first()}}}, [][]*metapb.Result{nil}
+		w, followers := &commandGenerator{h: h}, map[string]*follower{}
+		entries, answers := []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}}}, [][]*metapb.Result{nil}
 		var do func(c *metapb.Command) *metapb.Result
 		do = func(c *metapb.Command) *metapb.Result {
 			c = proto.CloneOf(h.stamped(c))
@@ -152,7 +152,7 @@ func TestReplayingTheFeedGivesTheBucket(tb *testing.T) {
 			case 0, 1, 2, 3, 4:
 				do(w.command(t))
 			case 5, 6, 7:
-				do(putCommand(b, rapid.SampledFrom(modelKeys).Draw(t, "key"), newObject(fmt.Sprint(h.index), 3), inlined("abc"), nil))
+				do(putCommand(b, rapid.SampledFrom(modelKeys).Draw(t, "key"), newObject(fmt.Sprint(h.index), 3), inlineWrite("abc"), nil))
 			case 8:
 				do(trimFeedCommand(&metapb.TrimFeed{BucketId: b.Id, Bytes: rapid.Uint64Range(0, 500).Draw(t, "bytes")}))
 			case 9:
@@ -169,14 +169,14 @@ func TestReplayingTheFeedGivesTheBucket(tb *testing.T) {
 	})
 }
 
-func TestChangesSayWhatHappened(t *testing.T) {
+func TestFeedRecordsKindAndClientOfChanges(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	h.put(b, "before", 1)
-	require.Zero(t, h.rows(tableFeeds)+h.rows(tableChanges), "I22")
+	require.Zero(t, h.countRows(tableFeeds)+h.countRows(tableChanges), "I22")
 	b = refOf(h.do(openFeedCommand(b)).GetBucket())
 
-	form := putCommand(b, "a", newObject("a", 3), inlined("abc"), nil)
+	form := putCommand(b, "a", newObject("a", 3), inlineWrite("abc"), nil)
 	form.By, form.Client = "AK ann:1", &metapb.Client{Address: "192.0.2.1", Form: true}
 	short := newObject("t", 3)
 	short.TtlMs = 1
@@ -185,7 +185,7 @@ func TestChangesSayWhatHappened(t *testing.T) {
 		batchCommand(b, batchDelete("a"), batchMove("absent", "x")), // refused as a whole
 		deleteCommand(b, &metapb.DeleteKey{Key: "absent"}, &metapb.DeleteKey{Key: "c"}),
 		&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "a"}}},
-		putCommand(b, "t", short, inlined("abc"), nil),
+		putCommand(b, "t", short, inlineWrite("abc"), nil),
 	}
 	for _, c := range entry {
 		h.stamped(c)
@@ -249,7 +249,7 @@ func TestTrimmingCountsLosses(t *testing.T) {
 	b = refOf(h.do(withWorkers(b)).GetBucket())
 	h.do(trimFeedCommand(&metapb.TrimFeed{BucketId: b.Id, WatchedBeforeMs: h.time}))
 	h.put(b, "after", 1)
-	require.Zero(t, h.rows(tableFeeds)+h.rows(tableChanges)+h.rows(tableWorkers), "the unused feed has ended")
+	require.Zero(t, h.countRows(tableFeeds)+h.countRows(tableChanges)+h.countRows(tableWorkers), "the unused feed has ended")
 }
 
 func TestWorkersOutliveTheirBucket(t *testing.T) {
@@ -281,7 +281,7 @@ func TestWorkersOutliveTheirBucket(t *testing.T) {
 			h.do(trimCommand(b.Id, h.time+hourMs, 0))
 		}
 		require.Nil(t, read().Feed)
-		require.Zero(t, h.rows(tableFeeds)+h.rows(tableChanges)+h.rows(tableWorkers)+h.rows(tableConfig))
+		require.Zero(t, h.countRows(tableFeeds)+h.countRows(tableChanges)+h.countRows(tableWorkers)+h.countRows(tableConfig))
 	}
 }
 
@@ -309,5 +309,5 @@ func TestLimitsOfBucketWorkers(t *testing.T) {
 	h.refused(errs.Invalid, withWorkers(b, "a", fmt.Sprintf("%*d", workerNameMax, 0)))
 	h.refused(errs.NoSuchKey, &metapb.Command{Op: &metapb.Command_UpdateWorker{UpdateWorker: &metapb.UpdateWorker{BucketId: b.Id, Name: "test/a"}}})
 	h.put(b, "k", 1)
-	require.Zero(t, h.rows(tableFeeds)+h.rows(tableChanges))
+	require.Zero(t, h.countRows(tableFeeds)+h.countRows(tableChanges))
 }

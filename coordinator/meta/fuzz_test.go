@@ -18,10 +18,10 @@ func FuzzDecodeEntry(f *testing.F) {
 	u.part(1, "one", 5)
 	h.put(b, "a", 5)
 	for _, c := range []*metapb.Command{
-		h.first(), tick(1), createBucket("x", "y"), putCommand(b, "k", newObject("x", 5), h.written(5), &metapb.Conditions{IfNoneMatchAny: true}),
+		h.createClusterCommand(), tick(1), createBucket("x", "y"), putCommand(b, "k", newObject("x", 5), h.newWrite(5), &metapb.Conditions{IfNoneMatchAny: true}),
 		deleteCommand(b, &metapb.DeleteKey{Key: "a"}), copyCommand(copyOp(b, "a", "c")), batchCommand(b, h.batchPut("k", 5, nil), batchGet("a"), batchDelete("a")),
 		setConfig(b, "tags", "1"), createBucket("z", "y", &metapb.Document{Name: "tags", Document: []byte("1")}),
-		createUpload(b, "g"), u.partCommand(2, "two", h.written(5)), completeCommand(u.complete()), u.abort(),
+		createUpload(b, "g"), u.partCommand(2, "two", h.newWrite(5)), completeCommand(u.complete()), u.abort(),
 		{Op: &metapb.Command_ReleaseParts{ReleaseParts: &metapb.ReleaseParts{QueueKey: queuePosition(1, 0)}}},
 		{Op: &metapb.Command_OpenSession{OpenSession: &metapb.OpenSession{Id: make([]byte, idLen)}}},
 	} {

@@ -157,8 +157,8 @@ func createBucket(name, owner string, documents ...*metapb.Document) *metapb.Com
 	return &metapb.Command{Op: &metapb.Command_CreateBucket{CreateBucket: &metapb.CreateBucket{Name: name, Owner: owner, Documents: documents}}}
 }
 
-// written is a new run of size bytes, confirmed by every member but those left out.
-func (h *harness) written(size uint64, without ...uint32) *metapb.Written {
+// newWrite is a new run of size bytes, confirmed by every member but those left out.
+func (h *harness) newWrite(size uint64, without ...uint32) *metapb.Written {
 	if size == 0 {
 		return nil
 	}
@@ -216,7 +216,7 @@ func putCommand(b *metapb.BucketRef, key string, o *metapb.NewObject, w *metapb.
 // put stores an object of size bytes.
 func (h *harness) put(b *metapb.BucketRef, key string, size uint64) *metapb.PutResult {
 	h.t.Helper()
-	return h.do(putCommand(b, key, newObject(key, size), h.written(size), nil)).GetPut()
+	return h.do(putCommand(b, key, newObject(key, size), h.newWrite(size), nil)).GetPut()
 }
 
 func deleteCommand(b *metapb.BucketRef, keys ...*metapb.DeleteKey) *metapb.Command {
@@ -229,13 +229,13 @@ func (h *harness) remove(b *metapb.BucketRef, key string) {
 	require.False(h.t, r.Failed, r.Message)
 }
 
-// inlined is a write whose bytes are in the command.
-func inlined(data string) *metapb.Written {
+// inlineWrite is a write whose bytes are in the command.
+func inlineWrite(data string) *metapb.Written {
 	return &metapb.Written{Inline: &metapb.InlineRow{Data: []byte(data), Crc: crc32c.Checksum([]byte(data))}}
 }
 
-// bytesOf is what is inline of the key's current version; "" if nothing is.
-func (h *harness) bytesOf(b *metapb.BucketRef, key string) string {
+// inlineBytesOf is what is inline of the key's current version; "" if nothing is.
+func (h *harness) inlineBytesOf(b *metapb.BucketRef, key string) string {
 	h.t.Helper()
 	q := &metapb.GetObjectQuery{Bucket: b.Name, Key: key, WantInline: true}
 	return string(h.read(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}}).GetGetObject().Inline.GetData())
@@ -262,8 +262,8 @@ func (h *harness) queue() []*metapb.QueueEntry {
 	return h.read(&metapb.Query{Q: &metapb.Query_Queue{Queue: &metapb.QueueQuery{}}}).GetQueue().Entries
 }
 
-// state of a run: RunNone, RunDying, RunAlive.
-func (h *harness) state(w *metapb.Written) uint32 {
+// runState of a run: RunNone, RunDying, RunAlive.
+func (h *harness) runState(w *metapb.Written) uint32 {
 	h.t.Helper()
 	q := &metapb.RunStatesQuery{Bases: [][]byte{w.Run.Base}}
 	return h.read(&metapb.Query{Q: &metapb.Query_RunStates{RunStates: q}}).GetRunStates().States[0].State
@@ -288,8 +288,8 @@ func (h *harness) drain() {
 	h.t.Fatal("the deletion queue does not end")
 }
 
-// rows counts the rows of a table.
-func (h *harness) rows(table byte) (n int) {
+// countRows counts the rows of a table.
+func (h *harness) countRows(table byte) (n int) {
 	h.t.Helper()
 	require.NoError(h.t, scanTable(h.db, []byte{table}, func(_, _ []byte) (bool, error) {
 		n++

@@ -29,7 +29,7 @@ func (h *harness) pastDocuments(bucket, moment string) map[string]string {
 // was trimmed. In the end, nothing is left.
 func TestPastConfigurationModel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		h, b := keepingHarness(t)
+		h, b := softDeleteHarness(t)
 		now := map[string]string{object.SettingVersioning: metapb.Versioning_UNVERSIONED.String()}
 		moments, snapshots := map[string]map[string]string{}, map[string]map[string]string{}
 		r.Repeat(map[string]func(*rapid.T){
@@ -67,7 +67,7 @@ func TestPastConfigurationModel(t *testing.T) {
 					require.Equal(r, want, h.pastDocuments(b.Name, name), name)
 				}
 				for moment, want := range moments {
-					if h.shows(b.Name, moment) {
+					if h.canShow(b.Name, moment) {
 						require.Equal(r, want, h.pastDocuments(b.Name, moment), moment)
 					}
 				}
@@ -77,14 +77,14 @@ func TestPastConfigurationModel(t *testing.T) {
 			h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: name, Remove: true}))
 		}
 		h.trimAll(b)
-		require.Zero(r, h.rows(tablePastSettings))
+		require.Zero(r, h.countRows(tablePastSettings))
 		require.Zero(r, h.stats().KeptMetadataBytes)
 	})
 }
 
 // A flood of changes counts as writes, so that it pushes out the history of its own bucket.
 func TestChangesOfSettingsCountAsWrites(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	for n := range 100 {
 		b = refOf(h.do(setConfig(b, "policy", fmt.Sprintf("%01000d", n))).GetBucket())
 	}
@@ -94,7 +94,7 @@ func TestChangesOfSettingsCountAsWrites(t *testing.T) {
 
 // The history has no copy of sealed credentials, and a restore does not bring back their digest.
 func TestDocumentsWithSecretsAreNotKept(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	b = refOf(h.do(setConfig(b, object.RemotesDocument, "sealed secret")).GetBucket())
 	then := h.moment()
 	b = refOf(h.do(setConfig(b, object.RemotesDocument, "other")).GetBucket())
@@ -112,10 +112,10 @@ func TestDocumentsWithSecretsAreNotKept(t *testing.T) {
 
 // I21: while versioning is suspended, a restore does not discard the null version of a key. Below
 // the level that gives the restored object an id, it reports a conflict.
-func TestRestoreSparesTheNullVersion(t *testing.T) {
+func TestRestorePreservesTheNullVersion(t *testing.T) {
 	for _, level := range []uint32{object.LevelRecovery, object.LevelSettings} {
 		for _, deletes := range []bool{false, true} {
-			h, b := keepingHarnessAt(t, level)
+			h, b := softDeleteHarnessAt(t, level)
 			h.put(b, "a", 1)
 			b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 			h.put(b, "a", 2)
@@ -126,7 +126,7 @@ func TestRestoreSparesTheNullVersion(t *testing.T) {
 			h.put(b, "a", 3)
 			b = refOf(h.do(setVersioning(b, metapb.Versioning_SUSPENDED)).GetBucket())
 
-			job := h.finish(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then})).GetRestore())
+			job := h.finishRestore(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then})).GetRestore())
 			all := h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 100}).Entries
 			require.EqualValues(t, 1, all[len(all)-1].Row.Size)
 			switch newest := all[0].Row; {
@@ -145,7 +145,7 @@ func TestRestoreSparesTheNullVersion(t *testing.T) {
 
 // While versioning is suspended, a delete discards the key's noncurrent null version.
 func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
-	h, b := keepingHarnessAt(t, object.LevelSettings)
+	h, b := softDeleteHarnessAt(t, object.LevelSettings)
 	h.put(b, "a", 1)
 	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 	h.put(b, "a", 2)
@@ -155,7 +155,7 @@ func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
 	remove.By = "stolen"
 	h.do(remove)
 	for range 2 { // the second restore has nothing to do, and no conflict with the first
-		job := h.finish(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, AccessKey: "stolen"})).GetRestore())
+		job := h.finishRestore(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, AccessKey: "stolen"})).GetRestore())
 		require.Empty(t, job.Conflicts)
 		var sizes []uint64
 		for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 100}).Entries {
@@ -168,7 +168,7 @@ func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
 
 // A purge of a prefix works in pages, frees the data, and leaves the rest of the history readable.
 func TestPurgeOfKeys(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.put(b, "people/snap", 1)
 	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first"}))
 	h.put(b, "people/tagged", 2)
@@ -191,8 +191,8 @@ func TestPurgeOfKeys(t *testing.T) {
 	second := purge(&metapb.PurgeHistory{Prefix: "people/", After: first.Next})
 	require.Equal(t, []bool{true, false}, []bool{first.More, second.More})
 	require.Equal(t, []uint64{trimRowsMax + 2, 1, 1}, []uint64{first.Rows + second.Rows, second.InSnapshots, second.OfExisting})
-	h.keeps(4 + 1)
+	h.requireKeptBytes(4 + 1)
 	require.Equal(t, []string{"other", "people/snap", "people/tagged"}, h.listAll(object.Alias(b.Name, then), ""))
 	h.trimAll(b)
-	h.keeps(0)
+	h.requireKeptBytes(0)
 }

@@ -76,7 +76,7 @@ func (h *harness) listAll(name, delimiter string) (keys []string) {
 
 // historyModel copies the buckets after every command, and notes who changed each key last.
 type historyModel struct {
-	*world
+	*commandGenerator
 	t         *rapid.T
 	copies    []bucketCopy
 	now       map[string]bucketCopy
@@ -133,9 +133,9 @@ func (m *historyModel) write() {
 	var c *metapb.Command
 	switch n := rapid.IntRange(0, 13).Draw(t, "write"); n {
 	case 0, 1:
-		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 3), staged("abc"), nil)
+		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 3), stagedWrite("abc"), nil)
 	case 2:
-		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 9), m.h.written(9), nil)
+		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 9), m.h.newWrite(9), nil)
 	case 3:
 		c = deleteCommand(b, &metapb.DeleteKey{Key: key})
 	case 4:
@@ -160,7 +160,7 @@ func (m *historyModel) multipart(b *metapb.BucketRef, key string) *metapb.Comman
 		return deleteCommand(b, &metapb.DeleteKey{Key: key})
 	}
 	u, from := m.uploads[len(m.uploads)-1], rapid.SampledFrom(m.buckets).Draw(m.t, "from")
-	m.do(u.partCommand(1, key, m.h.written(object.PartBytesMin)))
+	m.do(u.partCommand(1, key, m.h.newWrite(object.PartBytesMin)))
 	op := u.complete()
 	op.Parts = []*metapb.CompletePart{{Number: 1, Etag: fmt.Sprintf("%x", newObject(key, 0).Etag)}}
 	for source := range slices.Values(slices.Sorted(maps.Keys(m.now[from.Name].objects))) {
@@ -255,8 +255,8 @@ func checkHistoryModel(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
 		m := &historyModel{
-			world: &world{h: h}, t: t, now: map[string]bucketCopy{}, snapshots: map[string]bucketCopy{}, changed: map[string]modelChange{},
-			entries: []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.first()}}}, answers: [][]*metapb.Result{nil},
+			commandGenerator: &commandGenerator{h: h}, t: t, now: map[string]bucketCopy{}, snapshots: map[string]bucketCopy{}, changed: map[string]modelChange{},
+			entries: []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}}}, answers: [][]*metapb.Result{nil},
 		}
 		countSlicesMax = rapid.SampledFrom([]int{0, 1, countSlicesClient}).Draw(t, "slices")
 		m.do(raiseCommand(rapid.SampledFrom([]uint32{object.LevelPools, Level, Level}).Draw(t, "level")))

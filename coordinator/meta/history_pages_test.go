@@ -13,7 +13,7 @@ import (
 func TestHistoryPages(t *testing.T) {
 	defer func(page int) { historyPage = page }(historyPage)
 	historyPage = 2
-	h, _ := keepingHarness(t)
+	h, _ := softDeleteHarness(t)
 	for _, name := range []string{"gone", "gone", "gone-too", "photos2", "zoo"} {
 		h.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: h.bucket(name)}}})
 	}
@@ -38,7 +38,7 @@ func TestHistoryPages(t *testing.T) {
 
 func TestDeletedKeys(t *testing.T) {
 	defer func(keys int) { walkKeysMax = keys }(walkKeysMax)
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	for _, key := range []string{"a", "b", "dir/a", "dir/b", "dir/c", "live/a", "purged", "z"} {
 		h.put(b, key, 1)
 	}
@@ -72,8 +72,8 @@ func TestDeletedKeys(t *testing.T) {
 }
 
 // An undelete whose objects are pushed out while it runs says so.
-func TestUndeleteThatLosesItsHistory(t *testing.T) {
-	h, b := keepingHarness(t)
+func TestUndeleteIsIncompleteIfHistoryIsTrimmed(t *testing.T) {
+	h, b := softDeleteHarness(t)
 	then := h.moment()
 	for _, key := range []string{"a", "b"} {
 		h.put(b, key, 5)
@@ -81,14 +81,14 @@ func TestUndeleteThatLosesItsHistory(t *testing.T) {
 	}
 	job := h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, Undelete: true})).GetRestore()
 	h.do(&metapb.Command{Op: &metapb.Command_TrimHistory{TrimHistory: &metapb.TrimHistory{BucketId: b.Id, BeforeMs: h.time + 5000, Bytes: 5}}})
-	job = h.finish(job)
+	job = h.finishRestore(job)
 	require.EqualValues(t, 1, job.Counts.Undeleted)
 	require.True(t, job.Incomplete)
 }
 
 // The size of a noncurrent null version that is replaced counts as kept, so a full disk finds it.
 func TestReplacedNullVersionIsKept(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.put(b, "a", 5)
 	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 	h.put(b, "a", 7)
@@ -98,33 +98,33 @@ func TestReplacedNullVersionIsKept(t *testing.T) {
 }
 
 // Times of the table of times are forgotten, and can then no longer be read.
-func TestTrimOfTimes(t *testing.T) {
-	h, b := keepingHarness(t)
+func TestTrimmedTimesAreNotReadable(t *testing.T) {
+	h, b := softDeleteHarness(t)
 	h.put(b, "a", 1)
 	h.time += 5000
 	early := object.MomentText(h.time - 2000)
 	h.put(b, "b", 1)
 	h.time += 5000
 	h.put(b, "c", 1)
-	require.True(t, h.shows(b.Name, early))
+	require.True(t, h.canShow(b.Name, early))
 	h.do(trimCommand(nil, h.time-3000, 0))
-	require.Equal(t, 1, h.rows(tableTimes))
-	require.False(t, h.shows(b.Name, early))
+	require.Equal(t, 1, h.countRows(tableTimes))
+	require.False(t, h.canShow(b.Name, early))
 	require.Equal(t, []string{"a", "b"}, h.listAll(object.Alias(b.Name, object.MomentText(h.time-1000)), ""))
 }
 
 // A bucket keeps nothing while it has an origin. Its history begins when the origin ends.
 func TestHistoryBeginsWhenTheOriginEnds(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.setOrigin(b, "there")
 	h.put(b, "a", 1)
 	during := hex.EncodeToString(h.moment())
 	h.remove(b, "a")
-	require.Zero(t, h.rows(tablePast))
+	require.Zero(t, h.countRows(tablePast))
 	h.put(b, "b", 1)
 	h.setOrigin(b, "")
 	after := hex.EncodeToString(h.moment())
 	h.remove(b, "b")
-	require.False(t, h.shows(b.Name, during))
+	require.False(t, h.canShow(b.Name, during))
 	require.Equal(t, []string{"b"}, h.listAll(object.Alias(b.Name, after), ""))
 }

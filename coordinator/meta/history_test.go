@@ -40,7 +40,7 @@ func (h *harness) nextStep(job *metapb.RestoreRow) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_PutBack{PutBack: h.planOf(job.Id).Step}}
 }
 
-func (h *harness) finish(job *metapb.RestoreRow) *metapb.RestoreRow {
+func (h *harness) finishRestore(job *metapb.RestoreRow) *metapb.RestoreRow {
 	for job.EndedMs == 0 {
 		job = h.do(h.nextStep(job)).GetRestore()
 	}
@@ -49,16 +49,16 @@ func (h *harness) finish(job *metapb.RestoreRow) *metapb.RestoreRow {
 
 func (h *harness) moment() []byte { return stamp(h.index+1, 0, 0) }
 
-func (h *harness) shows(bucket, moment string) bool {
+func (h *harness) canShow(bucket, moment string) bool {
 	_, _, err := h.copyOf(h.t, object.Alias(bucket, moment))
 	return err == nil
 }
 
-func keepingHarness(t *testing.T) (*harness, *metapb.BucketRef) {
-	return keepingHarnessAt(t, Level)
+func softDeleteHarness(t *testing.T) (*harness, *metapb.BucketRef) {
+	return softDeleteHarnessAt(t, Level)
 }
 
-func keepingHarnessAt(t *testing.T, level uint32) (*harness, *metapb.BucketRef) {
+func softDeleteHarnessAt(t *testing.T, level uint32) (*harness, *metapb.BucketRef) {
 	h := harnessAt(t, level)
 	h.do(setSoftDelete("", 60))
 	return h, h.bucket("photos")
@@ -71,9 +71,9 @@ func TestUnusedHistoryChangesNoRow(t *testing.T) {
 		do := func(c *metapb.Command) *metapb.Result { c.By = by; return h.do(c) }
 		b := h.bucket("photos")
 		for range 2 {
-			do(putCommand(b, "a", newObject("a", 9), h.written(9), nil))
-			do(putCommand(b, "b", newObject("b", 3), staged("abc"), nil))
-			do(putCommand(b, "b", newObject("b", 3), inlined("abc"), nil))
+			do(putCommand(b, "a", newObject("a", 9), h.newWrite(9), nil))
+			do(putCommand(b, "b", newObject("b", 3), stagedWrite("abc"), nil))
+			do(putCommand(b, "b", newObject("b", 3), inlineWrite("abc"), nil))
 			do(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "a", Tags: []*metapb.Pair{{Name: "n"}}}}})
 			do(deleteCommand(b, &metapb.DeleteKey{Key: "b"}, &metapb.DeleteKey{Key: "b", Version: "null"}))
 			b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
@@ -94,7 +94,7 @@ func TestUnusedHistoryChangesNoRow(t *testing.T) {
 func TestRestoreOfADeletedBucket(t *testing.T) {
 	defer func(rows int) { putBackRowsMax = rows }(putBackRowsMax)
 	putBackRowsMax = 2
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.put(b, "a", 1)
 	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 	b = refOf(h.do(setConfig(b, "policy", "text")).GetBucket())
@@ -123,16 +123,16 @@ func TestRestoreOfADeletedBucket(t *testing.T) {
 	h.time += 120_000
 	require.EqualValues(t, 5, h.do(trimCommand(b.Id, h.time, 0)).GetTrimmed().Rows, "a job holds the rows after its moment")
 	quota(0)
-	require.EqualValues(t, len(want), h.finish(job).Counts.Versions)
+	require.EqualValues(t, len(want), h.finishRestore(job).Counts.Versions)
 	equal(t, deleteCommand(b, want...), deleteCommand(b, ids()...))
-	require.Equal(t, 1, h.rows(tableConfig))
+	require.Equal(t, 1, h.countRows(tableConfig))
 	h.do(trimCommand(b.Id, h.time+1000, 0))
-	require.Zero(t, h.rows(tablePast))
+	require.Zero(t, h.countRows(tablePast))
 	require.Empty(t, h.queue())
 }
 
 func TestSnapshotsCountForQuotasAndSurviveABackup(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.do(&metapb.Command{Op: &metapb.Command_SetQuota{SetQuota: &metapb.SetQuota{Bucket: b, Bytes: 15}}})
 	h.put(b, "a", 10)
 	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first"}))
@@ -140,24 +140,24 @@ func TestSnapshotsCountForQuotasAndSurviveABackup(t *testing.T) {
 	h.put(b, "b", 10) // what soft delete keeps is in no quota
 	then := hex.EncodeToString(h.moment())
 	h.remove(b, "b")
-	require.True(t, h.shows(b.Name, then))
+	require.True(t, h.canShow(b.Name, then))
 
 	h.restore(time.UnixMilli(h.time))
-	require.False(t, h.shows(b.Name, then))
+	require.False(t, h.canShow(b.Name, then))
 	require.True(t, h.histories(h.time)[0].Due)
 	require.EqualValues(t, 2, h.do(trimCommand(b.Id, 0, 0)).GetTrimmed().Rows)
 	require.Equal(t, []string{"a"}, h.listAll(object.Alias(b.Name, "first"), ""))
-	h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 6), inlined("123456"), nil))
+	h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 6), inlineWrite("123456"), nil))
 	h.refused(errs.InvalidBucketState, &metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
 	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first", Remove: true}))
 	h.do(trimCommand(b.Id, 0, 0))
-	require.Zero(t, h.rows(tablePast))
+	require.Zero(t, h.countRows(tablePast))
 	h.putInline(b, "c", "123456")
 }
 
 // What was deleted while the clock was ahead is kept for one period after the clock is set back.
 func TestHistoryAfterAClockThatWasAhead(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.put(b, "a", 1)
 	h.time += 10 * dayMs
 	h.remove(b, "a")

@@ -32,7 +32,7 @@ func TestAWrongClockHidesNoHistory(t *testing.T) {
 			for _, wrong := range []int64{365 * dayMs, hourMs, -365 * dayMs} {
 				for _, later := range []int64{5000, 10 * dayMs} {
 					t.Run(fmt.Sprint(name, "/", level, "/", wrong, "/", later), func(t *testing.T) {
-						h, b := keepingHarnessAt(t, level)
+						h, b := softDeleteHarnessAt(t, level)
 						h.put(b, "a", 1)
 						h.time += wrong
 						event(h, &b)
@@ -48,7 +48,7 @@ func TestAWrongClockHidesNoHistory(t *testing.T) {
 						for _, d := range h.histories(h.time) {
 							require.LessOrEqual(t, max(d.Floor.TimeMs, d.OldestMs), h.time)
 						}
-						require.False(t, h.shows(b.Name, object.MomentText(testTime-hourMs)), "a time before the store existed")
+						require.False(t, h.canShow(b.Name, object.MomentText(testTime-hourMs)), "a time before the store existed")
 					})
 				}
 			}
@@ -58,7 +58,7 @@ func TestAWrongClockHidesNoHistory(t *testing.T) {
 
 // A command whose clock is behind the trusted time does not redate the changes before it.
 func TestAClockThatIsBehindErasesNoHistory(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.time += 10 * 60_000
 	h.put(b, "a", 1)
 	h.put(b, "b", 1)
@@ -75,7 +75,7 @@ func TestAClockThatIsBehindErasesNoHistory(t *testing.T) {
 
 // What was written under a clock that was ahead is older than the moments after its correction.
 func TestAnyCommandCorrectsTheTimes(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.time += dayMs
 	h.put(b, "a", 1)
 	h.time -= dayMs - 5000

@@ -141,7 +141,7 @@ func auditHistory(t require.TestingT, h *harness) {
 	each(tablePast, func(k, v []byte) { o.past(t, h, k, v) })
 	each(tableParts, func(k, v []byte) { o.part(t, h, k, v) })
 	each(tablePastSettings, func(k, v []byte) { o.setting(t, h, k, v) })
-	require.Equal(t, []int{o.ordered, o.ordered}, []int{h.rows(tablePast) + h.rows(tablePastSettings), h.rows(tablePastOrder)})
+	require.Equal(t, []int{o.ordered, o.ordered}, []int{h.countRows(tablePast) + h.countRows(tablePastSettings), h.countRows(tablePastOrder)})
 
 	// Data in several histories may count for any of them.
 	var once Space
@@ -170,9 +170,9 @@ func auditHistory(t require.TestingT, h *harness) {
 			}
 		}
 	}
-	require.Equal(t, shared, h.rows(tableShared))
+	require.Equal(t, shared, h.countRows(tableShared))
 	s := h.stats()
-	require.EqualValues(t, h.rows(tableUncounted), s.Uncounted)
+	require.EqualValues(t, h.countRows(tableUncounted), s.Uncounted)
 	_, recounting, _ := h.db.Get(nil, recountKey)
 	if h.m.cluster.Level >= object.LevelRecovery && !recounting {
 		require.Zero(t, o.unheld, "rows that may share their data have no hold")

@@ -26,7 +26,7 @@ func (h *harness) putInParts(b *metapb.BucketRef, key string, parts uint32) {
 	u := h.startUpload(b, key)
 	op := u.complete()
 	for n := uint32(1); n <= parts; n++ {
-		etag := h.do(u.partCommand(n, key, h.written(object.PartBytesMin))).GetPut().Etag
+		etag := h.do(u.partCommand(n, key, h.newWrite(object.PartBytesMin))).GetPut().Etag
 		op.Parts = append(op.Parts, &metapb.CompletePart{Number: n, Etag: fmt.Sprintf("%x", etag)})
 	}
 	h.do(completeCommand(op))
@@ -61,7 +61,7 @@ func (h *harness) trimAll(b *metapb.BucketRef) (freed uint64) {
 	return freed
 }
 
-func (h *harness) keeps(bytes uint64) {
+func (h *harness) requireKeptBytes(bytes uint64) {
 	h.t.Helper()
 	auditHistory(h.t, h)
 	require.Equal(h.t, bytes, h.stats().KeptBytes)
@@ -78,7 +78,7 @@ func TestSharedBytesCountOnce(t *testing.T) {
 			"copy": (*harness).copyTo, "multipart copy": (*harness).copyInParts,
 		} {
 			t.Run(source+"/"+how, func(t *testing.T) {
-				h, b := keepingHarness(t)
+				h, b := softDeleteHarness(t)
 				other, off := h.bucket("other"), h.bucket("off")
 				h.do(setSoftDelete(off.Name, 0))
 				put(h, b)
@@ -91,29 +91,29 @@ func TestSharedBytesCountOnce(t *testing.T) {
 				h.do(renameCommand(renameOp(b, "a", "renamed")))
 				h.remove(b, "renamed")
 				h.remove(other, "b")
-				h.keeps(0)
+				h.requireKeptBytes(0)
 				h.remove(off, "c")
 				h.drain()
-				h.keeps(size)
+				h.requireKeptBytes(size)
 				require.Zero(t, h.trimAll(other))
-				h.keeps(size)
+				h.requireKeptBytes(size)
 				require.EqualValues(t, size, h.trimAll(b))
-				h.keeps(0)
+				h.requireKeptBytes(0)
 				h.drain()
-				require.Zero(t, h.rows(tableRuns))
+				require.Zero(t, h.countRows(tableRuns))
 			})
 		}
 	}
 }
 
 func TestRestoredBytesAreNotKept(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.put(b, "a", 10)
 	then := h.moment()
 	h.remove(b, "a")
-	h.keeps(10)
-	h.finish(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then})).GetRestore())
-	h.keeps(0)
+	h.requireKeptBytes(10)
+	h.finishRestore(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then})).GetRestore())
+	h.requireKeptBytes(0)
 }
 
 // A quota counts an object once while it is live, and then as long as a snapshot holds it.
@@ -124,7 +124,7 @@ func TestSnapshotsCountSharedBytesOnce(t *testing.T) {
 		"rename": func(h *harness, b *metapb.BucketRef) string { h.do(renameCommand(renameOp(b, "a", "z"))); return "z" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			h, b := keepingHarness(t)
+			h, b := softDeleteHarness(t)
 			h.do(&metapb.Command{Op: &metapb.Command_SetQuota{SetQuota: &metapb.SetQuota{Bucket: b, Bytes: 15}}})
 			h.put(b, "a", 10)
 			h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first"}))
@@ -133,15 +133,15 @@ func TestSnapshotsCountSharedBytesOnce(t *testing.T) {
 			h.putInline(b, "b", "1")
 			h.remove(b, key)
 			require.EqualValues(t, 10, h.stats().SnapshotBytes)
-			h.keeps(0)
-			h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 5), inlined("12345"), nil))
+			h.requireKeptBytes(0)
+			h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 5), inlineWrite("12345"), nil))
 		})
 	}
 }
 
 // The write that leaves data to another account's snapshot is not refused for that one's quota.
-func TestAQuotaOfAnotherAccountRefusesNoOverwrite(t *testing.T) {
-	h, b := keepingHarness(t)
+func TestAnotherAccountsQuotaDoesNotRefuseOverwrite(t *testing.T) {
+	h, b := softDeleteHarness(t)
 	other := refOf(h.do(createBucket("other", "bob")).GetBucket())
 	h.put(b, "a", 10)
 	h.copyTo(b, "a", other, "a")
@@ -150,24 +150,24 @@ func TestAQuotaOfAnotherAccountRefusesNoOverwrite(t *testing.T) {
 	h.trimAll(b)
 	h.do(&metapb.Command{Op: &metapb.Command_SetQuota{SetQuota: &metapb.SetQuota{Bucket: b, Bytes: 5}}})
 	h.put(other, "a", 1)
-	h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 1), inlined("1"), nil))
+	h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 1), inlineWrite("1"), nil))
 }
 
 // M6: a delete counts only some parts, and a trim reports all of them.
 func TestPartsAreCountedInBoundedSteps(t *testing.T) {
 	const parts = countSlicesClient + 5
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.putInParts(b, "a", parts)
 	h.remove(b, "a")
 	require.EqualValues(t, []uint64{1, countSlicesClient * object.PartBytesMin}, []uint64{h.stats().Uncounted, h.stats().KeptBytes})
 	h.reopen()
 	require.False(t, h.do(trimCommand(nil, 0, 0)).GetTrimmed().More)
-	h.keeps(parts * object.PartBytesMin)
+	h.requireKeptBytes(parts * object.PartBytesMin)
 	require.EqualValues(t, parts*object.PartBytesMin, h.trimAll(b))
 }
 
 func TestDataInManyHistoriesHasABoundedRow(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	h.put(b, "a", 10)
 	var all []*metapb.BucketRef
 	for i := range holdsMax + 3 {
@@ -189,7 +189,7 @@ func TestDataInManyHistoriesHasABoundedRow(t *testing.T) {
 
 // An upgraded store keeps its sums until it is raised. Its leader knows the difference.
 func TestRaiseRecountsTheHistory(t *testing.T) {
-	h, b := keepingHarnessAt(t, object.LevelPools)
+	h, b := softDeleteHarnessAt(t, object.LevelPools)
 	h.put(b, "a", 1000)
 	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first"}))
 	h.retag(b, "a")
@@ -200,7 +200,7 @@ func TestRaiseRecountsTheHistory(t *testing.T) {
 	for range 10 {
 		h.copyTo(b, "a", b, "a")
 	}
-	h.keeps(10*1000 + 2*7)
+	h.requireKeptBytes(10*1000 + 2*7)
 	shared, err := h.m.Overcount(100)
 	require.NoError(t, err)
 	require.EqualValues(t, 10*1000+7, shared)
@@ -212,12 +212,12 @@ func TestRaiseRecountsTheHistory(t *testing.T) {
 		h.reopen()
 	}
 	require.Equal(t, 4, steps)
-	h.keeps(7)
+	h.requireKeptBytes(7)
 	require.Zero(t, h.stats().SnapshotBytes)
 }
 
 func TestADeletedBucketOfARemovedAccountStaysDeleted(t *testing.T) {
-	h, b := keepingHarness(t)
+	h, b := softDeleteHarness(t)
 	change := func(op *metapb.ChangeIdentity) {
 		op.Account = "alice"
 		op.Any = h.read(&metapb.Query{Q: &metapb.Query_Identities{Identities: &metapb.IdentitiesQuery{Account: "alice"}}}).GetIdentities().Any
@@ -231,5 +231,5 @@ func TestADeletedBucketOfARemovedAccountStaysDeleted(t *testing.T) {
 	change(&metapb.ChangeIdentity{Delete: []string{"alice"}})
 	h.refused(errs.Conflict, startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then}))
 	h.trimAll(b)
-	require.Zero(t, h.rows(tableHistories))
+	require.Zero(t, h.countRows(tableHistories))
 }

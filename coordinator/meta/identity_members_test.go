@@ -46,7 +46,7 @@ func TestMembersSurviveRaisingTheLevel(t *testing.T) {
 		return a.query(&metapb.IdentitiesQuery{Ids: []string{"G"}, MembersMax: limit}).Rows[0].Members
 	}
 	a.putRows(user("ann", "G"), user("bob", "G"), user("cat", "G"), group("ann", "bob", "cat"))
-	require.Zero(t, a.rows(tableMembers))
+	require.Zero(t, a.countRows(tableMembers))
 	require.False(t, a.query(new(metapb.IdentitiesQuery)).MembersIndexed)
 	require.Equal(t, []string{"ann", "bob", "cat"}, members(proto.Uint32(0)), "the gateway writes the whole list back")
 
@@ -57,11 +57,11 @@ func TestMembersSurviveRaisingTheLevel(t *testing.T) {
 	require.ElementsMatch(t, []string{"ann", "cat", "dan"}, members(nil))
 	require.Len(t, members(proto.Uint32(2)), 2)
 	require.Empty(t, members(proto.Uint32(0)))
-	require.EqualValues(t, 2, a.rows(tableMembers))
+	require.EqualValues(t, 2, a.countRows(tableMembers))
 
 	a.do(a.change(&metapb.ChangeIdentity{Delete: []string{"ann", "cat", "dan"}}))
 	require.Empty(t, members(nil))
-	require.Zero(t, a.rows(tableMembers))
+	require.Zero(t, a.countRows(tableMembers))
 	a.refused(errs.LimitExceeded, a.change(&metapb.ChangeIdentity{Put: []*metapb.IdentityRow{user("eve", make([]string, membershipsMax+1)...)}}))
 }
 

@@ -14,42 +14,42 @@ import (
 
 func (h *harness) putInline(b *metapb.BucketRef, key, data string) *metapb.PutResult {
 	h.t.Helper()
-	return h.do(putCommand(b, key, newObject(data, uint64(len(data))), inlined(data), nil)).GetPut()
+	return h.do(putCommand(b, key, newObject(data, uint64(len(data))), inlineWrite(data), nil)).GetPut()
 }
 
 // Bytes of a small object live and die with its version; who found the version before still
 // reads them for a while.
-func TestInlineStory(t *testing.T) {
+func TestInlineBytesLifecycle(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
 	first := h.putInline(b, "a", "first").Version
-	require.Equal(t, "first", h.bytesOf(b, "a"))
-	require.Empty(t, h.rows(tableRuns))
+	require.Equal(t, "first", h.inlineBytesOf(b, "a"))
+	require.Empty(t, h.countRows(tableRuns))
 
 	h.putInline(b, "a", "second")
-	require.Equal(t, "second", h.bytesOf(b, "a"))
+	require.Equal(t, "second", h.inlineBytesOf(b, "a"))
 	old := h.read(&metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: first}}}).GetInline()
 	require.Equal(t, "first", string(old.Data), "replaced bytes are kept for those who read them")
 	h.reopen()
 	h.drain()
-	require.Equal(t, 1, h.rows(tableInline))
+	require.Equal(t, 1, h.countRows(tableInline))
 	old = h.read(&metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: first}}}).GetInline()
 	require.Empty(t, old.GetData())
 
 	h.put(b, "a", 5) // to volumes again
-	require.Empty(t, h.bytesOf(b, "a"))
+	require.Empty(t, h.inlineBytesOf(b, "a"))
 	require.False(t, h.get(b, "a").Inline)
 	h.drain()
-	require.Zero(t, h.rows(tableInline))
+	require.Zero(t, h.countRows(tableInline))
 
 	h.putInline(b, "a", "third")
 	h.remove(b, "a")
-	require.Equal(t, 1, h.rows(tableInline))
+	require.Equal(t, 1, h.countRows(tableInline))
 	h.drain()
-	require.Zero(t, h.rows(tableInline)+h.rows(tableQueue))
+	require.Zero(t, h.countRows(tableInline)+h.countRows(tableQueue))
 }
 
-func TestInlineCopiesAreTheirOwn(t *testing.T) {
+func TestCopyDuplicatesInlineBytes(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
 	h.putInline(b, "a", "text")
@@ -58,12 +58,12 @@ func TestInlineCopiesAreTheirOwn(t *testing.T) {
 	h.do(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "b", Tags: []*metapb.Pair{{Name: "x"}}}}})
 	h.remove(b, "a")
 	h.drain()
-	require.Equal(t, "text", h.bytesOf(b, "b"))
-	require.Equal(t, 1, h.rows(tableInline))
+	require.Equal(t, "text", h.inlineBytesOf(b, "b"))
+	require.Equal(t, 1, h.countRows(tableInline))
 }
 
 // A part of a source that is inline brings a run of its own; parts reference runs.
-func TestInlineSourceOfAPart(t *testing.T) {
+func TestCopyPartOfInlineSourceNeedsItsOwnRun(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
 	src := h.putInline(b, "a", "0123456789").Version
@@ -76,18 +76,18 @@ func TestInlineSourceOfAPart(t *testing.T) {
 		}}}
 	}
 	h.refused(errs.Invalid, part("a", src, nil))
-	h.refused(errs.Invalid, part("a", src, h.written(5)))
-	h.refused(errs.Invalid, part("a", src, inlined("2345")))
-	h.refused(errs.Invalid, part("large", h.get(b, "large").Version, h.written(4)))
-	h.refused(errs.SourceChanged, part("a", h.get(b, "large").Version, h.written(4)))
-	w := h.written(4)
+	h.refused(errs.Invalid, part("a", src, h.newWrite(5)))
+	h.refused(errs.Invalid, part("a", src, inlineWrite("2345")))
+	h.refused(errs.Invalid, part("large", h.get(b, "large").Version, h.newWrite(4)))
+	h.refused(errs.SourceChanged, part("a", h.get(b, "large").Version, h.newWrite(4)))
+	w := h.newWrite(4)
 	h.do(part("a", src, w))
-	u.name(1, "2345")
+	u.listPart(1, "2345")
 	h.remove(b, "a")
 	h.drain()
 	h.do(completeCommand(u.complete()))
 	require.EqualValues(t, 4, h.get(b, "f").Size)
-	require.Equal(t, uint32(RunAlive), h.state(w))
+	require.Equal(t, uint32(RunAlive), h.runState(w))
 }
 
 func TestInlineRefusals(t *testing.T) {
@@ -96,20 +96,20 @@ func TestInlineRefusals(t *testing.T) {
 	put := func(size int, w *metapb.Written) *metapb.Command {
 		return putCommand(b, "k", newObject("x", uint64(size)), w, nil)
 	}
-	h.refused(errs.Invalid, put(4, inlined("three")))
-	h.refused(errs.Invalid, put(0, inlined("")))
-	damaged := inlined("damaged")
+	h.refused(errs.Invalid, put(4, inlineWrite("three")))
+	h.refused(errs.Invalid, put(0, inlineWrite("")))
+	damaged := inlineWrite("damaged")
 	damaged.Inline.Data[0] ^= 1
 	h.refused(errs.Corrupt, put(7, damaged))
-	both := h.written(4)
-	both.Inline = inlined("both").Inline
+	both := h.newWrite(4)
+	both.Inline = inlineWrite("both").Inline
 	h.refused(errs.Invalid, put(4, both))
 	most := strings.Repeat("x", object.InlineMax)
-	h.refused(errs.EntityTooLarge, put(len(most)+1, inlined(most+"x")))
-	h.do(put(len(most), inlined(most)))
+	h.refused(errs.EntityTooLarge, put(len(most)+1, inlineWrite(most+"x")))
+	h.do(put(len(most), inlineWrite(most)))
 	u := h.upload(b, "f", 0, 0)
 	h.refused(errs.Invalid, &metapb.Command{Op: &metapb.Command_PutPart{PutPart: &metapb.PutPart{
-		Upload: u.ref, Number: 1, Size: 4, Etag: newObject("part", 0).Etag, Checksums: []*metapb.Checksum{crc64("part")}, Written: inlined("part"),
+		Upload: u.ref, Number: 1, Size: 4, Etag: newObject("part", 0).Etag, Checksums: []*metapb.Checksum{crc64("part")}, Written: inlineWrite("part"),
 	}}})
 }
 
@@ -117,14 +117,14 @@ func TestInlineInABatch(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
 	put := func(key, data string) *metapb.BatchOp {
-		return &metapb.BatchOp{Key: key, Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Object: newObject(data, uint64(len(data))), Written: inlined(data)}}}
+		return &metapb.BatchOp{Key: key, Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Object: newObject(data, uint64(len(data))), Written: inlineWrite(data)}}}
 	}
 	rs := h.do(batchCommand(b, put("a", "one"), put("a", "two"), batchGet("a"), put("b", "three"), batchDelete("b"))).GetBatch().Results
 	require.True(t, rs[2].Row.Inline)
 	got := h.read(&metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: rs[2].Row.Version}}}).GetInline()
 	require.Equal(t, "two", string(got.Data))
 	h.drain()
-	require.Equal(t, 1, h.rows(tableInline))
+	require.Equal(t, 1, h.countRows(tableInline))
 }
 
 // Listings do not read the bytes: they are in rows of their own.
@@ -139,7 +139,7 @@ func TestInlineRowsAreSmall(t *testing.T) {
 }
 
 // A page whose bytes are asked for gives as many as it has room for, in the order of its keys.
-func TestInlinePage(t *testing.T) {
+func TestListingIncludesInlineBytesUpToLimit(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
 	most := strings.Repeat("x", object.InlineMax)
@@ -178,7 +178,7 @@ func TestInlineAudit(t *testing.T) {
 	require.Empty(t, audit())
 	batch := h.db.NewBatch()
 	require.NoError(t, batch.Delete(inlineKey(lost)))
-	require.NoError(t, setRow(batch, inlineKey(bad), &metapb.InlineRow{Data: []byte("Rotten"), Crc: inlined("rotten").Inline.Crc}))
+	require.NoError(t, setRow(batch, inlineKey(bad), &metapb.InlineRow{Data: []byte("Rotten"), Crc: inlineWrite("rotten").Inline.Crc}))
 	require.NoError(t, batch.SetApplied(h.index, 1))
 	require.NoError(t, batch.Commit())
 	keys := audit()
@@ -187,8 +187,8 @@ func TestInlineAudit(t *testing.T) {
 	require.Regexp(t, `"rotten".*: its bytes in the metadata are damaged$`, keys[1])
 }
 
-// youngHarness is of a cluster that was just founded: its level is the lowest.
-func youngHarness(t *testing.T) (*harness, *metapb.BucketRef) {
+// levelOneHarness is of a cluster that was just founded: its level is the lowest.
+func levelOneHarness(t *testing.T) (*harness, *metapb.BucketRef) {
 	h := emptyHarness(t)
 	op := testCluster(1)
 	h.pool, h.shards = op.Pool, op.Shards
@@ -200,7 +200,7 @@ func youngHarness(t *testing.T) (*harness, *metapb.BucketRef) {
 
 // Gateways see in the layout that they may send such commands; what needs the level says so.
 func TestInlineLevel(t *testing.T) {
-	h, b := youngHarness(t)
+	h, b := levelOneHarness(t)
 	layout := func() *metapb.ClusterRow {
 		return h.read(&metapb.Query{Q: &metapb.Query_Layout{Layout: new(metapb.LayoutQuery)}}).GetLayout().Cluster
 	}
@@ -215,9 +215,9 @@ func TestInlineLevel(t *testing.T) {
 	h.do(raise)
 	require.Equal(t, after.LayoutIndex, layout().LayoutIndex, "nothing changed")
 
-	require.EqualValues(t, object.LevelInline, LevelOf(putCommand(b, "k", newObject("x", 1), inlined("x"), nil)))
-	require.EqualValues(t, 1, LevelOf(putCommand(b, "k", newObject("x", 1), h.written(1), nil)))
-	withPut := batchCommand(b, batchGet("a"), &metapb.BatchOp{Key: "b", Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Written: inlined("x")}}})
+	require.EqualValues(t, object.LevelInline, LevelOf(putCommand(b, "k", newObject("x", 1), inlineWrite("x"), nil)))
+	require.EqualValues(t, 1, LevelOf(putCommand(b, "k", newObject("x", 1), h.newWrite(1), nil)))
+	withPut := batchCommand(b, batchGet("a"), &metapb.BatchOp{Key: "b", Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Written: inlineWrite("x")}}})
 	require.EqualValues(t, object.LevelInline, LevelOf(withPut))
 	require.EqualValues(t, 1, LevelOf(batchCommand(b, batchGet("a"), h.batchPut("b", 3, nil))))
 }
@@ -227,24 +227,24 @@ func TestInlineLevel(t *testing.T) {
 func TestInlineBytesRaiseTheLevel(t *testing.T) {
 	for name, command := range map[string]func(*harness, *metapb.BucketRef) *metapb.Command{
 		"put": func(h *harness, b *metapb.BucketRef) *metapb.Command {
-			return putCommand(b, "k", newObject("x", 1), inlined("x"), nil)
+			return putCommand(b, "k", newObject("x", 1), inlineWrite("x"), nil)
 		},
 		"batch": func(h *harness, b *metapb.BucketRef) *metapb.Command {
-			return batchCommand(b, &metapb.BatchOp{Key: "k", Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Object: newObject("x", 1), Written: inlined("x")}}})
+			return batchCommand(b, &metapb.BatchOp{Key: "k", Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Object: newObject("x", 1), Written: inlineWrite("x")}}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h, b := youngHarness(t)
+			h, b := levelOneHarness(t)
 			level := func() uint32 {
 				return h.read(&metapb.Query{Q: &metapb.Query_Layout{Layout: new(metapb.LayoutQuery)}}).GetLayout().Cluster.Level
 			}
 			require.EqualValues(t, 1, level())
 			h.do(command(h, b))
 			require.EqualValues(t, object.LevelInline, level())
-			require.Equal(t, "x", h.bytesOf(b, "k"))
+			require.Equal(t, "x", h.inlineBytesOf(b, "k"))
 		})
 	}
-	part := &metapb.Command{Op: &metapb.Command_PutPart{PutPart: &metapb.PutPart{Written: inlined("x")}}}
+	part := &metapb.Command{Op: &metapb.Command_PutPart{PutPart: &metapb.PutPart{Written: inlineWrite("x")}}}
 	require.EqualValues(t, object.LevelInline, LevelOf(part), "it is refused, by who knows the field")
 }
 

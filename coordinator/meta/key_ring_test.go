@@ -10,9 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestSecretsAreSealedAnew: what was read before stays valid, and a change made of the
-// former row is refused.
-func TestSecretsAreSealedAnew(t *testing.T) {
+// TestResealKeepsPermissionsAndRefusesStaleChanges: what was read before stays valid, and a change
+// made of the former row is refused.
+func TestResealKeepsPermissionsAndRefusesStaleChanges(t *testing.T) {
 	h := newHarness(t, 1)
 	change := func(known uint64, keys ...*metapb.AccessKeyRow) *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_ChangeIdentity{ChangeIdentity: &metapb.ChangeIdentity{

@@ -48,7 +48,7 @@ func (h *harness) putHeavy(b *metapb.BucketRef, key string) {
 			Name: strings.Repeat(string(rune('一'+i)), object.TagKeyMax), Value: strings.Repeat("一", object.TagValueMax),
 		})
 	}
-	h.do(putCommand(b, key, o, h.written(1), nil))
+	h.do(putCommand(b, key, o, h.newWrite(1), nil))
 }
 
 func repeatOps(n int, ops ...*metapb.BatchOp) (all []*metapb.BatchOp) {
@@ -91,15 +91,15 @@ func TestResultRowsOfBatchesAreBounded(t *testing.T) {
 
 // copyTail copies the object "src" from an offset on into a part.
 func (u *upload) copyTail(number uint32, src *metapb.PutResult, offset uint64) *metapb.Command {
-	u.name(number, "x")
+	u.listPart(number, "x")
 	return &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
 		Upload: u.ref, Number: number, Source: &metapb.Source{Bucket: u.ref.Bucket, Key: "src", Expect: src.Version},
 		Offset: offset, Length: src.Size - offset, Etag: newObject("x", 0).Etag,
 	}}}
 }
 
-// fragmented makes the object "src", which ends in 4,096 slices of one byte, as a client can.
-func (h *harness) fragmented(b *metapb.BucketRef) *metapb.PutResult {
+// putFragmented makes the object "src", which ends in 4,096 slices of one byte, as a client can.
+func (h *harness) putFragmented(b *metapb.BucketRef) *metapb.PutResult {
 	u := h.upload(b, "src", 0, 0)
 	u.part(1, "one", object.PartBytesMin)
 	u.part(2, "two", 1)
@@ -116,7 +116,7 @@ func (h *harness) fragmented(b *metapb.BucketRef) *metapb.PutResult {
 func TestPartCopiesAreBounded(t *testing.T) { // M6
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		b := h.bucket("b")
-		src, u := h.fragmented(b), h.upload(b, "dst", 0, 0)
+		src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
 		h.withinLimit(u.copyTail(2, src, object.PartBytesMin))
 		h.overLimit(u.copyTail(3, src, object.PartBytesMin))
 		h.withinLimit(u.copyTail(object.PartsMax, src, src.Size-3))
@@ -133,7 +133,7 @@ func TestPartCopiesAreBounded(t *testing.T) { // M6
 func TestCompleteIsBounded(t *testing.T) { // M6
 	h := harnessAt(t, object.LevelSealed)
 	b := h.bucket("b")
-	src, u := h.fragmented(b), h.upload(b, "dst", 0, 0)
+	src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
 	for n := range uint32(40) {
 		h.do(u.copyTail(n+1, src, object.PartBytesMin))
 	}
@@ -162,14 +162,14 @@ func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) { // M6
 		}
 	}
 	require.NoError(t, batch.Commit())
-	h.live(sessionIdleEpochs + 1)
+	h.tickEpochs(sessionIdleEpochs + 1)
 	require.EqualValues(t, 2, h.stats().Sessions)
-	h.live(1)
-	require.Zero(t, h.rows(tableSessions)+h.rows(tableResults))
+	h.tickEpochs(1)
+	require.Zero(t, h.countRows(tableSessions)+h.countRows(tableResults))
 }
 
-// TestDueRowsGoWithTheirObjects from object.LevelLimits on.
-func TestDueRowsGoWithTheirObjects(t *testing.T) {
+// TestDueRowsAreRemovedWithTheirObjects from object.LevelLimits on.
+func TestDueRowsAreRemovedWithTheirObjects(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		b, versioned := h.bucket("b"), h.bucket("versioned")
 		versioned.Revision = h.do(setVersioning(versioned, metapb.Versioning_ENABLED)).GetBucket().Revision
@@ -186,6 +186,6 @@ func TestDueRowsGoWithTheirObjects(t *testing.T) {
 			h.do(deleteCommand(versioned, &metapb.DeleteKey{Key: "k", Version: version}))
 		}
 		put(b, "stays")
-		require.Equal(t, map[uint32]int{object.LevelSealed: 6, object.LevelLimits: 1}[h.m.cluster.Level], h.rows(tableDue))
+		require.Equal(t, map[uint32]int{object.LevelSealed: 6, object.LevelLimits: 1}[h.m.cluster.Level], h.countRows(tableDue))
 	})
 }

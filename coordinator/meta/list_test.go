@@ -16,8 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// oracle lists by the definition: every key in order, rolled up one by one.
-func oracle(keys []string, q *metapb.ListObjectsQuery) (out []string, truncated bool) {
+// referenceListing lists by the definition: every key in order, rolled up one by one.
+func referenceListing(keys []string, q *metapb.ListObjectsQuery) (out []string, truncated bool) {
 	keys = slices.Clone(keys)
 	sort.Strings(keys)
 	if q.Reverse {
@@ -94,7 +94,7 @@ func TestListAgainstOracle(t *testing.T) {
 			q.Delimiter = rapid.SampledFrom([]string{"", "/", "a", "-/", "//", "ab"}).Draw(t, "delimiter")
 		}
 		a := h.list(q)
-		want, more := oracle(keys, q)
+		want, more := referenceListing(keys, q)
 		if got := names(a); !slices.Equal(got, want) || a.Truncated != more {
 			t.Fatalf("%v of %q:\n got %q %v\nwant %q %v", q, keys, got, a.Truncated, want, more)
 		}
@@ -113,7 +113,7 @@ func TestListPagesVisitAll(t *testing.T) {
 			h.put(b, k, 0)
 		}
 		whole := &metapb.ListObjectsQuery{Bucket: b.Name, Delimiter: rapid.SampledFrom([]string{"", "/", "b/"}).Draw(t, "delimiter"), Limit: 1000}
-		want, _ := oracle(keys, whole)
+		want, _ := referenceListing(keys, whole)
 		var got []string
 		q := proto.Clone(whole).(*metapb.ListObjectsQuery)
 		for page := 0; ; page++ {

@@ -34,7 +34,7 @@ func (h *harness) putLocked(b *metapb.BucketRef, key string, l *metapb.Lock) *me
 	h.t.Helper()
 	o := newObject(key, 3)
 	o.Lock = l
-	return h.do(putCommand(b, key, o, h.written(3), nil)).GetPut()
+	return h.do(putCommand(b, key, o, h.newWrite(3), nil)).GetPut()
 }
 
 // lockOf is that of a version, as a reader gets it.
@@ -44,9 +44,9 @@ func (h *harness) lockOf(b *metapb.BucketRef, key, version string) *metapb.Lock 
 	return h.read(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}}).GetGetObject().Row.GetLock()
 }
 
-// TestLockedVersionsStay: each way in which versions leave, by each kind of lock. What is
-// refused changes nothing.
-func TestLockedVersionsStay(t *testing.T) {
+// TestLockedVersionsCannotBeRemoved: each way in which versions leave, by each kind of lock. What
+// is refused changes nothing.
+func TestLockedVersionsCannotBeRemoved(t *testing.T) {
 	until := int64(testTime + dayMs)
 	for name, c := range map[string]struct {
 		lock           *metapb.Lock
@@ -82,18 +82,18 @@ func TestLockedVersionsStay(t *testing.T) {
 				return
 			}
 			// All that a client may do besides only adds.
-			versions := h.rows(tableVersions) + 1
+			versions := h.countRows(tableVersions) + 1
 			h.put(b, "k2", 1)
 			h.do(batchCommand(b, h.batchPut("k", 1, nil), batchDelete("k")))
 			h.do(copyCommand(copyOp(b, "k2", "k")))
 			h.remove(b, "k")
-			require.Equal(t, versions+3, h.rows(tableVersions))
+			require.Equal(t, versions+3, h.countRows(tableVersions))
 			drop(id)
 			for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: "b", Limit: 100}).Entries {
 				if e.Row.Lock != nil {
-					before := h.rows(tableVersions)
+					before := h.countRows(tableVersions)
 					h.do(expireCommand(b, &metapb.ExpireItem{What: ExpireVersion, Key: "k", Id: e.Row.Version, Seen: ExpirySeen(e.Row)}))
-					require.Equal(t, before, h.rows(tableVersions), "it expired")
+					require.Equal(t, before, h.countRows(tableVersions), "it expired")
 				}
 			}
 			h.refused(errs.Unsupported, batchCommand(b, batchMove("k2", "k")))
@@ -104,8 +104,8 @@ func TestLockedVersionsStay(t *testing.T) {
 	}
 }
 
-// TestNoClockUnlocks, nor makes what is written by it end early.
-func TestNoClockUnlocks(t *testing.T) {
+// TestWrongClockDoesNotEndRetention, nor makes what is written by it end early.
+func TestWrongClockDoesNotEndRetention(t *testing.T) {
 	const years = 10 * 365 * dayMs
 	h := newHarness(t, 1)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 1})
@@ -142,8 +142,8 @@ func TestNoClockUnlocks(t *testing.T) {
 	require.Nil(t, h.lockOf(b, "k", first), "a day has passed")
 }
 
-// TestWeakerLocks: a retention that runs only gets longer.
-func TestWeakerLocks(t *testing.T) {
+// TestActiveRetentionCannotBeWeakened: a retention that runs only gets longer.
+func TestActiveRetentionCannotBeWeakened(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Governance, Days: 2})
 	h.put(b, "k", 1)
@@ -197,8 +197,8 @@ func auditLocks(t require.TestingT, h *harness, before map[string]int64) map[str
 	return now
 }
 
-// TestAClockThatWasNeverSet tells no time: once it is set, that is known at once.
-func TestAClockThatWasNeverSet(t *testing.T) {
+// TestUnsetClockDoesNotInitializeTrustedTime tells no time: once it is set, that is known at once.
+func TestUnsetClockDoesNotInitializeTrustedTime(t *testing.T) {
 	h := newHarness(t, 1)
 	for _, x := range []struct{ now, sure int64 }{{hourMs, 0}, {testTime, testTime}} {
 		h.time = x.now

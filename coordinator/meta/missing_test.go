@@ -19,15 +19,15 @@ func (h *harness) missingPage(q *metapb.MissingQuery) *metapb.MissingAnswer {
 	return h.read(&metapb.Query{Q: &metapb.Query_Missing{Missing: q}}).GetMissing()
 }
 
-// TestReportedReplicas: only blobs that are alive, on replicas of their shard, get a row, once; a
-// report does not touch a row that is known, and the row goes with its run.
-func TestReportedReplicas(t *testing.T) {
+// TestReportMissingAddsOnlyValidNewRows: only blobs that are alive, on replicas of their shard, get
+// a row, once; a report does not touch a row that is known, and the row goes with its run.
+func TestReportMissingAddsOnlyValidNewRows(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
 	size := uint64(3 * testBlobSize)
-	w := h.written(size, 2)
+	w := h.newWrite(size, 2)
 	h.do(putCommand(b, "k", newObject("x", size), w, nil))
-	dead := h.written(size)
+	dead := h.newWrite(size)
 	h.do(putCommand(b, "gone", newObject("x", size), dead, nil))
 	h.remove(b, "gone")
 	row := func(w *metapb.Written, counter, volume uint32) *metapb.MissingRow {
@@ -39,16 +39,16 @@ func TestReportedReplicas(t *testing.T) {
 	require.EqualValues(t, testTime, before[0].SinceMs)
 	r := h.do(report(
 		row(w, 0, 1), row(w, 0, 1), // twice
-		row(w, 1, 2),            // known already
-		row(w, 3, 1),            // not a blob of the run
-		row(w, 0, 4),            // no replica
-		row(dead, 0, 1),         // dying
-		row(h.written(9), 0, 1), // never published
+		row(w, 1, 2),             // known already
+		row(w, 3, 1),             // not a blob of the run
+		row(w, 0, 4),             // no replica
+		row(dead, 0, 1),          // dying
+		row(h.newWrite(9), 0, 1), // never published
 		row(w, 2, 3),
 	))
 	require.EqualValues(t, 2, r.GetReleased().Released)
 	require.EqualValues(t, 5, h.stats().Missing)
-	require.Equal(t, 5, h.rows(tableMissing))
+	require.Equal(t, 5, h.countRows(tableMissing))
 	for _, x := range h.missingPage(&metapb.MissingQuery{}).Rows {
 		want := uint32(MissingDamaged)
 		if x.Volume == 2 {
@@ -61,7 +61,7 @@ func TestReportedReplicas(t *testing.T) {
 	h.remove(b, "k")
 	h.drain()
 	require.Zero(t, h.stats().Missing)
-	require.Zero(t, h.rows(tableMissing))
+	require.Zero(t, h.countRows(tableMissing))
 }
 
 // TestPagesOfMissingRows: pages that leave volumes out say where they ended, and all of them
@@ -71,7 +71,7 @@ func TestPagesOfMissingRows(t *testing.T) {
 	b := h.bucket("photos")
 	for i := range 20 {
 		size := uint64(2 * testBlobSize)
-		h.do(putCommand(b, "k"+string(rune('a'+i)), newObject("x", size), h.written(size, uint32(1+i%3)), nil))
+		h.do(putCommand(b, "k"+string(rune('a'+i)), newObject("x", size), h.newWrite(size, uint32(1+i%3)), nil))
 	}
 	q := &metapb.MissingQuery{Limit: 3, Skip: []uint32{1, 3}}
 	got := 0
@@ -97,7 +97,7 @@ func TestPagesOfRuns(t *testing.T) {
 	alive := map[string]bool{}
 	for i := range 12 {
 		size := uint64(1+i%4) * testBlobSize
-		w := h.written(size)
+		w := h.newWrite(size)
 		key := "k" + string(rune('a'+i))
 		h.do(putCommand(b, key, newObject("x", size), w, nil))
 		if i%3 == 0 {

@@ -47,13 +47,13 @@ func (u *upload) partCommand(number uint32, content string, w *metapb.Written, a
 // which may be shorter.
 func (u *upload) part(number uint32, content string, size uint64, as ...digest.Algorithm) *metapb.Written {
 	u.h.t.Helper()
-	w := u.h.written(size)
+	w := u.h.newWrite(size)
 	u.h.do(u.partCommand(number, content, w, as...))
-	u.name(number, content)
+	u.listPart(number, content)
 	return w
 }
 
-func (u *upload) name(number uint32, content string) {
+func (u *upload) listPart(number uint32, content string) {
 	sum := md5.Sum([]byte(content))
 	u.parts = append(u.parts, &metapb.CompletePart{Number: number, Etag: hex.EncodeToString(sum[:])})
 }
@@ -76,8 +76,8 @@ func (u *upload) abort() *metapb.Command {
 
 const partSize = object.PartBytesMin
 
-// TestMultipartStory (I8).
-func TestMultipartStory(t *testing.T) {
+// TestMultipartUploadLifecycle (I8).
+func TestMultipartUploadLifecycle(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	u := h.upload(b, "f", 0, 0)
@@ -87,7 +87,7 @@ func TestMultipartStory(t *testing.T) {
 	overwritten := u.part(4, "first four", partSize)
 	u.parts = u.parts[:1]
 	four := u.part(4, "four", 7)
-	require.Equal(t, uint32(RunDying), h.state(overwritten))
+	require.Equal(t, uint32(RunDying), h.runState(overwritten))
 	require.Equal(t, uint64(1), h.stats().Uploads)
 
 	put := h.do(completeCommand(u.complete())).GetPut()
@@ -105,18 +105,18 @@ func TestMultipartStory(t *testing.T) {
 	require.Equal(t, uint32(2), row.Parts)
 	require.Zero(t, h.stats().Uploads)
 	h.drain()
-	require.Equal(t, uint32(RunNone), h.state(unused))
-	require.Equal(t, uint32(RunAlive), h.state(one))
-	require.Equal(t, 2, h.rows(tableParts))
+	require.Equal(t, uint32(RunNone), h.runState(unused))
+	require.Equal(t, uint32(RunAlive), h.runState(one))
+	require.Equal(t, 2, h.countRows(tableParts))
 
 	h.put(b, "f", 1)
 	require.Len(t, h.queue(), 1)
-	require.Equal(t, uint32(RunAlive), h.state(four), "released through the queue")
+	require.Equal(t, uint32(RunAlive), h.runState(four), "released through the queue")
 	h.drain()
-	require.Equal(t, uint32(RunNone), h.state(four))
-	require.Zero(t, h.rows(tableParts))
-	require.Zero(t, h.rows(tableBodies))
-	require.Equal(t, 1, h.rows(tableRuns))
+	require.Equal(t, uint32(RunNone), h.runState(four))
+	require.Zero(t, h.countRows(tableParts))
+	require.Zero(t, h.countRows(tableBodies))
+	require.Equal(t, 1, h.countRows(tableRuns))
 }
 
 // The checksum of a whole equals that of a single PUT.
@@ -168,7 +168,7 @@ func TestCompositeChecksum(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	u := h.upload(b, "f", digest.SHA256, 0)
-	h.refused(errs.InvalidRequest, u.partCommand(1, "one", h.written(partSize)))
+	h.refused(errs.InvalidRequest, u.partCommand(1, "one", h.newWrite(partSize)))
 	u.part(1, "one", partSize, digest.SHA256)
 	u.part(2, "two", 3, digest.SHA256)
 	op := u.complete()
@@ -268,7 +268,7 @@ func TestRepeatedComplete(t *testing.T) { // I8 of the design
 	other.Parts[0].Etag = strings.Repeat("0", 32)
 	h.refused(errs.NoSuchUpload, completeCommand(other))
 	h.refused(errs.NoSuchUpload, u.abort())
-	h.refused(errs.NoSuchUpload, u.partCommand(2, "two", h.written(5)))
+	h.refused(errs.NoSuchUpload, u.partCommand(2, "two", h.newWrite(5)))
 	a := h.read(&metapb.Query{Q: &metapb.Query_GetUpload{GetUpload: &metapb.GetUploadQuery{Bucket: "films", Key: "f", UploadId: u.ref.UploadId}}}).GetGetUpload()
 	require.Nil(t, a.Upload)
 	require.NotNil(t, a.Completed)
@@ -279,7 +279,7 @@ func TestRepeatedComplete(t *testing.T) { // I8 of the design
 	require.Zero(t, prune(testTime).Released)
 	require.Equal(t, uint32(1), prune(testTime+1).Released)
 	h.refused(errs.NoSuchUpload, completeCommand(u.complete()))
-	require.Zero(t, h.rows(tableCompleted)+h.rows(tableExpiry))
+	require.Zero(t, h.countRows(tableCompleted)+h.countRows(tableExpiry))
 }
 
 // TestAbortReleasesThroughTheQueue (I8).
@@ -290,14 +290,14 @@ func TestAbortReleasesThroughTheQueue(t *testing.T) {
 	for n := uint32(1); n <= 10; n++ {
 		u.part(n, fmt.Sprint(n), 10)
 	}
-	before := h.rows(tableParts)
+	before := h.countRows(tableParts)
 	h.do(u.abort())
 	require.Equal(t, 10, before)
 	require.Len(t, h.queue(), 1, "abort is O(1)")
 	h.refused(errs.NoSuchUpload, u.abort())
 	h.refused(errs.NoSuchUpload, completeCommand(u.complete()))
 	h.drain()
-	require.Zero(t, h.rows(tableParts)+h.rows(tableRuns)+h.rows(tableQueue))
+	require.Zero(t, h.countRows(tableParts)+h.countRows(tableRuns)+h.countRows(tableQueue))
 }
 
 func TestDeletedBucketAbortsItsUploads(t *testing.T) {
@@ -310,7 +310,7 @@ func TestDeletedBucketAbortsItsUploads(t *testing.T) {
 	h.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
 	require.Len(t, h.queue(), 1)
 	h.drain()
-	require.Zero(t, h.rows(tableUploads)+h.rows(tableParts)+h.rows(tableRuns))
+	require.Zero(t, h.countRows(tableUploads)+h.countRows(tableParts)+h.countRows(tableRuns))
 	require.Zero(t, h.stats().Uploads)
 }
 
@@ -324,7 +324,7 @@ func TestEmptyMultipartObject(t *testing.T) {
 	require.Zero(t, put.Size)
 	h.remove(b, "f")
 	h.drain()
-	require.Zero(t, h.rows(tableParts)+h.rows(tableBodies))
+	require.Zero(t, h.countRows(tableParts)+h.countRows(tableBodies))
 }
 
 func TestPartPaging(t *testing.T) {
@@ -376,10 +376,10 @@ func TestTenThousandParts(t *testing.T) {
 	u := h.upload(b, "f", 0, 0)
 	var cmds []*metapb.Command
 	for n := uint32(1); n <= object.PartsMax; n++ {
-		w := h.written(partSize)
+		w := h.newWrite(partSize)
 		cmds = append(cmds, h.stamped(u.partCommand(n, "same", w)))
 		if n%2 == 0 {
-			u.name(n, "same")
+			u.listPart(n, "same")
 		}
 		if len(cmds) == 500 {
 			h.apply(cmds...)
@@ -410,7 +410,7 @@ func TestLargestObjectCompletes(t *testing.T) {
 			Upload: u.ref, Number: n, Source: &metapb.Source{Bucket: b, Key: "src", Expect: src.Version}, Length: object.PartBytesMax,
 			Etag: newObject("same", 0).Etag, Checksums: []*metapb.Checksum{crc64("same")},
 		}}}))
-		u.name(n, "same")
+		u.listPart(n, "same")
 		if len(cmds) == 500 || n == object.PartsMax {
 			for i, r := range h.apply(cmds...) {
 				require.False(t, r.Failed, "part %d: %s", i, r.Message)

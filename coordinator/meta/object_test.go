@@ -13,14 +13,14 @@ import (
 func TestPutGetOverwriteDelete(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
-	first, second := h.written(10), h.written(9<<20)
+	first, second := h.newWrite(10), h.newWrite(9<<20)
 	put := h.do(putCommand(b, "a", newObject("one", 10), first, nil)).GetPut()
 	require.Equal(t, uint64(10), put.Size)
-	require.Equal(t, uint32(RunAlive), h.state(first))
+	require.Equal(t, uint32(RunAlive), h.runState(first))
 
 	h.do(putCommand(b, "a", newObject("two", 9<<20), second, nil))
-	require.Equal(t, uint32(RunDying), h.state(first), "M3")
-	require.Equal(t, uint32(RunAlive), h.state(second))
+	require.Equal(t, uint32(RunDying), h.runState(first), "M3")
+	require.Equal(t, uint32(RunAlive), h.runState(second))
 	row := h.get(b, "a")
 	require.Equal(t, uint64(9<<20), row.Size)
 	require.Equal(t, second.Run.Base, row.Run.Base)
@@ -33,8 +33,8 @@ func TestPutGetOverwriteDelete(t *testing.T) {
 	require.Nil(t, h.get(b, "a"))
 	require.Len(t, h.queue(), 2)
 	h.drain()
-	require.Equal(t, uint32(RunNone), h.state(first))
-	require.Zero(t, h.rows(tableRuns))
+	require.Equal(t, uint32(RunNone), h.runState(first))
+	require.Zero(t, h.countRows(tableRuns))
 	require.Zero(t, h.stats().Queued)
 	require.Zero(t, h.stats().Bytes)
 }
@@ -61,23 +61,23 @@ func TestPutRefusals(t *testing.T) {
 		kind errs.Kind
 		cmd  *metapb.Command
 	}{
-		"no bucket":        {errs.NoSuchBucket, putCommand(&metapb.BucketRef{Name: "nix"}, "k", o, h.written(5), nil)},
-		"stale bucket":     {errs.StaleBucket, putCommand(other, "k", o, h.written(5), nil)},
-		"no key":           {errs.Invalid, putCommand(b, "", o, h.written(5), nil)},
+		"no bucket":        {errs.NoSuchBucket, putCommand(&metapb.BucketRef{Name: "nix"}, "k", o, h.newWrite(5), nil)},
+		"stale bucket":     {errs.StaleBucket, putCommand(other, "k", o, h.newWrite(5), nil)},
+		"no key":           {errs.Invalid, putCommand(b, "", o, h.newWrite(5), nil)},
 		"no run":           {errs.Invalid, putCommand(b, "k", o, nil, nil)},
-		"wrong size":       {errs.Invalid, putCommand(b, "k", o, h.written(6), nil)},
-		"no quorum":        {errs.Unavailable, putCommand(b, "k", o, h.written(5, 1, 2), nil)},
-		"future epoch":     {errs.Invalid, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.LowestEpoch = 99 }), nil)},
-		"stale shard":      {errs.StaleShardEpoch, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Shards[0].Epoch = 0 }), nil)},
-		"wrong shard":      {errs.Invalid, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Shards[0].Shard ^= 1 }), nil)},
-		"no pool":          {errs.Invalid, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Run.Base[0] = 7 }), nil)},
-		"too few blobs":    {errs.Invalid, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Run.Ranges = nil }), nil)},
-		"same volume":      {errs.Unavailable, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Shards[0].Confirmations[0].Volumes = []uint32{1, 1, 1} }), nil)},
-		"stranger":         {errs.Unavailable, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Shards[0].Confirmations[0].Volumes = []uint32{1, 8, 9} }), nil)},
-		"foreign blob":     {errs.Invalid, putCommand(b, "k", o, changed(h.written(5), func(w *metapb.Written) { w.Shards[0].Confirmations[0].Counters = []uint32{0, 1} }), nil)},
-		"if-none-match":    {errs.Precondition, putCommand(b, "old", o, h.written(5), &metapb.Conditions{IfNoneMatchAny: true})},
-		"if-match stale":   {errs.Precondition, putCommand(b, "old", o, h.written(5), &metapb.Conditions{IfMatch: []string{"x"}})},
-		"if-match missing": {errs.NoSuchKey, putCommand(b, "k", o, h.written(5), &metapb.Conditions{IfMatch: []string{"x"}})},
+		"wrong size":       {errs.Invalid, putCommand(b, "k", o, h.newWrite(6), nil)},
+		"no quorum":        {errs.Unavailable, putCommand(b, "k", o, h.newWrite(5, 1, 2), nil)},
+		"future epoch":     {errs.Invalid, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.LowestEpoch = 99 }), nil)},
+		"stale shard":      {errs.StaleShardEpoch, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Shards[0].Epoch = 0 }), nil)},
+		"wrong shard":      {errs.Invalid, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Shards[0].Shard ^= 1 }), nil)},
+		"no pool":          {errs.Invalid, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Run.Base[0] = 7 }), nil)},
+		"too few blobs":    {errs.Invalid, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Run.Ranges = nil }), nil)},
+		"same volume":      {errs.Unavailable, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Shards[0].Confirmations[0].Volumes = []uint32{1, 1, 1} }), nil)},
+		"stranger":         {errs.Unavailable, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Shards[0].Confirmations[0].Volumes = []uint32{1, 8, 9} }), nil)},
+		"foreign blob":     {errs.Invalid, putCommand(b, "k", o, modifiedWrite(h.newWrite(5), func(w *metapb.Written) { w.Shards[0].Confirmations[0].Counters = []uint32{0, 1} }), nil)},
+		"if-none-match":    {errs.Precondition, putCommand(b, "old", o, h.newWrite(5), &metapb.Conditions{IfNoneMatchAny: true})},
+		"if-match stale":   {errs.Precondition, putCommand(b, "old", o, h.newWrite(5), &metapb.Conditions{IfMatch: []string{"x"}})},
+		"if-match missing": {errs.NoSuchKey, putCommand(b, "k", o, h.newWrite(5), &metapb.Conditions{IfMatch: []string{"x"}})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.t = t
@@ -85,14 +85,14 @@ func TestPutRefusals(t *testing.T) {
 		})
 	}
 	h.t = t
-	w := h.written(5)
+	w := h.newWrite(5)
 	h.do(putCommand(b, "k", o, w, nil))
 	h.refused(errs.Conflict, putCommand(b, "k2", o, w, nil))
 	h.remove(b, "k")
 	h.refused(errs.Conflict, putCommand(b, "k2", o, w, nil)) // M3: dying is not alive
 }
 
-func changed(w *metapb.Written, f func(*metapb.Written)) *metapb.Written {
+func modifiedWrite(w *metapb.Written, f func(*metapb.Written)) *metapb.Written {
 	f(w)
 	return w
 }
@@ -102,7 +102,7 @@ func TestMissingReplicasAreNoted(t *testing.T) { // M5
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
 	size := uint64(3 * testBlobSize)
-	h.do(putCommand(b, "k", newObject("x", size), h.written(size, 2), nil))
+	h.do(putCommand(b, "k", newObject("x", size), h.newWrite(size, 2), nil))
 	require.Equal(t, uint64(3), h.stats().Missing)
 	var rows []*metapb.MissingRow
 	require.NoError(t, scanTable(h.db, []byte{tableMissing}, func(_, v []byte) (bool, error) {
@@ -120,7 +120,7 @@ func TestMissingReplicasAreNoted(t *testing.T) { // M5
 	h.remove(b, "k")
 	h.drain()
 	require.Zero(t, h.stats().Missing, "the run is gone")
-	require.Zero(t, h.rows(tableMissing))
+	require.Zero(t, h.countRows(tableMissing))
 }
 
 func TestQuorumWhileJoining(t *testing.T) {
@@ -187,7 +187,7 @@ func TestConditions(t *testing.T) {
 	require.True(t, isRefusal(checkSource(&metapb.Conditions{IfModifiedSinceS: &s}, cur), errs.Precondition))
 }
 
-func TestDeleteObjectsEachOnItsOwn(t *testing.T) {
+func TestDeleteObjectsTreatsKeysIndependently(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	for _, k := range []string{"a", "b", "c", "d"} {
@@ -263,7 +263,7 @@ func TestQueuePagesInOrder(t *testing.T) {
 	b := h.bucket("photos")
 	var want []string
 	for range 5 {
-		w := h.written(1)
+		w := h.newWrite(1)
 		want = append(want, string(w.Run.Base))
 		h.do(putCommand(b, "k", newObject("x", 1), w, nil))
 	}
@@ -284,7 +284,7 @@ func TestQueuePagesInOrder(t *testing.T) {
 }
 
 // Reads see whole entries, while more are applied. For the race detector, too (I4).
-func TestReadsBesideApply(t *testing.T) {
+func TestConcurrentReadsSeeWholeEntries(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	h.put(b, "0", 1)

@@ -18,17 +18,18 @@ func (h *harness) setOrigin(b *metapb.BucketRef, text string) *metapb.BucketRow 
 	return row
 }
 
-func (h *harness) bringing(b *metapb.BucketRef, key string, origin uint64) *metapb.Command {
+func (h *harness) originPutCommand(b *metapb.BucketRef, key string, origin uint64) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
 		Bucket: b, Key: key, Object: &metapb.NewObject{Etag: make([]byte, etagLen)}, Brought: &metapb.Brought{Origin: origin, ModifiedMs: 42},
 	}}}
 }
 
-// TestBrought: an object comes from the origin only to a key that never had one here.
-func TestBrought(t *testing.T) {
+// TestOriginObjectIsWrittenOnlyToUnknownKey: an object comes from the origin only to a key that
+// never had one here.
+func TestOriginObjectIsWrittenOnlyToUnknownKey(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
-	h.refused(errs.SourceChanged, h.bringing(b, "k", 0))
+	h.refused(errs.SourceChanged, h.originPutCommand(b, "k", 0))
 	h.put(b, "mine", 1)
 	from := h.setOrigin(b, "there").Origin
 	require.NotZero(t, from)
@@ -36,12 +37,12 @@ func TestBrought(t *testing.T) {
 		h.do(deleteCommand(b, &metapb.DeleteKey{Key: key}))
 	}
 	h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: "0000000000000000000000ff"})) // of no such version
-	h.refused(errs.Precondition, h.bringing(b, "mine", from))
-	h.refused(errs.Precondition, h.bringing(b, "b", from))
-	h.refused(errs.SourceChanged, h.bringing(b, "k", from+1))
-	require.EqualValues(t, 42, h.do(h.bringing(b, "k", from)).GetPut().ModifiedMs)
+	h.refused(errs.Precondition, h.originPutCommand(b, "mine", from))
+	h.refused(errs.Precondition, h.originPutCommand(b, "b", from))
+	h.refused(errs.SourceChanged, h.originPutCommand(b, "k", from+1))
+	require.EqualValues(t, 42, h.do(h.originPutCommand(b, "k", from)).GetPut().ModifiedMs)
 	h.do(&metapb.Command{Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{Bucket: b, Key: "l", Move: &metapb.Move{Source: "k"}}}})
-	h.refused(errs.Precondition, h.bringing(b, "k", from))
+	h.refused(errs.Precondition, h.originPutCommand(b, "k", from))
 
 	known := func(key string) bool {
 		a := h.read(&metapb.Query{Asker: &metapb.Asker{Level: Level}, Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: "b", Key: key}}}).GetGetObject()
@@ -62,14 +63,15 @@ func TestBrought(t *testing.T) {
 	require.True(t, errs.Is(err, errs.StaleIAM), "a gateway that knows no origins would miss objects")
 
 	require.Zero(t, h.setOrigin(b, "").Origin)
-	require.Zero(t, h.rows(tableGone))
-	h.refused(errs.SourceChanged, h.bringing(b, "n", from))
+	require.Zero(t, h.countRows(tableGone))
+	h.refused(errs.SourceChanged, h.originPutCommand(b, "n", from))
 	h.remove(b, "mine")
-	require.Zero(t, h.rows(tableGone), "buckets without an origin keep no such rows")
+	require.Zero(t, h.countRows(tableGone), "buckets without an origin keep no such rows")
 }
 
-// TestOriginNeedsMarkersOfItsOwn: markers from before would not hide what the origin has.
-func TestOriginNeedsMarkersOfItsOwn(t *testing.T) {
+// TestOriginIsRefusedForBucketWithDeleteMarkers: markers from before would not hide what the origin
+// has.
+func TestOriginIsRefusedForBucketWithDeleteMarkers(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	b.Revision = h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket().Revision

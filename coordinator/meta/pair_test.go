@@ -36,9 +36,9 @@ func newSites(t *testing.T) (a, b *site) {
 		s.do(claim("g", 0))
 		s.lockedBucket("photos", nil)
 	}
-	b.do(b.set(metapb.PairAction_PAIR_STANDBY))
-	a.do(a.set(metapb.PairAction_PAIR_PRIMARY))
-	a.settle()
+	b.do(b.setPairCommand(metapb.PairAction_PAIR_STANDBY))
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_PRIMARY))
+	a.sync()
 	return a, b
 }
 
@@ -46,7 +46,7 @@ func (s *site) row() *metapb.BucketRow    { return s.bucketRow("photos") }
 func (s *site) ref() *metapb.BucketRef    { return refOf(s.row()) }
 func (s *site) pair() *metapb.PairState   { return s.row().Pair.GetState() }
 func (s *site) role() metapb.PairRole     { return s.pair().GetRole() }
-func (s *site) meet() *metapb.Result      { return s.try(s.set(metapb.PairAction_PAIR_MEET)) }
+func (s *site) meet() *metapb.Result      { return s.try(s.setPairCommand(metapb.PairAction_PAIR_MEET)) }
 func (s *site) worker() *metapb.WorkerRow { return s.changes().Worker }
 
 func (s *site) changes() *metapb.ChangesAnswer {
@@ -54,7 +54,7 @@ func (s *site) changes() *metapb.ChangesAnswer {
 	return s.read(&metapb.Query{Q: &metapb.Query_Changes{Changes: q}}).GetChanges()
 }
 
-func (s *site) set(action metapb.PairAction) *metapb.Command {
+func (s *site) setPairCommand(action metapb.PairAction) *metapb.Command {
 	random := sha256.Sum256(fmt.Append(nil, s.seed))
 	op := &metapb.SetPair{Bucket: s.ref(), Action: action, Remote: "other", Random: random[:]}
 	if peer := s.peer.pair(); len(peer.GetId()) > 0 {
@@ -90,25 +90,25 @@ func (s *site) request(key string, id []byte) func() *metapb.Result {
 		if errs.Kind(res.Kind) != errs.NoSuchKey {
 			return res
 		}
-		c := putCommand(to.ref(), key, newObject("other", p.row.Size), to.content(p.row.Size), nil)
+		c := putCommand(to.ref(), key, newObject("other", p.row.Size), to.writeOfSize(p.row.Size), nil)
 		c.Replica = r
 		return to.try(c)
 	}
 }
 
-// content is an inline, a staged or an ordinary body, by its size.
-func (h *harness) content(size uint64) *metapb.Written {
+// writeOfSize is an inline, a staged or an ordinary body, by its size.
+func (h *harness) writeOfSize(size uint64) *metapb.Written {
 	switch data := string(bytes.Repeat([]byte("x"), int(size))); size % 3 {
 	case 1:
-		return inlined(data)
+		return inlineWrite(data)
 	case 2:
-		return staged(data)
+		return stagedWrite(data)
 	}
-	return h.written(size)
+	return h.newWrite(size)
 }
 
-// settle delivers all changes, walks if the standby asks for it, and exchanges states.
-func (s *site) settle() {
+// sync delivers all changes, walks if the standby asks for it, and exchanges states.
+func (s *site) sync() {
 	s.peer.meet()
 	s.meet()
 	deliver := func(key string, id []byte) {
@@ -148,9 +148,9 @@ func (s *site) requireEqual() {
 }
 
 func (s *site) switchOver() {
-	s.do(s.set(metapb.PairAction_PAIR_LEAVE))
-	s.settle()
-	s.do(s.set(metapb.PairAction_PAIR_HAND_OVER))
+	s.do(s.setPairCommand(metapb.PairAction_PAIR_LEAVE))
+	s.sync()
+	s.do(s.setPairCommand(metapb.PairAction_PAIR_HAND_OVER))
 	s.peer.meet()
 	s.meet()
 }
@@ -174,7 +174,7 @@ func (s *site) write(r *rand.Rand) {
 	case 4:
 		s.try(setLock(s.ref(), key, version, &metapb.Lock{Mode: object.Governance, UntilMs: s.time + dayMs*int64(1+size)}, true))
 	default:
-		s.do(putCommand(s.ref(), key, newObject(key, size), s.content(size), nil))
+		s.do(putCommand(s.ref(), key, newObject(key, size), s.writeOfSize(size), nil))
 	}
 }
 
@@ -205,15 +205,15 @@ func TestStandbyAgreesWithPrimary(t *testing.T) {
 					}
 				case 3:
 					s := sites[r.IntN(2)]
-					s.do(s.move())
+					s.do(s.moveStagedCommand())
 				default:
 					primary.write(r)
 				}
 			}
-			primary.settle()
+			primary.sync()
 			if r.IntN(2) == 0 {
-				primary.finish(primary.do(startRestore("photos", primary.row().Id, &metapb.RestoreSpec{To: start})).GetRestore())
-				primary.settle()
+				primary.finishRestore(primary.do(startRestore("photos", primary.row().Id, &metapb.RestoreSpec{To: start})).GetRestore())
+				primary.sync()
 			}
 			for _, late := range network {
 				late()
@@ -236,7 +236,7 @@ func TestStandbyAgreesWithPrimary(t *testing.T) {
 func TestStandbyRefusesClientsAndOldGateways(t *testing.T) {
 	a, b := newSites(t)
 	a.put(a.ref(), "k", 3)
-	a.settle()
+	a.sync()
 	ref := b.ref()
 	batch := func(op *metapb.BatchOp) *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_Batch{Batch: &metapb.Batch{Bucket: ref, Ops: []*metapb.BatchOp{op}}}}
@@ -268,12 +268,12 @@ func TestStandbyRefusesClientsAndOldGateways(t *testing.T) {
 func TestHandOverNeedsEveryChange(t *testing.T) {
 	a, _ := newSites(t)
 	a.put(a.ref(), "k", 3)
-	a.do(a.set(metapb.PairAction_PAIR_LEAVE))
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_LEAVE))
 	shown := a.worker().Pair.State
 	require.Equal(t, []any{pairing.Leaving, make([]byte, pairing.IDLen)}, []any{shown.Role, shown.Id})
 	a.refused(errs.AccessDenied, putCommand(a.ref(), "k", newObject("k", 0), nil, nil))
-	a.refused(errs.InvalidBucketState, a.set(metapb.PairAction_PAIR_HAND_OVER))
-	a.do(a.set(metapb.PairAction_PAIR_STAY))
+	a.refused(errs.InvalidBucketState, a.setPairCommand(metapb.PairAction_PAIR_HAND_OVER))
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_STAY))
 	a.put(a.ref(), "k", 3)
 }
 
@@ -281,7 +281,7 @@ func TestStandbyKeepsCompliance(t *testing.T) {
 	a, b := newSites(t)
 	lock := &metapb.Lock{Mode: object.Compliance, UntilMs: a.time + dayMs}
 	v := a.putLocked(a.ref(), "k", lock).Version
-	a.settle()
+	a.sync()
 	amend := func(remove bool) *metapb.Command {
 		a.number++
 		own := a.pair()
@@ -301,10 +301,10 @@ func TestTimeToLiveWaitsForPromotion(t *testing.T) {
 	o := newObject("k", 0)
 	o.TtlMs = 1000
 	a.do(putCommand(a.ref(), "k", o, nil, nil))
-	a.settle()
+	a.sync()
 	b.do(expireDueCommand(b.time+2000, 10))
 	require.False(t, b.get(b.ref(), "k").DeleteMarker)
-	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	b.do(b.setPairCommand(metapb.PairAction_PAIR_PROMOTE))
 	b.do(expireDueCommand(b.time+2000+postponeExpiryMs, 10))
 	require.True(t, b.get(b.ref(), "k").DeleteMarker)
 }
@@ -313,10 +313,10 @@ func TestRejoinSavesVersions(t *testing.T) {
 	a, b := newSites(t)
 	var lost []*metapb.VersionRef
 	for size := range uint64(3) {
-		put := a.do(putCommand(a.ref(), "k", newObject("k", 1+size), a.content(1+size), nil)).GetPut()
+		put := a.do(putCommand(a.ref(), "k", newObject("k", 1+size), a.writeOfSize(1+size), nil)).GetPut()
 		lost = append(lost, &metapb.VersionRef{Key: "k", Version: put.Version})
 	}
-	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	b.do(b.setPairCommand(metapb.PairAction_PAIR_PROMOTE))
 	b.put(b.ref(), "new", 3)
 	require.Equal(t, object.ReplicaOtherTerm, a.request("k", lost[0].Version)().Message)
 	a.meet()
@@ -326,11 +326,11 @@ func TestRejoinSavesVersions(t *testing.T) {
 	for range 2 {
 		a.do(&metapb.Command{Op: &metapb.Command_SaveVersions{SaveVersions: &metapb.SaveVersions{From: a.ref(), Bucket: saved, Versions: lost}}})
 	}
-	a.do(a.set(metapb.PairAction_PAIR_REJOIN))
-	b.settle()
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_REJOIN))
+	b.sync()
 	b.requireEqual()
 	require.Empty(t, a.pair().Behind)
-	a.do(a.move())
+	a.do(a.moveStagedCommand())
 	a.drain()
 	for i, e := range a.listing("saved") {
 		require.Equal(t, lost[2-i].Version, e.Row.Version)
@@ -339,7 +339,7 @@ func TestRejoinSavesVersions(t *testing.T) {
 	auditHistory(t, a.harness)
 	auditStaged(t, a.harness)
 
-	a.do(a.set(metapb.PairAction_PAIR_END))
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_END))
 	require.Positive(t, bytes.Compare(a.put(a.ref(), "new", 3).Version, b.get(b.ref(), "new").Version))
 }
 
@@ -355,21 +355,21 @@ func TestASwitchSendsWhatOnlyTheStandbyHad(t *testing.T) {
 			a.switchOver()
 		}
 	}
-	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	b.do(b.setPairCommand(metapb.PairAction_PAIR_PROMOTE))
 	a.meet()
-	a.do(a.set(metapb.PairAction_PAIR_REJOIN))
-	b.settle()
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_REJOIN))
+	b.sync()
 	requireOneWalk()
 
-	rolledBack := a.set(metapb.PairAction_PAIR_MEET)
+	rolledBack := a.setPairCommand(metapb.PairAction_PAIR_MEET)
 	rolledBack.GetSetPair().Position = &metapb.PeerPosition{RolledBack: true}
 	a.do(rolledBack)
 	require.NotEmpty(t, a.pair().Behind)
-	b.settle()
+	b.sync()
 	requireOneWalk()
 }
 
-func TestRestoredSitesDoNotGoOn(t *testing.T) {
+func TestRestoredSitesAreBehindOrDiverged(t *testing.T) {
 	a, b := newSites(t)
 	was := proto.CloneOf(b.pair())
 	b.restore(time.Unix(plausibleSecondsMin+100, 0))
@@ -379,7 +379,7 @@ func TestRestoredSitesDoNotGoOn(t *testing.T) {
 
 	a.restore(time.Unix(plausibleSecondsMin+200, 0))
 	require.Equal(t, pairing.Diverged, a.role())
-	a.do(a.set(metapb.PairAction_PAIR_PROMOTE))
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_PROMOTE))
 	b.meet()
 	require.Equal(t, []any{uint32(2), true, pairing.Diverged}, []any{a.pair().Term, a.pair().Partial, b.role()})
 }
@@ -392,12 +392,12 @@ func TestFirstCountIncludesVersionsWithATerm(t *testing.T) {
 	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 	s := &site{harness: h, peer: &site{harness: newHarness(t, 1)}}
 	s.peer.bucket("photos")
-	s.do(s.set(metapb.PairAction_PAIR_PRIMARY))
-	meet := s.set(metapb.PairAction_PAIR_MEET)
+	s.do(s.setPairCommand(metapb.PairAction_PAIR_PRIMARY))
+	meet := s.setPairCommand(metapb.PairAction_PAIR_MEET)
 	meet.GetSetPair().Peer = &metapb.PairState{Id: s.pair().Id, Token: s.pair().Token, Role: pairing.Primary, Term: 1}
 	s.do(meet)
-	s.do(s.set(metapb.PairAction_PAIR_PROMOTE))
-	s.do(putCommand(s.ref(), "k", newObject("x", 5), h.written(5), nil))
+	s.do(s.setPairCommand(metapb.PairAction_PAIR_PROMOTE))
+	s.do(putCommand(s.ref(), "k", newObject("x", 5), h.newWrite(5), nil))
 	u := s.do(&metapb.Command{Op: &metapb.Command_CountUsage{CountUsage: &metapb.CountUsage{Bucket: b.Name, Id: b.Id}}}).GetUsage()
 	require.Equal(t, []uint64{1, 5}, []uint64{u.Objects, u.Bytes})
 }

@@ -29,7 +29,7 @@ func clearAll(h *harness) *metapb.Command {
 // TestSetReplication changes no shard by itself; shards may only come nearer to it; quorums are
 // those of the shards' members.
 func TestSetReplication(t *testing.T) {
-	h := moving(t)
+	h := fiveVolumeHarness(t)
 	b := h.bucket("b")
 	for _, c := range []*metapb.Command{setReplication(3, 0), setReplication(3, ReplicationMax+1),
 		{Op: &metapb.Command_SetReplication{SetReplication: &metapb.SetReplication{Pool: 1, From: 3, Replication: 2}}}} {
@@ -51,14 +51,14 @@ func TestSetReplication(t *testing.T) {
 	require.EqualValues(t, 5, h.layout().Pools[0].Replication)
 	s := h.shard(0)
 	require.Equal(t, []uint32{1, 2, 3}, s.Members)
-	h.do(putCommand(b, "k", newObject("k", 5), inShard(h, 0, s, 3), nil)) // 2 of 3 are its quorum still
+	h.do(putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, s, 3), nil)) // 2 of 3 are its quorum still
 	h.do(clearAll(h))
 
 	h.refused(errs.Conflict, join(s, nil, []uint32{3}))
 	s = h.do(join(s, []uint32{4}, nil)).GetShard() // nearer, one by one
 	s = h.do(flip(s)).GetShard()
 	s = h.do(join(s, []uint32{5}, nil)).GetShard()
-	h.refused(errs.Unavailable, putCommand(b, "l", newObject("l", 5), inShard(h, 0, h.shard(0), 1, 2, 5), nil))
+	h.refused(errs.Unavailable, putCommand(b, "l", newObject("l", 5), writeInShard(h, 0, h.shard(0), 1, 2, 5), nil))
 	h.do(setReplication(5, 2))
 	h.refused(errs.Conflict, flip(s)) // away from what is asked now
 	s = h.do(cancelJoin(s)).GetShard()
@@ -67,8 +67,8 @@ func TestSetReplication(t *testing.T) {
 	s = h.do(join(s, nil, []uint32{3, 4})).GetShard()
 	require.True(t, Moving(s))
 	h.refused(errs.Conflict, join(s, nil, []uint32{2}))
-	h.refused(errs.Unavailable, putCommand(b, "m", newObject("m", 5), inShard(h, 0, h.shard(0), 1), nil)) // 3 of 4, 1 of the next 2
-	lacking := inShard(h, 0, h.shard(0), 4)
+	h.refused(errs.Unavailable, putCommand(b, "m", newObject("m", 5), writeInShard(h, 0, h.shard(0), 1), nil)) // 3 of 4, 1 of the next 2
+	lacking := writeInShard(h, 0, h.shard(0), 4)
 	h.do(putCommand(b, "m", newObject("m", 5), lacking, nil))
 	h.do(&metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: &metapb.ReportMissing{Rows: []*metapb.MissingRow{
 		{Blob: firstBlob(lacking), Volume: 2, Reason: MissingLost},
@@ -78,7 +78,7 @@ func TestSetReplication(t *testing.T) {
 	s = h.do(flip(s)).GetShard()
 	equal(t, &metapb.ShardRow{Epoch: s.Epoch, Members: []uint32{1, 2}, Leaving: []uint32{3, 4}, FlippedEpoch: h.epoch}, s)
 	h.refused(errs.Unavailable, release(s, 3, 4))
-	h.refused(errs.Unavailable, putCommand(b, "n", newObject("n", 5), inShard(h, 0, h.shard(0), 1), nil))
+	h.refused(errs.Unavailable, putCommand(b, "n", newObject("n", 5), writeInShard(h, 0, h.shard(0), 1), nil))
 
 	h.do(setReplication(2, 3))
 	s = h.do(join(s, []uint32{4}, nil)).GetShard()
@@ -95,9 +95,9 @@ func firstBlob(w *metapb.Written) []byte {
 	return id[:]
 }
 
-// TestLevels: only commands that need it are of the new level, and what they do is not undone by a
-// program that does not know it.
-func TestLevels(t *testing.T) {
+// TestWeightAndReplicationNeedLevelTwo: only commands that need it are of the new level, and what
+// they do is not undone by a program that does not know it.
+func TestWeightAndReplicationNeedLevelTwo(t *testing.T) {
 	h := emptyHarness(t)
 	at := func(level uint32, c *metapb.Command) *metapb.Result {
 		c = h.stamped(c)
@@ -170,7 +170,7 @@ func someOf(t *rapid.T, label string, of []uint32) (out []uint32) {
 // write has some replicas of the present row confirm a new blob.
 func (w *shardWorld) write(t *rapid.T) {
 	row := w.row()
-	x := inShard(w.h, 0, row)
+	x := writeInShard(w.h, 0, row)
 	by := someOf(t, "confirmed", slices.Concat(row.Members, row.Joining))
 	x.Shards[0].Confirmations[0].Volumes = by
 	for _, v := range by {
@@ -273,7 +273,7 @@ func (w *shardWorld) step(t *rapid.T) {
 			}
 		}
 	case 9:
-		ticked(w.h, 1)
+		advanceEpoch(w.h, 1)
 		for _, v := range row.Leaving {
 			if !slices.Contains(row.Members, v) && !w.h.try(release(row, v)).Failed {
 				clear(w.has[v])
@@ -307,10 +307,10 @@ func (w *shardWorld) check(t *rapid.T) {
 	}
 }
 
-// TestMembersChange: whatever the order of writes, changes of the replication, moves, cancelled and
-// ended, repair, and releases, a published blob is on a quorum of the shard's members, and a member
-// that lacks it is in a missing row (I7).
-func TestMembersChange(tb *testing.T) {
+// TestQuorumHoldsWhileShardMembersChange: whatever the order of writes, changes of the replication,
+// moves, cancelled and ended, repair, and releases, a published blob is on a quorum of the shard's
+// members, and a member that lacks it is in a missing row (I7).
+func TestQuorumHoldsWhileShardMembersChange(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, rapid.SampledFrom([]uint32{1, 3}).Draw(t, "first"))
 		for n := len(h.layout().Volumes) + 1; n <= 5; n++ {

@@ -12,7 +12,7 @@ import (
 // A cluster that lost most replicas of its shards takes no writes and can move nothing. Restored
 // without those volumes it goes on with what is left, and its shards get members again.
 func TestRestoreWithoutLostVolumes(t *testing.T) {
-	h := moving(t)
+	h := fiveVolumeHarness(t)
 	b := h.bucket("b-1")
 	h.put(b, "k", 100)
 	h.do(join(h.shard(0), []uint32{4}, []uint32{2}))

@@ -23,15 +23,15 @@ func (h *harness) restore(at time.Time) *harness {
 	return h
 }
 
-// live lets a cluster take writes and tick for some hours.
-func (h *harness) live(hours int) {
+// tickEpochs lets a cluster take writes and tick for some hours.
+func (h *harness) tickEpochs(hours int) {
 	for range hours {
 		h.do(&metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: &metapb.TickEpoch{From: h.m.cluster.Epoch, HorizonLag: 48}}})
 	}
 }
 
-// above says that nothing which was given so far, epoch or id, is given again.
-func (h *harness) above(old *harness, why string) {
+// requireHigherIDs says that nothing which was given so far, epoch or id, is given again.
+func (h *harness) requireHigherIDs(old *harness, why string) {
 	h.t.Helper()
 	require.Greater(h.t, h.m.cluster.Epoch, old.m.cluster.Epoch, why)
 	for i, s := range h.m.shards[0] {
@@ -40,31 +40,31 @@ func (h *harness) above(old *harness, why string) {
 	require.Greater(h.t, string(bucketID(h.index, 0)), string(bucketID(old.index, 0xffff)), why)
 }
 
-// TestNothingIsGivenTwiceAfterARestore, whichever backup is restored how often: of the first
+// TestRestoreNeverReusesEpochsOrIDs, whichever backup is restored how often: of the first
 // cluster, or of one that was restored itself. Volumes refuse what is prepared below the
 // horizon that they saw.
-func TestNothingIsGivenTwiceAfterARestore(t *testing.T) {
+func TestRestoreNeverReusesEpochsOrIDs(t *testing.T) {
 	now := time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)
 	const week = 24 * 7
 	last := newHarness(t, 3)
-	last.live(week)
+	last.tickEpochs(week)
 	for range 2 {
 		now = now.Add(week * time.Hour)
 		again := newHarness(t, 3).restore(now) // the same backup each time
-		again.above(last, "the backup of the first")
-		again.live(week)
+		again.requireHigherIDs(last, "the backup of the first")
+		again.tickEpochs(week)
 
 		now = now.Add(week * time.Hour)
 		of := newHarness(t, 3).restore(now.Add(-2 * week * time.Hour)).restore(now)
-		of.above(again, "the backup of a restored one")
-		of.live(week)
+		of.requireHigherIDs(again, "the backup of a restored one")
+		of.tickEpochs(week)
 		last = of
 	}
 }
 
-// TestDocumentsComeBackWithARestore, and no revision is given twice: a gateway may outlive the
-// restore, with documents in its memory that the backup does not have.
-func TestDocumentsComeBackWithARestore(t *testing.T) {
+// TestRestoreKeepsDocumentsAndReusesNoRevision, and no revision is given twice: a gateway may
+// outlive the restore, with documents in its memory that the backup does not have.
+func TestRestoreKeepsDocumentsAndReusesNoRevision(t *testing.T) {
 	h := newHarness(t, 1)
 	b := refOf(h.do(setConfig(h.bucket("photos"), "tags", "1")).GetBucket())
 	h.restore(time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC))
@@ -76,8 +76,8 @@ func TestDocumentsComeBackWithARestore(t *testing.T) {
 	require.Greater(t, b.Revision, uint64(1)<<40, "above all that the old cluster could still give")
 }
 
-// TestRebaseByAWrongClock begins above the backup, elsewhere each time, and where ids have room.
-func TestRebaseByAWrongClock(t *testing.T) {
+// TestRebaseUnderAWrongClock begins above the backup, elsewhere each time, and where ids have room.
+func TestRebaseUnderAWrongClock(t *testing.T) {
 	right := time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)
 	for _, now := range []time.Time{
 		{}, time.Unix(0, 0), time.Unix(300, 0), time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(292277026596, 1, 1, 0, 0, 0, 0, time.UTC),
@@ -87,7 +87,7 @@ func TestRebaseByAWrongClock(t *testing.T) {
 			func() *harness { return newHarness(t, 3).restore(right) },
 		} {
 			was, one, two := from(), from().restore(now), from().restore(now)
-			one.above(was, now.String())
+			one.requireHigherIDs(was, now.String())
 			require.GreaterOrEqual(t, one.m.cluster.Epoch, was.m.cluster.Epoch+1<<16, "%s", now)
 			require.NotEqual(t, one.m.cluster.Epoch, two.m.cluster.Epoch, "%s", now)
 			require.Less(t, one.index, uint64(1<<48), "%s", now)
@@ -97,9 +97,9 @@ func TestRebaseByAWrongClock(t *testing.T) {
 	require.ErrorContains(t, err, "no room")
 }
 
-// TestRightsOfAnotherHistoryAreStale: a gateway that outlives the restore may know callers who came
-// after the backup, also if that has none at all.
-func TestRightsOfAnotherHistoryAreStale(t *testing.T) {
+// TestRestoreMakesCachedPermissionsStale: a gateway that outlives the restore may know callers who
+// came after the backup, also if that has none at all.
+func TestRestoreMakesCachedPermissionsStale(t *testing.T) {
 	h := newHarness(t, 1)
 	h.bucket("b")
 	caller := &metapb.CallerRef{Id: "U", Account: "a", Seen: h.index + 1000}

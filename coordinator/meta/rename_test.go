@@ -23,19 +23,19 @@ func batchMove(from, to string) *metapb.BatchOp {
 	return &metapb.BatchOp{Key: to, Op: &metapb.BatchOp_Move{Move: &metapb.Move{Source: from}}}
 }
 
-// TestRenameKeepsAll: a plain object, one of parts and an inline one get another key, and lose
-// nothing but the old one.
-func TestRenameKeepsAll(t *testing.T) {
+// TestRenameKeepsDataAndMetadata: a plain object, one of parts and an inline one get another key,
+// and lose nothing but the old one.
+func TestRenameKeepsDataAndMetadata(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	o := newObject("x", 5)
 	o.Attributes, o.Tags = &metapb.Attributes{ContentType: "text/plain"}, []*metapb.Pair{{Name: "a", Value: "b"}}
-	h.do(putCommand(b, "plain", o, h.written(5), nil))
+	h.do(putCommand(b, "plain", o, h.newWrite(5), nil))
 	u := h.upload(b, "parts", digest.CRC32, digest.FullObject)
 	u.part(1, "one", partSize, digest.CRC32)
 	u.part(2, "two", 3, digest.CRC32)
 	h.do(completeCommand(u.complete()))
-	h.do(putCommand(b, "inline", newObject("abc", 3), inlined("abc"), nil))
+	h.do(putCommand(b, "inline", newObject("abc", 3), inlineWrite("abc"), nil))
 	lost := h.put(b, "new/plain", 7)
 	before := h.stats()
 	for _, key := range []string{"plain", "parts", "inline"} {
@@ -49,12 +49,12 @@ func TestRenameKeepsAll(t *testing.T) {
 		want.Version, want.InlineOf = row.Version, row.InlineOf
 		equal(t, want, row)
 	}
-	require.Equal(t, "abc", h.bytesOf(b, "new/inline"))
+	require.Equal(t, "abc", h.inlineBytesOf(b, "new/inline"))
 	after := h.stats()
 	require.Equal(t, []uint64{before.Objects - 1, before.Bytes - lost.Size}, []uint64{after.Objects, after.Bytes})
 	h.drain()
-	require.Equal(t, 3, h.rows(tableRuns), "of the plain object and two parts")
-	require.Equal(t, 1, h.rows(tableInline))
+	require.Equal(t, 3, h.countRows(tableRuns), "of the plain object and two parts")
+	require.Equal(t, 1, h.countRows(tableInline))
 
 	same := h.get(b, "new/parts")
 	h.do(renameCommand(renameOp(b, "new/parts", "new/parts")))
@@ -93,9 +93,9 @@ func TestRenameRefusals(t *testing.T) {
 	h.t = t
 }
 
-// TestRenameAgain: under one token a rename is done once, whatever happened since,
+// TestRenameWithTokenIsIdempotent: under one token a rename is done once, whatever happened since,
 // until it is forgotten.
-func TestRenameAgain(t *testing.T) {
+func TestRenameWithTokenIsIdempotent(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	h.put(b, "a", 5)
@@ -116,7 +116,7 @@ func TestRenameAgain(t *testing.T) {
 	h.do(renameCommand(other))
 
 	h.do(&metapb.Command{Op: &metapb.Command_PruneCompleted{PruneCompleted: &metapb.PruneCompleted{BeforeMs: h.time + 1}}})
-	require.Zero(t, h.rows(tableCompleted)+h.rows(tableExpiry))
+	require.Zero(t, h.countRows(tableCompleted)+h.countRows(tableExpiry))
 	h.do(renameCommand(op))
 	require.Nil(t, h.get(b, "a"))
 }
@@ -142,11 +142,11 @@ func TestMovesCopyNoInlineBytes(t *testing.T) {
 	h.putInline(b, "a", "text")
 	h.do(batchCommand(b, batchMove("a", "b"), batchMove("b", "c"), batchMove("c", "a")))
 	h.do(copyCommand(copyOp(b, "a", "copy")))
-	require.Equal(t, []int{2, 0}, []int{h.rows(tableInline), h.rows(tableQueue)})
+	require.Equal(t, []int{2, 0}, []int{h.countRows(tableInline), h.countRows(tableQueue)})
 	h.remove(b, "a")
 	h.drain()
-	require.Equal(t, "text", h.bytesOf(b, "copy"))
+	require.Equal(t, "text", h.inlineBytesOf(b, "copy"))
 	h.remove(b, "copy")
 	h.drain()
-	require.Zero(t, h.rows(tableInline))
+	require.Zero(t, h.countRows(tableInline))
 }

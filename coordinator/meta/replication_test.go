@@ -18,14 +18,14 @@ type replicatedBucket struct {
 	turn uint64
 }
 
-var toRemote = object.ReplicatorOf("remote")
+var remoteWorker = object.ReplicatorOf("remote")
 
 func newReplicatedBucket(t *testing.T) *replicatedBucket {
 	r := &replicatedBucket{harness: newHarness(t, 1)}
 	r.b = r.bucket("photos")
 	r.setRules(&metapb.RuleSelector{Remote: "remote", Selector: 1})
 	r.turn = r.do(&metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
-		BucketId: r.b.Id, Name: toRemote, Node: "g", Beat: r.query("", "", 0).Workers[0].Beat,
+		BucketId: r.b.Id, Name: remoteWorker, Node: "g", Beat: r.query("", "", 0).Workers[0].Beat,
 	}}}).GetWorker().Turn
 	return r
 }
@@ -59,12 +59,12 @@ func (r *replicatedBucket) parked(key, after string) (all []string) {
 
 func (r *replicatedBucket) park(key string, number uint64, delivered bool) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_ParkChange{ParkChange: &metapb.ParkChange{
-		BucketId: r.b.Id, Worker: toRemote, Turn: r.turn, Row: &metapb.ParkedRow{Key: key, Number: number}, Delivered: delivered,
+		BucketId: r.b.Id, Worker: remoteWorker, Turn: r.turn, Row: &metapb.ParkedRow{Key: key, Number: number}, Delivered: delivered,
 	}}}
 }
 
 func (r *replicatedBucket) update(op *metapb.UpdateReplication) {
-	op.BucketId, op.Worker = r.b.Id, toRemote
+	op.BucketId, op.Worker = r.b.Id, remoteWorker
 	r.do(&metapb.Command{Op: &metapb.Command_UpdateReplication{UpdateReplication: op}})
 }
 
@@ -91,7 +91,7 @@ func TestParkedChanges(t *testing.T) {
 	r.turn--
 	r.refused(errs.Conflict, r.park("a", 2, true))
 	r.setRules()
-	require.Zero(t, r.rows(tableParked))
+	require.Zero(t, r.countRows(tableParked))
 }
 
 func TestRulesStartWalks(t *testing.T) {
@@ -108,13 +108,13 @@ func TestRulesStartWalks(t *testing.T) {
 	walk := r.replicationState().Walk
 	require.False(t, walk.Delete || walk.Overwrite, "nobody has asked for that under the new rule")
 	r.do(&metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: &metapb.AdvanceWorker{
-		BucketId: r.b.Id, Name: toRemote, Turn: r.turn, Replication: &metapb.ReplicationProgress{Walk: first, WalkEnded: true},
+		BucketId: r.b.Id, Name: remoteWorker, Turn: r.turn, Replication: &metapb.ReplicationProgress{Walk: first, WalkEnded: true},
 	}}})
 	require.Zero(t, r.replicationState().Walk.EndedMs, "the end of an earlier walk does not count")
 }
 
 // A gateway of an earlier release has not re-encrypted the secrets of remotes.
-func TestOldGatewaysRemoveNoKeyOfTheRing(t *testing.T) {
+func TestOldGatewaysCannotRemoveRingKeys(t *testing.T) {
 	r := newReplicatedBucket(t)
 	setRing := func(op *metapb.SetRing) *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetRing{SetRing: op}}
@@ -122,5 +122,5 @@ func TestOldGatewaysRemoveNoKeyOfTheRing(t *testing.T) {
 	row := r.do(setRing(&metapb.SetRing{Number: 1, Slots: []*metapb.RingSlot{{Kind: 1, Sealed: []byte("key")}}})).GetRing()
 	r.refused(errs.Conflict, setRing(&metapb.SetRing{Number: 1, Revision: row.Revision}))
 	r.do(setRing(&metapb.SetRing{Number: 1, Revision: row.Revision, KnowsRemotes: true}))
-	require.Zero(t, r.rows(tableRing))
+	require.Zero(t, r.countRows(tableRing))
 }

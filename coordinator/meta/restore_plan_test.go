@@ -11,9 +11,9 @@ import (
 
 // I21: a stolen key removes all versions, in either order. Each removal of the newest one reveals
 // the next, which does not make that one the thief's.
-func TestARestoreByKeyBringsBackTheVersionsOfOthers(t *testing.T) {
+func TestRestoreByAccessKeyBringsBackVersionsOfOthers(t *testing.T) {
 	for _, newestFirst := range []bool{true, false} {
-		h, b := keepingHarness(t)
+		h, b := softDeleteHarness(t)
 		b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 		by := func(key string, c *metapb.Command) { c.By = key; h.do(c) }
 		versions := func() []*metapb.VersionEntry {
@@ -21,7 +21,7 @@ func TestARestoreByKeyBringsBackTheVersionsOfOthers(t *testing.T) {
 		}
 		then := h.moment()
 		for size := range uint64(5) {
-			by("OWNER", putCommand(b, "a", newObject("a", size+1), h.written(size+1), nil))
+			by("OWNER", putCommand(b, "a", newObject("a", size+1), h.newWrite(size+1), nil))
 		}
 		for left := versions(); len(left) > 0; left = versions() {
 			row := left[0].Row
@@ -30,7 +30,7 @@ func TestARestoreByKeyBringsBackTheVersionsOfOthers(t *testing.T) {
 			}
 			by("STOLEN", deleteCommand(b, &metapb.DeleteKey{Key: "a", Version: object.VersionText(row.Version, row.NullVersion)}))
 		}
-		h.finish(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, AccessKey: "STOLEN"})).GetRestore())
+		h.finishRestore(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, AccessKey: "STOLEN"})).GetRestore())
 		var sizes []uint64
 		for _, e := range versions() {
 			sizes = append(sizes, e.Row.Size)

@@ -17,10 +17,10 @@ func TestRestorePausesExpiryAndCollection(t *testing.T) {
 		horizon := func() uint64 {
 			return h.read(&metapb.Query{Q: &metapb.Query_RunStates{RunStates: &metapb.RunStatesQuery{}}}).GetRunStates().Horizon
 		}
-		h.live(60)
+		h.tickEpochs(60)
 		require.False(t, ExpiryPaused(h.stats()))
 		h.restore(time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC))
-		h.live(60)
+		h.tickEpochs(60)
 		require.Zero(t, horizon())
 		h.do(&metapb.Command{Op: &metapb.Command_DropUnnamed{DropUnnamed: &metapb.DropUnnamed{}}})
 		require.NotZero(t, horizon())

@@ -28,7 +28,7 @@ func TestNoRunIsPublishedTwice(t *testing.T) {
 	for block := range uint64(blocksCachedMax + 6) {
 		for run := range uint64(3) {
 			h.random = block<<16 | run<<7
-			w := h.written(100)
+			w := h.newWrite(100)
 			all = append(all, w)
 			rs := h.apply(put(w), put(w))
 			require.False(t, rs[0].Failed, "%v", rs[0])
@@ -47,16 +47,16 @@ func TestNoRunIsPublishedTwice(t *testing.T) {
 		twice(w, "after a restart")
 	}
 	h.random = 5 // of a block that the new machine met with rows in it
-	require.False(t, h.apply(put(h.written(100)))[0].Failed)
+	require.False(t, h.apply(put(h.newWrite(100)))[0].Failed)
 }
 
-// TestARunThatIsNotPublishedIsNotAskedFor: the point of it all.
-func TestARunThatIsNotPublishedIsNotAskedFor(t *testing.T) {
+// TestRunFilterKnowsUnpublishedRuns: the point of it all.
+func TestRunFilterKnowsUnpublishedRuns(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
-	w := h.written(100)
+	w := h.newWrite(100)
 	require.False(t, h.apply(h.stamped(putCommand(b, "k", newObject("x", 100), w, nil)))[0].Failed)
-	next := h.written(100)
+	next := h.newWrite(100)
 	h.m.txn.begin(h.db.NewBatch(), h.index, 0, &metapb.Command{})
 	not, err := h.m.runFilter.definitelyAbsent(&h.m.txn, next.Run.Base)
 	require.NoError(t, err)

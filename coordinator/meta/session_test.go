@@ -43,7 +43,7 @@ func TestRetryGetsTheFirstAnswer(t *testing.T) { // M2
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	g := h.gateway(1)
-	c := g.next(putCommand(b, "k", newObject("x", 5), h.written(5), &metapb.Conditions{IfNoneMatchAny: true}))
+	c := g.next(putCommand(b, "k", newObject("x", 5), h.newWrite(5), &metapb.Conditions{IfNoneMatchAny: true}))
 	first := h.do(c)
 	h.remove(b, "k")
 	for _, reopen := range []bool{false, true} {
@@ -54,7 +54,7 @@ func TestRetryGetsTheFirstAnswer(t *testing.T) { // M2
 		require.Nil(t, h.get(b, "k"), "the retry took effect")
 	}
 
-	refused := g.next(putCommand(b, "gone", newObject("x", 5), h.written(5), &metapb.Conditions{IfMatchAny: true}))
+	refused := g.next(putCommand(b, "gone", newObject("x", 5), h.newWrite(5), &metapb.Conditions{IfMatchAny: true}))
 	r := h.try(refused)
 	require.Equal(t, errs.NoSuchKey, kindOf(r))
 	h.put(b, "gone", 1)
@@ -69,16 +69,16 @@ func TestForgottenSequencesAreRefused(t *testing.T) {
 	h.do(one)
 	g.lowest = 2
 	h.do(g.next(createBucket("two", "alice")))
-	require.Equal(t, 1, h.rows(tableResults))
+	require.Equal(t, 1, h.countRows(tableResults))
 	require.Equal(t, errs.UnknownSession, kindOf(h.try(one)))
 	h.reopen()
 	require.Equal(t, errs.UnknownSession, kindOf(h.try(one)))
 	require.Equal(t, uint64(2), h.stats().Buckets)
 }
 
-// TestARenewalRefusesWhatComesLate: commands that never arrived, and that their
+// TestRenewalRefusesAbandonedCommands: commands that never arrived, and that their
 // gateway has given up (I3).
-func TestARenewalRefusesWhatComesLate(t *testing.T) {
+func TestRenewalRefusesAbandonedCommands(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	h.put(b, "k", 1)
@@ -86,7 +86,7 @@ func TestARenewalRefusesWhatComesLate(t *testing.T) {
 	u.part(1, "one", 3, digest.CRC32)
 	g := h.gateway(1)
 	late := []*metapb.Command{
-		g.next(putCommand(b, "k", newObject("x", 5), h.written(5), nil)),
+		g.next(putCommand(b, "k", newObject("x", 5), h.newWrite(5), nil)),
 		g.next(deleteCommand(b, &metapb.DeleteKey{Key: "k"})),
 		g.next(batchCommand(b, batchDelete("k"))),
 		g.next(completeCommand(u.complete())),
@@ -130,7 +130,7 @@ func TestUnknownSessionIsRefused(t *testing.T) {
 	require.Zero(t, h.stats().Buckets)
 }
 
-func TestQuietSessionsEnd(t *testing.T) {
+func TestIdleSessionsEnd(t *testing.T) {
 	for _, reopen := range []bool{false, true} {
 		h := newHarness(t, 1)
 		quiet, renewed, busy := h.gateway(1), h.gateway(2), h.gateway(3)
@@ -145,14 +145,14 @@ func TestQuietSessionsEnd(t *testing.T) {
 			}
 		}
 		require.Equal(t, uint64(2), h.stats().Sessions)
-		require.Equal(t, 2, h.rows(tableSessions))
+		require.Equal(t, 2, h.countRows(tableSessions))
 		require.Equal(t, errs.UnknownSession, kindOf(h.try(quiet.next(createBucket("two", "alice")))))
 		h.do(renewed.next(createBucket("two", "alice")))
-		require.Equal(t, 4, h.rows(tableResults), "results of an ended session stay")
+		require.Equal(t, 4, h.countRows(tableResults), "results of an ended session stay")
 	}
 }
 
-func TestOpenSessionTwiceIsOnce(t *testing.T) {
+func TestOpenSessionIsIdempotent(t *testing.T) {
 	h := newHarness(t, 1)
 	h.gateway(1)
 	h.gateway(1)
@@ -163,7 +163,7 @@ func TestOpenSessionTwiceIsOnce(t *testing.T) {
 func TestEpochAndHorizon(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
-	old := h.written(5)
+	old := h.newWrite(5)
 	h.do(tick(1))
 	before := h.hash()
 	h.do(tick(1)) // a late duplicate

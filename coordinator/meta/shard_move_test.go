@@ -36,7 +36,7 @@ func release(s *metapb.ShardRow, volumes ...uint32) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_ReleaseShard{ReleaseShard: &metapb.ReleaseShard{Shard: s.Shard, Epoch: s.Epoch, Volumes: volumes}}}
 }
 
-func ticked(h *harness, lag uint64) {
+func advanceEpoch(h *harness, lag uint64) {
 	c := h.layout().Cluster
 	h.epoch = h.do(&metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: &metapb.TickEpoch{From: c.Epoch, HorizonLag: lag}}}).GetCluster().Epoch
 }
@@ -53,8 +53,8 @@ func (h *harness) shard(n uint32) *metapb.ShardRow {
 	return h.shards[n]
 }
 
-// moving is a cluster of replicas 1 to 3 and registered volumes 4 and 5.
-func moving(t testing.TB) *harness {
+// fiveVolumeHarness is a cluster of replicas 1 to 3 and registered volumes 4 and 5.
+func fiveVolumeHarness(t testing.TB) *harness {
 	h := newHarness(t, 3)
 	for id := byte(4); id <= 5; id++ {
 		r := h.do(register(id, "n", "a:1")).GetVolume()
@@ -66,7 +66,7 @@ func moving(t testing.TB) *harness {
 // TestVolumesRegister: numbers are never used again, addresses may change, what was removed stays
 // away, what was silent is back.
 func TestVolumesRegister(t *testing.T) {
-	h := moving(t)
+	h := fiveVolumeHarness(t)
 	before := h.layout().Cluster.LayoutIndex
 	h.do(register(4, "n", "a:1"))
 	require.Equal(t, before, h.layout().Cluster.LayoutIndex, "nothing changed")
@@ -93,9 +93,9 @@ func TestVolumesRegister(t *testing.T) {
 	h.refused(errs.Conflict, setState(2, VolumeIn, VolumeRemoved, true))
 }
 
-// TestAMove from beginning to end: who writes, who is counted, and what each step refuses.
-func TestAMove(t *testing.T) {
-	h := moving(t)
+// TestShardMoveSteps from beginning to end: who writes, who is counted, and what each step refuses.
+func TestShardMoveSteps(t *testing.T) {
+	h := fiveVolumeHarness(t)
 	b := h.bucket("b")
 	s := h.shard(0)
 	h.refused(errs.Invalid, join(s, []uint32{1}, []uint32{2}))
@@ -111,31 +111,31 @@ func TestAMove(t *testing.T) {
 	require.Equal(t, s.Epoch+1, joined.Epoch)
 	h.refused(errs.Conflict, join(joined, []uint32{5}, []uint32{2}))
 	h.refused(errs.Conflict, flip(s))
-	stale := inShard(h, 0, s)
+	stale := writeInShard(h, 0, s)
 	h.refused(errs.StaleShardEpoch, putCommand(b, "stale", newObject("stale", 5), stale, nil))
 
 	h.shard(0)
-	h.refused(errs.Unavailable, putCommand(b, "k", newObject("k", 5), inShard(h, 0, h.shards[0], 2, 4), nil))
-	h.do(putCommand(b, "k", newObject("k", 5), inShard(h, 0, h.shards[0], 4), nil))
+	h.refused(errs.Unavailable, putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, h.shards[0], 2, 4), nil))
+	h.do(putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, h.shards[0], 4), nil))
 	h.refused(errs.Unavailable, flip(joined)) // the joining one lacks it
 	counts := h.read(&metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}}).GetMissingCounts().Counts
 	require.Len(t, counts, 1)
 	equal(t, &metapb.MissingCount{Shard: 0, Volume: 4, Count: 1}, counts[0])
 	h.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: h.missing()}}})
-	require.Zero(t, h.rows(tableMissingCounts))
+	require.Zero(t, h.countRows(tableMissingCounts))
 
 	// What only the leaving one lacks is no hindrance.
-	h.do(putCommand(b, "l", newObject("l", 5), inShard(h, 0, h.shards[0], 3), nil))
+	h.do(putCommand(b, "l", newObject("l", 5), writeInShard(h, 0, h.shards[0], 3), nil))
 	h.reopen()
 	flipped := h.do(flip(joined)).GetShard()
 	equal(t, &metapb.ShardRow{Epoch: joined.Epoch + 1, Members: []uint32{1, 2, 4}, Leaving: []uint32{3}, FlippedEpoch: h.epoch}, flipped)
 
 	h.refused(errs.Unavailable, release(flipped, 3))
 	h.refused(errs.Conflict, release(flipped, 1))
-	ticked(h, 1)
-	ticked(h, 1)
+	advanceEpoch(h, 1)
+	advanceEpoch(h, 1)
 	h.shard(0)
-	h.do(putCommand(b, "m", newObject("m", 5), inShard(h, 0, h.shards[0], 2), nil))
+	h.do(putCommand(b, "m", newObject("m", 5), writeInShard(h, 0, h.shards[0], 2), nil))
 	h.refused(errs.Unavailable, release(flipped, 3)) // a member lacks a blob
 	h.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: h.missing()}}})
 	released := h.do(release(flipped, 3)).GetShard()
@@ -143,9 +143,10 @@ func TestAMove(t *testing.T) {
 	require.Equal(t, flipped.Epoch, released.Epoch)
 }
 
-// TestAVolumeMovesBack while its old replica is still kept, and a cancelled move leaves what was.
-func TestAVolumeMovesBack(t *testing.T) {
-	h := moving(t)
+// TestShardMovesBackToFormerVolume while its old replica is still kept, and a cancelled move leaves
+// what was.
+func TestShardMovesBackToFormerVolume(t *testing.T) {
+	h := fiveVolumeHarness(t)
 	s := h.do(join(h.shard(1), []uint32{4}, []uint32{3})).GetShard()
 	s = h.do(flip(s)).GetShard()
 	s = h.do(join(s, []uint32{3}, []uint32{4})).GetShard()
@@ -165,8 +166,8 @@ func TestAVolumeMovesBack(t *testing.T) {
 	require.Empty(t, h.do(release(s, 4)).GetShard().Leaving, "what is removed needs no horizon")
 }
 
-// TestRebalanceRow keeps what is not set.
-func TestRebalanceRow(t *testing.T) {
+// TestSetRebalanceKeepsUnsetFields keeps what is not set.
+func TestSetRebalanceKeepsUnsetFields(t *testing.T) {
 	h := newHarness(t, 1)
 	set := func(op *metapb.SetRebalance) *metapb.RebalanceRow {
 		return h.do(&metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: op}}).GetRebalance()
@@ -184,13 +185,13 @@ func (h *harness) missing() []*metapb.MissingRow {
 	return h.read(&metapb.Query{Q: &metapb.Query_Missing{Missing: &metapb.MissingQuery{}}}).GetMissing().Rows
 }
 
-// inShard is a run of one small blob in the shard, placed by the given row and confirmed by all its
-// replicas but those left out.
-func inShard(h *harness, shard uint32, row *metapb.ShardRow, without ...uint32) *metapb.Written {
+// writeInShard is a run of one small blob in the shard, placed by the given row and confirmed by
+// all its replicas but those left out.
+func writeInShard(h *harness, shard uint32, row *metapb.ShardRow, without ...uint32) *metapb.Written {
 	h.t.Helper()
 	for range 10_000 {
 		h.shards[shard] = row
-		w := h.written(5, without...)
+		w := h.newWrite(5, without...)
 		if w.Shards[0].Shard == shard {
 			return w
 		}

@@ -13,15 +13,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-func staged(data string) *metapb.Written {
-	w := inlined(data)
+func stagedWrite(data string) *metapb.Written {
+	w := inlineWrite(data)
 	w.Staged = true
 	return w
 }
 
 func (h *harness) putStaged(b *metapb.BucketRef, key, data string) *metapb.Result {
 	h.t.Helper()
-	return h.do(putCommand(b, key, newObject(data, uint64(len(data))), staged(data), nil))
+	return h.do(putCommand(b, key, newObject(data, uint64(len(data))), stagedWrite(data), nil))
 }
 
 // moverRow is empty before the first claim.
@@ -39,11 +39,11 @@ func advance(op *metapb.AdvanceWorker) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}}
 }
 
-// move is the command that the holder of the mover would propose now.
-func (h *harness) move() *metapb.Command {
+// moveStagedCommand is the command that the holder of the mover would propose now.
+func (h *harness) moveStagedCommand() *metapb.Command {
 	op := &metapb.MoveStaged{Advance: &metapb.AdvanceWorker{Name: object.Mover, Turn: h.moverRow().Turn}}
 	for _, s := range h.read(&metapb.Query{Q: &metapb.Query_Staged{Staged: &metapb.StagedQuery{}}}).GetStaged().Objects {
-		op.Items = append(op.Items, &metapb.MoveItem{Version: s.Version, Written: h.written(uint64(len(s.Inline.Data)))})
+		op.Items = append(op.Items, &metapb.MoveItem{Version: s.Version, Written: h.newWrite(uint64(len(s.Inline.Data)))})
 	}
 	return &metapb.Command{Op: &metapb.Command_MoveStaged{MoveStaged: op}}
 }
@@ -53,7 +53,7 @@ func (h *harness) inlines(versions ...[]byte) []*metapb.InlineBytes {
 }
 
 // mover draws the commands of gateways that compete for the mover.
-func (w *world) mover(t *rapid.T) *metapb.Command {
+func (w *commandGenerator) mover(t *rapid.T) *metapb.Command {
 	row := w.h.moverRow()
 	switch n := rapid.IntRange(0, 9).Draw(t, "mover"); {
 	case w.h.m.cluster.Level < object.LevelWorkers:
@@ -63,7 +63,7 @@ func (w *world) mover(t *rapid.T) *metapb.Command {
 	case n == 1:
 		return advance(&metapb.AdvanceWorker{Turn: row.Turn, Position: []byte{rapid.Byte().Draw(t, "position")}, Release: rapid.Bool().Draw(t, "release")})
 	}
-	c := w.h.move()
+	c := w.h.moveStagedCommand()
 	op := c.GetMoveStaged()
 	op.Items = op.Items[rapid.IntRange(0, len(op.Items)/2).Draw(t, "left out"):]
 	return c
@@ -86,12 +86,12 @@ func auditStaged(t require.TestingT, h *harness) {
 		}))
 	}
 	s := h.stats()
-	require.Equal(t, []uint64{count, count, size}, []uint64{uint64(h.rows(tableStaged)), s.StagedObjects, s.StagedBytes})
+	require.Equal(t, []uint64{count, count, size}, []uint64{uint64(h.countRows(tableStaged)), s.StagedObjects, s.StagedBytes})
 	moves := 0
 	for _, e := range h.queue() {
 		moves += min(len(e.Row.Moved), 1)
 	}
-	require.Equal(t, moves, h.rows(tableMoved))
+	require.Equal(t, moves, h.countRows(tableMoved))
 }
 
 // A move changes nothing but where the bytes are, whatever became of the object meanwhile.
@@ -105,7 +105,7 @@ func TestMoveStaged(t *testing.T) {
 		require.EqualValues(t, 5*(i+1), r.StagedBytes)
 		versions[key] = r.GetPut().Version
 	}
-	move := h.move()
+	move := h.moveStagedCommand()
 	items := move.GetMoveStaged().Items
 	h.remove(b, "deleted")
 	h.do(renameCommand(renameOp(b, "renamed", "new name")))
@@ -120,10 +120,10 @@ func TestMoveStaged(t *testing.T) {
 	auditStaged(t, h)
 	before.Inline, before.Staged, before.Run = false, false, items[1].Written.Run
 	equal(t, before, h.get(b, "kept"))
-	require.Equal(t, "new", h.bytesOf(b, "replaced"))
+	require.Equal(t, "new", h.inlineBytesOf(b, "replaced"))
 	require.True(t, h.get(b, "copy").Staged, "a copy waits for its own move")
 	for i, want := range []uint32{RunNone, RunAlive, RunAlive, RunNone, RunAlive} {
-		require.Equal(t, want, h.state(items[i].Written), i)
+		require.Equal(t, want, h.runState(items[i].Written), i)
 	}
 	require.Equal(t, []uint32{0, 3}, h.do(move).GetMoved().Skipped, "a repeated move must not have live blobs aborted")
 
@@ -132,27 +132,27 @@ func TestMoveStaged(t *testing.T) {
 	require.Equal(t, "12345", string(found[0].Row.Data))
 	equal(t, &metapb.InlineBytes{Moved: items[1].Written.Run}, found[1])
 	equal(t, &metapb.InlineBytes{Moved: items[2].Written.Run}, found[2])
-	h.do(h.move())
+	h.do(h.moveStagedCommand())
 	h.drain()
 	equal(t, new(metapb.InlineBytes), h.inlines(versions["kept"])[0])
-	require.Equal(t, []int{1, 0, 0}, []int{h.rows(tableInline), h.rows(tableStaged), h.rows(tableMoved)})
+	require.Equal(t, []int{1, 0, 0}, []int{h.countRows(tableInline), h.countRows(tableStaged), h.countRows(tableMoved)})
 }
 
 func TestMoveNeedsAQuorumAndTheSameBytes(t *testing.T) { // I7
 	h := newHarness(t, 3)
 	h.do(claim("g1", 0))
 	h.putStaged(h.bucket("notes"), "a", "12345")
-	sealed := h.written(5)
+	sealed := h.newWrite(5)
 	sealed.Run.Cipher = &metapb.Cipher{Salt: make([]byte, sealSaltLen)}
 	for w, kind := range map[*metapb.Written]errs.Kind{
-		h.written(5, 2, 3): errs.Unavailable, h.written(6): errs.Invalid, inlined("12345"): errs.Invalid, sealed: errs.Invalid, nil: errs.Invalid,
+		h.newWrite(5, 2, 3): errs.Unavailable, h.newWrite(6): errs.Invalid, inlineWrite("12345"): errs.Invalid, sealed: errs.Invalid, nil: errs.Invalid,
 	} {
-		c := h.move()
+		c := h.moveStagedCommand()
 		c.GetMoveStaged().Items[0].Written = w
 		h.refused(kind, c)
 	}
-	c := h.move()
-	c.GetMoveStaged().Items[0].Written = h.written(5, 3)
+	c := h.moveStagedCommand()
+	c.GetMoveStaged().Items[0].Written = h.newWrite(5, 3)
 	h.do(c)
 	require.EqualValues(t, 1, h.stats().Missing)
 }
@@ -164,13 +164,13 @@ func TestCopyPartRacesAMove(t *testing.T) {
 	h.do(claim("g1", 0))
 	version := h.putStaged(b, "a", "12345").GetPut().Version
 	up := h.do(createUpload(b, "big")).GetUpload()
-	h.do(h.move())
-	own := h.written(5)
+	h.do(h.moveStagedCommand())
+	own := h.newWrite(5)
 	h.do(&metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
 		Upload: &metapb.UploadRef{Bucket: b, Key: "big", UploadId: up.Id}, Number: 1, Source: &metapb.Source{Bucket: b, Key: "a", Expect: version},
 		Length: 5, Written: own, Etag: newObject("12345", 5).Etag, Checksums: []*metapb.Checksum{crc64("12345")},
 	}}})
-	require.EqualValues(t, RunAlive, h.state(own))
+	require.EqualValues(t, RunAlive, h.runState(own))
 }
 
 func TestWorkerTurns(t *testing.T) {
@@ -180,7 +180,7 @@ func TestWorkerTurns(t *testing.T) {
 	row := h.do(advance(&metapb.AdvanceWorker{Turn: first.Turn, Position: []byte{5}})).GetWorker()
 	h.refused(errs.Conflict, claim("g2", first.Beat)) // it has advanced since
 	h.refused(errs.Invalid, advance(&metapb.AdvanceWorker{Turn: first.Turn, Position: []byte{4}}))
-	late := h.move()
+	late := h.moveStagedCommand()
 	second := h.do(claim("g2", row.Beat)).GetWorker()
 	require.Greater(t, second.Turn, first.Turn)
 	require.Equal(t, []byte{5}, second.Position)

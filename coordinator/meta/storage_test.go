@@ -51,7 +51,7 @@ func TestACompressedRunCountsItsLogicalSize(t *testing.T) {
 	b := h.bucket("b")
 	const size, stream = 10 * object.FrameBytes, 1000
 	put := func(change func(*metapb.Run)) *metapb.Command {
-		w := h.written(stream)
+		w := h.newWrite(stream)
 		w.Run.Length, w.Run.BlobSize, w.Run.Frames = size, 0, &metapb.Frames{Length: stream, BlobSize: testBlobSize}
 		change(w.Run)
 		return putCommand(b, "k", newObject("k", size), w, nil)

@@ -12,17 +12,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// locate returns the position of the store, and whether it has lost one of the others.
-func (h *harness) locate(others ...*metapb.LogPosition) (*metapb.LogPosition, bool) {
+// logPosition returns the position of the store, and whether it has lost one of the others.
+func (h *harness) logPosition(others ...*metapb.LogPosition) (*metapb.LogPosition, bool) {
 	a := h.read(&metapb.Query{Q: &metapb.Query_Replication{Replication: &metapb.ReplicationQuery{Positions: others}}}).GetReplication()
 	return a.Position, a.Lost
 }
 
-// step applies a command in a Raft term, and returns the position after it.
-func (h *harness) step(term uint64) *metapb.LogPosition {
+// applyInTerm applies a command in a Raft term, and returns the position after it.
+func (h *harness) applyInTerm(term uint64) *metapb.LogPosition {
 	h.m.SetRaftTerm(term)
 	h.do(&metapb.Command{Op: &metapb.Command_PruneCompleted{PruneCompleted: new(metapb.PruneCompleted)}})
-	now, _ := h.locate()
+	now, _ := h.logPosition()
 	return now
 }
 
@@ -31,23 +31,23 @@ func TestTimelines(t *testing.T) {
 	var kept []*metapb.LogPosition
 	for _, h := range []*harness{original, copied} {
 		h.do(raiseCommand(object.LevelTimelines - 1))
-		require.Nil(t, h.step(1), "an election does not raise the level")
+		require.Nil(t, h.applyInTerm(1), "an election does not raise the level")
 		h.do(raiseCommand(object.LevelTimelines))
-		first, _ := h.locate()
+		first, _ := h.logPosition()
 		require.NotNil(t, first)
-		kept = []*metapb.LogPosition{first, h.step(1), h.step(2), h.step(2)}
+		kept = []*metapb.LogPosition{first, h.applyInTerm(1), h.applyInTerm(2), h.applyInTerm(2)}
 		h.reopen()
 	}
 	require.Equal(t, original.hash(), copied.hash())
 	require.NotEqual(t, kept[1].Timeline, kept[2].Timeline)
-	gone := []*metapb.LogPosition{original.step(2), original.step(2), original.step(3)}
+	gone := []*metapb.LogPosition{original.applyInTerm(2), original.applyInTerm(2), original.applyInTerm(3)}
 
 	check := func() {
 		t.Helper()
-		_, lost := copied.locate(kept...)
+		_, lost := copied.logPosition(kept...)
 		require.False(t, lost)
 		for _, p := range gone {
-			_, lost := copied.locate(kept[0], p)
+			_, lost := copied.logPosition(kept[0], p)
 			require.True(t, lost, "%v", p)
 		}
 	}
@@ -55,18 +55,18 @@ func TestTimelines(t *testing.T) {
 	// The copy starts with two entries of Raft's own, and has the same terms as the original.
 	copied.index, copied.seed = copied.index+2, copied.seed+1000
 	for range 10 {
-		kept = append(kept, copied.step(3))
+		kept = append(kept, copied.applyInTerm(3))
 		check()
 	}
 	copied.restore(time.Unix(plausibleSecondsMin+100, 0))
-	require.NotEqual(t, kept[len(kept)-1].Timeline, copied.step(3).Timeline)
+	require.NotEqual(t, kept[len(kept)-1].Timeline, copied.applyInTerm(3).Timeline)
 	check()
 }
 
 // I34
 func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 	a, b := newSites(t)
-	here, first, second := b.step(1), &metapb.LogPosition{Timeline: 1, Index: 10}, &metapb.LogPosition{Timeline: 2, Index: 5}
+	here, first, second := b.applyInTerm(1), &metapb.LogPosition{Timeline: 1, Index: 10}, &metapb.LogPosition{Timeline: 2, Index: 5}
 	remove := func(from *metapb.LogPosition, meantFor uint64) *metapb.Result {
 		a.number++
 		own := a.pair()
@@ -79,7 +79,7 @@ func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 		})
 	}
 	meet := func(s *site, told *metapb.PeerPosition) {
-		c := s.set(metapb.PairAction_PAIR_MEET)
+		c := s.setPairCommand(metapb.PairAction_PAIR_MEET)
 		c.GetSetPair().Position = told
 		s.do(c)
 	}
@@ -95,9 +95,9 @@ func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 
 	// The primary hands over only to the timeline that has confirmed its requests.
 	a.advance(&metapb.AdvanceWorker{Replication: &metapb.ReplicationProgress{Held: []*metapb.LogPosition{first}}})
-	a.do(a.set(metapb.PairAction_PAIR_LEAVE))
+	a.do(a.setPairCommand(metapb.PairAction_PAIR_LEAVE))
 	handOver := func(to *metapb.LogPosition) *metapb.Command {
-		c := a.set(metapb.PairAction_PAIR_HAND_OVER)
+		c := a.setPairCommand(metapb.PairAction_PAIR_HAND_OVER)
 		c.GetSetPair().Position = &metapb.PeerPosition{Now: to}
 		return c
 	}

@@ -80,7 +80,7 @@ func TestQuota(t *testing.T) {
 	require.Equal(t, uint64(100), h.do(count).GetUsage().Bytes)
 	h.do(quota(150, 0))
 	put := func(key string, size uint64) *metapb.Command {
-		return putCommand(b, key, newObject(key, size), h.written(size), nil)
+		return putCommand(b, key, newObject(key, size), h.newWrite(size), nil)
 	}
 	h.refused(errs.QuotaExceeded, put("new", 51))
 	h.do(put("new", 50))
@@ -98,8 +98,8 @@ func TestQuota(t *testing.T) {
 	h.do(put("new", 1))
 }
 
-// TestCountPassesQuotas: a quota that is below what buckets hold already stops no count.
-func TestCountPassesQuotas(t *testing.T) {
+// TestCountUsageIgnoresQuotas: a quota that is below what buckets hold already stops no count.
+func TestCountUsageIgnoresQuotas(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	for _, key := range []string{"1", "2", "3"} {
@@ -113,7 +113,7 @@ func TestCountPassesQuotas(t *testing.T) {
 		u = h.do(count).GetUsage()
 	}
 	require.Equal(t, uint64(300), u.Bytes)
-	h.refused(errs.QuotaExceeded, putCommand(b, "4", newObject("4", 1), h.written(1), nil))
+	h.refused(errs.QuotaExceeded, putCommand(b, "4", newObject("4", 1), h.newWrite(1), nil))
 }
 
 // TestQuotaWhileCounting: what is not counted yet and leaves, or gets another place,
@@ -127,7 +127,7 @@ func TestQuotaWhileCounting(t *testing.T) {
 	h.do(&metapb.Command{Op: &metapb.Command_SetQuota{SetQuota: &metapb.SetQuota{Bucket: b, Bytes: 10, Objects: 1}}})
 	h.put(b, "2", 99)
 	h.do(renameCommand(renameOp(b, "3", "4")))
-	h.refused(errs.QuotaExceeded, putCommand(b, "1", newObject("1", 101), h.written(101), nil))
+	h.refused(errs.QuotaExceeded, putCommand(b, "1", newObject("1", 101), h.newWrite(101), nil))
 	b.Revision = h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket().Revision
 	h.do(batchCommand(b, batchDelete("1")))
 }

@@ -125,8 +125,9 @@ func (m *versionModel) compare(t *rapid.T, h *harness, b *metapb.BucketRef, name
 	}
 }
 
-// TestPurge deletes each page of versions before it asks for the next, as clients do.
-func TestPurge(t *testing.T) {
+// TestListVersionsWhileDeletingEachPage deletes each page of versions before it asks for the next,
+// as clients do.
+func TestListVersionsWhileDeletingEachPage(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	h.put(b, "k", 1)
@@ -153,12 +154,13 @@ func TestPurge(t *testing.T) {
 	require.Equal(t, 42, removed)
 	h.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
 	h.drain()
-	require.Zero(t, h.rows(tableVersions)+h.rows(tableStacks)+h.rows(tableObjects))
+	require.Zero(t, h.countRows(tableVersions)+h.countRows(tableStacks)+h.countRows(tableObjects))
 	require.Zero(t, cmp.Or(h.stats().Objects, h.stats().Bytes))
 }
 
-// TestDeepKeysArePagedInLine: a page far down a key's versions is as much work as the first.
-func TestDeepKeysArePagedInLine(t *testing.T) {
+// TestVersionPageCostIsIndependentOfPosition: a page far down a key's versions is as much work as
+// the first.
+func TestVersionPageCostIsIndependentOfPosition(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
 	b.Revision = h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket().Revision

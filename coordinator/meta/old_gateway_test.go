@@ -10,9 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestOldGatewaysReadNothingOfSharedBuckets: a gateway that knows only level 9 assumes that the
+// TestOldGatewaysCannotReadSharedBuckets: a gateway that knows only level 9 assumes that the
 // bucket's owner owns every object, and would serve it the objects of other accounts.
-func TestOldGatewaysReadNothingOfSharedBuckets(t *testing.T) {
+func TestOldGatewaysCannotReadSharedBuckets(t *testing.T) {
 	h := newHarness(t, 1)
 	h.do(setConfig(h.bucket("older"), "policy", "{}"))
 	h.do(raiseCommand(object.LevelLimits))
