@@ -14,8 +14,8 @@ func putACLCommand(b *metapb.BucketRef, key string, to, by *metapb.Acl) *metapb.
 	return &metapb.Command{Op: &metapb.Command_PutAcl{PutAcl: &metapb.PutAcl{Bucket: b, Key: key, Acl: to, By: by}}}
 }
 
-// TestObjectHasOnlyTheACLItWasWrittenWith: an object has the ACL that it was written with and no
-// other; a rename is no write.
+// A put, a copy or a completed upload has the ACL of its own request, and never inherits one. A
+// rename keeps the ACL.
 func TestObjectHasOnlyTheACLItWasWrittenWith(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -50,8 +50,7 @@ func TestObjectHasOnlyTheACLItWasWrittenWith(t *testing.T) {
 	equal(t, public, h.get(b, "parts").Acl)
 }
 
-// TestCommandIsRefusedAfterTagsOrACLChange: what was allowed by an object's tags or ACL takes no
-// effect once it has others.
+// A command that was authorized by an object's tags or ACL is refused once those have changed.
 func TestCommandIsRefusedAfterTagsOrACLChange(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")

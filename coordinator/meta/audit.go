@@ -48,9 +48,8 @@ func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 
 // auditor holds the state of one page of an AuditQuery.
 type auditor struct {
-	v *view
-	// also report the checksums of whole runs
-	sums bool
+	v    *view
+	sums bool // also report the checksums of whole runs
 	// lost has the bases of the lost runs whose objects the query asks for.
 	lost map[string]bool
 	// buckets maps bucket IDs, in hex, to names. It is loaded when the first lost object is found.

@@ -9,8 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestAuditReportsDanglingReferences: a sound state has nothing dangling; of one with rows taken
-// out, each row that pointed there is told.
+// An audit of intact metadata finds nothing. After the row of a run is removed, the audit reports
+// the object that references the run.
 func TestAuditReportsDanglingReferences(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")

@@ -25,7 +25,7 @@ func batchCommand(b *metapb.BucketRef, ops ...*metapb.BatchOp) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_Batch{Batch: &metapb.Batch{Bucket: b, Ops: ops}}}
 }
 
-// TestBatchSeesItsOwnWrites (I5).
+// Each operation of a batch sees the effects of the earlier ones (I5).
 func TestBatchSeesItsOwnWrites(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("kv")
@@ -48,7 +48,7 @@ func TestBatchSeesItsOwnWrites(t *testing.T) {
 	require.Equal(t, []uint64{1, 4, 2}, []uint64{s.Objects, s.Bytes, s.Queued})
 }
 
-// TestBatchIsAllOrNothing (I5).
+// A batch with a refused operation changes nothing (I5).
 func TestBatchIsAllOrNothing(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("kv")
@@ -59,14 +59,14 @@ func TestBatchIsAllOrNothing(t *testing.T) {
 	require.Nil(t, h.get(b, "new"))
 	require.NotNil(t, h.get(b, "old"))
 	require.Equal(t, uint32(RunNone), h.runState(w.GetPut().Written))
-	h.do(batchCommand(b, w)) // the same blobs under another decision
+	h.do(batchCommand(b, w)) // the refused batch's run can still be published
 
 	r = h.refused(errs.Invalid, batchCommand(b, batchDelete("old"), &metapb.BatchOp{Key: "x"}))
 	require.Equal(t, uint32(1), r.FailedOp)
 	h.refused(errs.NoSuchBucket, batchCommand(&metapb.BucketRef{Name: "nix"}, batchGet("x")))
 }
 
-// TestBatchPublishesARunOnce (I5).
+// Two puts of one batch cannot publish the same run (I5).
 func TestBatchPublishesARunOnce(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("kv")

@@ -12,7 +12,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// putEntry is an encoded entry of n PutObject commands of one session.
+// putEntry returns an encoded log entry with n PutObject commands of the gateway's session.
 func (g *gateway) putEntry(b *metapb.BucketRef, n int) []byte {
 	h := g.h
 	e := &metapb.Entry{Level: Level}
@@ -29,7 +29,8 @@ func (g *gateway) putEntry(b *metapb.BucketRef, n int) []byte {
 	return raw
 }
 
-// benchKey is the key of the nth put: a new one, or one of g.keys.
+// benchKey returns the key of the nth put. It cycles through g.keys keys, or is always new if
+// g.keys is 0.
 func (g *gateway) benchKey(n uint64) string {
 	if g.keys > 0 {
 		return fmt.Sprintf("dir/%05d", n%g.keys)
@@ -37,8 +38,8 @@ func (g *gateway) benchKey(n uint64) string {
 	return fmt.Sprintf("dir/%012x", n*0x9E3779B97F4A7C15)
 }
 
-// batchEntry is an encoded entry of one batch of n puts: of 100 bytes that are inline, or of 1 KiB
-// on volumes.
+// batchEntry returns an encoded log entry with one batch of n puts. Each put has 100 inline bytes,
+// or 1 KiB on volumes if inline is false.
 func (g *gateway) batchEntry(b *metapb.BucketRef, n int, inline bool) []byte {
 	content := strings.Repeat("c", 100)
 	ops := make([]*metapb.BatchOp, n)
@@ -69,7 +70,8 @@ func BenchmarkApplyBatch(b *testing.B) {
 	b.Run("1000over", func(b *testing.B) { benchApply(b, 1000, 10_000, inline) })
 }
 
-// benchApply applies entries of n puts each, to so many keys; 0 means that each key is new.
+// benchApply applies entries of n puts each. The puts cycle through the given number of keys, or
+// all have new keys if that is 0.
 func benchApply(b *testing.B, n int, keys uint64, entry func(*gateway, *metapb.BucketRef, int) []byte) {
 	h := newHarness(b, 3)
 	g, ref := h.gateway(1), h.bucket("photos")
@@ -105,7 +107,7 @@ func benchApply(b *testing.B, n int, keys uint64, entry func(*gateway, *metapb.B
 	b.ReportMetric(float64(b.N*n)/b.Elapsed().Seconds(), "puts/s")
 }
 
-// filledHarness has n objects.
+// filledHarness returns a store with n objects, and the first listLimitMax of their keys.
 func filledHarness(b *testing.B, n int) (*harness, []string) {
 	h := newHarness(b, 1)
 	g, ref := h.gateway(1), h.bucket("photos")
@@ -158,7 +160,7 @@ func BenchmarkList1000(b *testing.B) {
 	b.ReportMetric(float64(b.N)*1000/b.Elapsed().Seconds(), "keys/s")
 }
 
-// BenchmarkComplete10000 completes the largest upload.
+// BenchmarkComplete10000 completes an upload with the maximum of 10,000 parts.
 func BenchmarkComplete10000(b *testing.B) {
 	h := newHarness(b, 1)
 	ref := h.bucket("films")
@@ -191,7 +193,7 @@ func BenchmarkCheckCommand(b *testing.B) {
 	}
 }
 
-// BenchmarkHash reads every row, as coordinators do to compare themselves.
+// BenchmarkHash hashes every row, as coordinators do to compare their states.
 func BenchmarkHash(b *testing.B) {
 	const objects = 100_000
 	h, _ := filledHarness(b, objects)
@@ -203,8 +205,8 @@ func BenchmarkHash(b *testing.B) {
 	b.ReportMetric(float64(b.N*objects)/b.Elapsed().Seconds(), "objects/s")
 }
 
-// BenchmarkCheckFields is what each PUT pays for levels and unknown fields, at the proposer and at
-// each replica.
+// BenchmarkCheckFields measures the check for format levels and unknown fields, which the proposer
+// and every coordinator run on each PUT.
 func BenchmarkCheckFields(b *testing.B) {
 	h := newHarness(b, 3)
 	o := newObject("content", 1024)

@@ -13,7 +13,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// harnessAt is a store that was raised to a format level.
+// harnessAt returns a store that was raised to the given format level.
 func harnessAt(t testing.TB, level uint32) *harness {
 	h := newHarness(t, 1)
 	h.do(raiseCommand(level))
@@ -28,15 +28,15 @@ func acceptCommand(ms int64) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_AcceptClock{AcceptClock: &metapb.AcceptClock{TimeMs: ms}}}
 }
 
-// tickHour is the tick of an epoch that lasted an hour by the monotonic clock.
+// tickHour ends an epoch that lasted an hour by the leader's monotonic clock.
 func (h *harness) tickHour() {
 	c := tick(h.m.cluster.Epoch)
 	c.GetTickEpoch().LastedMs = hourMs
 	h.do(c)
 }
 
-// A leader whose clock is 40 days behind takes writes. The next leader, whose clock is right,
-// must not find them due an hour later.
+// A leader whose clock is 40 days behind accepts writes. The next leader, whose clock is right,
+// must not find them expired an hour later.
 func TestWritesUnderASlowClockDoNotExpireEarly(t *testing.T) {
 	rules, err := lifecycle.Parse([]byte(`<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>` +
 		`<Expiration><Days>30</Days></Expiration>` +
@@ -68,7 +68,8 @@ func TestWritesUnderASlowClockDoNotExpireEarly(t *testing.T) {
 	assert.False(t, goes, "a version that was replaced an hour ago is due by a rule of 30 noncurrent days")
 }
 
-// docs/guides/versioning.md: a clock that is set ahead ends a retention two hours early at most.
+// A clock that is set ahead ends a retention at most two hours early, as docs/guides/versioning.md
+// promises.
 func TestAClockAheadDoesNotShortenRetention(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 30})
@@ -81,7 +82,8 @@ func TestAClockAheadDoesNotShortenRetention(t *testing.T) {
 	}
 }
 
-// Nobody can shorten COMPLIANCE, so a wrong stamp must not make it longer by years.
+// Nobody can shorten a COMPLIANCE retention, so a clock that is years ahead must not extend it by
+// years.
 func TestAClockAheadDoesNotExtendRetention(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 1})
@@ -91,7 +93,8 @@ func TestAClockAheadDoesNotExtendRetention(t *testing.T) {
 	require.LessOrEqual(t, days, int64(7), "days of a default retention of 1 day")
 }
 
-// A store has a trusted time from its beginning, so one wrong stamp does not become the first.
+// A store has a trusted time as soon as it reaches the format level, so a first tick with a wrong
+// time does not initialize it.
 func TestAWrongFirstTickIsNotTrusted(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	h.time = testTime + 365*dayMs
@@ -109,7 +112,8 @@ func TestAWrongFirstTickIsNotTrusted(t *testing.T) {
 	require.False(t, r.Failed, "two days after the clock was corrected, a retention of 30 days: %s", r.Message)
 }
 
-// TestTrustedTimeCatchesUp after a downtime if the leader has checked its clock, and at level 9.
+// After a downtime, the trusted time advances at double speed if the leader has checked its clock,
+// and always at level 9.
 func TestTrustedTimeCatchesUp(t *testing.T) {
 	for _, c := range []struct {
 		level   uint32
@@ -126,7 +130,7 @@ func TestTrustedTimeCatchesUp(t *testing.T) {
 	}
 }
 
-// TestAcceptClockLowersTheTrustedTime of a store that began with a clock that was ahead.
+// If a store began with a clock that was ahead, AcceptClock moves its trusted time back.
 func TestAcceptClockLowersTheTrustedTime(t *testing.T) {
 	h := newHarness(t, 1)
 	h.time += 365 * dayMs
@@ -141,8 +145,8 @@ func TestAcceptClockLowersTheTrustedTime(t *testing.T) {
 	require.Equal(t, h.time, h.do(putCommand(b, "k", o, nil, nil)).GetPut().ModifiedMs)
 }
 
-// TestAcceptClockKeepsDefaultRetentions whole: the store was off for a year, so its clock is right
-// but not believed when the version is written.
+// The store was off for a year, so its clock is right but not trusted when a version is written.
+// Accepting the clock must give that version its full default retention.
 func TestAcceptClockKeepsDefaultRetentions(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 30})
@@ -161,8 +165,8 @@ func TestAcceptClockKeepsDefaultRetentions(t *testing.T) {
 	require.Equal(t, h.time+31*dayMs, h.lockOf(b, "k", "").UntilMs)
 }
 
-// TestExtendingARetentionDoesNotShortenIt: after a long downtime, a default retention is shown as
-// ending early until the clock is accepted. A later date than that one must not end it sooner.
+// After a long downtime, a default retention appears to end early until the clock is accepted.
+// Extending it past that apparent date must not make it end sooner than it really would.
 func TestExtendingARetentionDoesNotShortenIt(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 30})

@@ -16,8 +16,9 @@ import (
 
 const testCode = object.Code(2<<4 | 2)
 
-// codedHarness has the replicated pool on volume 1, and a 2+2 pool on the volumes 2 to 5. The
-// volumes 2, 3 and 6 are in zone a, 4, 5 and 7 in zone b, and 8 in zone c. Volume 9 is of format 1.
+// codedHarness returns a store with the replicated pool on volume 1, and a 2+2 pool on volumes 2 to
+// 5. Volumes 2, 3 and 6 are in zone a, volumes 4, 5 and 7 in zone b, and volumes 8 and 9 in zone c.
+// Volume 9 has the old format, which accepts no slots.
 func codedHarness(t *testing.T) *harness {
 	h := newHarness(t, 1)
 	for i, zone := range "aabbabcc" {
@@ -44,8 +45,8 @@ func dropPool(code object.Code) *metapb.Command {
 
 const stripedSize = testBlobSize + 5
 
-// stripedWrite is a run of one stripe and a replicated tail. Its first ShardWrite is that of the
-// tail.
+// stripedWrite returns a run of one stripe and a replicated last blob, and the ID of the stripe's
+// first piece. Its first ShardWrite is that of the replicated blob.
 func (h *harness) stripedWrite() (w *metapb.Written, first object.BlobID) {
 	w, l := h.newWrite(stripedSize), h.layout()
 	base := object.RunBase(w.Run.Base)
@@ -90,7 +91,7 @@ func TestCreatePoolRefusesBadSlots(t *testing.T) {
 	require.EqualValues(t, object.LevelPools, l.Cluster.Level)
 }
 
-// TestStripeNeedsAllPieces: I23.
+// A stripe is published only if all of its pieces are confirmed (I23).
 func TestStripeNeedsAllPieces(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
@@ -120,7 +121,9 @@ func TestStripeNeedsAllPieces(t *testing.T) {
 func TestSlotMovesKeepPiecesApart(t *testing.T) {
 	h := codedHarness(t)
 	slot := h.layout().Slots[0]
-	for _, to := range []uint32{3, 7, 9} { // has a sibling; third in its zone; older program
+	// Volume 3 has another slot of the group, volume 7 would be the third in its zone, and volume 9
+	// has the old format.
+	for _, to := range []uint32{3, 7, 9} {
 		h.refused(errs.Conflict, join(slot, []uint32{to}, []uint32{2}))
 	}
 	h.refused(errs.Invalid, join(slot, []uint32{6}, nil))
@@ -136,13 +139,14 @@ func TestSlotMovesKeepPiecesApart(t *testing.T) {
 	h.refused(errs.Conflict, setState(4, VolumeIn, VolumeRemoved, true))
 }
 
-// TestLostPiecesBlockReleaseButNotFlip, and their rows go with their run.
+// A slot with missing pieces can flip, but its old volume is not released until the missing rows
+// are gone. They are removed with their run.
 func TestLostPiecesBlockReleaseButNotFlip(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")
 	w, first := h.stripedWrite()
 	h.do(putStriped(b, "k", w))
-	h.do(reportOf(first.Run().Blob(0), 1, MissingLost)) // where an older gateway looks for the blob
+	h.do(reportOf(first.Run().Blob(0), 1, MissingLost)) // the ID under which an older gateway looks for the blob
 	h.do(reportOf(first.Sibling(9), 2, MissingLost))
 	require.Empty(t, h.missing())
 
@@ -159,7 +163,8 @@ func TestLostPiecesBlockReleaseButNotFlip(t *testing.T) {
 	h.do(release(slot, 2))
 }
 
-// TestDropPool: only without stripes, and no epoch of a slot comes twice, also across a restore.
+// A pool can be dropped only without stripes. Its slots never reuse an epoch, even across a restore
+// from a backup.
 func TestDropPool(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")

@@ -21,7 +21,7 @@ func setConfig(b *metapb.BucketRef, name, document string) *metapb.Command {
 	}}}
 }
 
-// documents reads the bucket's row and its documents.
+// documents returns the row of a bucket, and its documents by name.
 func (h *harness) documents(bucket string, names ...string) (*metapb.BucketRow, map[string]string) {
 	h.t.Helper()
 	a := h.read(&metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: bucket, Names: names}}}).GetGetConfig()
@@ -32,9 +32,9 @@ func (h *harness) documents(bucket string, names ...string) (*metapb.BucketRow, 
 	return a.Bucket, all
 }
 
-// What was allowed under other documents is refused, whatever it writes; with the revision of now
-// it is done.
-func TestWritesWithAStaleRevisionAreRefused(t *testing.T) { // M9
+// Every kind of write is refused if it was authorized under an earlier revision of the bucket's
+// documents, and succeeds with the current revision (M9).
+func TestWritesWithAStaleRevisionAreRefused(t *testing.T) {
 	h := newHarness(t, 1)
 	b, other := h.bucket("photos"), h.bucket("other")
 	h.put(b, "k", 5)
@@ -68,7 +68,8 @@ func TestWritesWithAStaleRevisionAreRefused(t *testing.T) { // M9
 	h.put(b, "k", 5)
 }
 
-// A gateway that knows no documents reads nothing of a bucket that has had some, and all of others.
+// A gateway that does not support documents cannot read a bucket that has ever had one, but can
+// read all other buckets.
 func TestOldGatewaysCannotReadBucketsWithDocuments(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
@@ -117,8 +118,8 @@ func TestDocumentLimits(t *testing.T) {
 	require.Equal(t, map[string]string{"tags": "1"}, all)
 }
 
-// Documents and revisions are those of a map that is changed likewise, whatever is restarted in
-// between.
+// Under random changes and restarts, the documents and revisions of buckets match a model that is a
+// map.
 func TestDocumentsMatchModel(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
@@ -170,8 +171,8 @@ func TestDocumentsMatchModel(tb *testing.T) {
 	})
 }
 
-// auditDocuments looks whether each document is of a bucket that there is, and no newer than its
-// revision.
+// auditDocuments checks that each document belongs to an existing or kept bucket, and is not newer
+// than that bucket's revision.
 func auditDocuments(t require.TestingT, h *harness) {
 	revisions := map[string]uint64{}
 	require.NoError(t, scanTable(h.db, []byte{tableBuckets}, func(_, v []byte) (bool, error) {
@@ -180,7 +181,7 @@ func auditDocuments(t require.TestingT, h *harness) {
 		revisions[string(b.Id)] = b.Revision
 		return true, err
 	}))
-	for _, b := range h.histories(0) { // deleted buckets that are kept
+	for _, b := range h.histories(0) { // includes deleted buckets that soft delete keeps
 		revisions[string(b.Bucket.Id)] = b.Bucket.Revision
 	}
 	require.NoError(t, scanTable(h.db, []byte{tableConfig}, func(k, v []byte) (bool, error) {

@@ -19,7 +19,8 @@ func copyCommand(op *metapb.CopyObject) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: op}}
 }
 
-// TestCopyCountsReferences (I6).
+// A copy shares the run of its source, which is queued for deletion only when both objects are
+// deleted (I6).
 func TestCopyCountsReferences(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -69,7 +70,7 @@ func TestCopySharesABody(t *testing.T) {
 	require.Zero(t, h.countRows(tableParts)+h.countRows(tableBodies)+h.countRows(tableRuns))
 }
 
-// TestCopyRefusals (I6).
+// An invalid copy is refused and changes nothing (I6).
 func TestCopyRefusals(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -127,7 +128,7 @@ func TestCopyPartReferencesSlices(t *testing.T) {
 	cmd := &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: op}}
 	h.do(cmd)
 	u.listPart(1, "slice")
-	h.do(cmd) // overwrites itself
+	h.do(cmd) // the second copy replaces the same part
 	list := h.read(&metapb.Query{Q: &metapb.Query_BodyParts{BodyParts: &metapb.BodyPartsQuery{BodyId: u.ref.UploadId}}}).GetBodyParts()
 	require.Nil(t, list.Body, "not complete yet")
 	h.do(completeCommand(u.complete()))
@@ -190,7 +191,7 @@ func TestSlicesPerPartAreBounded(t *testing.T) {
 	require.NoError(t, err)
 	whole := row.Slices[0]
 	row.Slices = nil
-	for i := range uint64(slicesMax) { // as if it had been copied from crumbs
+	for i := range uint64(slicesMax) { // as if it had been copied from one-byte pieces
 		row.Slices = append(row.Slices, &metapb.Slice{Run: whole.Run, Offset: i, Length: 1})
 	}
 	row.Slices = append(row.Slices, &metapb.Slice{Run: whole.Run, Offset: slicesMax, Length: partSize - slicesMax})

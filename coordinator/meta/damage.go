@@ -52,8 +52,7 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 type damageCount struct {
 	v      *view
 	layout *metapb.Layout
-	// unreachable volumes
-	away   []uint32
+	away   []uint32 // unreachable volumes
 	answer *metapb.Damage
 	// lacking has the missing rows of the current run, by blob ID or by the ID of a stripe's first
 	// piece.

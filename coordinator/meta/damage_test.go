@@ -35,7 +35,8 @@ func TestDamageDistinguishesUnreadableFromRepairable(t *testing.T) {
 	equal(t, &metapb.Damage{UnrepairableRows: 3}, damage())
 }
 
-// A verification would report such data as lost, without an object that could be deleted.
+// The runs of a purged object's parts must not be listed. A verification could otherwise report
+// them as lost, although there is no object that the user could delete.
 func TestRunsLeaveOutThePartsOfAPurgedObject(t *testing.T) {
 	h := newHarness(t, 3)
 	h.do(raiseCommand(Level))
@@ -51,7 +52,8 @@ func TestRunsLeaveOutThePartsOfAPurgedObject(t *testing.T) {
 	require.Equal(t, 0, runs())
 }
 
-// A snapshot needs its objects also while soft delete still keeps them for their period.
+// A lost object that a snapshot shows counts as unreadable, even while it is still within its soft
+// delete period.
 func TestDamageOfASnapshotIsUnreadable(t *testing.T) {
 	h := codedHarness(t)
 	h.do(raiseCommand(Level))

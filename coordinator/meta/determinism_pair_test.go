@@ -11,8 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// pair draws a change of roles, a request of a primary, or the saving of versions. It mostly
-// returns nil for a bucket that is not part of a pair.
+// pair draws a command for a primary or standby bucket: a change of roles, a request from the
+// primary, or SaveVersions. It returns nil if the caller is to draw another kind of command, as it
+// mostly does for an unpaired bucket.
 func (w *commandGenerator) pair(t *rapid.T, b *metapb.BucketRef, key string, size uint64, written *metapb.Written) *metapb.Command {
 	row := new(metapb.BucketRow)
 	if _, err := load(w.h.db, bucketKey(b.Name), row); err != nil {

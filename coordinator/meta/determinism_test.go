@@ -14,7 +14,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// commandGenerator draws commands that a busy cluster would see, sensible or not.
+// commandGenerator draws random commands, valid or not, such as a busy cluster would see.
 type commandGenerator struct {
 	h        *harness
 	buckets  []*metapb.BucketRef
@@ -150,7 +150,8 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 	}
 }
 
-// expire names versions as they are, or nearly so.
+// expire draws an Expire command that lists the current versions of a bucket, each with a random
+// action that may not fit it.
 func (w *commandGenerator) expire(t *rapid.T, b *metapb.BucketRef) *metapb.Command {
 	var items []*metapb.ExpireItem
 	for _, e := range w.h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 100}).GetEntries() {
@@ -162,7 +163,7 @@ func (w *commandGenerator) expire(t *rapid.T, b *metapb.BucketRef) *metapb.Comma
 	return expireCommand(b, items...)
 }
 
-// identity changes users, groups and keys of two accounts.
+// identity draws a command that changes the users, groups or access keys of one of two accounts.
 func (w *commandGenerator) identity(t *rapid.T) *metapb.Command {
 	account := rapid.SampledFrom([]string{"alice", "bob"}).Draw(t, "account")
 	one := func(what string, of ...string) string { return rapid.SampledFrom(of).Draw(t, what) }
@@ -187,7 +188,8 @@ func (w *commandGenerator) identity(t *rapid.T) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_ChangeIdentity{ChangeIdentity: op}}
 }
 
-// send gives a command to a session, none, or repeats an old one.
+// send draws the next command to apply. It is either a retry of an earlier command, or a new one
+// with or without a session.
 func (w *commandGenerator) send(t *rapid.T) *metapb.Command {
 	if len(w.past) > 0 && rapid.IntRange(0, 9).Draw(t, "again") == 0 {
 		return rapid.SampledFrom(w.past).Draw(t, "past")
@@ -205,9 +207,9 @@ func (w *commandGenerator) send(t *rapid.T) *metapb.Command {
 	return c
 }
 
-// Replicas that get the same entries have the same rows and give the same answers, however they
-// group entries in batches and whenever they start anew. References, queue and counters agree with
-// a count of everything, all along.
+// Coordinators that apply the same entries have the same rows and results, however they group the
+// entries into batches and whenever they restart. After every entry, the reference counts, the
+// deletion queue and the counters agree with a full recount.
 func TestReplicasAgree(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h, other := newHarness(rapidTB{tb, t}, 1), emptyHarness(rapidTB{tb, t})
@@ -220,13 +222,13 @@ func TestReplicasAgree(tb *testing.T) {
 			if len(cmds) == 1 && len(cmds[0].Session) == 0 && rs[0].Failed {
 				require.Equal(t, before, h.hash(), "a refusal left a trace")
 			}
-			e := proto.Clone(&metapb.Entry{Level: Level, Commands: cmds}).(*metapb.Entry) // references are rebound later
+			e := proto.Clone(&metapb.Entry{Level: Level, Commands: cmds}).(*metapb.Entry) // rebind modifies the BucketRefs later
 			entries, answers = append(entries, e), append(answers, rs)
 			return rs
 		}
 		entries = append(entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}})
 		answers = append(answers, nil)
-		// A store may begin at either of the last levels, and be raised in the middle.
+		// The store begins at a random format level, and later commands may raise it.
 		send(h.stamped(raiseCommand(rapid.SampledFrom([]uint32{1, object.LevelSealed, object.LevelLimits, Level, Level}).Draw(t, "level"))))
 		for i := range 2 {
 			w.buckets = append(w.buckets, refOf(send(h.stamped(createBucket(fmt.Sprint("b", i), "alice")))[0].GetBucket()))
@@ -268,6 +270,7 @@ func TestReplicasAgree(tb *testing.T) {
 	})
 }
 
+// rebind updates the generator's references to a bucket with the bucket's current ID and revision.
 func (w *commandGenerator) rebind(b *metapb.BucketRow) {
 	for _, ref := range w.buckets {
 		if ref.Name == b.Name {
@@ -276,14 +279,15 @@ func (w *commandGenerator) rebind(b *metapb.BucketRow) {
 	}
 }
 
-// createClusterCommand is the command that newHarness applied.
+// createClusterCommand returns the CreateCluster command that newHarness applies for one replica.
 func (h *harness) createClusterCommand() *metapb.Command {
 	return &metapb.Command{
 		Level: 1, TimeMs: testTime, Seed: append(make([]byte, 15), 1), Op: &metapb.Command_CreateCluster{CreateCluster: testCluster(1)},
 	}
 }
 
-// replay applies entries in groups of random size, starting anew now and then.
+// replay applies entries in batches of random size, with random restarts, and checks that the
+// results equal answers.
 func (h *harness) replay(t *rapid.T, entries []*metapb.Entry, answers [][]*metapb.Result) {
 	for i := 0; i < len(entries); {
 		b := h.db.NewBatch()
@@ -303,7 +307,8 @@ func (h *harness) replay(t *rapid.T, entries []*metapb.Entry, answers [][]*metap
 	}
 }
 
-// audit counts everything.
+// audit recounts all references, inline rows and counters, and compares them with the stored
+// values.
 func audit(t *rapid.T, h *harness) {
 	runs, bodies := make(map[string]uint64), make(map[string]uint64)
 	inline := make(map[string]uint64) // sizes, by version

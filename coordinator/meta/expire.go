@@ -21,16 +21,14 @@ const (
 	ExpireObject  = 1
 	ExpireVersion = 2 // removes a noncurrent version
 	ExpireMarker  = 3 // removes a delete marker without older versions
-	// aborts a multipart upload
-	ExpireUpload = 4
-	ExpireClass  = 5 // changes the storage class of a version (a transition)
+	ExpireUpload  = 4 // aborts a multipart upload
+	ExpireClass   = 5 // changes the storage class of a version (a transition)
 )
 
 // Limits of one expiry command.
 const (
-	// items
-	expireMax     = 1000
-	expireKeepMax = 100 // limits ExpireItem.Keep, as Apply counts those versions
+	expireMax     = 1000 // items of one command
+	expireKeepMax = 100  // limits ExpireItem.Keep, as Apply counts those versions
 )
 
 // ExpirySeen returns a digest of the mutable fields of a version that lifecycle rules depend on:

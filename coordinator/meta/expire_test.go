@@ -27,8 +27,8 @@ func (h *harness) tag(b *metapb.BucketRef, key, value string) {
 	}}})
 }
 
-// TestExpireRemovesOnlyUnchangedVersions removes what was seen some random writes, tags and deletes
-// ago: only what is still the same may go, and nothing else.
+// Each Expire command names a version as it was some random writes, tag changes and deletes ago. It
+// must remove that version only if it is unchanged, and nothing else.
 func TestExpireRemovesOnlyUnchangedVersions(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
@@ -81,10 +81,11 @@ func (h *harness) bucketRow(name string) *metapb.BucketRow {
 	return h.read(&metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}}).GetBucket()
 }
 
-// expectedSurvivors is which versions stay by the documentation: indexes into the list.
+// expectedSurvivors returns the indexes of the versions in list that must remain after the item i,
+// according to the documentation.
 func expectedSurvivors(list []*metapb.VersionEntry, i *metapb.ExpireItem, mode metapb.Versioning) (stay []int) {
-	above := uint32(0) // older versions of the key that are newer than the one
-	covered := false   // the object gets a delete marker, or goes in a bucket without versions
+	above := uint32(0) // noncurrent versions of the key seen so far
+	covered := false   // the item expires the key's current object
 	for n, e := range list {
 		goes := false
 		if e.Key == i.Key {
@@ -110,7 +111,7 @@ func expectedSurvivors(list []*metapb.VersionEntry, i *metapb.ExpireItem, mode m
 	return stay
 }
 
-// survivingIndexes is which of the old versions are still there.
+// survivingIndexes returns the indexes of the versions in was that are still in is.
 func survivingIndexes(was, is []*metapb.VersionEntry) (stay []int) {
 	for n, e := range was {
 		if slices.ContainsFunc(is, func(o *metapb.VersionEntry) bool { return bytes.Equal(o.Row.Version, e.Row.Version) }) {
@@ -120,8 +121,8 @@ func survivingIndexes(was, is []*metapb.VersionEntry) (stay []int) {
 	return stay
 }
 
-// TestExpireDue has objects with a time of their own: overwritten ones and copies
-// stay, moved ones go.
+// An object expires when its time to live has passed, also after a rename. An object that has
+// overwritten it does not.
 func TestExpireDue(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -161,7 +162,8 @@ func TestExpireDue(t *testing.T) {
 	require.Zero(t, h.countRows(tableDue))
 }
 
-// TestExpireUploads ends those that were named, and refuses what was decided by rules of before.
+// Expire aborts the uploads that it names. It is refused if the leader decided under earlier
+// lifecycle rules.
 func TestExpireUploads(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -184,8 +186,7 @@ func TestExpireUploads(t *testing.T) {
 	require.False(t, h.do(&metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: &metapb.SetBucketConfig{Bucket: b, Name: ExpiresName}}}).GetBucket().Expires)
 }
 
-// TestOverdueVersionExpiresWhenItBecomesCurrent: one whose time came while a newer one covered it
-// goes when it comes up.
+// A version whose time to live passes while it is noncurrent expires once it becomes current again.
 func TestOverdueVersionExpiresWhenItBecomesCurrent(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -202,7 +203,8 @@ func TestOverdueVersionExpiresWhenItBecomesCurrent(t *testing.T) {
 	require.Zero(t, h.countRows(tableDue))
 }
 
-// TestExpireAppliesKeepPerItem: two rules may have another number of newer versions stay.
+// The items of one command can come from different rules, so each has its own number of newer
+// versions to keep.
 func TestExpireAppliesKeepPerItem(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")

@@ -21,7 +21,8 @@ func trimFeedCommand(op *metapb.TrimFeed) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_TrimFeed{TrimFeed: op}}
 }
 
-// withWorkers stores a document that needs the workers test/NAME.
+// withWorkers returns a command that stores a document which needs a worker test/NAME for each of
+// names.
 func withWorkers(b *metapb.BucketRef, names ...string) *metapb.Command {
 	c := setConfig(b, "rules", "some")
 	c.GetSetBucketConfig().Workers = &metapb.WorkerSet{Kind: "test", Names: names}
@@ -41,7 +42,7 @@ func (h *harness) feedWorker(b *metapb.BucketRef, name string) *metapb.WorkerRow
 	return nil
 }
 
-// sendUpTo claims a worker and moves it to a change.
+// sendUpTo claims a bucket's worker, and advances it to the change with the given number.
 func (h *harness) sendUpTo(b *metapb.BucketRef, name string, number uint64) *metapb.Result {
 	w := h.do(&metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
 		BucketId: b.Id, Name: "test/" + name, Node: "g", Beat: h.feedWorker(b, name).Beat,
@@ -51,12 +52,12 @@ func (h *harness) sendUpTo(b *metapb.BucketRef, name string, number uint64) *met
 	}}})
 }
 
-// follower keeps a copy of a bucket from its feed alone.
+// follower maintains a copy of a bucket using only its change feed.
 type follower struct {
 	at       uint64
 	stamp    []byte
-	current  map[string]string // by key: version and ETag
-	versions map[string]bool   // key and version id
+	current  map[string]string // version, ETag and size, by key
+	versions map[string]bool   // set of "key versionID"
 }
 
 func (f *follower) applyChange(t require.TestingT, c *metapb.ChangeRow) {
@@ -80,7 +81,8 @@ func (f *follower) applyChange(t require.TestingT, c *metapb.ChangeRow) {
 	}
 }
 
-// follow reads what is new in the feed of a bucket, and compares the copy with the bucket.
+// follow applies the new changes in a bucket's feed, and checks that the follower's copy equals the
+// bucket.
 func (f *follower) follow(t require.TestingT, h *harness, b *metapb.BucketRef) {
 	for more := true; more; {
 		a := h.changes(&metapb.ChangesQuery{BucketId: b.Id, After: f.at, Limit: 3})
@@ -100,7 +102,8 @@ func (f *follower) follow(t require.TestingT, h *harness, b *metapb.BucketRef) {
 	require.Equal(t, versions, f.versions)
 }
 
-// auditFeeds recounts the rows and bytes of all feeds.
+// auditFeeds recounts the rows and bytes of all change feeds, and compares them with the
+// statistics.
 func auditFeeds(t require.TestingT, h *harness) {
 	var rows, bytes uint64
 	require.NoError(t, scanTable(h.db, []byte{tableChanges}, func(k, v []byte) (bool, error) {
@@ -110,8 +113,8 @@ func auditFeeds(t require.TestingT, h *harness) {
 	require.Equal(t, []uint64{rows, bytes}, []uint64{h.stats().FeedChanges, h.stats().FeedBytes})
 }
 
-// I17: after every command, refused ones, restores and trims included, replaying a bucket's feed
-// gives its current objects and all its versions.
+// After every command, including refused ones, restores and trims, replaying a bucket's feed yields
+// its current objects and all its versions (I17).
 func TestReplayingTheFeedGivesTheBucket(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
@@ -182,7 +185,7 @@ func TestFeedRecordsKindAndClientOfChanges(t *testing.T) {
 	short.TtlMs = 1
 	entry := []*metapb.Command{
 		form, copyCommand(copyOp(b, "a", "b")), renameCommand(renameOp(b, "b", "c")),
-		batchCommand(b, batchDelete("a"), batchMove("absent", "x")), // refused as a whole
+		batchCommand(b, batchDelete("a"), batchMove("absent", "x")), // the whole batch is refused
 		deleteCommand(b, &metapb.DeleteKey{Key: "absent"}, &metapb.DeleteKey{Key: "c"}),
 		&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "a"}}},
 		putCommand(b, "t", short, inlineWrite("abc"), nil),
@@ -206,7 +209,8 @@ func TestFeedRecordsKindAndClientOfChanges(t *testing.T) {
 	auditFeeds(t, h)
 }
 
-// I18: trimming spares what a worker needs until its limits, and counts what it takes then.
+// Trimming keeps the changes that a worker has not sent until a limit of age or space is reached.
+// Changes that it drops then are counted as lost (I18).
 func TestTrimmingCountsLosses(t *testing.T) {
 	h := newHarness(t, 1)
 	b := refOf(h.do(withWorkers(h.bucket("b"), "fast", "slow")).GetBucket())

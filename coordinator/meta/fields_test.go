@@ -16,8 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// eachPath calls f for every path from Command to a message, as protobuf's reflection knows them: c
-// has that path alone, and m is its end.
+// eachPath calls f for every path of up to six message fields that starts at Command, and returns
+// the number of paths. In each call, c has only that path set, and m is the message at its end.
 func eachPath(f func(path []protoreflect.FieldDescriptor, c *metapb.Command, m protoreflect.Message)) (paths int) {
 	var walk func(path []protoreflect.FieldDescriptor, d protoreflect.MessageDescriptor)
 	walk = func(path []protoreflect.FieldDescriptor, d protoreflect.MessageDescriptor) {
@@ -27,7 +27,7 @@ func eachPath(f func(path []protoreflect.FieldDescriptor, c *metapb.Command, m p
 		for _, f := range path {
 			if f.IsList() {
 				l := m.Mutable(f).List()
-				l.AppendMutable() // what is looked for is not the first
+				l.AppendMutable() // checks must look beyond the first element
 				m = l.AppendMutable().Message()
 			} else {
 				m = m.Mutable(f).Message()
@@ -47,7 +47,8 @@ func eachPath(f func(path []protoreflect.FieldDescriptor, c *metapb.Command, m p
 	return paths
 }
 
-func TestUnknownFieldsAreFoundAnywhere(t *testing.T) { // M7
+// An unknown field is detected at any depth of a command (M7).
+func TestUnknownFieldsAreFoundAnywhere(t *testing.T) {
 	paths := eachPath(func(path []protoreflect.FieldDescriptor, c *metapb.Command, m protoreflect.Message) {
 		c.Level = Level
 		require.NoError(t, CheckCommand(c), "%v", path)
@@ -62,13 +63,13 @@ func TestUnknownFieldsAreFoundAnywhere(t *testing.T) { // M7
 	require.Greater(t, paths, 50)
 }
 
-// firstFields is what the first release says of itself: a line "field MESSAGE NUMBER NAME ..."
-// each.
+// firstFields is the file that lists the protobuf fields of the first release, each in a line
+// "field MESSAGE NUMBER NAME ...".
 const firstFields = "../../e2e/release/1df4e69/surface.txt"
 
-// TestNewFieldsHaveALevel: a coordinator of the first release stops for good at a field that it
-// does not know, so each has a level that keeps it away. Commands without such fields need the
-// level that the release thought they do.
+// A coordinator of the first release stops permanently at an unknown field, so every newer field
+// must need a format level that this release does not support. Commands without newer fields must
+// need the same level as they did in that release.
 func TestNewFieldsHaveALevel(t *testing.T) {
 	b, err := os.ReadFile(firstFields)
 	require.NoError(t, err)
@@ -110,7 +111,7 @@ func TestNewFieldsHaveALevel(t *testing.T) {
 	require.Greater(t, numbers, 5)
 }
 
-// set gives a field a value that counts as set.
+// set gives a field a value that protobuf counts as present, if its kind can affect the level.
 func set(m protoreflect.Message, f protoreflect.FieldDescriptor) {
 	v := m.NewField(f)
 	switch {
@@ -125,7 +126,7 @@ func set(m protoreflect.Message, f protoreflect.FieldDescriptor) {
 	m.Set(f, v)
 }
 
-// firstLevelOf is LevelOf of the first release.
+// firstLevelOf is LevelOf as the first release implemented it.
 func firstLevelOf(c *metapb.Command) uint32 {
 	switch op := c.GetOp().(type) {
 	case *metapb.Command_SetReplication, *metapb.Command_SetVolumeWeight:

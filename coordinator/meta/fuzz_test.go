@@ -9,8 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// FuzzDecodeEntry feeds entries to the decoder and, when they decode, to a machine with some rows:
-// it must refuse or apply, never panic nor find its own rows broken.
+// FuzzDecodeEntry feeds arbitrary bytes to the decoder, and applies the entries that decode to a
+// machine with some rows. The machine must apply or refuse each command. It must never panic or
+// return a fatal error.
 func FuzzDecodeEntry(f *testing.F) {
 	h := newHarness(f, 1)
 	b := h.bucket("photos")

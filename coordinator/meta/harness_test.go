@@ -22,7 +22,8 @@ const (
 	testTime     = 1_700_000_000_000
 )
 
-// harness drives a machine as consensus would: one batch per entry.
+// harness drives a Machine on an in-memory database as package consensus would, with one batch for
+// each log entry.
 type harness struct {
 	t      testing.TB
 	db     *kv.DB
@@ -70,7 +71,7 @@ func testCluster(replication uint32) *metapb.CreateCluster {
 	return op
 }
 
-// stamped completes a command as proposer and leader do.
+// stamped sets the level, time and seed of a command, as the proposer and the leader do.
 func (h *harness) stamped(c *metapb.Command) *metapb.Command {
 	h.seed++
 	c.Level = LevelOf(c)
@@ -79,7 +80,7 @@ func (h *harness) stamped(c *metapb.Command) *metapb.Command {
 	return c
 }
 
-// apply applies one entry through the codec and commits it.
+// apply encodes and decodes one entry with the given commands, applies it and commits it.
 func (h *harness) apply(cmds ...*metapb.Command) []*metapb.Result {
 	h.t.Helper()
 	raw, err := EncodeEntry(nil, &metapb.Entry{Level: Level, Commands: cmds})
@@ -95,13 +96,13 @@ func (h *harness) apply(cmds ...*metapb.Command) []*metapb.Result {
 	return rs
 }
 
-// try gives the result of one command, refused or not.
+// try applies one command and returns its result, which may be a refusal.
 func (h *harness) try(c *metapb.Command) *metapb.Result {
 	h.t.Helper()
 	return h.apply(h.stamped(c))[0]
 }
 
-// do is try that must succeed.
+// do applies one command, and fails the test if it is refused.
 func (h *harness) do(c *metapb.Command) *metapb.Result {
 	h.t.Helper()
 	r := h.try(c)
@@ -109,7 +110,8 @@ func (h *harness) do(c *metapb.Command) *metapb.Result {
 	return r
 }
 
-// refused expects a kind of refusal, and that nothing but the applied row changed.
+// refused applies a command that must be refused with the given kind. Unless the command has a
+// session, it also checks that no replicated row has changed.
 func (h *harness) refused(kind errs.Kind, c *metapb.Command) *metapb.Result {
 	h.t.Helper()
 	before := h.hash()
@@ -137,7 +139,8 @@ func (h *harness) read(q *metapb.Query) *metapb.Answer {
 	return a
 }
 
-// reopen makes a new machine over the same rows: caches must not matter.
+// reopen replaces the Machine with a new one on the same database, as a restart does. That empties
+// all caches.
 func (h *harness) reopen() {
 	m, err := New(h.db)
 	require.NoError(h.t, err)
@@ -157,7 +160,8 @@ func createBucket(name, owner string, documents ...*metapb.Document) *metapb.Com
 	return &metapb.Command{Op: &metapb.Command_CreateBucket{CreateBucket: &metapb.CreateBucket{Name: name, Owner: owner, Documents: documents}}}
 }
 
-// newWrite is a new run of size bytes, confirmed by every member but those left out.
+// newWrite returns a new run of size bytes, which all replicas except the volumes in without have
+// confirmed. It returns nil for size 0.
 func (h *harness) newWrite(size uint64, without ...uint32) *metapb.Written {
 	if size == 0 {
 		return nil
@@ -229,19 +233,19 @@ func (h *harness) remove(b *metapb.BucketRef, key string) {
 	require.False(h.t, r.Failed, r.Message)
 }
 
-// inlineWrite is a write whose bytes are in the command.
+// inlineWrite returns a write that carries its data inline, in the command.
 func inlineWrite(data string) *metapb.Written {
 	return &metapb.Written{Inline: &metapb.InlineRow{Data: []byte(data), Crc: crc32c.Checksum([]byte(data))}}
 }
 
-// inlineBytesOf is what is inline of the key's current version; "" if nothing is.
+// inlineBytesOf returns the inline data of a key's current version, or "" if it has none.
 func (h *harness) inlineBytesOf(b *metapb.BucketRef, key string) string {
 	h.t.Helper()
 	q := &metapb.GetObjectQuery{Bucket: b.Name, Key: key, WantInline: true}
 	return string(h.read(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}}).GetGetObject().Inline.GetData())
 }
 
-// get is the current row; nil when there is none.
+// get returns the newest version of a key, which may be a delete marker, or nil if there is none.
 func (h *harness) get(b *metapb.BucketRef, key string) *metapb.ObjectRow {
 	h.t.Helper()
 	return h.read(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: b.Name, Key: key}}}).GetGetObject().Row
@@ -262,14 +266,14 @@ func (h *harness) queue() []*metapb.QueueEntry {
 	return h.read(&metapb.Query{Q: &metapb.Query_Queue{Queue: &metapb.QueueQuery{}}}).GetQueue().Entries
 }
 
-// runState of a run: RunNone, RunDying, RunAlive.
+// runState returns the state of a write's run: RunNone, RunDying or RunAlive.
 func (h *harness) runState(w *metapb.Written) uint32 {
 	h.t.Helper()
 	q := &metapb.RunStatesQuery{Bases: [][]byte{w.Run.Base}}
 	return h.read(&metapb.Query{Q: &metapb.Query_RunStates{RunStates: q}}).GetRunStates().States[0].State
 }
 
-// drain carries out the deletion queue until it is empty.
+// drain processes the deletion queue until it is empty.
 func (h *harness) drain() {
 	h.t.Helper()
 	for range 10000 {
@@ -288,7 +292,7 @@ func (h *harness) drain() {
 	h.t.Fatal("the deletion queue does not end")
 }
 
-// countRows counts the rows of a table.
+// countRows returns the number of rows in a table.
 func (h *harness) countRows(table byte) (n int) {
 	h.t.Helper()
 	require.NoError(h.t, scanTable(h.db, []byte{table}, func(_, _ []byte) (bool, error) {
@@ -309,7 +313,8 @@ func equal(t testing.TB, want, got proto.Message) {
 	require.True(t, proto.Equal(want, got), "want %v\ngot  %v", want, got)
 }
 
-// rapidTB lets a harness serve a rapid check: its cleanups run with the check that made it.
+// rapidTB lets a harness be used in a rapid check. Its cleanups run at the end of that check
+// instead of the whole test.
 type rapidTB struct {
 	testing.TB
 	r interface{ Cleanup(func()) }

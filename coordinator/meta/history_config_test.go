@@ -14,7 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// pastDocuments reads the documents of a moment, with the versioning as one more.
+// pastDocuments returns the documents of a bucket as of a moment, by name. The versioning state is
+// included as one more entry.
 func (h *harness) pastDocuments(bucket, moment string) map[string]string {
 	q := &metapb.GetConfigQuery{Bucket: object.Alias(bucket, moment), Past: true}
 	a := h.read(&metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: q}}).GetGetConfig()
@@ -25,8 +26,8 @@ func (h *harness) pastDocuments(bucket, moment string) map[string]string {
 	return all
 }
 
-// Every moment that can be read, and every snapshot, shows the configuration of its time, whatever
-// was trimmed. In the end, nothing is left.
+// Every readable moment and every snapshot shows the configuration of its time, whatever has been
+// trimmed. After a full trim, no past settings are left.
 func TestPastConfigurationModel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		h, b := softDeleteHarness(t)
@@ -82,7 +83,8 @@ func TestPastConfigurationModel(t *testing.T) {
 	})
 }
 
-// A flood of changes counts as writes, so that it pushes out the history of its own bucket.
+// Changes of settings count as writes, so that a flood of them pushes out the history of its own
+// bucket.
 func TestChangesOfSettingsCountAsWrites(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	for n := range 100 {
@@ -92,7 +94,8 @@ func TestChangesOfSettingsCountAsWrites(t *testing.T) {
 	require.Zero(t, h.stats().KeptRows)
 }
 
-// The history has no copy of sealed credentials, and a restore does not bring back their digest.
+// The history keeps only a digest of a document with encrypted credentials, and a restore cannot
+// bring that document back.
 func TestDocumentsWithSecretsAreNotKept(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	b = refOf(h.do(setConfig(b, object.RemotesDocument, "sealed secret")).GetBucket())
@@ -110,8 +113,9 @@ func TestDocumentsWithSecretsAreNotKept(t *testing.T) {
 	h.refused(errs.Invalid, restore)
 }
 
-// I21: while versioning is suspended, a restore does not discard the null version of a key. Below
-// the level that gives the restored object an id, it reports a conflict.
+// While versioning is suspended, a restore does not discard the null version of a key (I21). From
+// object.LevelSettings on, it gives the restored object its own version ID. Below that level, it
+// reports a conflict.
 func TestRestorePreservesTheNullVersion(t *testing.T) {
 	for _, level := range []uint32{object.LevelRecovery, object.LevelSettings} {
 		for _, deletes := range []bool{false, true} {
@@ -143,7 +147,8 @@ func TestRestorePreservesTheNullVersion(t *testing.T) {
 	}
 }
 
-// While versioning is suspended, a delete discards the key's noncurrent null version.
+// While versioning is suspended, a delete discards the key's noncurrent null version. A restore
+// must bring that version back.
 func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
 	h, b := softDeleteHarnessAt(t, object.LevelSettings)
 	h.put(b, "a", 1)
@@ -154,7 +159,7 @@ func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
 	remove := deleteCommand(b, &metapb.DeleteKey{Key: "a"})
 	remove.By = "stolen"
 	h.do(remove)
-	for range 2 { // the second restore has nothing to do, and no conflict with the first
+	for range 2 { // the second restore must find no work and no conflict
 		job := h.finishRestore(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, AccessKey: "stolen"})).GetRestore())
 		require.Empty(t, job.Conflicts)
 		var sizes []uint64

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestHistoryModelAtLength makes as many checks as -rapid.checks says.
+// TestHistoryModelAtLength runs the checks of TestHistoryModel as many times as -rapid.checks
+// specifies.
 //
 //ci:part undo
 func TestHistoryModelAtLength(t *testing.T) {

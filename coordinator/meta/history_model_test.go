@@ -21,17 +21,18 @@ import (
 
 var modelKeys = []string{"a", "b", "c", "dir/a", "dir/b"}
 
-// seenObject is what a client reads of an object.
+// seenObject is the version and the content of an object as a client sees them.
 type seenObject struct{ version, content string }
 
-// bucketCopy is a bucket as it was read at a moment.
+// bucketCopy records the objects that a bucket had at a moment.
 type bucketCopy struct {
 	bucket, moment string
 	id, at         []byte
 	objects        map[string]seenObject
 }
 
-// copyOf reads a bucket or an alias key by key, and checks that its listings agree.
+// copyOf reads the objects of a bucket or alias key by key, and checks that its listings agree with
+// them.
 func (h *harness) copyOf(t require.TestingT, name string) (id []byte, objects map[string]seenObject, err error) {
 	objects, entries := map[string]seenObject{}, []string{}
 	for _, key := range modelKeys {
@@ -74,7 +75,7 @@ func (h *harness) listAll(name, delimiter string) (keys []string) {
 	}
 }
 
-// historyModel copies the buckets after every command, and notes who changed each key last.
+// historyModel copies the buckets after every command, and records who last changed each key.
 type historyModel struct {
 	*commandGenerator
 	t         *rapid.T
@@ -153,8 +154,8 @@ func (m *historyModel) write() {
 	m.do(c)
 }
 
-// multipart returns the completion of an upload of two parts: a new one, and perhaps a copy of a
-// part of any object.
+// multipart starts an upload and returns the command that completes it. The upload has one new part
+// and, if possible, a second part that is copied from an existing object.
 func (m *historyModel) multipart(b *metapb.BucketRef, key string) *metapb.Command {
 	if m.do(createUpload(b, key)).Failed {
 		return deleteCommand(b, &metapb.DeleteKey{Key: key})
@@ -172,7 +173,8 @@ func (m *historyModel) multipart(b *metapb.BucketRef, key string) *metapb.Comman
 	return completeCommand(op)
 }
 
-// view compares a past moment with its copy (I20). It may be refused only below the floor.
+// view checks that an alias shows the same objects as the copy that was taken at its moment (I20),
+// and reports whether the moment is readable. Only moments below the floor may be unreadable.
 func (m *historyModel) view(then bucketCopy) (shown bool) {
 	id, objects, err := m.h.copyOf(m.t, object.Alias(then.bucket, then.moment))
 	if err == nil {
@@ -188,7 +190,8 @@ func (m *historyModel) view(then bucketCopy) (shown bool) {
 	return false
 }
 
-// restore runs a job, perhaps while others write (I21).
+// restore runs a restore job to the moment of then, possibly with concurrent writes, and checks
+// that it changes only the keys that it should (I21).
 func (m *historyModel) restore(then bucketCopy) {
 	t, h := m.t, m.h
 	spec := &metapb.RestoreSpec{To: then.at, AccessKey: rapid.SampledFrom([]string{"", "", "ann"}).Draw(t, "key"), Undelete: rapid.IntRange(0, 3).Draw(t, "undelete") == 0}
@@ -227,7 +230,7 @@ func (m *historyModel) restore(then bucketCopy) {
 	for _, key := range modelKeys {
 		switch want, got := then.objects[key].content, m.now[then.bucket].objects[key].content; {
 		case racing || !shown || spec.AccessKey != "":
-		case h.m.cluster.Level < object.LevelSettings && slices.Contains(job.Conflicts, key): // for its null version
+		case h.m.cluster.Level < object.LevelSettings && slices.Contains(job.Conflicts, key): // a conflict that protects the key's null version
 			require.Equal(t, metapb.Versioning_SUSPENDED, h.bucketRow(then.bucket).Versioning)
 		case spec.Undelete:
 			require.True(t, want == "" || got != "", "%s is still deleted", key)
@@ -237,9 +240,9 @@ func (m *historyModel) restore(then bucketCopy) {
 	}
 }
 
-// Every past view equals the copy that was taken at that moment, under random operations, trims,
-// snapshots, restores and a raise of the format level. References and sums agree with a count of
-// everything, all along.
+// Under random writes, trims, snapshots, restores and a raise of the format level, every readable
+// moment shows the objects that the bucket had then. After every command, the reference counts and
+// usage totals agree with a full recount.
 func TestHistoryModel(t *testing.T) {
 	checks := flag.Lookup("rapid.checks").Value
 	defer func(was string) { require.NoError(t, checks.Set(was)) }(checks.String())
@@ -297,11 +300,13 @@ func checkHistoryModel(tb *testing.T) {
 					}
 				}
 			case 20:
-				h.time++ // times cannot tell the start of a history from a write in the same millisecond
+				// A moment that is given as a time cannot separate the start of a history from a write in the
+				// same millisecond.
+				h.time++
 				m.do(setSoftDelete(rapid.SampledFrom([]string{"", then.bucket}).Draw(t, "of"), rapid.SampledFrom([]uint32{60, 60, 0}).Draw(t, "period")))
 			case 21:
 				m.do(&metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: &metapb.PurgeHistory{BucketId: then.id, Bucket: then.bucket}}})
-			case 22: // all versions, and the bucket
+			case 22: // delete all versions, and then the bucket
 				b := rapid.SampledFrom(m.buckets).Draw(t, "wiped")
 				var keys []*metapb.DeleteKey
 				for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 1000}).GetEntries() {
@@ -313,7 +318,7 @@ func checkHistoryModel(tb *testing.T) {
 				m.do(raiseCommand(Level))
 			case 25, 26:
 				m.do(trimCommand(nil, 0, rapid.Uint32Range(0, 2).Draw(t, "limit")))
-			case 27: // the parts of dead bodies
+			case 27: // release parts of unreferenced bodies
 				for _, e := range h.queue() {
 					if len(e.Row.BodyId) > 0 {
 						m.do(&metapb.Command{Op: &metapb.Command_ReleaseParts{ReleaseParts: &metapb.ReleaseParts{QueueKey: e.Key, Limit: 1}}})

@@ -46,11 +46,10 @@ func (v *view) history() (historyReader, error) {
 // incarnation is one of the buckets that have had a name, together with a moment at which to show
 // it. The bucket may be deleted.
 type incarnation struct {
-	b  *metapb.BucketRow
-	h  *metapb.HistoryRow // empty if the bucket has no HistoryRow
-	at *metapb.Moment
-	// the moment is a snapshot
-	snapshot bool
+	b        *metapb.BucketRow
+	h        *metapb.HistoryRow // empty if the bucket has no HistoryRow
+	at       *metapb.Moment
+	snapshot bool // the moment is a snapshot
 
 	// floor and createdMs limit the moments that can be shown. withTimeBounds sets them.
 	floor     *metapb.Moment

@@ -71,7 +71,8 @@ func TestDeletedKeys(t *testing.T) {
 	}
 }
 
-// An undelete whose objects are pushed out while it runs says so.
+// An undelete job is marked as incomplete if objects that it needs are trimmed for space while it
+// runs.
 func TestUndeleteIsIncompleteIfHistoryIsTrimmed(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	then := h.moment()
@@ -86,7 +87,8 @@ func TestUndeleteIsIncompleteIfHistoryIsTrimmed(t *testing.T) {
 	require.True(t, job.Incomplete)
 }
 
-// The size of a noncurrent null version that is replaced counts as kept, so a full disk finds it.
+// The size of a noncurrent null version that is replaced counts as kept, so that trimming for space
+// finds it when the disk is full.
 func TestReplacedNullVersionIsKept(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	h.put(b, "a", 5)
@@ -97,7 +99,7 @@ func TestReplacedNullVersionIsKept(t *testing.T) {
 	require.EqualValues(t, 5, h.stats().KeptBytes)
 }
 
-// Times of the table of times are forgotten, and can then no longer be read.
+// After old rows of tableTimes are trimmed, a bucket can no longer be shown as of those times.
 func TestTrimmedTimesAreNotReadable(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	h.put(b, "a", 1)
@@ -113,7 +115,7 @@ func TestTrimmedTimesAreNotReadable(t *testing.T) {
 	require.Equal(t, []string{"a", "b"}, h.listAll(object.Alias(b.Name, object.MomentText(h.time-1000)), ""))
 }
 
-// A bucket keeps nothing while it has an origin. Its history begins when the origin ends.
+// A bucket keeps no history while it has an origin. Its history begins when the origin is removed.
 func TestHistoryBeginsWhenTheOriginEnds(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	h.setOrigin(b, "there")

@@ -47,6 +47,7 @@ func (h *harness) finishRestore(job *metapb.RestoreRow) *metapb.RestoreRow {
 	return job
 }
 
+// moment returns the stamp of the moment after the last applied entry.
 func (h *harness) moment() []byte { return stamp(h.index+1, 0, 0) }
 
 func (h *harness) canShow(bucket, moment string) bool {
@@ -64,7 +65,8 @@ func softDeleteHarnessAt(t *testing.T, level uint32) (*harness, *metapb.BucketRe
 	return h, h.bucket("photos")
 }
 
-// I22: a store with soft delete off writes the rows of the level before, whoever makes the changes.
+// With soft delete off, a store at object.LevelSoftDelete writes the same rows as one at the level
+// before, even if the commands name their actor (I22).
 func TestUnusedHistoryChangesNoRow(t *testing.T) {
 	rows := func(level uint32, by string) map[string]string {
 		h := harnessAt(t, level)
@@ -84,13 +86,14 @@ func TestUnusedHistoryChangesNoRow(t *testing.T) {
 			all[string(k)] = string(v)
 			return true, nil
 		}))
-		delete(all, string(clusterKey)) // it has the level
+		delete(all, string(clusterKey)) // the cluster's row has the level, so it differs
 		return all
 	}
 	require.Equal(t, rows(object.LevelWorkers, ""), rows(object.LevelSoftDelete, "ann"))
 }
 
-// All versions and the bucket come back under their ids, also when a quota holds the job up.
+// A restore brings back a deleted bucket and all its versions under their old IDs, even if a quota
+// delays the job.
 func TestRestoreOfADeletedBucket(t *testing.T) {
 	defer func(rows int) { putBackRowsMax = rows }(putBackRowsMax)
 	putBackRowsMax = 2
@@ -137,7 +140,7 @@ func TestSnapshotsCountForQuotasAndSurviveABackup(t *testing.T) {
 	h.put(b, "a", 10)
 	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first"}))
 	h.remove(b, "a")
-	h.put(b, "b", 10) // what soft delete keeps is in no quota
+	h.put(b, "b", 10) // data that soft delete keeps counts toward no quota
 	then := hex.EncodeToString(h.moment())
 	h.remove(b, "b")
 	require.True(t, h.canShow(b.Name, then))
@@ -155,7 +158,8 @@ func TestSnapshotsCountForQuotasAndSurviveABackup(t *testing.T) {
 	h.putInline(b, "c", "123456")
 }
 
-// What was deleted while the clock was ahead is kept for one period after the clock is set back.
+// An object that was deleted while the clock was ahead is kept for one soft delete period after the
+// clock is corrected.
 func TestHistoryAfterAClockThatWasAhead(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	h.put(b, "a", 1)

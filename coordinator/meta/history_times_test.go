@@ -11,7 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// I15, I20: whatever happened under a wrong clock, the changes after its correction can be undone.
+// Whatever happened while the clock was wrong, the changes that are made after its correction can
+// be undone (I15, I20).
 func TestAWrongClockHidesNoHistory(t *testing.T) {
 	purge := func(h *harness, op *metapb.PurgeHistory) {
 		h.do(&metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: op}})
@@ -56,7 +57,7 @@ func TestAWrongClockHidesNoHistory(t *testing.T) {
 	}
 }
 
-// A command whose clock is behind the trusted time does not redate the changes before it.
+// A command whose clock is behind the trusted time does not change the times of earlier changes.
 func TestAClockThatIsBehindErasesNoHistory(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	h.time += 10 * 60_000
@@ -73,7 +74,8 @@ func TestAClockThatIsBehindErasesNoHistory(t *testing.T) {
 	require.Equal(t, []string{"a", "b"}, h.listAll(object.Alias(b.Name, then), ""))
 }
 
-// What was written under a clock that was ahead is older than the moments after its correction.
+// An object that was written while the clock was ahead is visible at the moments after the clock's
+// correction, even if the correcting command changed no history.
 func TestAnyCommandCorrectsTheTimes(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	h.time += dayMs

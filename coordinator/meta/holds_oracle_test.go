@@ -7,20 +7,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// datum is a run, a body or inline bytes, with what the rows of objects say about it. The oracle
-// reads no Hold.
+// datum is a run, a body or inline bytes, with the references that the oracle finds in the rows of
+// objects. The oracle does not use the stored holds.
 type datum struct {
 	size         uint64
 	references   uint64
 	live         bool
-	kept, spared map[string]bool // by the histories of these buckets
+	kept, spared map[string]bool // IDs of the buckets whose histories reference the data
 }
 
-// historyOracle counts what the histories hold from all rows.
+// historyOracle recomputes the usage totals of the histories from all rows.
 type historyOracle struct {
 	data    map[string]*datum // by the key of the row that counts the references
 	kept    map[string]*metapb.UsageRow
-	spared  uint64 // of the PastRows without holds
+	spared  uint64 // bytes in spared PastRows without holds
 	unheld  int    // PastRows without holds that may share their data
 	ordered int
 }
@@ -46,7 +46,7 @@ func (o *historyOracle) dataOf(row *metapb.ObjectRow) *datum {
 	return &datum{kept: map[string]bool{}, spared: map[string]bool{}}
 }
 
-// setting counts a PastSettingRow.
+// setting adds a PastSettingRow to the expected totals.
 func (o *historyOracle) setting(t require.TestingT, h *harness, k, v []byte) {
 	row, id := new(metapb.PastSettingRow), string(k[1:objectKeyAt])
 	require.NoError(t, decodeRow(v, row))
@@ -62,7 +62,8 @@ func (o *historyOracle) setting(t require.TestingT, h *harness, k, v []byte) {
 	}
 }
 
-// past counts a PastRow. One without a hold counts its own size.
+// past adds a PastRow to the expected totals. A row without a hold counts the size of its data
+// itself.
 func (o *historyOracle) past(t require.TestingT, h *harness, k, v []byte) {
 	row, id := new(metapb.PastRow), string(k[1:objectKeyAt])
 	require.NoError(t, decodeRow(v, row))
@@ -99,7 +100,7 @@ func (o *historyOracle) past(t require.TestingT, h *harness, k, v []byte) {
 	}
 }
 
-// part passes what holds a body on to the runs of one of its parts.
+// part passes the references to a body on to the runs of one of its parts.
 func (o *historyOracle) part(t require.TestingT, h *harness, k, v []byte) {
 	p, stored, id := new(metapb.PartRow), new(metapb.BodyRow), k[1:1+idLen]
 	require.NoError(t, decodeRow(v, p))
@@ -108,7 +109,7 @@ func (o *historyOracle) part(t require.TestingT, h *harness, k, v []byte) {
 	for _, s := range p.Slices {
 		run := object.RunOfSlice(s)
 		d, body := o.datum(runKey(run.Base), run.Length), o.data[string(bodyKey(id))]
-		if body == nil { // an open upload, or it waits for its release
+		if body == nil { // an open upload, or a body that awaits its release
 			d.live = d.live || stored.PartsHold == nil
 			continue
 		}
@@ -122,7 +123,8 @@ func (o *historyOracle) part(t require.TestingT, h *harness, k, v []byte) {
 	}
 }
 
-// auditHistory recounts the shared inline bytes and the sums of the histories (M10).
+// auditHistory recounts the shared inline bytes and the usage totals of the histories, and compares
+// them with the stored values (M10).
 func auditHistory(t require.TestingT, h *harness) {
 	o := historyOracle{data: map[string]*datum{}, kept: map[string]*metapb.UsageRow{}}
 	each := func(table byte, f func(k, v []byte)) {
@@ -143,7 +145,7 @@ func auditHistory(t require.TestingT, h *harness) {
 	each(tablePastSettings, func(k, v []byte) { o.setting(t, h, k, v) })
 	require.Equal(t, []int{o.ordered, o.ordered}, []int{h.countRows(tablePast) + h.countRows(tablePastSettings), h.countRows(tablePastOrder)})
 
-	// Data in several histories may count for any of them.
+	// Data that is in several histories may be charged to any one of them.
 	var once Space
 	most, shared, spared := map[string]Space{}, 0, o.spared
 	for key, d := range o.data {
@@ -178,7 +180,7 @@ func auditHistory(t require.TestingT, h *harness) {
 		require.Zero(t, o.unheld, "rows that may share their data have no hold")
 	}
 	require.Less(t, max(s.KeptBytes, s.KeptMetadataBytes, s.SnapshotBytes), uint64(1<<40), "a sum is below 0")
-	if s.Uncounted > 1 || s.Uncounted == 1 && !recounting { // the parts of bodies are not counted yet
+	if s.Uncounted > 1 || s.Uncounted == 1 && !recounting { // the totals lag while bodies wait for countBody
 		return
 	}
 	want, rows, buckets := once, uint64(0), Space{}

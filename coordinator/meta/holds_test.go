@@ -21,7 +21,7 @@ func (h *harness) startUpload(b *metapb.BucketRef, key string) *upload {
 	return &upload{h: h, ref: &metapb.UploadRef{Bucket: b, Key: key, UploadId: h.do(createUpload(b, key)).GetUpload().Id}}
 }
 
-// putInParts uploads an object in parts of the least size.
+// putInParts uploads an object as the given number of parts of the minimum size.
 func (h *harness) putInParts(b *metapb.BucketRef, key string, parts uint32) {
 	u := h.startUpload(b, key)
 	op := u.complete()
@@ -38,7 +38,7 @@ func (h *harness) copyTo(from *metapb.BucketRef, source string, to *metapb.Bucke
 	h.do(copyCommand(op))
 }
 
-// copyInParts copies an object as the only part of an upload.
+// copyInParts copies an object with a multipart upload that has one copied part.
 func (h *harness) copyInParts(from *metapb.BucketRef, source string, to *metapb.BucketRef, key string) {
 	u, src := h.startUpload(to, key), h.get(from, source)
 	h.do(copyPartOf(u, 1, from, source, src))
@@ -51,7 +51,7 @@ func (h *harness) retag(b *metapb.BucketRef, key string) {
 	h.do(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: key, Tags: []*metapb.Pair{{Name: fmt.Sprint(h.index)}}}}})
 }
 
-// trimAll trims all rows of a bucket, and returns the bytes that this has freed on volumes.
+// trimAll trims the whole history of a bucket, and returns the bytes that this freed on volumes.
 func (h *harness) trimAll(b *metapb.BucketRef) (freed uint64) {
 	h.time += 120_000
 	for more := true; more; {
@@ -67,7 +67,8 @@ func (h *harness) requireKeptBytes(bytes uint64) {
 	require.Equal(h.t, bytes, h.stats().KeptBytes)
 }
 
-// M10: shared data counts once, from when its last live reference goes, whichever that is.
+// Shared data counts as kept exactly once, from when its last live reference is dropped, whichever
+// reference that is (M10).
 func TestSharedBytesCountOnce(t *testing.T) {
 	const size = 2 * object.PartBytesMin
 	for source, put := range map[string]func(*harness, *metapb.BucketRef){
@@ -116,7 +117,8 @@ func TestRestoredBytesAreNotKept(t *testing.T) {
 	h.requireKeptBytes(0)
 }
 
-// A quota counts an object once while it is live, and then as long as a snapshot holds it.
+// A quota counts an object's data once, first while the object is live and then while a snapshot
+// holds it.
 func TestSnapshotsCountSharedBytesOnce(t *testing.T) {
 	for name, change := range map[string]func(*harness, *metapb.BucketRef) (key string){
 		"tags":   func(h *harness, b *metapb.BucketRef) string { h.retag(b, "a"); return "a" },
@@ -139,7 +141,8 @@ func TestSnapshotsCountSharedBytesOnce(t *testing.T) {
 	}
 }
 
-// The write that leaves data to another account's snapshot is not refused for that one's quota.
+// An overwrite can leave its old data to a snapshot of another account. That account's quota must
+// not refuse the overwrite.
 func TestAnotherAccountsQuotaDoesNotRefuseOverwrite(t *testing.T) {
 	h, b := softDeleteHarness(t)
 	other := refOf(h.do(createBucket("other", "bob")).GetBucket())
@@ -153,7 +156,8 @@ func TestAnotherAccountsQuotaDoesNotRefuseOverwrite(t *testing.T) {
 	h.refused(errs.QuotaExceeded, putCommand(b, "c", newObject("c", 1), inlineWrite("1"), nil))
 }
 
-// M6: a delete counts only some parts, and a trim reports all of them.
+// A delete updates the references of only a limited number of parts, and a later TrimHistory
+// finishes the rest (M6).
 func TestPartsAreCountedInBoundedSteps(t *testing.T) {
 	const parts = countSlicesClient + 5
 	h, b := softDeleteHarness(t)
@@ -187,7 +191,8 @@ func TestDataInManyHistoriesHasABoundedRow(t *testing.T) {
 	require.EqualValues(t, 10, h.trimAll(b))
 }
 
-// An upgraded store keeps its sums until it is raised. Its leader knows the difference.
+// An upgraded store counts shared data several times until its format level is raised, and
+// Overcount reports the excess. The raise recounts the history in steps.
 func TestRaiseRecountsTheHistory(t *testing.T) {
 	h, b := softDeleteHarnessAt(t, object.LevelPools)
 	h.put(b, "a", 1000)

@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// account changes and reads the identities of the account "a".
+// account is a harness that changes and reads the identities of the account "a".
 type account struct{ *harness }
 
 func (a account) query(q *metapb.IdentitiesQuery) *metapb.IdentitiesAnswer {
@@ -32,8 +32,8 @@ func (a account) raise() {
 	a.do(&metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelLimits}}})
 }
 
-// TestMembersSurviveRaisingTheLevel: lists from below level 10 and rows of memberships count
-// together, for gateways that know the index and for those that do not.
+// The members of a group are those in its list from below level 10 together with its membership
+// rows. That holds both for gateways that know the membership index and for those that do not.
 func TestMembersSurviveRaisingTheLevel(t *testing.T) {
 	a := account{newHarness(t, 1)}
 	user := func(id string, groups ...string) *metapb.IdentityRow {
@@ -65,7 +65,7 @@ func TestMembersSurviveRaisingTheLevel(t *testing.T) {
 	a.refused(errs.LimitExceeded, a.change(&metapb.ChangeIdentity{Put: []*metapb.IdentityRow{user("eve", make([]string, membershipsMax+1)...)}}))
 }
 
-// TestSecretsNeedTheirRingKey: a secret that no key of the ring can decrypt is not stored.
+// A secret that no key of the ring can decrypt is not stored.
 func TestSecretsNeedTheirRingKey(t *testing.T) {
 	a := account{newHarness(t, 1)}
 	secret := func(ringKey byte) []byte { return []byte{1, 0, 0, 0, ringKey, 'x'} }
@@ -73,11 +73,11 @@ func TestSecretsNeedTheirRingKey(t *testing.T) {
 		return a.change(&metapb.ChangeIdentity{PutKeys: []*metapb.AccessKeyRow{{AccessKey: name, Owner: "U", Account: "a", Secret: secret(ringKey)}}})
 	}
 	a.do(&metapb.Command{Op: &metapb.Command_SetRing{SetRing: &metapb.SetRing{Number: 2, Slots: []*metapb.RingSlot{{Kind: 1, Sealed: []byte("k")}}}}})
-	a.do(put("old", 1)) // as coordinators below level 10 do
+	a.do(put("old", 1)) // accepted below level 10
 	a.raise()
 	a.refused(errs.Conflict, put("new", 1))
 	a.do(put("new", 2))
-	a.do(put("old", 1)) // a key whose secret is lost can still be disabled
+	a.do(put("old", 1)) // a key whose secret is lost can still be updated
 	a.refused(errs.Conflict, &metapb.Command{Op: &metapb.Command_Reseal{Reseal: &metapb.Reseal{
 		Keys: []*metapb.Resealed{{AccessKey: "new", Was: secret(2), Secret: secret(1)}},
 	}}})

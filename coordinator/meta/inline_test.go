@@ -17,8 +17,8 @@ func (h *harness) putInline(b *metapb.BucketRef, key, data string) *metapb.PutRe
 	return h.do(putCommand(b, key, newObject(data, uint64(len(data))), inlineWrite(data), nil)).GetPut()
 }
 
-// Bytes of a small object live and die with its version; who found the version before still
-// reads them for a while.
+// The inline bytes of an object exist as long as its version does. After that, they stay readable
+// until the deletion queue collects them, for readers that had already found the version.
 func TestInlineBytesLifecycle(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
@@ -36,7 +36,7 @@ func TestInlineBytesLifecycle(t *testing.T) {
 	old = h.read(&metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: first}}}).GetInline()
 	require.Empty(t, old.GetData())
 
-	h.put(b, "a", 5) // to volumes again
+	h.put(b, "a", 5) // overwrite it with an object on volumes
 	require.Empty(t, h.inlineBytesOf(b, "a"))
 	require.False(t, h.get(b, "a").Inline)
 	h.drain()
@@ -54,7 +54,7 @@ func TestCopyDuplicatesInlineBytes(t *testing.T) {
 	b := h.bucket("notes")
 	h.putInline(b, "a", "text")
 	h.do(copyCommand(copyOp(b, "a", "b")))
-	h.do(copyCommand(copyOp(b, "b", "b"))) // onto itself
+	h.do(copyCommand(copyOp(b, "b", "b"))) // copy the object onto itself
 	h.do(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "b", Tags: []*metapb.Pair{{Name: "x"}}}}})
 	h.remove(b, "a")
 	h.drain()
@@ -62,7 +62,8 @@ func TestCopyDuplicatesInlineBytes(t *testing.T) {
 	require.Equal(t, 1, h.countRows(tableInline))
 }
 
-// A part of a source that is inline brings a run of its own; parts reference runs.
+// Parts can only reference runs, so a part that is copied from an inline object must bring its own
+// run.
 func TestCopyPartOfInlineSourceNeedsItsOwnRun(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
@@ -127,7 +128,7 @@ func TestInlineInABatch(t *testing.T) {
 	require.Equal(t, 1, h.countRows(tableInline))
 }
 
-// Listings do not read the bytes: they are in rows of their own.
+// Inline bytes are stored in separate rows, so that listings do not read them.
 func TestInlineRowsAreSmall(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
@@ -138,7 +139,8 @@ func TestInlineRowsAreSmall(t *testing.T) {
 	require.Nil(t, page.Entries[0].Inline)
 }
 
-// A page whose bytes are asked for gives as many as it has room for, in the order of its keys.
+// A listing that asks for inline bytes includes as many as fit into inlinePageMax, in the order of
+// its keys.
 func TestListingIncludesInlineBytesUpToLimit(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")
@@ -187,7 +189,7 @@ func TestInlineAudit(t *testing.T) {
 	require.Regexp(t, `"rotten".*: its bytes in the metadata are damaged$`, keys[1])
 }
 
-// levelOneHarness is of a cluster that was just founded: its level is the lowest.
+// levelOneHarness returns a new store at format level 1, and a bucket in it.
 func levelOneHarness(t *testing.T) (*harness, *metapb.BucketRef) {
 	h := emptyHarness(t)
 	op := testCluster(1)
@@ -198,7 +200,8 @@ func levelOneHarness(t *testing.T) (*harness, *metapb.BucketRef) {
 	return h, h.bucket("notes")
 }
 
-// Gateways see in the layout that they may send such commands; what needs the level says so.
+// RaiseLevel shows in the layout, so that gateways learn that they may send inline objects. Only
+// commands with inline bytes need that level.
 func TestInlineLevel(t *testing.T) {
 	h, b := levelOneHarness(t)
 	layout := func() *metapb.ClusterRow {
@@ -222,8 +225,8 @@ func TestInlineLevel(t *testing.T) {
 	require.EqualValues(t, 1, LevelOf(batchCommand(b, batchGet("a"), h.batchPut("b", 3, nil))))
 }
 
-// What is of the level raises the cluster's also without RaiseLevel: who joins later, and who
-// restores a backup, must know it.
+// A command with inline bytes raises the cluster's format level even without RaiseLevel, because a
+// coordinator that joins later or restores a backup must support that level.
 func TestInlineBytesRaiseTheLevel(t *testing.T) {
 	for name, command := range map[string]func(*harness, *metapb.BucketRef) *metapb.Command{
 		"put": func(h *harness, b *metapb.BucketRef) *metapb.Command {
@@ -248,8 +251,9 @@ func TestInlineBytesRaiseTheLevel(t *testing.T) {
 	require.EqualValues(t, object.LevelInline, LevelOf(part), "it is refused, by who knows the field")
 }
 
-// A gateway of an older program takes an inline version for one of parts. It is told so by a kind
-// that is 503 to its client, and for which it does not ask again or take the coordinators for gone.
+// A gateway of an older release mistakes an inline object for a multipart one. It must get
+// errs.BlobMissing, for which it responds with 503 without retrying or treating the coordinators as
+// unavailable.
 func TestInlineRowForAnOldGateway(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("notes")

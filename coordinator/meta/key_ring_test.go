@@ -10,8 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestResealKeepsPermissionsAndRefusesStaleChanges: what was read before stays valid, and a change
-// made of the former row is refused.
+// Re-encrypting a secret does not invalidate cached permissions. A ChangeIdentity that is based on
+// the row from before is refused.
 func TestResealKeepsPermissionsAndRefusesStaleChanges(t *testing.T) {
 	h := newHarness(t, 1)
 	change := func(known uint64, keys ...*metapb.AccessKeyRow) *metapb.Command {

@@ -50,7 +50,7 @@ func keyGen() *rapid.Generator[string] {
 	return rapid.StringOfN(rapid.SampledFrom([]rune("\x00\x01/ab\u00ff\U0010FFFF")), 1, 6, -1)
 }
 
-// TestEscapedKeysKeepOrder (I4).
+// Escaped keys sort like the original keys, keep their prefixes, and decode to them again (I4).
 func TestEscapedKeysKeepOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := keyGen().Draw(t, "a"), keyGen().Draw(t, "b")

@@ -13,8 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// overLimit expects that the command exceeds a limit: Apply refuses it at object.LevelLimits, and
-// below that the leader's check does.
+// overLimit checks that a command exceeds a limit. From object.LevelLimits on, Apply must refuse
+// it. Below that level, CheckLimits must.
 func (h *harness) overLimit(c *metapb.Command) {
 	h.t.Helper()
 	if h.m.cluster.Level >= object.LevelLimits {
@@ -27,7 +27,7 @@ func (h *harness) overLimit(c *metapb.Command) {
 	require.Equal(h.t, before, h.hash(), "the check left a trace")
 }
 
-// withinLimit expects that the command passes both the leader's check and Apply.
+// withinLimit checks that a command passes both CheckLimits and Apply.
 func (h *harness) withinLimit(c *metapb.Command) *metapb.Result {
 	h.t.Helper()
 	require.NoError(h.t, h.m.CheckLimits(c))
@@ -40,7 +40,7 @@ func atBothLevels(t *testing.T, f func(t *testing.T, h *harness)) {
 	}
 }
 
-// putHeavy stores an object with the largest tags.
+// putHeavy stores an object with the maximum number and size of tags.
 func (h *harness) putHeavy(b *metapb.BucketRef, key string) {
 	o := newObject(key, 1)
 	for i := range object.TagsMax {
@@ -58,7 +58,8 @@ func repeatOps(n int, ops ...*metapb.BatchOp) (all []*metapb.BatchOp) {
 	return all
 }
 
-func TestBatchesAreBounded(t *testing.T) { // M6
+// The size of a batch's result and of the rows that it rewrites is limited (M6).
+func TestBatchesAreBounded(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		b := h.bucket("b")
 		h.putHeavy(b, "k")
@@ -89,7 +90,7 @@ func TestResultRowsOfBatchesAreBounded(t *testing.T) {
 	}
 }
 
-// copyTail copies the object "src" from an offset on into a part.
+// copyTail returns a command that copies the object "src", from offset to its end, into a part.
 func (u *upload) copyTail(number uint32, src *metapb.PutResult, offset uint64) *metapb.Command {
 	u.listPart(number, "x")
 	return &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
@@ -98,7 +99,8 @@ func (u *upload) copyTail(number uint32, src *metapb.PutResult, offset uint64) *
 	}}}
 }
 
-// putFragmented makes the object "src", which ends in 4,096 slices of one byte, as a client can.
+// putFragmented creates the object "src", which ends in 4,096 slices of one byte each. It uses only
+// requests that a client can make.
 func (h *harness) putFragmented(b *metapb.BucketRef) *metapb.PutResult {
 	u := h.upload(b, "src", 0, 0)
 	u.part(1, "one", object.PartBytesMin)
@@ -113,7 +115,8 @@ func (h *harness) putFragmented(b *metapb.BucketRef) *metapb.PutResult {
 	return src
 }
 
-func TestPartCopiesAreBounded(t *testing.T) { // M6
+// The slices of a copied part are limited, and the limit falls as the part number rises (M6).
+func TestPartCopiesAreBounded(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		b := h.bucket("b")
 		src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
@@ -129,8 +132,9 @@ func TestPartCopiesAreBounded(t *testing.T) { // M6
 	require.LessOrEqual(t, sum, uploadSlicesMax, "parts that were accepted can be completed")
 }
 
-// TestCompleteIsBounded also for parts that were copied before there were limits.
-func TestCompleteIsBounded(t *testing.T) { // M6
+// The work of CompleteUpload is limited even for parts that were copied before the store had limits
+// (M6).
+func TestCompleteIsBounded(t *testing.T) {
 	h := harnessAt(t, object.LevelSealed)
 	b := h.bucket("b")
 	src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
@@ -146,12 +150,12 @@ func TestCompleteIsBounded(t *testing.T) { // M6
 	require.Equal(t, errs.LimitExceeded, errs.Kind(r.Kind))
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(32<<20))
 	u.parts = u.parts[:1]
-	h.overLimit(completeCommand(u.complete())) // the parts that are left out count, too
+	h.overLimit(completeCommand(u.complete())) // the parts that are left out count too
 	h.do(u.abort())
 }
 
-// TestOneTickEndsABoundedNumberOfSessions, and the next ticks end the others.
-func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) { // M6
+// One TickEpoch ends a limited number of idle sessions, and later ticks end the rest (M6).
+func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) {
 	h := harnessAt(t, object.LevelLimits)
 	const full = sessionRowsMax / OutstandingMax
 	batch := h.db.NewBatch()
@@ -168,7 +172,7 @@ func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) { // M6
 	require.Zero(t, h.countRows(tableSessions)+h.countRows(tableResults))
 }
 
-// TestDueRowsAreRemovedWithTheirObjects from object.LevelLimits on.
+// From object.LevelLimits on, deleting an object also removes its DueRow.
 func TestDueRowsAreRemovedWithTheirObjects(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		b, versioned := h.bucket("b"), h.bucket("versioned")

@@ -16,7 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// referenceListing lists by the definition: every key in order, rolled up one by one.
+// referenceListing computes the expected page of a listing the simple way, by visiting every key in
+// order. Common prefixes end in "|".
 func referenceListing(keys []string, q *metapb.ListObjectsQuery) (out []string, truncated bool) {
 	keys = slices.Clone(keys)
 	sort.Strings(keys)
@@ -66,7 +67,7 @@ func names(a *metapb.ListObjectsAnswer) (out []string) {
 	return out
 }
 
-// TestListAgainstOracle (I4).
+// Listings with random keys and parameters match referenceListing (I4).
 func TestListAgainstOracle(t *testing.T) {
 	h := newHarness(t, 1)
 	n := 0
@@ -74,7 +75,7 @@ func TestListAgainstOracle(t *testing.T) {
 		n++
 		b := h.bucket(fmt.Sprintf("bucket-%d", n))
 		keys := rapid.SliceOfNDistinct(rapid.StringOfN(rapid.SampledFrom([]rune("ab//-\x00\U0010FFFF")), 1, 6, -1), 1, 30, rapid.ID).Draw(t, "keys")
-		word := rapid.Custom(func(t *rapid.T) string { // nothing, a key or its beginning
+		word := rapid.Custom(func(t *rapid.T) string { // empty, a key, or a prefix of a key
 			k := rapid.SampledFrom(keys).Draw(t, "like")
 			return k[:rapid.SampledFrom([]int{0, 0, 1, len(k) / 2, len(k)}).Draw(t, "cut")]
 		}).Filter(utf8.ValidString)

@@ -56,9 +56,8 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 type versionCursor struct {
 	table byte
 	it    *kv.Iter
-	// the iterator is at a row
-	ok  bool
-	key string // the object key of that row
+	ok    bool   // the iterator is at a row
+	key   string // the object key of that row
 }
 
 // versionMerge merges the cursors of a version listing into one page.

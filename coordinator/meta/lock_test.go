@@ -10,7 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// lockedBucket has object lock, and maybe a default.
+// lockedBucket creates a bucket with object lock, and with the default retention d if that is not
+// nil.
 func (h *harness) lockedBucket(name string, d *metapb.LockDefault) *metapb.BucketRef {
 	h.t.Helper()
 	c := createBucket(name, "alice")
@@ -37,15 +38,14 @@ func (h *harness) putLocked(b *metapb.BucketRef, key string, l *metapb.Lock) *me
 	return h.do(putCommand(b, key, o, h.newWrite(3), nil)).GetPut()
 }
 
-// lockOf is that of a version, as a reader gets it.
+// lockOf returns the lock of a version as a reader sees it.
 func (h *harness) lockOf(b *metapb.BucketRef, key, version string) *metapb.Lock {
 	h.t.Helper()
 	q := &metapb.GetObjectQuery{Bucket: b.Name, Key: key, Version: version}
 	return h.read(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}}).GetGetObject().Row.GetLock()
 }
 
-// TestLockedVersionsCannotBeRemoved: each way in which versions leave, by each kind of lock. What
-// is refused changes nothing.
+// For each kind of lock, no command removes a locked version, and a refusal changes nothing.
 func TestLockedVersionsCannotBeRemoved(t *testing.T) {
 	until := int64(testTime + dayMs)
 	for name, c := range map[string]struct {
@@ -65,7 +65,9 @@ func TestLockedVersionsCannotBeRemoved(t *testing.T) {
 			old := h.putLocked(b, "k", c.lock)
 			h.putLocked(b, "k", c.lock)
 			id := object.VersionText(old.Version, false)
-			drop := func(version string) { // in table v, then in o, then below a marker
+			// drop tries to delete a version. It is called for a noncurrent version, the current one, and
+			// one below a delete marker.
+			drop := func(version string) {
 				t.Helper()
 				before := h.hash()
 				r := h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: version, Bypass: c.bypass})).GetDeletes().Results[0]
@@ -81,7 +83,7 @@ func TestLockedVersionsCannotBeRemoved(t *testing.T) {
 			if c.leaves {
 				return
 			}
-			// All that a client may do besides only adds.
+			// All other writes of a client only add versions.
 			versions := h.countRows(tableVersions) + 1
 			h.put(b, "k2", 1)
 			h.do(batchCommand(b, h.batchPut("k", 1, nil), batchDelete("k")))
@@ -104,7 +106,8 @@ func TestLockedVersionsCannotBeRemoved(t *testing.T) {
 	}
 }
 
-// TestWrongClockDoesNotEndRetention, nor makes what is written by it end early.
+// A clock that is ahead or behind does not end a retention early, not even that of a version
+// written under the wrong clock.
 func TestWrongClockDoesNotEndRetention(t *testing.T) {
 	const years = 10 * 365 * dayMs
 	h := newHarness(t, 1)
@@ -142,7 +145,7 @@ func TestWrongClockDoesNotEndRetention(t *testing.T) {
 	require.Nil(t, h.lockOf(b, "k", first), "a day has passed")
 }
 
-// TestActiveRetentionCannotBeWeakened: a retention that runs only gets longer.
+// An active retention can only be extended, unless it is a GOVERNANCE retention that is bypassed.
 func TestActiveRetentionCannotBeWeakened(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Governance, Days: 2})
@@ -175,8 +178,8 @@ func TestActiveRetentionCannotBeWeakened(t *testing.T) {
 	h.refused(errs.InvalidRequest, putCommand(plain, "k", o, nil, nil))
 }
 
-// auditLocks gives until when COMPLIANCE keeps which versions. All that it kept before are still
-// there, and none has got a shorter time.
+// auditLocks returns the end of each COMPLIANCE retention, by version. It checks that every version
+// whose retention in before is still active exists, and that its retention was not shortened.
 func auditLocks(t require.TestingT, h *harness, before map[string]int64) map[string]int64 {
 	now := map[string]int64{}
 	for _, table := range []byte{tableObjects, tableVersions} {
@@ -197,7 +200,8 @@ func auditLocks(t require.TestingT, h *harness, before map[string]int64) map[str
 	return now
 }
 
-// TestUnsetClockDoesNotInitializeTrustedTime tells no time: once it is set, that is known at once.
+// A clock that was never set does not initialize the trusted time. The first plausible time does so
+// immediately.
 func TestUnsetClockDoesNotInitializeTrustedTime(t *testing.T) {
 	h := newHarness(t, 1)
 	for _, x := range []struct{ now, sure int64 }{{hourMs, 0}, {testTime, testTime}} {

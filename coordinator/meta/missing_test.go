@@ -19,8 +19,8 @@ func (h *harness) missingPage(q *metapb.MissingQuery) *metapb.MissingAnswer {
 	return h.read(&metapb.Query{Q: &metapb.Query_Missing{Missing: q}}).GetMissing()
 }
 
-// TestReportMissingAddsOnlyValidNewRows: only blobs that are alive, on replicas of their shard, get
-// a row, once; a report does not touch a row that is known, and the row goes with its run.
+// ReportMissing adds a row only for a blob of a referenced run on a replica of its shard, and only
+// once. It leaves existing rows unchanged. The rows are removed with their run.
 func TestReportMissingAddsOnlyValidNewRows(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
@@ -38,11 +38,11 @@ func TestReportMissingAddsOnlyValidNewRows(t *testing.T) {
 	require.Len(t, before, 3)
 	require.EqualValues(t, testTime, before[0].SinceMs)
 	r := h.do(report(
-		row(w, 0, 1), row(w, 0, 1), // twice
-		row(w, 1, 2),             // known already
+		row(w, 0, 1), row(w, 0, 1), // reported twice
+		row(w, 1, 2),             // has a row already
 		row(w, 3, 1),             // not a blob of the run
-		row(w, 0, 4),             // no replica
-		row(dead, 0, 1),          // dying
+		row(w, 0, 4),             // not a replica of the shard
+		row(dead, 0, 1),          // the run is queued for deletion
 		row(h.newWrite(9), 0, 1), // never published
 		row(w, 2, 3),
 	))
@@ -64,8 +64,8 @@ func TestReportMissingAddsOnlyValidNewRows(t *testing.T) {
 	require.Zero(t, h.countRows(tableMissing))
 }
 
-// TestPagesOfMissingRows: pages that leave volumes out say where they ended, and all of them
-// together give every other row.
+// A page of missing rows that skips some volumes still reports where it ended. Together, the pages
+// have all rows of the remaining volumes.
 func TestPagesOfMissingRows(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
@@ -90,7 +90,8 @@ func TestPagesOfMissingRows(t *testing.T) {
 	require.Equal(t, 14, got)
 }
 
-// TestPagesOfRuns give every living run once, bounded by rows and by blobs.
+// The pages of a RunsQuery list every referenced run once, and respect the limits on rows and on
+// blobs.
 func TestPagesOfRuns(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")

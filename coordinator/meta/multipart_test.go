@@ -43,8 +43,8 @@ func (u *upload) partCommand(number uint32, content string, w *metapb.Written, a
 	return &metapb.Command{Op: &metapb.Command_PutPart{PutPart: p}}
 }
 
-// part uploads a part of size bytes and names it for complete. Its digests are of content,
-// which may be shorter.
+// part uploads a part of size bytes, and adds it to the list for the completion. Its digests are
+// computed from content, which may be shorter than size.
 func (u *upload) part(number uint32, content string, size uint64, as ...digest.Algorithm) *metapb.Written {
 	u.h.t.Helper()
 	w := u.h.newWrite(size)
@@ -76,7 +76,8 @@ func (u *upload) abort() *metapb.Command {
 
 const partSize = object.PartBytesMin
 
-// TestMultipartUploadLifecycle (I8).
+// An upload completes with the listed parts. Parts that were replaced or left out, and later those
+// of the overwritten object, are released through the deletion queue (I8).
 func TestMultipartUploadLifecycle(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -119,7 +120,7 @@ func TestMultipartUploadLifecycle(t *testing.T) {
 	require.Equal(t, 1, h.countRows(tableRuns))
 }
 
-// The checksum of a whole equals that of a single PUT.
+// The full-object checksum of a multipart upload equals that of a single PUT of the same data.
 func TestFullObjectChecksum(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -145,9 +146,9 @@ func TestFullObjectChecksum(t *testing.T) {
 	}
 }
 
-// SDKs send a checksum of their own choice with every part, and some clients name it in the
-// complete although the upload was created without an algorithm: it is compared with what was
-// recorded, and the object's checksum stays CRC64NVME.
+// SDKs send a checksum of their own choice with every part, and some clients list it in the
+// completion although the upload was created without an algorithm. It is then compared with the
+// stored checksum of the part, and the object's checksum stays CRC64NVME.
 func TestChecksumsOfPartsOfAnUploadWithoutAlgorithm(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -158,7 +159,7 @@ func TestChecksumsOfPartsOfAnUploadWithoutAlgorithm(t *testing.T) {
 	op.Parts[0].Checksum = sumOf(digest.CRC32, "one")
 	op.Parts[1].Checksum = sumOf(digest.CRC32, "other")
 	h.refused(errs.InvalidPart, completeCommand(op))
-	op.Parts[1].Checksum = sumOf(digest.SHA1, "two") // was not recorded
+	op.Parts[1].Checksum = sumOf(digest.SHA1, "two") // the part has no stored SHA1 checksum
 	h.refused(errs.InvalidPart, completeCommand(op))
 	op.Parts[1].Checksum = sumOf(digest.CRC32, "two")
 	require.Equal(t, uint32(digest.CRC64NVME), h.do(completeCommand(op)).GetPut().Checksum.Algorithm)
@@ -174,7 +175,7 @@ func TestCompositeChecksum(t *testing.T) {
 	op := u.complete()
 	h.refused(errs.InvalidRequest, completeCommand(op)) // every part's checksum is needed
 	op.Parts[0].Checksum, op.Parts[1].Checksum = sumOf(digest.SHA256, "one"), sumOf(digest.SHA1, "two")
-	h.refused(errs.InvalidRequest, completeCommand(op)) // another algorithm
+	h.refused(errs.InvalidRequest, completeCommand(op)) // not the upload's algorithm
 	op.Parts[1].Checksum = sumOf(digest.SHA256, "other")
 	h.refused(errs.InvalidPart, completeCommand(op))
 	op.Parts[1].Checksum = sumOf(digest.SHA256, "two")
@@ -192,7 +193,7 @@ func TestCreateUploadChecksums(t *testing.T) {
 	for _, c := range []struct {
 		a    digest.Algorithm
 		t    digest.Type
-		want digest.Type // NoType: refused
+		want digest.Type // NoType if the upload must be refused
 	}{
 		{digest.CRC32, 0, digest.Composite}, {digest.CRC64NVME, 0, digest.FullObject}, {digest.CRC32C, digest.FullObject, digest.FullObject},
 		{digest.SHA1, digest.FullObject, 0}, {digest.CRC64NVME, digest.Composite, 0}, {0, digest.FullObject, 0}, {77, 0, 0},
@@ -207,7 +208,7 @@ func TestCreateUploadChecksums(t *testing.T) {
 	}
 }
 
-// TestCompleteRefusalsLeaveTheUploadOpen (I8).
+// After a refused completion, the upload can still be completed (I8).
 func TestCompleteRefusalsLeaveTheUploadOpen(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -254,8 +255,8 @@ func TestCompleteRefusalsLeaveTheUploadOpen(t *testing.T) {
 	h.do(completeCommand(op))
 }
 
-// TestRepeatedComplete (I8).
-func TestRepeatedComplete(t *testing.T) { // I8 of the design
+// A repeated completion gets the first result without any effect, until that result is pruned (I8).
+func TestRepeatedComplete(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
 	u := h.upload(b, "f", 0, 0)
@@ -282,7 +283,8 @@ func TestRepeatedComplete(t *testing.T) { // I8 of the design
 	require.Zero(t, h.countRows(tableCompleted)+h.countRows(tableExpiry))
 }
 
-// TestAbortReleasesThroughTheQueue (I8).
+// An abort ends the upload with one row in the deletion queue, through which its parts are released
+// (I8).
 func TestAbortReleasesThroughTheQueue(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -369,7 +371,7 @@ func TestPartPaging(t *testing.T) {
 	require.Equal(t, total, body.Body.Size)
 }
 
-// The largest upload: 10,000 parts, of which every second is left out (I8).
+// An upload with the maximum of 10,000 parts completes with every second part left out (I8).
 func TestTenThousandParts(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -396,8 +398,8 @@ func TestTenThousandParts(t *testing.T) {
 	require.False(t, r.Done)
 }
 
-// The largest object: 10,000 parts of 5 GiB. The first is uploaded, the others are copies of it,
-// which move no bytes.
+// The largest possible object, 10,000 parts of 5 GiB, can be completed. All parts but the first are
+// copies, which move no data.
 func TestLargestObjectCompletes(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")

@@ -50,7 +50,7 @@ func TestEmptyObjectHasNoRun(t *testing.T) {
 	require.Empty(t, h.queue())
 }
 
-// TestPutRefusals (I6).
+// An invalid put is refused and changes nothing (I6).
 func TestPutRefusals(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
@@ -89,7 +89,7 @@ func TestPutRefusals(t *testing.T) {
 	h.do(putCommand(b, "k", o, w, nil))
 	h.refused(errs.Conflict, putCommand(b, "k2", o, w, nil))
 	h.remove(b, "k")
-	h.refused(errs.Conflict, putCommand(b, "k2", o, w, nil)) // M3: dying is not alive
+	h.refused(errs.Conflict, putCommand(b, "k2", o, w, nil)) // a run queued for deletion cannot come back (M3)
 }
 
 func modifiedWrite(w *metapb.Written, f func(*metapb.Written)) *metapb.Written {
@@ -97,8 +97,8 @@ func modifiedWrite(w *metapb.Written, f func(*metapb.Written)) *metapb.Written {
 	return w
 }
 
-// TestMissingReplicasAreNoted (I7).
-func TestMissingReplicasAreNoted(t *testing.T) { // M5
+// A replica that did not confirm a published blob gets a missing row (I7, M5).
+func TestMissingReplicasAreNoted(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
 	size := uint64(3 * testBlobSize)
@@ -157,7 +157,7 @@ func TestQuorumWhileJoining(t *testing.T) {
 func TestConditions(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
-	h.time = testTime + 999 // conditions see whole seconds
+	h.time = testTime + 999 // conditions compare whole seconds
 	etag := newObject("k", 0).Etag
 	tag := string(appendETag(nil, etag, 0))
 	h.put(b, "k", 5)
@@ -283,7 +283,8 @@ func TestQueuePagesInOrder(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-// Reads see whole entries, while more are applied. For the race detector, too (I4).
+// Reads that run concurrently with Apply never see part of a log entry (I4). The test also serves
+// the race detector.
 func TestConcurrentReadsSeeWholeEntries(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")

@@ -10,8 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestOldGatewaysCannotReadSharedBuckets: a gateway that knows only level 9 assumes that the
-// bucket's owner owns every object, and would serve it the objects of other accounts.
+// A gateway that supports only level 9 assumes that a bucket's owner owns every object in it, and
+// would let that owner read the objects of other accounts. It must not be able to read a shared
+// bucket.
 func TestOldGatewaysCannotReadSharedBuckets(t *testing.T) {
 	h := newHarness(t, 1)
 	h.do(setConfig(h.bucket("older"), "policy", "{}"))

@@ -24,8 +24,8 @@ func (h *harness) originPutCommand(b *metapb.BucketRef, key string, origin uint6
 	}}}
 }
 
-// TestOriginObjectIsWrittenOnlyToUnknownKey: an object comes from the origin only to a key that
-// never had one here.
+// An object from the origin is written only to a key that has no local object and was not deleted
+// here.
 func TestOriginObjectIsWrittenOnlyToUnknownKey(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -36,7 +36,7 @@ func TestOriginObjectIsWrittenOnlyToUnknownKey(t *testing.T) {
 	for _, key := range []string{"a/deleted", "a/deleted too", "b"} {
 		h.do(deleteCommand(b, &metapb.DeleteKey{Key: key}))
 	}
-	h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: "0000000000000000000000ff"})) // of no such version
+	h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: "0000000000000000000000ff"})) // deleting a nonexistent version does not mark the key
 	h.refused(errs.Precondition, h.originPutCommand(b, "mine", from))
 	h.refused(errs.Precondition, h.originPutCommand(b, "b", from))
 	h.refused(errs.SourceChanged, h.originPutCommand(b, "k", from+1))
@@ -69,8 +69,8 @@ func TestOriginObjectIsWrittenOnlyToUnknownKey(t *testing.T) {
 	require.Zero(t, h.countRows(tableGone), "buckets without an origin keep no such rows")
 }
 
-// TestOriginIsRefusedForBucketWithDeleteMarkers: markers from before would not hide what the origin
-// has.
+// A bucket with delete markers cannot get an origin, because those markers would not hide the
+// origin's objects.
 func TestOriginIsRefusedForBucketWithDeleteMarkers(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")

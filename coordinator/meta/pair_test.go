@@ -17,16 +17,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// site is one store of a pair, with a worker that the test runs by hand.
+// site is one store of a pair. The test itself does the work of its replication worker.
 type site struct {
 	*harness
 	peer   *site
-	number uint64 // of the last request
+	number uint64 // number of the last request to the peer
 }
 
 const pairWorker = object.Replicator + "/other"
 
-// newSites returns a primary and its standby. The second log is far ahead of the first.
+// newSites returns a primary and its standby. The standby's log index is far ahead of the
+// primary's.
 func newSites(t *testing.T) (a, b *site) {
 	a, b = &site{harness: newHarness(t, 1)}, &site{harness: newHarness(t, 1)}
 	a.peer, b.peer, b.index, b.seed = b, a, 5000, 5000
@@ -63,7 +64,7 @@ func (s *site) setPairCommand(action metapb.PairAction) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_SetPair{SetPair: op}}
 }
 
-// advance records progress of the worker, in a new turn.
+// advance claims the site's replication worker, and records the progress in op.
 func (s *site) advance(op *metapb.AdvanceWorker) {
 	id := s.row().Id
 	w := s.do(&metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
@@ -73,7 +74,8 @@ func (s *site) advance(op *metapb.AdvanceWorker) {
 	s.do(&metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
 }
 
-// request reads a version as it is, and returns a function that delivers that, any number of times.
+// request reads the current state of a version, and returns a function that delivers that state to
+// the peer. The function may be called late or repeatedly.
 func (s *site) request(key string, id []byte) func() *metapb.Result {
 	p, err := placeByID(s.db, s.row(), key, id)
 	require.NoError(s.t, err)
@@ -96,7 +98,8 @@ func (s *site) request(key string, id []byte) func() *metapb.Result {
 	}
 }
 
-// writeOfSize is an inline, a staged or an ordinary body, by its size.
+// writeOfSize returns a write of size bytes, which is inline, staged or on volumes depending on the
+// size.
 func (h *harness) writeOfSize(size uint64) *metapb.Written {
 	switch data := string(bytes.Repeat([]byte("x"), int(size))); size % 3 {
 	case 1:
@@ -107,7 +110,8 @@ func (h *harness) writeOfSize(size uint64) *metapb.Written {
 	return h.newWrite(size)
 }
 
-// sync delivers all changes, walks if the standby asks for it, and exchanges states.
+// sync brings the standby up to date. It exchanges the pair states, completes a walk if one is
+// running, and delivers all changes.
 func (s *site) sync() {
 	s.peer.meet()
 	s.meet()
@@ -155,7 +159,7 @@ func (s *site) switchOver() {
 	s.meet()
 }
 
-// write makes a random change as a client.
+// write makes a random change to the bucket, as a client would.
 func (s *site) write(r *rand.Rand) {
 	key, version := modelKeys[r.IntN(len(modelKeys))], ""
 	if all := s.listing("photos"); len(all) > 0 && r.IntN(2) == 0 {
@@ -178,8 +182,9 @@ func (s *site) write(r *rand.Rand) {
 	}
 }
 
-// I19: late, duplicated and lost requests, across switches, leave equal version listings. Aliases,
-// restore jobs and the mover work on versions whose ids are not stamps (I20).
+// Despite late, duplicated and lost requests, and across switches of the roles, both sites end up
+// with equal version listings (I19). Aliases, restore jobs and the mover work on versions whose IDs
+// are not stamps (I20).
 func TestStandbyAgreesWithPrimary(t *testing.T) {
 	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 19))
@@ -295,7 +300,8 @@ func TestStandbyKeepsCompliance(t *testing.T) {
 	equal(t, lock, b.lockOf(b.ref(), "k", ""))
 }
 
-// An object with a time to live stays in a standby, and goes once that site is the primary.
+// A standby does not expire an object with a time to live. The object expires once that site
+// becomes the primary.
 func TestTimeToLiveWaitsForPromotion(t *testing.T) {
 	a, b := newSites(t)
 	o := newObject("k", 0)
@@ -343,8 +349,9 @@ func TestRejoinSavesVersions(t *testing.T) {
 	require.Positive(t, bytes.Compare(a.put(a.ref(), "new", 3).Version, b.get(b.ref(), "new").Version))
 }
 
-// TestASwitchSendsWhatOnlyTheStandbyHad (I19): the walk that completes a standby leaves its locked
-// versions and those with SSE-C, so the other site lacks them when it becomes the primary.
+// The walk that completes a standby does not delete its own locked versions and those with SSE-C,
+// so the other site lacks them. The first time that the standby becomes the primary, it must send
+// them with a walk (I19).
 func TestASwitchSendsWhatOnlyTheStandbyHad(t *testing.T) {
 	a, b := newSites(t)
 	requireOneWalk := func() {
@@ -384,7 +391,8 @@ func TestRestoredSitesAreBehindOrDiverged(t *testing.T) {
 	require.Equal(t, []any{uint32(2), true, pairing.Diverged}, []any{a.pair().Term, a.pair().Partial, b.role()})
 }
 
-// A bucket of an old store may get versions with a term before it is counted for the first time.
+// A bucket of an upgraded store may get versions whose IDs include a term before its usage is first
+// counted. The count must include them exactly once.
 func TestFirstCountIncludesVersionsWithATerm(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")

@@ -26,8 +26,8 @@ func clearAll(h *harness) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: h.missing()}}}
 }
 
-// TestSetReplication changes no shard by itself; shards may only come nearer to it; quorums are
-// those of the shards' members.
+// SetReplication changes no shard. Later moves may only bring a shard closer to the new replication
+// factor, and quorums depend on the shard's own members.
 func TestSetReplication(t *testing.T) {
 	h := fiveVolumeHarness(t)
 	b := h.bucket("b")
@@ -36,7 +36,7 @@ func TestSetReplication(t *testing.T) {
 		h.refused(errs.Invalid, c)
 	}
 	h.refused(errs.Conflict, setReplication(2, 1))
-	h.refused(errs.Conflict, setReplication(3, 6)) // of five volumes
+	h.refused(errs.Conflict, setReplication(3, 6)) // there are only five volumes
 	h.do(setState(5, VolumeIn, VolumeDraining, false))
 	h.refused(errs.Conflict, setReplication(3, 5))
 	h.do(setState(5, VolumeDraining, VolumeIn, false))
@@ -51,29 +51,29 @@ func TestSetReplication(t *testing.T) {
 	require.EqualValues(t, 5, h.layout().Pools[0].Replication)
 	s := h.shard(0)
 	require.Equal(t, []uint32{1, 2, 3}, s.Members)
-	h.do(putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, s, 3), nil)) // 2 of 3 are its quorum still
+	h.do(putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, s, 3), nil)) // the quorum is still 2 of 3
 	h.do(clearAll(h))
 
 	h.refused(errs.Conflict, join(s, nil, []uint32{3}))
-	s = h.do(join(s, []uint32{4}, nil)).GetShard() // nearer, one by one
+	s = h.do(join(s, []uint32{4}, nil)).GetShard() // a move may get closer one replica at a time
 	s = h.do(flip(s)).GetShard()
 	s = h.do(join(s, []uint32{5}, nil)).GetShard()
 	h.refused(errs.Unavailable, putCommand(b, "l", newObject("l", 5), writeInShard(h, 0, h.shard(0), 1, 2, 5), nil))
 	h.do(setReplication(5, 2))
-	h.refused(errs.Conflict, flip(s)) // away from what is asked now
+	h.refused(errs.Conflict, flip(s)) // the flip would move away from the new factor
 	s = h.do(cancelJoin(s)).GetShard()
 	require.Equal(t, []uint32{1, 2, 3, 4}, s.Members)
 
 	s = h.do(join(s, nil, []uint32{3, 4})).GetShard()
 	require.True(t, Moving(s))
 	h.refused(errs.Conflict, join(s, nil, []uint32{2}))
-	h.refused(errs.Unavailable, putCommand(b, "m", newObject("m", 5), writeInShard(h, 0, h.shard(0), 1), nil)) // 3 of 4, 1 of the next 2
+	h.refused(errs.Unavailable, putCommand(b, "m", newObject("m", 5), writeInShard(h, 0, h.shard(0), 1), nil)) // 3 of the 4 members, but only 1 of the 2 that stay
 	lacking := writeInShard(h, 0, h.shard(0), 4)
 	h.do(putCommand(b, "m", newObject("m", 5), lacking, nil))
 	h.do(&metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: &metapb.ReportMissing{Rows: []*metapb.MissingRow{
 		{Blob: firstBlob(lacking), Volume: 2, Reason: MissingLost},
 	}}}})
-	h.refused(errs.Unavailable, flip(s)) // one that stays lacks a blob
+	h.refused(errs.Unavailable, flip(s)) // a member that stays lacks a blob
 	h.do(clearAll(h))
 	s = h.do(flip(s)).GetShard()
 	equal(t, &metapb.ShardRow{Epoch: s.Epoch, Members: []uint32{1, 2}, Leaving: []uint32{3, 4}, FlippedEpoch: h.epoch}, s)
@@ -95,8 +95,8 @@ func firstBlob(w *metapb.Written) []byte {
 	return id[:]
 }
 
-// TestWeightAndReplicationNeedLevelTwo: only commands that need it are of the new level, and what
-// they do is not undone by a program that does not know it.
+// Only commands that set a weight or the replication factor need format level 2, and they raise the
+// store to it. A release refuses to open a store of a higher level than it supports.
 func TestWeightAndReplicationNeedLevelTwo(t *testing.T) {
 	h := emptyHarness(t)
 	at := func(level uint32, c *metapb.Command) *metapb.Result {
@@ -136,16 +136,17 @@ func TestWeightAndReplicationNeedLevelTwo(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Unsupported), "%v", err)
 }
 
-// shardWorld is one shard whose members change while blobs are written to it: volumes as sets of
-// blobs, writers with old tables, a mover that lists and copies as rebalance does, and repair.
+// shardWorld simulates one shard whose members change while blobs are written to it. It models
+// volumes as sets of blobs, gateways with stale shard tables, the copying that package rebalance
+// does, and repair.
 type shardWorld struct {
 	h      *harness
 	bucket *metapb.BucketRef
-	has    map[uint32]map[object.BlobID]bool // durably
-	// What was prepared and may still be decided, with who confirmed it.
+	has    map[uint32]map[object.BlobID]bool // the blobs that each volume has stored durably
+	// open has the writes that are prepared but not yet decided, with their confirmations.
 	open      []*metapb.Written
 	published []object.BlobID
-	copied    bool // the running move's mover has seen to its targets
+	copied    bool // the running move has copied the blobs to its targets
 }
 
 func (w *shardWorld) row() *metapb.ShardRow { return w.h.shard(0) }
@@ -167,7 +168,7 @@ func someOf(t *rapid.T, label string, of []uint32) (out []uint32) {
 	return out
 }
 
-// write has some replicas of the present row confirm a new blob.
+// write prepares a new blob on a random subset of the shard's current replicas.
 func (w *shardWorld) write(t *rapid.T) {
 	row := w.row()
 	x := writeInShard(w.h, 0, row)
@@ -179,8 +180,9 @@ func (w *shardWorld) write(t *rapid.T) {
 	w.open = append(w.open, x)
 }
 
-// decide proposes what was prepared, by whatever table that was; refused for that, the gateway
-// takes the new one, and may bring the blob to some of its replicas first.
+// decide proposes a prepared write with the shard epoch that it was placed under. If that epoch is
+// stale, it acts like a gateway: it switches to the new epoch, and may first store the blob on
+// further replicas.
 func (w *shardWorld) decide(t *rapid.T) {
 	if len(w.open) == 0 {
 		return
@@ -201,12 +203,12 @@ func (w *shardWorld) decide(t *rapid.T) {
 			by = append(by, v)
 		}
 		x.Shards[0].Epoch, x.Shards[0].Confirmations[0].Volumes = row.Epoch, by
-	case errs.Kind(r.Kind) == errs.StaleEpoch: // given up
+	case errs.Kind(r.Kind) == errs.StaleEpoch: // the gateway abandons the write
 		w.open = slices.Delete(w.open, i, i+1)
 	}
 }
 
-// join begins a move that Apply may refuse.
+// join tries to begin a random move, which Apply may refuse.
 func (w *shardWorld) join(t *rapid.T) {
 	row := w.row()
 	var others []uint32
@@ -220,8 +222,8 @@ func (w *shardWorld) join(t *rapid.T) {
 	}
 }
 
-// copy lists as many members as meet each of their quorums, and brings the union of what they have
-// to the targets. What is undecided may be left out.
+// copy does the copying of a move. It lists enough members to intersect every write quorum, and
+// copies the published blobs that any of them has to the targets. Undecided blobs are left out.
 func (w *shardWorld) copy(t *rapid.T) {
 	row := w.row()
 	listed := someOf(t, "listed", row.Members)
@@ -264,7 +266,7 @@ func (w *shardWorld) step(t *rapid.T) {
 		}
 	case 7:
 		w.h.try(cancelJoin(row))
-	case 8: // repair, from wherever a copy is among the replicas
+	case 8: // repair from any replica that has the blob
 		for _, x := range w.h.missing() {
 			id := object.BlobID(x.Blob)
 			if slices.ContainsFunc(slices.Concat(row.Members, row.Joining, row.Leaving), func(v uint32) bool { return w.has[v][id] }) {
@@ -283,8 +285,8 @@ func (w *shardWorld) step(t *rapid.T) {
 	w.check(t)
 }
 
-// check holds I7: what is published is on a quorum of the members, and who of them lacks it has a
-// row.
+// check verifies I7: each published blob is on a quorum of the members, and each member that lacks
+// it has a missing row.
 func (w *shardWorld) check(t *rapid.T) {
 	row := w.row()
 	lacks := map[object.BlobID]uint64{}
@@ -307,9 +309,9 @@ func (w *shardWorld) check(t *rapid.T) {
 	}
 }
 
-// TestQuorumHoldsWhileShardMembersChange: whatever the order of writes, changes of the replication,
-// moves, cancelled and ended, repair, and releases, a published blob is on a quorum of the shard's
-// members, and a member that lacks it is in a missing row (I7).
+// Writes, changes of the replication factor, finished and canceled moves, repairs and releases run
+// in random order. A published blob is always on a quorum of the shard's members, and each member
+// that lacks it has a missing row (I7).
 func TestQuorumHoldsWhileShardMembersChange(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, rapid.SampledFrom([]uint32{1, 3}).Draw(t, "first"))

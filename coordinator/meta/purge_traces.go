@@ -25,8 +25,7 @@ import (
 type Scope struct {
 	Bucket string // empty for all buckets
 	Prefix string
-	// Prefix is a whole key
-	Exact bool
+	Exact  bool // Prefix is a whole key
 }
 
 func (s Scope) hasKey(key string) bool {

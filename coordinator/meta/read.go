@@ -358,8 +358,7 @@ func (v *view) queue(q *metapb.QueueQuery) (*metapb.QueueAnswer, error) {
 const (
 	RunNone  = 0 // never published, or already collected
 	RunDying = 1 // queued for deletion
-	// referenced
-	RunAlive = 2
+	RunAlive = 2 // still referenced
 )
 
 func (v *view) runStates(q *metapb.RunStatesQuery) (*metapb.RunStatesAnswer, error) {

@@ -9,8 +9,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// A cluster that lost most replicas of its shards takes no writes and can move nothing. Restored
-// without those volumes it goes on with what is left, and its shards get members again.
+// A cluster that has lost most replicas of its shards can neither accept writes nor move shards.
+// After a restore without the lost volumes, it works with the remaining ones, and its shards can
+// get new members.
 func TestRestoreWithoutLostVolumes(t *testing.T) {
 	h := fiveVolumeHarness(t)
 	b := h.bucket("b-1")

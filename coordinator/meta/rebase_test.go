@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// restore makes h what a restore at a time makes of its backup.
+// restore turns h into the store that restoring its backup at the given time would produce.
 func (h *harness) restore(at time.Time) *harness {
 	id := make([]byte, idLen)
 	rand.Read(id)
@@ -23,14 +23,14 @@ func (h *harness) restore(at time.Time) *harness {
 	return h
 }
 
-// tickEpochs lets a cluster take writes and tick for some hours.
+// tickEpochs advances the cluster by the given number of hourly epochs.
 func (h *harness) tickEpochs(hours int) {
 	for range hours {
 		h.do(&metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: &metapb.TickEpoch{From: h.m.cluster.Epoch, HorizonLag: 48}}})
 	}
 }
 
-// requireHigherIDs says that nothing which was given so far, epoch or id, is given again.
+// requireHigherIDs checks that the epochs and bucket IDs of h are above all that old has used.
 func (h *harness) requireHigherIDs(old *harness, why string) {
 	h.t.Helper()
 	require.Greater(h.t, h.m.cluster.Epoch, old.m.cluster.Epoch, why)
@@ -40,9 +40,9 @@ func (h *harness) requireHigherIDs(old *harness, why string) {
 	require.Greater(h.t, string(bucketID(h.index, 0)), string(bucketID(old.index, 0xffff)), why)
 }
 
-// TestRestoreNeverReusesEpochsOrIDs, whichever backup is restored how often: of the first
-// cluster, or of one that was restored itself. Volumes refuse what is prepared below the
-// horizon that they saw.
+// A restore never reuses an epoch or ID, however often a backup is restored, and even if it is the
+// backup of a restored cluster. That matters because volumes refuse blobs that are prepared below
+// the horizon that they have seen.
 func TestRestoreNeverReusesEpochsOrIDs(t *testing.T) {
 	now := time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)
 	const week = 24 * 7
@@ -62,8 +62,8 @@ func TestRestoreNeverReusesEpochsOrIDs(t *testing.T) {
 	}
 }
 
-// TestRestoreKeepsDocumentsAndReusesNoRevision, and no revision is given twice: a gateway may
-// outlive the restore, with documents in its memory that the backup does not have.
+// A restore keeps the documents of buckets, and never reuses a revision. A gateway may outlive the
+// restore with cached documents that the backup does not have.
 func TestRestoreKeepsDocumentsAndReusesNoRevision(t *testing.T) {
 	h := newHarness(t, 1)
 	b := refOf(h.do(setConfig(h.bucket("photos"), "tags", "1")).GetBucket())
@@ -76,7 +76,8 @@ func TestRestoreKeepsDocumentsAndReusesNoRevision(t *testing.T) {
 	require.Greater(t, b.Revision, uint64(1)<<40, "above all that the old cluster could still give")
 }
 
-// TestRebaseUnderAWrongClock begins above the backup, elsewhere each time, and where ids have room.
+// Under an implausible clock, Rebase picks a random epoch above the backup's, which leaves room for
+// the IDs of buckets.
 func TestRebaseUnderAWrongClock(t *testing.T) {
 	right := time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)
 	for _, now := range []time.Time{
@@ -97,8 +98,8 @@ func TestRebaseUnderAWrongClock(t *testing.T) {
 	require.ErrorContains(t, err, "no room")
 }
 
-// TestRestoreMakesCachedPermissionsStale: a gateway that outlives the restore may know callers who
-// came after the backup, also if that has none at all.
+// A gateway that outlives a restore may have cached callers that were created after the backup.
+// They must count as stale, even if the backup has no identities at all.
 func TestRestoreMakesCachedPermissionsStale(t *testing.T) {
 	h := newHarness(t, 1)
 	h.bucket("b")

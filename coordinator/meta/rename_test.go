@@ -23,8 +23,8 @@ func batchMove(from, to string) *metapb.BatchOp {
 	return &metapb.BatchOp{Key: to, Op: &metapb.BatchOp_Move{Move: &metapb.Move{Source: from}}}
 }
 
-// TestRenameKeepsDataAndMetadata: a plain object, one of parts and an inline one get another key,
-// and lose nothing but the old one.
+// A renamed object keeps its data and metadata, whether it is plain, multipart or inline. Only its
+// version changes.
 func TestRenameKeepsDataAndMetadata(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -66,7 +66,7 @@ func TestRenameRefusals(t *testing.T) {
 	b := h.bucket("films")
 	h.put(b, "a", 5)
 	h.put(b, "b", 5)
-	long := proto.Int64(testTime) // seconds, so far in the future
+	long := proto.Int64(testTime) // read as seconds, this is far in the future
 	for name, c := range map[string]struct {
 		kind errs.Kind
 		f    func(*metapb.RenameObject)
@@ -93,8 +93,8 @@ func TestRenameRefusals(t *testing.T) {
 	h.t = t
 }
 
-// TestRenameWithTokenIsIdempotent: under one token a rename is done once, whatever happened since,
-// until it is forgotten.
+// A rename with a token takes effect once, whatever has happened to its keys since, until the token
+// is pruned.
 func TestRenameWithTokenIsIdempotent(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("films")
@@ -121,7 +121,7 @@ func TestRenameWithTokenIsIdempotent(t *testing.T) {
 	require.Nil(t, h.get(b, "a"))
 }
 
-// TestBatchMoves: moves see what was done before them, and swap two objects in one step.
+// Each move in a batch sees the earlier ones, so a batch can swap two objects atomically.
 func TestBatchMoves(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("kv")
@@ -135,7 +135,8 @@ func TestBatchMoves(t *testing.T) {
 	require.NotNil(t, h.get(b, "a"))
 }
 
-// TestMovesCopyNoInlineBytes: a small command that moves thousands of objects stays small.
+// A move does not copy inline bytes, so a small command that moves thousands of objects does little
+// work.
 func TestMovesCopyNoInlineBytes(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("kv")

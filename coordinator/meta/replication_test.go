@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replicatedBucket is a bucket with one remote, whose worker is claimed.
+// replicatedBucket is a bucket with one replication remote, whose worker the test has claimed.
 type replicatedBucket struct {
 	*harness
 	b    *metapb.BucketRef
@@ -113,7 +113,8 @@ func TestRulesStartWalks(t *testing.T) {
 	require.Zero(t, r.replicationState().Walk.EndedMs, "the end of an earlier walk does not count")
 }
 
-// A gateway of an earlier release has not re-encrypted the secrets of remotes.
+// A gateway of an earlier release does not re-encrypt the secrets of remotes when it rotates the
+// key ring, so it must not remove a key of the ring.
 func TestOldGatewaysCannotRemoveRingKeys(t *testing.T) {
 	r := newReplicatedBucket(t)
 	setRing := func(op *metapb.SetRing) *metapb.Command {

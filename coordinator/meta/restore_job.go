@@ -18,10 +18,9 @@ import (
 
 // Limits of the rows of restore jobs.
 const (
-	restoresMax  = 1000 // jobs; the oldest ended job is removed to make room
-	conflictsMax = 100  // conflicting keys that a job lists
-	// total size of those keys
-	conflictsBytes  = 8 << 10
+	restoresMax     = 1000    // jobs; the oldest ended job is removed to make room
+	conflictsMax    = 100     // conflicting keys that a job lists
+	conflictsBytes  = 8 << 10 // total size of the conflicting keys that a job lists
 	restoreTextMax  = 2048
 	putBackItemsMax = 2000 // items and versions together
 )

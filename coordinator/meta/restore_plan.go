@@ -38,8 +38,7 @@ type planner struct {
 	job    string // the job's RestoreActor; empty in a dry run
 	answer *metapb.RestorePlanAnswer
 	rows   int // items and versions in the step so far
-	// estimated bytes that the step writes
-	bytes int
+	bytes  int // estimated bytes that the step writes
 }
 
 // plan returns the next step of the restore job q.Job or, without a job, a page of the changes that

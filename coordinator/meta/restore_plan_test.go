@@ -9,8 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// I21: a stolen key removes all versions, in either order. Each removal of the newest one reveals
-// the next, which does not make that one the thief's.
+// A stolen access key removes all versions of an object, newest or oldest first, and a restore for
+// that access key brings them all back (I21). Removing the newest version makes the next one
+// current, which must not make it look as if the stolen key had created it.
 func TestRestoreByAccessKeyBringsBackVersionsOfOthers(t *testing.T) {
 	for _, newestFirst := range []bool{true, false} {
 		h, b := softDeleteHarness(t)

@@ -10,7 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestRestorePausesExpiryAndCollection at every level, until commands of level 8 end the pause.
+// At every format level, a restore from a backup pauses expiry and garbage collection until
+// commands of level 8 resume them. Those commands do not raise the store's level.
 func TestRestorePausesExpiryAndCollection(t *testing.T) {
 	for _, level := range []uint32{1, object.LevelSealed, object.LevelLimits} {
 		h := harnessAt(t, level)

@@ -10,8 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestNoRunIsPublishedTwice (M3), wherever its block is known from: in the same entry, later, in
-// more blocks than are kept, and by a machine that was restarted in between.
+// A second publication of a run is refused whatever the state of the run filter: in the same entry,
+// in a later one, after its block was evicted, and after a restart (M3).
 func TestNoRunIsPublishedTwice(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")
@@ -46,11 +46,12 @@ func TestNoRunIsPublishedTwice(t *testing.T) {
 	for _, w := range all {
 		twice(w, "after a restart")
 	}
-	h.random = 5 // of a block that the new machine met with rows in it
+	h.random = 5 // a new run in a block that had rows when it was loaded
 	require.False(t, h.apply(put(h.newWrite(100)))[0].Failed)
 }
 
-// TestRunFilterKnowsUnpublishedRuns: the point of it all.
+// The run filter reports a new run of a cached block as absent, which saves the database lookup,
+// but not a published run.
 func TestRunFilterKnowsUnpublishedRuns(t *testing.T) {
 	h := newHarness(t, 3)
 	b := h.bucket("photos")

@@ -18,9 +18,9 @@ var updateGolden = flag.Bool("update", false, "add new fields to the golden file
 
 const schemaFile = "testdata/schema.txt"
 
-// TestSchemaOnlyGrows: logs, rows and backups of every version hold these messages, and
-// coordinators of two versions apply the same entries. A field keeps its number, its type and its
-// meaning for good; new ones are added with -update.
+// The logs, rows and backups of every release contain these messages, and coordinators of different
+// releases apply the same entries. A field must therefore keep its number, type and meaning
+// forever. Add new fields to the golden file with -update.
 func TestSchemaOnlyGrows(t *testing.T) {
 	seen := map[protoreflect.FullName]bool{}
 	var fields []string
@@ -48,7 +48,7 @@ func TestSchemaOnlyGrows(t *testing.T) {
 	}
 	walk(new(metapb.Entry).ProtoReflect().Descriptor())
 	all := metapb.File_meta_proto.Messages()
-	for i := range all.Len() { // rows, and what is in a row besides
+	for i := range all.Len() { // all stored messages, and the messages nested in them
 		if m := all.Get(i); strings.HasSuffix(string(m.Name()), "Row") || m.Name() == "Result" || m.Name() == "StatsAnswer" {
 			walk(m)
 		}

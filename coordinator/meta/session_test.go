@@ -10,13 +10,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// gateway numbers its commands as a real one does.
+// gateway numbers the commands of a session as a real gateway does.
 type gateway struct {
 	h        *harness
 	id       []byte
 	sequence uint64
 	lowest   uint64
-	keys     uint64 // of benchmarks; 0: a new one each time
+	keys     uint64 // distinct keys in benchmarks; 0 for always new keys
 }
 
 func (h *harness) gateway(name byte) *gateway {
@@ -38,8 +38,8 @@ func tick(from uint64) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: &metapb.TickEpoch{From: from, HorizonLag: 2}}}
 }
 
-// TestRetryGetsTheFirstAnswer (I3).
-func TestRetryGetsTheFirstAnswer(t *testing.T) { // M2
+// A retried command gets the result of its first attempt, and has no further effect (I3, M2).
+func TestRetryGetsTheFirstAnswer(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	g := h.gateway(1)
@@ -58,10 +58,10 @@ func TestRetryGetsTheFirstAnswer(t *testing.T) { // M2
 	r := h.try(refused)
 	require.Equal(t, errs.NoSuchKey, kindOf(r))
 	h.put(b, "gone", 1)
-	equal(t, r, h.try(refused)) // a refusal is an answer too
+	equal(t, r, h.try(refused)) // a refusal is recorded too
 }
 
-// TestForgottenSequencesAreRefused (I3).
+// A command whose result the session has already deleted is refused instead of applied again (I3).
 func TestForgottenSequencesAreRefused(t *testing.T) {
 	h := newHarness(t, 1)
 	g := h.gateway(1)
@@ -76,8 +76,8 @@ func TestForgottenSequencesAreRefused(t *testing.T) {
 	require.Equal(t, uint64(2), h.stats().Buckets)
 }
 
-// TestRenewalRefusesAbandonedCommands: commands that never arrived, and that their
-// gateway has given up (I3).
+// A renewal of the session can abandon commands that have not arrived yet. If they arrive later,
+// they are refused (I3).
 func TestRenewalRefusesAbandonedCommands(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")

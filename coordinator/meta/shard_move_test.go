@@ -46,14 +46,16 @@ func (h *harness) layout() *metapb.Layout {
 	return h.read(&metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}}).GetLayout()
 }
 
-// shard reads a shard's row, also for what the harness writes by.
+// shard returns the current row of a shard, and refreshes the shard table by which the harness
+// places writes.
 func (h *harness) shard(n uint32) *metapb.ShardRow {
 	h.t.Helper()
 	h.shards = h.layout().Shards
 	return h.shards[n]
 }
 
-// fiveVolumeHarness is a cluster of replicas 1 to 3 and registered volumes 4 and 5.
+// fiveVolumeHarness returns a cluster whose shards are on volumes 1 to 3, and that has the empty
+// volumes 4 and 5.
 func fiveVolumeHarness(t testing.TB) *harness {
 	h := newHarness(t, 3)
 	for id := byte(4); id <= 5; id++ {
@@ -63,8 +65,8 @@ func fiveVolumeHarness(t testing.TB) *harness {
 	return h
 }
 
-// TestVolumesRegister: numbers are never used again, addresses may change, what was removed stays
-// away, what was silent is back.
+// Volume numbers are never reused, and addresses may change. A removed volume cannot register
+// again, while one that was only silent returns.
 func TestVolumesRegister(t *testing.T) {
 	h := fiveVolumeHarness(t)
 	before := h.layout().Cluster.LayoutIndex
@@ -93,7 +95,8 @@ func TestVolumesRegister(t *testing.T) {
 	h.refused(errs.Conflict, setState(2, VolumeIn, VolumeRemoved, true))
 }
 
-// TestShardMoveSteps from beginning to end: who writes, who is counted, and what each step refuses.
+// TestShardMoveSteps follows a move from join to release. It checks which replicas a write needs at
+// each step, and when each step is refused.
 func TestShardMoveSteps(t *testing.T) {
 	h := fiveVolumeHarness(t)
 	b := h.bucket("b")
@@ -117,14 +120,14 @@ func TestShardMoveSteps(t *testing.T) {
 	h.shard(0)
 	h.refused(errs.Unavailable, putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, h.shards[0], 2, 4), nil))
 	h.do(putCommand(b, "k", newObject("k", 5), writeInShard(h, 0, h.shards[0], 4), nil))
-	h.refused(errs.Unavailable, flip(joined)) // the joining one lacks it
+	h.refused(errs.Unavailable, flip(joined)) // the joining volume lacks the blob
 	counts := h.read(&metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}}).GetMissingCounts().Counts
 	require.Len(t, counts, 1)
 	equal(t, &metapb.MissingCount{Shard: 0, Volume: 4, Count: 1}, counts[0])
 	h.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: h.missing()}}})
 	require.Zero(t, h.countRows(tableMissingCounts))
 
-	// What only the leaving one lacks is no hindrance.
+	// A blob that only the leaving volume lacks does not prevent the flip.
 	h.do(putCommand(b, "l", newObject("l", 5), writeInShard(h, 0, h.shards[0], 3), nil))
 	h.reopen()
 	flipped := h.do(flip(joined)).GetShard()
@@ -143,8 +146,8 @@ func TestShardMoveSteps(t *testing.T) {
 	require.Equal(t, flipped.Epoch, released.Epoch)
 }
 
-// TestShardMovesBackToFormerVolume while its old replica is still kept, and a cancelled move leaves
-// what was.
+// A shard can move back to a volume that still keeps its old replica. Canceling a move keeps the
+// members, and the volumes that left earlier.
 func TestShardMovesBackToFormerVolume(t *testing.T) {
 	h := fiveVolumeHarness(t)
 	s := h.do(join(h.shard(1), []uint32{4}, []uint32{3})).GetShard()
@@ -166,7 +169,6 @@ func TestShardMovesBackToFormerVolume(t *testing.T) {
 	require.Empty(t, h.do(release(s, 4)).GetShard().Leaving, "what is removed needs no horizon")
 }
 
-// TestSetRebalanceKeepsUnsetFields keeps what is not set.
 func TestSetRebalanceKeepsUnsetFields(t *testing.T) {
 	h := newHarness(t, 1)
 	set := func(op *metapb.SetRebalance) *metapb.RebalanceRow {
@@ -185,8 +187,8 @@ func (h *harness) missing() []*metapb.MissingRow {
 	return h.read(&metapb.Query{Q: &metapb.Query_Missing{Missing: &metapb.MissingQuery{}}}).GetMissing().Rows
 }
 
-// writeInShard is a run of one small blob in the shard, placed by the given row and confirmed by
-// all its replicas but those left out.
+// writeInShard returns a run of one small blob in the given shard. It is placed according to row,
+// and confirmed by all replicas except the volumes in without.
 func writeInShard(h *harness, shard uint32, row *metapb.ShardRow, without ...uint32) *metapb.Written {
 	h.t.Helper()
 	for range 10_000 {

@@ -24,7 +24,7 @@ func (h *harness) putStaged(b *metapb.BucketRef, key, data string) *metapb.Resul
 	return h.do(putCommand(b, key, newObject(data, uint64(len(data))), stagedWrite(data), nil))
 }
 
-// moverRow is empty before the first claim.
+// moverRow returns the WorkerRow of the mover, which is empty before the first claim.
 func (h *harness) moverRow() *metapb.WorkerRow {
 	rows := h.read(&metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}}).GetWorkers().Workers
 	return append(rows, new(metapb.WorkerRow))[0]
@@ -39,7 +39,8 @@ func advance(op *metapb.AdvanceWorker) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}}
 }
 
-// moveStagedCommand is the command that the holder of the mover would propose now.
+// moveStagedCommand returns the MoveStaged command that the gateway holding the mover would propose
+// now.
 func (h *harness) moveStagedCommand() *metapb.Command {
 	op := &metapb.MoveStaged{Advance: &metapb.AdvanceWorker{Name: object.Mover, Turn: h.moverRow().Turn}}
 	for _, s := range h.read(&metapb.Query{Q: &metapb.Query_Staged{Staged: &metapb.StagedQuery{}}}).GetStaged().Objects {
@@ -52,7 +53,7 @@ func (h *harness) inlines(versions ...[]byte) []*metapb.InlineBytes {
 	return h.read(&metapb.Query{Q: &metapb.Query_Inlines{Inlines: &metapb.InlinesQuery{Versions: versions}}}).GetInlines().Found
 }
 
-// mover draws the commands of gateways that compete for the mover.
+// mover draws a command of the gateways that compete for the mover.
 func (w *commandGenerator) mover(t *rapid.T) *metapb.Command {
 	row := w.h.moverRow()
 	switch n := rapid.IntRange(0, 9).Draw(t, "mover"); {
@@ -69,8 +70,8 @@ func (w *commandGenerator) mover(t *rapid.T) *metapb.Command {
 	return c
 }
 
-// auditStaged checks that the mover's queue and the counters have exactly the staged objects, and
-// that the deletion queue has every MovedRow.
+// auditStaged checks that the mover's queue and the counters match the staged objects exactly, and
+// that every MovedRow is in the deletion queue.
 func auditStaged(t require.TestingT, h *harness) {
 	var count, size uint64
 	for _, table := range []byte{tableObjects, tableVersions} {
@@ -94,7 +95,8 @@ func auditStaged(t require.TestingT, h *harness) {
 	require.Equal(t, moves, h.countRows(tableMoved))
 }
 
-// A move changes nothing but where the bytes are, whatever became of the object meanwhile.
+// MoveStaged changes only where an object's data is stored, even if the object was deleted,
+// renamed, replaced or covered by a delete marker after the mover read it.
 func TestMoveStaged(t *testing.T) {
 	h := harnessAt(t, Level)
 	b := h.bucket("notes")
@@ -127,7 +129,7 @@ func TestMoveStaged(t *testing.T) {
 	}
 	require.Equal(t, []uint32{0, 3}, h.do(move).GetMoved().Skipped, "a repeated move must not have live blobs aborted")
 
-	// Readers that found the old rows still get the bytes, until the deletion queue has passed.
+	// Readers that found the old rows can still get the data, until the deletion queue is processed.
 	found := h.inlines(versions["deleted"], versions["kept"], versions["renamed"])
 	require.Equal(t, "12345", string(found[0].Row.Data))
 	equal(t, &metapb.InlineBytes{Moved: items[1].Written.Run}, found[1])
@@ -138,7 +140,8 @@ func TestMoveStaged(t *testing.T) {
 	require.Equal(t, []int{1, 0, 0}, []int{h.countRows(tableInline), h.countRows(tableStaged), h.countRows(tableMoved)})
 }
 
-func TestMoveNeedsAQuorumAndTheSameBytes(t *testing.T) { // I7
+// The mover's run needs a write quorum, and the same size and cipher as the inline bytes (I7).
+func TestMoveNeedsAQuorumAndTheSameBytes(t *testing.T) {
 	h := newHarness(t, 3)
 	h.do(claim("g1", 0))
 	h.putStaged(h.bucket("notes"), "a", "12345")
@@ -157,7 +160,8 @@ func TestMoveNeedsAQuorumAndTheSameBytes(t *testing.T) { // I7
 	require.EqualValues(t, 1, h.stats().Missing)
 }
 
-// A part is copied from a source that was staged when the gateway read it.
+// A part may bring its own run if its source was staged when the gateway read it, and has been
+// moved to volumes since.
 func TestCopyPartRacesAMove(t *testing.T) {
 	h := harnessAt(t, Level)
 	b := h.bucket("notes")
@@ -178,7 +182,7 @@ func TestWorkerTurns(t *testing.T) {
 	first := h.do(claim("g1", 0)).GetWorker()
 	h.refused(errs.Conflict, claim("g2", 0))
 	row := h.do(advance(&metapb.AdvanceWorker{Turn: first.Turn, Position: []byte{5}})).GetWorker()
-	h.refused(errs.Conflict, claim("g2", first.Beat)) // it has advanced since
+	h.refused(errs.Conflict, claim("g2", first.Beat)) // the worker has advanced since that read
 	h.refused(errs.Invalid, advance(&metapb.AdvanceWorker{Turn: first.Turn, Position: []byte{4}}))
 	late := h.moveStagedCommand()
 	second := h.do(claim("g2", row.Beat)).GetWorker()
@@ -197,7 +201,7 @@ func TestWorkerTurns(t *testing.T) {
 	h.refused(errs.Conflict, advance(&metapb.AdvanceWorker{Turn: second.Turn}))
 }
 
-// The query for a batch of gets answers as the command does.
+// The GetObjects query returns the same results as a Batch command with the same gets.
 func TestGetObjectsIsABatchOfGets(tb *testing.T) {
 	h := harnessAt(tb, Level)
 	b := h.bucket("notes")

@@ -57,7 +57,7 @@ func TestACompressedRunCountsItsLogicalSize(t *testing.T) {
 		return putCommand(b, "k", newObject("k", size), w, nil)
 	}
 	for _, change := range []func(*metapb.Run){
-		func(r *metapb.Run) { r.BlobSize = testBlobSize }, // an older gateway would serve the frames
+		func(r *metapb.Run) { r.BlobSize = testBlobSize }, // an older gateway would serve the compressed bytes
 		func(r *metapb.Run) { r.Frames.BlobSize = 0 },
 		func(r *metapb.Run) { r.Frames.Length = 169 },
 		func(r *metapb.Run) { r.Frames.Length = 1<<64 - 1 },

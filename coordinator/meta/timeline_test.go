@@ -12,13 +12,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// logPosition returns the position of the store, and whether it has lost one of the others.
+// logPosition returns the store's log position, and whether any of others is not in its past.
 func (h *harness) logPosition(others ...*metapb.LogPosition) (*metapb.LogPosition, bool) {
 	a := h.read(&metapb.Query{Q: &metapb.Query_Replication{Replication: &metapb.ReplicationQuery{Positions: others}}}).GetReplication()
 	return a.Position, a.Lost
 }
 
-// applyInTerm applies a command in a Raft term, and returns the position after it.
+// applyInTerm applies a command in the given Raft term, and returns the log position after it.
 func (h *harness) applyInTerm(term uint64) *metapb.LogPosition {
 	h.m.SetRaftTerm(term)
 	h.do(&metapb.Command{Op: &metapb.Command_PruneCompleted{PruneCompleted: new(metapb.PruneCompleted)}})
@@ -52,7 +52,8 @@ func TestTimelines(t *testing.T) {
 		}
 	}
 	check()
-	// The copy starts with two entries of Raft's own, and has the same terms as the original.
+	// The copy continues with two entries of Raft's own, and then uses the same Raft term as the
+	// original.
 	copied.index, copied.seed = copied.index+2, copied.seed+1000
 	for range 10 {
 		kept = append(kept, copied.applyInTerm(3))
@@ -63,7 +64,8 @@ func TestTimelines(t *testing.T) {
 	check()
 }
 
-// I34
+// A standby accepts requests only from a timeline of the primary that an exchange has checked, and
+// no switch succeeds with a rolled-back site (I34).
 func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 	a, b := newSites(t)
 	here, first, second := b.applyInTerm(1), &metapb.LogPosition{Timeline: 1, Index: 10}, &metapb.LogPosition{Timeline: 2, Index: 5}
@@ -93,7 +95,7 @@ func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 	require.Empty(t, remove(second, here.Timeline).Message)
 	require.Equal(t, object.ReplicaUnchecked, remove(first, here.Timeline).Message)
 
-	// The primary hands over only to the timeline that has confirmed its requests.
+	// The primary hands over only to the timeline of the standby that has confirmed its requests.
 	a.advance(&metapb.AdvanceWorker{Replication: &metapb.ReplicationProgress{Held: []*metapb.LogPosition{first}}})
 	a.do(a.setPairCommand(metapb.PairAction_PAIR_LEAVE))
 	handOver := func(to *metapb.LogPosition) *metapb.Command {

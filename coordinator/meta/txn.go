@@ -14,11 +14,10 @@ import (
 // leaves no trace (M1). Reads of single rows see the pending changes, but scans do not. A Machine
 // reuses one txn for all commands.
 type txn struct {
-	m *Machine
-	b *kv.Batch
-	c *metapb.Command
-	// log index of the entry
-	index      uint64
+	m          *Machine
+	b          *kv.Batch
+	c          *metapb.Command
+	index      uint64 // log index of the entry
 	number     uint16 // position of the command in the entry
 	op         uint16 // position of the current operation in the command
 	queued     uint32 // number of the entry's next deletion queue row
@@ -54,8 +53,7 @@ type txn struct {
 	slicesLeft int               // slices that the command may still update; see countBody
 	charged    Space             // bytes that this command newly charged to histories
 	writer     *metapb.BucketRow // the bucket that a client writes to; see noteWrites
-	// how much the client writes to that bucket
-	written Space
+	written    Space             // how much the client writes; see noteWrites
 }
 
 // change is a pending write of one row. It also serves as a plain pair of key and value.

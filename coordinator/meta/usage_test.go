@@ -10,8 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// auditUsage counts what the buckets hold, slowly, and compares. While a bucket is counted for the
-// first time, its sums have what was counted or is younger; see counted.
+// auditUsage recounts the usage of all buckets and accounts, and compares it with the stored
+// totals. While a bucket is still being counted, only the versions that isCounted accepts are
+// expected.
 func auditUsage(t *rapid.T, h *harness) {
 	accounts := map[string]*metapb.UsageRow{}
 	a := h.read(&metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Limit: 100}}}).GetUsage()
@@ -68,7 +69,7 @@ func auditUsage(t *rapid.T, h *harness) {
 	}
 }
 
-// TestQuota: what would pass a quota is refused, and what makes less never is.
+// A write that would exceed a quota is refused, but one that reduces the usage never is.
 func TestQuota(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -87,7 +88,7 @@ func TestQuota(t *testing.T) {
 	h.do(put("old", 99))
 	h.do(quota(10, 0))
 	h.refused(errs.QuotaExceeded, put("old", 100))
-	h.do(put("old", 98)) // it is above the quota, and shrinks
+	h.do(put("old", 98)) // still above the quota, but smaller than before
 	h.remove(b, "new")
 	h.do(quota(0, 1))
 	h.refused(errs.QuotaExceeded, put("new", 0))
@@ -98,7 +99,7 @@ func TestQuota(t *testing.T) {
 	h.do(put("new", 1))
 }
 
-// TestCountUsageIgnoresQuotas: a quota that is below what buckets hold already stops no count.
+// CountUsage is not refused by a quota that is below the bucket's existing data.
 func TestCountUsageIgnoresQuotas(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -116,8 +117,8 @@ func TestCountUsageIgnoresQuotas(t *testing.T) {
 	h.refused(errs.QuotaExceeded, putCommand(b, "4", newObject("4", 1), h.newWrite(1), nil))
 }
 
-// TestQuotaWhileCounting: what is not counted yet and leaves, or gets another place,
-// makes room for as much.
+// While a bucket is being counted, replacing or renaming an object that is not counted yet frees
+// its size for the quota check.
 func TestQuotaWhileCounting(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")

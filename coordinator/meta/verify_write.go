@@ -11,11 +11,9 @@ import (
 
 // confirmed is a set of replicas that have confirmed one blob of a run.
 type confirmed struct {
-	// the blob's counter in its run
-	counter uint32
+	counter uint32 // the blob's counter in its run
 	shard   *shard
-	// bit mask of the shard's volumes
-	by uint64
+	by      uint64 // bit mask of the shard's volumes
 }
 
 // missingAt is a replica that lacks a blob.

@@ -28,7 +28,8 @@ func (h *harness) versions(q *metapb.ListVersionsQuery) *metapb.ListVersionsAnsw
 	return a.GetListVersions()
 }
 
-// modelVersion is a version as the documentation has it: a list for each key, the newest first.
+// modelVersion is a version in versionModel, which follows the S3 documentation and keeps a list
+// for each key, newest first.
 type modelVersion struct {
 	id           string
 	marker, null bool
@@ -59,8 +60,8 @@ func (m *versionModel) remove(key, id string) {
 	m.keys[key] = slices.DeleteFunc(slices.Clone(m.keys[key]), func(o modelVersion) bool { return o.id == id })
 }
 
-// TestVersions compares random writes and deletes with a model that is a list for each key, and
-// pages of every size with the whole.
+// After random writes and deletes, version listings with various page sizes match a model that
+// keeps a list for each key.
 func TestVersions(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
@@ -125,8 +126,8 @@ func (m *versionModel) compare(t *rapid.T, h *harness, b *metapb.BucketRef, name
 	}
 }
 
-// TestListVersionsWhileDeletingEachPage deletes each page of versions before it asks for the next,
-// as clients do.
+// A client that deletes each page of versions before it requests the next one still sees every
+// version.
 func TestListVersionsWhileDeletingEachPage(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -158,8 +159,7 @@ func TestListVersionsWhileDeletingEachPage(t *testing.T) {
 	require.Zero(t, cmp.Or(h.stats().Objects, h.stats().Bytes))
 }
 
-// TestVersionPageCostIsIndependentOfPosition: a page far down a key's versions is as much work as
-// the first.
+// A page far down in the versions of a key costs about as much as the first page.
 func TestVersionPageCostIsIndependentOfPosition(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("b")
@@ -170,7 +170,9 @@ func TestVersionPageCostIsIndependentOfPosition(t *testing.T) {
 	all := h.versions(&metapb.ListVersionsQuery{Bucket: "b", Limit: 3000}).Entries
 	work := func(after []byte) float64 {
 		least := math.Inf(1)
-		for range 5 { // the store's own work is counted, too, when it has some
+		// Take the minimum of several runs, because allocations of Pebble's background work are counted
+		// too.
+		for range 5 {
 			least = min(least, testing.AllocsPerRun(1, func() {
 				a := h.versions(&metapb.ListVersionsQuery{Bucket: "b", Limit: 10, After: "k", AfterVersion: after})
 				require.Len(t, a.Entries, 10)

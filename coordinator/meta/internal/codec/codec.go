@@ -44,8 +44,7 @@ func (s *slab[T]) next() *T {
 type Decoder struct {
 	slabs
 	numbers []uint32 // preallocated space for packed fields
-	// the message must fall back to the library
-	failed bool
+	failed  bool     // the message must fall back to the library
 }
 
 // Entry decodes a log entry.
