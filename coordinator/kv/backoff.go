@@ -13,29 +13,31 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Rests after failures in a row. A full disk gets room in seconds, and deletes must not wait for
-// much longer than that.
+// These are the bounds of the delay after consecutive flush or compaction failures. The maximum is
+// short because a full disk can get space again within seconds, and deletes must not wait much
+// longer than that.
 const (
 	retryDelayMin = 100 * time.Millisecond
 	retryDelayMax = 2 * time.Second
 )
 
-// backoff makes new tables wait after failures: Pebble begins a failed flush or compaction anew at
-// once, thousands of times a second.
+// backoff is a file system that delays the creation of tables after a failure. Pebble would
+// otherwise retry a failed flush or compaction immediately, thousands of times a second.
 type backoff struct {
 	vfs.FS
 	onError       func(error)
 	closed        chan struct{}
-	failed        chan struct{} // holds one when something failed since it was emptied
-	tablesChanged atomic.Bool   // tables were made since it was last reset
+	failed        chan struct{} // capacity 1; receives a value after each failure
+	tablesChanged atomic.Bool   // a flush or compaction has finished since NewBatch last checked
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	delay        time.Duration
 	until        time.Time
-	pendingError *writeError // the next one
+	pendingError *writeError // signaled by the next failure, unless that is a full disk
 }
 
-// writeError is a failure for another reason than a full disk. Waiting may never end it.
+// writeError signals that a flush or compaction has failed for a reason other than a full disk.
+// Waiting may never resolve such a failure.
 type writeError struct {
 	happened chan struct{}
 	err      error // set before happened is closed
@@ -53,7 +55,8 @@ func newBackoff(fs vfs.FS, onError func(error)) *backoff {
 	return &backoff{FS: fs, onError: onError, closed: make(chan struct{}), failed: make(chan struct{}, 1), pendingError: newWriteError()}
 }
 
-// listener is called with Pebble's locks held.
+// listener returns the event listener that tracks failures and successes. Pebble calls its
+// functions with its own locks held.
 func (b *backoff) listener() *pebble.EventListener {
 	ended := func(err error) {
 		if err == nil {
@@ -89,7 +92,8 @@ func (b *backoff) fail(err error) {
 	}
 }
 
-// Create is how Pebble begins every file; no lock is held for tables.
+// Create creates a file for Pebble. Before it creates a table, it waits for the current delay,
+// which is safe because Pebble holds no lock at that point.
 func (b *backoff) Create(name string, c pebblevfs.DiskWriteCategory) (vfs.File, error) {
 	if strings.HasSuffix(name, ".sst") {
 		b.mu.Lock()

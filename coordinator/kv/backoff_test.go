@@ -23,7 +23,8 @@ func (f *fullFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 	return f.FS.Create(name, c)
 }
 
-// TestFlushesBackOffOnAFullDisk, say why, and go on soon after there is room.
+// TestFlushesBackOffOnAFullDisk checks that failed flushes are reported and retried with a delay,
+// and that they succeed soon after there is space again.
 func TestFlushesBackOffOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := &fullFS{FS: vfs.NewMem()}

@@ -11,23 +11,30 @@ import (
 	"minikv/internal/errs"
 )
 
-// Batch is a group of changes that become visible at once (K1). Reads see the store as it was at
-// the first of them, with the batch's changes on top: there is one writer. Not for concurrent use.
+// Batch is a group of changes that become visible atomically (K1). Reads through a batch see the
+// store with the batch's changes on top. They may miss batches that are committed after the first
+// read, which is safe because the state machine is the only writer of its rows. A Batch is not safe
+// for concurrent use.
 type Batch struct {
 	db *DB
 	b  *pebble.Batch
 
-	// filters has gets ask the filters of the last level, which spares those of absent keys a read of
-	// the disk. While the cache has all rows, Pebble's own Get is quicker: it stops at the newest.
-	filters   bool
-	it        *pebble.Iterator // of all such gets, which take as long as making one; nil: there was none
-	iterCount uint32           // changes that it shows
+	// filters makes Get consult the Bloom filters of the last level, which saves a disk read for an
+	// absent key. It is not set while all rows fit in the cache, because Pebble's own Get, which stops
+	// at the newest value, is then faster.
+	filters bool
+	// it is the iterator that all calls of Seek share, because creating one costs as much as a lookup.
+	// It is nil until the first Seek.
+	it        *pebble.Iterator
+	iterCount uint32 // the number of the batch's changes that the iterator sees
 }
 
-// compressionRatioMax is how much smaller rows are on disk than in the cache, at most.
+// compressionRatioMax is the largest assumed ratio between the size of rows in the cache and their
+// size on disk.
 const compressionRatioMax = 4
 
-// NewBatch makes an empty batch, which ends with Commit or Close. Any goroutine may call it.
+// NewBatch creates an empty batch, which the caller must end with Commit or Close. Any goroutine
+// may call it.
 func (d *DB) NewBatch() *Batch {
 	if d.backoff.tablesChanged.CompareAndSwap(true, false) {
 		d.large.Store(d.p.Metrics().DiskSpaceUsage() > uint64(d.cacheBytes/compressionRatioMax))
@@ -35,16 +42,16 @@ func (d *DB) NewBatch() *Batch {
 	return &Batch{db: d, b: d.p.NewIndexedBatch(), filters: d.large.Load()}
 }
 
-// NewScratch makes a batch that is never committed.
+// NewScratch creates a batch for a dry run, which is never committed.
 func (d *DB) NewScratch() *Batch { return &Batch{db: d, b: d.p.NewIndexedBatch()} }
 
-// Set gives key a value; both are copied.
+// Set sets the value of key. It copies both arguments.
 func (b *Batch) Set(key, value []byte) error { return errs.Wrap("kv.Set", b.b.Set(key, value, nil)) }
 
-// Delete removes key, there or not.
+// Delete removes key. It is not an error if key does not exist.
 func (b *Batch) Delete(key []byte) error { return errs.Wrap("kv.Delete", b.b.Delete(key, nil)) }
 
-// DeleteRange removes lower <= key < upper.
+// DeleteRange removes all keys with lower <= key < upper.
 func (b *Batch) DeleteRange(lower, upper []byte) error {
 	return errs.Wrap("kv.DeleteRange", b.b.DeleteRange(lower, upper, nil))
 }
@@ -58,13 +65,14 @@ func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return dst, found, errs.Wrap("kv.Get", err)
 }
 
-// Seek is Get for many keys in sorted order. It keeps its position in the tables between them.
+// Seek is like Get, but faster for many keys in sorted order, because it keeps its position in the
+// tables between calls.
 func (b *Batch) Seek(dst, key []byte) (value []byte, found bool, err error) {
 	switch {
 	case b.it == nil:
 		b.it, err = b.b.NewIter(withFilters)
 	case b.iterCount != b.b.Count():
-		b.it.SetOptions(withFilters) // shows it what the batch has changed
+		b.it.SetOptions(withFilters) // makes the iterator see the batch's new changes
 	}
 	b.iterCount = b.b.Count()
 	if err == nil {
@@ -73,10 +81,11 @@ func (b *Batch) Seek(dst, key []byte) (value []byte, found bool, err error) {
 	return dst, found, errs.Wrap("kv.Get", err)
 }
 
-// Iter goes through lower <= key < upper; it does not see changes made after it was opened.
+// Iter returns an iterator over lower <= key < upper. The iterator does not see changes that are
+// made after the call.
 func (b *Batch) Iter(lower, upper []byte) (*Iter, error) { return newIter(nil, b.b, lower, upper) }
 
-// pebbleGet is Pebble's own Get.
+// pebbleGet appends the value of key to dst, using Pebble's own Get instead of an iterator.
 func pebbleGet(r pebble.Reader, dst, key []byte) ([]byte, bool, error) {
 	v, c, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -88,7 +97,7 @@ func pebbleGet(r pebble.Reader, dst, key []byte) ([]byte, bool, error) {
 	return append(dst, v...), true, c.Close()
 }
 
-// SetApplied notes the Raft index and term that the store will stand at once the batch is
+// SetApplied records the Raft index and term that the store has reached once the batch is
 // committed.
 func (b *Batch) SetApplied(index, term uint64) error {
 	var v [appliedBytes]byte
@@ -97,17 +106,18 @@ func (b *Batch) SetApplied(index, term uint64) error {
 	return b.Set(appliedKey, v[:])
 }
 
-// SetLocal writes a row of this replica's own (K4). Durable with the next Flush.
+// SetLocal writes a row that belongs only to this replica (K4). The row is durable after the batch
+// is committed and flushed.
 func (b *Batch) SetLocal(name string, value []byte) error { return b.Set(localKey(name), value) }
 
-// Len is the size of the batch in bytes; Count the number of changes.
+// Len returns the size of the batch in bytes.
 func (b *Batch) Len() int { return b.b.Len() }
 
-// Count is the number of changes in the batch.
+// Count returns the number of changes in the batch.
 func (b *Batch) Count() uint32 { return b.b.Count() }
 
-// Commit makes the changes visible. They are durable after a later Flush or Checkpoint; until then
-// the Raft log has them. The batch is closed, whatever the outcome.
+// Commit makes the changes visible. They are durable after a later Flush or Checkpoint, and until
+// then the Raft log can replay them. Commit closes the batch, even if it fails.
 func (b *Batch) Commit() error {
 	err := b.closeIter()
 	if err == nil {
@@ -122,10 +132,10 @@ func (b *Batch) Commit() error {
 	return errs.Wrap("kv.Commit", err)
 }
 
-// Close drops a batch that is not to be committed.
+// Close discards a batch without committing it.
 func (b *Batch) Close() error { return errs.Wrap("kv.Close", errors.Join(b.closeIter(), b.b.Close())) }
 
-// closeIter ends the reads.
+// closeIter closes the iterator that Seek has opened, if any.
 func (b *Batch) closeIter() error {
 	if b.it == nil {
 		return nil
@@ -135,13 +145,14 @@ func (b *Batch) closeIter() error {
 	return it.Close()
 }
 
-// Snapshot is the state after some batch, unmoved by later ones. For concurrent use.
+// Snapshot is a read-only view of the state after some batch, which later batches do not change. It
+// is safe for concurrent use.
 type Snapshot struct {
 	s *pebble.Snapshot
 	d *DB
 }
 
-// Snapshot pins the state of now. The caller closes it soon: it keeps old rows alive.
+// Snapshot pins the current state. The caller must close it soon, because it keeps old rows alive.
 func (d *DB) Snapshot() *Snapshot { return &Snapshot{d.p.NewSnapshot(), d} }
 
 // Get appends the value of key to dst.
@@ -149,13 +160,13 @@ func (s *Snapshot) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return get(s.s, dst, key)
 }
 
-// Iter goes through lower <= key < upper.
+// Iter returns an iterator over lower <= key < upper.
 func (s *Snapshot) Iter(lower, upper []byte) (*Iter, error) { return newIter(s.d, s.s, lower, upper) }
 
-// Applied is the Raft index and term of the snapshot's state.
+// Applied returns the Raft index and term of the snapshot's state.
 func (s *Snapshot) Applied() (index, term uint64, err error) { return applied(s) }
 
-// Close lets go of the state.
+// Close releases the snapshot.
 func (s *Snapshot) Close() error { return errs.Wrap("kv.Snapshot.Close", s.s.Close()) }
 
 func (l logger) fatal(format string, args []any) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkGet: keys that are there and keys that are not, in the last level; each new object asks
-// for two that are not.
+// BenchmarkGet measures lookups of present and absent keys in a store whose rows are in the last
+// level. Absent keys matter because each new object looks up two of them.
 func BenchmarkGet(b *testing.B) {
 	d := filledDB(b, 300_000, 64<<20)
 	for name, from := range map[string]int{"there": 0, "absent": 1_000_000} {

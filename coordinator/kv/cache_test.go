@@ -14,7 +14,8 @@ func randomKey(i int) []byte {
 	return append([]byte("r"), h[:16]...)
 }
 
-// filledDB is a store of n rows, more than its memtables hold, all in the last level.
+// filledDB returns a store with n rows, which exceed its memtables and are all compacted into the
+// last level.
 func filledDB(t testing.TB, n int, cacheBytes int64) *DB {
 	t.Helper()
 	d, err := Open(vfs.NewMem(), "/db", Options{CacheBytes: cacheBytes, MemTableBytes: 1 << 20})
@@ -35,7 +36,8 @@ func filledDB(t testing.TB, n int, cacheBytes int64) *DB {
 	return d
 }
 
-// TestMemTablesDoNotShrinkTheBlockCache: Pebble takes them off it.
+// TestMemTablesDoNotShrinkTheBlockCache checks that a small block cache still gets hits, although
+// Pebble subtracts the memtables from the cache size.
 func TestMemTablesDoNotShrinkTheBlockCache(t *testing.T) {
 	d := filledDB(t, 20_000, 1<<20)
 	before := d.Metrics()
@@ -50,7 +52,8 @@ func TestMemTablesDoNotShrinkTheBlockCache(t *testing.T) {
 	require.Greater(t, m.CacheHits-before.CacheHits, 2*(m.CacheMisses-before.CacheMisses), "cache of %d bytes", m.CacheBytes)
 }
 
-// TestGetOfAbsentKeysUsesBloomFilters also of the last level, where nearly all rows are.
+// TestGetOfAbsentKeysUsesBloomFilters checks that Get uses the filters of the last level too, which
+// holds nearly all rows.
 func TestGetOfAbsentKeysUsesBloomFilters(t *testing.T) {
 	d := filledDB(t, 10_000, 1<<20)
 	before := d.p.Metrics().Filter.Hits

@@ -18,25 +18,25 @@ import (
 	"minikv/internal/errs"
 )
 
-// File is a file of a store, and the result of checking it.
+// File is the result of checking one file of a store.
 type File struct {
 	Name string
-	Err  error // nil: it is intact
-	// MaybeTorn says that the store opens all the same, in an earlier state. Pebble takes a bad
-	// record for the end of its MANIFEST, which is right only after a crash.
+	Err  error // nil if the file is intact
+	// MaybeTorn is set if the store opens despite Err, in an earlier state. Pebble treats a bad record
+	// as the end of its MANIFEST, which is correct only after a crash.
 	MaybeTorn bool
 }
 
-// Table is a file with rows.
+// Table describes an sstable, a file that holds rows of the store.
 type Table struct {
 	Name    string
 	Size    int64
-	largest []byte // key
+	largest []byte // the largest key in the table
 }
 
-// Check verifies the files that describe the store in dir, and changes nothing. If they allow it,
-// it calls use with the store opened read-only, where damage is an error and never fatal. The last
-// of the files is the MANIFEST, or "." if there is none.
+// Check verifies the OPTIONS and MANIFEST files of the store in dir, and changes nothing. If the
+// store can be opened, Check calls use with a read-only DB, in which damage causes an error and is
+// never fatal. The last element of the result is the MANIFEST, or "." if there is none.
 func Check(fs vfs.FS, dir string, use func(*DB)) []File {
 	desc, err := pebble.Peek(dir, fs)
 	if err == nil && !desc.Exists {
@@ -48,7 +48,7 @@ func Check(fs vfs.FS, dir string, use func(*DB)) []File {
 	var files []File
 	if desc.OptionsFilename != "" {
 		if files = append(files, File{Name: fs.PathBase(desc.OptionsFilename), Err: checkOptions(fs, desc.OptionsFilename)}); files[0].Err != nil {
-			fs = withoutFile{fs, files[0].Name} // the rows do not depend on it
+			fs = withoutFile{fs, files[0].Name} // the rows can be read without the OPTIONS file
 		}
 	}
 	manifest := File{Name: fs.PathBase(desc.ManifestFilename), Err: checkManifest(fs, desc.ManifestFilename)}
@@ -57,13 +57,14 @@ func Check(fs vfs.FS, dir string, use func(*DB)) []File {
 		manifest.Err = errors.Join(manifest.Err, asDamage(err))
 		return append(files, manifest)
 	}
-	defer db.Close() // nothing was written
+	defer db.Close() // read-only, so the error does not matter
 	use(db)
 	manifest.MaybeTorn = manifest.Err != nil
 	return append(files, manifest)
 }
 
-// asDamage marks an error of Pebble as errs.Corrupt, unless it came from the file system.
+// asDamage marks an error from Pebble as errs.Corrupt, unless it came from the file system or
+// already has a kind.
 func asDamage(err error) error {
 	_, system := errors.AsType[syscall.Errno](err)
 	_, path := errors.AsType[*os.PathError](err)
@@ -73,10 +74,12 @@ func asDamage(err error) error {
 	return errs.WrapKind("", errs.Corrupt, err)
 }
 
-// optionsBytesMax is far above the 3 KiB that Pebble writes.
+// optionsBytesMax limits how much of an OPTIONS file is read. It is far above the 3 KiB that Pebble
+// writes.
 const optionsBytesMax = 1 << 20
 
-// checkOptions finds what would keep Pebble from opening the store. The file has no checksum.
+// checkOptions returns an error if the OPTIONS file would keep Pebble from opening the store. The
+// file has no checksum, so it is checked by parsing.
 func checkOptions(fs vfs.FS, name string) error {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -142,7 +145,7 @@ func openReadOnly(fs vfs.FS, dir string) (*DB, error) {
 	back := newBackoff(noLockFS{fs}, nil)
 	o := Options{CacheBytes: smallest, MemTableBytes: smallest}.pebble(back)
 	o.ReadOnly, o.DisableTableStats, o.DisableConsistencyCheck = true, true, true
-	o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {} // the read returns it
+	o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {} // not fatal; the failed read returns the error
 	p, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, err
@@ -181,7 +184,7 @@ func CheckTable(fs vfs.FS, name string) error {
 	r, f, err := openTable(fs, name)
 	var layout *sstable.Layout
 	if err == nil {
-		defer r.Close() // and f
+		defer r.Close() // also closes f
 		layout, err = r.Layout()
 	}
 	if err = asDamage(err); errs.Is(err, errs.Corrupt) {

@@ -12,16 +12,17 @@ import (
 	"minikv/internal/errs"
 )
 
-// Format is the number of Pebble's format that every store is written in. It is named here, so that
-// another release of Pebble does not raise it: a store that was raised is never read by an older
-// minikv again, and coordinators send each other theirs.
+// Format is the Pebble format version in which every store is written. It is pinned so that
+// upgrading Pebble does not raise it. An older minikv could never read an upgraded store again, and
+// coordinators of different releases send each other their stores.
 const Format = uint64(pebble.FormatValueSeparation)
 
-// formatMarker is how Pebble names the file that tells a store's format.
+// formatMarker is the name of the marker file in which Pebble records a store's format version.
 const formatMarker = "format-version"
 
-// writeFormatMarker makes dir a store of Format, if nothing is in it. Pebble would make one of the
-// oldest format and raise it in nine steps, each of which waits for the disk.
+// writeFormatMarker creates dir and, if it is empty, marks it as a store of version Format. Pebble
+// would otherwise create a store in its oldest format and upgrade it in nine steps, each of which
+// waits for the disk.
 func writeFormatMarker(fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -37,8 +38,8 @@ func writeFormatMarker(fs vfs.FS, dir string) error {
 	return errors.Join(m.Move(pebble.FormatMajorVersion(Format).String()), m.Close())
 }
 
-// CheckFormat refuses the store in dir with errs.Unsupported when a newer minikv wrote it. Nothing
-// is changed.
+// CheckFormat returns errs.Unsupported if a newer minikv wrote the store in dir. It changes
+// nothing.
 func CheckFormat(fs vfs.FS, dir string) error {
 	const op = "kv.CheckFormat"
 	v, err := atomicfs.ReadMarker(fs, dir, formatMarker)

@@ -8,11 +8,11 @@ import (
 	"minikv/internal/errs"
 )
 
-// Iter stands on a row or on none. Key and Value are valid until the next move. Not for concurrent
-// use.
+// Iter iterates over rows in key order. The results of Key and Value are valid until the iterator
+// moves. An Iter is not safe for concurrent use.
 type Iter struct {
 	it *pebble.Iterator
-	db *DB // whose memtable may be in the way; nil: no matter
+	db *DB // if not nil, Close may flush this store's memtable; see DB.tidy
 }
 
 func newIter(db *DB, r pebble.Reader, lower, upper []byte) (*Iter, error) {
@@ -23,41 +23,41 @@ func newIter(db *DB, r pebble.Reader, lower, upper []byte) (*Iter, error) {
 	return &Iter{it, db}, nil
 }
 
-// First goes to the first row; like all moves it says whether there is one. False may be
-// an error: see Close.
+// First moves to the first row. Like all positioning methods, it reports whether there is such a
+// row. It also returns false after an error, which Err and Close return.
 func (i *Iter) First() bool { return i.it.First() }
 
-// Last goes to the last row.
+// Last moves to the last row.
 func (i *Iter) Last() bool { return i.it.Last() }
 
-// Next goes to the next row.
+// Next moves to the next row.
 func (i *Iter) Next() bool { return i.it.Next() }
 
-// Prev goes to the row before.
+// Prev moves to the previous row.
 func (i *Iter) Prev() bool { return i.it.Prev() }
 
-// SeekGE goes to the first row at or after key.
+// SeekGE moves to the first row at or after key.
 func (i *Iter) SeekGE(key []byte) bool { return i.it.SeekGE(key) }
 
-// SeekLT goes to the last row before key.
+// SeekLT moves to the last row before key.
 func (i *Iter) SeekLT(key []byte) bool { return i.it.SeekLT(key) }
 
-// Valid says whether the iterator stands on a row.
+// Valid reports whether the iterator is positioned at a row.
 func (i *Iter) Valid() bool { return i.it.Valid() }
 
-// Key of the row.
+// Key returns the key of the current row.
 func (i *Iter) Key() []byte { return i.it.Key() }
 
-// Value of the row.
+// Value returns the value of the current row.
 func (i *Iter) Value() ([]byte, error) {
 	v, err := i.it.ValueAndErr()
 	return v, errs.Wrap("kv.Iter.Value", err)
 }
 
-// Err says why the last move found nothing, if not for lack of rows.
+// Err returns the error that made the last move fail, or nil if there was merely no further row.
 func (i *Iter) Err() error { return errs.Wrap("kv.Iter", i.it.Error()) }
 
-// Close ends the iteration and gives the first error of it.
+// Close releases the iterator, and returns the first error of the iteration.
 func (i *Iter) Close() error {
 	if i.db != nil && !i.db.readOnly {
 		i.db.tidy(i.it.Stats())
@@ -65,27 +65,28 @@ func (i *Iter) Close() error {
 	return errs.Wrap("kv.Iter", i.it.Close())
 }
 
-// skippedRowsMax is how many overwritten values an iteration may pass before the store has the
-// memtable written to a table, which keeps only the newest of each key. One key that is written
-// again and again would else slow down all listings around it, until enough else is written:
-// 100,000 values take 19 ms.
+// skippedRowsMax is how many overwritten or deleted values an iteration may skip before the
+// memtable is flushed. A flush keeps only the newest value of each key. Without it, one key that is
+// written repeatedly would slow down all listings around it until the memtable fills up.
 const skippedRowsMax = 5000
 
-// A flush does not remove dead rows that are in tables. It only lets a compaction find the
-// deletions for them, which rewrites many tables: that pays off after far more rows. An iteration
-// does not say where its rows were, so the bytes that it read from tables give an estimate.
+// A flush does not remove dead rows that are already in tables. It only lets a compaction find
+// their deletions, and that compaction rewrites many tables, so it pays off only after far more
+// skipped rows. Pebble does not report where the skipped rows were, so tidy estimates the number in
+// tables from the bytes that the iteration read from tables.
 const (
 	skippedInTablesMax = 100_000
 	tableRowBytesMin   = 4
 )
 
-// Bounds of those flushes. Each adds a sublevel to level 0, and at 12 Pebble stalls all writes.
+// These constants limit the flushes that tidy starts. Each flush adds a sublevel to level 0, and
+// Pebble stalls all writes at 12 sublevels.
 const (
 	tidyIntervalMin  = time.Second
 	tidySublevelsMax = 4
 )
 
-// tidy starts a flush if an iteration passed many dead rows that may be in the memtable.
+// tidy starts a flush if an iteration has skipped many dead rows that may be in the memtable.
 func (d *DB) tidy(s pebble.IteratorStats) {
 	steps := func(k pebble.IteratorStatsKind) int { return s.ForwardStepCount[k] + s.ReverseStepCount[k] }
 	skipped := int64(steps(pebble.InternalIterCall) - steps(pebble.InterfaceCall))
@@ -95,7 +96,9 @@ func (d *DB) tidy(s pebble.IteratorStats) {
 	}
 	defer d.tidyMu.Unlock()
 	if d.rowsSinceTidy.Load() < skipped {
-		return // too few rows were written since the last flush: only compactions remove the others
+		// Too few rows were written since the last flush, so the skipped rows must be in tables, where
+		// only a compaction removes them.
+		return
 	}
 	if time.Since(d.tidiedAt) < tidyIntervalMin {
 		return
@@ -104,14 +107,14 @@ func (d *DB) tidy(s pebble.IteratorStats) {
 	case <-d.tidyDone:
 	default:
 		if d.tidyDone != nil {
-			return // a flush is on its way
+			return // the previous flush is still running
 		}
 	}
 	m := d.p.Metrics()
 	if m.Levels[0].Sublevels >= tidySublevelsMax || m.MemTable.Size >= (memTablesMax-1)*d.memTableBytes {
-		return // the disk is behind, and a flush that has to wait blocks all writes
+		return // the disk is behind, and a flush that has to wait would block all writes
 	}
 	d.rowsSinceTidy.Store(0)
 	d.tidiedAt = time.Now()
-	d.tidyDone, _ = d.p.AsyncFlush() // an error is that of the next write, too
+	d.tidyDone, _ = d.p.AsyncFlush() // the next write reports any error too
 }

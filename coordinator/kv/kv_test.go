@@ -20,7 +20,8 @@ func open(t testing.TB, fs vfs.FS, dir string) *DB {
 	return d
 }
 
-// commitBatch commits batch number i: it sets its own key, a counter, and the applied index.
+// commitBatch commits batch number i, which sets a key of its own, a counter, and the applied
+// index.
 func commitBatch(t testing.TB, d *DB, i uint64) {
 	t.Helper()
 	b := d.NewBatch()
@@ -30,7 +31,8 @@ func commitBatch(t testing.TB, d *DB, i uint64) {
 	require.NoError(t, b.Commit())
 }
 
-// requireConsistent checks that the store is in the state after some batch, and gives its number.
+// requireConsistent checks that the store is in the state after some batch, and returns that
+// batch's number.
 func requireConsistent(t testing.TB, d *DB) uint64 {
 	t.Helper()
 	index, _, err := d.Applied()
@@ -113,15 +115,15 @@ func TestAppliedAndLocal(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// A power cut loses unsynced writes, all, none or some: the store is in the state after some batch,
-// at least the flushed one.
-func TestPowerCuts(t *testing.T) { // K1, K2
+// After a power failure that loses all, some or none of the unsynced writes, the store is in the
+// state after some batch, which is at least the last flushed one (K1, K2).
+func TestPowerCuts(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	d := open(t, fs, "db")
 	r := rand.New(rand.NewPCG(1, 2))
 	flushed := uint64(0)
 	seen := make(map[uint64]bool)
-	for i := uint64(1); i <= 6000; i++ { // some three memtables
+	for i := uint64(1); i <= 6000; i++ { // fills about three memtables
 		commitBatch(t, d, i)
 		if i == 1500 {
 			require.NoError(t, d.Flush())
@@ -143,8 +145,9 @@ func TestPowerCuts(t *testing.T) { // K1, K2
 	require.Greater(t, len(seen), 2, "the cuts found too few states to mean anything")
 }
 
-// A checkpoint holds what was committed before it, also after a power cut the moment it returns.
-func TestCheckpoint(t *testing.T) { // K3
+// A checkpoint holds every batch that was committed before it, even if the power fails as soon as
+// Checkpoint returns (K3).
+func TestCheckpoint(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	d := open(t, fs, "db")
 	for i := uint64(1); i <= 300; i++ {
@@ -197,7 +200,8 @@ func TestOpenTwiceIsRefused(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestBatchesReadWhatTheyChange, before and after each change.
+// TestBatchesReadWhatTheyChange checks that Get reflects each change of a batch, with and without
+// Bloom filters.
 func TestBatchesReadWhatTheyChange(t *testing.T) {
 	for _, large := range []bool{false, true} {
 		testBatchReads(t, large)
@@ -237,9 +241,8 @@ func testBatchReads(t *testing.T, large bool) {
 	require.NoError(t, d.Close())
 }
 
-// TestNewestIsNotKeptForLong: while nobody writes, what compactions leave behind can go
-// nevertheless. TestHotKeysDoNotSlowIterations: who passes many old values of a key has them
-// removed.
+// TestHotKeysDoNotSlowIterations checks that an iteration that skips many old values of a key
+// triggers one flush, which removes them.
 func TestHotKeysDoNotSlowIterations(t *testing.T) {
 	d := open(t, vfs.NewMem(), "db")
 	for i := range 3 * skippedRowsMax {
@@ -266,6 +269,8 @@ func TestHotKeysDoNotSlowIterations(t *testing.T) {
 	require.Equal(t, flushes, d.Metrics().Flushes, "once is enough")
 }
 
+// TestNewestIsNotKeptForLong checks that the shared snapshot is replaced even without writes, so
+// that files that compactions have replaced can be deleted.
 func TestNewestIsNotKeptForLong(t *testing.T) {
 	d := open(t, vfs.NewMem(), "d")
 	a, err := d.Newest()
@@ -283,8 +288,8 @@ func TestNewestIsNotKeptForLong(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestNewestIsSharedUntilTheNextBatch: readers between two batches share a state; those after a
-// commit see it; those before keep theirs.
+// TestNewestIsSharedUntilTheNextBatch checks that readers between two batches share a snapshot.
+// Readers after a commit see the new state, and earlier readers keep the old one.
 func TestNewestIsSharedUntilTheNextBatch(t *testing.T) {
 	d := open(t, vfs.NewMem(), "d")
 	commitBatch(t, d, 1)
@@ -308,7 +313,7 @@ func TestNewestIsSharedUntilTheNextBatch(t *testing.T) {
 		require.Equal(t, want, binary.BigEndian.Uint64(v))
 		require.NoError(t, n.Close())
 	}
-	require.NoError(t, d.Close()) // Pebble tells of snapshots that were left open
+	require.NoError(t, d.Close()) // fails if a snapshot was left open
 }
 
 // Raft's snapshot goroutine writes a local row while the state machine applies entries. The race

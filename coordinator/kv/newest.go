@@ -12,32 +12,34 @@ import (
 	"minikv/internal/errs"
 )
 
-// Bounds of what a Newest keeps.
+// These constants limit the resources that a Newest keeps.
 const (
 	iteratorsMax = 16
-	// newestAgeMax bounds how long files and memtables that were merged away are kept for readers
-	// while nobody writes.
+	// newestAgeMax is how long a Newest is reused while there are no writes. It bounds how long
+	// readers keep alive the files and memtables that compactions have replaced.
 	newestAgeMax = 10 * time.Second
 )
 
-// Newest is a snapshot of the newest state, shared by all who ask for it before the next batch is
-// committed. Closing one of Pebble's makes it look for a compaction under its main lock: one for
-// each read took 8 % of a small GET.
+// Newest is a snapshot of the newest state, which all readers share until the next batch is
+// committed. A snapshot for each read would be expensive, because closing one makes Pebble look for
+// a compaction under its main lock.
 type Newest struct {
 	Snapshot
-	Index uint64 // of the state
-	// Memo keeps what readers derive from the state; it goes with it.
+	Index uint64 // the applied Raft index of the state
+	// Memo caches a value that readers derive from this state. It is discarded with the snapshot.
 	Memo atomic.Value
 
 	db      *DB
 	created time.Time
-	refs    int // guarded by db.mu; the DB's own is one of them
+	refs    int // guarded by db.mu; includes the DB's own reference
 
-	mu   sync.Mutex         // guards what follows
-	idle []*pebble.Iterator // for the next gets: to make one takes as long as to use it
+	mu sync.Mutex // guards idle
+	// idle holds iterators for later calls of Get, because creating one costs as much as a lookup.
+	idle []*pebble.Iterator
 }
 
-// Newest pins the state after every batch whose Commit has returned. The caller closes it soon.
+// Newest returns a shared snapshot that includes every batch whose Commit has returned. The caller
+// must close it soon.
 func (d *DB) Newest() (*Newest, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -61,7 +63,7 @@ func (d *DB) Newest() (*Newest, error) {
 	return d.newest, nil
 }
 
-// Close lets go of the state.
+// Close releases the caller's reference to the snapshot.
 func (n *Newest) Close() error {
 	n.db.mu.Lock()
 	n.refs--
@@ -108,8 +110,8 @@ func (n *Newest) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return value, found && err == nil, errs.Wrap("kv.Get", err)
 }
 
-// dropNewest makes the next reader pin a newer state. What those before have pinned stays
-// until they close it.
+// dropNewest makes the next call of Newest take a new snapshot. Earlier readers keep the old
+// snapshot until they close it.
 func (d *DB) dropNewest() error {
 	d.mu.Lock()
 	n := d.newest

@@ -8,8 +8,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// recreateMissing reports whether cause is the loss of a file without rows, and that file has been
-// written again. A checkpoint copies two such files: the options and the empty write-ahead log.
+// recreateMissing recreates a missing file that holds no rows, if that file is the cause of a
+// failed checkpoint, and reports whether it did. A checkpoint copies two such files: the options
+// and the empty write-ahead log.
 func (d *DB) recreateMissing(cause error) bool {
 	missing, ok := errors.AsType[*os.PathError](cause)
 	if !ok || !vfs.IsNotExist(missing) {

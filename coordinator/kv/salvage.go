@@ -12,11 +12,11 @@ import (
 	"minikv/internal/errs"
 )
 
-// salvageBatchBytes bounds the memory of Salvage.
+// salvageBatchBytes is the batch size of Salvage and CopyTo, which bounds their memory use.
 const salvageBatchBytes = 4 << 20
 
-// Salvage copies the readable rows of the damaged store in dir to an empty one, and returns how
-// many ranges of keys it has left out. It leaves out every row whose newest value may be in a
+// Salvage copies the readable rows of the damaged store in dir to the empty store to, and returns
+// how many ranges of keys it has left out. It leaves out every row whose newest value may be in a
 // damaged block, so that no older value takes its place.
 func Salvage(fs vfs.FS, dir string, to *DB) (gaps int, err error) {
 	const op = "kv.Salvage"
@@ -32,7 +32,7 @@ func (d *DB) copyReadable(to *DB) (gaps int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	var end []byte // above all keys
+	var end []byte // a key above all keys of the store
 	for _, t := range tables {
 		if above := append(slices.Clone(t.largest), 0); bytes.Compare(above, end) > 0 {
 			end = above
@@ -48,14 +48,15 @@ func (d *DB) copyReadable(to *DB) (gaps int, err error) {
 	return gaps, nil
 }
 
-// CopyTo copies the rows of one moment to an empty store.
+// CopyTo copies a consistent view of all rows to the empty store to.
 func (d *DB) CopyTo(ctx context.Context, to *DB) error {
 	_, unreadable, err := d.copyFrom(ctx, nil, to)
 	return errs.Wrap("kv.CopyTo", errors.Join(unreadable, err))
 }
 
-// copyFrom copies rows from a key on, up to the end or to the first that cannot be read. last is
-// the last key that it has copied, or from.
+// copyFrom copies rows, starting at the key from, until the end or the first row that cannot be
+// read. last is the last key that it has copied, or from if it has copied none. unreadable is the
+// read error that stopped it, if any.
 func (d *DB) copyFrom(ctx context.Context, from []byte, to *DB) (last []byte, unreadable, err error) {
 	it, err := d.p.NewIter(nil)
 	if err != nil {
@@ -89,9 +90,10 @@ func (d *DB) copyFrom(ctx context.Context, from []byte, to *DB) (last []byte, un
 	return last, unreadable, err
 }
 
-// nextReadable returns a key above after from which rows can be read again, or nil. It takes keys
-// for fractions, and goes ahead in steps that double, so it skips about twice the damaged range at
-// most. It then walks back to where the damage ends.
+// nextReadable returns a key greater than after from which rows can be read again, or nil if there
+// is none. It treats keys as binary fractions and probes ahead in steps that double, so it
+// overshoots by at most about the size of the damaged range. It then iterates backward to where the
+// damage ends.
 func (d *DB) nextReadable(after, end []byte) []byte {
 	probe := make([]byte, len(after)+8)
 	for bit := len(probe)*8 - 1; bit >= 0; bit-- {
@@ -108,7 +110,8 @@ func (d *DB) nextReadable(after, end []byte) []byte {
 	return key
 }
 
-// addBit adds 1 at a bit, counted from the most significant one. It reports false on overflow.
+// addBit adds 1 to the big-endian number at the given bit, counted from the most significant bit.
+// It returns false on overflow.
 func addBit(number []byte, bit int) bool {
 	carry := uint(0x80) >> (bit % 8)
 	for i := bit / 8; i >= 0 && carry > 0; i-- {
@@ -118,14 +121,14 @@ func addBit(number []byte, bit int) bool {
 	return carry == 0
 }
 
-// firstOfRun returns the first key above after of the readable rows that end just below probe. It
-// reports false if there is none.
+// firstOfRun iterates backward from probe for as long as rows are readable and greater than after,
+// and returns the lowest key that it reaches. It returns false if it reaches none.
 func (d *DB) firstOfRun(after, probe []byte) (key []byte, found bool) {
 	it, err := d.p.NewIter(nil)
 	if err != nil {
 		return nil, false
 	}
-	defer it.Close() // an error ends the run
+	defer it.Close() // a read error just ends the iteration
 	for ok := it.SeekLT(probe); ok && bytes.Compare(it.Key(), after) > 0; ok = it.Prev() {
 		key = append(key[:0], it.Key()...)
 	}

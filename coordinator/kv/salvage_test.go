@@ -11,7 +11,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestSalvageLeavesOutOnlyTheDamagedRows, and never takes an older value in their place.
+// TestSalvageLeavesOutOnlyTheDamagedRows checks that Salvage loses few rows around a damaged block,
+// and never substitutes an older value for them.
 func TestSalvageLeavesOutOnlyTheDamagedRows(t *testing.T) {
 	const rows = 20_000
 	key := func(i int) []byte { return fmt.Appendf(nil, "key-%06d", i) }

@@ -10,7 +10,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Pebble panics if it cannot sync a directory after it has moved a marker file.
+// Pebble panics if it cannot sync a directory after it has moved a marker file. Open and Checkpoint
+// must return an error instead.
 func TestFailedSyncOfADirectoryIsAnError(t *testing.T) {
 	for failing := int64(1); ; failing++ {
 		var syncs atomic.Int64

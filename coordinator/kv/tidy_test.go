@@ -12,7 +12,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// openUncompacted opens a store whose tables stay in level 0, as on a disk that is far behind.
+// openUncompacted opens a store whose tables stay in level 0, as on a disk that cannot keep up with
+// compactions.
 func openUncompacted(t *testing.T) *DB {
 	back := newBackoff(vfs.NewMem(), nil)
 	o := Options{CacheBytes: 1 << 20}.pebble(back)
@@ -24,9 +25,9 @@ func openUncompacted(t *testing.T) *DB {
 	return d
 }
 
-// listFirst reads the first row, and waits for the flush that this may start.
+// listFirst reads the first rows, and waits for any flush that the iteration starts.
 func listFirst(t *testing.T, d *DB) {
-	d.tidiedAt = time.Time{} // only the other bounds count
+	d.tidiedAt = time.Time{} // bypass tidyIntervalMin, to test the other limits
 	it, err := d.Iter(nil, nil)
 	require.NoError(t, err)
 	it.First()
@@ -37,8 +38,8 @@ func listFirst(t *testing.T, d *DB) {
 	}
 }
 
-// TestListingWhileDeletingDoesNotFlush: a client lists the first keys and deletes them, again and
-// again. Most of the dead rows that it passes are in tables, where a flush does not help.
+// TestListingWhileDeletingDoesNotFlush simulates a client that repeatedly lists the first keys and
+// deletes them. Most of the dead rows that it skips are in tables, where a flush does not help.
 func TestListingWhileDeletingDoesNotFlush(t *testing.T) {
 	const rows, page = 15000, 250
 	d := openUncompacted(t)
@@ -60,7 +61,8 @@ func TestListingWhileDeletingDoesNotFlush(t *testing.T) {
 	require.EqualValues(t, 1, d.Metrics().Flushes, "only that of the setup")
 }
 
-// TestListingsDoNotFillLevelZero, where Pebble would stall all writes.
+// TestListingsDoNotFillLevelZero checks that listings start at most tidySublevelsMax flushes,
+// because too many sublevels in level 0 would stall all writes.
 func TestListingsDoNotFillLevelZero(t *testing.T) {
 	d := openUncompacted(t)
 	for range 2 * tidySublevelsMax {
