@@ -1,13 +1,18 @@
-// Package backup encodes and decodes the file format of a metadata backup:
+// Package backup encodes and decodes the file format of a metadata backup. NewWriter writes a
+// Header followed by the data, and NewReader reads and verifies both. The layout is:
 //
 //	| magic "mkvback\x01", 8 bytes, its last is the version |
 //	| length 4 | header, JSON | CRC32C of the header 4 |
 //	then pieces: | length 4, 1 to 1 MiB | data | CRC32C 4, of all data so far |
 //	then the end: | 0, 4 bytes | bytes of data, 8 | CRC32C of all data 4 |
 //
-// Numbers are big endian. The data is a folder as tar, as in a snapshot.
+// Sizes are in bytes, and numbers are big endian. The data is a tar stream of the metadata
+// database's directory, as in a Raft snapshot.
 //
-//	B1 A backup that was cut short, changed or continued is refused: io.EOF comes only after the end and nothing behind it.
+// Invariant:
+//
+//	B1 A backup that was truncated, changed or extended is refused. Reader returns io.EOF only
+//	   after a valid trailer that nothing follows.
 package backup
 
 import (
@@ -28,39 +33,41 @@ const (
 	headerMax = 1 << 20
 )
 
-// Header says what a backup is of.
+// Header describes the store and the point in time of a backup.
 type Header struct {
 	Made     time.Time `json:"made"`
-	Version  string    `json:"version"` // of the program
-	Cluster  string    `json:"cluster"` // id
-	Index    uint64    `json:"index"`   // of the last entry that it holds
+	Version  string    `json:"version"` // the minikv release that wrote the backup
+	Cluster  string    `json:"cluster"` // the cluster's ID
+	Index    uint64    `json:"index"`   // the Raft index of the last entry in the backup
 	Term     uint64    `json:"term"`
 	Epoch    uint64    `json:"epoch"`
-	Level    uint32    `json:"level"`                  // highest command level in use
-	Store    uint64    `json:"store_format,omitempty"` // of the folder that is the data; 0: of the first release, 24
+	Level    uint32    `json:"level"`                  // the highest format level in use
+	Store    uint64    `json:"store_format,omitempty"` // the database's kv.Format; 0 means 24, the first release's format
 	Objects  uint64    `json:"objects"`
-	Bytes    uint64    `json:"bytes"` // of the objects, which are not in it
+	Bytes    uint64    `json:"bytes"` // the total size of the objects, whose blobs are not in the backup
 	Buckets  uint64    `json:"buckets"`
-	Volumes  []Volume  `json:"volumes"` // that hold the objects
+	Volumes  []Volume  `json:"volumes"` // the volumes that hold the objects
 	Replicas uint32    `json:"replication"`
 	Fsync    string    `json:"fsync"`
 	Outer    *Outer    `json:"outer,omitempty"`
 }
 
-// Outer tells the keys that a backup needs and does not have, by what they open.
+// Outer identifies the external keys that a backup needs but does not contain. It holds rows that
+// those keys encrypt, so that a restore can check whether the keys are available.
 type Outer struct {
-	Ring  [][]byte `json:"ring,omitempty"`  // metapb.RingRow: the key ring
-	Vault [][]byte `json:"vault,omitempty"` // metapb.DataKeyRow: one for each key of a Vault
+	Ring  [][]byte `json:"ring,omitempty"`  // encoded metapb.RingRow messages of the key ring
+	Vault [][]byte `json:"vault,omitempty"` // encoded metapb.DataKeyRow messages, one for each Vault key
 }
 
-// Volume is one that the objects of a backup are on.
+// Volume identifies a volume that holds objects of a backup.
 type Volume struct {
 	Number uint32 `json:"number"`
 	ID     string `json:"id"`
 	Node   string `json:"node"`
 }
 
-// Writer writes a backup. Close ends it; without, it is one that was cut short.
+// Writer writes a backup. Close must be called, because a backup without its trailer counts as
+// truncated.
 type Writer struct {
 	w     io.Writer
 	buf   []byte
@@ -68,7 +75,7 @@ type Writer struct {
 	total uint64
 }
 
-// NewWriter begins a backup.
+// NewWriter writes the header of a backup to w, and returns a Writer for its data.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	const op = "backup.NewWriter"
 	doc, err := json.Marshal(h)
@@ -111,7 +118,7 @@ func (w *Writer) flush() error {
 	return errs.Wrap("backup.Write", err)
 }
 
-// Close writes what is left and the end.
+// Close writes the buffered data and the trailer.
 func (w *Writer) Close() error {
 	if err := w.flush(); err != nil {
 		return err
@@ -121,20 +128,20 @@ func (w *Writer) Close() error {
 	return errs.Wrap("backup.Close", err)
 }
 
-// Reader reads a backup.
+// Reader reads and verifies the data of a backup.
 type Reader struct {
 	Header Header
 
 	r     *bufio.Reader
-	piece []byte // not read yet
+	piece []byte // the unread part of the current piece
 	buf   []byte
 	sum   uint32
 	total uint64
 	err   error
 }
 
-// NewReader reads the header. errs.Corrupt: it is none or a damaged one;
-// errs.Unsupported: of another version.
+// NewReader reads the header of a backup. It returns errs.Corrupt if r is not a backup or is
+// damaged, and errs.Unsupported if the backup has another format version.
 func NewReader(r io.Reader) (*Reader, error) {
 	const op = "backup.NewReader"
 	b := &Reader{r: bufio.NewReaderSize(r, 64<<10)}
@@ -164,7 +171,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return b, nil
 }
 
-// readError makes an early end a damage.
+// readError wraps a read error, and turns an early end of the input into errs.Corrupt.
 func readError(op string, err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return errs.E(op, errs.Corrupt, "the backup is truncated")
@@ -184,7 +191,7 @@ func (b *Reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next reads and checks a piece, or the end: io.EOF.
+// next reads and verifies the next piece. After a valid trailer, it returns io.EOF.
 func (b *Reader) next() error {
 	const op = "backup.Read"
 	var head [4]byte

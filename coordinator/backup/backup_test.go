@@ -40,7 +40,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// B1
+// TestDamageIsRefused checks that a truncated, changed or extended backup is refused (B1).
 func TestDamageIsRefused(t *testing.T) {
 	whole := encodeBackup(t, bytes.Repeat([]byte("x"), 1000))
 	for n := range whole {
