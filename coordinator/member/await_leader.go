@@ -10,7 +10,7 @@ import (
 	"minikv/internal/pace"
 )
 
-// others are the coordinators that the settings name, without this node.
+// others returns the coordinators that the settings name, except this node.
 func (n *Node) others() (all []config.Peer) {
 	for _, p := range n.cfg.Cluster {
 		if p.Name != n.cfg.Node {
@@ -29,7 +29,8 @@ func (n *Node) others() (all []config.Peer) {
 func (n *Node) KnowsOthers() bool { return len(n.others()) > 0 }
 
 // AwaitLeaderAmongOthers returns once the other coordinators have a leader, which then has every
-// acknowledged write. Until then, why is logged and reported as what the node waits for.
+// acknowledged write. A coordinator with unusable metadata calls it before it discards that
+// metadata. While it waits, it logs the message why and reports it in Waiting.
 func (n *Node) AwaitLeaderAmongOthers(ctx context.Context, why string) error {
 	n.waiting.set([]string{why})
 	defer n.waiting.set(nil)
@@ -50,7 +51,7 @@ func (n *Node) othersHaveLeader() bool {
 	for _, p := range n.others() {
 		s, err := n.askPeer(p.Address, p.Name)
 		if err == nil && !s.Ready && s.LeaderAddress != "" && s.LeaderAddress != n.ports.RPCAddress {
-			s, err = n.askPeer(s.LeaderAddress, "") // it may not be in the settings
+			s, err = n.askPeer(s.LeaderAddress, "") // the leader may not be in the settings
 		}
 		if err == nil && s.Ready {
 			return true

@@ -12,15 +12,22 @@ import (
 )
 
 const (
-	ClockWorth       = 10 * time.Second // a difference that is worth a word; less may be the network's
-	skewedRepliesMin = 3                // so often in a row: while a clock is being set, the others look wrong
+	// ClockWorth is the smallest clock skew that is reported. A smaller difference may be caused by
+	// network delay.
+	ClockWorth = 10 * time.Second
+	// skewedRepliesMin is how many consecutive replies must report this clock as wrong. One is not
+	// enough, because while a clock is being set, the other clocks look wrong.
+	skewedRepliesMin = 3
 )
 
-// clockSkew is what the leader says of this machine's wall clock beside those of the other nodes.
+// clockSkew tracks how far this machine's wall clock is from those of the other nodes, as the
+// leader reports it in heartbeat replies.
 type clockSkew struct {
-	ahead         atomic.Int64 // ns
-	skewedReplies atomic.Int64 // how often in a row most others' differed by more than signatures may
-	problems      problemLog   // as logged. Only announce uses it
+	ahead atomic.Int64 // in nanoseconds
+	// skewedReplies counts the consecutive replies in which this clock differed from most others by
+	// more than request signatures tolerate.
+	skewedReplies atomic.Int64
+	problems      problemLog // used only by the heartbeat goroutine
 }
 
 func (c *clockSkew) update(r *coordpb.JoinReply, now time.Time, log *zap.Logger) {
@@ -45,10 +52,11 @@ func (c *clockSkew) update(r *coordpb.JoinReply, now time.Time, log *zap.Logger)
 
 func (c *clockSkew) isSkewed() bool { return c.skewedReplies.Load() >= skewedRepliesMin }
 
-// CheckClock is an error while a gateway here would refuse what clients sign by a right clock.
+// CheckClock returns an error while this machine's clock is so far off that a gateway on it would
+// refuse requests that clients sign with a correct clock.
 func (n *Node) CheckClock() error { return n.clock.check() }
 
-// check is an error while a gateway would refuse what clients sign by a right clock.
+// check implements Node.CheckClock.
 func (c *clockSkew) check() error {
 	if !c.isSkewed() {
 		return nil
@@ -60,7 +68,7 @@ func (c *clockSkew) sample() telemetry.Sample {
 	return telemetry.NodeClockAheadSeconds.Sample(time.Duration(c.ahead.Load()).Seconds())
 }
 
-// AheadText says how far a clock is from others: "3s behind", "3s ahead of".
+// AheadText describes a clock's offset d from other clocks, as in "3s behind" or "3s ahead of".
 func AheadText(d time.Duration) string {
 	if d < 0 {
 		return (-d).Round(time.Second).String() + " behind"

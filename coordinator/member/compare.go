@@ -13,21 +13,24 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// compareEvery is the time between two looks of the leader at what coordinators say of their
-// metadata. They make a digest with each epoch.
+// compareEvery is the interval at which the leader compares the coordinators' digests of their
+// metadata. Coordinators compute a new digest in each epoch.
 const compareEvery = 10 * time.Second
 
-// Comparison of coordinators: the digests of their metadata as they were after one entry.
+// Comparison is the result of comparing the coordinators' digests of their metadata after one log
+// entry.
 type Comparison struct {
 	index uint64
-	same  []string // nodes that agree: the largest group, of several the leader's
-	other []string // nodes that differ from those
-	// incarnations of all that were compared; true: it differs
+	// same lists the largest group of nodes with equal digests. In a tie, it is the leader's group.
+	same  []string
+	other []string // the nodes whose digest differs from that of same
+	// differs has the incarnation of every compared coordinator, and whether its digest differs.
 	differs map[string]bool
 }
 
-// Compare takes the entry of which most coordinators have a digest, the newest of several. Those of
-// older versions have none. nil: nothing was compared, or nobody can tell who is right.
+// Compare compares the digests of the entry for which the most coordinators have one, preferring
+// the newest entry in a tie. Coordinators of older releases have no digests. It returns nil if
+// fewer than two digests can be compared, or if it is unclear which digest is correct.
 func Compare(replies []*coordpb.StatusReply) *Comparison {
 	group := Newest(replies)
 	byIndex := map[uint64][]*coordpb.StatusReply{}
@@ -50,7 +53,7 @@ func Compare(replies []*coordpb.StatusReply) *Comparison {
 		return nil
 	}
 	var most *Comparison
-	decisive := false // no other group of them is as large, or the leader is of this one
+	decisive := false // the chosen group is a majority, or includes the leader
 	for _, reference := range all {
 		c := &Comparison{index: best, differs: map[string]bool{}}
 		leads := false
@@ -83,7 +86,8 @@ func digestOf(r *coordpb.StatusReply, index uint64) []byte {
 	return nil
 }
 
-// remedy says how a coordinator that differs gets the metadata of the others.
+// remedy returns instructions for replacing a diverged coordinator's metadata with that of the
+// other coordinators.
 func (c *Comparison) remedy(node string, leads bool) string {
 	first := ""
 	if leads {
@@ -92,7 +96,7 @@ func (c *Comparison) remedy(node string, leads bool) string {
 	return fmt.Sprintf("%sstop %s, move the directory coordinator out of its data directory, and start it again: it then copies the leader's metadata", first, node)
 }
 
-// Describe notes in a status who was compared.
+// Describe adds the result of the comparison to the status of each coordinator. c may be nil.
 func (c *Comparison) Describe(all []ops.StatusCoordinator) {
 	for i := range all {
 		s := &all[i]
@@ -109,7 +113,8 @@ func (c *Comparison) Describe(all []ops.StatusCoordinator) {
 	}
 }
 
-// compare compares coordinators while this one leads, and says once of each that it differs.
+// compare periodically compares the coordinators' digests while this node is the leader, and logs
+// each diverged coordinator once.
 func (n *Node) compare() {
 	logged := map[string]bool{}
 	for n.pause(n.ctx, compareEvery) {
@@ -146,7 +151,8 @@ func (c *Comparison) samples() (out []telemetry.Sample) {
 	return out
 }
 
-// Newest is the reply that knows the group best: the leader's, else that of the highest term.
+// Newest returns the reply with the most recent view of the Raft group: the leader's, or else the
+// one with the highest term and commit index.
 func Newest(replies []*coordpb.StatusReply) (best *coordpb.StatusReply) {
 	for _, r := range replies {
 		if best == nil || r.Ready && !best.Ready || r.Ready == best.Ready && (r.Term > best.Term || r.Term == best.Term && r.CommitIndex > best.CommitIndex) {
@@ -156,7 +162,7 @@ func Newest(replies []*coordpb.StatusReply) (best *coordpb.StatusReply) {
 	return best
 }
 
-// Samples are the numbers for metrics.
+// Samples returns the node's metrics: diverged coordinators and clock skew.
 func (n *Node) Samples() []telemetry.Sample {
 	return append(n.compared.Load().samples(), n.clock.sample())
 }

@@ -10,12 +10,12 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestCompareCoordinators: digests are as "5a 4b", the newest first: entry 5 left a. The first
-// coordinator leads.
+// TestCompareCoordinators lists each coordinator's digests, newest first. The digest "5a" has the
+// hash a for entry 5. The first coordinator is the leader.
 func TestCompareCoordinators(t *testing.T) {
 	for name, c := range map[string]struct {
 		digests [][]string
-		index   uint64 // 0: nobody can be compared
+		index   uint64 // the compared entry, or 0 if Compare must return nil
 		differ  []string
 	}{
 		"equal":                          {[][]string{{"5a"}, {"5a"}, {"5a"}}, 5, nil},
@@ -57,8 +57,9 @@ func TestCompareCoordinators(t *testing.T) {
 	}
 }
 
-// TestRemedyForDivergedLeaderBeginsWithTransfer: moving the folder of the only one that leads would
-// let nobody tell who is next.
+// TestRemedyForDivergedLeaderBeginsWithTransfer checks that the instructions for a diverged leader
+// first transfer leadership to a coordinator with the correct metadata. Otherwise it would be
+// unknown which coordinator becomes the next leader.
 func TestRemedyForDivergedLeaderBeginsWithTransfer(t *testing.T) {
 	all := []ops.StatusCoordinator{{Node: "n1", Incarnation: "1", State: "leader"}, {Node: "n2", Incarnation: "2"}}
 	(&Comparison{index: 5, same: []string{"n2"}, differs: map[string]bool{"1": true, "2": false}}).Describe(all)

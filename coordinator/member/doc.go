@@ -1,11 +1,16 @@
-// Package member handles a node's cluster membership: it bootstraps or joins the Raft group, sends
+// Package member handles a node's cluster membership. It bootstraps or joins the Raft group, sends
 // the leader a heartbeat each second, and watches the responses of the leader and the other nodes.
-// It needs neither a network nor a disk: the parts of the node and the other coordinators are
-// interfaces.
 //
-//	E1 Only one node begins a Raft group, and only when every listed coordinator has said, under its
-//	   name, that it is empty. A wiped node that comes back never begins another group.
-//	E2 A node whose name is another one's, or whose data directory is a copy, does not serve.
+// The main type is Node. It reaches the rest of the process and the other coordinators through the
+// interfaces in Parts, so it can be tested without a network or a disk. Leader routes calls to the
+// current leader, and Listen opens the ports between nodes. Begin reading at Node.Enter in
+// member.go.
+//
+// Invariants:
+//
+//	E1 Only one node forms a Raft group, and only when every listed coordinator has reported, under
+//	   its listed name, that it is empty. A wiped node that returns never forms another group.
+//	E2 A node does not serve if another node has its name, or if its data directory is a copy.
 //	E3 A coordinator votes only after it has caught up.
-//	E4 A volume forgets only what every member of the shard is known to have.
+//	E4 A volume evicts only blobs that every member of the shard is known to have.
 package member

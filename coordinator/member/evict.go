@@ -14,7 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Placement is what a volume has of the layout; volume.Placement tells of its fields.
+// Placement is the part of the layout that a volume needs to decide which blobs to evict. It
+// mirrors volume.Placement, which documents the fields.
 type Placement struct {
 	Epochs    []uint64
 	Mine      []bool
@@ -23,17 +24,18 @@ type Placement struct {
 	Slots     map[uint32]object.SlotPlace
 	Check     func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error) // set by Volume.Evict
 	Members   [][]uint32
-	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) // as Check
+	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) // set by Volume.Evict
 }
 
-// evictEvery is how often a volume looks for what moves have left behind although the layout did
-// not change, and evictRetryEvery while it keeps some because replicas lack blobs.
+// evictEvery is how often a volume looks for blobs that moves have left behind, even if the layout
+// has not changed. evictRetryEvery applies instead while it keeps some shards because other
+// replicas may lack blobs.
 const (
 	evictEvery      = time.Hour
 	evictRetryEvery = 5 * time.Minute
 )
 
-// evictAll runs evict for each volume that the node has or gets.
+// evictAll runs evict for each of the node's volumes, including volumes that are added later.
 func (n *Node) evictAll() {
 	if n.Volumes == nil {
 		if n.Volume != nil {
@@ -54,15 +56,20 @@ func (n *Node) evictAll() {
 	}
 }
 
-// evict has a volume forget what moves have left behind, when the layout has changed.
+// evict makes the volume v delete the blobs of shards that have moved away. It runs until the node
+// stops or loses the volume, and does a pass after each change of the layout.
 func (n *Node) evict(v Volume) {
-	var clean, horizon uint64 // the layout by which nothing was left to be forgotten
+	// clean and horizon are the layout index and the horizon of the last pass that found nothing to
+	// delete.
+	var clean, horizon uint64
 	var next time.Time
 	var wasShort bool
 	for n.pause(n.ctx, n.cfg.CollectInterval) && (n.Volumes == nil || slices.Contains(n.Volumes(), v)) {
 		number := v.Number()
 		cluster := n.Layout.Known().GetCluster()
-		if cluster.GetKeep() { // minikv resume does not change the layout's index
+		// The command minikv resume clears Keep without changing the layout's index, so the layout must
+		// be fetched again.
+		if cluster.GetKeep() {
 			_ = n.Layout.Refresh(n.ctx)
 		}
 		if number == 0 || cluster.GetKeep() {
@@ -99,17 +106,21 @@ func (n *Node) evict(v Volume) {
 	}
 }
 
-// placementOf is what a volume has of the layout. Shards with a member that lacks a blob are kept
-// whoever they belong to: what is here may be the last copy of it, of a volume that was removed and
-// is back, or after the restore of an old backup. So are shards with a member that is out or
-// removed, of which nobody can tell what it lacks, until others have taken its place. kept says
-// that there are such.
+// placementOf returns the Placement for the volume with the given number. It marks some shards as
+// Mine although they belong to other volumes, and kept reports whether any shard or slot is kept in
+// this way.
+//
+// A shard is kept if one of its members lacks a blob. This volume may have the last copy, for
+// example if it was removed and has returned, or if an old backup was restored. A shard is also
+// kept while one of its members is out or removed, because it is unknown which blobs that member
+// lacks.
 func placementOf(l *metapb.Layout, missing []*metapb.MissingCount, number uint32) (p Placement, kept bool) {
 	p = Placement{
 		Epochs: make([]uint64, len(l.GetShards())), Mine: make([]bool, len(l.GetShards())), Horizon: l.GetCluster().GetHorizon(),
 	}
 	if l.GetCluster().GetKeep() {
-		p.Horizon = 0 // a restored shard table lacks later moves: evict nothing until the store is resumed
+		// A restored shard table lacks later moves, so evict nothing until the store is resumed.
+		p.Horizon = 0
 	}
 	away := map[uint32]bool{}
 	for _, v := range l.GetVolumes() {
@@ -123,7 +134,7 @@ func placementOf(l *metapb.Layout, missing []*metapb.MissingCount, number uint32
 		}
 	}
 	for _, x := range missing {
-		kept = kept || x.Pool != 0 // pieces stay until the member has them
+		kept = kept || x.Pool != 0 // pieces are kept until the slot's member has them
 		if i := int(x.Shard); i < len(p.Mine) && x.Count > 0 && !p.Mine[i] && slices.Contains(l.Shards[i].Members, x.Volume) {
 			p.Mine[i], kept = true, true
 		}

@@ -9,9 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestShardWithMissingBlobsIsNotEvicted: a volume that is no replica of a shard any more forgets
-// nothing of it while a member lacks a blob, for the copy here may be the last. Rows of volumes
-// that are no members say nothing.
+// TestShardWithMissingBlobsIsNotEvicted checks that a volume that has left a shard keeps its blobs
+// while a member lacks any blob, because its copy may be the last. Missing rows of volumes that are
+// not members are ignored.
 func TestShardWithMissingBlobsIsNotEvicted(t *testing.T) {
 	l := &metapb.Layout{Cluster: &metapb.ClusterRow{Horizon: 9}, Shards: []*metapb.ShardRow{
 		{Shard: 0, Epoch: 4, Members: []uint32{1, 2, 3}},
@@ -32,9 +32,9 @@ func TestShardWithMissingBlobsIsNotEvicted(t *testing.T) {
 	require.Equal(t, []bool{false, true, true, true, true}, p.Mine)
 }
 
-// TestShardWithAMemberOutIsNotEvicted: a member that is out or was removed tells nothing of what it
-// lacks. After the restore of an old backup it may have gone long ago, with all that the
-// shard's move brought here.
+// TestShardWithAMemberOutIsNotEvicted checks that a shard is kept while one of its members is out
+// or removed, since such a member reports no missing blobs. After an old backup is restored, that
+// member may be long gone, and this volume may hold the blobs that were moved from it.
 func TestShardWithAMemberOutIsNotEvicted(t *testing.T) {
 	for state, kept := range map[uint32]bool{meta.VolumeIn: false, meta.VolumeDraining: false, meta.VolumeOut: true, meta.VolumeRemoved: true} {
 		p, k := placementOf(&metapb.Layout{
@@ -47,8 +47,9 @@ func TestShardWithAMemberOutIsNotEvicted(t *testing.T) {
 	}
 }
 
-// TestNothingIsEvictedAfterARestore until the operator resumes the store. The restored shard table
-// does not know of later moves, so blobs that look left behind may be the only copies.
+// TestNothingIsEvictedAfterARestore checks that eviction waits until the operator resumes the
+// store. The restored shard table does not know of later moves, so blobs that look left behind may
+// be the only copies.
 func TestNothingIsEvictedAfterARestore(t *testing.T) {
 	p, _ := placementOf(&metapb.Layout{
 		Cluster: &metapb.ClusterRow{Horizon: 9, Keep: true},

@@ -17,33 +17,34 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeCluster is all that a node under test meets: its own parts, the other coordinators and the
-// leader.
+// fakeCluster fakes everything around the node under test: its own parts, the other coordinators
+// and the leader.
 type fakeCluster struct {
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	own       string     // address of the node under test
 	statuses  map[string]*coordpb.StatusReply
-	formed    []consensus.Member // by the node under test
+	formed    []consensus.Member // the voters that the node under test passed to Form
 	members   []consensus.Member
 	leads     bool
 	promoted  []string
 	nodes     []*coordpb.KnownNode
-	layout    *metapb.Layout // as the leader has it
-	known     *metapb.Layout // as the node has read it
+	layout    *metapb.Layout // the leader's layout
+	known     *metapb.Layout // the node's cached layout
 	joined    []*coordpb.JoinRequest
-	reply     *coordpb.JoinReply // nil: nobody leads
+	reply     *coordpb.JoinReply // the reply to Join; nil if there is no leader
 	number    uint32
-	evictions []int // what each call forgets; then 0
-	evicted   int   // calls
+	evictions []int // the results of successive calls of Evict; later calls return 0
+	evicted   int   // the number of calls of Evict
 	fatal     error
 }
 
-// emptyStatus is a coordinator that belongs to no group yet.
+// emptyStatus returns the status of a coordinator that belongs to no group yet.
 func emptyStatus(name string) *coordpb.StatusReply {
 	return &coordpb.StatusReply{Node: name, Incarnation: name + name, Servers: []*coordpb.Server{{Incarnation: name + name, RaftAddress: name + ":2"}}}
 }
 
-// newNode is the node of that name of three that found a cluster, with every role.
+// newNode returns a node with the given name and every role, whose cluster setting lists the nodes
+// a, b and c.
 func newNode(t *testing.T, name string) (*Node, *fakeCluster) {
 	t.Helper()
 	w := &fakeCluster{own: name + ":1", statuses: map[string]*coordpb.StatusReply{}, reply: &coordpb.JoinReply{}}
@@ -71,7 +72,8 @@ func (w *fakeCluster) do(f func()) {
 	f()
 }
 
-// found gives the world a cluster of one volume, 7, which is the node's.
+// found initializes the fake cluster with one volume, number 7, which belongs to the node under
+// test.
 func (w *fakeCluster) found() {
 	w.do(func() {
 		w.layout = &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte("cluster"), Fsync: "always", LayoutIndex: 1},

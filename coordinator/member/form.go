@@ -13,16 +13,17 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times of forming the Raft group.
+// These are the intervals and timeouts for forming and maintaining the Raft group.
 const (
 	formEvery     = 200 * time.Millisecond
 	promoteEvery  = time.Second
-	statusTimeout = time.Second // one question to a coordinator
+	statusTimeout = time.Second // for one status request to a coordinator
 )
 
-// form begins the Raft group once every listed coordinator has said that it is empty. Only the
-// first by name does, so that there can't be two beginnings: the others learn the group from it. A
-// wiped node that comes back meets others that are not empty, and never begins another group.
+// form bootstraps the Raft group once every listed coordinator has reported that it is empty (E1).
+// Only the node whose name sorts first does so, which rules out two groups. The other nodes receive
+// the configuration from it. A wiped node that returns finds that the others are not empty, and so
+// never forms another group.
 func (n *Node) form() {
 	if !n.isFounder() {
 		return
@@ -39,14 +40,15 @@ func (n *Node) form() {
 	}
 }
 
-// isFounder says that this node is the first by name of those that found the cluster.
+// isFounder reports whether this node is listed in the cluster setting and its name sorts first
+// there.
 func (n *Node) isFounder() bool {
 	_, founds := n.cfg.Founding()
 	return founds && !slices.ContainsFunc(n.cfg.Cluster, func(p config.Peer) bool { return p.Name < n.cfg.Node })
 }
 
-// emptyCoordinators are all the listed ones; nil unless each has answered, under its
-// name, that it is empty.
+// emptyCoordinators returns all listed coordinators as voters if each has responded under its
+// listed name and belongs to no group. Otherwise it returns nil.
 func (n *Node) emptyCoordinators() []consensus.Member {
 	var voters []consensus.Member
 	for _, p := range n.cfg.Cluster {
@@ -70,8 +72,8 @@ func (n *Node) emptyCoordinators() []consensus.Member {
 	return voters
 }
 
-// promote makes voters of members that have caught up, and follows those that moved, while
-// this coordinator leads.
+// promote runs until the node stops. While this coordinator is the leader, it promotes members that
+// have caught up to voters (E3), and updates the addresses of members that have moved.
 func (n *Node) promote() {
 	belongs, lastLogged := true, ""
 	for n.pause(n.ctx, promoteEvery) {
@@ -93,12 +95,14 @@ func (n *Node) promote() {
 	}
 }
 
-// logMembership logs when this coordinator was removed from the group, or belongs to it again.
+// logMembership logs when this coordinator is removed from the Raft group or becomes a member
+// again. It returns whether the coordinator is a member; before is the previous result.
 func (n *Node) logMembership(members []consensus.Member, before bool) (now bool) {
 	id := n.Group.ID()
 	now = len(members) == 0 || slices.ContainsFunc(members, func(m consensus.Member) bool { return m.ID == id })
 	if now && len(members) > 0 && n.Status().GetLeader() == "" {
-		// Raft does not ensure that a removed member gets the entry that removes it.
+		// Raft does not ensure that a removed member receives the entry that removes it, so ask the
+		// leader.
 		now = n.leaderLists(members, before)
 	}
 	switch {
@@ -110,8 +114,8 @@ func (n *Node) logMembership(members []consensus.Member, before bool) (now bool)
 	return now
 }
 
-// leaderLists reports whether the leader counts this coordinator as a member. It returns unknown if
-// none of the members answers as the leader.
+// leaderLists reports whether the leader counts this coordinator as a member. If none of the
+// members responds as the leader, it returns the value of the argument unknown.
 func (n *Node) leaderLists(members []consensus.Member, unknown bool) bool {
 	for _, m := range members {
 		addr, _, err := raftnet.SplitAddress(m.Address)

@@ -13,7 +13,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestARemovalIsLoggedWithoutItsEntry: Raft does not ensure that a removed member gets the entry.
+// TestARemovalIsLoggedWithoutItsEntry checks that a coordinator learns of its removal from the
+// leader's status, because Raft does not ensure that it receives the entry that removes it.
 func TestARemovalIsLoggedWithoutItsEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "c")

@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Times of telling the leader.
+// These are the intervals and timeouts of heartbeats, including the last one at shutdown.
 const (
 	defaultHeartbeatEvery = time.Second
 	heartbeatTimeout      = 5 * time.Second
@@ -23,7 +23,8 @@ const (
 	leaveRetryDelay       = 20 * time.Millisecond
 )
 
-// sendHeartbeats tells the leader again and again that this node is there, with what it has.
+// sendHeartbeats periodically reports this node and its volumes to the leader, until the node
+// stops. A heartbeat is a Join request.
 func (n *Node) sendHeartbeats() {
 	last := ""
 	for {
@@ -59,7 +60,7 @@ func (n *Node) request(info *coordpb.NodeInfo) *coordpb.JoinRequest {
 	return &coordpb.JoinRequest{Node: n.cfg.Node, Zone: n.cfg.Zone, Address: n.ports.RPCAddress, Fsync: n.cfg.Fsync, Info: info}
 }
 
-// handleReply takes in what the leader says of this node.
+// handleReply processes the leader's reply to a heartbeat.
 func (n *Node) handleReply(ctx context.Context, r *coordpb.JoinReply) error {
 	now := time.Now()
 	n.nameTaken.Store(r.Taken != "" || r.Copied != "")
@@ -89,17 +90,18 @@ func (n *Node) handleReply(ctx context.Context, r *coordpb.JoinReply) error {
 	return err
 }
 
-// isOtherCluster says that the leader's cluster is not that of the layout: it was restored, or made
-// anew.
+// isOtherCluster reports whether the leader's cluster ID differs from the ID in the layout l, which
+// happens when the cluster was restored or recreated.
 func isOtherCluster(l *metapb.Layout, cluster string) bool {
 	return cluster != "" && cluster != hex.EncodeToString(l.GetCluster().GetId())
 }
 
-// handleCopied ends this process if another one that lives has its coordinator or volume: each
-// would vote and confirm blobs in the name of both, and what one of them acknowledges may be lost.
+// handleCopied ends this process if another running process has the same coordinator or volume.
+// Each would vote and confirm blobs in the name of both, so a write that one of them acknowledges
+// could be lost.
 func (n *Node) handleCopied(r *coordpb.JoinReply) {
 	if !r.End {
-		return // the other one may have ended just now
+		return // the other process may have just exited
 	}
 	err := errs.E("node", errs.Conflict, "another process, %s, runs with a copy of this data directory and has the same coordinator or volume; "+
 		"stop one of them permanently. A new node must start with an empty data directory", r.Copied)
@@ -114,8 +116,9 @@ func (n *Node) handleCopied(r *coordpb.JoinReply) {
 	}
 }
 
-// Leave tells the leader that this node ends in good order, so that nobody waits for it or keeps
-// its name. anew: a leader has just been elected, and may need a moment.
+// Leave notifies the leader that this node is shutting down cleanly, so that the leader neither
+// waits for it nor reserves its name. If retry is set, Leave retries for a short time, because a
+// leader that has just been elected may not be ready yet.
 func (n *Node) Leave(retry bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()

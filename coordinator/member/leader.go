@@ -8,7 +8,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Coordinator is what the coordinator that leads does for nodes.
+// Coordinator is the set of operations that nodes call on the leading coordinator.
 type Coordinator interface {
 	Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error)
 	Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
@@ -18,17 +18,18 @@ type Coordinator interface {
 	Nodes(ctx context.Context) (*coordpb.NodesReply, error)
 }
 
-// Leader is the coordinator that leads, wherever it is: in this process it is called without RPC.
+// Leader routes calls to the coordinator that is currently the leader. If that coordinator is in
+// this process, it is called without RPC.
 type Leader struct {
 	remote Coordinator
-	local  Coordinator // nil: none in this process
+	local  Coordinator // nil if this process has no coordinator
 	leads  func() error
 }
 
-// NewLeader makes one that finds the leader by remote.
+// NewLeader returns a Leader that reaches the leader through remote.
 func NewLeader(remote Coordinator) *Leader { return &Leader{remote: remote} }
 
-// Own names the coordinator of this process, before anything is asked.
+// Own registers the coordinator of this process. It must be called before any request is made.
 func (l *Leader) Own(c interface {
 	Coordinator
 	Leads() error
@@ -36,7 +37,7 @@ func (l *Leader) Own(c interface {
 	l.local, l.leads = c, c.Leads
 }
 
-// IsHere says that the coordinator of this process leads.
+// IsHere reports whether the coordinator of this process is the leader.
 func (l *Leader) IsHere() bool { return l.local != nil && l.leads() == nil }
 
 func (l *Leader) current() Coordinator {
@@ -46,37 +47,37 @@ func (l *Leader) current() Coordinator {
 	return l.remote
 }
 
-// Propose has the leader decide.
+// Propose sends a command to the leader and returns its result.
 func (l *Leader) Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	return l.current().Propose(ctx, cmd)
 }
 
-// Read has the leader answer.
+// Read runs a query on the leader.
 func (l *Leader) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	return l.current().Read(ctx, q)
 }
 
-// RunStates has the leader tell which runs are alive.
+// RunStates asks the leader which of the given runs are alive.
 func (l *Leader) RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error) {
 	return l.current().RunStates(ctx, bases)
 }
 
-// Join tells the leader of a node.
+// Join sends a node's heartbeat to the leader.
 func (l *Leader) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
 	return l.current().Join(ctx, r)
 }
 
-// Report tells the leader what is wrong with replicas.
+// Report reports problems with replicas to the leader.
 func (l *Leader) Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
 	return l.current().Report(ctx, r)
 }
 
-// Nodes are those that the leader has heard of.
+// Nodes returns the nodes from which the leader has received heartbeats.
 func (l *Leader) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	return l.current().Nodes(ctx)
 }
 
-// Layout is the cluster's.
+// Layout reads the cluster's layout from the leader.
 func (l *Leader) Layout(ctx context.Context) (*metapb.Layout, error) {
 	a, err := l.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
 	return a.GetLayout(), err

@@ -17,25 +17,28 @@ import (
 	"minikv/internal/pace"
 )
 
-// ownNameEvery is how often a node tries to listen on its own name while that is not its machine's.
+// ownNameEvery is how often a node retries listening on its own host name while that name does not
+// resolve to its machine.
 const ownNameEvery = time.Second
 
-// Ports are those between nodes, and what the others are told of them.
+// Ports holds the listeners for traffic between nodes, and the addresses that are advertised for
+// them.
 type Ports struct {
-	RPC, Raft               net.Listener // Raft: nil without a coordinator
+	RPC, Raft               net.Listener // Raft is nil if the node has no coordinator
 	RPCAddress, RaftAddress string
 }
 
-// Listen takes the ports between nodes. allowed refuses an address on which RPC must not be served.
+// Listen opens the ports for traffic between nodes. allowed is called with the RPC listener's
+// address, and returns an error if RPC must not be served there.
 func Listen(ctx context.Context, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
 	return ListenOn(ctx, new(net.ListenConfig).Listen, cfg, allowed, waiting, log)
 }
 
-// ListenFunc opens a port, as net.ListenConfig.Listen does. The address of its listener is a
+// ListenFunc opens a port, as net.ListenConfig.Listen does. The address of its listener must be a
 // *net.TCPAddr.
 type ListenFunc = func(ctx context.Context, network, address string) (net.Listener, error)
 
-// ListenOn is Listen on the network of listen.
+// ListenOn is like Listen, but opens the ports with listen.
 func ListenOn(ctx context.Context, listen ListenFunc, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
 	l := &portOpener{open: listen, cfg: cfg, waiting: waiting, log: log}
 	if err := l.listen(ctx, allowed); err != nil {
@@ -45,7 +48,7 @@ func ListenOn(ctx context.Context, listen ListenFunc, cfg *config.Config, allowe
 	return &l.ports, nil
 }
 
-// Close closes the listeners, unless their servers have.
+// Close closes the listeners. It is harmless if their servers have already closed them.
 func (p *Ports) Close() {
 	for _, l := range []net.Listener{p.RPC, p.Raft} {
 		if l != nil {
@@ -105,8 +108,8 @@ func (l *portOpener) listen(ctx context.Context, allowed func(net.Addr) error) (
 	return nil
 }
 
-// listenAt listens, and waits while at has a name that is not known yet, or still that of the
-// machine where the node was before.
+// listenAt listens on the address at. It retries while the host name does not resolve yet, or still
+// resolves to the machine on which the node ran before.
 func (l *portOpener) listenAt(ctx context.Context, setting, at string) (net.Listener, error) {
 	var logged problemLog
 	defer l.waiting.set(nil)
@@ -130,8 +133,8 @@ func (l *portOpener) listenAt(ctx context.Context, setting, at string) (net.List
 	}
 }
 
-// ownNameProblem says what is wrong with the name in a listen address that time may mend; empty:
-// nothing.
+// ownNameProblem describes the listen error err if it is a problem with the host name in at that
+// may resolve itself. Otherwise it returns "".
 func ownNameProblem(at string, err error) string {
 	host, _, _ := net.SplitHostPort(at)
 	if _, notIP := netip.ParseAddr(host); host == "" || notIP == nil {
@@ -148,8 +151,8 @@ func ownNameProblem(at string, err error) string {
 	return ""
 }
 
-// raftHost is the host that other nodes are told for Raft: that of RPC, but where Raft listens on
-// another address than RPC.
+// raftHost returns the host that is advertised for Raft. That is the advertised RPC host, unless
+// Raft listens on a different specific address than RPC.
 func raftHost(cfg *config.Config, rpcHost string, rpcAt, raftAt net.Addr) string {
 	rpc, ok1 := rpcAt.(*net.TCPAddr)
 	raft, ok2 := raftAt.(*net.TCPAddr)
@@ -157,7 +160,7 @@ func raftHost(cfg *config.Config, rpcHost string, rpcAt, raftAt net.Addr) string
 		return rpcHost
 	}
 	if host, _, err := net.SplitHostPort(cfg.Raft); err == nil && host != "" {
-		return host // a name stays one
+		return host // keep the configured host name instead of its IP address
 	}
 	return raft.IP.String()
 }

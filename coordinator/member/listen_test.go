@@ -11,7 +11,8 @@ import (
 	"minikv/internal/config"
 )
 
-// TestOnlyNameResolutionErrorsAreRetried: only what a name service may still mend is waited for.
+// TestOnlyNameResolutionErrorsAreRetried checks that a node waits only after listen errors that a
+// DNS update could resolve.
 func TestOnlyNameResolutionErrorsAreRetried(t *testing.T) {
 	unknown := &net.OpError{Op: "listen", Err: &net.DNSError{Err: "no such host", Name: "n1.test"}}
 	elsewhere := &net.OpError{Op: "listen", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}, Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}
@@ -24,7 +25,7 @@ func TestOnlyNameResolutionErrorsAreRetried(t *testing.T) {
 	require.Empty(t, ownNameProblem("n1.test:1", nil))
 }
 
-// Raft may listen elsewhere than RPC; others must be told where.
+// Raft may listen on another address than RPC, and the advertised Raft host must reflect that.
 func TestRaftHost(t *testing.T) {
 	at := func(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 1} }
 	for _, c := range []struct{ raft, advertise, rpcAt, raftAt, want string }{
@@ -33,7 +34,7 @@ func TestRaftHost(t *testing.T) {
 		{"", "", "10.0.0.1", "10.0.0.1", "n1"},
 		{"10.0.0.1:2", "n1:1", "10.0.0.1", "10.0.0.1", "n1"},
 		{"0.0.0.0:2", "", "10.0.0.1", "0.0.0.0", "n1"},
-		{"10.0.0.1:2", "n1:1", "0.0.0.0", "10.0.0.1", "n1"}, // behind a translation of addresses
+		{"10.0.0.1:2", "n1:1", "0.0.0.0", "10.0.0.1", "n1"}, // behind NAT
 	} {
 		require.Equal(t, c.want, raftHost(&config.Config{Raft: c.raft, RPCAdvertise: c.advertise}, "n1", at(c.rpcAt), at(c.raftAt)), c)
 	}

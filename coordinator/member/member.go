@@ -21,7 +21,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Group is this node's coordinator as one of the Raft group.
+// Group is this node's coordinator in its role as a member of the Raft group.
 type Group interface {
 	ID() string
 	Formed() bool
@@ -29,52 +29,52 @@ type Group interface {
 	Members() ([]consensus.Member, error)
 	Promote(m consensus.Member) error
 	Readdress(id, addr string) error
-	Leads() error // nil: it does
+	Leads() error // returns nil if this coordinator is the leader
 }
 
-// Others are the coordinators, asked one by one.
+// Others sends requests to individual coordinators.
 type Others interface {
-	Addresses() []string // all that are known by now
+	Addresses() []string // returns the addresses of all coordinators known so far
 	StatusOf(ctx context.Context, addr string) (*coordpb.StatusReply, error)
-	Mistaken(addr string) // another node than the one meant answers there
+	Mistaken(addr string) // called when an unexpected node responds at addr
 }
 
-// Volume is that of this node.
+// Volume is a volume of this node.
 type Volume interface {
 	ID() object.BlobID
-	Told() *coordpb.NodeVolume // what the leader is told of it
-	Number() uint32            // 0: it is no member yet
-	TakePart(number uint32)    // it serves under the number from then on; called again and again
+	Told() *coordpb.NodeVolume // returns the volume's report for the heartbeat
+	Number() uint32            // returns 0 if the volume is not a member yet
+	TakePart(number uint32)    // makes the volume serve under number; called repeatedly
 	Evict(ctx context.Context, p Placement) (forgotten int, err error)
 }
 
-// Layout is the cluster's layout as this node knows it.
+// Layout is this node's cached copy of the cluster's layout.
 type Layout interface {
-	Known() *metapb.Layout // the newest that was read; nil: none yet
+	Known() *metapb.Layout // returns the newest layout read so far, or nil
 	Found(l *metapb.Layout)
 	Refresh(ctx context.Context) error
 }
 
-// Parts of the node.
+// Parts holds the components of the process that a Node uses.
 type Parts struct {
-	Group  Group  // nil: the node has no coordinator
-	Volume Volume // nil: the node has no volume
+	Group  Group  // nil if the node has no coordinator
+	Volume Volume // nil if the node has no volume
 	Leader *Leader
-	Others Others // nil: the process is alone
+	Others Others // nil if the process is not part of a cluster
 	Layout Layout
-	Status func() *coordpb.StatusReply // of Group, as others are told
-	Info   func() *coordpb.NodeInfo    // what the node tells of itself
-	Heard  func(*coordpb.JoinReply)    // gets each answer of the leader
+	Status func() *coordpb.StatusReply // returns the status of this node's coordinator
+	Info   func() *coordpb.NodeInfo    // returns the node's description for the heartbeat
+	Heard  func(*coordpb.JoinReply)    // called with each of the leader's replies to a heartbeat
 	Fatal  func(error)                 // ends the process
 
 	// Volumes, if not nil, returns the node's current volumes, in place of Volume. Equal values are
 	// the same open volume.
 	Volumes func() []Volume
 
-	// Dial checks whether a coordinator that does not answer listens; nil: through the operating
-	// system.
+	// Dial is used to check whether a coordinator that does not respond is listening. The default is a
+	// net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// HeartbeatEvery is the time between two heartbeats to the leader; 0: one second.
+	// HeartbeatEvery is the interval between heartbeats to the leader. The default is one second.
 	HeartbeatEvery time.Duration
 }
 
@@ -88,26 +88,27 @@ func (p *Parts) volumes() []Volume {
 	return nil
 }
 
-// Node is this one among the others.
+// Node manages this process's membership in the cluster.
 type Node struct {
 	Parts
 	cfg   *config.Config
 	ports *Ports
 	log   *zap.Logger
 
-	ctx    context.Context // ends with Stop
+	ctx    context.Context // canceled by Stop
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	name         *nameState
-	nameTaken    atomic.Bool // the leader says that another node of the name lives
+	nameTaken    atomic.Bool // the leader reports a running node with the same name or data
 	waiting      *Waiting
 	clock        clockSkew
-	compared     atomic.Pointer[Comparison] // as this node last found as leader
+	compared     atomic.Pointer[Comparison] // the latest comparison, while this node is the leader
 	statusErrors statusErrors
 }
 
-// New makes the node; Enter begins its life. waiting is told what the node waits for.
+// New creates a Node, which does nothing until Enter is called. The node records in waiting why it
+// cannot serve yet.
 func New(cfg *config.Config, ports *Ports, parts Parts, waiting *Waiting, log *zap.Logger) *Node {
 	n := &Node{Parts: parts, cfg: cfg, ports: ports, log: log, name: newNameState(), waiting: waiting}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -118,8 +119,8 @@ func New(cfg *config.Config, ports *Ports, parts Parts, waiting *Waiting, log *z
 	return n
 }
 
-// Enter forms or joins the cluster, and waits until it is founded and the node takes part. What the
-// node does for the cluster goes on until Stop.
+// Enter forms or joins the cluster, and waits until the cluster is initialized and the leader has
+// accepted the node. The node's background work, such as heartbeats, continues until Stop.
 func (n *Node) Enter(ctx context.Context) error {
 	if err := n.refuseSeparateStore(ctx); err != nil {
 		return err
@@ -154,7 +155,7 @@ func (n *Node) Enter(ctx context.Context) error {
 	return n.awaitName(ctx)
 }
 
-// Stop ends what the node does for the cluster. It is safe to call again.
+// Stop ends the node's background work and waits for it. It is safe to call more than once.
 func (n *Node) Stop() {
 	n.cancel()
 	n.wg.Wait()
@@ -162,7 +163,7 @@ func (n *Node) Stop() {
 
 const awaitEvery = 100 * time.Millisecond
 
-// pause is false when ctx or the node's life ends first.
+// pause sleeps for d. It returns false if ctx ends or the node stops first.
 func (n *Node) pause(ctx context.Context, d time.Duration) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -193,9 +194,9 @@ func (n *Node) awaitLayout(ctx context.Context) (*metapb.Layout, error) {
 	}
 }
 
-// awaitName waits until the leader has taken this node for a member. A leader that says nothing of
-// the name for a while does not keep it from serving; one that says that another node of the name
-// lives does.
+// awaitName waits until the leader has accepted this node's name. If the leader has not replied
+// after nameGrace, the node serves anyway. If the leader reports that a running node has the same
+// name, the node does not serve.
 func (n *Node) awaitName(ctx context.Context) error {
 	for began := time.Now(); ; {
 		select {

@@ -15,20 +15,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// settle lets the bubble's time pass.
+// settle advances synctest's clock by d, and waits until all goroutines are blocked.
 func settle(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// enter begins the node's life; its end comes through the channel.
+// enter calls Enter in the background, and returns a channel that receives its result.
 func enter(t *testing.T, n *Node) chan error {
 	end := make(chan error, 1)
 	go func() { end <- n.Enter(t.Context()) }()
 	return end
 }
 
-// TestOnlyFirstNodeFormsTheGroup (E1): the first by name does, once all say that they are empty.
+// TestOnlyFirstNodeFormsTheGroup checks that the node whose name sorts first forms the group, and
+// only once all coordinators report that they are empty (E1).
 func TestOnlyFirstNodeFormsTheGroup(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -55,7 +56,8 @@ func TestOnlyFirstNodeFormsTheGroup(t *testing.T) {
 	}
 }
 
-// TestWipedNodeFormsNoGroup (E1), although it is the first by name and empty.
+// TestWipedNodeFormsNoGroup checks that an empty node whose name sorts first forms no group if the
+// other nodes already belong to one (E1).
 func TestWipedNodeFormsNoGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "a")
@@ -71,7 +73,8 @@ func TestWipedNodeFormsNoGroup(t *testing.T) {
 	})
 }
 
-// TestMemberGetsVolumeNumberAndLayoutUpdates: its volume has a number, and it follows the layout.
+// TestMemberGetsVolumeNumberAndLayoutUpdates checks that a node's volume gets its number, and that
+// heartbeat replies make the node refresh its layout.
 func TestMemberGetsVolumeNumberAndLayoutUpdates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
@@ -88,7 +91,7 @@ func TestMemberGetsVolumeNumberAndLayoutUpdates(t *testing.T) {
 		settle(defaultHeartbeatEvery)
 		require.Equal(t, uint64(9), fakeLayout{w}.Known().Cluster.LayoutIndex)
 		require.Equal(t, uint32(8), fakeVolume{w}.Number())
-		w.do(func() { // a cluster that was made anew
+		w.do(func() { // the cluster was recreated with another ID
 			w.layout = &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte{1}, Fsync: "always", LayoutIndex: 3}}
 			w.reply = &coordpb.JoinReply{Cluster: "01", LayoutIndex: 3}
 		})
@@ -97,8 +100,8 @@ func TestMemberGetsVolumeNumberAndLayoutUpdates(t *testing.T) {
 	})
 }
 
-// TestEnterRefusesConflictingNodes (E2): another fsync policy, a name that is taken, a copied data
-// directory.
+// TestEnterRefusesConflictingNodes checks that Enter fails for a different fsync policy, a name
+// that is taken, and a copied data directory (E2).
 func TestEnterRefusesConflictingNodes(t *testing.T) {
 	for want, change := range map[string]func(*fakeCluster){
 		`"always"; the cluster was created with "never"`: func(w *fakeCluster) { w.layout.Cluster.Fsync = "never" },
@@ -115,7 +118,8 @@ func TestEnterRefusesConflictingNodes(t *testing.T) {
 	}
 }
 
-// TestSeparateStoreCannotJoinACluster: a process that ran alone leads itself.
+// TestSeparateStoreCannotJoinACluster checks that a process that ran alone, and so is its own
+// leader, is refused before it sends any heartbeat.
 func TestSeparateStoreCannotJoinACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "d")
@@ -132,7 +136,9 @@ func TestSeparateStoreCannotJoinACluster(t *testing.T) {
 	})
 }
 
-// TestCopiedDataDirectoryIsFatal (E2), at once: both would confirm blobs in each other's name.
+// TestCopiedDataDirectoryIsFatal checks that a running member ends as soon as the leader confirms
+// that another process has a copy of its data directory (E2). The two would confirm blobs in each
+// other's name.
 func TestCopiedDataDirectoryIsFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
@@ -148,7 +154,8 @@ func TestCopiedDataDirectoryIsFatal(t *testing.T) {
 	})
 }
 
-// TestACoordinatorVotesOnceItHasCaughtUp (E3), and only the leader lets it.
+// TestACoordinatorVotesOnceItHasCaughtUp checks that only the leader promotes a member, and only
+// once that member has caught up (E3).
 func TestACoordinatorVotesOnceItHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
@@ -157,7 +164,7 @@ func TestACoordinatorVotesOnceItHasCaughtUp(t *testing.T) {
 		w.do(func() {
 			w.members = []consensus.Member{{ID: "bb", Address: "b:1,b:2", Voter: true}, {ID: "cc", Address: "c:1,c:2"}, {ID: "old", Address: "a:1,a:2"}}
 			w.statuses["b:1"].CommitIndex = 1000
-			w.statuses["a:1"].AppliedIndex = 1000 // of another incarnation
+			w.statuses["a:1"].AppliedIndex = 1000 // this address has another incarnation than the member "old"
 		})
 		require.NoError(t, <-enter(t, n))
 		w.do(func() { w.statuses["c:1"].AppliedIndex = 1000 })
@@ -172,8 +179,8 @@ func TestACoordinatorVotesOnceItHasCaughtUp(t *testing.T) {
 	})
 }
 
-// TestLeaderUpdatesAddressesOfMovedMembers that ran alone before or have moved, and none that
-// answers where it is looked for.
+// TestLeaderUpdatesAddressesOfMovedMembers checks that members that ran alone or have moved get
+// their new address, but not a member that still responds at its old address.
 func TestLeaderUpdatesAddressesOfMovedMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
@@ -197,7 +204,8 @@ func TestLeaderUpdatesAddressesOfMovedMembers(t *testing.T) {
 	})
 }
 
-// TestEvictGoesOnUntilNothingIsLeft, and then waits for another layout.
+// TestEvictGoesOnUntilNothingIsLeft checks that eviction repeats until a pass deletes nothing, and
+// then waits for a new layout.
 func TestEvictGoesOnUntilNothingIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
@@ -218,7 +226,8 @@ func TestEvictGoesOnUntilNothingIsLeft(t *testing.T) {
 	})
 }
 
-// TestLeaveNotifiesTheLeader, also to a leader that has yet to be elected.
+// TestLeaveNotifiesTheLeader checks that Leave, if asked to retry, reaches a leader that is elected
+// shortly afterwards, and otherwise tries only once.
 func TestLeaveNotifiesTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, w := newNode(t, "b")
@@ -237,7 +246,8 @@ func TestLeaveNotifiesTheLeader(t *testing.T) {
 	})
 }
 
-// TestLocalLeaderIsCalledWithoutRPC, as long as it leads.
+// TestLocalLeaderIsCalledWithoutRPC checks that Leader calls the coordinator of this process
+// directly for as long as it is the leader.
 func TestLocalLeaderIsCalledWithoutRPC(t *testing.T) {
 	here, remote := &fakeCluster{leads: true, layout: &metapb.Layout{}}, &fakeCluster{}
 	l := NewLeader(remote)

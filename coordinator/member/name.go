@@ -11,18 +11,24 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times of becoming a member.
+// These are the timeouts for the leader's acceptance of a node's name.
 const (
-	nameGrace        = 2 * time.Second // the leader is waited for so long, if it says nothing of the name
-	nameRefusedAfter = 5 * time.Second // another node of the name that lives has told of itself by then, again and again
+	// nameGrace is how long a starting node waits for the leader's first reply before it serves
+	// anyway.
+	nameGrace = 2 * time.Second
+	// nameRefusedAfter is how long the name must stay taken before the node gives up. By then, a
+	// running node with that name has sent several heartbeats.
+	nameRefusedAfter = 5 * time.Second
 )
 
-// nameState is what the leader says of this node.
+// nameState tracks whether the leader has accepted this node under its name.
 type nameState struct {
-	accepted   chan struct{} // closed: the leader has taken this node for what it says it is
-	refused    chan error    // 1: it never did, since another node of the name lives
-	takenSince time.Time     // since when the name is another one's; zero: it is not. Only announce uses it
-	problems   problemLog    // as taken
+	accepted chan struct{} // closed when the leader has accepted the node
+	refused  chan error    // capacity 1; receives the error if the node is rejected instead
+	// takenSince is when the leader began to report the name as taken, or zero if it is not taken.
+	// Only the heartbeat goroutine uses it.
+	takenSince time.Time
+	problems   problemLog // used only by the heartbeat goroutine
 }
 
 func newNameState() *nameState {
@@ -38,7 +44,8 @@ func (m *nameState) isAccepted() bool {
 	}
 }
 
-// update takes in what the leader says of this node itself.
+// update applies the leader's reply to a heartbeat. A node that was never accepted is rejected once
+// its name has been taken for nameRefusedAfter.
 func (m *nameState) update(r *coordpb.JoinReply, now time.Time, log *zap.Logger) {
 	m.logProblems(r, now, log)
 	if r.Taken == "" {
@@ -60,7 +67,8 @@ func (m *nameState) update(r *coordpb.JoinReply, now time.Time, log *zap.Logger)
 	}
 }
 
-// logProblems logs what is wrong with this node among the others.
+// logProblems logs the conflicts with other nodes that the leader's reply reports: a taken name,
+// differing settings, and earlier volumes under this name.
 func (m *nameState) logProblems(r *coordpb.JoinReply, now time.Time, log *zap.Logger) {
 	m.problems.report("name", r.Taken, now, func(cause string) {
 		log.Warn("the leader refuses this node: its name is taken", zap.String("cause", cause))
@@ -74,7 +82,7 @@ func (m *nameState) logProblems(r *coordpb.JoinReply, now time.Time, log *zap.Lo
 	}, func() {})
 }
 
-// differencesText tells of all differences in one line: "root-password (g1, g2 | g3)".
+// differencesText formats all differences in one line, as in "root-password (g1, g2 | g3)".
 func differencesText(all []*coordpb.Difference) string {
 	var texts []string
 	for _, d := range all {

@@ -11,23 +11,23 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times of looking after the coordinators that the configuration names.
+// These are the intervals for checking the coordinators that the configuration names.
 const (
-	peersFirst  = 3 * time.Second // they may still be starting
+	peersFirst  = 3 * time.Second // the initial delay, since peers may still be starting
 	peersEvery  = 5 * time.Second
-	peersRepeat = time.Minute // what was said of one is said again
+	peersRepeat = time.Minute // how often a lasting problem is logged again
 )
 
-// peerProblem is what is known to be wrong with a coordinator of the configuration.
+// peerProblem records why a configured coordinator cannot be reached, and when that was logged.
 type peerProblem struct {
 	cause    string
 	since    time.Time
 	loggedAt time.Time
 }
 
-// watchPeers says which of the coordinators in cluster and join can't be asked, and why: a name
-// that does not resolve, nobody there, another secret, another node. Once, again each minute while
-// it lasts, and when it is over.
+// watchPeers logs which coordinators in the cluster and join settings cannot be reached, and why:
+// the name does not resolve, nothing listens, the cluster secret differs, or a different node
+// responds. It logs a problem when it begins, every minute while it lasts, and when it ends.
 func (n *Node) watchPeers() {
 	problems := map[string]*peerProblem{}
 	names := map[string]string{}
@@ -55,7 +55,8 @@ func (n *Node) checkPeer(addr, name string) error {
 	return err
 }
 
-// askPeer asks a coordinator how it is; it must be the node of that name, if there is one.
+// askPeer requests a coordinator's status. If name is not empty, it returns errs.Conflict if a node
+// with another name responds.
 func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 	defer cancel()
@@ -65,15 +66,15 @@ func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
 		n.Others.Mistaken(addr)
 		return nil, errs.E("cluster", errs.Conflict, "the node at that address is %s, not %s", s.Node, name)
 	case errs.Is(err, errs.Unavailable) || errs.Is(err, errs.Timeout):
-		// The connection is shared and may be waiting after failures; whether the name exists and
-		// someone listens says more.
+		// The shared RPC connection may be backing off after earlier failures, which hides the cause. A
+		// new dial shows whether the name resolves and whether anything listens.
 		ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 		defer cancel()
 		conn, derr := n.Dial(ctx, "tcp", addr)
 		if derr != nil {
 			return nil, errs.WrapKind("cluster", errs.Unavailable, derr)
 		}
-		_ = conn.Close() // nothing was said
+		_ = conn.Close() // nothing was sent
 	}
 	return s, err
 }

@@ -2,10 +2,11 @@ package member
 
 import "time"
 
-// problemRepeatEvery is when what was said of a lasting trouble is said again.
+// problemRepeatEvery is how often a lasting problem is logged again.
 const problemRepeatEvery = time.Minute
 
-// problemLog remembers what was logged, by topic.
+// problemLog records the last problem that was logged for each topic, to avoid repeating it too
+// often.
 type problemLog map[string]problem
 
 type problem struct {
@@ -13,8 +14,9 @@ type problem struct {
 	loggedAt time.Time
 }
 
-// report logs a trouble when it is new, has changed or has lasted for problemRepeatEvery since it
-// was last told, and its end. No text: there is none.
+// report records the current problem of a topic, where an empty text means that there is none. It
+// calls onProblem if the problem is new, has changed, or was last logged at least
+// problemRepeatEvery ago. It calls onResolved when the problem has ended.
 func (t *problemLog) report(topic, text string, now time.Time, onProblem func(text string), onResolved func()) {
 	was, is := (*t)[topic], text != ""
 	switch {

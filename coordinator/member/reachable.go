@@ -11,11 +11,12 @@ import (
 	"minikv/internal/errs"
 )
 
-// resolveTimeout bounds the question whether a name is this machine's.
+// resolveTimeout bounds the DNS lookup that checks whether a host name means loopback.
 const resolveTimeout = 2 * time.Second
 
-// checkReachable refuses an address of this node on loopback when all the others are elsewhere:
-// they are told it and would call themselves. Gateways are called by nobody.
+// checkReachable refuses to advertise a loopback address if all other configured nodes are on other
+// machines, because they would connect to themselves. A node that is only a gateway is exempt,
+// since no node calls it.
 func (l *portOpener) checkReachable(ctx context.Context, host string) error {
 	if !l.callable() || !l.unreachable(ctx, host) {
 		return nil
@@ -42,8 +43,9 @@ func (l *portOpener) checkReachable(ctx context.Context, host string) error {
 		"this machine that they can reach, or --rpc-advertise", l.cfg.Node, l.ports.RPCAddress, strings.Join(others, ", "))
 }
 
-// unreachable says that other machines can't call this one at host: it is loopback, or a name that
-// only here means loopback, on which RPC listens.
+// unreachable reports whether other machines cannot reach this node at host. That is so if host is
+// a loopback address or localhost, or is a name under which RPC listens on loopback without
+// rpc-advertise.
 func (l *portOpener) unreachable(ctx context.Context, host string) bool {
 	if host == "localhost" || net.ParseIP(host) != nil {
 		return onLoopback(ctx, host)
@@ -52,8 +54,8 @@ func (l *portOpener) unreachable(ctx context.Context, host string) bool {
 	return l.cfg.RPCAdvertise == "" && ok && at.IP.IsLoopback()
 }
 
-// onLoopback says that a host, a name or an address, is this machine's loopback. Names that do
-// not resolve are not.
+// onLoopback reports whether host, a name or an IP address, refers only to loopback. It returns
+// false for a name that does not resolve.
 func onLoopback(ctx context.Context, host string) bool {
 	if ip := net.ParseIP(host); ip != nil {
 		return ip.IsLoopback()
@@ -67,7 +69,8 @@ func onLoopback(ctx context.Context, host string) bool {
 	return err == nil && len(ips) > 0 && !slices.ContainsFunc(ips, func(ip net.IP) bool { return !ip.IsLoopback() })
 }
 
-// callable says that other nodes call this one: those without coordinator and volume only call.
+// callable reports whether other nodes call this node, which is so if it has a coordinator or a
+// volume.
 func (l *portOpener) callable() bool {
 	return slices.ContainsFunc(l.cfg.Roles, func(r string) bool { return r != config.RoleGateway })
 }

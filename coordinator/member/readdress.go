@@ -11,15 +11,16 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// updateAddresses gives members of the group the addresses at which they are now. One that ran
-// alone before has none there, and a node may have moved to another machine: another leader could
-// not reach them. told is what was logged last.
+// updateAddresses updates the members' addresses in the Raft configuration to those at which they
+// are now. A coordinator that used to run alone has no real address there, and a node may have
+// moved to another machine. A future leader could not reach either. lastLogged is the last message,
+// to avoid repeating it.
 func (n *Node) updateAddresses(members []consensus.Member, lastLogged *string) {
 	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 	known, err := n.Leader.Nodes(ctx)
 	cancel()
 	if err != nil {
-		return // it does not lead any more
+		return // this node is no longer the leader
 	}
 	for _, k := range known.GetNodes() {
 		for _, m := range members {
@@ -37,8 +38,8 @@ func (n *Node) updateAddresses(members []consensus.Member, lastLogged *string) {
 	}
 }
 
-// newAddress is the address of a member that answers where its node says, and not where the group
-// looks for it; else empty.
+// newAddress returns a member's new address if the member responds at the address in its node's
+// heartbeat, but not at the address in the Raft configuration. Otherwise it returns "".
 func (n *Node) newAddress(m consensus.Member, k *coordpb.KnownNode) string {
 	addr, _, err := raftnet.SplitAddress(m.Address)
 	if addr == k.Address || err == nil && n.memberAt(m.ID, addr) != nil {
@@ -51,7 +52,8 @@ func (n *Node) newAddress(m consensus.Member, k *coordpb.KnownNode) string {
 	return raftnet.JoinAddresses(k.Address, s.RaftAddress)
 }
 
-// memberAt is what the member says of itself at an address; nil: it is not there.
+// memberAt returns the status of the member id at addr, or nil if that member does not respond
+// there.
 func (n *Node) memberAt(id, addr string) *coordpb.StatusReply {
 	if id == n.Group.ID() && addr == n.ports.RPCAddress {
 		return n.Status()

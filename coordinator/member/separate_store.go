@@ -6,9 +6,10 @@ import (
 	"minikv/internal/errs"
 )
 
-// refuseSeparateStore refuses to enter a cluster with a store of one's own: a node that ran alone
-// would go on to lead itself, while its volume gets shards of the cluster, too, and serves one of
-// both. A node that cluster lists is what others join.
+// refuseSeparateStore returns errs.Conflict if this node ran as a store of its own and is now
+// configured to join a different cluster. Its coordinator would remain its own leader while its
+// volume also received shards of the cluster. A node that the cluster setting lists is exempt,
+// because the other nodes join its store.
 func (n *Node) refuseSeparateStore(ctx context.Context) error {
 	if _, founds := n.cfg.Founding(); founds || n.Group == nil || !n.Group.Formed() {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Coordinators asks all coordinators how they are, also those that only the others know. Those
-// that do not answer are left out.
+// Coordinators requests the status of all coordinators, including those that it learns of only from
+// other coordinators' replies. It omits coordinators that do not respond.
 func (n *Node) Coordinators(ctx context.Context) (all []*coordpb.StatusReply) {
 	addrs := n.Others.Addresses()
 	for asked := 0; asked < len(addrs); {
@@ -63,16 +63,17 @@ func (n *Node) StatusOf(ctx context.Context, m consensus.Member) (*coordpb.Statu
 	return s, err
 }
 
-// LevelOf asks another coordinator for the highest command level that its program knows.
+// LevelOf returns the highest format level that another coordinator's release supports.
 func (n *Node) LevelOf(ctx context.Context, m consensus.Member) (uint32, error) {
 	s, err := n.StatusOf(ctx, m)
 	return s.GetLevel(), err
 }
 
-// WhySilent is why a coordinator did not answer when it was last asked; nil: it did.
+// WhySilent returns the error of the last status request that Coordinators sent to addr, or nil if
+// that request succeeded.
 func (n *Node) WhySilent(addr string) error { return n.statusErrors.get(addr) }
 
-// statusErrors remembers what came of asking coordinators, by address.
+// statusErrors holds the error of the latest status request to each coordinator, by address.
 type statusErrors struct {
 	mu   sync.Mutex
 	errs map[string]error

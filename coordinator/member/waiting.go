@@ -18,14 +18,14 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times of looking what a node that has no cluster yet waits for.
+// These intervals control how often a node without a cluster checks what it is waiting for.
 const (
 	blockersFirst    = 500 * time.Millisecond
 	blockersEvery    = 2 * time.Second
-	blockersLogAfter = 3 * time.Second // others may still be starting
+	blockersLogAfter = 3 * time.Second // other nodes may still be starting until then
 )
 
-// Waiting is what a node that has no cluster yet waits for.
+// Waiting holds the reasons why a node cannot serve yet. It is safe for concurrent use.
 type Waiting struct {
 	mu      sync.Mutex
 	reasons []string
@@ -37,15 +37,15 @@ func (w *Waiting) set(reasons []string) {
 	w.reasons = reasons
 }
 
-// Get is what keeps the node from serving; empty: nothing that it knows of.
+// Get returns the reasons why the node cannot serve yet. The result is empty if no reason is known.
 func (w *Waiting) Get() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.reasons)
 }
 
-// watchBlockers looks what the node waits for, and logs it when it changes and each minute,
-// until there is a cluster.
+// watchBlockers keeps Waiting up to date until the cluster exists. It logs the reasons when they
+// change, and again every minute.
 func (n *Node) watchBlockers(ctx context.Context) {
 	var logged problemLog
 	defer n.waiting.set(nil)
@@ -67,15 +67,15 @@ func (n *Node) watchBlockers(ctx context.Context) {
 	}
 }
 
-// peerStatus is what a coordinator of the configuration answers.
+// peerStatus is the result of asking a configured coordinator for its status.
 type peerStatus struct {
-	peer  config.Peer // Name is empty in join
+	peer  config.Peer // Name is empty for an address from the join setting
 	reply *coordpb.StatusReply
 	err   error
 }
 
-// blockers asks all coordinators of the configuration and says what is missing for there to be a
-// cluster.
+// blockers asks all configured coordinators for their status, and returns the reasons why there is
+// no cluster yet.
 func (n *Node) blockers(ctx context.Context) []string {
 	peers := slices.Clone(n.cfg.Cluster)
 	for _, addr := range n.cfg.Join {
@@ -97,8 +97,9 @@ func (n *Node) blockers(ctx context.Context) []string {
 	return blockersOf(all)
 }
 
-// blockersOf says what the answers mean: who does not answer and why, who is not empty although
-// nobody leads, and what the leader waits for.
+// blockersOf derives from the coordinators' responses why there is no cluster yet. It lists the
+// coordinators that do not respond, with the cause, and then either what the leader is waiting for
+// or, without a leader, the coordinators that already belong to a group.
 func blockersOf(all []peerStatus) (reasons []string) {
 	formed := 0
 	var leader *coordpb.StatusReply
@@ -136,8 +137,8 @@ func blockersOf(all []peerStatus) (reasons []string) {
 	return reasons
 }
 
-// expectedAddressNote says where the group looks for a coordinator that has another
-// address; else nothing.
+// expectedAddressNote returns a note with the address at which the Raft group expects the
+// coordinator, if that differs from its configured address. Otherwise it returns "".
 func expectedAddressNote(a peerStatus) string {
 	for _, s := range a.reply.Servers {
 		if s.Incarnation == a.reply.Incarnation && s.Address != "" && s.Address != a.peer.Address {
@@ -154,7 +155,7 @@ func nameOf(p config.Peer) string {
 	return p.Name + " at " + p.Address
 }
 
-// causeText says for people why a coordinator could not be asked.
+// causeText returns a readable explanation of why a request to a coordinator failed.
 func causeText(err error) string {
 	var dns *net.DNSError
 	switch {

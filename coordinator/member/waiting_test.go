@@ -14,8 +14,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestBlockersNameEachCause names each coordinator that is not as it should be, with the cause, and
-// what the leader waits for.
+// TestBlockersNameEachCause checks that the reasons name each coordinator that prevents a cluster,
+// with the cause, and what the leader is waiting for.
 func TestBlockersNameEachCause(t *testing.T) {
 	p := func(name string) config.Peer { return config.Peer{Name: name, Address: name + ":5001"} }
 	empty, formed := &coordpb.StatusReply{}, &coordpb.StatusReply{Formed: true}
@@ -47,8 +47,8 @@ func TestBlockersNameEachCause(t *testing.T) {
 	}
 }
 
-// TestOnlyUnacceptedNodeGivesUpOnTakenName: a node that was never accepted gives up when it is
-// refused again and again, and one that was goes on.
+// TestOnlyUnacceptedNodeGivesUpOnTakenName checks that a node that was never accepted gives up if
+// its name stays taken, while a node that was accepted keeps running.
 func TestOnlyUnacceptedNodeGivesUpOnTakenName(t *testing.T) {
 	now := time.Unix(1000, 0)
 	taken := &coordpb.JoinReply{Taken: "another node named n1 is alive"}
@@ -72,7 +72,8 @@ func TestOnlyUnacceptedNodeGivesUpOnTakenName(t *testing.T) {
 	}
 }
 
-// TestProblemLogReportsChangesAndRepeats when they begin, change or last, and when they are over.
+// TestProblemLogReportsChangesAndRepeats checks that a problem is logged when it begins, changes,
+// lasts or ends.
 func TestProblemLogReportsChangesAndRepeats(t *testing.T) {
 	var all problemLog
 	var told []string
