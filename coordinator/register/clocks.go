@@ -7,12 +7,13 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// clockSkewMax is how far a clock may be off until signatures made elsewhere are refused.
+// clockSkewMax is how far a node's clock may be off before it refuses requests that were signed
+// with a correct clock.
 const clockSkewMax = 15 * time.Minute
 
-// nodeClock is how far the wall clock of a node is ahead of the leader's. What a node tells is
-// older by the time that it was on its way: of the last two the one that says more is nearer to
-// the truth.
+// nodeClock is how far a node's wall clock is ahead of the leader's, according to its last two
+// heartbeats. Network delay makes a clock appear behind, so the larger of the two values is the
+// more accurate.
 type nodeClock struct {
 	reported       bool
 	last, previous time.Duration
@@ -20,7 +21,7 @@ type nodeClock struct {
 
 func clockFromHeartbeat(was *nodeRecord, i *coordpb.NodeInfo, now time.Time) (c nodeClock) {
 	if i.GetClockMs() == 0 {
-		return c // a program of before
+		return c // older releases do not report their clock
 	}
 	c = nodeClock{reported: true, last: time.UnixMilli(i.ClockMs).Sub(now)}
 	c.previous = c.last
@@ -32,7 +33,7 @@ func clockFromHeartbeat(was *nodeRecord, i *coordpb.NodeInfo, now time.Time) (c 
 
 func (c nodeClock) value() time.Duration { return max(c.last, c.previous) }
 
-// clocks are those of all living nodes, sorted.
+// clocks holds the clock offsets of all live nodes, sorted.
 type clocks []time.Duration
 
 func (n *Nodes) clocks(now time.Time) (all clocks) {
@@ -45,7 +46,7 @@ func (n *Nodes) clocks(now time.Time) (all clocks) {
 	return all
 }
 
-// ahead is how far a clock is ahead of the one in the middle.
+// ahead returns how far the clock c is ahead of the median clock, or 0 if that is unknown.
 func (all clocks) ahead(c nodeClock) time.Duration {
 	if !c.reported || len(all) == 0 {
 		return 0
@@ -53,8 +54,9 @@ func (all clocks) ahead(c nodeClock) time.Duration {
 	return c.value() - all[(len(all)-1)/2]
 }
 
-// isOutlier says that a clock differs by more than signatures may from that of more than half of
-// all nodes, which agree. Where no majority agrees nobody can tell who is right.
+// isOutlier reports whether c differs by more than clockSkewMax from the median, while more than
+// half of all nodes agree with the median. Without such a majority, it is unknown which clock is
+// correct.
 func (all clocks) isOutlier(c nodeClock) bool {
 	if !c.reported || all.ahead(c).Abs() <= clockSkewMax {
 		return false
@@ -68,7 +70,8 @@ func (all clocks) isOutlier(c nodeClock) bool {
 	return 2*agree > len(all)
 }
 
-// ClockOf tells a node of its clock.
+// ClockOf returns how far the named node's clock is ahead of the median clock. astray reports
+// whether it differs from a majority of the nodes by more than request signatures tolerate.
 func (n *Nodes) ClockOf(name string, now time.Time) (aheadMs int64, astray bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -80,8 +83,8 @@ func (n *Nodes) ClockOf(name string, now time.Time) (aheadMs int64, astray bool)
 	return all.ahead(h.clock).Milliseconds(), all.isOutlier(h.clock)
 }
 
-// AgreeOnClock reports whether more than half of the living nodes have the leader's time, as far as
-// signatures need it. It is true in a process without a cluster, which hears of no nodes.
+// AgreeOnClock reports whether more than half of the live nodes have clocks within clockSkewMax of
+// the leader's. It is true in a process without a cluster, which receives no heartbeats.
 func (n *Nodes) AgreeOnClock(now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,7 +97,8 @@ func (n *Nodes) AgreeOnClock(now time.Time) bool {
 	return len(all) == 0 || 2*agree > len(all)
 }
 
-// LeaderAstray reports whether most nodes agree on a time that is not the leader's.
+// LeaderAstray reports whether most nodes agree on a time that differs from the leader's by more
+// than clockSkewMax.
 func (n *Nodes) LeaderAstray(now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -11,42 +11,42 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// alternationsMin is how often the first of two processes must be heard after the second one, which
-// was heard in between, until it is sure that both live: the last words of one that has ended may
-// come late.
+// alternationsMin is how often a heartbeat of the first process must follow one of the second
+// before both count as running. Once is not enough, because the last heartbeats of a process that
+// has exited may arrive late.
 const alternationsMin = 3
 
-// Processes are those that tell of themselves, by what only one of them can have: a coordinator or
-// a volume. Two that have the same one run with copies of one data directory. Each would vote, and
-// confirm blobs, in the name of both.
+// Processes detects two running processes with the same coordinator or volume, which means that
+// they use copies of one data directory. Each would vote and confirm blobs in the name of both.
 type Processes struct {
 	mu   sync.Mutex
 	byID map[string]*holders // by incarnation
 }
 
-// holders are who has a coordinator or a volume.
+// holders records the processes that claim one coordinator or volume.
 type holders struct {
-	first, second process // the second is zero if there is none
-	alternations  int     // of the first, after the second
+	first, second process // second is zero if there is only one process
+	alternations  int     // how often a heartbeat of first has followed one of second
 	confirmed     bool
-	at            time.Time // when both were last known to live
+	at            time.Time // when both processes were last known to be running
 }
 
 type process struct {
-	start     string // the id of its start
+	start     string // the ID of this run of the process
 	name      string
-	since, at time.Time // first and last heard
+	since, at time.Time // the times of the first and the latest heartbeat
 	uptime    time.Duration
 }
 
-// Heard takes in a Join. copied names another process with the same coordinator or volume, which
-// may have ended; end says that it has not. begun is set when that has just become known.
+// Heard records a heartbeat. copied names another process with the same coordinator or volume,
+// which may have exited by now. end is set if that process is certainly running, so that the sender
+// must exit. detected is not nil if this heartbeat has just confirmed a pair of copies.
 func (p *Processes) Heard(r *coordpb.JoinRequest, now time.Time) (copied string, end bool, detected *coordpb.Copies) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	self := process{start: string(r.Info.GetStart()), name: processName(r), since: now, at: now, uptime: time.Duration(r.Info.GetUptimeMs()) * time.Millisecond}
 	if self.start == "" {
-		return "", false, nil // a program of before
+		return "", false, nil // older releases send no start ID
 	}
 	if r.Info.GetLeaving() {
 		p.remove(self.start)
@@ -82,7 +82,8 @@ func (p *Processes) Heard(r *coordpb.JoinRequest, now time.Time) (copied string,
 	return copied, end, detected
 }
 
-// record says whether it has just become sure that there are two.
+// record records a heartbeat of p, and reports whether it has just confirmed that two processes are
+// running.
 func (h *holders) record(p process, now time.Time) bool {
 	switch {
 	case p.start == h.first.start:
@@ -96,10 +97,12 @@ func (h *holders) record(p process, now time.Time) bool {
 		}
 		h.confirmed, h.at = true, now
 		if h.second.since.Sub(h.first.since) < nodeSilent && h.second.uptime > h.first.uptime {
-			h.first, h.second = h.second, h.first // a new leader hears them in any order
+			// A new leader receives heartbeats in any order, so the process with the longer uptime counts as
+			// the first.
+			h.first, h.second = h.second, h.first
 		}
 		return true
-	case now.Sub(h.first.at) >= nodeSilent: // it takes the place of one that has ended
+	case now.Sub(h.first.at) >= nodeSilent: // the first process has exited, and p replaces it
 		*h = holders{first: p}
 	case p.start == h.second.start:
 		p.since = h.second.since
@@ -117,7 +120,7 @@ func (h *holders) copies() *coordpb.Copies {
 	return &coordpb.Copies{First: h.first.name, Second: h.second.name}
 }
 
-// remove forgets a process that ends in good order.
+// remove forgets a process that is shutting down cleanly.
 func (p *Processes) remove(start string) {
 	for id, h := range p.byID {
 		switch start {
@@ -129,7 +132,8 @@ func (p *Processes) remove(start string) {
 	}
 }
 
-// Copies are those that were known to live of late.
+// Copies returns the pairs of processes that were running with copies of one data directory within
+// the last rivalForget.
 func (p *Processes) Copies(now time.Time) (all []*coordpb.Copies) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -142,7 +146,8 @@ func (p *Processes) Copies(now time.Time) (all []*coordpb.Copies) {
 	return slices.CompactFunc(all, func(a, b *coordpb.Copies) bool { return a.First == b.First && a.Second == b.Second })
 }
 
-// processName tells processes apart for people: two may have the same name and RPC address.
+// processName describes a process for messages. It includes the REST address, because two copies
+// may have the same name and RPC address.
 func processName(r *coordpb.JoinRequest) string {
 	s := r.Node + " at " + r.Address
 	if rest := r.Info.GetRest(); rest != "" {

@@ -8,12 +8,13 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestTwoProcessesWithOneVolume: of two that live the second must end, and a process that was only
-// started anew never, whatever the first one's last words say.
+// TestTwoProcessesWithOneVolume checks that the second of two running processes must exit. A
+// process that was merely restarted must not, even if the last heartbeats of its previous run
+// arrive late.
 func TestTwoProcessesWithOneVolume(t *testing.T) {
 	for _, c := range []struct {
-		name, heard string // processes in the order in which they are heard, each 0.9 s after the last
-		end         string // who must end
+		name, heard string // heard has a letter for the sender of each heartbeat, 0.9 s apart
+		end         string // the processes that must exit
 	}{
 		{"one", "aaaaaa", ""},
 		{"started anew", "aaabbbbb", ""},
@@ -48,7 +49,7 @@ func TestTwoProcessesWithOneVolume(t *testing.T) {
 			t.Errorf("%s: it is told for ever", c.name)
 		}
 	}
-	var p Processes // gateways may have copies of one folder
+	var p Processes // gateways may run from copies of one data directory
 	for _, x := range strings.Split("abababab", "") {
 		r := joinOf("n1", x)
 		r.Info.Start = []byte(x)
@@ -61,8 +62,10 @@ func TestTwoProcessesWithOneVolume(t *testing.T) {
 func TestClocksOfNodes(t *testing.T) {
 	const h = time.Hour
 	for _, c := range []struct {
-		clocks        []time.Duration // of n0, n1, ...
-		ahead, astray string          // per node: of the middle, in hours; whether most are far away
+		clocks []time.Duration // the clock offsets of n0, n1, ...
+		// For each node, ahead has its offset from the median in hours, and astray has an x if it is an
+		// outlier.
+		ahead, astray string
 	}{
 		{[]time.Duration{0}, "0", "-"},
 		{[]time.Duration{0, 0, h}, "001", "--x"},

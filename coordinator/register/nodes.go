@@ -16,51 +16,55 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times and bounds of knowing nodes.
+// These are the timeouts and limits of the node registry.
 const (
-	nodeSilent  = 3 * time.Second  // a node that was heard of since then is alive; they tell of themselves each second
-	nodeForget  = 10 * time.Minute // what is silent for so long and has neither coordinator nor volume is no node any more
+	// nodeSilent is how long a node counts as live after its last heartbeat. Nodes send one each
+	// second.
+	nodeSilent = 3 * time.Second
+	nodeForget = 10 * time.Minute // a node without a heartbeat for this long is forgotten
+	// how long a conflict between two nodes is still reported
 	rivalForget = time.Minute
-	nodesMax    = 1024 // remembered
+	nodesMax    = 1024 // the maximum number of nodes that are remembered
 
-	gatewaySilent = 30 * time.Second // a gateway that is silent for so long is taken for gone
+	gatewaySilent = 30 * time.Second // a gateway without a heartbeat for this long counts as gone
 	roleGateway   = "gateway"
 )
 
-// Bounds of what a node tells of itself.
+// These constants limit the size of a heartbeat.
 const (
-	infoTextMax     = 256 // bytes
+	infoTextMax     = 256 // in bytes
 	infoRolesMax    = 8
 	infoSettingsMax = 64
 )
 
-// Nodes are those that the leader has heard of, by name. It is soft state: a new leader hears of
-// all that live within a second or two.
+// Nodes holds the nodes that have sent the leader heartbeats, by name. It is not persisted, because
+// a new leader receives heartbeats from all running nodes within a second or two.
 type Nodes struct {
 	mu     sync.Mutex
 	byName map[string]*nodeRecord
-	logged map[string]string // settings that differ, as last logged
+	logged map[string]string // the differing settings, as Changes last returned them
 }
 
 type nodeRecord struct {
 	zone, address string
-	level         uint32 // of commands that its program knows
+	level         uint32 // the highest format level that the node's release supports
 	info          *coordpb.NodeInfo
 	at            time.Time
-	replaced      []byte // id of whoever had the name before
+	replaced      []byte // the ID of the node that previously had this name
 	replacedAt    time.Time
-	rival         string // address of another one that asked for the name and was refused
+	rival         string // the address of another node that claimed this name
 	rivalAt       time.Time
 	clock         nodeClock
 }
 
-// Bounds of the disks in a heartbeat: their number, and the bytes of each, most of them its path.
+// These constants limit the disks in a heartbeat: their number, and the encoded size of each, which
+// is mostly its path.
 const (
 	infoDisksMax = 256
 	infoDiskMax  = 8 << 10
 )
 
-// Check refuses what is too large to be kept.
+// Check returns errs.Invalid if a heartbeat is too large to be kept in memory.
 func Check(r *coordpb.JoinRequest) error {
 	const op = "coordinator.Join"
 	i := r.Info
@@ -85,11 +89,12 @@ func Check(r *coordpb.JoinRequest) error {
 	return nil
 }
 
-// Heard takes in a Join. taken says why the name is not the node's: another one of that name is
-// alive. established nodes, whom the metadata or the Raft group knows, are never refused.
+// Heard records a heartbeat. If another live node has the same name, the sender is refused and
+// taken explains why. An established node, which the metadata or the Raft group knows, is never
+// refused.
 //
-// before is the id of the node that this one replaces; nil: none. again says of a refusal that the
-// same one was given within rivalForget.
+// repeated reports whether the same sender was already refused within rivalForget. replacedID is
+// the ID of the node whose name the sender takes over, or nil.
 func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (taken string, repeated bool, replacedID []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -116,7 +121,7 @@ func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (
 	switch {
 	case replacedID != nil:
 		next.replaced, next.replacedAt = replacedID, now
-		if now.Sub(was.at) < nodeSilent { // both are established
+		if now.Sub(was.at) < nodeSilent { // the other node is still live, so report it as a rival
 			next.rival, next.rivalAt = was.address, now
 		}
 	case was != nil:
@@ -131,24 +136,25 @@ func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (
 	return "", false, replacedID
 }
 
-// differentDirectories says that what two nodes tell of themselves comes from two data directories.
-// A program of before tells none.
+// differentDirectories reports whether two heartbeats come from different data directories. It
+// returns false if either comes from an older release, which sends no directory ID.
 func differentDirectories(a, b *coordpb.NodeInfo) bool {
 	return len(a.GetId()) > 0 && len(b.GetId()) > 0 && !bytes.Equal(a.Id, b.Id)
 }
 
-// isSuccessor says that a node answers where the other one did, which is no more, then. Only of
-// nodes that others call: gateways may all tell the same address.
+// isSuccessor reports whether the sender of r has the address of the node was, which therefore must
+// be gone. That holds only for nodes with a coordinator or a volume, because gateways may all
+// report the same address.
 func isSuccessor(was *nodeRecord, r *coordpb.JoinRequest) bool {
 	return was.address == r.Address && (len(r.Volumes) > 0 || r.Info.GetCoordinator() != "")
 }
 
-// forget drops those that were silent for long.
+// forget drops the nodes that have sent no heartbeat for nodeForget.
 func (n *Nodes) forget(now time.Time) {
 	maps.DeleteFunc(n.byName, func(_ string, h *nodeRecord) bool { return now.Sub(h.at) > nodeForget })
 }
 
-// All are the nodes by name.
+// All returns the known nodes, sorted by name.
 func (n *Nodes) All(now time.Time) []*coordpb.KnownNode {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -172,11 +178,11 @@ func (n *Nodes) All(now time.Time) []*coordpb.KnownNode {
 	return out
 }
 
-// Differences are the settings of which living nodes have different values.
+// Differences returns the settings for which live nodes have different values.
 func (n *Nodes) Differences(now time.Time) []*coordpb.Difference {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	values := map[string]map[string][]string{} // setting, value, nodes
+	values := map[string]map[string][]string{} // node names, by setting and value
 	for name, h := range n.byName {
 		if now.Sub(h.at) >= nodeSilent {
 			continue
@@ -206,8 +212,8 @@ func (n *Nodes) Differences(now time.Time) []*coordpb.Difference {
 	return out
 }
 
-// OlderGateway names a gateway that lives and knows no commands of the level, with its address.
-// Empty: there is none.
+// OlderGateway returns the name and address of a live gateway that does not support the given
+// format level, or "" if there is none.
 func (n *Nodes) OlderGateway(level uint32, now time.Time) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -220,8 +226,9 @@ func (n *Nodes) OlderGateway(level uint32, now time.Time) string {
 	return ""
 }
 
-// Changes are the differences to log: those that are new or other than before, and
-// those that are over.
+// Changes compares the current differences with those of the previous call, for logging. It returns
+// the differences that are new or have changed, and the names of the settings that no longer
+// differ.
 func (n *Nodes) Changes(current []*coordpb.Difference) (begun []*coordpb.Difference, over []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -243,7 +250,7 @@ func (n *Nodes) Changes(current []*coordpb.Difference) (begun []*coordpb.Differe
 	return begun, over
 }
 
-// GroupTexts are the groups of a difference, each in one text.
+// GroupTexts returns each group of nodes in d as a comma-separated list.
 func GroupTexts(d *coordpb.Difference) (all []string) {
 	for _, g := range d.Groups {
 		all = append(all, strings.Join(g.Nodes, ","))
@@ -251,7 +258,7 @@ func GroupTexts(d *coordpb.Difference) (all []string) {
 	return all
 }
 
-// DifferencesOf are those that a node takes part in.
+// DifferencesOf returns the differences that involve the given node.
 func DifferencesOf(all []*coordpb.Difference, node string) (own []*coordpb.Difference) {
 	for _, d := range all {
 		if slices.ContainsFunc(d.Groups, func(g *coordpb.NodeGroup) bool { return slices.Contains(g.Nodes, node) }) {

@@ -11,7 +11,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// joinOf is what a node tells of itself; id names its data directory.
+// joinOf returns a node's heartbeat. id identifies its data directory, and settings are pairs of a
+// name and a value.
 func joinOf(name, id string, settings ...string) *coordpb.JoinRequest {
 	r := &coordpb.JoinRequest{Node: name, Address: id + ":5001", Info: &coordpb.NodeInfo{Id: []byte(id)}}
 	for i := 0; i+1 < len(settings); i += 2 {
@@ -20,8 +21,8 @@ func joinOf(name, id string, settings ...string) *coordpb.JoinRequest {
 	return r
 }
 
-// TestNodeNamesAreUnique: another data directory is refused while the first one lives, and replaces
-// it when it is silent.
+// TestNodeNamesAreUnique checks that a node with the same name and another data directory is
+// refused while the first node is live, and replaces it once its heartbeats have stopped.
 func TestNodeNamesAreUnique(t *testing.T) {
 	n, now := Nodes{}, time.Unix(1000, 0)
 	join := func(id string, established bool) (string, bool) {
@@ -51,7 +52,7 @@ func TestNodeNamesAreUnique(t *testing.T) {
 	if k := n.All(now)[0]; string(k.Info.Id) != "b" || string(k.Replaced) != "a" {
 		t.Fatalf("%v", k)
 	}
-	// One that others call, at the same address, is there instead of the other.
+	// A node with a volume at the same address replaces the earlier node, but a gateway does not.
 	n.byName["n1"].address = "c:5001"
 	if taken, _ := join("c", false); taken == "" {
 		t.Fatal("a gateway of the same address was taken for the successor")
@@ -62,14 +63,14 @@ func TestNodeNamesAreUnique(t *testing.T) {
 		t.Fatal("a node in the place of the other was refused")
 	}
 	n.byName["n1"] = &nodeRecord{info: joinOf("n1", "b").Info, address: "b:5001", at: now, replaced: []byte("a")}
-	// What the metadata knows is never refused, whoever came first.
+	// A node that the metadata knows is never refused, even if another node had the name first.
 	if taken, _ := join("a", true); taken != "" {
 		t.Fatal("an established node was refused")
 	}
 	if k := n.All(now)[0]; k.Rival != "b:5001" {
 		t.Fatalf("two of a name are not told: %v", k)
 	}
-	// One that ends in good order leaves its name, and only its own.
+	// A node that shuts down cleanly releases its name, but only if it is the current holder.
 	leave := joinOf("n1", "b")
 	leave.Info.Leaving = true
 	n.Heard(leave, false, now)
@@ -81,13 +82,14 @@ func TestNodeNamesAreUnique(t *testing.T) {
 	if taken, replaced := join("b", false); taken != "" || replaced {
 		t.Fatal("the name was not free")
 	}
-	// Programs of before tell no id.
+	// Older releases send no directory ID.
 	if taken, replaced := join("", false); taken != "" || replaced {
 		t.Fatal("a node without an id was refused")
 	}
 }
 
-// TestNodesAreForgotten after a while, and are bounded.
+// TestNodesAreForgotten checks that the number of nodes is bounded, and that nodes without
+// heartbeats are dropped after nodeForget.
 func TestNodesAreForgotten(t *testing.T) {
 	n, now := Nodes{}, time.Unix(1000, 0)
 	for i := range nodesMax + 5 {
@@ -101,8 +103,8 @@ func TestNodesAreForgotten(t *testing.T) {
 	}
 }
 
-// TestSettingsThatDiffer are told in groups, of living nodes that have the setting, and
-// logged when they change.
+// TestSettingsThatDiffer checks that live nodes with a setting are grouped by its value, and that
+// Changes reports a difference only when it begins, changes or ends.
 func TestSettingsThatDiffer(t *testing.T) {
 	n, now := Nodes{}, time.Unix(1000, 0)
 	text := func(all []*coordpb.Difference) (s string) {
@@ -139,7 +141,6 @@ func TestSettingsThatDiffer(t *testing.T) {
 	}
 }
 
-// TestCheckRefusesOversizedHeartbeats.
 func TestCheckRefusesOversizedHeartbeats(t *testing.T) {
 	long := strings.Repeat("x", infoTextMax+1)
 	for name, r := range map[string]*coordpb.JoinRequest{

@@ -10,33 +10,35 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times of knowing who reads.
+// These timeouts control when a new leader trusts its list of readers.
 const (
-	// unknownReadersWait is how long into its term a leader that no other one told waits for gateways.
+	// unknownReadersWait is how long a new leader waits for the heartbeats of gateways if it has no
+	// recent list of readers from the previous leader.
 	unknownReadersWait = 15 * time.Second
-	// readerListAgeMax is how old the word of another leader may be when a term begins.
+	// readerListAgeMax is how old the previous leader's list of readers may be at the start of a term
+	// to count as recent.
 	readerListAgeMax = time.Minute
 )
 
-// Readers are the nodes that may still read what was deleted, with what each last said of it. The
-// leader tells the other coordinators, since one of them may lead while a gateway is frozen or cut
-// off.
+// Readers tracks the nodes that may still be reading deleted data, with the log index up to which
+// each no longer needs that data. The leader sends the list to the other coordinators, because one
+// of them may become the leader while a gateway is frozen or cut off.
 type Readers struct {
 	mu         sync.Mutex
-	all        map[string]reader // by name and data directory
-	receivedAt time.Time         // when another leader last told of them
+	all        map[string]reader // by node name and data directory ID
+	receivedAt time.Time         // when the last list arrived from a leader
 }
 
 type reader struct {
 	*coordpb.Reader
 	at     time.Time
-	direct bool // it was heard by this coordinator
+	direct bool // this coordinator received the heartbeat itself
 }
 
 func readerKey(node string, id []byte) string { return node + "\x00" + string(id) }
 
-// Heard takes in a Join. refused says that the name is another one's: a node may go on reading
-// then, but only if it was a member before.
+// Heard records a heartbeat. refused is set if another node has the sender's name. Such a sender is
+// tracked only if it is already in the list, because only a former member can still be reading.
 func (r *Readers) Heard(j *coordpb.JoinRequest, refused bool, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,7 +58,7 @@ func (r *Readers) Heard(j *coordpb.JoinRequest, refused bool, now time.Time) {
 	r.all[key] = reader{Reader: said, at: now, direct: true}
 }
 
-// Tell is what other coordinators are told.
+// Tell returns the list of readers that the leader sends to the other coordinators.
 func (r *Readers) Tell(now time.Time) (all []*coordpb.Reader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,8 +69,8 @@ func (r *Readers) Tell(now time.Time) (all []*coordpb.Reader) {
 	return all
 }
 
-// Listen takes in what the leader tells. Should this coordinator lead by now, whom it has heard
-// stays.
+// Listen replaces the list with one that the leader has sent. It keeps the readers whose heartbeats
+// this coordinator has recently received itself, since it may have become the leader by now.
 func (r *Readers) Listen(all []*coordpb.Reader, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,9 +86,10 @@ func (r *Readers) Listen(all []*coordpb.Reader, now time.Time) {
 	r.all, r.receivedAt = next, now
 }
 
-// Unread is an entry up to which no node needs what was deleted, in a term that lasts for age. One
-// that was silent for a while may still send what it reads; a program of before says nothing of it.
-// 0: none is known.
+// Unread returns a log index such that no node needs the data that entries up to that index have
+// deleted, or 0 if none is known. age is how long this coordinator has been the leader. Nodes
+// without a recent heartbeat still count, because they may still be sending data that they have
+// read. A node of an older release reports no index, which makes the result 0.
 func (r *Readers) Unread(now time.Time, age time.Duration) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,8 +7,9 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestNewLeaderWaitsForSilentReaders may still read: one that is frozen or cut off, and one
-// whose name another one has by now.
+// TestNewLeaderWaitsForSilentReaders checks that a new leader still counts gateways that may be
+// reading although it has no heartbeat from them: one that is frozen or cut off, and one whose name
+// another node has taken.
 func TestNewLeaderWaitsForSilentReaders(t *testing.T) {
 	says := func(name, id string, unread uint64) *coordpb.JoinRequest {
 		r := joinOf(name, id)

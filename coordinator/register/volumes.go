@@ -8,40 +8,42 @@ import (
 	"minikv/proto/metapb"
 )
 
-// volumesMax bounds what is remembered.
+// volumesMax is the maximum number of volumes that are remembered.
 const volumesMax = 4096
 
-// HeardVolume is what was last heard of a volume.
+// HeardVolume is the latest heartbeat of a volume.
 type HeardVolume struct {
 	Node, Zone string
 	At         time.Time
 	Last       *coordpb.NodeVolume
-	Broken     bool // its node has since reported that its disk is out of use
+	Broken     bool // the node has since reported that the volume's disk is out of use
 }
 
-// Volumes remembers when volumes were heard of, while this coordinator leads.
+// Volumes records when each volume last sent a heartbeat to this coordinator as the leader.
 type Volumes struct {
 	mu      sync.Mutex
-	since   time.Time              // this coordinator leads since then
+	since   time.Time              // when this coordinator became the leader
 	volumes map[string]HeardVolume // by id
 	broken  map[string]bool        // ids of volumes whose disk is out of use
-	layout  *metapb.Layout         // as of a moment ago; nil: not read yet in this term
+	layout  *metapb.Layout         // a recent layout; nil if none was read in this term
 }
 
-// Begin starts a term: nobody was silent for longer than the term lasts.
+// Begin marks the start of this coordinator's term as the leader. No volume counts as silent for
+// longer than the term has lasted.
 func (h *Volumes) Begin(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.since, h.layout, h.broken = now, nil, nil
 }
 
-// Age is how long the term lasts.
+// Age returns the time since Begin.
 func (h *Volumes) Age(now time.Time) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return now.Sub(h.since)
 }
 
+// Heard records the volumes and the failed disks in a node's heartbeat.
 func (h *Volumes) Heard(r *coordpb.JoinRequest, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -64,6 +66,7 @@ func (h *Volumes) Heard(r *coordpb.JoinRequest, now time.Time) {
 	}
 }
 
+// All returns the latest heartbeat of every known volume, in no particular order.
 func (h *Volumes) All() []HeardVolume {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,19 +77,22 @@ func (h *Volumes) All() []HeardVolume {
 	return out
 }
 
+// Layout returns the layout that Keep has cached in this term, or nil.
 func (h *Volumes) Layout() *metapb.Layout {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.layout
 }
 
+// Keep caches a recently read layout for Layout.
 func (h *Volumes) Keep(l *metapb.Layout) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.layout = l
 }
 
-// Silent is for how long a volume was not heard of.
+// Silent returns the time since the volume's last heartbeat, or since Begin if that is later, and
+// the last heartbeat itself.
 func (h *Volumes) Silent(id []byte, now time.Time) (time.Duration, HeardVolume) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
