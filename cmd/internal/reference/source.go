@@ -83,12 +83,12 @@ func (s *source) event(op ops.Spec) types.Type {
 	return s.ops.Types.Scope().Lookup(op.Event.Name()).Type()
 }
 
-// verb finds the call verb(name, handler) in package identity. Some names are computed, as in
+// verb finds the call newAction(name, handler) in package identity. Some names are computed, as in
 // "List"+noun+"Policies", so the call with the longest matching name pattern wins.
 func (s *source) verb(name string) (found signature, ok bool) {
 	longest := 0
 	each(s.identity, func(call *ast.CallExpr) {
-		if types.ExprString(call.Fun) != "verb" {
+		if types.ExprString(call.Fun) != "newAction" {
 			return
 		}
 		pattern := s.namePattern(call.Args[0])
