@@ -112,7 +112,7 @@
 //     noticed only when a coordinator that still has them returns. TestANodeHasHeardOfMore
 //   - Raft's main loop never stalls: heartbeats pass through it, a request that stops midway closes
 //     its connection, and NotifyCh is drained. TestHeartbeatsGoThroughTheMainLoop,
-//     TestALeaderThatFreezesInASnapshot, TestFrequentLeadershipChangesDoNotBlockRaft
+//     TestStalledSnapshotDoesNotBlockFollower, TestFrequentLeadershipChangesDoNotBlockRaft
 //   - Open checks that pre-vote and these guards are in force.
 //     TestATransportWithoutPreVoteIsRefused
 //   - A wiped coordinator joins as a new, non-voting member, and a group is formed only once.

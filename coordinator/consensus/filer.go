@@ -108,7 +108,7 @@ func (f *filer) close() {
 type tailWriter struct {
 	types.SegmentWriter
 	f  *filer
-	id uint64 // of the segment
+	id uint64 // the ID of the segment
 }
 
 // Append writes and syncs a batch, and then records its last index in the file SYNCED.

@@ -12,6 +12,7 @@ import (
 // Histories are sent in the deprecated fields of Raft's messages that are meant for the sender's
 // address. Raft reads those fields only if the message header has no address, so releases that know
 // nothing of histories ignore them.
+//
 //lint:file-ignore SA1019 these fields are free because they are deprecated
 
 // snapshotAsEntry returns an AppendEntries request without entries that tests whether the follower
@@ -26,7 +27,7 @@ func snapshotAsEntry(m *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest 
 // heartbeat is returned unchanged.
 func (g messageGuard) attachHistory(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
-		return a // a heartbeat
+		return a // heartbeats carry no history
 	}
 	b, h := *a, g.log.history.Load()
 	b.Leader = h.encoded

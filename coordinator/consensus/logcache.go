@@ -14,7 +14,7 @@ const logCacheBytesMax = 32 << 20
 // with Raft, which never changes an entry once it is stored.
 type logCache struct {
 	mu    sync.RWMutex
-	first uint64 // index of entries[0]
+	first uint64 // the index of logs[0]
 	logs  []*raft.Log
 	bytes int
 	max   int

@@ -451,7 +451,7 @@ func TestTheCacheIsBoundedByBytes(t *testing.T) {
 	if c.get(5, &l) || !c.get(6, &l) || !c.get(7, &l) {
 		t.Fatal("the head was not removed, or more than it")
 	}
-	c.add([]*raft.Log{{Index: 20}}) // a gap
+	c.add([]*raft.Log{{Index: 20}}) // a gap in the indexes resets the cache
 	if c.get(7, &l) || !c.get(20, &l) {
 		t.Fatal("a gap was bridged")
 	}

@@ -16,7 +16,7 @@ const memberChangeTimeout = 5 * time.Second
 // Member is a member of the Raft group.
 type Member struct {
 	ID      string // the coordinator's incarnation
-	Address string // as in Raft's configuration
+	Address string // the address in the Raft configuration
 	Voter   bool
 }
 

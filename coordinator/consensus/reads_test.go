@@ -19,7 +19,7 @@ type fakeView struct {
 	mu    sync.Mutex
 	state raft.RaftState
 	term  uint64
-	n     int // voters
+	n     int // the number of voters
 }
 
 func (v *fakeView) State() raft.RaftState { v.mu.Lock(); defer v.mu.Unlock(); return v.state }

@@ -68,7 +68,7 @@ func (t *safeTransport) deliver(rpc raft.RPC) bool {
 // committed ones; see keep_committed.go.
 func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
 	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
-		return a, nil // a heartbeat
+		return a, nil // heartbeats need no check
 	}
 	if err := g.compare(a); err != nil {
 		return nil, err
