@@ -20,7 +20,7 @@ const alternationsMin = 3
 // they use copies of one data directory. Each would vote and confirm blobs in the name of both.
 type Processes struct {
 	mu   sync.Mutex
-	byID map[string]*holders // by incarnation
+	byID map[string]*holders // by the incarnation of a coordinator or volume
 }
 
 // holders records the processes that claim one coordinator or volume.

@@ -23,7 +23,7 @@ type HeardVolume struct {
 type Volumes struct {
 	mu      sync.Mutex
 	since   time.Time              // when this coordinator became the leader
-	volumes map[string]HeardVolume // by id
+	volumes map[string]HeardVolume // by volume ID
 	broken  map[string]bool        // ids of volumes whose disk is out of use
 	layout  *metapb.Layout         // a recent layout; nil if none was read in this term
 }
