@@ -150,7 +150,7 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 	}
 }
 
-// expire draws an Expire command that lists the current versions of a bucket, each with a random
+// expire draws an Expire command that lists existing versions of a bucket, each with a random
 // action that may not fit it.
 func (w *commandGenerator) expire(t *rapid.T, b *metapb.BucketRef) *metapb.Command {
 	var items []*metapb.ExpireItem
@@ -403,7 +403,8 @@ func audit(t *rapid.T, h *harness) {
 		[]uint64{s.Objects, s.Bytes, s.Queued, s.Uploads, s.Buckets, s.Sessions})
 }
 
-func TestUnknownLevelOrFieldStopsApply(t *testing.T) { // M7
+// An entry with an unknown level or field changes nothing, and stops Apply permanently (M7).
+func TestUnknownLevelOrFieldStopsApply(t *testing.T) {
 	for name, edit := range map[string]func(*metapb.Entry){
 		"entry level":   func(e *metapb.Entry) { e.Level = Level + 1 },
 		"no level":      func(e *metapb.Entry) { e.Level = 0 },

@@ -170,8 +170,8 @@ func inSnapshot(snapshots []*metapb.SnapshotRow, row *metapb.PastRow, kind byte,
 }
 
 // countSpared adds size, which may be negative, to the bytes that only snapshots hold, which count
-// toward quotas. The bucket's total never falls below 0, because it was reset if the bucket was
-// deleted and recreated in between.
+// toward quotas. It clamps the bucket's total at 0, because a bucket that was deleted and recreated
+// has lost the earlier additions.
 func (t *txn) countSpared(b *metapb.BucketRow, size int64) error {
 	t.stats.snapshotBytes += size
 	u, err := t.usage(bucketUsageKey(b.Id), false)

@@ -8,7 +8,8 @@ import (
 // Level is the highest format level that this release can apply. Each level adds:
 //
 //	1  everything that is not listed below
-//	2  SetReplication, SetVolumeWeight, volumes that register with a weight; shards whose number of members differs from the replication factor
+//	2  SetReplication, SetVolumeWeight, volumes that register with a weight;
+//	   shards whose number of members differs from the replication factor
 //	3  inline objects (Written.Inline), RaiseLevel
 //	4  documents of buckets, and the bucket's revision in each write
 //	5  MD5, SHA512 and XXHASH checksums
@@ -29,8 +30,8 @@ const Level = object.LevelSettings
 // proto/meta.proto among the fields that are set.
 //
 // Before proposing a command above the cluster's level, the caller must make sure that every
-// coordinator supports the level, because one that does not would stop permanently (M7). Applying
-// such a command raises the cluster's level.
+// coordinator supports the level, because one that does not would stop permanently (M7). Most such
+// commands raise the cluster's level when they are applied; see announceLevel.
 func LevelOf(c *metapb.Command) uint32 { return levelOf(c, metapb.SurveyOf(c)) }
 
 func levelOf(c *metapb.Command, s metapb.Survey) uint32 {

@@ -32,9 +32,9 @@ func (s Scope) hasKey(key string) bool {
 	return key != "" && strings.HasPrefix(key, s.Prefix) && (!s.Exact || key == s.Prefix)
 }
 
-// Traces lists the rows that still mention the removed objects of a Scope.
+// Traces lists the rows that still mention the removed objects of a Scope. Changes, Prune and
+// Results name the rows that commands can remove.
 type Traces struct {
-	// Changes, Prune and Results name the rows that commands can remove.
 	// Changes has, by bucket ID, the newest change in the bucket's feed that mentions a removed
 	// object.
 	Changes map[string]*metapb.ChangeRow

@@ -11,8 +11,8 @@ import (
 const (
 	blockPrefixBytes = 1 + 10 // the pool, and the random bytes that a block shares
 	blockRunsMax     = 1 << 16
-	// blockLoadsMax limits the blocks that one command loads, because each load scans its pending
-	// changes.
+	// blockLoadsMax limits the blocks that one command loads, because each load scans the
+	// command's pending changes.
 	blockLoadsMax   = 4
 	blocksCachedMax = 64 // 8 KiB each; a gateway uses one block at a time
 )

@@ -85,8 +85,8 @@ func (t *txn) setVersionID(row *metapb.ObjectRow, version []byte) {
 	row.Stored, row.Since, row.Version = t.version(), t.version(), version
 }
 
-// addTerm puts the bucket's term into the id of a new version, so that it sorts above all that
-// either site has written before.
+// addTerm puts the bucket's term into the ID of a new version, so that the version sorts above all
+// versions that either site of the pair has written in earlier terms.
 func (t *txn) addTerm(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	if b.Term > 0 {
 		t.setVersionID(row, object.WithTerm(row.Version, b.Term))

@@ -21,7 +21,7 @@ type txn struct {
 	number     uint16 // position of the command in the entry
 	op         uint16 // position of the current operation in the command
 	queued     uint32 // number of the entry's next deletion queue row
-	blockLoads int    // calls of runFilter.loadBlock that the command needed
+	blockLoads int    // lookups of blocks that runFilter had not cached
 	stats      counters
 	cluster    *metapb.ClusterRow // the cluster's new row, or nil if it is unchanged
 	layout     bool               // commit must reload all pools, shards and volumes
