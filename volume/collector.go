@@ -10,24 +10,24 @@ import (
 	"minikv/internal/object"
 )
 
-// pageBlobs is how many blobs the collector asks about at once. One question is one read at the
-// leader.
+// pageBlobs is the number of blobs whose runs are looked up in one request, which costs one
+// metadata read on the leader.
 const pageBlobs = 1024
 
-// Collected counts what the collector did.
+// Collected counts the work of the garbage collector.
 type Collected struct {
-	Asked     int64 // blobs
-	Dropped   int64 // blobs whose run is none
-	Relearned int64 // blobs whose commit hint was lost
+	Asked     int64 // blobs whose run was looked up on the leader
+	Dropped   int64 // blobs deleted because no run references them
+	Relearned int64 // blobs marked as committed after their commit hint was lost
 }
 
-// InDoubt are the blobs that are prepared and of which it is not known here whether they were
-// published: those on their way, those whose commit hint was lost, and orphans. A round of the
-// collector settles the old ones, and counts what is left.
+// InDoubt counts the prepared blobs of which this volume does not know whether they were published:
+// blobs of running writes, blobs whose commit hint was lost, and orphans. Each round of the garbage
+// collector resolves the old ones and counts the rest.
 type InDoubt struct {
 	Blobs  int64
-	Oldest uint64    // lowest epoch of them; 0: there are none
-	At     time.Time // when they were counted; zero: not since the volume was opened
+	Oldest uint64    // lowest epoch of these blobs, or 0 if there are none
+	At     time.Time // time of the count; zero if there was none since Open
 }
 
 func (d *InDoubt) add(epoch uint64) {
@@ -37,7 +37,7 @@ func (d *InDoubt) add(epoch uint64) {
 	d.Blobs++
 }
 
-// InDoubt is what the collector's last round counted.
+// InDoubt returns the unresolved blobs that the garbage collector counted in its last round.
 func (s *Server) InDoubt() InDoubt {
 	if d := s.inDoubt.Load(); d != nil {
 		return *d
@@ -47,12 +47,12 @@ func (s *Server) InDoubt() InDoubt {
 
 type totals struct{ asked, dropped, relearned atomic.Int64 }
 
-// Collected is what the collector has done since the volume was opened.
+// Collected returns the garbage collector's totals since the volume was opened.
 func (s *Server) Collected() Collected {
 	return Collected{s.totals.asked.Load(), s.totals.dropped.Load(), s.totals.relearned.Load()}
 }
 
-// collect runs rounds until ctx ends.
+// collect runs a round of garbage collection every Config.CollectEvery until ctx is canceled.
 func (s *Server) collect(ctx context.Context, runs Runs, stopped chan<- struct{}) {
 	defer close(stopped)
 	t := time.NewTimer(s.cfg.CollectEvery)
@@ -75,8 +75,9 @@ func (s *Server) collect(ctx context.Context, runs Runs, stopped chan<- struct{}
 	}
 }
 
-// Collect is one round of the collector: it asks about every blob that is not committed and below
-// the horizon, or older than Config.RelearnAfter epochs.
+// Collect runs one round of garbage collection. It asks the leader about every uncommitted blob
+// that is below the horizon or at least Config.RelearnAfter epochs old, and about one page of
+// committed blobs.
 func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err error) {
 	const op = "volume.Collect"
 	_, horizon, err := runs.RunStates(ctx, nil)
@@ -112,8 +113,9 @@ func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err er
 	}
 }
 
-// sweepCommitted asks about one page of committed blobs below the horizon: a prepare and its hint
-// that came late, after the run was deleted, leave a blob that nobody else asks about.
+// sweepCommitted checks the next page of committed blobs below the horizon with the leader. If a
+// prepare and its commit hint arrive after the run was deleted, they leave a committed blob that
+// nothing else would ever delete.
 func (s *Server) sweepCommitted(ctx context.Context, runs Runs, horizon uint64) (done Collected, err error) {
 	s.sweepMu.Lock()
 	defer s.sweepMu.Unlock()
@@ -131,8 +133,8 @@ func (s *Server) sweepCommitted(ctx context.Context, runs Runs, horizon uint64) 
 	return done, err
 }
 
-// resolve asks about a page of blobs and does what follows. left gets those of which nothing
-// follows.
+// resolve asks the leader about the runs of a page of blobs, commits the published blobs and
+// deletes the orphans. It counts the remaining blobs in left.
 func (s *Server) resolve(ctx context.Context, runs Runs, page []object.BlobInfo, left *InDoubt) (done Collected, err error) {
 	bases := basesOf(page)
 	states, horizon, err := runs.RunStates(ctx, bases)
@@ -143,14 +145,14 @@ func (s *Server) resolve(ctx context.Context, runs Runs, page []object.BlobInfo,
 		return done, errs.E("", errs.Other, "%d answers to %d questions", len(states), len(bases))
 	}
 	commit, drop := decide(page, bases, states, horizon)
-	s.SetHorizon(horizon) // from here on no prepare brings a dropped blob back
+	s.SetHorizon(horizon) // set first, so that no prepare can bring a deleted blob back
 	if err := s.Commit(ctx, commit...); err != nil && !errs.Is(err, errs.BlobMissing) && !errs.Is(err, errs.Aborted) {
 		return done, err
 	}
 	if err := s.Delete(ctx, drop...); err != nil {
 		return done, err
 	}
-	c, d := commit, drop // each in the order of the page
+	c, d := commit, drop // both lists are in the order of page
 	for _, b := range page {
 		switch {
 		case len(c) > 0 && c[0] == b.ID:
@@ -168,7 +170,7 @@ func (s *Server) resolve(ctx context.Context, runs Runs, page []object.BlobInfo,
 	return done, nil
 }
 
-// basesOf are the runs of the blobs, sorted, each once.
+// basesOf returns the distinct runs of the given blobs, sorted.
 func basesOf(page []object.BlobInfo) []object.RunBase {
 	bases := make([]object.RunBase, len(page))
 	for i := range page {
@@ -180,8 +182,8 @@ func basesOf(page []object.BlobInfo) []object.RunBase {
 
 func compareBases(a, b object.RunBase) int { return slices.Compare(a[:], b[:]) }
 
-// decide says which undecided blobs are published and which are nobody's, by the answer for their
-// runs (bases is sorted).
+// decide returns the uncommitted blobs that were published, and the blobs below the horizon that no
+// run references. states[i] is the state of the run bases[i], and bases must be sorted.
 func decide(page []object.BlobInfo, bases []object.RunBase, states []object.RunState, horizon uint64) (commit, drop []object.BlobID) {
 	for _, b := range page {
 		i, found := slices.BinarySearchFunc(bases, b.ID.Run(), compareBases)

@@ -24,12 +24,12 @@ func must(t testing.TB, err error) {
 
 func run(n byte) object.RunBase { return object.NewRunBase(0, [12]byte{n}) }
 
-// fakeLeader answers from a map.
+// fakeLeader implements Runs with a fixed map of run states.
 type fakeLeader struct {
 	runs    map[object.RunBase]object.RunState
 	horizon uint64
 	err     error
-	asked   chan struct{} // if not nil: told of every question
+	asked   chan struct{} // if not nil, receives a value for each call of RunStates
 }
 
 func (l *fakeLeader) RunStates(_ context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) {
@@ -65,7 +65,8 @@ func state(t *testing.T, s *Server, id object.BlobID) object.BlobState {
 	return info.State
 }
 
-// TestCollector (I6).
+// TestCollector checks what the garbage collector does with a prepared blob for each state of its
+// run, above and below the horizon (I6).
 func TestCollector(t *testing.T) {
 	alive := func(ranges ...object.CounterRange) object.RunState {
 		return object.RunState{Life: object.RunAlive, Ranges: ranges}
@@ -95,7 +96,7 @@ func TestCollector(t *testing.T) {
 	for _, c := range cases {
 		prepare(t, s, c.id, c.epoch)
 	}
-	// While the leader does not answer nothing happens.
+	// While the leader is unavailable, the collector must change nothing.
 	l.err = errors.New("no leader")
 	if _, err := s.Collect(ctx, l); err == nil {
 		t.Fatal("the round succeeded without a leader")
@@ -122,7 +123,7 @@ func TestCollector(t *testing.T) {
 	if _, err := s.Prepare(ctx, run(9).Blob(0), object.Epochs{Cluster: 49}, nil); !errs.Is(err, errs.StaleEpoch) {
 		t.Fatalf("a prepare below the horizon: %v", err)
 	}
-	// What was dropped stays dropped, whatever a crash leaves.
+	// The deleted blobs must stay deleted after any crash.
 	for _, surv := range vfs.Survivals {
 		c := open(t, mem.CrashClone(surv))
 		for _, x := range cases {
@@ -135,7 +136,8 @@ func TestCollector(t *testing.T) {
 	must(t, s.Close())
 }
 
-// TestCollectorPages goes through more blobs than fit one question.
+// TestCollectorPages checks that the collector handles more blobs than fit in one request to the
+// leader.
 func TestCollectorPages(t *testing.T) {
 	s := open(t, vfs.NewMem())
 	defer s.Close()
@@ -164,7 +166,7 @@ func TestCollectorLoop(t *testing.T) {
 		prepare(t, s, run(1).Blob(0), 1)
 		l := &fakeLeader{horizon: 2, asked: make(chan struct{}, 100)}
 		s.Start(l)
-		s.Start(l) // once is enough
+		s.Start(l) // a second Start has no effect
 		time.Sleep(29 * time.Second)
 		synctest.Wait()
 		if len(l.asked) != 0 {
@@ -184,8 +186,9 @@ func TestCollectorLoop(t *testing.T) {
 	})
 }
 
-// TestSweepDropsLateCommits: a blob whose prepare and hint came after its run was deleted goes;
-// committed blobs of living and dying runs and of epochs at the horizon stay.
+// TestSweepDropsLateCommits checks that the collector deletes a committed blob whose prepare and
+// commit hint arrived after its run was deleted. Committed blobs of alive or dying runs, and those
+// at the horizon, must stay.
 func TestSweepDropsLateCommits(t *testing.T) {
 	all := []object.CounterRange{{First: 0, Count: 9}}
 	l := &fakeLeader{horizon: 50, runs: map[object.RunBase]object.RunState{
@@ -197,7 +200,7 @@ func TestSweepDropsLateCommits(t *testing.T) {
 		prepare(t, s, run(n).Blob(0), epoch)
 		must(t, s.Commit(ctx, run(n).Blob(0)))
 	}
-	for range 3 { // sweeps begin again
+	for range 3 { // enough rounds for the sweep to start over
 		_, err := s.Collect(ctx, l)
 		must(t, err)
 		for n, want := range map[byte]object.BlobState{1: object.BlobCommitted, 2: object.BlobCommitted, 3: 0, 4: object.BlobCommitted} {

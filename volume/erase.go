@@ -8,10 +8,11 @@ import (
 	"minikv/internal/object"
 )
 
-// DropForgotten drops the committed blobs whose run no longer exists, without waiting for the
-// horizon: a run is published once. The deletion queue misses them if their shard has left this
-// volume. undecided gets the blobs that stay because their write may still be decided. The caller
-// has made sure that the store is not paused after a restore.
+// DropForgotten deletes the blobs that no run references, for an erasure. It deletes committed
+// blobs without waiting for the horizon, because a run is published only once. The deletion queue
+// misses such blobs if their shard has left this volume. undecided is called for each blob that is
+// kept because its write may still be published. The caller must have checked that the store is not
+// paused after a restore.
 func (s *Server) DropForgotten(ctx context.Context, runs Runs, undecided func(object.BlobID)) error {
 	const op = "volume.DropForgotten"
 	for after := (object.BlobID{}); ; {

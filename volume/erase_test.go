@@ -12,7 +12,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestDropForgotten (I7): a blob whose write may still be decided stays.
+// TestDropForgotten checks that DropForgotten deletes committed and old blobs without a run, but
+// keeps a blob whose write may still be published (I7).
 func TestDropForgotten(t *testing.T) {
 	one := []object.CounterRange{{First: 0, Count: 1}}
 	l := &fakeLeader{horizon: 50, runs: map[object.RunBase]object.RunState{
@@ -26,7 +27,7 @@ func TestDropForgotten(t *testing.T) {
 		prepare(t, s, id, 60)
 	}
 	must(t, s.Commit(ctx, alive, dying, forgotten))
-	prepare(t, s, run(1).Blob(1), 60) // takes the lazy commit along
+	prepare(t, s, run(1).Blob(1), 60) // this write also flushes the lazy commit record
 	var undecided []object.BlobID
 	must(t, s.DropForgotten(ctx, l, func(id object.BlobID) { undecided = append(undecided, id) }))
 	require.ElementsMatch(t, []object.BlobID{running, run(1).Blob(1)}, undecided)
@@ -35,7 +36,8 @@ func TestDropForgotten(t *testing.T) {
 	}
 }
 
-// Erase rewrites the open segment that has a dead blob, and leaves the others alone.
+// TestEraseRewritesOnlySegmentsWithDeadBlobs checks that Erase rewrites the active segment that
+// holds a deleted blob, and leaves the other segments alone.
 func TestEraseRewritesOnlySegmentsWithDeadBlobs(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)

@@ -7,32 +7,36 @@ import (
 	"minikv/internal/object"
 )
 
-// Placement says which shards belong on this volume, by one linearizable answer of the leader: as
-// members, joining, or left and still kept.
+// Placement describes which shards belong on this volume, according to one linearizable read on the
+// leader. A shard belongs here if the volume is a member, is joining, or has left but must still
+// keep its data.
 type Placement struct {
-	Epochs []uint64 // of each shard
+	Epochs []uint64 // the current epoch of each shard
 	Mine   []bool
-	// Horizon is the cluster's: younger blobs stay, for a write that they confirm may be decided yet,
-	// by a row that this volume is in again.
+	// Horizon is the cluster's horizon. Newer blobs are kept, because their write may still be
+	// published under a shard table that includes this volume again.
 	Horizon uint64
-	// Short means that the disk is short of space. Then younger blobs go too if they are committed:
-	// their write is decided.
+	// Short means that the disk is short of space. Committed blobs are then evicted even if they are
+	// newer than the horizon, because their write is already decided.
 	Short bool
 	// Slots are the slots of erasure-coded pools that belong to other volumes. Pieces of all other
-	// slots stay, also those of unknown pools.
+	// slots are kept, including those of unknown pools.
 	Slots map[uint32]object.SlotPlace
-	// Check asks another volume what it has. Without it, all pieces stay.
+	// Check asks another volume which of the given blobs it holds. If it is nil, the pieces of live
+	// runs are never evicted.
 	Check func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error)
-	// Members, if set, are the members of each shard. A replica then stays until Check shows that a
-	// majority of them has the blob.
+	// Members, if not nil, lists the member volumes of each shard. A replica is then kept until Check
+	// shows that a majority of them has the blob.
 	Members [][]uint32
-	// RunStates, if set, is that of Runs. Blobs that are not alive then go without Check.
+	// RunStates, if not nil, looks up runs as Runs.RunStates does. Blobs whose run is not alive are
+	// then evicted without calling Check.
 	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error)
 }
 
-// Evict forgets the blobs of below the horizon of shards that are not this volume's (invariant 4)
-// and returns how many. The answer must be of after this volume was opened. Shards that it has
-// heard later epochs of, or that are being written to, are left for another time.
+// Evict forgets the blobs below the horizon whose shards do not belong on this volume (invariant 4
+// of the package), and returns their number. p must have been read after this volume was opened.
+// Evict skips shards for which the volume has seen a later epoch than p has, and shards with
+// running prepares.
 func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 	const op = "volume.Evict"
 	if len(p.Epochs) != len(p.Mine) || p.Members != nil && len(p.Members) != len(p.Mine) {
@@ -95,13 +99,14 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 	}
 }
 
-// stray is a blob of a shard that has other members.
+// stray is a blob whose shard belongs to other volumes, with the numbers of those volumes.
 type stray struct {
 	object.BlobInfo
 	members []uint32
 }
 
-// splitDead separates the strays that no object needs, and that the members therefore lack.
+// splitDead separates the strays whose run is not alive from the others. No object needs those
+// blobs, so the shard's members may have deleted them already.
 func splitDead(ctx context.Context, p *Placement, strays []stray) (dead []object.BlobID, living []stray, err error) {
 	if p.RunStates == nil || len(strays) == 0 {
 		return nil, strays, nil
@@ -111,7 +116,7 @@ func splitDead(ctx context.Context, p *Placement, strays []stray) (dead []object
 		bases[i] = s.ID.Run()
 	}
 	states, horizon, err := p.RunStates(ctx, bases)
-	if err != nil || len(states) != len(bases) || horizon < p.Horizon { // a restore resets the horizon
+	if err != nil || len(states) != len(bases) || horizon < p.Horizon { // a lower horizon means that the metadata was restored
 		return nil, nil, err
 	}
 	for i, s := range strays {
@@ -124,13 +129,14 @@ func splitDead(ctx context.Context, p *Placement, strays []stray) (dead []object
 	return dead, living, nil
 }
 
-// deepCheckBytes bounds what a member reads for one question, so that it answers within
-// siblingTimeout.
+// deepCheckBytes limits the data that another volume must read for one deep check, so that it
+// responds within siblingTimeout.
 const deepCheckBytes = 16 << 20
 
-// heldElsewhere returns the strays that a majority of their members has good. Any other may be the
-// only copy, for example after the restore of an older layout. A sole member must read and verify
-// its bytes. Members that do not answer are added to silent, and are not asked again.
+// heldElsewhere returns the strays of which a majority of their shard's members has a good copy.
+// Any other stray may be the only copy, for example after an older shard table was restored. If a
+// shard has only one member, that member must read and verify the data. Members that do not respond
+// are added to unresponsive, and are not asked again.
 func heldElsewhere(ctx context.Context, p *Placement, strays []stray, unresponsive map[uint32]bool) (held []object.BlobID) {
 	type question struct {
 		member uint32

@@ -12,8 +12,9 @@ import (
 	"minikv/volume/store"
 )
 
-// TestEvictForgetsOldBlobsOfForeignShards: only blobs of below the horizon, of shards of other
-// volumes, and none of a shard of which a later epoch is known; they can come back.
+// TestEvictForgetsOldBlobsOfForeignShards checks that Evict forgets only blobs below the horizon in
+// shards of other volumes, and skips a shard with a later known epoch. Evicted blobs can be
+// prepared again.
 func TestEvictForgetsOldBlobsOfForeignShards(t *testing.T) {
 	const shards = 4
 	s, err := Open("/v", Config{Store: store.Options{FS: vfs.NewMem(), Tidy: -1, Ballast: -1}})
@@ -31,7 +32,7 @@ func TestEvictForgetsOldBlobsOfForeignShards(t *testing.T) {
 		prepare(id, uint64(1+i%2), 5)
 	}
 	p := Placement{Epochs: []uint64{5, 6, 6, 6}, Mine: []bool{false, true, false, false}, Horizon: 2}
-	require.NoError(t, s.Fence(t.Context(), 2, shards, 8)) // it joins again
+	require.NoError(t, s.Fence(t.Context(), 2, shards, 8)) // the volume rejoins shard 2 at a later epoch
 	n, err := s.Evict(t.Context(), p)
 	require.NoError(t, err)
 	gone := 0
@@ -53,7 +54,8 @@ func TestEvictForgetsOldBlobsOfForeignShards(t *testing.T) {
 	require.Zero(t, n, "they have been prepared by later epochs of their shards")
 }
 
-// TestShortDiskEvictsCommittedBlobs of any age, but none whose write may still be decided.
+// TestShortDiskEvictsCommittedBlobs checks that a volume that is short of space evicts committed
+// blobs of any age, but none whose write may still be published.
 func TestShortDiskEvictsCommittedBlobs(t *testing.T) {
 	s, err := Open("/v", Config{Store: store.Options{FS: vfs.NewMem(), Tidy: -1, Ballast: -1}})
 	require.NoError(t, err)
@@ -73,9 +75,10 @@ func TestShortDiskEvictsCommittedBlobs(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestEvictionNeedsAnotherCopy: a volume outside a shard may have its only replica.
+// TestEvictionNeedsAnotherCopy checks that a live blob is evicted only if a majority of its shard's
+// members has it, because a volume outside the shard may hold the only copy.
 func TestEvictionNeedsAnotherCopy(t *testing.T) {
-	const good, lacking, rotten, silent = 1, 2, 3, 4 // the members, and good+10 is another good one
+	const good, lacking, rotten, silent = 1, 2, 3, 4 // numbers of member volumes; good+10 also has an intact copy
 	check := func(_ context.Context, member uint32, c object.Check) (object.Checked, error) {
 		switch {
 		case member == silent:

@@ -10,8 +10,8 @@ import (
 	"minikv/volume/store"
 )
 
-// A volume as a library: prepare, commit, read a range, delete. It imports nothing that
-// another module could not.
+// This example uses a volume as a library: it prepares and commits a blob, reads a range of it, and
+// deletes it. It imports only packages that other modules may import.
 func Example() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "volume")
@@ -19,8 +19,8 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	// By default writes are refused when less than 1 GiB is free, and 256 MiB are set aside for
-	// deletes on a full disk.
+	// By default, writes are refused when less than 1 GiB or 3 % of the disk is free, and 256 MiB are
+	// reserved for deletes on a full disk. Negative values disable both.
 	v, err := volume.Open(dir, volume.Config{Store: store.Options{Reserve: -1, Ballast: -1, Logf: log.Printf}})
 	if err != nil {
 		log.Fatal(err)

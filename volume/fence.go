@@ -10,25 +10,29 @@ import (
 	"minikv/internal/object"
 )
 
-// fences keeps, for each shard, the highest epoch that this volume has heard of, and which prepares
-// run. It is memory only: a volume that starts again takes older prepares until it hears anew. No
-// promise rests on it (a decision checks the epoch of the shard's row); it keeps a move's list of
-// what is to be copied from growing behind the mover's back.
+// fences tracks, for each shard, the highest shard epoch that this volume has seen and the prepares
+// that are running. Refusing prepares of older epochs keeps new blobs from arriving after a move
+// has listed the blobs to copy.
+//
+// The state is kept only in memory, so a restarted volume accepts older prepares until it sees the
+// newer epoch again. No guarantee depends on it, because the decision of a write checks the shard's
+// epoch in the metadata.
 type fences struct {
-	byShard atomic.Pointer[[]*fence] // by shard; nil: the number of shards is not known yet
-	mu      sync.Mutex               // for setting of
+	byShard atomic.Pointer[[]*fence] // indexed by shard; nil until the number of shards is known
+	mu      sync.Mutex               // held to initialize byShard
 
-	slots sync.Map // *fence by the number of a slot, made when it is first used
+	slots sync.Map // maps an erasure-coding slot to its *fence, created on first use
 }
 
 type fence struct {
 	mu      sync.Mutex
 	epoch   uint64
-	running map[uint64]int // prepares by their epoch
-	ended   chan struct{}  // closed when one of them ends, if someone waits
+	running map[uint64]int // number of running prepares for each epoch
+	ended   chan struct{}  // closed when a prepare ends; nil unless raise is waiting
 }
 
-// setShardCount is told how many shards there are; it never changes.
+// setShardCount creates the fences for the given number of shards on its first call, and returns
+// them. It returns errs.Conflict if a later call passes another number.
 func (f *fences) setShardCount(shards uint32) ([]*fence, error) {
 	if shards == 0 || shards > object.ShardsMax {
 		return nil, errs.E("volume.Fence", errs.Invalid, "%d shards", shards)
@@ -49,7 +53,8 @@ func (f *fences) setShardCount(shards uint32) ([]*fence, error) {
 	return all, nil
 }
 
-// at returns the fence of a shard, given those of pool 0; nil if there is no such shard.
+// at returns the fence of a shard or erasure-coding slot, or nil if the number is invalid. all
+// holds the fences of the replicated shards (pool 0).
 func (f *fences) at(all []*fence, shard uint32) *fence {
 	if int(shard) < len(all) {
 		return all[shard]
@@ -64,8 +69,8 @@ func (f *fences) at(all []*fence, shard uint32) *fence {
 	return x.(*fence)
 }
 
-// begin lets a prepare run unless it is of an older epoch than the shard's; call the
-// result when it has ended.
+// begin registers a prepare, or returns errs.StaleShardEpoch if its epoch is older than the
+// shard's. The caller must call end when the prepare has finished.
 func (f *fences) begin(id object.BlobID, epoch uint64) (end func(), err error) {
 	all := f.byShard.Load()
 	if all == nil {
@@ -98,7 +103,8 @@ func (x *fence) done(epoch uint64) {
 	}
 }
 
-// raise refuses older prepares from now on and waits until those that run have ended.
+// raise refuses further prepares with an epoch below the given one, and waits until the running
+// ones have ended.
 func (x *fence) raise(ctx context.Context, epoch uint64) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -133,8 +139,8 @@ func (x *fence) hasOlderPrepares(epoch uint64) bool {
 	return false
 }
 
-// runIfIdle does something while no prepare begins, unless the shard is at a later epoch
-// or prepares of it run.
+// runIfIdle calls do while it blocks new prepares of the shard. It returns false without calling do
+// if prepares are running or the shard's epoch is later than epoch.
 func (x *fence) runIfIdle(epoch uint64, do func() error) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -144,8 +150,9 @@ func (x *fence) runIfIdle(epoch uint64, do func() error) (done bool, err error) 
 	return true, do()
 }
 
-// Fence makes the volume refuse prepares of a shard that are of an older epoch than this, and
-// returns when those that ran have ended. errs.StaleShardEpoch: it has heard of a later one.
+// Fence makes the volume refuse prepares for a shard whose epoch is below the given one, and waits
+// until the running ones have ended. It returns errs.StaleShardEpoch if the volume has already seen
+// a later epoch.
 func (s *Server) Fence(ctx context.Context, shard, shards uint32, epoch uint64) error {
 	const op = "volume.Fence"
 	all, err := s.fences.setShardCount(shards)

@@ -12,8 +12,8 @@ import (
 	"minikv/internal/object"
 )
 
-// TestFence: older prepares are refused at once, and the fence is up when those that ran have
-// ended.
+// TestFence checks that raising a fence immediately refuses prepares of older epochs, and returns
+// only when the running ones have ended.
 func TestFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const shards = 4
@@ -22,7 +22,7 @@ func TestFence(t *testing.T) {
 		shard := id.Shard(shards)
 		end, err := f.begin(id, 7)
 		require.NoError(t, err)
-		end() // before the number of shards is known, nothing is counted
+		end() // prepares are not tracked until the number of shards is known
 
 		all, err := f.setShardCount(shards)
 		require.NoError(t, err)
@@ -56,7 +56,7 @@ func TestFence(t *testing.T) {
 		done, _ = x.runIfIdle(2, func() error { return nil })
 		require.True(t, done)
 
-		end4, err := f.begin(id, 5) // a gateway knew first
+		end4, err := f.begin(id, 5) // a prepare announces a new epoch before the fence is raised
 		require.NoError(t, err)
 		require.Equal(t, errs.StaleShardEpoch, errs.KindOf(x.raise(t.Context(), 3)))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -12,9 +12,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestFetchWaitsForInFlightPrepare: a blob that is being written, and can be read before it is on
-// disk, is not there yet: the leader would strike it off the list of what is missing, and a
-// failed sync takes it back.
+// TestFetchWaitsForInFlightPrepare checks that Fetch does not report a blob as present while its
+// sync is still running. The leader would delete the blob's missing row, and a failed sync could
+// still remove the blob.
 func TestFetchWaitsForInFlightPrepare(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -22,7 +22,7 @@ func TestFetchWaitsForInFlightPrepare(t *testing.T) {
 			syncs, hold := atomic.Int64{}, []chan struct{}{make(chan struct{}), make(chan struct{})}
 			fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 			s := open(t, fs)
-			prepare(t, s, run(200).Blob(0), 1) // makes a segment
+			prepare(t, s, run(200).Blob(0), 1) // creates the active segment
 			fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 				if n := syncs.Add(1); op.Kind == vfs.OpSync && n <= 2 {
 					<-hold[n-1]
@@ -43,13 +43,13 @@ func TestFetchWaitsForInFlightPrepare(t *testing.T) {
 				}()
 			}
 			begin(100)
-			synctest.Wait() // it is being synced, the others gather
+			synctest.Wait() // blob 100 is now being synced, so the next blobs form one group
 			for n := range many {
 				begin(byte(n))
 			}
 			synctest.Wait()
 			close(hold[0])
-			synctest.Wait() // the group of the others is being synced
+			synctest.Wait() // the second group is now being synced
 
 			got := make(chan object.Fetched, 1)
 			go func() {

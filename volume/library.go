@@ -5,15 +5,21 @@ import (
 	"minikv/internal/object"
 )
 
-// Other modules cannot import the packages that define these.
+// These aliases let other modules name types from internal packages, which they cannot import.
 type (
-	BlobID   = object.BlobID // 16 bytes, such as random ones, not all zero; never used again, also after a delete
+	// BlobID identifies a blob. It may be any 16 bytes that are not all zero, such as random ones. An
+	// ID must never be reused, even after its blob is deleted.
+	BlobID   = object.BlobID
 	BlobInfo = object.BlobInfo
-	Epochs   = object.Epochs // zero without a coordinator
-	Kind     = errs.Kind     // of an error; the constants below are those that the methods' comments call errs.BlobMissing and so on
+	// Epochs are the cluster and shard epochs of a prepare. Use the zero value if there is no
+	// coordinator.
+	Epochs = object.Epochs
+	// Kind classifies an error. The documentation of the methods refers to the constants below as
+	// errs.BlobMissing and so on.
+	Kind = errs.Kind
 )
 
-// The kinds of errors that a volume gives.
+// The kinds of errors that a volume returns.
 const (
 	Invalid        = errs.Invalid
 	EntityTooLarge = errs.EntityTooLarge
@@ -29,5 +35,5 @@ const (
 	Aborted        = errs.Aborted
 )
 
-// KindOf is the kind of an error.
+// KindOf returns the kind of err.
 func KindOf(err error) Kind { return errs.KindOf(err) }

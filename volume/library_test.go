@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestExampleImportsNoInternalPackages: they may not import internal packages.
+// TestExampleImportsNoInternalPackages checks that other modules, which may not import internal
+// packages, can use the example.
 func TestExampleImportsNoInternalPackages(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "example_test.go", nil, parser.ImportsOnly)
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"minikv/internal/stripe"
 )
 
-// siblingTimeout bounds the read of one sibling, so that a volume that hangs leaves time for
-// others.
+// siblingTimeout limits one request to another volume, such as the read of a sibling piece, so that
+// a hanging volume leaves time to try others.
 const siblingTimeout = 15 * time.Second
 
-// checkPiece verifies a whole piece against the checksums that its writer put into it (I24). It
-// accepts every replicated blob. Errors: errs.Corrupt.
+// checkPiece verifies a whole erasure-coded piece against the checksums that its writer embedded in
+// it (I24), and returns errs.Corrupt if they do not match. It accepts every replicated blob.
 func checkPiece(id object.BlobID, data []byte) error {
 	if !id.Code().Valid() {
 		return nil
@@ -27,15 +27,15 @@ func checkPiece(id object.BlobID, data []byte) error {
 	return shape.Check(id.Slot(), data)
 }
 
-// rebuild computes a piece from k siblings, verified against the writer's checksums (I24). It notes
-// in f which siblings it could not read.
+// rebuild reconstructs a piece from k other pieces of its stripe, and verifies it against the
+// writer's checksums (I24). It records in f which pieces it could not read.
 func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32) (Source, error), f *object.Fetched) ([]byte, error) {
 	code := w.ID.Code()
 	shape, err := stripe.OfPiece(code, int(w.Length))
 	if err != nil || len(w.Siblings) != code.Pieces() {
 		return nil, errs.E("", errs.Invalid, "%s with %d bytes and %d siblings is no piece", w.ID, w.Length, len(w.Siblings))
 	}
-	var slots []int // in an order that depends on the stripe, so that load spreads
+	var slots []int // the order depends on the stripe, to spread the load
 	for i := range w.Siblings {
 		if slot := (i + int(w.ID.Hash()>>40)) % len(w.Siblings); slot != w.ID.Slot() && w.Siblings[slot] != 0 {
 			slots = append(slots, slot)
@@ -76,12 +76,13 @@ func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32
 			}
 		}
 	}
-	if ctx.Err() != nil { // some were not asked
+	if ctx.Err() != nil { // the context ended, so some siblings may not have been tried
 		f.Own = true
 		return nil, ctx.Err()
 	}
 	return nil, err
 }
 
-// lacks reports whether a source has answered that it has no good copy.
+// lacks reports whether err means that a source volume responded but has no intact copy of the
+// blob.
 func lacks(err error) bool { return errs.Is(err, errs.BlobMissing) || errs.Is(err, errs.Corrupt) }

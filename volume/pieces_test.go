@@ -30,8 +30,8 @@ func wantPiece(id object.BlobID, pieces [][]byte) []object.Want {
 	return []object.Want{{ID: id, Length: int64(len(pieces[0])), Epochs: object.Epochs{Cluster: 1}, Siblings: []uint32{1, 2, 3, 4, 5}}}
 }
 
-// TestRebuild: with any set of siblings missing, wrong or away, a piece is rebuilt exactly if k are
-// left, and nothing else is ever stored (I24).
+// TestRebuild tries every set of missing, wrong or unreachable pieces of a stripe. A piece must be
+// reconstructed if and only if k good pieces remain, and wrong data must never be stored (I24).
 func TestRebuild(t *testing.T) {
 	s, pieces, counter := open(t, vfs.NewMem()), testPieces(), uint32(0)
 	for slot := range pieces {
@@ -67,7 +67,8 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// TestWrongParityUnderGoodChecksums is found by a dry run, and nothing is rebuilt from it (I24).
+// TestWrongParityUnderGoodChecksums covers a parity piece that is wrong but matches its embedded
+// checksum. A dry run must detect it, and no piece may be reconstructed from it (I24).
 func TestWrongParityUnderGoodChecksums(t *testing.T) {
 	s, pieces := open(t, vfs.NewMem()), testPieces()
 	const part = 1000
@@ -88,7 +89,8 @@ func TestWrongParityUnderGoodChecksums(t *testing.T) {
 	require.Zero(t, s.Stats().Blobs)
 }
 
-// TestPieceThatContradictsItsChecksums is damaged for a deep check, and is replaced.
+// TestPieceThatContradictsItsChecksums checks that a deep check reports a piece as damaged if it
+// does not match its embedded checksums, and that Fetch replaces it.
 func TestPieceThatContradictsItsChecksums(t *testing.T) {
 	s, pieces := open(t, vfs.NewMem()), testPieces()
 	id := run(1).Piece(testCode, 0, 1)
@@ -106,12 +108,16 @@ func TestPieceThatContradictsItsChecksums(t *testing.T) {
 	require.Equal(t, object.Good, check())
 }
 
-// TestPiecesAreForgottenOnlyIfTheMemberHasThem, and the first piece raises the format for good.
+// TestPiecesAreForgottenOnlyIfTheMemberHasThem checks that Evict forgets a piece only if the volume
+// of its slot confirms a copy. It also checks that storing a piece permanently raises the volume's
+// format.
 func TestPiecesAreForgottenOnlyIfTheMemberHasThem(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	must(t, s.Shards(1))
-	var ids []object.BlobID // held by the member; lacked by it; its member is down; mine; fenced
+	// ids holds five pieces. In order: the slot's member has the piece, lacks it, or is down; the slot
+	// belongs to this volume; the slot is fenced at a later epoch.
+	var ids []object.BlobID
 	p := Placement{Epochs: []uint64{1}, Mine: []bool{false}, Horizon: 2, Slots: map[uint32]object.SlotPlace{}}
 	for slot, member := range []uint32{7, 7, 8, 0, 7} {
 		id := run(1).Piece(testCode, 0, slot)

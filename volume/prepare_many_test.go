@@ -11,8 +11,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Blobs that were prepared together survive a power cut, also if they fill several groups, and if
-// some are repeated (I1).
+// TestPrepareMany checks that blobs that were prepared together survive a power failure, even if
+// they fill several groups and some IDs are repeated (I1).
 func TestPrepareMany(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)

@@ -12,16 +12,19 @@ import (
 	"minikv/volume/store"
 )
 
-// Source is a volume that blobs are got from.
+// Source is another volume from which Fetch reads blobs.
 type Source interface {
-	// ReadAt fills dst from the blob, verified; less than all of dst only at the blob's end.
+	// ReadAt reads verified bytes of a blob into dst. It reads fewer than len(dst) bytes only at the
+	// end of the blob.
 	ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error)
 }
 
-// fetchesMax is how many blobs one Fetch copies at a time; they share the syncs of the log.
+// fetchesMax is the number of blobs that one Fetch copies concurrently, so that they share the
+// log's syncs.
 const fetchesMax = 4
 
-// whole buffers hold the largest blob that was met.
+// blobBufferPool holds buffers for whole blobs. Each buffer grows to the largest blob that it was
+// used for.
 var blobBufferPool = sync.Pool{New: func() any { return new([]byte) }}
 
 func blobBuffer(n int64) *[]byte {
@@ -33,10 +36,10 @@ func blobBuffer(n int64) *[]byte {
 	return b
 }
 
-// Fetch gets the blobs from other volumes, unless what is here of them is good. A bad record here
-// is superseded by the good bytes. The blobs are prepared, not committed: the collector learns that
-// they are alive, or drops them if they no longer are. A piece of which no copy is found is rebuilt
-// from its siblings.
+// Fetch copies blobs from other volumes, unless this volume already has an intact copy. A damaged
+// local copy is replaced. The blobs are prepared but not committed, so the garbage collector later
+// commits them, or deletes them if their run is gone. An erasure-coded piece of which no copy is
+// found is reconstructed from the other pieces of its stripe.
 func (s *Server) Fetch(ctx context.Context, wants []object.Want, source func(number uint32) (Source, error)) []object.Fetched {
 	out := make([]object.Fetched, len(wants))
 	var g errgroup.Group
@@ -100,7 +103,8 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 	return s.storeFetched(ctx, w, piece, f)
 }
 
-// read fills buf with the whole blob of another volume.
+// read fills buf with a whole blob from the volume with the given number, and verifies it if it is
+// an erasure-coded piece.
 func (s *Server) read(ctx context.Context, id object.BlobID, buf []byte, number uint32, source func(uint32) (Source, error)) error {
 	from, err := source(number)
 	if err != nil {
@@ -116,7 +120,8 @@ func (s *Server) read(ctx context.Context, id object.BlobID, buf []byte, number 
 	return err
 }
 
-// storeFetched stores what was read.
+// storeFetched prepares a fetched or reconstructed blob on this volume, and returns f updated with
+// the outcome.
 func (s *Server) storeFetched(ctx context.Context, w *object.Want, data []byte, f object.Fetched) object.Fetched {
 	if w.Replacing {
 		ctx = store.IntoReserve(ctx)
@@ -140,10 +145,10 @@ func (s *Server) blobMax() int {
 	return blobMaxDefault
 }
 
-const blobMaxDefault = 8 << 20 // store.Options.BlobMax
+const blobMaxDefault = 8 << 20 // the default of store.Options.BlobMax
 
-// readAndVerify reads the whole blob into buf, which is as long as it should be. An error says that
-// no verdict is possible.
+// readAndVerify reads the whole local blob into buf, whose length must be the blob's expected
+// length, and returns its condition. An error means that the condition could not be determined.
 func (s *Server) readAndVerify(ctx context.Context, id object.BlobID, buf []byte) (object.Verdict, error) {
 	length, _, err := s.Held(id)
 	if err == nil && length != int64(len(buf)) {
@@ -168,8 +173,9 @@ func (s *Server) readAndVerify(ctx context.Context, id object.BlobID, buf []byte
 	return 0, err
 }
 
-// Check tells what this volume has of the blobs. Bad ones that a deep check finds are listed by
-// Repairs. Errors, for the whole: an ended context, a closed volume, an index that cannot be read.
+// Check reports, for each of the given blobs, whether this volume has it intact. A deep check reads
+// the data, and adds damaged blobs to the list that Repairs returns. The whole call fails if ctx is
+// canceled, the volume is closed, or the index cannot be read.
 func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, error) {
 	const op = "volume.Check"
 	out := object.Checked{Verdicts: make([]object.Verdict, len(c.IDs))}
@@ -181,7 +187,7 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 			return out, errs.Wrap(op, err)
 		}
 	}
-	if c.Deep && len(c.IDs) == 0 { // a deep verification sends one such check to each volume
+	if c.Deep && len(c.IDs) == 0 { // a deep verification sends each volume one check without IDs
 		if err := s.RescueUnlinked(ctx); err != nil {
 			return out, errs.Wrap(op, err)
 		}
@@ -212,7 +218,8 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 	return out, nil
 }
 
-// checkShallow is a verdict from memory.
+// checkShallow returns a blob's condition from the index and the repair list, without reading its
+// data.
 func (s *Server) checkShallow(id object.BlobID, want int64) (object.Verdict, error) {
 	length, bad, err := s.Held(id)
 	switch {

@@ -14,7 +14,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// fakeSource is a volume elsewhere.
+// fakeSource is a remote volume that returns fixed data or a fixed error.
 type fakeSource struct {
 	data []byte
 	err  error
@@ -34,7 +34,7 @@ func sources(all map[uint32]fakeSource) func(uint32) (Source, error) {
 	}
 }
 
-// flipStoredByte flips a byte in the middle of what the segments hold of data.
+// flipStoredByte finds data in the volume's segment files and flips a bit in its middle byte.
 func flipStoredByte(t *testing.T, fs vfs.FS, data []byte) {
 	t.Helper()
 	names, err := fs.List("/v")
@@ -60,8 +60,8 @@ func flipStoredByte(t *testing.T, fs vfs.FS, data []byte) {
 	t.Fatal("the bytes are in no segment")
 }
 
-// TestReadableAgainBlobLeavesRepairList: a blob that could not be read for a moment is not bad,
-// and reported, for ever.
+// TestReadableAgainBlobLeavesRepairList checks that a temporarily unreadable blob is removed from
+// the repair list once it has been read completely.
 func TestReadableAgainBlobLeavesRepairList(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
@@ -74,7 +74,7 @@ func TestReadableAgainBlobLeavesRepairList(t *testing.T) {
 	}
 	spoiled := bytes.Clone(data)
 	spoiled[len(data)/2] ^= 1
-	flipStoredByte(t, mem, spoiled) // back
+	flipStoredByte(t, mem, spoiled) // flip the bit back
 	if _, err := s.ReadAt(ctx, id, make([]byte, 10), 5); err != nil || len(s.Repairs()) != 1 {
 		t.Fatal("a piece is not the whole", err, s.Repairs())
 	}
@@ -87,20 +87,21 @@ func TestReadableAgainBlobLeavesRepairList(t *testing.T) {
 	}
 }
 
-// TestFetch: what is good stays, what is missing or damaged comes from the first volume that has
-// it, and is there after a crash.
+// TestFetch checks that Fetch keeps an intact blob, and copies a missing or damaged blob from the
+// first source that has it. The copy must survive a crash.
 func TestFetch(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	id := run(1).Blob(0)
-	data := bytes.Repeat([]byte("0123456789abcdef"), 20_000) // several blocks
+	data := bytes.Repeat([]byte("0123456789abcdef"), 20_000) // spans several checksum blocks
 	want := []object.Want{{ID: id, Length: int64(len(data)), Epochs: object.Epochs{Cluster: 3}, From: []uint32{9, 1, 2, 3, 4}}}
 	good := map[uint32]fakeSource{
 		1: {err: errs.E("test", errs.Corrupt, "rot")}, 2: {data: data[:7]}, 3: {data: data}, 4: {err: errors.New("not asked")},
 	}
 	fetch := func(all map[uint32]fakeSource) object.Fetched { return s.Fetch(ctx, want, sources(all))[0] }
 
-	// Without a good source it fails, and says whose fault it is.
+	// Without a good source, Fetch fails and reports which sources lack the blob and which did not
+	// respond.
 	got := fetch(map[uint32]fakeSource{1: good[1], 2: good[2]})
 	if got.Outcome != object.FetchFailed || got.Own || len(got.Lacking) != 2 || len(got.Away) != 3 {
 		t.Fatalf("%+v", got)
@@ -134,7 +135,7 @@ func TestFetch(t *testing.T) {
 		must(t, c.Close())
 	}
 
-	// A failure of its own: other bytes are here under the id.
+	// Fetch reports a local failure if this volume has different data under the same ID.
 	want[0].Length = 5
 	if got = fetch(map[uint32]fakeSource{9: {data: data[:5]}}); got.Outcome != object.FetchFailed || !got.Own || !errs.Is(got.Err, errs.Conflict) {
 		t.Fatalf("%+v", got)
@@ -146,8 +147,8 @@ func TestFetch(t *testing.T) {
 	must(t, s.Close())
 }
 
-// TestFetchReplacesBlobDamagedWhileClosed: a record that rotted while the volume was closed is not
-// known as bad, and replaced all the same.
+// TestFetchReplacesBlobDamagedWhileClosed checks that Fetch replaces a blob that was damaged while
+// the volume was closed, although it is not on the repair list.
 func TestFetchReplacesBlobDamagedWhileClosed(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
@@ -194,7 +195,7 @@ func TestCheck(t *testing.T) {
 		}
 		return got
 	}
-	expect(object.Good, object.OtherLength, object.Good, object.Missing) // not known to be bad
+	expect(object.Good, object.OtherLength, object.Good, object.Missing) // a shallow check cannot see the damage of blob 2 yet
 	c.Deep, c.Algorithm = true, uint8(digest.CRC64NVME)
 	got := expect(object.Good, object.OtherLength, object.Damaged, object.Missing)
 	sum := digest.Of(digest.CRC64NVME, append([]byte{0}, text...))

@@ -1,40 +1,48 @@
-// Package volume is the storage role for one data directory: package store behind the methods that
-// gateways and the coordinator call, and the garbage collector, which asks the leader about blobs
-// whose outcome this volume does not know.
+// Package volume implements the volume role for one data directory. It wraps package store with the
+// methods that gateways and the coordinator call, and adds the garbage collector, which asks the
+// leader about blobs whose outcome this volume does not know. Server is the main type; start
+// reading at Open and Prepare in volume.go, and at Collect in collector.go.
 //
-// It can be used as a library, without the rest of minikv; example_test.go is a complete program.
-// The module has no public address, so name a copy of it:
+// The package can be used as a library, without the rest of minikv; example_test.go is a complete
+// program. The module has no public import path, so point your go.mod to a local copy:
 //
 //	go mod edit -require=minikv@v0.0.0 -replace=minikv=/path/to/minikv
 //
-// Without a coordinator nothing is collected (the collector rests until Start): a blob stays until
-// Delete, and Commit and Abort are hints without effect. After an error of ReadAt nothing in the
-// buffer counts. KindOf tells errors apart. One process can open a folder at a time.
+// The garbage collector runs only after Start. Without it, a blob stays until Delete or Abort is
+// called. Commit only protects a blob from Abort, and a crash may undo either of the two. After
+// ReadAt returns an error, the buffer's contents must not be used. KindOf classifies errors. Only
+// one process at a time can open a directory.
 //
 // Invariants:
 //
-//  1. A blob is dropped only on the leader's word: a Delete, or the answer "no such run" (or not one of its blobs) given at or
-//     after the entry that moved the horizon above the blob's epoch. Before it is dropped, prepares of such epochs are refused.
-//  2. Dying and alive blobs are left alone; alive ones that seemed undecided are committed here.
-//  3. No answer, no deed: a leader that is not there delays the collector and nothing else.
-//  4. What a move has left behind is forgotten (Evict) on the leader's word that this volume is no replica of its shard, once it is
-//     older than the horizon of that answer (or committed, on a disk that is short of space), and only while the volume has not heard of a later epoch of that shard.
-//     A piece is forgotten only after the member of its slot has answered that it has it good.
+//  1. A blob is deleted only on the leader's authority: by a Delete, or because the leader reports
+//     that its run does not exist or does not include it. That report must come from at or after
+//     the log entry that moved the horizon above the blob's epoch. The volume refuses prepares of
+//     such epochs before it deletes the blob.
+//  2. The collector never deletes blobs of alive or dying runs. It marks uncommitted blobs of alive
+//     runs as committed.
+//  3. The collector does nothing without a response from the leader. An unavailable leader delays
+//     the collector and nothing else.
+//  4. Evict forgets a blob that a move has left behind only if the leader reports that this volume
+//     is not a replica of its shard, and the volume has seen no later epoch of that shard. The blob
+//     must be older than the horizon of that report, or be committed if the disk is short of space.
+//     A piece of a live run is forgotten only after the member of its slot has confirmed that it
+//     has an intact copy.
 //
 // # Blobs in doubt
 //
-// The collector asks about blobs that stay prepared for two epochs. The answer is a linearizable
-// read that includes the horizon. The blob's run
+// The collector asks about blobs that stay prepared for two epochs. The response is a linearizable
+// read that includes the horizon. The state of the blob's run determines what happens to the blob:
 //
-//	is alive and has the blob                      it is marked as committed: the hint was lost
-//	is alive without the blob                      as if there were no run
-//	is dying                                       it waits for the deletion queue
-//	does not exist, epoch at or above the horizon  it waits: the decision may be on its way
-//	does not exist, epoch below the horizon        it is dropped, durably
+//	alive, and includes the blob                   marked as committed, because the hint was lost
+//	alive, but without the blob                    treated as if the run did not exist
+//	dying                                          left to the deletion queue
+//	does not exist, epoch at or above the horizon  kept, because the write may still be published
+//	does not exist, epoch below the horizon        deleted durably
 //
-// "Does not exist" stays true: from the horizon's entry on, every older write is refused. So a blob
-// below the horizon without a run never gets one, however late the volume acts on the answer. A
-// request keeps its first epoch and ends after 24 hours at most.
+// A run that does not exist below the horizon never will, because every older write is refused from
+// the horizon's log entry on. The volume may therefore act on the response however late. A request
+// keeps its first epoch and ends after at most 24 hours.
 package volume
 
 import (
@@ -49,40 +57,43 @@ import (
 	"minikv/volume/store"
 )
 
-// Runs answers for the leader's metadata.
+// Runs looks up the state of runs in the leader's metadata.
 type Runs interface {
-	// RunStates tells the state of each run, in order, and the fencing horizon, both of one moment at
-	// or after the entry that set that horizon. No bases: the horizon alone.
+	// RunStates returns the state of each run, in order, and the horizon. Both come from one moment at
+	// or after the log entry that set that horizon. If bases is empty, it returns only the horizon.
 	RunStates(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error)
 }
 
-// Config of a volume. Zero values mean the defaults in brackets.
+// Config configures a volume. A field with the zero value takes its default.
 type Config struct {
-	Store        store.Options
-	CollectEvery time.Duration // between rounds of the collector [30 s]
-	// RelearnAfter is the age in epochs from which a blob that is not committed here is asked about:
-	// its hint was lost. [2]
+	Store store.Options
+	// CollectEvery is the time between rounds of the garbage collector. The default is 30 s.
+	CollectEvery time.Duration
+	// RelearnAfter is the age in epochs at which the collector asks the leader about an uncommitted
+	// blob, whose commit hint may have been lost. The default is 2.
 	RelearnAfter uint64
 }
 
-// Server is an open volume. Its methods are those of the store, and may be called concurrently.
+// Server is an open volume. It adds garbage collection, shard fencing and repair to the methods of
+// the embedded store. All methods may be called concurrently.
 type Server struct {
 	*store.Store
 	cfg Config
 
 	mu      sync.Mutex
-	cancel  context.CancelFunc // of the collector, while it runs
+	cancel  context.CancelFunc // stops the garbage collector; nil while it is not running
 	stopped chan struct{}
 
 	totals  totals
-	inDoubt atomic.Pointer[InDoubt] // nil: not counted yet
+	inDoubt atomic.Pointer[InDoubt] // nil until the collector has finished a round
 	fences  fences
 
-	sweepMu     pace.Mutex    // guards below
-	sweepCursor object.BlobID // committed blobs up to here were asked about in this sweep
+	sweepMu     pace.Mutex    // guards sweepCursor
+	sweepCursor object.BlobID // the last committed blob that the current sweep has checked
 }
 
-// Open opens the volume in dir, or makes one; see store.Open. The collector rests until Start.
+// Open opens or creates the volume in dir; see store.Open. The garbage collector does not run until
+// Start is called.
 func Open(dir string, cfg Config) (*Server, error) {
 	if cfg.CollectEvery == 0 {
 		cfg.CollectEvery = 30 * time.Second
@@ -97,17 +108,19 @@ func Open(dir string, cfg Config) (*Server, error) {
 	return &Server{Store: st, cfg: cfg}, nil
 }
 
-// Shards tells the volume how many shards there are, so that it counts the prepares of each.
+// Shards sets the cluster's number of shards, so that the volume can track the running prepares of
+// each shard for Fence.
 func (s *Server) Shards(n uint32) error {
 	_, err := s.fences.setShardCount(n)
 	return err
 }
 
-// Prepare is that of the store, unless the blob's shard has moved on (Fence): errs.StaleShardEpoch.
+// Prepare is like store.Store.Prepare, but returns errs.StaleShardEpoch if the volume has seen a
+// later epoch of the blob's shard (see Fence).
 func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
 	ctx, span := tracing.Start(ctx, "volume.prepare")
 	defer func() { span.End(err) }()
-	if id.Code().Valid() && s.fences.byShard.Load() != nil { // in a cluster, this is a piece
+	if id.Code().Valid() && s.fences.byShard.Load() != nil { // in a cluster, such an ID belongs to an erasure-coded piece
 		if err := s.RaiseFormat(); err != nil {
 			return false, err
 		}
@@ -120,7 +133,8 @@ func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 	return s.Store.Prepare(ctx, id, ep, data)
 }
 
-// PrepareMany is that of the store, unless the shard of a blob has moved on: errs.StaleShardEpoch.
+// PrepareMany is like store.Store.PrepareMany, but returns errs.StaleShardEpoch if the volume has
+// seen a later epoch of any blob's shard.
 func (s *Server) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error) {
 	ctx, span := tracing.Start(ctx, "volume.prepare")
 	defer func() { span.Int("minikv.blobs", int64(len(ids))).End(err) }()
@@ -140,7 +154,7 @@ func (s *Server) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []
 	return s.Store.PrepareMany(ctx, ids, epochs, data)
 }
 
-// Start lets the collector run, until Stop, and ask runs.
+// Start starts the garbage collector, which looks up runs through runs until Stop is called.
 func (s *Server) Start(runs Runs) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +166,8 @@ func (s *Server) Start(runs Runs) {
 	go s.collect(ctx, runs, s.stopped)
 }
 
-// Stop ends the collector and waits for it. Without a Start it does nothing.
+// Stop stops the garbage collector and waits for it to exit. It does nothing if the collector is
+// not running.
 func (s *Server) Stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

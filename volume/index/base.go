@@ -15,18 +15,18 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Base is an immutable table in a mapped file: open addressing in hash order like Table, over all
-// of the hash. Its bytes are
+// Base is an immutable hash table in a memory-mapped file. Like Table, it uses open addressing and
+// keeps its entries in hash order, but it is not split into parts. Its layout is:
 //
-//	slots: 32 B each (Entry.AppendTo), zero when empty, up to a multiple of a page
-//	sums:  u32 for each page of slots: CRC32C XOR PageMask(seed, page)
+//	slots: 32 B each (Entry.AppendTo), zero when empty, padded to a multiple of a page
+//	sums:  u32 for each page of slots: CRC32C XOR pageMask(seed, page)
 //
-// A page is verified when it is first touched, by every scan, and whenever a lookup does not find
-// an entry where the tags in memory say it is. Lookups take no lock and touch no memory of the
-// garbage collector's. A nil Base is empty.
+// A page is verified on its first use, by every scan, and whenever a lookup does not find an entry
+// in the slot that the in-memory tags indicate. Lookups that the tags resolve take no lock and do
+// not allocate. A nil Base is empty.
 //
-// Invariant: entries are in strictly ascending order of (hash, id); none is before its home, the
-// slot hash * homes / 2^64, and no empty slot is between its home and it.
+// Invariant: the entries are in strictly ascending order of (hash, ID). The home slot of an entry
+// is hash * homes / 2^64. No entry is before its home slot, and no empty slot lies between the two.
 type Base struct {
 	slots   []byte
 	sums    []byte
@@ -34,31 +34,34 @@ type Base struct {
 	pages   uint64
 	entries int64
 	seed    uint64
-	checked []atomic.Uint32 // a bit for each page that was verified and has its tags
+	checked []atomic.Uint32 // one bit for each page, set once it is verified and has tags
 	tags    tags
-	tagsMu  sync.Mutex // held to make tags
+	tagsMu  sync.Mutex // held while the tags of a page are computed
 	filter  atomic.Pointer[Filter]
 }
 
-// PageLen is the length in bytes of what has one checksum.
+// PageLen is the length in bytes of a page of a Base. Each page has one checksum.
 const PageLen = 4096
 
 const (
 	pageSlots = uint64(PageLen / EntryLen)
-	// fullHomes of fullOf homes are taken in a new base: 37.7 bytes for each entry, sums included.
+	// A new base has fullOf home slots for every fullHomes entries, a load factor of 85 %. That takes
+	// 37.7 bytes for each entry, including checksums.
 	fullHomes, fullOf = 85, 100
 )
 
-// pageMask makes the sum of a page in another place, or of another file, fail.
+// pageMask returns the value that is XORed with a page's checksum, so that a page from another
+// position or another file fails verification.
 func pageMask(seed, page uint64) uint32 {
 	return uint32((seed^page*0x9E3779B97F4A7C15)*0xD6E8FEB86659FD93>>32) | 1
 }
 
-// BaseSize is the length in bytes of slots and sums for so many slots.
+// BaseSize returns the size in bytes of a base with the given number of slots, including its
+// checksums.
 func BaseSize(slots int64) int64 { return slots * int64(EntryLen) / PageLen * (PageLen + 4) }
 
-// OpenBase looks at a base of BaseSize(slots) bytes at b. unmap, which may be nil, is called when
-// nobody uses the base any more.
+// OpenBase returns the Base that is stored in b, which must have BaseSize(slots) bytes. unmap, if
+// not nil, is called after the Base has become unreachable.
 func OpenBase(b []byte, slots int64, homes uint64, entries int64, seed uint64, unmap func() error) (*Base, error) {
 	if slots%int64(pageSlots) != 0 || slots < 0 || int64(len(b)) != BaseSize(slots) || homes > uint64(slots) || entries < 0 || entries > slots || (homes == 0 && entries > 0) {
 		return nil, errs.E("index.OpenBase", errs.Corrupt, "%d slots, %d homes and %d entries in %d bytes", slots, homes, entries, len(b))
@@ -68,14 +71,14 @@ func OpenBase(b []byte, slots int64, homes uint64, entries int64, seed uint64, u
 		slots: b[:slots*int64(EntryLen)], sums: b[slots*int64(EntryLen):], homes: homes, pages: pages, entries: entries, seed: seed,
 		checked: make([]atomic.Uint32, pages/32+1), tags: newTags(slots),
 	}
-	t.checked[pages/32].Store(1 << (pages % 32)) // the empty slots behind the last
+	t.checked[pages/32].Store(1 << (pages % 32)) // the page after the last has only empty tags and counts as verified
 	if unmap != nil {
 		runtime.AddCleanup(t, func(unmap func() error) { _ = unmap() }, unmap) // nothing can be done about an error
 	}
 	return t, nil
 }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (t *Base) Len() int64 {
 	if t == nil {
 		return 0
@@ -83,7 +86,7 @@ func (t *Base) Len() int64 {
 	return t.entries
 }
 
-// Bytes is the length of the mapped bytes, and of the tags and the filter in memory.
+// Bytes returns the size of the mapped table plus that of its tags and filter in memory.
 func (t *Base) Bytes() int64 {
 	if t == nil {
 		return 0
@@ -95,15 +98,15 @@ func (t *Base) Bytes() int64 {
 	return n
 }
 
-// Get finds the entry of id. An error means that the file is damaged or cannot be read.
+// Get returns the entry for id. An error means that the file is damaged or cannot be read.
 func (t *Base) Get(id object.BlobID) (e Entry, found bool, err error) {
 	found, err = t.get(keyOf(&id), &e)
 	return e, found, err
 }
 
-// get is Get into e. It is written so that lookups that follow each other overlap in the processor:
-// what the next step depends on is not guessed, and what is on its way from memory is not stored in
-// other sizes than it is loaded in, which would let all later loads wait.
+// get is like Get, but stores the entry in e. It is written so that the CPU can overlap consecutive
+// lookups. It avoids branches that would be mispredicted, and it stores data in the same sizes in
+// which it loads it, because a mismatch would stall all later loads.
 func (t *Base) get(k key, e *Entry) (found bool, err error) {
 	if t == nil || t.entries == 0 {
 		return false, nil
@@ -124,8 +127,8 @@ func (t *Base) get(k key, e *Entry) (found bool, err error) {
 	return t.probe(k, home, e)
 }
 
-// getUnverified is get where pages were not verified yet: the filter may tell without them that
-// there is no such entry.
+// getUnverified looks up a key whose pages have not been verified yet. It consults the Bloom filter
+// first, which may rule the key out without reading those pages.
 func (t *Base) getUnverified(k key, home uint64, e *Entry) (found bool, err error) {
 	if f := t.filter.Load(); f != nil && f.Lacks(k.id()) {
 		return false, nil
@@ -133,7 +136,7 @@ func (t *Base) getUnverified(k key, home uint64, e *Entry) (found bool, err erro
 	return t.probe(k, home, e)
 }
 
-// getUnfiltered is get that does not ask the filter.
+// getUnfiltered is like get, but always probes the table and never consults the Bloom filter.
 func (t *Base) getUnfiltered(k key, e *Entry) (found bool, err error) {
 	if t == nil || t.entries == 0 {
 		return false, nil
@@ -142,20 +145,20 @@ func (t *Base) getUnfiltered(k key, e *Entry) (found bool, err error) {
 	return t.probe(k, home, e)
 }
 
-// SetFilter lets lookups of what is on pages that were not touched since the base was opened pass
-// by a filter of all its ids: so what is not in a base on a cold disk is found out without reading
-// it. A filter of other ids hides entries; it must be the base's own.
+// SetFilter sets a Bloom filter of all IDs in the base. Lookups consult it before they touch a page
+// for the first time, so that most misses need no read from a cold disk. f must have been built
+// from this base, because another filter would hide entries.
 func (t *Base) SetFilter(f *Filter) {
 	if t != nil {
 		t.filter.Store(f)
 	}
 }
 
-// Filtered says whether the base has a filter.
+// Filtered reports whether the base has a Bloom filter.
 func (t *Base) Filtered() bool { return t != nil && t.filter.Load() != nil }
 
-// MakeFilter makes the filter of a base, reading all of it; nil when more, asked now and then, says
-// no.
+// MakeFilter builds a Bloom filter of all IDs in the base, which reads the whole base. It calls
+// more periodically, and stops and returns nil if more returns false.
 func (t *Base) MakeFilter(more func() bool) (*Filter, error) {
 	if t == nil {
 		return nil, nil
@@ -172,7 +175,8 @@ func (t *Base) MakeFilter(more func() bool) (*Filter, error) {
 	return f, nil
 }
 
-// load looks whether a verified slot has the entry.
+// load reports whether the slot, whose page must have been verified, holds the entry for k. If so,
+// it copies the entry to e.
 func (t *Base) load(k key, slot uint64, e *Entry) (found bool, err error) {
 	old, ended := debug.SetPanicOnFault(true), false
 	defer func() {
@@ -199,8 +203,8 @@ type damagedBase struct {
 
 func (d *damagedBase) Unwrap() error { return d.error }
 
-// DamagedBase is the base that was found damaged, which may have been replaced since; nil if err
-// says nothing of one.
+// DamagedBase returns the Base whose damage caused err, or nil if err has another cause. That Base
+// may have been replaced in the meantime.
 func DamagedBase(err error) *Base {
 	var d *damagedBase
 	if errors.As(err, &d) {
@@ -209,12 +213,13 @@ func DamagedBase(err error) *Base {
 	return nil
 }
 
-// faultError makes an error of a fault in the mapping.
+// faultError converts a recovered memory fault in the mapped file to an errs.Corrupt error.
 func (t *Base) faultError(op string, recovered any) error {
 	return &damagedBase{errs.WrapKind(op, errs.Corrupt, vfs.FaultError(recovered)), t}
 }
 
-// probe goes from slot to slot, from the home on.
+// probe searches for k slot by slot, starting at its home slot, and verifies each page that it
+// reads.
 func (t *Base) probe(k key, home uint64, e *Entry) (found bool, err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {
@@ -244,8 +249,8 @@ func (t *Base) probe(k key, home uint64, e *Entry) (found bool, err error) {
 	return false, nil
 }
 
-// key is an id as a lookup uses it.
-type key struct{ h, lo, hi uint64 } // the hash; the first and the second 8 bytes, little-endian
+// key is a blob ID with its hash, in the form that lookups compare.
+type key struct{ h, lo, hi uint64 } // the hash, and the ID's two halves as little-endian words
 
 func keyOf(id *object.BlobID) key {
 	lo, hi := binary.LittleEndian.Uint64(id[:8]), binary.LittleEndian.Uint64(id[8:])
@@ -258,7 +263,8 @@ func (k *key) id() (id object.BlobID) {
 	return id
 }
 
-// before says whether k is before the id of these words in the order of (hash, id).
+// before reports whether k sorts before the ID with the halves lo and hi, in the order of (hash,
+// ID).
 func (k *key) before(lo, hi uint64) bool {
 	first, second := bits.ReverseBytes64(lo), bits.ReverseBytes64(hi)
 	h := object.HashWords(first, second)
@@ -269,18 +275,19 @@ func (k *key) before(lo, hi uint64) bool {
 	return f < first || (f == first && s < second)
 }
 
-// after says whether x comes after (h, id).
+// after reports whether x sorts after id, whose hash is h, in the order of (hash, ID).
 func after(x object.BlobID, h uint64, id object.BlobID) bool {
 	xh := x.Hash()
 	return xh > h || (xh == h && less(id, x))
 }
 
-// verified says that a page was looked at before; there is nothing to verify behind the last.
+// verified reports whether the page has been verified and has its tags. The page after the last one
+// always counts as verified.
 func (t *Base) verified(page uint64) bool {
 	return t.checked[page/32].Load()&(1<<(page%32)) != 0
 }
 
-// Touched is the number of pages that were verified since the base was opened.
+// Touched returns the number of pages that have been verified since the base was opened.
 func (t *Base) Touched() (n int) {
 	if t == nil {
 		return 0
@@ -288,11 +295,11 @@ func (t *Base) Touched() (n int) {
 	for i := range t.checked {
 		n += bits.OnesCount32(t.checked[i].Load())
 	}
-	return n - 1 // without the one behind the last
+	return n - 1 // OpenBase also sets the bit of the page after the last
 }
 
-// check verifies a page, and makes its tags at its first use. An earlier check does not count,
-// because the system may since have dropped the page and read it again from a bad sector.
+// check verifies a page's checksum, and computes its tags on first use. It verifies the page on
+// every call, because the kernel may have evicted the page and read it again from a bad sector.
 func (t *Base) check(page uint64) error {
 	slots := t.slots[page*PageLen : (page+1)*PageLen]
 	if crc32c.Checksum(slots)^pageMask(t.seed, page) != binary.LittleEndian.Uint32(t.sums[4*page:]) {
@@ -303,15 +310,15 @@ func (t *Base) check(page uint64) error {
 	}
 	t.tagsMu.Lock()
 	defer t.tagsMu.Unlock()
-	if !t.verified(page) { // else others read the tags already
+	if !t.verified(page) { // lookups may already be reading the tags of a verified page
 		t.tags.fill(slots, page*pageSlots, t.homes)
 		t.checked[page/32].Or(1 << (page % 32))
 	}
 	return nil
 }
 
-// Scan visits entries in order, beginning after the given id (the zero id: at the start, itself
-// included), until visit returns false.
+// Scan calls visit for the entries after from, in the order of (hash, ID), until visit returns
+// false. If from is the zero ID, it visits all entries.
 func (t *Base) Scan(from object.BlobID, visit func(*Entry) bool) (err error) {
 	if t == nil || t.entries == 0 {
 		return nil
@@ -326,8 +333,8 @@ func (t *Base) Scan(from object.BlobID, visit func(*Entry) bool) (err error) {
 	}
 }
 
-// Slotted reports whether an id has a slot other than 0, which its hash leaves out. It reads the
-// whole table, but verifies nothing.
+// Slotted reports whether any ID in the base has an erasure-coding slot other than 0, which the
+// ID's hash leaves out. It reads the whole table, but verifies no checksums.
 func (t *Base) Slotted() (slotted bool, err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {
@@ -343,14 +350,14 @@ func (t *Base) Slotted() (slotted bool, err error) {
 	return slotted, nil
 }
 
-// cursor goes through a base in order.
+// cursor iterates over the entries of a Base in order.
 type cursor struct {
 	t     *Base
-	i     int // of the next slot in bytes
+	i     int // byte offset of the next slot
 	skip  object.BlobID
 	skipH uint64
 	e     Entry
-	ready bool // e is the next entry
+	ready bool // whether e holds the next entry
 }
 
 func (t *Base) cursor(from object.BlobID) *cursor {
@@ -363,7 +370,7 @@ func (t *Base) cursor(from object.BlobID) *cursor {
 	return c
 }
 
-// peek gives the next entry, the same one until ready is unset.
+// peek returns the next entry. It returns the same entry again until the caller clears c.ready.
 func (c *cursor) peek() (e *Entry, ok bool, err error) {
 	if c.ready {
 		return &c.e, true, nil
@@ -402,25 +409,26 @@ func (c *cursor) peek() (e *Entry, ok bool, err error) {
 	return nil, false, nil
 }
 
-// Writer writes a base to a file, entries in order.
+// Writer writes a Base to a file. The entries must be added in the order of (hash, ID).
 type Writer struct {
 	f       vfs.File
-	off     int64 // of buf in the file
+	off     int64 // file offset of buf
 	buf     []byte
 	sums    []byte
 	seed    uint64
-	next    int64 // slot
+	next    int64 // number of the next slot
 	homes   uint64
 	entries int64
 	err     error
 }
 
-// writeStep is how many bytes are written at once, beginning at a multiple of that in the file: a
-// huge page. Where the file system keeps such a write as one in the page cache, the mapping has
-// huge pages, too, and lookups miss the processor's cache of addresses less often.
+// writeStep is the size and the file alignment of a Writer's writes, and equals a huge page. If the
+// file system caches such a write as one unit, the mapping uses huge pages too, and lookups have
+// fewer TLB misses.
 const writeStep = 2 << 20
 
-// NewWriter begins a base of at most so many entries at offset off of f.
+// NewWriter returns a Writer for a base at offset off of f. entries is an upper bound on the number
+// of entries that will be added.
 func NewWriter(f vfs.File, off, entries int64, seed uint64) *Writer {
 	homes := uint64(0)
 	if entries > 0 {
@@ -429,7 +437,7 @@ func NewWriter(f vfs.File, off, entries int64, seed uint64) *Writer {
 	return &Writer{f: f, off: off, homes: homes, seed: seed, buf: make([]byte, 0, min(writeStep, (int64(homes)*int64(EntryLen)/PageLen+2)*PageLen))}
 }
 
-// Add appends an entry, which comes after the one before.
+// Add appends an entry, which must sort after the previous one.
 func (w *Writer) Add(e *Entry) {
 	home, _ := bits.Mul64(e.ID.Hash(), w.homes)
 	for w.next < int64(home) {
@@ -470,10 +478,10 @@ func (w *Writer) write(b []byte) {
 	w.off += int64(len(b))
 }
 
-// Err is the first error; after one, Add does nothing of use.
+// Err returns the first write error. After an error, nothing more is written.
 func (w *Writer) Err() error { return w.err }
 
-// Finish writes what is left and gives what OpenBase needs.
+// Finish writes the remaining slots and the checksums, and returns the values that OpenBase needs.
 func (w *Writer) Finish() (slots int64, homes uint64, entries int64, err error) {
 	for w.next < int64(w.homes) || uint64(w.next)%pageSlots != 0 {
 		w.put(nil)

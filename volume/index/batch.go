@@ -9,9 +9,10 @@ import (
 	"minikv/internal/object"
 )
 
-// GetAll finds the entries of many ids: got, as long as ids, has the entry of each, with State 0
-// where there is none. Asked together, the processor waits for several at the same time. An error
-// means that the base is damaged or cannot be read; nothing in got counts then.
+// GetAll looks up many IDs and stores the entry for ids[i] in got[i], with State 0 if there is
+// none. It is faster than separate calls of Get, because the CPU overlaps the memory accesses. An
+// error means that the base is damaged or cannot be read, and the contents of got are then
+// undefined.
 func (x *Index) GetAll(ids []object.BlobID, got []Entry) error {
 	for len(ids) > 0 {
 		n := min(len(ids), batchLen)
@@ -23,8 +24,8 @@ func (x *Index) GetAll(ids []object.BlobID, got []Entry) error {
 	return nil
 }
 
-// batchLen is how many ids are looked up at the same time: more than can be on their way from
-// memory, few enough for the first cache.
+// batchLen is the number of IDs that GetAll looks up together. It exceeds the number of memory
+// loads that a CPU can have outstanding, but a batch still fits in the L1 cache.
 const batchLen = 64
 
 func (x *Index) getBatch(ids []object.BlobID, got []Entry) error {
@@ -55,13 +56,13 @@ func (x *Index) getBatch(ids []object.BlobID, got []Entry) error {
 	return nil
 }
 
-// What slotOf says instead of a slot.
+// slotOf returns these values if it cannot name a slot.
 const (
-	slotUnknown = ^uint64(0)     // ask get
+	slotUnknown = ^uint64(0)     // the tags are inconclusive, so a full lookup is needed
 	slotNone    = ^uint64(0) - 1 // there is no such entry
 )
 
-// slotOf is the only slot that may have the entry, as its tag says.
+// slotOf returns the first slot whose tag matches k, or slotNone or slotUnknown.
 func (t *Base) slotOf(k *key) uint64 {
 	home, _ := bits.Mul64(k.h, t.homes)
 	if !t.verified(home/pageSlots) || !t.verified((home+tagReach-1)/pageSlots) {
@@ -77,8 +78,8 @@ func (t *Base) slotOf(k *key) uint64 {
 	return slotUnknown
 }
 
-// loadAll loads the entries in slots; where another is found there than the key's, the
-// slot becomes unknown.
+// loadAll copies the entry in slots[i] to got[i]. If that entry does not belong to keys[i], it sets
+// slots[i] to slotUnknown.
 func (t *Base) loadAll(keys []key, slots []uint64, got []Entry) (err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {

@@ -15,7 +15,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// benchIDs are so many ids in no order, others for each from.
+// benchIDs returns count random IDs. from is the seed, so different values give different IDs.
 func benchIDs(from, count uint64) []object.BlobID {
 	ids := make([]object.BlobID, count)
 	r := rand.New(rand.NewPCG(from, 1))
@@ -32,13 +32,13 @@ func benchBase(b *testing.B, ids []object.BlobID) *Index {
 		x.Put(MakeEntry(id, 1, 8, 5, Prepared, 1))
 	}
 	merge(b, vfs.OS(), filepath.Join(b.TempDir(), "base"), x)
-	if err := x.Scan(object.BlobID{}, func(*Entry) bool { return true }); err != nil { // every page is verified
+	if err := x.Scan(object.BlobID{}, func(*Entry) bool { return true }); err != nil { // the scan verifies every page before the benchmark
 		b.Fatal(err)
 	}
 	return x
 }
 
-// cpuTime is what this process has used of all cores.
+// cpuTime returns the CPU time that this process has used on all cores.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -47,9 +47,9 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// lookups looks up ids on all cores, each going through them from another place on.
-// lookups/s is by the clock; lookups/cpu-s, times the cores, is what it would be if nothing
-// else ran on the machine.
+// lookups benchmarks look on all cores, each of which starts at a random position in ids. The
+// metric lookups/s uses wall-clock time. lookups/cpu-s uses CPU time; multiplied by the number of
+// cores, it estimates the rate on an otherwise idle machine.
 func lookups(b *testing.B, ids []object.BlobID, look func(id object.BlobID) bool) {
 	var wrong atomic.Int64
 	b.ReportAllocs()
@@ -75,7 +75,7 @@ func report(b *testing.B, used time.Duration, wrong int64) {
 	b.ReportMetric(float64(b.N)/used.Seconds(), "lookups/cpu-s")
 }
 
-// batches is lookups of 64 ids at once with GetAll.
+// batches is like lookups, but looks up 64 IDs at a time with GetAll.
 func batches(b *testing.B, x *Index, ids []object.BlobID, want bool) {
 	const many = 64
 	var wrong atomic.Int64
@@ -104,9 +104,10 @@ func batches(b *testing.B, x *Index, ids []object.BlobID, want bool) {
 	report(b, cpuTime()-began, wrong.Load())
 }
 
-// BenchmarkIndex looks up what is there and what is not: in a mapped base alone, and under an
-// overlay of a 24th, of which "new" are found there. "limit" is as many reads of 32 bytes at the
-// same random places of the same mapping, with nothing verified or compared.
+// BenchmarkIndex measures hits and misses in a mapped base, first alone and then under an overlay
+// of 1/24 of its size. The "new" case looks up IDs in the overlay. The "limit" case is a lower
+// bound: it only reads each ID's home slot in the same mapping, without verifying or comparing
+// anything.
 func BenchmarkIndex(b *testing.B) {
 	for _, size := range []struct {
 		name  string
@@ -134,7 +135,7 @@ func BenchmarkIndex(b *testing.B) {
 	}
 }
 
-// readHomeSlot touches the home of an id.
+// readHomeSlot returns a lookup function that only reads the home slot of an ID in the base.
 func readHomeSlot(x *Index) func(id object.BlobID) bool {
 	base := x.levels.Load().base
 	return func(id object.BlobID) bool {

@@ -11,16 +11,16 @@ import (
 	"minikv/internal/object"
 )
 
-// Filter is a Bloom filter over blob ids: it says of an id that it surely is not in a set, or that
-// it may be. What it says is never a proof that a blob may be dropped. Made by NewFilter, filled by
-// Add by one goroutine; after that it may be asked by many.
+// Filter is a Bloom filter of blob IDs. Its results must never be used as proof that a blob may be
+// dropped. One goroutine fills it with Add, after which any number of goroutines may query it. Its
+// encoding is:
 //
 //	0         4      5   8       12      16     24        32
 //	| "mkvf"  | ver  | k | words | crc   | seed | entries | words x u64 |
 //	| 4 B     | u8   |u24| u32   | u32   | u64  | u64     |
 //
-// All is little-endian; crc is the CRC32C of all other bytes. Element i of an id is the i-th of k
-// locations that bits-and-blooms/bloom finds for seed and id, 24 bytes.
+// Numbers are little-endian, and crc is the CRC32C of all other bytes. The k bits of an ID are the
+// locations that bits-and-blooms/bloom computes for the 24 bytes of the seed and the ID.
 type Filter struct {
 	bits    *bloom.BloomFilter
 	words   []uint64
@@ -34,18 +34,18 @@ const (
 	filterVersion = 1
 	filterHeadLen = 32
 	filterKMax    = 32
-	// FilterLenMax bounds a marshalled Filter in bytes: at a hundredth of wrong answers it holds
-	// 875,000 ids; more of them give more wrong answers, not a longer filter.
+	// FilterLenMax is the maximum size in bytes of a marshaled Filter from NewFilter. It holds 875,000
+	// IDs at a false positive rate of 1 %. More IDs raise that rate, not the size.
 	FilterLenMax = 1 << 20
-	// tableFilterBits for each entry of a table, in tableFilterK locations: one of 47
-	// absent ids may be there.
+	// The filter of an index table has tableFilterBits bits for each entry and tableFilterK hash
+	// functions, which gives a false positive rate of 1 in 47.
 	tableFilterBits, tableFilterK = 8, 5
 	tableFilterMax                = 1 << 34 // bytes
 )
 
-// NewFilter is an empty filter that is to take so many ids and then answers "may be" for
-// about the share wrong of all others, between 0 and 1. Filters with different seeds are
-// wrong about different ids.
+// NewFilter returns an empty filter that is sized for the given number of IDs. wrong is the desired
+// false positive rate, between 0 and 1. Filters with different seeds have different false
+// positives.
 func NewFilter(ids int64, wrong float64, seed uint64) *Filter {
 	n := uint(max(ids, 1))
 	m, _ := bloom.EstimateParameters(n, wrong)
@@ -54,7 +54,8 @@ func NewFilter(ids int64, wrong float64, seed uint64) *Filter {
 	return newFilter(make([]uint64, words), min(max(k, 1), filterKMax), seed, 0)
 }
 
-// NewTableFilter is an empty filter for all ids of a table, at a byte for each, of any size.
+// NewTableFilter returns an empty filter for all IDs of an index table. It uses one byte for each
+// ID, and is not limited to FilterLenMax.
 func NewTableFilter(ids int64, seed uint64) *Filter {
 	return newFilter(make([]uint64, max(ids, 1)*tableFilterBits/64+1), tableFilterK, seed, 0)
 }
@@ -69,27 +70,27 @@ func (f *Filter) key(id object.BlobID) (b [8 + object.BlobIDLen]byte) {
 	return b
 }
 
-// Add takes an id in.
+// Add adds id to the filter.
 func (f *Filter) Add(id object.BlobID) {
 	b := f.key(id)
 	f.bits.Add(b[:])
 	f.entries++
 }
 
-// Lacks says that the id was surely not added.
+// Lacks reports whether id was definitely not added to the filter.
 func (f *Filter) Lacks(id object.BlobID) bool {
 	b := f.key(id)
 	return !f.bits.Test(b[:])
 }
 
-// Bytes is the memory of the filter.
+// Bytes returns the memory size of the filter's bits.
 func (f *Filter) Bytes() int64 { return int64(len(f.words)) * 8 }
 
-// Entries is how many ids were added.
+// Entries returns the number of IDs that were added.
 func (f *Filter) Entries() uint64 { return f.entries }
 
-// MarshalBinary gives at most FilterLenMax bytes, but for a table's filter. The error is always
-// nil.
+// MarshalBinary encodes the filter. The result has at most FilterLenMax bytes, unless the filter is
+// from NewTableFilter. The error is always nil.
 func (f *Filter) MarshalBinary() ([]byte, error) {
 	b := make([]byte, 0, filterHeadLen+8*len(f.words))
 	b = append(b, filterMagic...)
@@ -110,11 +111,11 @@ func filterSum(b []byte) uint32 {
 	return checksum(sum, b[16:])
 }
 
-// ParseFilter reads what MarshalBinary gave. Errors: errs.Unsupported for a newer version,
-// errs.Invalid for anything else.
+// ParseFilter decodes the output of MarshalBinary. It returns errs.Unsupported for a newer version,
+// and errs.Invalid for any other invalid input.
 func ParseFilter(b []byte) (*Filter, error) { return parseFilter(b, FilterLenMax) }
 
-// ParseTableFilter is ParseFilter of a filter of any size.
+// ParseTableFilter is like ParseFilter, but accepts filters larger than FilterLenMax.
 func ParseTableFilter(b []byte) (*Filter, error) { return parseFilter(b, tableFilterMax) }
 
 func parseFilter(b []byte, most int) (*Filter, error) {

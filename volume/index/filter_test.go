@@ -8,7 +8,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestFilter: what is in it is never said to be lacking; of the rest about one in a hundred is not.
+// TestFilter checks that a filter has no false negatives, and a false positive rate of about 1 %.
 func TestFilter(t *testing.T) {
 	const ids = 10_000
 	f := NewFilter(ids, 0.01, 5)
@@ -34,7 +34,8 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// TestFilterIsBounded: any number of ids fits the longest filter, and none of them is lost.
+// TestFilterIsBounded checks that a filter for any expected number of IDs fits in FilterLenMax
+// bytes and still works.
 func TestFilterIsBounded(t *testing.T) {
 	for _, ids := range []int64{-1, 0, 1, 2_000_000_000} {
 		f := NewFilter(ids, 0.01, 5)
@@ -63,7 +64,8 @@ func goldenFilterBytes() []byte {
 	return b
 }
 
-// TestGoldenFilter: version 1 is written and read as it always was, whatever the library does.
+// TestGoldenFilter checks that the encoding of version 1 does not change, for example with an
+// update of the Bloom filter library.
 func TestGoldenFilter(t *testing.T) {
 	want, err := os.ReadFile(goldenFilter)
 	if err != nil {
@@ -74,7 +76,8 @@ func TestGoldenFilter(t *testing.T) {
 	}
 }
 
-// TestFilterDamage: every flipped bit and every cut is refused; a newer version says so.
+// TestFilterDamage checks that ParseFilter rejects every flipped bit and every truncation as
+// invalid, and a newer version as unsupported.
 func TestFilterDamage(t *testing.T) {
 	b := goldenFilterBytes()
 	for i := range 8 * len(b) {
@@ -94,7 +97,8 @@ func TestFilterDamage(t *testing.T) {
 	}
 }
 
-// withNextVersion is a filter of the next version, with a good checksum.
+// withNextVersion returns a copy of an encoded filter with the next version number and a valid
+// checksum.
 func withNextVersion(b []byte) []byte {
 	n := bytes.Clone(b)
 	n[4]++
@@ -103,7 +107,8 @@ func withNextVersion(b []byte) []byte {
 	return n
 }
 
-// FuzzParseFilter: what parses is written again as it was, and answers.
+// FuzzParseFilter checks that every filter that parses can be queried and encodes back to the same
+// bytes.
 func FuzzParseFilter(f *testing.F) {
 	f.Add(goldenFilterBytes()[filterHeadLen:], uint8(7))
 	f.Fuzz(func(t *testing.T, words []byte, k uint8) {

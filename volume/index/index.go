@@ -1,17 +1,20 @@
-// Package index is the blob index of a volume: id -> segment, offset, length, state, and the epoch
-// of its prepare. It is the truth about what a volume holds while the volume is open; segments
-// rebuild it.
+// Package index is the blob index of a volume. It maps a blob ID to an Entry with the blob's
+// segment, offset, length, state and epoch. While a volume is open, the index determines which
+// blobs it holds. The index can be rebuilt from the segments.
 //
-// Table keeps entries of 32 bytes without pointers, sorted by the hash of the id, in open
-// addressing: an entry's place is found from its hash, and entries that meet push each other on in
-// hash order. So a miss ends at the first higher hash, paging through the whole table is a scan
-// that survives growth, and merging two tables (or writing one down) is linear. The table is cut
-// into 64 parts by the highest bits of the hash, each with its own lock, growing on its own.
+// Index is the main type; start reading at levels.go. It combines an immutable, memory-mapped Base
+// with an in-memory Table of newer entries, the overlay. Filter is a Bloom filter of blob IDs.
 //
-// Invariants, per part:
+// A Table stores pointer-free entries of 32 bytes with open addressing. An ID's hash selects its
+// home slot, and colliding entries move to later slots so that all stay in hash order. A miss
+// therefore ends at the first higher hash, a paginated scan survives growth, and merging or writing
+// tables takes linear time. The top bits of the hash split a Table into 64 parts, which are locked
+// and grown independently.
 //
-//  1. The entries are in strictly ascending order of (hash, id).
-//  2. No entry is before its home, and no empty slot lies between its home and it.
+// Invariants of each part:
+//
+//  1. The entries are in strictly ascending order of (hash, ID).
+//  2. No entry is before its home slot, and no empty slot lies between the two.
 package index
 
 import (
@@ -24,63 +27,66 @@ import (
 	"minikv/internal/object"
 )
 
-// State is what the index knows of a blob's life. The higher one wins, but for Evicted, which gives
-// way to a new record.
+// State is the state of a blob in the index. A higher state overrides a lower one, except that a
+// new record of the blob replaces Evicted.
 type State uint8
 
-// The states, in the order of record's third invariant.
+// The blob states, in ascending order of precedence (see invariant 3 of package record).
 const (
 	Prepared  State = 1
 	Committed State = 2
-	Dropped   State = 3 // aborted; kept, as the next, until its record's segment is gone
-	Deleted   State = 4 // a durable tombstone says so
-	// Evicted blobs are others' business now. Nothing on disk says so: they may be here again after a
-	// restart, and may be prepared anew.
+	// Dropped means that the blob was aborted. Like a Deleted entry, the entry is kept until the
+	// blob's segment is removed.
+	Dropped State = 3
+	Deleted State = 4 // the blob has a durable tombstone
+	// Evicted means that the blob has moved to other volumes. No log record stores this state, so the
+	// blob may reappear after a restart. It may also be prepared again.
 	Evicted State = 5
 )
 
-// Entry is what the index knows of a blob.
+// Entry is the index entry of a blob.
 type Entry struct {
 	ID          object.BlobID
 	Segment     uint32
 	Unit        uint32 // offset of the record in the segment, in units of 8 bytes
-	lengthState uint32 // length in the lower 24 bits, state above
-	Epoch       uint32 // the cluster's epoch at the prepare; it ticks hourly
+	lengthState uint32 // length in the low 24 bits, state in the high 8
+	Epoch       uint32 // the cluster epoch in which the blob was prepared
 }
 
 // EntryLen is the size of an entry in memory.
 const EntryLen = int(unsafe.Sizeof(Entry{}))
 
-// MakeEntry makes an entry. off is a multiple of 8, length below 16 MiB.
+// MakeEntry returns an entry with the given values. off must be a multiple of 8, and length must be
+// below 16 MiB.
 func MakeEntry(id object.BlobID, segment uint32, off int64, length int, state State, epoch uint64) Entry {
 	return Entry{ID: id, Segment: segment, Unit: uint32(off / 8), lengthState: uint32(length) | uint32(state)<<24, Epoch: uint32(epoch)}
 }
 
-// Off is the offset of the record in bytes.
+// Off returns the offset in bytes of the blob's record in its segment.
 func (e *Entry) Off() int64 { return int64(e.Unit) * 8 }
 
-// Length is the blob's length in bytes.
+// Length returns the blob's length in bytes.
 func (e *Entry) Length() int { return int(e.lengthState & (1<<24 - 1)) }
 
-// State is the blob's state.
+// State returns the blob's state.
 func (e *Entry) State() State { return State(e.lengthState >> 24) }
 
-// SetState changes the state.
+// SetState sets the blob's state.
 func (e *Entry) SetState(s State) { e.lengthState = e.lengthState&(1<<24-1) | uint32(s)<<24 }
 
 const (
 	partBits      = 6
 	parts         = 1 << partBits
-	sizeMin       = 16 // slots of a part that has any
-	overflow      = 64 // slots beyond the last home
-	maxLoadTenths = 8  // a part grows when so many tenths of its homes are taken
+	sizeMin       = 16 // number of home slots that a part starts with
+	overflow      = 64 // extra slots after the last home slot, for collisions
+	maxLoadTenths = 8  // a part grows when its load factor reaches this many tenths
 )
 
-// Table is the index in memory. The zero value is empty and ready. All methods may be
+// Table is an in-memory hash table of entries. The zero value is an empty table. All methods may be
 // called concurrently.
 type Table struct {
-	filters [parts]atomic.Pointer[partFilter] // of each part
-	_       [64]byte                          // what all readers look at is not on a line with what is written
+	filters [parts]atomic.Pointer[partFilter] // the Bloom filter of each part, read without a lock
+	_       [64]byte                          // keeps the read-mostly filters off the cache line of a lock
 	parts   [parts]part
 	count   atomic.Int64
 }
@@ -88,17 +94,18 @@ type Table struct {
 type part struct {
 	mu     sync.RWMutex
 	filter *partFilter
-	slots  []Entry // lenst 0: empty
-	bits   uint    // homes: 1 << bits
+	slots  []Entry // a slot is empty if its lengthState is 0
+	bits   uint    // the part has 1 << bits home slots
 	used   int
-	_      [64]byte // no two locks on one cache line
+	_      [64]byte // keeps the locks of different parts on separate cache lines
 }
 
 func split(h uint64) (int, uint64) { return int(h >> (64 - partBits)), h << partBits }
 
 func (p *part) home(h uint64) int { return int(h >> (64 - p.bits)) }
 
-// find gives the slot of id, or the one where it belongs; h is the hash without the part's bits.
+// find returns the slot that holds id, or the slot where id would be inserted. h is the hash
+// without the bits that select the part.
 func (p *part) find(h uint64, id object.BlobID) (slot int, found bool) {
 	if p.slots == nil {
 		return 0, false
@@ -120,20 +127,21 @@ func (p *part) find(h uint64, id object.BlobID) (slot int, found bool) {
 
 func less(a, b object.BlobID) bool { return string(a[:]) < string(b[:]) }
 
-// Get finds the entry of id. For most ids that are not there it takes no lock.
+// Get returns the entry for id. Most lookups of absent IDs take no lock.
 func (t *Table) Get(id object.BlobID) (e Entry, found bool) {
 	h := id.Hash()
 	found = t.mayContain(h) && t.get(h, &id, &e)
 	return e, found
 }
 
-// mayContain says that an entry with this hash may be there.
+// mayContain reports whether the table may have an entry with this hash, according to the Bloom
+// filter of its part.
 func (t *Table) mayContain(hash uint64) bool {
 	m := t.filters[hash>>(64-partBits)].Load()
 	return m != nil && m.has(hash)
 }
 
-// get is Get into e.
+// get copies the entry for id to e, and reports whether it exists.
 func (t *Table) get(hash uint64, id *object.BlobID, e *Entry) bool {
 	n, h := split(hash)
 	p := &t.parts[n]
@@ -146,7 +154,7 @@ func (t *Table) get(hash uint64, id *object.BlobID, e *Entry) bool {
 	return found
 }
 
-// Put adds an entry or replaces that of the same id; it returns the replaced one, if any.
+// Put adds an entry or replaces the entry with the same ID. It returns the replaced entry, if any.
 func (t *Table) Put(e Entry) (old Entry, replaced bool) {
 	hash := e.ID.Hash()
 	n, h := split(hash)
@@ -162,8 +170,8 @@ func (t *Table) Put(e Entry) (old Entry, replaced bool) {
 	return Entry{}, false
 }
 
-// add is Put of an entry whose id, with this hash, is not there; false, and nothing is put, if it
-// is.
+// add inserts e unless the table already has its ID, and reports whether it did. hash is the hash
+// of e.ID.
 func (t *Table) add(hash uint64, e *Entry) bool {
 	n, h := split(hash)
 	p := &t.parts[n]
@@ -176,8 +184,8 @@ func (t *Table) add(hash uint64, e *Entry) bool {
 	return !found
 }
 
-// insert adds an entry with this hash to a locked part that does not have it; slot is where find
-// said that it belongs.
+// insert adds a new entry at the slot that part.find returned for it. The caller must hold the lock
+// of the entry's part.
 func (t *Table) insert(slot int, hash uint64, e *Entry) {
 	n, h := split(hash)
 	p := &t.parts[n]
@@ -205,8 +213,8 @@ func (p *part) insert(slot int, h uint64, e *Entry) {
 	}
 }
 
-// put makes room for an entry at slot, by pushing on what is there; false if there is none up to
-// the end.
+// put stores e at slot, and shifts the following entries to make room. It returns false if there is
+// no empty slot between slot and the end of the part.
 func (p *part) put(slot int, e *Entry) bool {
 	end := slot
 	for end < len(p.slots) && p.slots[end].lengthState != 0 {
@@ -227,7 +235,7 @@ func (p *part) reset(bits int) {
 	p.used = 0
 }
 
-// rebuildFilter gives a part that was made anew its maybes.
+// rebuildFilter builds a new Bloom filter for the part after its slots were reallocated.
 func (p *part) rebuildFilter() {
 	p.filter = newPartFilter(p.bits)
 	for i := range p.slots {
@@ -237,8 +245,8 @@ func (p *part) rebuildFilter() {
 	}
 }
 
-// grow doubles the part. Its entries come in order, so each goes to its home or behind the one
-// before.
+// grow doubles the part's size, repeatedly if the entries overflow its end. The entries are already
+// sorted, so each one is placed in its home slot or directly after the previous entry.
 func (p *part) grow() {
 	old := p.slots
 	for b := int(p.bits) + 1; ; b++ {
@@ -268,8 +276,8 @@ func (p *part) refill(old []Entry) bool {
 	return true
 }
 
-// Update lets change alter the entry of id in place, under the lock; it returns false, and change
-// is not called, if there is none. change must not alter the id.
+// Update calls change, under the lock, to modify the entry for id in place. If there is no such
+// entry, it returns false without calling change. change must not modify the ID.
 func (t *Table) Update(id object.BlobID, change func(e *Entry)) bool {
 	n, h := split(id.Hash())
 	p := &t.parts[n]
@@ -282,7 +290,7 @@ func (t *Table) Update(id object.BlobID, change func(e *Entry)) bool {
 	return found
 }
 
-// Delete takes the entry of id out if it is in the given segment.
+// Delete removes the entry for id if it refers to the given segment, and reports whether it did.
 func (t *Table) Delete(id object.BlobID, segment uint32) bool {
 	n, h := split(id.Hash())
 	p := &t.parts[n]
@@ -292,7 +300,7 @@ func (t *Table) Delete(id object.BlobID, segment uint32) bool {
 	if !found || p.slots[slot].Segment != segment {
 		return false
 	}
-	// Entries behind it that are not at home move one back.
+	// Shift the following entries back by one slot, up to the first that is in its home slot.
 	i := slot
 	for ; i+1 < len(p.slots) && p.slots[i+1].lengthState != 0; i++ {
 		if _, h := split(p.slots[i+1].ID.Hash()); p.home(h) == i+1 {
@@ -306,8 +314,8 @@ func (t *Table) Delete(id object.BlobID, segment uint32) bool {
 	return true
 }
 
-// Reserve makes room for n entries in an empty table. Without it, entries put in the order of a
-// scan would crowd at the begin of parts that are still small.
+// Reserve allocates room for n entries in an empty table. Without it, entries that are added in
+// hash order would pile up at the start of parts that are still small.
 func (t *Table) Reserve(n int64) {
 	each := n/parts + n/parts/8 + sizeMin
 	for i := range t.parts {
@@ -321,10 +329,10 @@ func (t *Table) Reserve(n int64) {
 	}
 }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (t *Table) Len() int64 { return t.count.Load() }
 
-// Bytes is the memory of the table.
+// Bytes returns the memory size of the table's slots.
 func (t *Table) Bytes() int64 {
 	var n int64
 	for i := range t.parts {
@@ -336,10 +344,10 @@ func (t *Table) Bytes() int64 {
 	return n
 }
 
-// Scan visits entries in the order of (hash, id), beginning after the given id, until visit
-// returns false. The zero id begins at the start, itself included. Entries that come or go
-// meanwhile may be missed; all others are visited once. visit is called under a lock of the table
-// and must not use it.
+// Scan calls visit for the entries that follow the ID after, in the order of (hash, ID), until
+// visit returns false. If after is the zero ID, it starts at the first entry. Entries that are
+// added or removed during the scan may be missed; all others are visited once. visit runs under a
+// lock of the table and must not use the table.
 func (t *Table) Scan(after object.BlobID, visit func(*Entry) bool) {
 	n, h := split(after.Hash())
 	from := after != object.BlobID{}
@@ -370,8 +378,8 @@ func (p *part) scan(from bool, h uint64, after object.BlobID, visit func(*Entry)
 	return true
 }
 
-// AppendTo writes the entry in EntryLen bytes: id, segment, unit, length and state,
-// epoch; little-endian.
+// AppendTo appends the entry to b in EntryLen bytes: the ID, segment, offset unit, length with
+// state, and epoch. Numbers are little-endian.
 func (e *Entry) AppendTo(b []byte) []byte {
 	b = append(b, e.ID[:]...)
 	b = binary.LittleEndian.AppendUint32(b, e.Segment)
@@ -380,8 +388,8 @@ func (e *Entry) AppendTo(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, e.Epoch)
 }
 
-// loadEntry is ParseEntry into e: on little-endian machines a plain copy, in as large steps
-// as it will be read in.
+// loadEntry decodes the entry in b into e. On little-endian machines it copies the entry as a
+// whole, so that the stores are as wide as the loads that later read it.
 func loadEntry(e *Entry, b []byte) {
 	if !littleEndian {
 		*e = ParseEntry(b)
@@ -390,10 +398,11 @@ func loadEntry(e *Entry, b []byte) {
 	*e = *(*Entry)(unsafe.Pointer((*[EntryLen]byte)(b)))
 }
 
-// littleEndian says whether this machine has an Entry in memory as AppendTo writes it.
+// littleEndian reports whether this machine is little-endian, in which case an Entry has the same
+// layout in memory as on disk.
 var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
 
-// ParseEntry reads what AppendTo wrote; b has EntryLen bytes.
+// ParseEntry decodes an entry that AppendTo encoded. b must have at least EntryLen bytes.
 func ParseEntry(b []byte) Entry {
 	return Entry{
 		ID: object.BlobID(b[:16]), Segment: binary.LittleEndian.Uint32(b[16:]), Unit: binary.LittleEndian.Uint32(b[20:]),

@@ -16,7 +16,7 @@ func testID(n uint64) object.BlobID {
 	return object.NewRunBase(0, r).Blob(uint32(n % 7))
 }
 
-// check holds the invariants of the package comment.
+// check fails the test unless tab satisfies the invariants in the package comment.
 func check(t interface{ Fatalf(string, ...any) }, tab *Table) {
 	for n := range tab.parts {
 		p := &tab.parts[n]
@@ -121,7 +121,8 @@ func TestAgainstAMap(t *testing.T) {
 	})
 }
 
-// TestSortedLoad puts the entries of one table into another in the order of a scan.
+// TestSortedLoad copies a table to another in scan order, and checks that after Reserve the copy is
+// valid and at most twice as large.
 func TestSortedLoad(t *testing.T) {
 	var a, b Table
 	const n = 50_000

@@ -10,23 +10,25 @@ import (
 	"minikv/internal/object"
 )
 
-// Index is what a volume holds: a mapped Base, and over it a small Table of what is newer. Freeze
-// and Replace merge them: meanwhile there are three levels, of which the uppermost that has an id
-// counts. All methods may be called concurrently, readers wait for nobody.
+// Index is the blob index of a volume. It consists of a memory-mapped Base and the overlay, a small
+// Table of newer entries. Freeze and Merge.Replace merge the two. During a merge, the frozen
+// overlay is a third level between them. The newest level that has an ID takes precedence. All
+// methods may be called concurrently, and Get does not wait for a merge.
 //
-// Entries in a segment that was dropped are invisible and stay behind at the next merge.
+// Entries that refer to a dropped segment are invisible, and the next merge leaves them out.
 type Index struct {
-	mu     sync.RWMutex // held by writers of the overlay; exclusively to change the levels
+	// held shared to write to the overlay, exclusively to change levels or dead
+	mu     sync.RWMutex
 	levels atomic.Pointer[levels]
-	dead   atomic.Pointer[map[uint32]struct{}] // dropped segments; replaced, never altered
+	dead   atomic.Pointer[map[uint32]struct{}] // the set of dropped segments; copy-on-write
 }
 
 type levels struct {
-	overlay, frozen *Table // frozen is nil but for the time of a merge; nobody writes to it
+	overlay, frozen *Table // frozen is read-only, and is nil except during a merge
 	base            *Base
 }
 
-// New is an index over a base, which may be nil.
+// New returns an index on top of base, which may be nil.
 func New(base *Base) *Index {
 	x := &Index{}
 	x.levels.Store(&levels{overlay: &Table{}, base: base})
@@ -43,7 +45,7 @@ func (x *Index) isDead(segment uint32) bool {
 	return ok
 }
 
-// Get finds the entry of id. An error means that the base is damaged or cannot be read.
+// Get returns the entry for id. An error means that the base is damaged or cannot be read.
 func (x *Index) Get(id object.BlobID) (e Entry, found bool, err error) {
 	found, err = x.levels.Load().get(&id, &e)
 	if found && x.isDead(e.Segment) {
@@ -52,9 +54,9 @@ func (x *Index) Get(id object.BlobID) (e Entry, found bool, err error) {
 	return e, found, err
 }
 
-// getAfterMove is Get of an id that was found in a dropped segment. It may have been moved
-// elsewhere before that was dropped, but after its entry was read: the lock keeps further segments
-// from being dropped, and what was moved out of dropped ones is seen now.
+// getAfterMove repeats the lookup of an ID whose entry referred to a dropped segment. Compaction
+// may have moved the blob and dropped the segment after that entry was read. The lock prevents
+// further drops, so this lookup sees the blob's new location if it has one.
 func (x *Index) getAfterMove(id object.BlobID) (e Entry, found bool, err error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -76,7 +78,8 @@ func (l *levels) get(id *object.BlobID, e *Entry) (found bool, err error) {
 	return l.base.get(k, e)
 }
 
-// getBelowOverlay looks under the overlay, without the filter of the base.
+// getBelowOverlay looks up id in the frozen overlay and the base, without consulting the base's
+// Bloom filter.
 func (l *levels) getBelowOverlay(id object.BlobID) (e Entry, found bool, err error) {
 	k := keyOf(&id)
 	if l.frozen != nil && l.frozen.mayContain(k.h) && l.frozen.get(k.h, &id, &e) {
@@ -86,8 +89,8 @@ func (l *levels) getBelowOverlay(id object.BlobID) (e Entry, found bool, err err
 	return e, found, err
 }
 
-// Sure is Get that asks no filter: what it does not find is not there, as long as the file is
-// what it was written as.
+// Sure is like Get, but does not consult the base's Bloom filter. A miss is therefore reliable even
+// if that filter is wrong.
 func (x *Index) Sure(id object.BlobID) (Entry, bool, error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -103,20 +106,20 @@ func (x *Index) Sure(id object.BlobID) (Entry, bool, error) {
 	return e, found, err
 }
 
-// Base is the mapped base, which may be nil.
+// Base returns the memory-mapped base, which may be nil.
 func (x *Index) Base() *Base { return x.levels.Load().base }
 
-// Put adds an entry, or replaces the one of the same id. It looks up nothing below the overlay, so
-// it reads no page of the base. To know what is replaced, call Get first, or use Move.
+// Put adds an entry, or replaces the entry with the same ID. It writes only to the overlay and
+// reads no page of the base. To learn which entry is replaced, call Get first, or use Move.
 func (x *Index) Put(e Entry) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	x.levels.Load().overlay.Put(e)
 }
 
-// Add puts entries of ids that the index did not know a moment ago. known[i] says that entry i
-// was not put: the index may know its id by now from other writers (see Move then). It looks
-// nowhere but into memory.
+// Add inserts entries for IDs that a recent lookup did not find. It checks only the levels in
+// memory. If another writer may have added the ID of entries[i] in the meantime, Add skips that
+// entry and sets known[i]; the caller should then use Move.
 func (x *Index) Add(entries []Entry, known []bool) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -128,8 +131,8 @@ func (x *Index) Add(entries []Entry, known []bool) {
 	}
 }
 
-// Move is Put, but the entry keeps the state of the one it replaces (old, if replaced) if that is
-// higher; now is what is in the index after it.
+// Move is like Put, but keeps the state of the replaced entry if that is higher and not Evicted. It
+// returns the replaced entry as old, if there was one, and the stored entry as now.
 func (x *Index) Move(e Entry) (old, now Entry, replaced bool, err error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -146,8 +149,8 @@ func (x *Index) Move(e Entry) (old, now Entry, replaced bool, err error) {
 	return old, now, replaced, err
 }
 
-// Update lets change alter the entry of id; it returns false, and change is not called, if there is
-// none. change must not alter the id.
+// Update calls change to modify the entry for id. If there is no such entry, it returns false
+// without calling change. change must not modify the ID.
 func (x *Index) Update(id object.BlobID, change func(e *Entry)) (found bool, err error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -163,15 +166,16 @@ func (x *Index) Update(id object.BlobID, change func(e *Entry)) (found bool, err
 	return found, err
 }
 
-// Forget takes the entry of id out if it is in the given segment and newer than the last Freeze; an
-// older one then counts again.
+// Forget removes the entry for id if it refers to the given segment and was written since the last
+// Freeze. An older entry for id then becomes visible again.
 func (x *Index) Forget(id object.BlobID, segment uint32) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.levels.Load().overlay.Delete(id, segment)
 }
 
-// Drop makes all entries in a segment invisible, for ever: numbers of segments are not used again.
+// Drop permanently hides all entries that refer to a segment. This is safe because segment numbers
+// are never reused.
 func (x *Index) Drop(segment uint32) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -180,7 +184,7 @@ func (x *Index) Drop(segment uint32) {
 	x.dead.Store(&dead)
 }
 
-// Len is the number of entries, invisible and superseded ones included.
+// Len returns the number of entries, including hidden and superseded ones.
 func (x *Index) Len() int64 {
 	l := x.levels.Load()
 	n := l.overlay.Len() + l.base.Len()
@@ -190,7 +194,7 @@ func (x *Index) Len() int64 {
 	return n
 }
 
-// New tells how many entries are newer than the base.
+// New returns the number of entries that are not yet merged into the base.
 func (x *Index) New() int64 {
 	l := x.levels.Load()
 	if l.frozen != nil {
@@ -199,13 +203,13 @@ func (x *Index) New() int64 {
 	return l.overlay.Len()
 }
 
-// BaseLen is the number of entries of the base.
+// BaseLen returns the number of entries in the base.
 func (x *Index) BaseLen() int64 { return x.levels.Load().base.Len() }
 
-// Dead is the number of dropped segments that the base may still speak of.
+// Dead returns the number of dropped segments to which hidden entries may still refer.
 func (x *Index) Dead() int { return len(*x.dead.Load()) }
 
-// Bytes is the memory of the index, mapped bytes included.
+// Bytes returns the memory size of the index, including the mapped base.
 func (x *Index) Bytes() int64 {
 	l := x.levels.Load()
 	n := l.overlay.Bytes() + l.base.Bytes()
@@ -215,15 +219,16 @@ func (x *Index) Bytes() int64 {
 	return n
 }
 
-// Merge is a frozen overlay to be merged with the base.
+// Merge is a merge of a frozen overlay with the base that is in progress.
 type Merge struct {
 	x       *Index
 	from    *levels
-	rebuilt *Table // in the place of the base
+	rebuilt *Table // if not nil, used instead of the damaged base
 	dead    map[uint32]struct{}
 }
 
-// Freeze begins a merge of all that is in the index now. One merge at a time: it ends with Replace.
+// Freeze makes the overlay read-only and begins a merge of all current entries. Only one merge may
+// be in progress; Merge.Replace ends it.
 func (x *Index) Freeze() *Merge {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -233,7 +238,7 @@ func (x *Index) Freeze() *Merge {
 	return &Merge{x: x, from: l, dead: *x.dead.Load()}
 }
 
-// Entries is how many entries the merged table has at most.
+// Entries returns an upper bound on the number of entries in the merged table.
 func (m *Merge) Entries() int64 {
 	if m.rebuilt != nil {
 		return m.from.frozen.Len() + m.rebuilt.Len()
@@ -241,10 +246,10 @@ func (m *Merge) Entries() int64 {
 	return m.from.frozen.Len() + m.from.base.Len()
 }
 
-// Rebuilt merges the frozen overlay with this table instead of with a base that is damaged.
+// Rebuilt makes the merge use t, which was rebuilt from the segments, instead of the damaged base.
 func (m *Merge) Rebuilt(t *Table) { m.rebuilt = t }
 
-// Visit goes through the merged entries in order, until visit returns false.
+// Visit calls visit for the merged entries in the order of (hash, ID), until visit returns false.
 func (m *Merge) Visit(visit func(*Entry) bool) error {
 	c := m.from.base.cursor(object.BlobID{})
 	if m.rebuilt != nil {
@@ -258,13 +263,14 @@ func (m *Merge) Visit(visit func(*Entry) bool) error {
 	})
 }
 
-// Replace puts the base made of the merged entries in the place of what was frozen.
+// Replace ends the merge. It replaces the frozen overlay and the old base with base, which must
+// hold the merged entries.
 func (m *Merge) Replace(base *Base) {
 	m.x.mu.Lock()
 	defer m.x.mu.Unlock()
 	m.x.levels.Store(&levels{overlay: m.x.levels.Load().overlay, base: base})
 	dead := maps.Clone(*m.x.dead.Load())
-	left := map[uint32]struct{}{} // of which the overlay may speak
+	left := map[uint32]struct{}{} // dropped segments to which the new overlay still refers
 	m.x.levels.Load().overlay.Scan(object.BlobID{}, func(e *Entry) bool {
 		if _, d := m.dead[e.Segment]; d {
 			left[e.Segment] = struct{}{}
@@ -279,9 +285,9 @@ func (m *Merge) Replace(base *Base) {
 	m.x.dead.Store(&dead)
 }
 
-// Scan visits entries in the order of (hash, id), beginning after the given id, until visit returns
-// false. The zero id begins at the start, itself included. Entries that come or go meanwhile may be
-// missed; all others are visited once.
+// Scan calls visit for the entries after from, in the order of (hash, ID), until visit returns
+// false. If from is the zero ID, it starts at the first entry. Entries that are added or removed
+// during the scan may be missed; all others are visited once.
 func (x *Index) Scan(from object.BlobID, visit func(*Entry) bool) error {
 	l := x.levels.Load()
 	var lookupErr error
@@ -299,8 +305,9 @@ func (x *Index) Scan(from object.BlobID, visit func(*Entry) bool) error {
 	return cmp.Or(lookupErr, err)
 }
 
-// visitMerged visits the entries of base from a cursor on, and of up to two tables, upper before
-// lower, after from. The tables are copied part by part, so that visit may take its time.
+// visitMerged calls visit, in order, for the entries after from in upper, lower (which may be nil)
+// and the base under c. If several of them have an ID, the first in that list wins. The tables are
+// copied one part at a time, so visit runs without their locks and may be slow.
 func visitMerged(c *cursor, upper, lower *Table, from object.BlobID, visit func(*Entry) bool) error {
 	first, _ := split(from.Hash())
 	if from == (object.BlobID{}) {
@@ -337,7 +344,8 @@ func visitMerged(c *cursor, upper, lower *Table, from object.BlobID, visit func(
 	}
 }
 
-// mergedPart is part n of two tables, entries after from only, merged.
+// mergedPart returns the entries after from in part n of both tables, in order. If both tables have
+// an ID, the entry of upper wins.
 func mergedPart(upper, lower *Table, n int, from object.BlobID) []Entry {
 	a := upper.parts[n].entriesAfter(from)
 	if lower == nil {
@@ -360,7 +368,8 @@ func mergedPart(upper, lower *Table, n int, from object.BlobID) []Entry {
 	return slices.CompactFunc(all, func(x, y Entry) bool { return x.ID == y.ID })
 }
 
-// entriesAfter copies the entries of the part after from, all for the zero id.
+// entriesAfter returns a copy of the part's entries that sort after from, or of all its entries if
+// from is the zero ID.
 func (p *part) entriesAfter(from object.BlobID) []Entry {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -374,8 +383,9 @@ func (p *part) entriesAfter(from object.BlobID) []Entry {
 	return entries
 }
 
-// move puts e, raised to the state of the entry that it replaces, here or below,
-// unless that is dead.
+// move stores e, and returns the entry that it replaces in this table or, by calling below, in a
+// lower level. It raises the state of e to that of the replaced entry, unless that entry is Evicted
+// or refers to a dead segment.
 func (t *Table) move(e *Entry, below func() (Entry, bool), dead func(segment uint32) bool) (old Entry, replaced bool) {
 	hash := e.ID.Hash()
 	n, h := split(hash)
@@ -402,8 +412,8 @@ func (t *Table) move(e *Entry, below func() (Entry, bool), dead func(segment uin
 	return old, replaced
 }
 
-// modify lets change alter the entry of id. If there is none, one that below gives is put first,
-// unless change leaves it as it is.
+// modify calls change on the entry for id. If the table has no such entry, modify calls below to
+// get it from a lower level, and inserts it if change modifies it.
 func (t *Table) modify(id object.BlobID, below func() (Entry, bool), change func(e *Entry)) {
 	hash := id.Hash()
 	n, h := split(hash)

@@ -14,7 +14,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// writeBase writes what a merge visits to a file in fs and opens it.
+// writeBase writes the entries that visit yields to a file in fs, and opens that file as a Base.
 func writeBase(t interface{ Fatal(...any) }, fs vfs.FS, name string, entries int64, visit func(func(*Entry) bool) error) *Base {
 	f, err := vfs.OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -47,7 +47,8 @@ func merge(t interface{ Fatal(...any) }, fs vfs.FS, name string, x *Index) {
 	m.Replace(writeBase(t, fs, name, m.Entries(), m.Visit))
 }
 
-// TestLevelsAgainstAMap: overlay, frozen overlay and base together are a map.
+// TestLevelsAgainstAMap checks with random operations that the overlay, the frozen overlay and the
+// base together behave like a map.
 func TestLevelsAgainstAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs, x, model := vfs.NewMem(), New(nil), map[object.BlobID]Entry{}
@@ -170,8 +171,8 @@ func TestLevelsAgainstAMap(t *testing.T) {
 	})
 }
 
-// TestAddSkipsIDsKnownInMemory: what the levels in memory know is not put again; what comes with it
-// is.
+// TestAddSkipsIDsKnownInMemory checks that Add skips IDs that are in the overlay or the frozen
+// overlay, and still inserts the other entries of the same call.
 func TestAddSkipsIDsKnownInMemory(t *testing.T) {
 	x := New(nil)
 	entry := func(n uint64, segment uint32) Entry { return MakeEntry(testID(n), segment, 8, 5, Committed, 1) }
@@ -193,8 +194,8 @@ func TestAddSkipsIDsKnownInMemory(t *testing.T) {
 	}
 }
 
-// TestMovedEntriesStayVisible: compaction moves an entry and drops the segment that it was in;
-// neither a scan nor a lookup that began before misses it.
+// TestMovedEntriesStayVisible moves entries and drops their old segment, as compaction does.
+// Concurrent scans and lookups must not miss them.
 func TestMovedEntriesStayVisible(t *testing.T) {
 	const n = 300
 	for _, where := range []string{"overlay", "frozen", "base"} {
@@ -248,8 +249,8 @@ func TestMovedEntriesStayVisible(t *testing.T) {
 	}
 }
 
-// TestDamagedBaseReturnsErrors: every flipped bit of slots or sums is an error for who looks there,
-// and never a wrong entry or a miss.
+// TestDamagedBaseReturnsErrors flips random bits in the slots and checksums of a base. A lookup or
+// scan that reads the damaged page must fail, and must never return a wrong entry or a miss.
 func TestDamagedBaseReturnsErrors(t *testing.T) {
 	fs, x := vfs.NewMem(), New(nil)
 	for n := range uint64(300) {
@@ -286,8 +287,9 @@ func TestDamagedBaseReturnsErrors(t *testing.T) {
 	}
 }
 
-// TestDamageAfterFirstVerificationIsDetected: a page that was verified is read again from a bad
-// sector. Its blobs must not pass for absent, and no scan may carry the damage into the next index.
+// TestDamageAfterFirstVerificationIsDetected damages a page that was already verified, as if it
+// were read again from a bad sector. Its blobs must not be reported as absent, and a scan must fail
+// so that the damage is not copied to the next index.
 func TestDamageAfterFirstVerificationIsDetected(t *testing.T) {
 	x := New(nil)
 	for n := range uint64(300) {
@@ -314,7 +316,8 @@ func TestDamageAfterFirstVerificationIsDetected(t *testing.T) {
 	}
 }
 
-// TestTruncatedBaseReturnsErrors: a base whose file is cut short gives errors, not crashes.
+// TestTruncatedBaseReturnsErrors checks that lookups return errors instead of crashing after the
+// mapped file is truncated.
 func TestTruncatedBaseReturnsErrors(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "base")
 	x := New(nil)
@@ -338,7 +341,8 @@ func TestTruncatedBaseReturnsErrors(t *testing.T) {
 	}
 }
 
-// TestBytesPerBlob: at most 40 bytes for each entry of a base, sums, tags and filter included.
+// TestBytesPerBlob checks that a base takes at most 40 bytes for each entry, including checksums,
+// tags and the filter.
 func TestBytesPerBlob(t *testing.T) {
 	fs, x := vfs.NewMem(), New(nil)
 	const blobs = 100_000

@@ -2,27 +2,28 @@ package index
 
 import "sync/atomic"
 
-// partFilter says of a hash that it surely is not in a part of a Table, or that it may be, with no
-// lock and from one word: so that who looks for what is in the Base passes by the overlay. Bits are
-// set before an entry is in the part and never unset. An empty part has none.
+// partFilter is a Bloom filter of the hashes in one part of a Table. A query reads one word and
+// takes no lock, so lookups of entries in the Base can skip the overlay cheaply. Bits are set under
+// the part's lock during an insert, and are never cleared. A part that never had entries has no
+// filter.
 //
-// It is a Bloom filter of blocks of 64 bits, three bits for each entry, for at most 3.2 entries in
-// a block: about one in 150 of all others may be there.
+// The filter has blocks of 64 bits and sets three bits for each entry. A block has at most 3.2
+// entries on average, which gives a false positive rate of about 1 in 150.
 type partFilter struct {
 	words []atomic.Uint64
 	shift uint
 }
 
-// homesPerFilterWord homes of a part have one word.
+// homesPerFilterWord is the number of a part's home slots that share one word of its Bloom filter.
 const homesPerFilterWord = 4
 
-// newPartFilter are for a part of 1 << bits homes.
+// newPartFilter returns an empty Bloom filter for a part with 1 << bits home slots.
 func newPartFilter(bits uint) *partFilter {
 	return &partFilter{words: make([]atomic.Uint64, 1<<bits/homesPerFilterWord), shift: 64 - bits + 2}
 }
 
-// word is chosen by the bits that also choose the home; the bits in it are chosen by the lowest
-// ones.
+// word returns the filter word for a hash. The high bits that select the home slot also select the
+// word, while the lowest bits of the hash select the bits within it.
 func (m *partFilter) word(hash uint64) *atomic.Uint64 { return &m.words[hash<<partBits>>m.shift] }
 
 func filterBits(hash uint64) uint64 { return 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63) }

@@ -7,34 +7,35 @@ import (
 	"minikv/internal/object"
 )
 
-// tags say of each slot of a Base, in one byte, how far from its home its entry is, and a bit of
-// its hash: so that eight slots are looked at by one load, without branches that the processor
-// would guess wrong, a miss touches nothing else, and a hit one slot. They are in memory only: made
-// of a page when that is verified.
+// tags holds one byte for each slot of a Base, with the distance of the slot's entry from its home
+// slot and four bits of its hash. One load thus examines eight slots without unpredictable
+// branches. A miss usually touches no slot, and a hit touches one. Tags exist only in memory, and
+// are computed when a page is first verified.
 //
-//	bits 4..7  0 for an empty slot, else 1 + the distance to the home, at most 15
+//	bits 4..7  0 for an empty slot, else 1 + the distance from the home slot, at most 15
 //	bits 0..3  the lowest bits of the hash
 type tags []byte
 
 const (
-	tagSlots   = 8 // slots that are looked at at once
+	tagSlots   = 8 // number of tags that one load examines
 	tagLows    = 0x0101010101010101
 	tagHighs   = 0x8080808080808080
 	tagNibbles = 0x0f0f0f0f0f0f0f0f
 	tagReach   = 16
-	// tagDistancesFirst has, at each of the eight slots from a home on, what the upper half of the tag
-	// of an entry with that home is; tagDistancesSecond of the next eight, where the last cannot be
-	// told from the one before.
+	// tagDistancesFirst holds, for each of the eight slots that start at a home slot, the distance
+	// field that an entry with that home would have there. tagDistancesSecond holds the same for the
+	// next eight slots, of which the last two share the maximum value 15.
 	tagDistancesFirst  = 0x0807060504030201
 	tagDistancesSecond = 0x0f0f0e0d0c0b0a09
 )
 
-// newTags are for so many slots; behind them are empty ones.
+// newTags returns empty tags for the given number of slots, plus padding so that a lookup can read
+// past the last slot.
 func newTags(slots int64) tags { return make(tags, slots+tagReach) }
 
-// find looks for an entry with the home and hash in the tagReach slots from there on: at is
-// how far behind the home one is that may be it, -1 if there is none; over says that none can
-// be in later slots either.
+// find searches the tagReach slots that start at home for a tag that matches the home slot and
+// hash. at is the distance from home to the first match, or -1 if there is none. In that case,
+// conclusive reports whether the entry cannot be in a later slot either.
 func (t tags) find(home, hash uint64) (at int, conclusive bool) {
 	if at, conclusive = t.findInWord(home, hash, tagDistancesFirst); at >= 0 || conclusive {
 		return at, conclusive
@@ -45,24 +46,27 @@ func (t tags) find(home, hash uint64) (at int, conclusive bool) {
 	return -1, conclusive
 }
 
-// findInWord is find in eight slots, of which here has what the upper half of the tag of an
-// entry with that home is.
+// findInWord is like find for the eight tags that start at slot. distances holds the distance field
+// that a matching entry would have in each of them.
 //
-// Entries are in the order of their homes. So one that is n slots behind the home of k is of the
-// same home if its distance is n, of an earlier one if it is more, and of a later one if it is less
-// or the slot is empty: then none of k's home follows.
+// Entries are sorted by home slot. An entry that lies n slots after the home of the searched key
+// has the same home if its distance is n, and an earlier home if its distance is greater. If its
+// distance is smaller or the slot is empty, no entry with the key's home can follow.
 func (t tags) findInWord(slot, hash, distances uint64) (at int, conclusive bool) {
 	w := binary.LittleEndian.Uint64(t[slot : slot+tagSlots])
-	less := ((w>>4)&tagNibbles | tagHighs) - distances // the highest bit of a byte stays unless the tag's half is lower
+	// The top bit of each byte of less stays set unless the tag's distance is smaller than expected.
+	less := ((w>>4)&tagNibbles | tagHighs) - distances
 	x := w ^ (distances<<4 | (hash&15)*tagLows)
-	same := ^((x&^tagHighs + ^uint64(tagHighs)) | x) & tagHighs // the highest bit of each byte that is zero in x
+	// same has the top bit set in each byte that is zero in x, that is, for each matching tag.
+	same := ^((x&^tagHighs + ^uint64(tagHighs)) | x) & tagHighs
 	if same != 0 {
 		return bits.TrailingZeros64(same) / 8, false
 	}
 	return -1, less&tagHighs != tagHighs
 }
 
-// fill makes the tags of verified slots; first is the number of the first.
+// fill computes the tags for the bytes of verified slots. first is the number of the first of those
+// slots.
 func (t tags) fill(slots []byte, first, homes uint64) {
 	for i := 0; i < len(slots); i += EntryLen {
 		s, slot := slots[i:i+EntryLen], first+uint64(i/EntryLen)

@@ -10,14 +10,14 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestTags: the tags say the same as a walk through the slots does, for crowded and empty tables,
-// and never more than they know.
+// TestTags compares tags.find with the true positions of entries in tables from empty to almost
+// full. It must never skip an entry within its reach or wrongly rule one out.
 func TestTags(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
 		homes := uint64(100)
 		tag, last := newTags(200), -1
-		at := map[int]uint64{} // slot to hash
+		at := map[int]uint64{} // the hash in each occupied slot
 		hashes := []uint64{}
 		for range r.IntN(100) {
 			hashes = append(hashes, r.Uint64())
@@ -54,7 +54,8 @@ func TestTags(t *testing.T) {
 	}
 }
 
-// TestTagsResolveMostLookups: those that check makes are as far from home as the entries are.
+// TestTagsResolveMostLookups checks that the tags of a real base give correct lookups, and are
+// conclusive for at least 90 % of its entries.
 func TestTagsResolveMostLookups(t *testing.T) {
 	x := New(nil)
 	for n := range uint64(5000) {
@@ -64,7 +65,7 @@ func TestTagsResolveMostLookups(t *testing.T) {
 	base := x.levels.Load().base
 	walked := 0
 	for n := range uint64(5000) {
-		for range 2 { // the first makes the tags
+		for range 2 { // the first lookup computes the tags, and the second uses them
 			if e, ok, err := base.Get(testID(n)); err != nil || !ok || e.ID != testID(n) {
 				t.Fatal(n, ok, err)
 			}

@@ -7,11 +7,11 @@ import (
 	"minikv/internal/object"
 )
 
-// IDsMax is the number of ids one record carries; more take several records. It keeps control
-// records within one block.
+// IDsMax is the maximum number of blob IDs in one record. Longer lists are split into several
+// records, so that the data of a control record fits in one checksum block.
 const IDsMax = BlockLen / object.BlobIDLen
 
-// AppendIDs writes ids one after the other, 16 bytes each.
+// AppendIDs appends the 16 bytes of each ID to b.
 func AppendIDs(b []byte, ids []object.BlobID) []byte {
 	for i := range ids {
 		b = append(b, ids[i][:]...)
@@ -19,7 +19,7 @@ func AppendIDs(b []byte, ids []object.BlobID) []byte {
 	return b
 }
 
-// ParseIDs reads what AppendIDs wrote.
+// ParseIDs decodes a list of blob IDs that AppendIDs encoded.
 func ParseIDs(b []byte) ([]object.BlobID, error) {
 	if len(b)%object.BlobIDLen != 0 {
 		return nil, errs.E("record.ParseIDs", errs.Corrupt, "invalid size of an ID list: %d bytes", len(b))
@@ -31,14 +31,19 @@ func ParseIDs(b []byte) ([]object.BlobID, error) {
 	return ids, nil
 }
 
-// Reason says why a segment ends where it does.
+// Reason is the reason why a segment was sealed.
 type Reason uint8
 
-// The reasons. Append only.
+// The reasons for sealing a segment. The values are stored on disk and must not change.
 const (
-	Full      Reason = 1 // the next group did not fit
-	Failed    Reason = 2 // a write or fsync failed: what follows the last good fsync was never acknowledged
-	Recovered Reason = 3 // found after a crash; what may not have been on disk was copied on
+	// Full means that the next group of records did not fit into the segment.
+	Full Reason = 1
+	// Failed means that a write or fsync failed. The data after the last successful fsync was never
+	// acknowledged as durable.
+	Failed Reason = 2
+	// Recovered means that the segment was sealed by crash recovery, after the records that might not
+	// have been synced were copied to a new segment.
+	Recovered Reason = 3
 )
 
 func (r Reason) String() string {
@@ -53,7 +58,8 @@ func (r Reason) String() string {
 	return "unknown"
 }
 
-// End is where a segment ends: everything below was on disk, nothing from there on counts.
+// End is an entry of a seal record, and states where a segment ends. All data below Offset was
+// synced, and the data from Offset on is ignored. Its encoding is:
 //
 //	0 u64 segment | 8 u64 offset | 16 u8 reason | 17 7B zero
 type End struct {
@@ -64,7 +70,7 @@ type End struct {
 
 const endLen = 24
 
-// AppendEnds writes ends one after the other, 24 bytes each.
+// AppendEnds appends the 24-byte encoding of each End to b.
 func AppendEnds(b []byte, ends []End) []byte {
 	for _, e := range ends {
 		b = binary.LittleEndian.AppendUint64(b, e.Segment)
@@ -74,7 +80,7 @@ func AppendEnds(b []byte, ends []End) []byte {
 	return b
 }
 
-// ParseEnds reads what AppendEnds wrote.
+// ParseEnds decodes a list of segment ends that AppendEnds encoded.
 func ParseEnds(b []byte) ([]End, error) {
 	if len(b)%endLen != 0 {
 		return nil, errs.E("record.ParseEnds", errs.Corrupt, "invalid size of a list of segment ends: %d bytes", len(b))

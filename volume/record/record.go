@@ -1,36 +1,40 @@
-// Package record encodes and decodes the log records of a segment: blobs, and the small records
-// that change their state.
+// Package record encodes and decodes the log records of a segment: blobs, and the small control
+// records that change the state of blobs or segments. Header is the main type, and Layout computes
+// offsets and sizes. Start reading at record.go; payload.go encodes the data of control records.
 //
-// A record is a header of 64 bytes, a table of block checksums, and data; each part begins at a
-// multiple of the segment's alignment A (8 in segments of small blobs, 4,096 in those of large
-// ones, so that they can be written past the page cache):
+// A record consists of a 64-byte header, a table of block checksums, and the data. The record and
+// its data begin at multiples of the segment's alignment A. A is 8 in segments of small blobs, and
+// 4,096 in segments of large blobs, which are written with direct I/O:
 //
 //	0        64                   D = up(64 + 4n, A)        D + length    up(D + length, A)
 //	| header | table: n x u32     | zeros | data            | zeros       |
 //
-//	n = up(length, 64 KiB) / 64 KiB; table[i] is the CRC32C of block i of the data, masked.
+// Here up(x, A) rounds x up to a multiple of A, n is the number of 64 KiB blocks of the data, and
+// table[i] is the masked CRC32C of block i.
 //
-// The header, little-endian:
+// The header is little-endian:
 //
 //	 0  u32  CRC32C of bytes 4 to 63, masked
 //	 4  u8   type
 //	 5  u8   flags
 //	 6  u16  length of the header: 64
-//	 8  16B  blob id; zero in records about none or several
+//	 8  16B  blob ID; zero in control records
 //	24  u64  cluster epoch
 //	32  u64  shard epoch
-//	40  u64  sequence: grows with every record of the volume, never repeats in it
+//	40  u64  sequence number: increases with every record of the volume and never repeats
 //	48  u32  length of the data in bytes, at most 8 MiB
 //	52  u32  zero
-//	56  u64  durable_to: where in this segment the bytes ended that were surely on disk when the record was written
+//	56  u64  durable_to: the offset up to which the segment was synced when the record was written
 //
 // Invariants:
 //
-//  1. Stored checksums are plain CRC32C XOR Mask(seed of the segment, offset of the record, blob id), blocks also with their
-//     number: a record copied, moved, or left from an earlier life of the file never passes for one of this segment.
-//  2. Everything is fixed when it is written; what becomes of a blob is said by later records.
-//  3. The state of a blob is the highest of all that its records say, in the order prepared, committed, dropped: records may be
-//     read in any order, and twice.
+//  1. A stored checksum is the plain CRC32C XOR Mask(segment seed, record offset, blob ID). The
+//     mask of a block also depends on the block's number. A record that was copied, moved, or left
+//     over from an earlier use of the file is therefore never mistaken for a record of this
+//     segment.
+//  2. A record never changes after it is written. Later records change the state of a blob.
+//  3. The state of a blob is the highest state that any record gives it, in the order prepared,
+//     committed, dropped. Records may therefore be read in any order, and more than once.
 package record
 
 import (
@@ -44,23 +48,32 @@ import (
 // Sizes in bytes.
 const (
 	HeaderLen = 64
-	BlockLen  = 64 << 10 // what one checksum covers: small enough for ranges, large enough to cost nothing
-	DataMax   = 8 << 20  // the largest blob; bounds what a reader must hold
+	// BlockLen is the amount of data that one checksum covers. It is small enough for range reads, and
+	// large enough that the checksums take negligible space.
+	BlockLen = 64 << 10
+	// DataMax is the size of the largest blob. It limits the memory that a reader needs.
+	DataMax   = 8 << 20
 	BlocksMax = DataMax / BlockLen
 )
 
-// Type says what a record is.
+// Type is the type of a record.
 type Type uint8
 
-// The types. Append only.
+// The record types. The values are stored on disk and must not change.
 const (
-	Blob      Type = 1 // data: the blob, prepared
-	Commit    Type = 2 // data: ids of blobs whose run was published
-	Abort     Type = 3 // data: ids of blobs given up by their writer
-	Tombstone Type = 4 // data: ids of blobs whose run is gone
-	Mark      Type = 5 // no data: durable_to is all there is to say; certifies the group before it
-	Seal      Type = 6 // data: where other segments end
-	typeEnd   Type = 7
+	// A Blob record holds the data of a prepared blob.
+	Blob Type = 1
+	// A Commit record lists the IDs of blobs whose run was published.
+	Commit Type = 2
+	// An Abort record lists the IDs of blobs that their writer has abandoned.
+	Abort Type = 3
+	// A Tombstone record lists the IDs of blobs whose run was deleted.
+	Tombstone Type = 4
+	// A Mark record has no data. Its DurableTo proves that the records before it were synced.
+	Mark Type = 5
+	// A Seal record lists the offsets at which other segments end.
+	Seal    Type = 6
+	typeEnd Type = 7
 )
 
 var typeNames = [typeEnd]string{"none", "blob", "commit", "abort", "tombstone", "mark", "seal"}
@@ -72,17 +85,19 @@ func (t Type) String() string {
 	return "unknown"
 }
 
-// Flags qualify a record.
+// Flags is the set of flag bits in a record header.
 type Flags uint8
 
-// The flags.
+// The flags of a record header.
 const (
-	Committed Flags = 1 << 0 // of a copied blob: it was committed already
-	Clean     Flags = 1 << 1 // of a mark: the volume was closed after it
-	flagsAll        = Committed | Clean
+	// Committed is set on the copy of a blob that was already committed when it was copied.
+	Committed Flags = 1 << 0
+	// Clean is set on a Mark record that was written because the volume was being closed.
+	Clean    Flags = 1 << 1
+	flagsAll       = Committed | Clean
 )
 
-// Header is what comes before the data.
+// Header is the decoded header of a record. The package comment describes its fields.
 type Header struct {
 	Type      Type
 	Flags     Flags
@@ -93,14 +108,14 @@ type Header struct {
 	DurableTo uint64
 }
 
-// CRC is the plain CRC32C of b.
+// CRC returns the plain (unmasked) CRC32C of b.
 func CRC(b []byte) uint32 { return crc32c.Checksum(b) }
 
-// UpdateCRC continues a plain CRC32C over more bytes.
+// UpdateCRC returns the result of adding the bytes of b to the plain CRC32C crc.
 func UpdateCRC(crc uint32, b []byte) uint32 { return crc32c.Update(crc, b) }
 
-// Mask is what the checksums of the record at offset off of the segment with the given
-// seed are XORed with.
+// Mask returns the value that is XORed with the checksums of the record at offset off in the
+// segment with the given seed.
 func Mask(seed, off uint64, id object.BlobID) uint32 {
 	h := mix(seed ^ off)
 	h = mix(h ^ binary.LittleEndian.Uint64(id[0:8]))
@@ -117,26 +132,26 @@ func mix(h uint64) uint64 {
 	return h
 }
 
-// BlockMask is the mask of block i's checksum, made from the record's mask.
+// BlockMask derives the mask for the checksum of block i from the mask of its record.
 func BlockMask(mask uint32, i int) uint32 { return mask + uint32(i+1)*0x9E3779B1 }
 
-// Blocks is the number of blocks of length bytes of data.
+// Blocks returns the number of checksum blocks that length bytes of data occupy.
 func Blocks(length int) int { return (length + BlockLen - 1) / BlockLen }
 
-// Layout is where the parts of records lie in a segment.
+// Layout computes the offsets and sizes of records for the alignment of a segment.
 type Layout struct {
-	Align int // bytes, a power of two
+	Align int // in bytes; a power of two
 }
 
 func (l Layout) up(n int) int { return (n + l.Align - 1) &^ (l.Align - 1) }
 
-// DataOff is where the data of a record of length bytes begins, counted from the record's begin.
+// DataOff returns the offset of the data from the start of a record with length bytes of data.
 func (l Layout) DataOff(length int) int { return l.up(HeaderLen + 4*Blocks(length)) }
 
-// Size is the length of the whole record.
+// Size returns the total size of a record with length bytes of data, including its padding.
 func (l Layout) Size(length int) int { return l.up(l.DataOff(length) + length) }
 
-// Put writes the header for offset off of the segment with the seed to b[:HeaderLen].
+// Put encodes h into b[:HeaderLen], for a record at offset off in the segment with the given seed.
 func (h *Header) Put(b []byte, seed, off uint64) {
 	b = b[:HeaderLen]
 	b[4], b[5] = byte(h.Type), byte(h.Flags)
@@ -151,8 +166,8 @@ func (h *Header) Put(b []byte, seed, off uint64) {
 	binary.LittleEndian.PutUint32(b, CRC(b[4:])^Mask(seed, off, h.ID))
 }
 
-// Parse reads the header of the record at offset off. ok is false when there is none, or a damaged
-// one.
+// Parse decodes the header of the record at offset off in the segment with the given seed. ok is
+// false if b holds no header or a damaged header.
 func Parse(b []byte, seed, off uint64) (h Header, ok bool) {
 	if len(b) < HeaderLen || b[4] == 0 || binary.LittleEndian.Uint16(b[6:]) != HeaderLen {
 		return Header{}, false
@@ -172,8 +187,7 @@ func Parse(b []byte, seed, off uint64) (h Header, ok bool) {
 	return h, h.Length <= DataMax
 }
 
-// Check refuses a header that parsed but says what this version does not know, with
-// errs.Unsupported.
+// Check returns errs.Unsupported if the header has a type or flags that this release does not know.
 func (h *Header) Check() error {
 	if h.Type >= typeEnd || h.Flags&^flagsAll != 0 {
 		return errs.E("record.Check", errs.Unsupported, "record type %d with flags %#x is newer than this program, which knows types up to %d", h.Type, h.Flags, typeEnd-1)
@@ -181,20 +195,21 @@ func (h *Header) Check() error {
 	return nil
 }
 
-// PutTable writes the plain block checksums, masked, to b.
+// PutTable masks the plain block checksums crcs and writes them to b.
 func PutTable(b []byte, crcs []uint32, mask uint32) {
 	for i, c := range crcs {
 		binary.LittleEndian.PutUint32(b[4*i:], c^BlockMask(mask, i))
 	}
 }
 
-// TableEntry is the plain checksum of block i in a stored table.
+// TableEntry returns the plain checksum of block i from a stored, masked checksum table.
 func TableEntry(table []byte, i int, mask uint32) uint32 {
 	return binary.LittleEndian.Uint32(table[4*i:]) ^ BlockMask(mask, i)
 }
 
-// Verify checks data, which begins with block first, against the stored table; all blocks in it but
-// the blob's last are whole. bad is the number of the first block that fails, or -1.
+// Verify checks data, which begins at block number first, against the stored checksum table. Only
+// the last block of a blob may be incomplete. Verify returns the number of the first damaged block,
+// or -1 if all are intact.
 func Verify(data, table []byte, first int, mask uint32) (bad int) {
 	for i := first; len(data) > 0; i++ {
 		n := min(BlockLen, len(data))

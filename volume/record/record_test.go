@@ -27,7 +27,7 @@ func TestHeaderRoundTrip(t *testing.T) {
 		if !ok || got != h || got.Check() != nil {
 			t.Fatalf("%+v %v", got, ok)
 		}
-		// Elsewhere, in another life of the file, or with any bit flipped it is no record.
+		// The header must not parse at another offset, with another segment seed, or with a flipped bit.
 		if _, ok := Parse(b[:], seed, off+8); ok {
 			t.Fatal("parsed at another offset")
 		}
@@ -114,7 +114,7 @@ func TestUnknownTypesAndFlagsParseButFailCheck(t *testing.T) {
 	}
 }
 
-// FuzzParse: whatever parses encodes to the same bytes.
+// FuzzParse checks that every header that parses encodes back to the same bytes.
 func FuzzParse(f *testing.F) {
 	h := Header{Type: Blob, ID: object.BlobID{1}, Length: 5, DurableTo: 4096}
 	b := make([]byte, HeaderLen)
@@ -123,7 +123,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(make([]byte, HeaderLen), uint64(0), uint64(0))
 	f.Add([]byte{1}, uint64(0), uint64(0))
 	f.Fuzz(func(t *testing.T, b []byte, seed, off uint64) {
-		// Give the checksum, so that the fuzzer gets past it.
+		// Store a valid checksum, so that the fuzzer reaches the code after the checksum test.
 		if len(b) >= HeaderLen {
 			crc := CRC(b[4:HeaderLen]) ^ Mask(seed, off, object.BlobID(b[8:24]))
 			b[0], b[1], b[2], b[3] = byte(crc), byte(crc>>8), byte(crc>>16), byte(crc>>24)

@@ -1,24 +1,31 @@
-// Package segment manages one segment file of the append-only log: create, append, sync, verified
-// reads, and crash recovery.
+// Package segment manages one segment file of a volume's append-only log: creation, appends, syncs,
+// verified reads and crash recovery. File is the main type, and Header describes the start of the
+// file. Start reading at Create in file.go, then see ReadAt in read.go and FindEnd in scan.go.
 //
-// A segment is made under a temporary name, with its header and its space, all of it synced before
-// it is given its name. Therefore:
+// A segment is created under a temporary name. Its header is written, its space is reserved, and
+// the file is synced before it is renamed. Therefore:
 //
-//  1. A file with a segment's name has a durable header; a bad header is damage, not a crash.
-//  2. Appending into it finds room. Where zeros were written ahead (Create, ZeroAhead) a sync writes data only.
+//  1. A file with the name of a segment has a durable header. An invalid header is damage, and
+//     never the result of a crash.
+//  2. An append does not run out of space. Where the file was filled with zeros in advance (Create,
+//     ZeroAhead), a sync writes only data and no file system metadata.
 //
-// A segment's end is told by a seal record in a later segment; until then by the rule of FindEnd:
+// A seal record in another segment states where a segment ends. Until there is one, FindEnd applies
+// the torn-tail rule:
 //
-//  3. Bytes below the highest durable_to of any valid record in the segment were acknowledged as durable: what does not parse
-//     there is damage, reported and kept. The first thing that does not verify at or above it is the torn tail, which nobody was
-//     promised; it and what follows do not count.
+//  3. The bytes below the highest durable_to of any valid record in the segment were acknowledged
+//     as durable. Data that does not parse there is damage, which is reported and kept. At or above
+//     that offset, the first record that fails verification begins the torn tail. It was never
+//     acknowledged, so it and everything after it are ignored.
 //
-// Whole records between those bytes and the torn tail do count: some may have been acknowledged.
-// Package store copies them into a new segment and syncs that, then seals the old one below them.
-// It never reuses the number of a segment, because a seal may still name one that is gone.
+// Complete records between durable_to and the torn tail are valid, because some of them may have
+// been acknowledged. Package store copies them to a new segment, syncs the copies, and then seals
+// the old segment below them. It never reuses a segment number, because a seal record may still
+// refer to a removed segment.
 //
-// A log that rests for a second, or is closed, writes a mark, whose durable_to covers the last
-// group. Damage to that group within the second passes for a torn tail.
+// When a log has been idle for a second, or is closed, it writes a mark record whose durable_to
+// covers the last group of records. Damage to that group before the mark is written looks like a
+// torn tail.
 package segment
 
 import (
@@ -33,29 +40,38 @@ import (
 	"minikv/volume/record"
 )
 
-// File is an open segment. Reads may be concurrent; Append and Sync belong to one goroutine.
+// File is an open segment. Reads may run concurrently, but only one goroutine at a time may call
+// Append and Sync.
 type File struct {
 	Header
-	path      string
-	r, w      vfs.File // the same but for direct writes
-	direct    bool
-	refs      atomic.Int64 // readers, plus one until Release; 0: closed
+	path string
+	// r is the handle for reads, and w the handle for writes. They are the same handle in a newly
+	// created segment that does not use direct I/O.
+	r, w   vfs.File
+	direct bool
+	// refs counts the readers, plus one for the owner until it calls Release. It is 0 once the file is
+	// closed.
+	refs      atomic.Int64
 	view      atomic.Pointer[view]
-	viewTried atomic.Bool // a view was made, or cannot be
+	viewTried atomic.Bool // set by the first attempt to map the file into memory
 
-	// Written by the appending goroutine only.
-	pos       int64        // where the next group goes
-	zeroed    int64        // everything below was written, with zeros from pos on
-	padToPage bool         // up to zeroed the zeros may be on disk only: pages are written whole
-	synced    atomic.Int64 // everything below is on disk
+	// Only the appending goroutine writes the following fields.
+	pos    int64 // offset of the next append
+	zeroed int64 // the file has been filled with zeros from pos up to this offset
+	// padToPage is set if the zeros below zeroed may not be in the page cache, so that appends should
+	// write whole pages. See Padding.
+	padToPage bool
+	synced    atomic.Int64 // all data below this offset is durable
 }
 
-// ErrEnough of Create's stop means: no more zeros, the segment is as good without.
+// ErrEnough is returned by the stop function of Create to end the zero filling early. The segment
+// is still created and usable.
 var ErrEnough = errors.New("no more zeros")
 
-// Create makes a segment of h's number, kind and capacity in dir. fill writes zeros up to fill
-// bytes, past the page cache where the file system can; the rest is reserved. stop, if not nil, is
-// asked now and then: ErrEnough ends the filling, any other error the work.
+// Create creates a segment in dir with the number, kind and capacity of h. It reserves the whole
+// capacity, and writes zeros up to the offset fill, using direct I/O where possible. stop, if not
+// nil, is called periodically while the zeros are written. If it returns ErrEnough, only the
+// filling ends; any other error makes Create fail.
 func Create(fs vfs.FS, dir string, h Header, fill int64, stop func() error) (*File, error) {
 	const op = "segment.Create"
 	path := fs.PathJoin(dir, Name(h.Number, h.Kind))
@@ -64,7 +80,7 @@ func Create(fs vfs.FS, dir string, h Header, fill int64, stop func() error) (*Fi
 	if err == nil {
 		if err = fs.Rename(tmp, path); err == nil {
 			if err = vfs.SyncDir(fs, dir); err != nil {
-				fs.Remove(path) // nobody knows of it
+				fs.Remove(path) // the caller never learns of this segment
 			}
 		}
 		if err != nil {
@@ -118,14 +134,14 @@ func create(fs vfs.FS, path string, h Header, fill int64, stop func() error) (*F
 	return f, nil
 }
 
-// fillStep is how many bytes of zeros are on their way at a time: others wait for the disk behind
-// them.
+// fillStep is the number of zero bytes that fill writes at a time. It is small because other writes
+// must wait for the disk behind each step.
 const fillStep = 256 << 10
 
-// fill writes zeros up to end, past the page cache. Zeros through the page cache save a
-// tenth of the CPU of puts and cost as much themselves. Reusing the blocks of dead segments
-// instead would gain 10 % at most, and only where blobs are deleted. The zeros are not on
-// disk before the file is synced.
+// fill writes zeros up to the offset end, with direct I/O. Writing them through the page cache
+// would cost about as much CPU time as it saves in later appends. Reusing the blocks of dead
+// segments instead would gain little, and only in workloads that delete blobs. The zeros are not
+// durable until the file is synced.
 func (f *File) fill(fs vfs.FS, end int64, stop func() error) error {
 	d, _, err := vfs.OpenDirect(fs, f.path, os.O_RDWR, 0)
 	if err != nil {
@@ -150,7 +166,7 @@ func (f *File) fill(fs vfs.FS, end int64, stop func() error) error {
 	return err
 }
 
-// openDirect opens a second handle for writing past the page cache, where the file system can.
+// openDirect switches writes to a second handle with direct I/O, if the file system supports it.
 func (f *File) openDirect(fs vfs.FS) error {
 	d, direct, err := vfs.OpenDirect(fs, f.path, os.O_RDWR, 0)
 	if err != nil {
@@ -163,8 +179,8 @@ func (f *File) openDirect(fs vfs.FS) error {
 	return nil
 }
 
-// Open opens a segment for reading; see Resume for appending. The file's name must
-// agree with its header.
+// Open opens a segment for reading. Call Resume to append to it. The number and kind in the file
+// name must match the header.
 func Open(fs vfs.FS, dir, name string) (*File, error) {
 	const op = "segment.Open"
 	number, kind, ok := ParseName(name)
@@ -178,7 +194,7 @@ func Open(fs vfs.FS, dir, name string) (*File, error) {
 	}
 	b := make([]byte, HeaderLen)
 	n, err := r.ReadAt(b, 0)
-	if n < HeaderLen && !errors.Is(err, io.EOF) { // all of the segment depends on it
+	if n < HeaderLen && !errors.Is(err, io.EOF) { // retry once, because no record can be read without the header
 		n, err = r.ReadAt(b, 0)
 	}
 	if n < HeaderLen && err != nil && n < PreambleLen {
@@ -199,14 +215,17 @@ func Open(fs vfs.FS, dir, name string) (*File, error) {
 	return f, nil
 }
 
-// RepairHeader writes the header again if the file no longer has it, and reports whether it did.
+// RepairHeader rewrites the segment's header if it is damaged on disk, and reports whether it did.
 // An open segment does not need its header, but Open could read none of its records without it. If
-// another file has taken the segment's place, it changes nothing and returns errs.Corrupt.
+// another file has taken the segment's place, RepairHeader changes nothing and returns
+// errs.Corrupt.
 func (f *File) RepairHeader(fs vfs.FS) (repaired bool, err error) {
 	const op = "segment.RepairHeader"
 	named, err := fs.Open(f.path)
 	if vfs.IsNotExist(err) {
-		return false, nil // it was removed after a compaction, or package store rescues its blobs
+		// The file was removed after a compaction, or it was deleted externally and package store will
+		// copy its blobs elsewhere.
+		return false, nil
 	} else if err != nil {
 		return false, errs.WrapKind(op, errs.Unavailable, err)
 	}
@@ -232,14 +251,16 @@ func (f *File) RepairHeader(fs vfs.FS) (repaired bool, err error) {
 	return true, nil
 }
 
-// readHeader returns as much of a header as can be read. A write also cures an unreadable sector.
+// readHeader returns as much of a segment header as can be read. It ignores read errors, because
+// rewriting the header also repairs an unreadable sector.
 func readHeader(r io.ReaderAt) []byte {
 	b := make([]byte, HeaderLen)
 	n, _ := r.ReadAt(b, 0)
 	return b[:n]
 }
 
-// Resume makes an opened segment ready for appending at offset at; everything below is on disk.
+// Resume prepares an opened segment for appending at the offset at. All data below that offset must
+// be durable.
 func (f *File) Resume(fs vfs.FS, at int64) error {
 	w, err := vfs.OpenFile(fs, f.path, os.O_RDWR, 0)
 	if err != nil {
@@ -259,34 +280,35 @@ func (f *File) Resume(fs vfs.FS, at int64) error {
 	return nil
 }
 
-// Ended tells an opened segment where it ends; all below is on disk.
+// Ended sets the end offset of an opened segment. All data below end must be durable.
 func (f *File) Ended(end int64) {
 	f.pos = end
 	f.synced.Store(end)
 }
 
-// Layout is that of the segment's records.
+// Layout returns the layout of the segment's records.
 func (f *File) Layout() record.Layout { return record.Layout{Align: f.Kind.Align()} }
 
-// Path is the file's name.
+// Path returns the path of the segment file.
 func (f *File) Path() string { return f.path }
 
-// Pos is where the next group goes.
+// Pos returns the offset of the next append.
 func (f *File) Pos() int64 { return f.pos }
 
-// Synced is the end of what is surely on disk. Unlike Pos it may be asked by any goroutine.
+// Synced returns the offset below which all data is durable. Unlike Pos, it may be called from any
+// goroutine.
 func (f *File) Synced() int64 { return f.synced.Load() }
 
-// Room is what still fits, in bytes.
+// Room returns the number of bytes that can still be appended.
 func (f *File) Room() int64 { return f.Capacity - f.pos }
 
-// Append writes a group of whole records, the concatenation of bufs, at Pos. Its length is a
-// multiple of the alignment and, for direct files, so are the lengths and addresses of the buffers.
-// After an error the file must not be appended to again.
+// Append writes the concatenation of bufs, which must be complete records, at Pos. The total length
+// must be a multiple of the segment's alignment. With direct I/O, the length and address of each
+// buffer must be aligned too. After an error, the file must not be appended to again.
 func (f *File) Append(bufs ...[]byte) error { return f.AppendPadded(0, bufs...) }
 
-// AppendPadded is Append of what ends with so many zeros behind the records (see Padding), where
-// the next group goes.
+// AppendPadded is like Append, but bufs end with pad zero bytes after the records (see Padding).
+// The next append overwrites these zeros.
 func (f *File) AppendPadded(pad int, bufs ...[]byte) (err error) {
 	n := 0
 	if len(bufs) == 1 {
@@ -304,9 +326,9 @@ func (f *File) AppendPadded(pad int, bufs ...[]byte) (err error) {
 // pageLen is the length of a page of memory, or a multiple of it, in bytes.
 const pageLen = 4096
 
-// Padding is how many zeros, less than 4,096, should follow a group of so many bytes. Where zeros
-// were written past the page cache, the kernel would have to read the last page of the group from
-// the disk, to write a part of it; so that is written whole.
+// Padding returns the number of zero bytes, less than 4,096, that should follow an append of group
+// bytes so that it ends at a page boundary. Where the file was zeroed with direct I/O, a partial
+// page write would make the kernel read that page from disk first.
 func (f *File) Padding(group int) int {
 	end := f.pos + int64(group)
 	if !f.padToPage || end >= f.zeroed {
@@ -315,9 +337,9 @@ func (f *File) Padding(group int) int {
 	return int(-end & (pageLen - 1))
 }
 
-// What ZeroAhead writes: so many times the group, but within bounds in bytes. Each time costs the
-// file system's journal once, which otherwise each group would; zeros cost bandwidth, so groups of
-// megabytes go without.
+// ZeroAhead writes aheadGroups times the size of the last append, but between aheadMin and aheadMax
+// bytes. That costs one commit of the file system's journal instead of one for each append. Zeros
+// also cost bandwidth, so none are written after appends larger than aheadGroupMax bytes.
 const (
 	aheadGroups   = 8
 	aheadMin      = 64 << 10
@@ -325,9 +347,10 @@ const (
 	aheadGroupMax = 256 << 10
 )
 
-// ZeroAhead writes zeros behind Pos, now and then, for groups of so many bytes: the next groups are
-// then written into blocks that were written before, and a sync of them writes data only (on ext4
-// in half of the time). After an error the file must not be appended to again.
+// ZeroAhead writes zeros after Pos if the previously zeroed range is used up. group is the size of
+// the last append in bytes. Later appends then overwrite blocks that were already written, so their
+// sync writes only data, which takes half the time on ext4. After an error, the file must not be
+// appended to again.
 func (f *File) ZeroAhead(group int) error {
 	if f.pos <= f.zeroed || group > aheadGroupMax {
 		return nil
@@ -340,12 +363,12 @@ func (f *File) ZeroAhead(group int) error {
 	return nil
 }
 
-// StartSync lets the disk begin with the last group bytes of what was appended, for a
-// Sync that follows soon. It promises nothing. After an error the file must not be synced
-// or appended to again.
+// StartSync starts writing the last group appended bytes to disk, to speed up a Sync that follows
+// soon. It does not make them durable. After an error, the file must not be synced or appended to
+// again.
 func (f *File) StartSync(group int) error {
 	if f.direct {
-		return nil // it is there already
+		return nil // direct I/O has already sent the data to the disk
 	}
 	if err := vfs.StartSync(f.w, f.pos-int64(group), int64(group)); err != nil {
 		return errs.WrapKind("segment.StartSync", kindOf(err), err)
@@ -353,9 +376,9 @@ func (f *File) StartSync(group int) error {
 	return nil
 }
 
-// Sync makes all that was appended durable. After an error the file must not be synced or
-// appended to again: the kernel may have dropped the pages that it could not write and call the
-// next sync a success.
+// Sync makes all appended data durable. After an error, the file must not be synced or appended to
+// again (I12), because the kernel may have dropped the pages that it could not write and may report
+// the next sync as successful.
 func (f *File) Sync() error {
 	if err := f.w.SyncData(); err != nil {
 		return errs.WrapKind("segment.Sync", kindOf(err), err)
@@ -364,7 +387,7 @@ func (f *File) Sync() error {
 	return nil
 }
 
-// Freeze ends appending: the handle for direct writes is closed.
+// Freeze ends appending, and closes the write handle if it is separate from the read handle.
 func (f *File) Freeze() {
 	if f.w != nil && f.w != f.r {
 		f.w.Close()
@@ -372,7 +395,8 @@ func (f *File) Freeze() {
 	f.w = nil
 }
 
-// Acquire keeps the file open for a reader until Release; false means that it is closed already.
+// Acquire keeps the file open until a matching call of Release. It returns false if the file is
+// already closed.
 func (f *File) Acquire() bool {
 	for {
 		n := f.refs.Load()
@@ -385,8 +409,8 @@ func (f *File) Acquire() bool {
 	}
 }
 
-// Release undoes Acquire; called once more, by the owner, it closes the file as soon as the
-// last reader is done.
+// Release drops a reference that Acquire took. The owner of the file calls it once more. The file
+// is closed when the last reference is dropped.
 func (f *File) Release() {
 	if f.refs.Add(-1) == 0 {
 		f.closeFiles()

@@ -7,13 +7,13 @@ import (
 	"minikv/volume/record"
 )
 
-// TestPaddedAppendsToZeroFilledSegment appends groups of odd lengths, ended with whole pages, to
-// segments that were zeroed ahead, all of them or less: every record is where it belongs, and the
-// file has as many bytes as it should.
+// TestPaddedAppendsToZeroFilledSegment appends records of odd lengths, padded to page boundaries,
+// to segments that were fully, partly or not at all filled with zeros. Every record must be found
+// at its offset, and the file must keep its size.
 func TestPaddedAppendsToZeroFilledSegment(t *testing.T) {
 	const capacity = 3*fillStep + 1000
 	for name, x := range map[string]struct {
-		steps  int // after which it is enough; 0: never
+		steps  int // the call of stop that returns ErrEnough; 0 means never
 		zeroed int64
 	}{
 		"all": {0, capacity / pageLen * pageLen}, "none": {1, HeaderLen}, "one step": {2, HeaderLen + fillStep},

@@ -12,27 +12,29 @@ import (
 	"minikv/volume/record"
 )
 
-// FormatVersion is the version of a volume's files that this program writes, and the highest it
-// reads. Only two files have a version 2: VOLUME if the volume may hold pieces, and INDEX if it has
-// ids with a slot.
+// FormatVersion is the format version in which this release writes a volume's files, and the
+// highest that it reads. There are two exceptions with version 2: VOLUME if the volume may hold
+// erasure-coded pieces, and INDEX if it has IDs with a slot other than 0.
 //
 //	version | since | what changed
 //	1       | 0.1   | first
 const FormatVersion = 1
 
-// IndexVersionSlots is the version of an index that has an id with a slot other than 0. Such an id
-// is sorted by a hash that leaves out the slot; in version 1, the hash covered all of every id.
+// IndexVersionSlots is the format version of an index that contains an ID with a slot other than 0.
+// Such an ID is sorted by a hash that leaves out the slot, whereas in version 1 the hash covered
+// the whole ID.
 const IndexVersionSlots = 2
 
-// HeaderLen is the length of a segment's header in bytes; records follow.
+// HeaderLen is the length of a segment's header in bytes. The first record follows it.
 const HeaderLen = 4096
 
-// PreambleLen is the length of what all files of a volume begin with, in every version:
+// PreambleLen is the length of the preamble with which a volume's files begin in every format
+// version:
 //
 //	0 8B magic | 8 u16 format version | 10 u16 zero | 12 u32 CRC32C of bytes 0 to 11
 const PreambleLen = 16
 
-// Magics of the files of a volume.
+// The magic numbers that identify the files of a volume.
 const (
 	MagicSegment = "mkvseg\r\n"
 	MagicVolume  = "mkvvol\r\n"
@@ -43,10 +45,10 @@ const (
 	MagicFilter  = "mkvflt\r\n"
 )
 
-// PutPreamble writes the preamble of this version to b.
+// PutPreamble writes a preamble with the given magic number and FormatVersion to b.
 func PutPreamble(b []byte, magic string) { PutPreambleOf(b, magic, FormatVersion) }
 
-// PutPreambleOf writes the preamble of a version to b.
+// PutPreambleOf writes a preamble with the given magic number and format version to b.
 func PutPreambleOf(b []byte, magic string, version uint16) {
 	copy(b, magic)
 	binary.LittleEndian.PutUint16(b[8:], version)
@@ -54,9 +56,10 @@ func PutPreambleOf(b []byte, magic string, version uint16) {
 	binary.LittleEndian.PutUint32(b[12:], record.CRC(b[:12]))
 }
 
-// CheckPreamble refuses what is damaged with errs.Corrupt, and a newer version with
-// errs.Unsupported and both numbers. It has its own checksum so that a flipped bit is never taken
-// for a newer version, nor a newer version for damage.
+// CheckPreamble verifies the preamble of the named file. It returns errs.Corrupt if the preamble is
+// damaged, and errs.Unsupported, with both version numbers, if the format is newer than this
+// release. The preamble has its own checksum so that a flipped bit is never mistaken for a newer
+// version, nor a newer version for damage.
 func CheckPreamble(b []byte, magic, name string) error {
 	const op = "segment.CheckPreamble"
 	if len(b) < PreambleLen || binary.LittleEndian.Uint32(b[12:]) != record.CRC(b[:12]) {
@@ -78,13 +81,16 @@ func CheckPreamble(b []byte, magic, name string) error {
 	return nil
 }
 
-// Kind says which blobs a segment takes.
+// Kind distinguishes segments for small blobs from segments for large blobs.
 type Kind uint8
 
-// The kinds. Control records go to small segments.
+// The kinds of segments. Control records about blobs are written to small segments.
 const (
-	Small Kind = 1 // blobs below the limit: buffered, so that they stay cached
-	Large Kind = 2 // the others: written past the page cache
+	// Small segments are written through the page cache, so that their blobs stay cached.
+	Small Kind = 1
+	// Large segments hold blobs of at least store.Options.LargeBlob bytes, and are written with direct
+	// I/O.
+	Large Kind = 2
 )
 
 func (k Kind) String() string {
@@ -97,7 +103,7 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Align is the alignment of records in bytes.
+// Align returns the alignment in bytes of the records in a segment of this kind.
 func (k Kind) Align() int {
 	if k == Large {
 		return 4096
@@ -105,20 +111,20 @@ func (k Kind) Align() int {
 	return 8
 }
 
-// UUID names a volume, or one life of it.
+// UUID identifies a volume or an incarnation of a volume.
 type UUID [16]byte
 
-// Header is what a segment says of itself, in its first 4,096 bytes; the rest of them is zero:
+// Header is the header of a segment, which occupies its first 4,096 bytes. Unused bytes are zero:
 //
 //	 0 16B preamble            | 16 16B volume | 32 16B incarnation of the volume
 //	48 u64 number              | 56 u64 seed   | 64 u64 capacity in bytes, header included
 //	72 u32 alignment           | 76 u8 kind    | 77 3B zero
-//	4092 u32 CRC32C of all before it
+//	4092 u32 CRC32C of all preceding bytes
 type Header struct {
 	Volume      UUID
-	Incarnation UUID   // drawn when the volume was made
+	Incarnation UUID   // chosen at random when the volume was created
 	Number      uint64 // never reused in a volume
-	Seed        uint64 // drawn anew whenever a file becomes a segment; masks its checksums
+	Seed        uint64 // random for each segment; masks the checksums of its records
 	Capacity    int64
 	Kind        Kind
 }
@@ -156,16 +162,17 @@ func decodeHeader(b []byte, name string) (Header, error) {
 	return h, nil
 }
 
-// NumberMax bounds segment numbers: the index keeps 32 bits.
+// NumberMax is the highest segment number, because the index stores it in 32 bits.
 const NumberMax = 1<<32 - 1
 
-// CapacityMax bounds segments in bytes: the index keeps offsets in 32 bits, in units of 8 bytes.
+// CapacityMax is the maximum size of a segment in bytes, because the index stores offsets in 32
+// bits, in units of 8 bytes.
 const CapacityMax = 32 << 30
 
-// Name is the file name of a segment.
+// Name returns the file name of a segment.
 func Name(number uint64, kind Kind) string { return fmt.Sprintf("%08x.%s.seg", number, kind) }
 
-// ParseName reads a file name; ok is false for other files.
+// ParseName returns the number and kind in a segment's file name. ok is false for other names.
 func ParseName(name string) (number uint64, kind Kind, ok bool) {
 	for _, k := range []Kind{Small, Large} {
 		if hex, found := strings.CutSuffix(name, "."+k.String()+".seg"); found && len(hex) == 8 {

@@ -30,8 +30,9 @@ func TestHeaderRoundTrip(t *testing.T) {
 	}
 }
 
-// TestNewerVersionIsUnsupportedNotCorrupt: a newer version is refused by its number, never called
-// damage; even if all behind the preamble is strange.
+// TestNewerVersionIsUnsupportedNotCorrupt checks that a segment of a newer format is refused with
+// both version numbers and is not reported as damaged, even if everything after the preamble is
+// unknown.
 func TestNewerVersionIsUnsupportedNotCorrupt(t *testing.T) {
 	m := newImage(t, Small)
 	b := make([]byte, HeaderLen)
@@ -48,8 +49,8 @@ func TestNewerVersionIsUnsupportedNotCorrupt(t *testing.T) {
 	}
 }
 
-// TestCapacityIsBounded: a header that promises more than an index can point to is refused, not
-// searched for records to its end.
+// TestCapacityIsBounded checks that a header with a larger capacity than the index can address is
+// refused, so that recovery does not scan for records up to that capacity.
 func TestCapacityIsBounded(t *testing.T) {
 	b := make([]byte, HeaderLen)
 	for capacity, good := range map[int64]bool{CapacityMax: true, CapacityMax + 1: false, 1<<63 - 1: false, -1: false} {
@@ -89,8 +90,8 @@ func TestOpenRefusesTheWrongFile(t *testing.T) {
 	}
 }
 
-// TestOpenRetriesFailedHeaderRead: a header that the disk does not give at first does not cost the
-// segment.
+// TestOpenRetriesFailedHeaderRead checks that a single failed read of the header does not make the
+// segment unusable.
 func TestOpenRetriesFailedHeaderRead(t *testing.T) {
 	m := newImage(t, Small)
 	fs := vfs.NewInject(m.fs, vfs.Hooks{Before: vfs.FailNth(1, vfs.Kinds(vfs.OpRead), syscall.EIO, 0)})
@@ -99,7 +100,8 @@ func TestOpenRetriesFailedHeaderRead(t *testing.T) {
 	f.Release()
 }
 
-// TestFileStaysOpenUntilLastRelease: a file that is released stays readable for who has it.
+// TestFileStaysOpenUntilLastRelease checks that a segment stays readable until its last reference
+// is released, and cannot be acquired afterwards.
 func TestFileStaysOpenUntilLastRelease(t *testing.T) {
 	m := newImage(t, Small)
 	m.group(true, 10)

@@ -10,8 +10,8 @@ import (
 	"minikv/volume/record"
 )
 
-// scratchLen holds a whole record of one block in either alignment, or a header with the longest
-// table.
+// scratchLen is the size of a scratch buffer. It holds a complete record with one block of data in
+// either alignment, or one block plus a record header with the longest checksum table.
 const scratchLen = record.BlockLen + 2*4096
 
 var scratchPool = sync.Pool{New: func() any {
@@ -19,10 +19,12 @@ var scratchPool = sync.Pool{New: func() any {
 	return &b
 }}
 
-// ReadAt reads into dst the bytes from off on of the blob whose record of length bytes begins at
-// at. Every block touched is verified before ReadAt returns; damage is errs.Corrupt with segment
-// and offset, and then no byte in dst is to be used. It returns the number of bytes read, less than
-// len(dst) only at the blob's end.
+// ReadAt reads a blob into dst, starting at offset off within the blob. The blob has length bytes,
+// and its record begins at the file offset at. ReadAt returns the number of bytes read, which is
+// less than len(dst) only at the end of the blob.
+//
+// It verifies every block that it touches. If one is damaged, it returns errs.Corrupt with the
+// segment and offset, and the contents of dst must not be used.
 func (f *File) ReadAt(id object.BlobID, at int64, length int, dst []byte, off int64) (int, error) {
 	if off >= int64(length) {
 		return 0, nil
@@ -37,7 +39,8 @@ func (f *File) ReadAt(id object.BlobID, at int64, length int, dst []byte, off in
 	return f.readLarge(id, at, length, dst, off, *scratch)
 }
 
-// readSmall takes header, table and data in one read.
+// readSmall reads a blob of at most one block. It fetches the record's header, checksum table and
+// data with a single read into b.
 func (f *File) readSmall(id object.BlobID, at int64, length, dataOff int, dst []byte, off int64, b []byte) (int, error) {
 	if err := f.readCached(b, at); err != nil {
 		return 0, err
@@ -52,8 +55,8 @@ func (f *File) readSmall(id object.BlobID, at int64, length, dataOff int, dst []
 	return copy(dst, data[off:]), nil
 }
 
-// readLarge takes header and table first, then whole blocks straight into dst and the
-// edges through scratch.
+// readLarge reads from a blob of several blocks. It reads the header and checksum table first.
+// Whole blocks are then read directly into dst, and partial blocks through scratch.
 func (f *File) readLarge(id object.BlobID, at int64, length int, dst []byte, off int64, scratch []byte) (int, error) {
 	tableEnd := record.HeaderLen + 4*record.Blocks(length)
 	head := scratch[record.BlockLen : record.BlockLen+tableEnd]
@@ -85,7 +88,8 @@ type blockReader struct {
 	mask   uint32
 }
 
-// readNext reads as many whole blocks as fit into dst, or else a part of one.
+// readNext reads from offset off of the blob. It reads as many whole blocks as fit into dst or, if
+// it cannot read a whole block, the requested part of one block.
 func (r *blockReader) readNext(dst []byte, off int, scratch []byte) (int, error) {
 	first, in := off/record.BlockLen, off%record.BlockLen
 	whole := len(dst) &^ (record.BlockLen - 1)
@@ -102,10 +106,12 @@ func (r *blockReader) readNext(dst []byte, off int, scratch []byte) (int, error)
 	return copy(dst, block[in:]), nil
 }
 
-// verifyStep is read at once and then verified: it is still in the core's own cache.
+// verifyStep is the number of bytes that are read before they are verified. It is small enough that
+// the data is still in the CPU core's cache.
 const verifyStep = 4 * record.BlockLen
 
-// readVerified reads blocks from number first on.
+// readVerified fills b with the blob's blocks, starting at block number first, and verifies their
+// checksums.
 func (r *blockReader) readVerified(b []byte, first int) error {
 	for len(b) > 0 {
 		hot := b[:min(len(b), verifyStep)]
@@ -121,7 +127,7 @@ func (r *blockReader) readVerified(b []byte, first int) error {
 	return nil
 }
 
-// HeaderAt reads and checks the header of the blob's record at at.
+// HeaderAt reads and verifies the header of the blob record that begins at the file offset at.
 func (f *File) HeaderAt(id object.BlobID, at int64, length int) (record.Header, error) {
 	var b [record.HeaderLen]byte
 	if err := f.read(b[:], at); err != nil {
@@ -134,7 +140,8 @@ func (f *File) HeaderAt(id object.BlobID, at int64, length int) (record.Header, 
 	return h, nil
 }
 
-// Sums reads the plain block checksums of the blob's record at at, without the data.
+// Sums returns the plain block checksums of the blob record that begins at the file offset at,
+// without reading its data.
 func (f *File) Sums(id object.BlobID, at int64, length int) ([]uint32, error) {
 	b := make([]byte, record.HeaderLen+4*record.Blocks(length))
 	if err := f.read(b, at); err != nil {
@@ -163,7 +170,7 @@ func (f *File) corrupt(off int64, id object.BlobID, block int) error {
 	return errs.E("segment.ReadAt", errs.Corrupt, "segment %s offset %d: block %d of blob %s fails its checksum", Name(f.Number, f.Kind), off, block, id)
 }
 
-// read fills b from off; what the disk cannot give is damage.
+// read fills b from the file offset off. It reports a failed or short read as errs.Corrupt.
 func (f *File) read(b []byte, off int64) error {
 	n, err := f.r.ReadAt(b, off)
 	if n == len(b) {
@@ -175,7 +182,7 @@ func (f *File) read(b []byte, off int64) error {
 	return &errs.Error{Op: "segment.ReadAt", Kind: errs.Corrupt, Msg: Name(f.Number, f.Kind) + " cannot be read", Cause: err}
 }
 
-// HasRecord says whether a record's header is at off.
+// HasRecord reports whether a valid record header begins at off.
 func (f *File) HasRecord(off int64) bool {
 	var b [record.HeaderLen]byte
 	if off+record.HeaderLen > f.Capacity || f.read(b[:], off) != nil {
@@ -185,8 +192,8 @@ func (f *File) HasRecord(off int64) bool {
 	return ok
 }
 
-// Raw gives n bytes from off on as the disk has them, unverified; what it cannot give counts as
-// zeros.
+// Raw returns n unverified bytes from the file offset off. Bytes that cannot be read are returned
+// as zeros.
 func (f *File) Raw(off int64, n int) []byte {
 	w := &window{f: f, end: off + int64(n), buf: make([]byte, n), off: off}
 	w.readByPage()

@@ -9,18 +9,18 @@ import (
 	"minikv/volume/record"
 )
 
-// Gap is a piece of a segment that does not parse, from From up to To, in bytes.
+// Gap is a byte range of a segment, from From up to To, that holds no valid record.
 type Gap struct{ From, To int64 }
 
-// Visit is called by Scan for a record at off. data is that of a record that is no blob, verified;
-// it is only valid during the call.
+// Visit is the function that Scan calls for the record at off. For a control record, data is its
+// verified data, which is valid only during the call. For a blob, data is nil.
 type Visit func(off int64, h record.Header, data []byte) error
 
-// Scan goes through the records from from up to end, in order, and returns what does not parse. It
-// reads headers of blobs and all of other records. An error means that the segment could not be
-// read, is newer than this program, or is that of visit.
+// Scan calls visit for each record between the offsets from and end, in order, and returns the
+// ranges that do not parse. It reads only the headers of blobs, but control records in full. It
+// returns an error if the segment is closed, if a record has a newer format, or if visit fails.
 func (f *File) Scan(from, end int64, visit Visit) ([]Gap, error) {
-	if !f.Acquire() { // a closed file reads as zeros, which would pass for damage
+	if !f.Acquire() { // reads of a closed file yield zeros, which would look like damage
 		return nil, errs.E("segment.Scan", errs.Unavailable, "segment %s is closed", Name(f.Number, f.Kind))
 	}
 	defer f.Release()
@@ -28,20 +28,23 @@ func (f *File) Scan(from, end int64, visit Visit) ([]Gap, error) {
 	return scan(w, from, visit)
 }
 
-// Tail is what FindEnd finds.
+// Tail describes the end of an unsealed segment, as determined by FindEnd.
 type Tail struct {
-	Durable int64 // everything below was on disk for sure
-	End     int64 // whole records end here; from Durable up to here nobody was promised anything
+	Durable int64 // all data below this offset is known to have been synced
+	// End is the offset at which the complete records end. The records between Durable and End are
+	// intact, but may not have been synced.
+	End int64
 }
 
-// FindEnd finds where a segment ends that no seal record speaks of; see the package's third rule.
-// visit, which may be nil, sees every record that parses as in Scan, also those that turn out not
-// to count. All below from, a record's begin, is known to be on disk and is not read.
+// FindEnd determines the end of a segment that has no seal record, by the torn-tail rule of the
+// package comment. It starts at the offset from, which must be the start of a record; all data
+// below it must be known to be durable. visit, if not nil, is called as in Scan for every record
+// that parses, including those that turn out to be in the torn tail.
 func (f *File) FindEnd(from int64, visit Visit) (Tail, error) {
 	w := &window{f: f, end: f.Capacity}
 	t := Tail{Durable: from, End: from}
 	type span struct{ from, to int64 }
-	var last []span // records from Durable on
+	var last []span // the records that end above t.Durable
 	gaps, err := scan(w, from, func(off int64, h record.Header, data []byte) error {
 		if visit != nil {
 			if err := visit(off, h, data); err != nil {
@@ -67,7 +70,7 @@ func (f *File) FindEnd(from int64, visit Visit) (Tail, error) {
 		return Tail{}, err
 	}
 	for _, g := range gaps {
-		if g.To > t.Durable && g.From < t.End { // it may begin below: then nothing of the tail counts
+		if g.To > t.Durable && g.From < t.End { // a gap that begins below t.Durable invalidates the whole tail
 			t.End = max(g.From, t.Durable)
 			break
 		}
@@ -85,7 +88,8 @@ func (f *File) FindEnd(from int64, visit Visit) (Tail, error) {
 	return t, nil
 }
 
-// scan visits what parses from off on and returns the gaps.
+// scan calls visit for each valid record from off to the end of the window, and returns the ranges
+// that do not parse.
 func scan(w *window, off int64, visit Visit) ([]Gap, error) {
 	var gaps []Gap
 	gap := int64(-1)
@@ -120,7 +124,7 @@ func scan(w *window, off int64, visit Visit) ([]Gap, error) {
 	return gaps, nil
 }
 
-// verifyRecord reads and verifies all of the record at off.
+// verifyRecord reads the whole record at off and reports whether it is intact.
 func (f *File) verifyRecord(off int64) (bool, error) {
 	_, _, err := f.ReadRecord(off)
 	if errs.Is(err, errs.Corrupt) {
@@ -129,7 +133,7 @@ func (f *File) verifyRecord(off int64) (bool, error) {
 	return err == nil, err
 }
 
-// ReadRecord reads the record at off whole and verifies it.
+// ReadRecord reads and verifies the whole record at off.
 func (f *File) ReadRecord(off int64) (data []byte, h record.Header, err error) {
 	var head [record.HeaderLen]byte
 	if err := f.readWithRetry(head[:], off); err != nil {
@@ -153,8 +157,8 @@ func (f *File) ReadRecord(off int64) (data []byte, h record.Header, err error) {
 	return b[dataOff:], h, nil
 }
 
-// readWithRetry is read that asks the disk again when it fails: records that it does not give
-// pass for a torn tail.
+// readWithRetry is like read, but retries once after an I/O error. Otherwise, a transient error
+// would make acknowledged records look like a torn tail.
 func (f *File) readWithRetry(b []byte, off int64) error {
 	err := f.read(b, off)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -163,13 +167,13 @@ func (f *File) readWithRetry(b []byte, off int64) error {
 	return err
 }
 
-// window is the piece of a segment that a scan looks at: large steps where records are small,
-// single headers where they are large.
+// window is the read buffer of a scan. It reads ahead in growing steps while records are small, and
+// reads little more than the headers while they are large.
 type window struct {
 	f    *File
 	end  int64
 	buf  []byte
-	off  int64 // of buf in the file
+	off  int64 // file offset of buf
 	step int
 }
 
@@ -178,7 +182,7 @@ const (
 	stepMax = 1 << 20
 )
 
-// at gives n bytes from off on, fewer only at the end of the segment.
+// at returns n bytes from the file offset off, or fewer if the scanned range ends before that.
 func (w *window) at(off int64, n int) []byte {
 	if from := off - w.off; from >= 0 && from+int64(n) <= int64(len(w.buf)) {
 		return w.buf[from : from+int64(n)]
@@ -199,8 +203,9 @@ func (w *window) at(off int64, n int) []byte {
 	return w.buf[:min(n, len(w.buf))]
 }
 
-// readByPage reads piece by piece what cannot be read at once: what is cut off or unreadable counts
-// as zeros, which parse as nothing.
+// readByPage fills the buffer 4 KiB at a time, so that one bad sector does not fail the whole read.
+// Unreadable ranges and bytes beyond the end of the file become zeros, which never parse as a
+// record.
 func (w *window) readByPage() {
 	for at := 0; at < len(w.buf); at += stepMin {
 		piece := w.buf[at:min(at+stepMin, len(w.buf))]
@@ -212,8 +217,8 @@ func (w *window) readByPage() {
 	}
 }
 
-// record reads the record at off; ok is false if there is none, or one that is no blob and
-// whose data is damaged.
+// record reads the record at off. ok is false if there is no valid header, or if the data of a
+// control record is damaged. The data of a blob is not read.
 func (w *window) record(off int64) (h record.Header, data []byte, ok bool, err error) {
 	b := w.at(off, record.HeaderLen)
 	h, ok = record.Parse(b, w.f.Seed, uint64(off))
@@ -233,8 +238,8 @@ func (w *window) record(off int64) (h record.Header, data []byte, ok bool, err e
 	return h, b[dataOff:], record.Verify(b[dataOff:], b[record.HeaderLen:], 0, mask) < 0, nil
 }
 
-// next finds the first offset from off on, a multiple of the alignment, at which a header parses;
-// w.end if there is none.
+// next returns the first aligned offset at or after off at which a record header parses, or w.end
+// if there is none.
 func (w *window) next(off int64) int64 {
 	align := int64(w.f.Kind.Align())
 	for off+record.HeaderLen <= w.end {

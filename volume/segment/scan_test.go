@@ -22,7 +22,7 @@ func must(t testing.TB, err error) {
 
 func id(n int) object.BlobID { return object.NewRunBase(0, [12]byte{byte(n), byte(n >> 8)}).Blob(0) }
 
-// encodeRecord encodes a record at offset off.
+// encodeRecord returns the bytes of a record for the offset off in f.
 func encodeRecord(f *File, off int64, h record.Header, data []byte) []byte {
 	h.Length = uint32(len(data))
 	l := f.Layout()
@@ -33,13 +33,13 @@ func encodeRecord(f *File, off int64, h record.Header, data []byte) []byte {
 	return b
 }
 
-// image is a segment under construction: groups of blobs, each group with the
-// durable_to of its time.
+// image builds a test segment from groups of blobs. Each record carries the durable_to value that
+// was current when its group was appended.
 type image struct {
 	t       *testing.T
 	fs      *vfs.Mem
 	f       *File
-	at      []int64 // offsets of records, by number from 0
+	at      []int64 // file offset of each blob record, in order
 	data    [][]byte
 	durable int64
 	seq     uint64
@@ -55,8 +55,8 @@ func newImageOf(t *testing.T, kind Kind, capacity int64) *image {
 	return &image{t: t, fs: mem, f: f, durable: HeaderLen}
 }
 
-// group appends blobs of the lengths with one write; sync says that the next group knows
-// that they are on disk.
+// group appends blobs of the given lengths with one write. If sync is true, later records state
+// that these blobs are durable.
 func (m *image) group(sync bool, lengths ...int) *image {
 	from := m.f.Pos()
 	b := vfs.AlignedBuffer(256 << 10)[:0]
@@ -74,7 +74,7 @@ func (m *image) group(sync bool, lengths ...int) *image {
 	return m
 }
 
-// mark certifies.
+// mark appends a mark record, which states that the synced groups before it are durable.
 func (m *image) mark() *image {
 	b := vfs.AlignedBuffer(m.f.Layout().Size(0))
 	copy(b, encodeRecord(m.f, m.f.Pos(), record.Header{Type: record.Mark, DurableTo: uint64(m.durable)}, nil))
@@ -82,7 +82,7 @@ func (m *image) mark() *image {
 	return m
 }
 
-// damage changes bytes from off on; nil b flips one bit.
+// damage overwrites the segment at off with b. If b is nil, it flips one bit there.
 func (m *image) damage(off int64, b []byte) *image {
 	w, err := m.fs.OpenReadWrite(m.f.Path(), "")
 	must(m.t, err)
@@ -104,18 +104,20 @@ func (m *image) open() *File {
 	return f
 }
 
-// dataAt is where the data of record n begins.
+// dataAt returns the file offset of the data of record n.
 func (m *image) dataAt(n int) int64 { return m.at[n] + int64(m.f.Layout().DataOff(len(m.data[n]))) }
 
-// end is where record n ends.
+// end returns the file offset at which record n ends.
 func (m *image) end(n int) int64 { return m.at[n] + int64(m.f.Layout().Size(len(m.data[n]))) }
 
-// TestFindEndSeparatesTornTailFromDamage is the table of what a crash or rot does to a segment, and
-// the verdict (I9).
+// TestFindEndSeparatesTornTailFromDamage applies torn writes and corruption to a segment, and
+// checks where FindEnd places its end and which records are reported as damaged (I9).
 func TestFindEndSeparatesTornTailFromDamage(t *testing.T) {
-	// Records are numbered from 0; H is the end of the header.
+	// A verdict is the expected result. It refers to records by their numbers, starting at 0.
 	type verdict struct {
-		durable, end int   // end of that record; -1: H
+		// durable and end are the records at whose ends Tail.Durable and Tail.End lie. The value -1
+		// stands for the end of the segment header.
+		durable, end int
 		gaps         []int // records that do not parse
 		unreadable   []int // records that parse and fail their data checksum
 	}
@@ -207,7 +209,7 @@ func TestFindEndSeparatesTornTailFromDamage(t *testing.T) {
 				must(t, err)
 				wantEnd := at(c.want.end)
 				if len(m.at) > 0 && c.want.end == len(m.at)-1 && tail.End == wantEnd+int64(f.Layout().Size(0)) {
-					wantEnd = tail.End // the mark
+					wantEnd = tail.End // the tail includes the mark record after the last blob
 				}
 				if tail.Durable != at(c.want.durable) || tail.End != wantEnd {
 					t.Fatalf("%+v, want durable %d, end %d", tail, at(c.want.durable), wantEnd)
@@ -241,8 +243,8 @@ func TestFindEndSeparatesTornTailFromDamage(t *testing.T) {
 	}
 }
 
-// TestEveryFlip flips every bit of the records of a certified segment: each blob is whole or known
-// to be damaged (I9).
+// TestEveryFlip flips the bits of the records in a segment that ends with a mark record. Each blob
+// must be either intact or reported as damaged (I9).
 func TestEveryFlip(t *testing.T) {
 	for _, kind := range []Kind{Small, Large} {
 		m := newImageOf(t, kind, 64<<10)
@@ -298,8 +300,8 @@ func checkFlip(t *testing.T, m *image, f *File, flipped, end int64) {
 	}
 }
 
-// TestEveryTruncation cuts a segment at every byte: what is whole is found, and a known end makes
-// the rest damage (I9).
+// TestEveryTruncation truncates a segment at every byte. FindEnd must find the complete records,
+// and a scan up to the original end must report the lost records as damage (I9).
 func TestEveryTruncation(t *testing.T) {
 	m := newImageOf(t, Small, 16<<10)
 	m.group(true, 10, 700).group(true, 300).group(true, 1, 0, 2000).mark()
@@ -316,10 +318,10 @@ func TestEveryTruncation(t *testing.T) {
 		tail, err := f.FindEnd(HeaderLen, nil)
 		must(t, err)
 		count, wantDurable := 0, int64(HeaderLen)
-		there := func(to int64) bool { return to <= cut || allZero(whole[cut:to]) } // what is cut off reads as zeros
+		there := func(to int64) bool { return to <= cut || allZero(whole[cut:to]) } // truncated bytes read as zeros
 		for n := range m.at {
 			if n < 3 && there(m.end(n)) || m.dataAt(n)+int64(len(m.data[n])) <= cut {
-				count++ // the tail is taken only as far as the file reaches
+				count++ // a record in the tail counts only if the file holds all its data
 			}
 			if there(m.at[n]+record.HeaderLen) && n >= 3 {
 				wantDurable = m.end(2)
@@ -341,8 +343,8 @@ func TestEveryTruncation(t *testing.T) {
 
 func allZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
-// FuzzSegment feeds bytes as the body of a segment: no panic, no end beyond the file, and whatever
-// is read back verifies (I9).
+// FuzzSegment writes arbitrary bytes into the body of a segment. Recovery must not panic or find an
+// end beyond the capacity, and reading a blob may fail only with errs.Corrupt (I9).
 func FuzzSegment(f *testing.F) {
 	t := &testing.T{}
 	m := newImage(t, Small)
@@ -356,7 +358,7 @@ func FuzzSegment(f *testing.F) {
 		if len(body) > 64<<10 {
 			return
 		}
-		if int(at)+int(n) <= len(body) { // a splice of the input into a good segment
+		if int(at)+int(n) <= len(body) { // use only a part of the input to overwrite the intact segment
 			body = body[at : int(at)+int(n)]
 		}
 		m.damage(HeaderLen+int64(at), body)

@@ -7,26 +7,27 @@ import (
 	"minikv/internal/vfs"
 )
 
-// view is a segment of small blobs, mapped: a small blob that is in the page cache is
-// copied from there without a call of the kernel, which takes several times as long as all
-// else that a read does.
+// view is a memory mapping of a segment of small blobs. It lets a read copy a cached blob without a
+// system call, which would take several times as long as the rest of the read.
 //
-// Touching a page that the kernel has dropped would keep a processor of the Go scheduler waiting
-// for the disk, where a call lets others have it. So only pages are touched that were read by a
-// call not long ago: cool forgets them all.
+// A page fault blocks a processor of the Go scheduler while it waits for the disk, whereas a system
+// call releases the processor. The view therefore touches only pages that a system call has read
+// recently. The method cool resets that set of pages.
 type view struct {
 	b         []byte
 	unmap     func() error
-	anyCached atomic.Bool     // a bit of cached is set
-	cached    []atomic.Uint32 // a bit for each page
+	anyCached atomic.Bool     // whether any bit in cached is set
+	cached    []atomic.Uint32 // one bit for each page, set if it was read recently
 }
 
-// viewsMax bounds the mapped segments of a process: Linux allows it 65,530 mappings.
+// viewsMax limits the number of mapped segments in a process, because Linux allows a process only
+// 65,530 mappings by default.
 const viewsMax = 16_384
 
-var viewCount atomic.Int64 // mapped segments
+var viewCount atomic.Int64 // number of mapped segments in this process
 
-// newView maps f; nil where that cannot be done, or others are mapped instead.
+// newView maps f into memory. It returns nil if the mapping fails or viewsMax segments are already
+// mapped.
 func newView(f vfs.File, length int64) *view {
 	if viewCount.Add(1) > viewsMax {
 		viewCount.Add(-1)
@@ -40,13 +41,14 @@ func newView(f vfs.File, length int64) *view {
 	return &view{b: b, unmap: unmap, cached: make([]atomic.Uint32, length/pageLen/32+1)}
 }
 
-// close unmaps a view that nobody uses any more.
+// close unmaps the view, which must no longer be in use.
 func (v *view) close() {
 	_ = v.unmap() // nothing can be done about an error
 	viewCount.Add(-1)
 }
 
-// read copies what is at off to dst; false if that may not be in the page cache, or cannot be read.
+// read copies the bytes at off to dst. It returns false if they may not be in the page cache, or if
+// accessing the mapping faults.
 func (v *view) read(dst []byte, off int64) (ok bool) {
 	for page := off / pageLen; page <= (off+int64(len(dst))-1)/pageLen; page++ {
 		if v.cached[page/32].Load()&(1<<(page%32)) == 0 {
@@ -57,7 +59,7 @@ func (v *view) read(dst []byte, off int64) (ok bool) {
 	defer func() {
 		if !ended {
 			debug.SetPanicOnFault(old)
-			_ = vfs.FaultError(recover()) // a call will tell what is wrong
+			_ = vfs.FaultError(recover()) // the caller falls back to a system call, which reports the error
 		}
 	}()
 	copy(dst, v.b[off:])
@@ -66,7 +68,8 @@ func (v *view) read(dst []byte, off int64) (ok bool) {
 	return true
 }
 
-// markCached says that n bytes at off were just read by a call.
+// markCached records that a system call has just read n bytes at off, so their pages are in the
+// page cache.
 func (v *view) markCached(off int64, n int) {
 	for page := off / pageLen; page <= (off+int64(n)-1)/pageLen; page++ {
 		if bits := &v.cached[page/32]; bits.Load()&(1<<(page%32)) == 0 {
@@ -88,10 +91,11 @@ func (v *view) cool() {
 	}
 }
 
-// readCached is read for a small record, from the page cache's own memory if it is surely there.
+// readCached is like read, for a small record. It copies from the memory mapping if the record's
+// pages were read recently.
 func (f *File) readCached(b []byte, off int64) error {
 	if off+int64(len(b)) > f.Capacity {
-		return f.read(b, off) // which says what is wrong
+		return f.read(b, off) // read reports the invalid range
 	}
 	v := f.view.Load()
 	if v != nil && v.read(b, off) {
@@ -111,8 +115,8 @@ func (f *File) readCached(b []byte, off int64) error {
 	return nil
 }
 
-// Cool is called now and then, by anyone who has the file open: what was read before may have left
-// the page cache since.
+// Cool makes the segment forget which of its pages are in the page cache, because the kernel may
+// have evicted them. Any holder of the open file should call it periodically.
 func (f *File) Cool() {
 	if v := f.view.Load(); v != nil {
 		v.cool()

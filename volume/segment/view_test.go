@@ -10,8 +10,8 @@ import (
 	"minikv/volume/record"
 )
 
-// TestView reads small blobs from a mapped segment: what was written since is seen, what is damaged
-// is found, and what the disk cannot give is an error and no crash.
+// TestView reads small blobs from a memory-mapped segment. Later appends must be visible, damage
+// must be detected, and reading a truncated file must return an error instead of crashing.
 func TestView(t *testing.T) {
 	const capacity = 64 << 10
 	f, err := Create(vfs.OS(), t.TempDir(), Header{Number: 7, Seed: 99, Capacity: capacity, Kind: Small}, 0, nil)
@@ -53,7 +53,7 @@ func TestView(t *testing.T) {
 			t.Fatalf("blob %d, or the first, is read by a call again", n)
 		}
 	}
-	for _, off := range []int64{capacity - 4096, 64 * capacity} { // as a damaged index might say
+	for _, off := range []int64{capacity - 4096, 64 * capacity} { // offsets out of range, as a damaged index might hold
 		if _, err := f.ReadAt(id(0), off, len(data), make([]byte, 1), 0); !errs.Is(err, errs.Corrupt) {
 			t.Fatalf("a record at %d: %v", off, err)
 		}

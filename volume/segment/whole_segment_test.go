@@ -11,11 +11,11 @@ import (
 	"minikv/volume/record"
 )
 
-// flipInterval is how many bits lie between two that are flipped: a prime, so that all bits of a
-// byte come about. 1 takes minutes.
+// flipInterval is the distance in bits between two flipped bits. The default is a prime, so that
+// every bit position in a byte is covered. An interval of 1 takes minutes.
 var flipInterval = flag.Int64("flips.every", 331, "TestWholeSegment flips one of so many bits, and cuts at one of a quarter of so many bytes")
 
-// fullSegment is a certified segment of 64 KiB with hardly any room left.
+// fullSegment returns an almost full segment of 64 KiB that ends with a mark record.
 func fullSegment(t *testing.T) *image {
 	m := newImageOf(t, Small, 64<<10)
 	m.group(true, 10, 700).group(true, 300).group(true, 1, 0, 2000)
@@ -26,9 +26,9 @@ func fullSegment(t *testing.T) *image {
 	return m
 }
 
-// TestWholeSegment holds the verdict on every flip of a bit in a full segment of 64 KiB, header
-// included, and on its being cut off anywhere: a damaged header is refused, what a flip hits or a
-// cut takes is damage, all else is served.
+// TestWholeSegment flips bits throughout a full segment of 64 KiB, including its header, and
+// truncates it at many offsets. A damaged header must make Open fail, affected records must be
+// reported as damaged, and all other records must stay readable.
 func TestWholeSegment(t *testing.T) {
 	m := fullSegment(t)
 	end := m.end(len(m.at) - 1)
@@ -69,8 +69,9 @@ func TestWholeSegment(t *testing.T) {
 	})
 }
 
-// checkTruncation looks at a segment that is known to reach up to end, cut off before: a piece
-// without its header is a gap, a blob without some of its bytes is damaged.
+// checkTruncation checks a segment that should extend to end but was truncated at cut. A record
+// that lost its header must be reported as a gap, and a blob that lost data must be reported as
+// corrupt.
 func checkTruncation(t *testing.T, m *image, all []byte, cut, end int64) {
 	t.Helper()
 	f, err := Open(m.fs, "/s", Name(7, Small))
@@ -90,7 +91,7 @@ func checkTruncation(t *testing.T, m *image, all []byte, cut, end int64) {
 		buf := make([]byte, len(m.data[n])+1)
 		k, err := f.ReadAt(id(n+1), m.at[n], len(m.data[n]), buf[:len(m.data[n])], 0)
 		switch {
-		case len(m.data[n]) == 0: // nothing to read, nothing to be wrong
+		case len(m.data[n]) == 0: // reading an empty blob cannot fail
 		case whole && (err != nil || !bytes.Equal(buf[:k], m.data[n])):
 			t.Fatalf("cut at %d: record %d is whole: %v", cut, n, err)
 		case !whole && !errs.Is(err, errs.Corrupt):

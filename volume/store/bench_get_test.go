@@ -19,10 +19,10 @@ import (
 	"minikv/volume/segment"
 )
 
-// BenchmarkGet reads whole blobs, verified, by random ids: hot ones from the page cache, cold
-// ones that were dropped from it. limit/s is that of reading as many bytes at random places of
-// the same files, in turns with it, by as many goroutines; x how many times as long it took;
-// cpu-ns/get the time of all cores.
+// BenchmarkGet reads and verifies whole blobs with random IDs, either from the page cache (hot) or
+// after dropping it (cold). It alternates with a baseline that reads as many bytes at random
+// offsets of the same files, with as many goroutines. The metric limit/s is the baseline's rate, x
+// is the store's time divided by the baseline's, and cpu-ns/get is the CPU time on all cores.
 func BenchmarkGet(b *testing.B) {
 	for _, cold := range []bool{false, true} {
 		for _, size := range []struct {
@@ -68,12 +68,12 @@ func benchGet(b *testing.B, size int, cold bool) {
 	var engine, limit timings
 	for b.Loop() {
 		for range 4 {
-			if cold { // pages stay in the page cache while they are mapped
+			if cold { // reopen the store, because mapped pages stay in the page cache
 				b.StopTimer()
 				must(b, st.Close())
 				st, err = Open(dir, o)
 				must(b, err)
-				must(b, st.index.Scan(object.BlobID{}, func(*index.Entry) bool { return true })) // verified, as when it was open for long
+				must(b, st.index.Scan(object.BlobID{}, func(*index.Entry) bool { return true })) // verify all index pages, as in a long-running store
 				b.StartTimer()
 			}
 			engine.add(timeReads(b, files, cold, turn, size, get))
@@ -91,7 +91,8 @@ func benchGet(b *testing.B, size int, cold bool) {
 	b.ReportMetric(each(limit.cpu), "limit-cpu-ns/get")
 }
 
-// timeReads lets two goroutines read so many times.
+// timeReads calls read n times in total from two goroutines, and returns the wall-clock and CPU
+// time. If cold is true, it first drops the files from the page cache.
 func timeReads(b *testing.B, files []*os.File, cold bool, n, size int, read func(r *rand.Rand, dst []byte) error) (wall, cpu time.Duration) {
 	if cold {
 		for _, f := range files {
@@ -127,9 +128,9 @@ func segmentFiles(b *testing.B, dir string) (files []*os.File) {
 	return files
 }
 
-// BenchmarkCompactionUnderLoad measures how long puts of 4 KiB by 4 writers take, with the
-// policy always, while half-dead segments are compacted at the default rate, and while
-// nothing else goes on.
+// BenchmarkCompactionUnderLoad measures the latency of 4 KiB prepares by 4 writers with the policy
+// Always. It runs once on an idle store, and once while half-dead segments are compacted at the
+// default rate.
 func BenchmarkCompactionUnderLoad(b *testing.B) {
 	for _, with := range []bool{false, true} {
 		b.Run(map[bool]string{false: "idle", true: "compacting"}[with], func(b *testing.B) {
@@ -161,7 +162,7 @@ func BenchmarkCompactionUnderLoad(b *testing.B) {
 	}
 }
 
-// createHalfDeadStore makes a store of some 200 MiB, half of it deleted.
+// createHalfDeadStore creates a store with about 200 MiB of blobs in dir, and deletes half of them.
 func createHalfDeadStore(b *testing.B, dir string, o Options) {
 	st, err := Open(dir, o)
 	must(b, err)

@@ -17,22 +17,21 @@ import (
 	"minikv/volume/segment"
 )
 
-// rawLog is the limit of a log on the same disk: the same bytes in the same groups, written by
-// hand into a file of a segment's length: small records into one that is filled with zeros and
-// in the page cache, again and again, or (zeros false) into new reserved space, as a log that
-// grows has it; large ones into reserved space, past the page cache. Nothing is checked,
-// summed, or looked up.
+// rawLog is the baseline for write benchmarks: a minimal log that writes the same bytes in the same
+// groups as the store, but has no checksums and no index. With zeros set, it repeatedly overwrites
+// a zero-filled, cached file. Otherwise, it writes to newly reserved space, as a growing log does.
+// Large records use direct I/O.
 type rawLog struct {
 	name   string
 	direct bool
 	zeros  bool
 	f      vfs.File
 	off    int64
-	size   int // of a record in bytes
-	group  int // records
+	size   int // size of a record in bytes
+	group  int // number of records in a full group
 	fsync  Policy
 	last   time.Time
-	buf    []byte // of alone
+	buf    []byte // the data that appendGroups writes
 
 	mu     sync.Mutex
 	open   *rawGroup
@@ -41,7 +40,7 @@ type rawLog struct {
 	closed chan struct{}
 }
 
-// rawGroup is what gathers.
+// rawGroup collects the records of one group commit of a rawLog.
 type rawGroup struct {
 	buf  []byte
 	used int
@@ -72,8 +71,8 @@ func newRawLog(b *testing.B, dir string, size, writers int, zeros bool, o Option
 	return r
 }
 
-// touchPages makes b memory of its own, as what clients send is: until it is written,
-// all its pages are one.
+// touchPages writes to all of b so that it has its own physical pages, like the data of a real
+// client. Untouched pages would all map to the shared zero page.
 func touchPages(b []byte) []byte {
 	for i := range b {
 		b[i] = byte(i)
@@ -85,7 +84,7 @@ func (r *rawLog) newGroup() *rawGroup {
 	return &rawGroup{buf: vfs.AlignedBuffer(len(r.buf)), done: make(chan struct{})}
 }
 
-// newFile begins a new file.
+// newFile replaces the log's file with a new one.
 func (r *rawLog) newFile(b *testing.B) {
 	if r.f != nil {
 		must(b, r.f.Close())
@@ -106,7 +105,7 @@ func (r *rawLog) newFile(b *testing.B) {
 	r.f, r.off = f, 0
 }
 
-// ensureRoom sees that so many records fit.
+// ensureRoom makes sure that n more records fit into the log's file.
 func (r *rawLog) ensureRoom(b *testing.B, n int) {
 	switch {
 	case r.off+int64(n*r.size) <= rawCapacity:
@@ -129,15 +128,15 @@ func (r *rawLog) append(b []byte) {
 	}
 }
 
-// appendGroups appends n records in full groups, one goroutine for all: what the disk takes.
+// appendGroups writes n records in full groups from a single goroutine, to measure the disk alone.
 func (r *rawLog) appendGroups(n int) {
 	for ; n > 0; n -= r.group {
 		r.append(r.buf[:r.size*min(n, r.group)])
 	}
 }
 
-// put appends n records by as many writers, each of which waits until its own is there: the
-// limit of a group commit.
+// put appends n records from the given number of writers, each of which waits for its own record.
+// This is the best case for a group commit.
 func (r *rawLog) put(n, writers int, data []byte) {
 	var wg sync.WaitGroup
 	for w := range writers {
@@ -168,8 +167,8 @@ func (r *rawLog) putOne(data []byte) {
 	<-done
 }
 
-// commit takes what has gathered, writes it, syncs, and wakes all; then it lets those come again
-// who were woken, as the engine does.
+// commit is the rawLog's committer goroutine. It writes and syncs each group, wakes its writers,
+// and then yields so that they can append again, as the store does.
 func (r *rawLog) commit(b *testing.B) {
 	defer close(r.closed)
 	for range r.wake {
@@ -192,7 +191,7 @@ func (r *rawLog) commit(b *testing.B) {
 	}
 }
 
-// blobWriter is goroutines that put blobs, each when told to.
+// blobWriter prepares blobs with consecutive IDs from concurrent goroutines.
 type blobWriter struct {
 	st   *Store
 	data [][]byte
@@ -215,13 +214,17 @@ func (c *blobWriter) put(n, writers int) {
 	c.next += uint64(n)
 }
 
-// BenchmarkPut prepares blobs, and in turns with it, turn by turn of the same run, does what no log
-// can avoid (rawLog): limit/s is a group commit by hand, by as many writers, each of which is woken
-// when its bytes are there, into space that was written before; new-limit/s, of small blobs, is the
-// same into new space; disk/s is one goroutine that writes and syncs full groups, for which nobody
-// waits. x, x-new and x-disk are how many times as long the engine took. Rates are those of the
-// quarter of the turns that was disturbed least; cpu-ns/put is the time of all cores, the
-// background's included. Allocations are those of eight turns.
+// BenchmarkPut measures prepares, alternating in short turns with a minimal log (rawLog) on the
+// same disk. It reports these baselines:
+//
+//   - limit/s is a bare group commit with as many writers. Small blobs go to previously written
+//     space.
+//   - new-limit/s, for small blobs only, is the same into newly reserved space.
+//   - disk/s is one goroutine that writes and syncs full groups.
+//
+// The metrics x, x-new and x-disk are the store's time divided by that of each baseline. All rates
+// use the lower quartile of the turns' durations, to reduce noise. cpu-ns/put is the CPU time on
+// all cores, including background work. Allocations are counted for eight turns.
 func BenchmarkPut(b *testing.B) {
 	for _, fsync := range []Policy{Always, Interval, Never} {
 		for _, size := range []struct {
@@ -235,8 +238,8 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkSequential writes blobs of 1 and 4 MiB, past the page cache, against the device
-// (x-disk): see BenchmarkPut.
+// BenchmarkSequential writes blobs of 1 and 4 MiB with direct I/O. The metric x-disk compares the
+// store with the bare device; see BenchmarkPut.
 func BenchmarkSequential(b *testing.B) {
 	for _, writers := range []int{1, 2, 4} {
 		b.Run(fmt.Sprintf("1MiB/%d", writers), func(b *testing.B) { benchPut(b, Always, 1<<20, writers) })
@@ -244,17 +247,17 @@ func BenchmarkSequential(b *testing.B) {
 	}
 }
 
-// durations holds the times that turns took.
+// durations holds the durations of a benchmark's turns.
 type durations []time.Duration
 
-// lowerQuartile is the time of a turn that was little disturbed: the quarter of the turns took
-// less.
+// lowerQuartile returns the 25th percentile, which represents a turn with little interference from
+// other processes.
 func (s durations) lowerQuartile() time.Duration {
 	slices.Sort(s)
 	return s[len(s)/4]
 }
 
-// timings are what some turns took, by the clock and of all cores.
+// timings holds the wall-clock and CPU times of a benchmark's turns.
 type timings struct{ wall, cpu durations }
 
 func (t *timings) measure(do func()) {
@@ -267,7 +270,7 @@ func (t *timings) add(wall, cpu time.Duration) {
 	t.wall, t.cpu = append(t.wall, wall), append(t.cpu, cpu)
 }
 
-// cpuTime is what this process has used of all cores.
+// cpuTime returns the CPU time that this process has used on all cores.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -289,7 +292,7 @@ func benchPut(b *testing.B, fsync Policy, size, writers int) {
 		grows = newRawLog(b, dir, size, writers, false, o)
 	}
 	c := &blobWriter{st: st, data: [][]byte{touchPages(make([]byte, size))}}
-	turn := max(writers, min(16<<20/size, 16*writers)) // some 16 groups, at most 16 MiB
+	turn := max(writers, min(16<<20/size, 16*writers)) // about 16 groups, and at most 16 MiB unless there are many writers
 	for range 8 {
 		c.put(turn, writers)
 		raw.ensureRoom(b, turn)
@@ -301,7 +304,7 @@ func benchPut(b *testing.B, fsync Policy, size, writers int) {
 	var engine, limit, fresh, disk timings
 	b.ReportAllocs()
 	for b.Loop() {
-		for range 8 { // turns enough on a busy disk too
+		for range 8 { // take enough samples even if a slow disk allows few iterations
 			engine.measure(func() { c.put(turn, writers) })
 			b.StopTimer()
 			raw.ensureRoom(b, 2*turn)
@@ -315,7 +318,7 @@ func benchPut(b *testing.B, fsync Policy, size, writers int) {
 		}
 	}
 	each := func(s durations) float64 { return float64(s.lowerQuartile()) / float64(turn) }
-	b.ReportMetric(0, "ns/op") // an operation of the package testing is a turn
+	b.ReportMetric(0, "ns/op") // suppress ns/op, because one iteration is many prepares
 	b.ReportMetric(float64(turn*len(engine.wall))/float64(st.Stats().Groups-groups), "puts/group")
 	b.ReportMetric(1e9/each(engine.wall), "puts/s")
 	b.ReportMetric(1e9/each(limit.wall), "limit/s")

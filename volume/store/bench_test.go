@@ -14,7 +14,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// benchDir is on the disk to measure: -bench under /tmp in memory would measure memory.
+// benchDir returns a temporary directory for a benchmark. Set MINIKV_BENCH_DIR to a directory on
+// the disk to measure, because /tmp may be in memory.
 func benchDir(b *testing.B) string {
 	if d := os.Getenv("MINIKV_BENCH_DIR"); d != "" {
 		d, err := os.MkdirTemp(d, "bench")
@@ -32,7 +33,8 @@ func benchID(n uint64) object.BlobID {
 	return object.NewRunBase(0, r).Blob(0)
 }
 
-// BenchmarkOpen opens an empty folder, and one with default segments after a kill.
+// BenchmarkOpen measures Open on an empty directory, and on a volume with default segment sizes
+// after an unclean shutdown.
 func BenchmarkOpen(b *testing.B) {
 	b.Run("new", func(b *testing.B) {
 		for range b.N {
@@ -67,8 +69,8 @@ func BenchmarkOpen(b *testing.B) {
 
 var reopenBlobs = flag.Int("blobs", 1_000_000, "blobs in the store that BenchmarkReopen opens")
 
-// BenchmarkReopen opens a store of a million blobs (-blobs), in the page cache, after a clean close
-// and after a kill. Run it with -benchtime 20x.
+// BenchmarkReopen opens a cached store of a million blobs (see -blobs) after a clean and after an
+// unclean shutdown. Run it with -benchtime 20x.
 func BenchmarkReopen(b *testing.B) {
 	blobs := *reopenBlobs
 	if testing.Short() {
@@ -90,7 +92,7 @@ func BenchmarkReopen(b *testing.B) {
 				took = append(took, reopenTime(b, kind, dir, o, int64(blobs)))
 			}
 			slices.Sort(took)
-			b.ReportMetric(0, "ns/op") // with the close
+			b.ReportMetric(0, "ns/op") // suppress ns/op, which would include Close
 			b.ReportMetric(took[len(took)/2].Seconds()*1000, "ms-median")
 			b.ReportMetric(took[0].Seconds()*1000, "ms-best")
 			b.ReportMetric(took[len(took)-1].Seconds()*1000, "ms-worst")
@@ -98,8 +100,9 @@ func BenchmarkReopen(b *testing.B) {
 	}
 }
 
-// addLongTail adds as many blobs as an index file may lag behind, with the policy Always,
-// and keeps that file.
+// addLongTail adds the largest number of blobs that does not trigger a checkpoint, with the policy
+// Always, and returns that number. It keeps links to the index and filter files from before those
+// blobs.
 func addLongTail(b *testing.B, dir string, o Options, blobs int) int {
 	o.Fsync = Always
 	st, err := Open(dir, o)
@@ -114,13 +117,13 @@ func addLongTail(b *testing.B, dir string, o Options, blobs int) int {
 	return tail
 }
 
-// reopenTime is how long an open takes; that of "limit" only removes a file, syncs the folder, and
-// reads the first page of every file.
+// reopenTime returns how long Open takes in the scenario kind. The scenario "limit" is a baseline
+// that only removes a file, syncs the directory, and reads the first page of every file.
 func reopenTime(b *testing.B, kind, dir string, o Options, blobs int64) time.Duration {
 	switch kind {
 	case "killed":
 		os.Remove(filepath.Join(dir, cleanName))
-	case "killed-tail": // the index file is the one from before the tail
+	case "killed-tail": // restore the index file from before addLongTail
 		os.Remove(filepath.Join(dir, cleanName))
 		for _, name := range []string{indexName, filterName} {
 			must(b, os.Remove(filepath.Join(dir, name)))

@@ -17,13 +17,15 @@ var sumsPool = sync.Pool{New: func() any {
 	return &s
 }}
 
-// Prepare stores a blob, the concatenation of data, which may be reused when Prepare has returned.
-// durable says that it is on disk, as it always is with the policy Always.
+// Prepare stores a blob whose content is the concatenation of data. The caller may reuse the
+// buffers after Prepare returns. durable reports whether the blob has been synced, which is always
+// the case with the policy Always.
 //
-// It may be repeated: the same bytes are stored once. Errors: errs.Conflict for other bytes under
-// the same id, errs.Aborted for a blob that was aborted or deleted, errs.StaleEpoch below the
-// horizon, errs.StorageFull, errs.EntityTooLarge. After any other error, an ended context included,
-// the blob may be there or not.
+// Prepare is idempotent: repeating it with the same bytes stores them once. It returns
+// errs.Conflict if the ID exists with other bytes, errs.Aborted if the blob was aborted or deleted,
+// errs.StaleEpoch if its epoch is below the horizon, errs.StorageFull if the disk is full, and
+// errs.EntityTooLarge if the blob exceeds Options.BlobMax. After any other error, including a
+// canceled context, the blob may or may not be stored.
 func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
 	sums := sumsPool.Get().(*[]uint32)
 	defer sumsPool.Put(sums)
@@ -38,8 +40,9 @@ func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 	return durable, nil
 }
 
-// admit returns the record of a blob that is to be appended; the blob is then in flight. Otherwise
-// the item is empty, and durable and err are the answer to the prepare. sums is a buffer.
+// admit validates a prepare, marks the blob as in flight, and returns the record to append. If
+// nothing must be appended, it returns an empty item, and durable and err are the result of the
+// prepare. sums is a buffer for the block checksums.
 func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte, sums *[]uint32) (it item, durable bool, err error) {
 	const op = "store.Prepare"
 	length := 0
@@ -81,7 +84,9 @@ func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, 
 	}
 	n := st.prepareWaitLevel()
 	if known {
-		n = waitSynced // it takes the place of another record, which could not be had back if a later sync failed
+		// This record replaces an older one in the index. It must be synced first, because the older
+		// entry could not be restored if a later sync failed.
+		n = waitSynced
 	}
 	return item{
 		h:    record.Header{Type: record.Blob, ID: id, Epochs: ep, Length: uint32(length)},
@@ -103,8 +108,9 @@ func (st *Store) prepareWaitLevel() waitLevel {
 	return waitWritten
 }
 
-// checkRepeatedPrepare answers a repeated prepare. again says that the stored copy is damaged and
-// may be replaced.
+// checkRepeatedPrepare returns the result of a prepare for a blob that already has the index entry
+// e. rewrite reports whether the blob must be written again, because the stored copy is evicted,
+// damaged or gone.
 func (st *Store) checkRepeatedPrepare(e *index.Entry, length int, sums []uint32) (rewrite, durable bool, err error) {
 	if e.State() == index.Evicted {
 		return true, false, nil
@@ -139,9 +145,9 @@ func conflictError(e *index.Entry) error {
 	return errs.E("", errs.Conflict, "blob %s already exists with different data", e.ID)
 }
 
-// Commit notes that the blobs' run was published. It is a hint, written with what comes next: a
-// crash may lose it. Blobs that are not here give errs.BlobMissing, aborted ones errs.Aborted,
-// after all others were noted.
+// Commit records that the run of the given blobs was published. This is only a hint: it is written
+// lazily, and a crash may lose it. Commit returns errs.BlobMissing if a blob is not on this volume
+// and errs.Aborted if it was aborted or deleted, but still commits all other blobs.
 func (st *Store) Commit(ctx context.Context, ids ...object.BlobID) error {
 	const op = "store.Commit"
 	return st.applyHint(ctx, op, record.Commit, index.Committed, ids, func(was index.State, id object.BlobID) error {
@@ -155,9 +161,9 @@ func (st *Store) Commit(ctx context.Context, ids ...object.BlobID) error {
 	})
 }
 
-// Abort drops blobs that were never proposed. Blobs that are not here are none of its business;
-// committed ones give errs.Conflict, after all others were dropped. A crash may lose it; the
-// collector then drops them.
+// Abort drops blobs whose write will not be published, and ignores those that are not on this
+// volume. It returns errs.Conflict if a blob is committed, but still drops all others. A crash may
+// lose the abort, in which case the garbage collector drops the blobs later.
 func (st *Store) Abort(ctx context.Context, ids ...object.BlobID) error {
 	const op = "store.Abort"
 	return st.applyHint(ctx, op, record.Abort, index.Dropped, ids, func(was index.State, id object.BlobID) error {
@@ -168,7 +174,9 @@ func (st *Store) Abort(ctx context.Context, ids ...object.BlobID) error {
 	})
 }
 
-// applyHint raises blobs to a state, unless check refuses, and appends a record of those that rose.
+// applyHint raises each blob to the state to, unless check returns an error for its current state.
+// It lazily appends a record of type t for the blobs whose state changed, and returns the first
+// error.
 func (st *Store) applyHint(ctx context.Context, op string, t record.Type, to index.State, ids []object.BlobID, check func(index.State, object.BlobID) error) error {
 	var failed error
 	changed := make([]object.BlobID, 0, len(ids))
@@ -187,7 +195,8 @@ func (st *Store) applyHint(ctx context.Context, op string, t record.Type, to ind
 	return failed
 }
 
-// raiseStateChecked is advance unless check refuses the state before.
+// raiseStateChecked is like raiseState, but leaves the blob unchanged if check returns an error for
+// its current state.
 func (st *Store) raiseStateChecked(id object.BlobID, to index.State, check func(index.State, object.BlobID) error) (was index.State, err error) {
 	var e index.Entry
 	_, ierr := st.index.Update(id, func(x *index.Entry) {
@@ -209,8 +218,8 @@ func (st *Store) raiseStateChecked(id object.BlobID, to index.State, check func(
 	return was, err
 }
 
-// appendIDs appends control records about ids and returns the group of the last; nil if there were
-// none.
+// appendIDs appends control records of type t that list ids. It returns the group of the last
+// record, or nil if ids is empty.
 func (st *Store) appendIDs(ctx context.Context, t record.Type, ids []object.BlobID, n waitLevel) (*group, error) {
 	var last *group
 	for len(ids) > 0 {
@@ -231,14 +240,15 @@ func (st *Store) appendIDs(ctx context.Context, t record.Type, ids []object.Blob
 	return last, nil
 }
 
-// idsRecord is a control record about ids, at most record.IDsMax.
+// idsRecord returns the header and data of a control record that lists at most record.IDsMax IDs.
 func (st *Store) idsRecord(t record.Type, ids []object.BlobID) (record.Header, [][]byte) {
 	data := record.AppendIDs(nil, ids)
 	return record.Header{Type: t, Length: uint32(len(data)), Epochs: object.Epochs{Cluster: st.horizon.Load()}}, [][]byte{data}
 }
 
-// Delete drops blobs whose run is gone; that is on disk when it returns nil. Blobs that are not
-// here are left out, unless they may be in a segment that could not be opened.
+// Delete drops blobs whose run no longer exists. If it returns nil, their tombstones are durable.
+// It skips blobs that are not in the index, unless they may be in a segment that could not be
+// opened.
 func (st *Store) Delete(ctx context.Context, ids ...object.BlobID) error {
 	const op = "store.Delete"
 	here, entries := make([]object.BlobID, 0, len(ids)), make([]index.Entry, len(ids))
@@ -263,9 +273,12 @@ func (st *Store) Delete(ctx context.Context, ids ...object.BlobID) error {
 	return nil
 }
 
-// ReadAt reads into dst the blob's bytes from off on and returns how many there were: less than
-// len(dst) only at the blob's end. All is verified before it returns. Errors: errs.BlobMissing, and
-// errs.Corrupt naming segment and offset, with which nothing in dst counts. It allocates nothing.
+// ReadAt reads the blob's bytes from offset off into dst. It returns the number of bytes read,
+// which is less than len(dst) only at the end of the blob. It verifies all data before it returns,
+// and does not allocate.
+//
+// It returns errs.BlobMissing if the blob is not on this volume. If the blob is damaged, it returns
+// errs.Corrupt with the segment and offset, and the contents of dst must not be used.
 func (st *Store) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
 	ctx, span := tracing.Start(ctx, "volume.read")
 	n, err := st.readAt(ctx, id, dst, off)
@@ -298,15 +311,18 @@ func (st *Store) readAt(ctx context.Context, id object.BlobID, dst []byte, off i
 		return 0, errs.Wrap(op, err)
 	}
 	if n == e.Length() {
-		st.clearBad(id) // it could not be read for a moment, or its bad record was replaced while another reader found it bad
+		// The whole blob is intact, so it needs no repair. It may be listed because of a transient read
+		// error, or because a reader found the old record damaged while a repair replaced it.
+		st.clearBad(id)
 	}
 	return n, nil
 }
 
-// locate finds a living blob and its segment, which stays open until Release. The segment is
-// nil if there is none.
+// locate returns the index entry and the segment of a live blob. The caller must release the
+// segment, which is nil if the blob was not found.
 func (st *Store) locate(id object.BlobID) (index.Entry, *seg, error) {
-	for range 3 { // the blob may move between the look into the index and that for the segment
+	// Retry, because compaction may move the blob between the index lookup and the segment lookup.
+	for range 3 {
 		e, ok, err := st.lookup(id)
 		if err != nil || !ok || e.State() >= index.Dropped {
 			return e, nil, err
@@ -318,8 +334,8 @@ func (st *Store) locate(id object.BlobID) (index.Entry, *seg, error) {
 	return index.Entry{}, nil, nil
 }
 
-// missingError is the error for a blob that was not found; a closed volume finds none and must not
-// say so.
+// missingError returns the error for a blob that locate did not find. A closed volume finds no
+// blobs at all, so it returns errClosed instead of errs.BlobMissing.
 func (st *Store) missingError(op string, id object.BlobID, err error) error {
 	if st.closing.Load() {
 		return errs.Wrap(op, errClosed)
@@ -330,7 +346,8 @@ func (st *Store) missingError(op string, id object.BlobID, err error) error {
 	return errs.E(op, errs.BlobMissing, "blob %s is not on this volume", id)
 }
 
-// Stat tells what is known of a blob; it reads its header. Errors: as ReadAt.
+// Stat returns the length, state and epochs of a blob, for which it reads the blob's record header.
+// It returns the same errors as ReadAt.
 func (st *Store) Stat(id object.BlobID) (object.BlobInfo, error) {
 	const op = "store.Stat"
 	e, s, err := st.locate(id)
@@ -355,21 +372,21 @@ func infoOf(e *index.Entry) object.BlobInfo {
 	return object.BlobInfo{ID: e.ID, Length: int64(e.Length()), State: state, Epochs: object.Epochs{Cluster: uint64(e.Epoch)}}
 }
 
-// List gives up to limit living blobs after the given one, in the order of the ids' hashes;
-// the zero id begins at the start. Fewer than limit mean the end. Shard epochs are left out
-// (see Stat). Errors: errs.Unavailable when the index cannot be read, or the volume is closed;
-// there are no blobs then.
+// List returns up to limit live blobs that follow the ID after, in the order of their ID hashes.
+// The zero ID starts at the beginning, and a result with fewer than limit blobs is the last page.
+// The results have no shard epoch (see Stat). List returns errs.Unavailable and no blobs if the
+// index cannot be read or the volume is closed.
 func (st *Store) List(after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return st.list("store.List", after, limit, func(*index.Entry) bool { return true })
 }
 
-// ListPrepared is List of blobs that are not committed and whose epoch is below the given one.
+// ListPrepared is like List, but returns only uncommitted blobs whose epoch is less than below.
 func (st *Store) ListPrepared(after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error) {
 	return st.list("store.ListPrepared", after, limit, func(e *index.Entry) bool { return e.State() == index.Prepared && uint64(e.Epoch) < below })
 }
 
-// TallyPrepared is ListPrepared, and tells see the epochs of the other blobs that are not
-// committed: a walk over all pages tells of each once.
+// TallyPrepared is like ListPrepared, but also calls see with the epoch of each uncommitted blob
+// that is too recent to be listed. Paging through all results reports each such blob once.
 func (st *Store) TallyPrepared(after object.BlobID, limit int, below uint64, see func(epoch uint64)) ([]object.BlobInfo, error) {
 	return st.list("store.TallyPrepared", after, limit, func(e *index.Entry) bool {
 		if e.State() != index.Prepared {
@@ -383,7 +400,7 @@ func (st *Store) TallyPrepared(after object.BlobID, limit int, below uint64, see
 	})
 }
 
-// ListCommitted is List of blobs that are committed and whose epoch is below the given one.
+// ListCommitted is like List, but returns only committed blobs whose epoch is less than below.
 func (st *Store) ListCommitted(after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error) {
 	return st.list("store.ListCommitted", after, limit, func(e *index.Entry) bool { return e.State() == index.Committed && uint64(e.Epoch) < below })
 }
@@ -402,8 +419,9 @@ func (st *Store) list(op string, after object.BlobID, limit int, want func(*inde
 	return infos, nil
 }
 
-// SetHorizon makes the store refuse prepares of older epochs from now on. The horizon never falls.
-// Control records carry it, so what was dropped on its word stays refused after a crash.
+// SetHorizon makes the store refuse prepares with an epoch below the given one. The horizon never
+// decreases. Control records store it, so a blob that was deleted because of the horizon cannot be
+// prepared again after a crash.
 func (st *Store) SetHorizon(epoch uint64) {
 	for {
 		h := st.horizon.Load()
@@ -413,8 +431,8 @@ func (st *Store) SetHorizon(epoch uint64) {
 	}
 }
 
-// Horizon is the lowest epoch whose prepares are accepted.
+// Horizon returns the lowest epoch for which prepares are accepted.
 func (st *Store) Horizon() uint64 { return st.horizon.Load() }
 
-// NewestEpoch is the highest epoch of a blob seen.
+// NewestEpoch returns the highest cluster epoch of any blob that this volume has stored.
 func (st *Store) NewestEpoch() uint64 { return st.newest.Load() }

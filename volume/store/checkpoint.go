@@ -14,20 +14,26 @@ import (
 	"minikv/volume/segment"
 )
 
-// Why the index file may be trusted after a crash: a cut is taken while both committers rest
-// between groups, all that they wrote is synced, known to the index, and every seal is on disk.
-// Hints that come in between may be in it or not; states only rise, so reading their records again
-// changes nothing. The file gets its name when all of it is synced. Records above the cut are read
-// at the next open; a segment that is missing then was removed after the cut, for which all its
-// blobs were dead or copied to segments above the cut and synced.
+// A checkpoint writes the index to the file INDEX. That file can be trusted after a crash for these
+// reasons:
+//
+//   - A checkpoint begins while both logs are paused between groups. All their records are then
+//     synced and in the index, and all seal records are durable.
+//   - Commit and abort hints that arrive at that time may or may not be included. States only rise,
+//     so replaying their records changes nothing.
+//   - The file is renamed into place only after it is completely synced.
+//   - The next Open replays the records that follow the checkpoint. A segment that is missing then
+//     was removed after the checkpoint, so all its blobs were dead or had durable copies among
+//     those records.
 
-// pauseRequest asks a committer to rest between groups.
+// pauseRequest asks a log's committer goroutine to pause between two groups.
 type pauseRequest struct {
 	paused  chan error
 	release chan struct{}
 }
 
-// pause lets the committer sync what it wrote and rest until release is called.
+// pause makes the log sync all that it has written, and stops it from writing until release is
+// called.
 func (l *log) pause() (release func(), err error) {
 	p := &pauseRequest{make(chan error, 1), make(chan struct{})}
 	l.mu.Lock()
@@ -44,7 +50,8 @@ func (l *log) pause() (release func(), err error) {
 	return func() { close(p.release) }, nil
 }
 
-// servePause is the committer's part of park.
+// servePause handles a pauseRequest on the committer goroutine. It syncs the log and blocks until
+// the pause is released.
 func (l *log) servePause(p *pauseRequest) {
 	if err := l.syncAll(); err != nil {
 		p.paused <- err
@@ -54,9 +61,9 @@ func (l *log) servePause(p *pauseRequest) {
 	<-p.release
 }
 
-// syncAll syncs what was written; it fails if a seal is not on disk. One that is owed
-// after a failure is written to a segment made for it: perhaps nothing else will ever be
-// written to this log.
+// syncAll makes all written records and pending seals of the log durable. If a failed segment still
+// needs its seal record, syncAll creates a new segment for that record, because the log may never
+// get another write.
 func (l *log) syncAll() error {
 	if l.active == nil && len(l.pendingSeals) > 0 {
 		if err := l.rotate(0); err != nil {
@@ -75,7 +82,7 @@ func (l *log) syncAll() error {
 }
 
 // sealIfDamaged continues the log in a new segment if the active one is damaged, because compaction
-// empties only sealed segments. The caller holds the janitor's lock.
+// empties only sealed segments. The caller must hold janitor.tidyMu.
 func (l *log) sealIfDamaged() error {
 	s := l.damagedActive()
 	if s == nil {
@@ -84,15 +91,15 @@ func (l *log) sealIfDamaged() error {
 	return errs.Wrap("sealing a damaged segment", l.sealEarly(s))
 }
 
-// sealEarly continues the log in a new segment if s is the active one. The caller holds the
-// janitor's lock.
+// sealEarly continues the log in a new segment if s is the active one. The caller must hold
+// janitor.tidyMu.
 func (l *log) sealEarly(s *seg) error {
 	release, err := l.pause()
 	if err != nil {
 		return err
 	}
 	defer release()
-	if l.active != s { // it filled up in the meantime
+	if l.active != s { // s filled up and was sealed in the meantime
 		return nil
 	}
 	if err := l.rotate(0); err != nil {
@@ -116,14 +123,14 @@ func (l *log) damagedActive() *seg {
 
 var errNotSealed = errs.E("store", errs.Unavailable, "a failed segment is not sealed yet")
 
-// pendingCheckpoint is a cut whose index is not written yet.
+// pendingCheckpoint is a checkpoint that has begun, but whose index file is not written yet.
 type pendingCheckpoint struct {
 	header  *checkpointHeader
 	merge   *index.Merge
-	rebuilt bool // the merge is of segments that were read again
+	rebuilt bool // the merge uses a table that was rebuilt from the segments
 }
 
-// beginCheckpoint freezes the index at a point between groups.
+// beginCheckpoint pauses both logs between groups and freezes the index.
 func (st *Store) beginCheckpoint() (*pendingCheckpoint, error) {
 	for _, l := range []*log{st.small, st.large} {
 		release, err := l.pause()
@@ -135,7 +142,8 @@ func (st *Store) beginCheckpoint() (*pendingCheckpoint, error) {
 	return st.freeze(false), nil
 }
 
-// indexFileIsCurrent says, when nothing is appended any more, that the index file says it all.
+// indexFileIsCurrent reports whether the index file already describes the store's current state. It
+// must be called after all appends have ended.
 func (st *Store) indexFileIsCurrent() bool {
 	if st.lastCheckpoint == nil || st.index.New() > 0 || st.index.Dead() > 0 || st.lastCheckpoint.horizon != st.horizon.Load() {
 		return false
@@ -153,7 +161,8 @@ func (st *Store) indexFileIsCurrent() bool {
 	return true
 }
 
-// freeze is called while nothing is appended; closed says that nothing will be.
+// freeze freezes the index and captures the state for a checkpoint. Both logs must be paused or
+// closed; closed is true if they are closed.
 func (st *Store) freeze(closed bool) *pendingCheckpoint {
 	c := &checkpointHeader{
 		generation: st.o.Rand(), sequence: st.sequence.Load(), lastNumber: st.lastNumber.Load(), horizon: st.horizon.Load(), newest: st.newest.Load(),
@@ -169,8 +178,8 @@ func (st *Store) freeze(closed bool) *pendingCheckpoint {
 	return &pendingCheckpoint{header: c, merge: st.index.Freeze()}
 }
 
-// snapshotSegments are the segments as they are while nothing is appended, spares included when
-// closed.
+// snapshotSegments returns the state of all segments for a checkpoint, including the spare segments
+// if closed is true. Both logs must be paused or closed.
 func (st *Store) snapshotSegments(closed bool) map[uint64]*checkpointSegment {
 	all := map[uint64]*checkpointSegment{}
 	st.mu.Lock()
@@ -196,7 +205,8 @@ func (st *Store) snapshotSegments(closed bool) map[uint64]*checkpointSegment {
 	return all
 }
 
-// finishCheckpoint writes the index of a cut; after an error it may be called again.
+// finishCheckpoint writes the index file of a pending checkpoint and makes it the index's new base.
+// It may be called again after an error.
 func (st *Store) finishCheckpoint(c *pendingCheckpoint) error {
 	base, err := st.writeIndex(c.header, c.merge)
 	if err != nil {
@@ -212,8 +222,8 @@ func (st *Store) finishCheckpoint(c *pendingCheckpoint) error {
 	return nil
 }
 
-// Checkpoint writes the index down, so that the next start reads only what is written after it. It
-// is done now and then by itself.
+// Checkpoint writes the index to disk, so that the next Open reads only the records that are
+// written after it. The store also does this periodically in the background.
 func (st *Store) Checkpoint() error {
 	st.janitor.tidyMu.Lock()
 	defer st.janitor.tidyMu.Unlock()
@@ -223,7 +233,7 @@ func (st *Store) Checkpoint() error {
 	return st.checkpoint()
 }
 
-// checkpoint is called with the janitor's lock.
+// checkpoint implements Checkpoint. The caller must hold janitor.tidyMu.
 func (st *Store) checkpoint() (err error) {
 	if st.indexBad.Load() {
 		return nil
@@ -231,7 +241,7 @@ func (st *Store) checkpoint() (err error) {
 	if st.pendingCheckpoint == nil {
 		st.pendingCheckpoint, err = st.beginCheckpoint()
 		if errors.Is(err, errNotSealed) {
-			return nil // the next write seals it
+			return nil // the next write seals the failed segment
 		}
 		if err != nil {
 			return errs.WrapKind("store.Checkpoint", errs.Unavailable, err)
@@ -246,21 +256,23 @@ func (st *Store) checkpoint() (err error) {
 	return nil
 }
 
-// checkpointIsDue says that a start would have much to read.
+// checkpointIsDue reports whether so many index entries are newer than the index file that recovery
+// from a crash would be slow.
 func (st *Store) checkpointIsDue() bool {
 	return st.index.New() >= max(int64(st.o.OverlayMax), st.index.BaseLen()/overlayShare)
 }
 
-// overlayShare is the part of the index that may be newer than its file.
+// overlayShare sets the checkpoint threshold for large indexes: a checkpoint is due when the new
+// entries reach 1/overlayShare of those in the index file.
 const overlayShare = 24
 
-// closeIndex is called when nothing is written any more: it writes the index if it has news, and
-// that the close was clean.
+// closeIndex writes the index if it has changed, and then the marker of a clean shutdown. It is
+// called after both logs are closed.
 func (st *Store) closeIndex() {
 	if st.indexBad.Load() || len(st.small.pendingSeals)+len(st.large.pendingSeals) > 0 {
 		return
 	}
-	if st.pendingCheckpoint != nil { // one that could not be written
+	if st.pendingCheckpoint != nil { // finish an earlier checkpoint whose file could not be written
 		if err := st.checkpoint(); err != nil {
 			st.o.Logf("no index: %v; the next start reads the segments", err)
 			return
@@ -286,7 +298,8 @@ func encodeClean(generation uint64) []byte {
 	return binary.LittleEndian.AppendUint32(b, record.CRC(b))
 }
 
-// consumeCleanMarker says whether the close of the volume was clean, and removes the word of it.
+// consumeCleanMarker reports whether the volume was last closed cleanly, and removes the marker
+// file CLEAN.
 func (st *Store) consumeCleanMarker(c *checkpointHeader, files []*segment.File) (bool, error) {
 	fs := st.o.FS
 	b, err := vfs.ReadFile(fs, fs.PathJoin(st.dir, cleanName), 4096)
@@ -325,9 +338,9 @@ func (st *Store) consumeCleanMarker(c *checkpointHeader, files []*segment.File) 
 	return clean, nil
 }
 
-// reportMissingSegments tells of segments that a clean close left with living blobs and that are
-// not there: nothing of minikv removes one in between. What is there and cannot be opened was
-// reported.
+// reportMissingSegments reports as damage the segments that had live blobs at a clean shutdown and
+// are now missing, because minikv never removes a segment of a closed volume. Segments that exist
+// but cannot be opened have already been reported.
 func (st *Store) reportMissingSegments(c *checkpointHeader, files []*segment.File) {
 	there := map[uint64]bool{}
 	for _, f := range files {
@@ -346,10 +359,11 @@ func (st *Store) reportMissingSegments(c *checkpointHeader, files []*segment.Fil
 	}
 }
 
-// segmentNumber is what the names of a segment's file of any kind begin with.
+// segmentNumber formats a segment number as it appears at the start of the segment's file name.
 func segmentNumber(n uint64) string { return fmt.Sprintf("%08x", n) }
 
-// resume lets the logs go on where a clean close ended them.
+// resume reopens the active and spare segments after a clean shutdown, so that the logs continue
+// where they ended.
 func (st *Store) resume(c *checkpointHeader, files []*segment.File) error {
 	for _, f := range files {
 		e := c.segments[f.Number]

@@ -7,23 +7,23 @@ import (
 	"minikv/volume/record"
 )
 
-// checksumJob is the checksums of a large blob, for which the writer and, if it has nothing to do,
-// the store's helper take piece after piece: the sums of 1 MiB that the cache does not hold take a
-// tenth of the time of its write, and the disk waits for them.
+// checksumJob is the computation of a large blob's block checksums. The writer and, if it is idle,
+// the store's helper goroutine take tasks of a few blocks from it. The checksums are worth
+// parallelizing because they take about a tenth as long as the write, and the disk waits for them.
 type checksumJob struct {
 	data [][]byte
 	sums []uint32
-	next atomic.Int32 // piece to be taken
-	left atomic.Int32 // pieces not done
+	next atomic.Int32 // number of the next task to take
+	left atomic.Int32 // number of unfinished tasks
 	done chan struct{}
 }
 
 const (
-	blocksPerTask        = 2 // blocks
-	parallelSumMinBlocks = 8 // blocks of a blob from which on help is asked for
+	blocksPerTask        = 2 // checksum blocks in one task of a checksumJob
+	parallelSumMinBlocks = 8 // minimum number of blocks for which the helper is used
 )
 
-// sumsOf appends the checksums of data, of so many bytes, to dst.
+// sumsOf appends the block checksums of data, which has length bytes in total, to dst.
 func (st *Store) sumsOf(dst []uint32, data [][]byte, length int) []uint32 {
 	n := record.Blocks(length)
 	if n < parallelSumMinBlocks {
@@ -35,14 +35,15 @@ func (st *Store) sumsOf(dst []uint32, data [][]byte, length int) []uint32 {
 	s.left.Store(int32((n + blocksPerTask - 1) / blocksPerTask))
 	select {
 	case st.checksumJobs <- s:
-	default: // the helper is busy
+	default: // the helper goroutine is busy, so compute all checksums here
 	}
 	s.work()
-	<-s.done // pieces that the helper took
+	<-s.done // wait for the tasks that the helper took
 	return dst
 }
 
-// work sums pieces until none is left. A goroutine that gets no piece touches no data.
+// work computes checksums until no task is left. A goroutine that gets no task does not touch the
+// data, which the writer may already have reused.
 func (s *checksumJob) work() {
 	for {
 		from := int(s.next.Add(1)-1) * blocksPerTask
@@ -58,8 +59,8 @@ func (s *checksumJob) work() {
 	}
 }
 
-// sliceRange appends the bytes from from up to to, or to the end, of the concatenation of data to
-// dst.
+// sliceRange appends to dst the slices that cover the byte range [from, to) of the concatenation of
+// data. The range is clipped to the end of the data.
 func sliceRange(dst, data [][]byte, from, to int) [][]byte {
 	for _, d := range data {
 		if from < len(d) && to > 0 {
@@ -70,7 +71,7 @@ func sliceRange(dst, data [][]byte, from, to int) [][]byte {
 	return dst
 }
 
-// runChecksumHelper is the helper, until the context ends.
+// runChecksumHelper helps writers compute the checksums of large blobs until ctx is canceled.
 func (st *Store) runChecksumHelper(ctx context.Context) {
 	for {
 		select {

@@ -11,8 +11,8 @@ import (
 	"minikv/volume/record"
 )
 
-// TestParallelChecksumsMatchSequentialOnes compares checksums of blobs in pieces of any length,
-// summed by several writers and the helper, with those of one goroutine.
+// TestParallelChecksumsMatchSequentialOnes compares the checksums that concurrent writers compute
+// with the helper goroutine, for blobs split into random buffers, with those of record.Sums.
 func TestParallelChecksumsMatchSequentialOnes(t *testing.T) {
 	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)

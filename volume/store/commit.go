@@ -10,8 +10,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// commit writes a group, adds it to the index, and wakes its writers. If one of its blobs is
-// prepared again in the meantime, that call waits until the blob has landed.
+// commit writes a batch, applies its records to the index, and wakes its writers. Its blobs stay in
+// flight until then, so a concurrent prepare of the same blob waits for the outcome.
 func (l *log) commit(g *batch) (durable bool, err error) {
 	g.copying.Wait()
 	g.trace.start = g.trace.now()
@@ -32,7 +32,8 @@ func (l *log) commit(g *batch) (durable bool, err error) {
 	return durable, err
 }
 
-// write puts the group into the active segment, or a new one, and says whether it is on disk.
+// write appends the batch to the active segment, or to a new one if it does not fit, and reports
+// whether it was also synced.
 func (l *log) write(g *batch) (durable bool, err error) {
 	l.st.meter.begin(&l.st.meter.Writes)
 	defer l.st.meter.end(&l.st.meter.Writes, g.used)
@@ -70,9 +71,9 @@ func (l *log) write(g *batch) (durable bool, err error) {
 	return true, nil
 }
 
-// syncAndApply syncs, and while the disk works, has the index told of the group's new blobs, which
-// are many. Nobody was promised them yet, and who prepares one of them again waits for it to land;
-// if the sync fails, they are forgotten again.
+// syncAndApply syncs the active segment, and adds the batch's new blobs to the index while the disk
+// is working. This is safe because the blobs are not acknowledged yet, and a repeated prepare waits
+// while they are in flight. If the sync fails, they are removed from the index again.
 func (l *log) syncAndApply(g *batch) error {
 	if err := l.active.StartSync(g.used); err != nil {
 		return l.recordSync(err)
@@ -83,7 +84,8 @@ func (l *log) syncAndApply(g *batch) error {
 	return l.syncActive()
 }
 
-// markSpace is kept free at the end of a segment for the mark that certifies its last group.
+// markSpace is the number of bytes kept free at the end of a segment for the mark record after its
+// last group.
 const markSpace = 4096
 
 func (l *log) mustSync(g *batch) bool {
@@ -96,10 +98,12 @@ func (l *log) mustSync(g *batch) bool {
 	return false
 }
 
-// syncActive syncs; then the seals that the segment began with hold, and nothing is unsynced.
+// syncActive syncs the active segment, which makes its records durable, including the seal records
+// at its start.
 func (l *log) syncActive() error { return l.recordSync(l.active.Sync()) }
 
-// recordSync is told what came of a sync of the active segment.
+// recordSync marks the written records as durable or, if err is not nil, closes the segment at its
+// last successful sync (I12).
 func (l *log) recordSync(err error) error {
 	if err != nil {
 		return l.fail(err)
@@ -112,7 +116,8 @@ func (l *log) recordSync(err error) error {
 	return nil
 }
 
-// applyGroup makes the group's records known, as far as they are not yet.
+// applyGroup applies the blobs and tombstones of a written batch to the index, except for the blobs
+// that applyNew has already added.
 func (l *log) applyGroup(g *batch, durable bool) {
 	base := l.active.Pos() - int64(g.used)
 	l.applyNew(g)
@@ -137,16 +142,17 @@ func (l *log) applyGroup(g *batch, durable bool) {
 	l.st.counters.bytes.Add(int64(g.used))
 }
 
-// newEntries is what a group tells the index of new blobs; kept for its memory.
+// newEntries holds the buffers in which applyNew passes new blobs to the index. They are reused to
+// avoid allocations.
 type newEntries struct {
-	at      []int // in the group's entries
+	at      []int // the position of each blob in batch.entries
 	entries []index.Entry
-	known   []bool // by other ways; see Index.Add
+	known   []bool // set for the entries that Index.Add skipped
 }
 
-// applyNew puts the group's blobs that the index did not know when they were prepared into the
-// index, all at once, but for those that it may know by now (see applyBlob). It gives the numbers
-// of their entries, until it is called again.
+// applyNew adds to the index, in one call, the batch's blobs that were not indexed when they were
+// prepared. It leaves those that may have been indexed since then to applyBlob. It returns the
+// positions of the added blobs in g.entries, in a slice that is valid until the next call.
 func (l *log) applyNew(g *batch) []int {
 	n, base := &l.newEntries, l.active.Pos()-int64(g.used)
 	n.at, n.entries, n.known = n.at[:0], n.entries[:0], n.known[:0]
@@ -178,15 +184,16 @@ func (l *log) applyNew(g *batch) []int {
 	return added
 }
 
-// fail gives the active segment up after a failed write or sync (I12): it ends where the last good
-// sync ended. The next segment begins with a record of that, synced before anything in it is
-// acknowledged. What was acknowledged as not durable is forgotten.
+// fail abandons the active segment after a failed write or sync (I12). The segment ends at its last
+// successful sync. The next segment begins with a seal record for it, which is synced before
+// anything there is acknowledged. Blobs that were acknowledged as not durable are removed from the
+// index.
 func (l *log) fail(cause error) error {
 	a := l.active
 	end := a.Synced()
 	l.st.counters.failures.Add(1)
 	l.st.o.Logf("segment %s: %v; sealed at %d", segment.Name(a.Number, a.Kind), cause, end)
-	if errs.Is(cause, errs.StorageFull) && l.st.o.Ballast > 0 { // the segment's space was not reserved
+	if errs.Is(cause, errs.StorageFull) && l.st.o.Ballast > 0 { // the file system had not reserved the segment's space
 		l.st.janitor.dropBallast()
 		l.st.janitor.wakeUp()
 	}
@@ -197,12 +204,12 @@ func (l *log) fail(cause error) error {
 	if end > segment.HeaderLen || l.st.discardActive(a) != nil {
 		l.seal(end, record.Failed)
 	} else {
-		l.active, l.needsMark = nil, false // nothing in it was acknowledged
+		l.active, l.needsMark = nil, false // the segment had no durable records and was removed
 	}
 	return cause
 }
 
-// seal ends the active segment at end.
+// seal ends the active segment at the offset end, and queues a seal record for the next segment.
 func (l *log) seal(end int64, why record.Reason) {
 	a := l.active
 	l.active = nil
@@ -212,8 +219,8 @@ func (l *log) seal(end int64, why record.Reason) {
 	l.st.markSealed(a, end)
 }
 
-// rotate begins a new segment with room for a group of so many bytes. If it cannot be
-// made, the old one stays.
+// rotate seals the active segment and starts a new one with room for group bytes. If the new
+// segment cannot be created, the old one stays active.
 func (l *log) rotate(group int64) error {
 	f, err := l.nextSegment(group)
 	if err != nil {
@@ -237,12 +244,12 @@ func (l *log) rotate(group int64) error {
 	return nil
 }
 
-// sealRecord is the record that tells where earlier segments end.
+// sealRecord returns a seal record with the ends of the segments in pendingSeals.
 func (l *log) sealRecord() []byte {
 	return l.controlRecord(record.Seal, 0, record.AppendEnds(nil, l.pendingSeals))
 }
 
-// controlRecord makes a record for the active segment's present end.
+// controlRecord encodes a control record for the current end of the active segment.
 func (l *log) controlRecord(t record.Type, flags record.Flags, data []byte) []byte {
 	g := newBatch(l.layout.Size(len(data)), 0)
 	it := item{
@@ -255,8 +262,9 @@ func (l *log) controlRecord(t record.Type, flags record.Flags, data []byte) []by
 	return g.buf
 }
 
-// certify writes that all before it is on disk, and makes it so. Without room, or after a failure,
-// it is left to the next segment's seal.
+// certify syncs the active segment, then appends and syncs a mark record that proves that all
+// earlier records are durable. If the mark does not fit or a write fails, the seal record in the
+// next segment serves that purpose.
 func (l *log) certify(flags record.Flags) {
 	a := l.active
 	if a.Synced() < a.Pos() {

@@ -14,37 +14,39 @@ import (
 	"minikv/volume/segment"
 )
 
-// Compaction copies the living blobs of a segment that is mostly dead into the running logs,
-// verified, waits until the copies are on disk, and then removes the segment as any dead one (fifth
-// invariant). A blob keeps the highest state that it was given meanwhile. A crash in between leaves
-// copies that say the same; until the old segment is gone it is marked stale, so that what is said
-// of the death of its blobs is kept. A record that fails its checksums stays where it is, and its
-// segment with it: see Repairs.
+// Compaction copies the live blobs of a mostly dead segment to the active segments, verifying their
+// checksums. When the copies are durable, it removes the segment like any other dead segment
+// (invariant 5 of the package). A blob whose state rises while it is copied keeps the higher state.
+//
+// A crash before the removal leaves identical duplicates. Until the old segment is removed, it is
+// marked as holding stale copies, so that the tombstones of its blobs are kept. A record that fails
+// its checksums is not copied, and keeps its segment from being removed; see Repairs.
 
-// compactStep is how much is copied before the rate is looked at, in bytes.
+// compactStep is the number of bytes that compaction or the scrub processes between two checks of
+// its rate limit.
 const compactStep = 1 << 20
 
-// compaction is what is being compacted. One segment at a time; whoever has the turn.
+// compaction is the lock that allows one compaction at a time, and the progress of that compaction.
 type compaction struct {
-	token chan struct{} // holds one token while nobody compacts
+	token chan struct{} // holds one token while no compaction is running
 
-	segment     atomic.Uint64 // 0: none
-	done, total atomic.Int64  // bytes of records of the segment, copied and in all
-	began       atomic.Int64  // unix nanoseconds
+	segment     atomic.Uint64 // number of the segment being compacted, or 0
+	done, total atomic.Int64  // bytes of live records copied so far, and in total
+	began       atomic.Int64  // start time in Unix nanoseconds
 }
 
-// CompactStats is what compaction is doing.
+// CompactStats describes the running compaction and the remaining work.
 type CompactStats struct {
 	Running   bool
-	Segment   uint64 // that is being rewritten
-	Done      int64  // bytes of its records that were copied
-	Total     int64  // bytes of its records that were alive when it began
-	Rate      int64  // bytes per second since it began
-	Dead      int64  // bytes of sealed segments that belong to nothing alive, in all
-	Candidate int    // sealed segments that are dead enough to be compacted
+	Segment   uint64 // number of the segment being compacted
+	Done      int64  // bytes of that segment's records copied so far
+	Total     int64  // bytes of live records in that segment when its compaction began
+	Rate      int64  // bytes per second since this segment's compaction began
+	Dead      int64  // bytes in all sealed segments that belong to no live blob
+	Candidate int    // number of sealed segments that qualify for compaction
 }
 
-// CompactStats tells what compaction is doing and what is left for it.
+// CompactStats returns the progress of the running compaction and the remaining work.
 func (st *Store) CompactStats() CompactStats {
 	c := &st.compaction
 	s := CompactStats{Segment: c.segment.Load(), Done: c.done.Load(), Total: c.total.Load()}
@@ -66,27 +68,28 @@ func (st *Store) CompactStats() CompactStats {
 	return s
 }
 
-// CompactProgress is how far CompactNow is.
+// CompactProgress is the progress of a CompactNow call.
 type CompactProgress struct {
-	Segment     string        // that is being rewritten
-	Segments    int           // rewritten so far
-	Done, Total int64         // bytes of records, copied and to be copied in all, as far as is known
-	ETA         time.Duration // at the rate so far; 0 when not known
+	Segment     string        // file name of the segment being compacted
+	Segments    int           // number of segments compacted so far
+	Done, Total int64         // bytes of records copied so far, and the estimated total
+	ETA         time.Duration // remaining time at the rate so far, or 0 if unknown
 }
 
-// CompactReport is what CompactNow did.
+// CompactReport is the result of a CompactNow call.
 type CompactReport struct {
-	Segments int   // rewritten and removed
-	Copied   int64 // bytes of blobs
-	Returned int64 // bytes of the segment files that went meanwhile
+	Segments int   // number of segments compacted
+	Copied   int64 // bytes of blob data copied
+	Returned int64 // size in bytes of the segment files removed during the call
 }
 
-// CompactNow rewrites all segments of which at least the share dead, from 0 to 1, is dead, and
-// removes dead ones, while everything else goes on; at Options.CompactRate. progress, which
-// may be nil, is called with every step of 1 MiB, by the caller's goroutine. An ended context
-// stops it within a step; what was copied until then is not copied again. Errors:
-// errs.Invalid, errs.Unavailable when the volume is closed meanwhile, errs.StorageFull when
-// there is no room for the copies.
+// CompactNow compacts every segment whose fraction of dead bytes is at least dead (from 0 to 1),
+// and removes entirely dead segments. It copies at Options.CompactRate while the store keeps
+// serving. progress, if not nil, is called on the caller's goroutine after each step of 1 MiB.
+// Canceling ctx stops the work within a step, and a later call does not repeat the finished copies.
+//
+// It returns errs.Invalid if dead is out of range, errs.Unavailable if the volume is closed during
+// the call, and errs.StorageFull if there is no room for the copies.
 func (st *Store) CompactNow(ctx context.Context, dead float64, progress func(CompactProgress)) (CompactReport, error) {
 	const op = "store.CompactNow"
 	if !(dead >= 0 && dead <= 1) {
@@ -110,21 +113,21 @@ func (st *Store) CompactNow(ctx context.Context, dead float64, progress func(Com
 	return r.report, errs.Wrap(op, err)
 }
 
-// compactRun is a call of CompactNow.
+// compactRun is the state of one call of CompactNow or Erase.
 type compactRun struct {
 	st               *Store
 	dead             float64
-	upTo             uint64 // number of a segment: those made later hold what was copied
+	upTo             uint64 // highest segment number to compact; later ones hold the copies
 	progress         func(CompactProgress)
 	begin            time.Time
-	copied, returned int64 // counters at the begin
+	copied, returned int64 // values of the store's counters when the call began
 	report           CompactReport
 	done             int64
 }
 
 func (r *compactRun) run(ctx context.Context) error {
 	for {
-		tidyErr := r.st.tidy(ctx) // one segment that cannot be removed does not keep the others
+		tidyErr := r.st.tidy(ctx) // a segment that cannot be removed must not stop the compaction
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -155,8 +158,8 @@ func (r *compactRun) reportProgress(s *seg) {
 	r.progress(p)
 }
 
-// bytesToCopy is the bytes of living records in segments up to a number that are dead
-// enough, or being compacted.
+// bytesToCopy returns the size of the live records in the segment being compacted and in the
+// segments up to number upTo that need compaction.
 func (st *Store) bytesToCopy(dead float64, upTo uint64) int64 {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -169,7 +172,7 @@ func (st *Store) bytesToCopy(dead float64, upTo uint64) int64 {
 	return n
 }
 
-// lock waits for the turn.
+// lock waits until no other compaction is running, or until ctx is canceled.
 func (c *compaction) lock(ctx context.Context) error {
 	select {
 	case <-c.token:
@@ -179,7 +182,7 @@ func (c *compaction) lock(ctx context.Context) error {
 	}
 }
 
-// tryLock takes the turn if nobody has it.
+// tryLock acquires the compaction lock if it is free, and reports whether it did.
 func (c *compaction) tryLock() bool {
 	select {
 	case <-c.token:
@@ -191,8 +194,8 @@ func (c *compaction) tryLock() bool {
 
 func (c *compaction) unlock() { c.token <- struct{}{} }
 
-// compactOne waits for the turn and compacts the segment with the largest dead share, if one has
-// enough.
+// compactOne acquires the compaction lock and compacts the segment with the largest dead fraction,
+// if any segment qualifies under deadMin. It reports whether it made progress.
 func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) {
 	if err := st.compaction.lock(ctx); err != nil {
 		return false, err
@@ -201,8 +204,9 @@ func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) 
 	return st.compactNext(ctx, deadMin, segment.NumberMax, nil)
 }
 
-// compactNext is compactOne for segments up to a number; the caller has the turn. step, if not nil,
-// is called with the bytes that were copied. Segments of which nothing can be copied are skipped.
+// compactNext is like compactOne, but considers only segments up to number upTo, and the caller
+// must hold the compaction lock. step, if not nil, is called with the size of each copied step.
+// Segments from which nothing can be copied are skipped.
 func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, step func(s *seg, n int)) (bool, error) {
 	for {
 		s, tooLarge := st.pickForCompaction(deadMin, upTo, st.roomForCopies())
@@ -218,11 +222,11 @@ func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, 
 	}
 }
 
-// lowSpaceDeadRatio is the dead share from which on a segment is compacted by itself while the disk
-// is full: copies cost less then than refused writes.
+// lowSpaceDeadRatio is the dead fraction at which background compaction starts on a full or nearly
+// full disk, where extra copying is better than refusing writes.
 const lowSpaceDeadRatio = 0.1
 
-// compactionThreshold is the dead share from which on a segment is compacted by itself.
+// compactionThreshold returns the dead fraction at which a segment is compacted in the background.
 func (st *Store) compactionThreshold() float64 {
 	if st.lowSpace.Load() {
 		return min(st.o.CompactDead, lowSpaceDeadRatio)
@@ -230,9 +234,10 @@ func (st *Store) compactionThreshold() float64 {
 	return st.o.CompactDead
 }
 
-// roomForCopies is what a compaction may take until it gives its segment back: deletes, and the
-// metadata beside the volume, need the rest. Where the reserve is too small for half of it to hold
-// a segment, they get only a few short segments.
+// roomForCopies returns the number of bytes that a compaction may use before it frees its segment.
+// That is normally half of the free space, because deletes and the metadata on the same disk need
+// the rest. If the reserve is so small that half of it may not hold a segment, compaction may use
+// all but two short segments.
 func (st *Store) roomForCopies() int64 {
 	u, err := st.o.FS.GetDiskUsage(st.dir)
 	if err != nil {
@@ -245,17 +250,20 @@ func (st *Store) roomForCopies() int64 {
 	return free / 2
 }
 
-// compact is compactNext of a segment that pickForCompaction gave; false if nothing came of it.
+// compact compacts a segment that pickForCompaction returned. It reports whether it removed the
+// segment or reduced its live blobs.
 func (st *Store) compact(ctx context.Context, s *seg, step func(s *seg, n int)) (bool, error) {
 	before := s.blobs.Load()
 	err := st.copyLiveBlobs(ctx, s, step)
 	if err == nil && s.blobs.Load() > 0 {
 		err = st.recordLeftovers(s)
 	}
-	st.endCompaction(s, err == nil && s.blobs.Load() >= before) // else what is left may have been unreadable for a moment
+	// Give up on the remaining blobs only if this pass moved none of them. After a pass that made
+	// progress they are tried again, because the read error may be transient.
+	st.endCompaction(s, err == nil && s.blobs.Load() >= before)
 	removed := false
 	if err == nil && s.blobs.Load() <= 0 {
-		removed, _ = st.removeCompacted(ctx, s) // tidying tries again, and tells
+		removed, _ = st.removeCompacted(ctx, s) // if the removal fails, tidy retries it and reports the error
 	}
 	if err != nil {
 		return false, errs.Wrap("store.Compact", err)
@@ -266,8 +274,8 @@ func (st *Store) compact(ctx context.Context, s *seg, step func(s *seg, n int)) 
 	return removed || s.blobs.Load() < before, nil
 }
 
-// recordLeftovers puts what a compaction left on the list of repairs, and corrects the accounts,
-// which may speak of more than there is.
+// recordLeftovers adds the unreadable blobs that a compaction left in s to the repair list. It also
+// corrects the segment's live counts, which may be too high.
 func (st *Store) recordLeftovers(s *seg) error {
 	was := s.snapshot()
 	living, err := st.liveEntriesIn(s)
@@ -287,14 +295,14 @@ func (st *Store) removeCompacted(ctx context.Context, s *seg) (bool, error) {
 	st.janitor.tidyMu.Lock()
 	defer st.janitor.tidyMu.Unlock()
 	if (*st.segments.Load())[uint32(s.Number)] != s {
-		return true, nil // tidying came first
+		return true, nil // tidy has already removed the segment
 	}
 	return st.removeIfDead(ctx, s)
 }
 
-// needsCompaction says whether a segment is sealed, at least the share dead of it is dead or a
-// piece of it damaged, and something in it is alive that a compaction has not left there. It is
-// called with Store.mu.
+// needsCompaction reports whether s is sealed, has live blobs, and is damaged, marked for erasure,
+// or dead to at least the fraction dead. A segment whose remaining blobs an earlier compaction
+// could not copy does not qualify. The caller must hold Store.mu.
 func (s *seg) needsCompaction(dead float64) bool {
 	blobs, size := s.blobs.Load(), s.end-segment.HeaderLen
 	return s.end > 0 && !s.compacting && blobs > 0 && size > 0 && s.leftByCompaction != blobs && (s.damaged || s.erase || s.deadShare() >= dead)
@@ -304,8 +312,9 @@ func (s *seg) deadShare() float64 {
 	return 1 - float64(s.bytes.Load())/float64(s.end-segment.HeaderLen)
 }
 
-// pickForCompaction finds the segment to be compacted next, of those whose living blobs take so
-// much room at most, and marks it: it stays until moved. tooLarge says that there are others.
+// pickForCompaction returns the candidate segment with the largest dead fraction whose live records
+// fit in room bytes. It marks the segment as being compacted, which prevents its removal until
+// endCompaction. tooLarge reports whether a candidate was skipped for lack of room.
 func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64) (best *seg, tooLarge bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -330,8 +339,8 @@ func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64) (be
 	return best, tooLarge
 }
 
-// endCompaction ends the compaction of a segment; leave says that what is still alive in it is to
-// be left there.
+// endCompaction ends the compaction of s. If leave is true, s is not compacted again until its
+// number of live blobs changes.
 func (st *Store) endCompaction(s *seg, leave bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -342,8 +351,9 @@ func (st *Store) endCompaction(s *seg, leave bool) {
 	st.compaction.segment.Store(0)
 }
 
-// copyLiveBlobs copies what is alive in a segment; it is on disk when nil is returned, and in any
-// case no copy is under way any more. What fails its checksums is left out and noted.
+// copyLiveBlobs copies the live blobs of s to the active segments. If it returns nil, the copies
+// are durable; in any case, no copy is still in flight. Blobs that fail their checksums are skipped
+// and added to the repair list.
 func (st *Store) copyLiveBlobs(ctx context.Context, s *seg, step func(s *seg, n int)) error {
 	p := pace.New(nil, st.o.CompactRate)
 	var groups []*group
@@ -396,10 +406,10 @@ func (st *Store) copyLiveBlobs(ctx context.Context, s *seg, step func(s *seg, n 
 	return p.Did(ctx, rest)
 }
 
-// copyBlob appends a copy of the record at off if the blob is alive and this is the record that
-// counts.
+// copyBlob appends a copy of the blob record at off, if the blob is live and the index points to
+// this record. It returns the group of the copy and the size of the record.
 func (st *Store) copyBlob(ctx context.Context, s *seg, off int64, h record.Header) (*group, int, error) {
-	for !st.inFlight.tryStart(h.ID) { // lands when the copy is in the index
+	for !st.inFlight.tryStart(h.ID) { // the blob stays in flight until its copy is in the index
 	}
 	e, ok, err := st.lookup(h.ID)
 	if err != nil || !ok || e.State() >= index.Dropped || e.Segment != uint32(s.Number) || e.Off() != off {

@@ -6,9 +6,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestCompactionListsBlobsWithDamagedHeaders: a living blob whose header was overwritten stays
-// where it is when the rest of its segment moves, and is on the list of repairs without a scrub or
-// a reader having met it.
+// TestCompactionListsBlobsWithDamagedHeaders checks that compaction puts live blobs whose record
+// headers were overwritten on the repair list, even if no scrub or read has found them.
 func TestCompactionListsBlobsWithDamagedHeaders(t *testing.T) {
 	st, name, gap, _ := damagedStore(t, vfs.NewMem(), true)
 	for _, n := range []int{0, 1, 2, 5, 6, 7} {

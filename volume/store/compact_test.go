@@ -12,7 +12,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// mostlyDeadStore is a store with nine in ten blobs deleted and the rest committed.
+// mostlyDeadStore returns a store with 200 blobs, of which every tenth is committed and the others
+// are deleted.
 func mostlyDeadStore(t *testing.T, mem *vfs.Mem) *Store {
 	o := tinyOptions(mem)
 	o.CompactDead, o.CompactRate = -1, -1
@@ -31,8 +32,8 @@ func mostlyDeadStore(t *testing.T, mem *vfs.Mem) *Store {
 	return st
 }
 
-// TestCompactReturnsSpace: the living stay, committed, across restarts with and without the index;
-// the space of the dead comes back.
+// TestCompactReturnsSpace checks that compaction frees the space of deleted blobs, and that live
+// blobs stay committed across restarts with and without the index file.
 func TestCompactReturnsSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	st := mostlyDeadStore(t, mem)
@@ -69,8 +70,9 @@ func TestCompactReturnsSpace(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactKeepsSegmentWithDamagedBlob: a bad record stays, with its segment, is on the list, and
-// preparing it again replaces it.
+// TestCompactKeepsSegmentWithDamagedBlob checks that compaction leaves a damaged blob in its
+// segment and lists it for repair. Preparing the blob again must replace it and allow the segment
+// to be removed.
 func TestCompactKeepsSegmentWithDamagedBlob(t *testing.T) {
 	mem := vfs.NewMem()
 	st := mostlyDeadStore(t, mem)
@@ -115,7 +117,8 @@ func TestCompactKeepsSegmentWithDamagedBlob(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestHorizonOutlivesACrash: what was dropped on the horizon's word stays refused.
+// TestHorizonOutlivesACrash checks that a blob that was deleted below the horizon cannot be
+// prepared again after a crash.
 func TestHorizonOutlivesACrash(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -139,9 +142,9 @@ func compactNow(t testing.TB, st *Store, dead float64) CompactReport {
 	return r
 }
 
-// TestTidyingDoesNotWaitForCompaction: while a segment is being copied, another that dies is
-// removed and the index is written down; the one being copied stays, dead or not, until the copies
-// are known, and no deleted blob comes back.
+// TestTidyingDoesNotWaitForCompaction checks that dead segments are removed and a checkpoint is
+// written while a compaction is running. The segment being compacted must stay until its copies are
+// indexed, even if all its blobs are deleted, and no deleted blob may reappear.
 func TestTidyingDoesNotWaitForCompaction(t *testing.T) {
 	mem := vfs.NewMem()
 	st := mostlyDeadStore(t, mem)
@@ -154,7 +157,7 @@ func TestTidyingDoesNotWaitForCompaction(t *testing.T) {
 		if s := st.Stats().Compaction; !s.Running || s.Segment != number || s.Done <= 0 || s.Total < s.Done || s.Dead <= 0 {
 			t.Errorf("%+v", s)
 		}
-		// Everything but the last blob dies.
+		// Delete every blob except the last live one.
 		for n := 0; n < 190; n += 10 {
 			must(t, st.Delete(ctx, testID(n)))
 		}
@@ -189,12 +192,12 @@ func TestTidyingDoesNotWaitForCompaction(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactNowStopsOnCancelAndClose: it stops within a step, loses nothing, and
-// goes on another time.
+// TestCompactNowStopsOnCancelAndClose checks that CompactNow stops within a step when its context
+// is canceled or the store is closed, loses no blob, and can be continued later.
 func TestCompactNowStopsOnCancelAndClose(t *testing.T) {
 	mem := vfs.NewMem()
 	st := mostlyDeadStore(t, mem)
-	st.o.CompactRate = 1 // it would take days
+	st.o.CompactRate = 1 // at one byte per second, the compaction would take days
 	begun := make(chan struct{}, 100)
 	stopped, cancel := context.WithCancel(ctx)
 	_, err := st.CompactNow(stopped, 0.3, func(CompactProgress) { cancel() })
@@ -224,8 +227,8 @@ func TestCompactNowStopsOnCancelAndClose(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestRemovingSegmentTwiceReportsNoDamage: compaction and tidying may both want to remove a
-// segment; who comes second finds it gone, not damaged.
+// TestRemovingSegmentTwiceReportsNoDamage covers compaction and tidying both removing the same
+// segment. The second attempt must find the segment gone, and must not report it as damaged.
 func TestRemovingSegmentTwiceReportsNoDamage(t *testing.T) {
 	mem := vfs.NewMem()
 	st := mostlyDeadStore(t, mem)
@@ -248,8 +251,8 @@ func TestRemovingSegmentTwiceReportsNoDamage(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactNowDoesNotRewriteItsOwnCopies: asked for all that is dead in the least, it rewrites
-// the segments that there are, not those that it makes of them.
+// TestCompactNowDoesNotRewriteItsOwnCopies checks that CompactNow with a threshold of 0 terminates,
+// because it skips the segments that it creates itself.
 func TestCompactNowDoesNotRewriteItsOwnCopies(t *testing.T) {
 	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)

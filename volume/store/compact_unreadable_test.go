@@ -6,8 +6,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestCompactNowSkipsSegmentWithOnlyUnreadableBlob: the deadest segment has nothing but a blob that
-// cannot be read, and is left as it is. The others are compacted all the same.
+// TestCompactNowSkipsSegmentWithOnlyUnreadableBlob checks that CompactNow continues with other
+// segments if the best candidate holds only an unreadable blob.
 func TestCompactNowSkipsSegmentWithOnlyUnreadableBlob(t *testing.T) {
 	mem := vfs.NewMem()
 	st, bad := storeWithSealedSegment(t, mem)
@@ -35,8 +35,9 @@ func TestCompactNowSkipsSegmentWithOnlyUnreadableBlob(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactNowRetriesTemporarilyUnreadableBlob: its header can be read again when the others are
-// copied. The segment goes all the same.
+// TestCompactNowRetriesTemporarilyUnreadableBlob covers a record header that becomes readable again
+// while the segment's other blobs are copied. CompactNow must still copy that blob and remove the
+// segment.
 func TestCompactNowRetriesTemporarilyUnreadableBlob(t *testing.T) {
 	mem := vfs.NewMem()
 	st, s := storeWithSealedSegment(t, mem)

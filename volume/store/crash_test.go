@@ -20,7 +20,7 @@ var (
 	crashEvery  = flag.Int("crash.every", 5, "TestCrashScripted crashes at one of so many operations")
 )
 
-// oracle knows what was promised of every blob.
+// oracle records what the store has acknowledged for every blob, to verify the store after a crash.
 type oracle struct {
 	mu    sync.Mutex
 	blobs map[object.BlobID]*promise
@@ -28,15 +28,15 @@ type oracle struct {
 
 type promise struct {
 	n, length int
-	acked     bool // prepare returned durable
-	committed bool // commit was called
-	dropping  bool // abort or delete was called
-	deleted   bool // delete returned
+	acked     bool // Prepare returned durable
+	committed bool // Commit was called
+	dropping  bool // Abort or Delete was called
+	deleted   bool // Delete of an acknowledged blob succeeded
 }
 
 func newOracle() *oracle { return &oracle{blobs: map[object.BlobID]*promise{}} }
 
-// note changes what is known of a blob.
+// note calls change to update the oracle's record of blob n.
 func (o *oracle) note(n int, change func(p *promise)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -60,8 +60,8 @@ func (o *oracle) snapshot() map[object.BlobID]promise {
 	return c
 }
 
-// verify holds I9: a reopened store has every acknowledged blob, otherwise only whole
-// unacknowledged ones, and sees no damage.
+// verify checks I9: a reopened store has every acknowledged blob, any unacknowledged blob that it
+// has is complete, and it reports no damage.
 func verify(st *Store, promises map[object.BlobID]promise) error {
 	if d := st.Damage(); len(d) > 0 {
 		return fmt.Errorf("a crash passes for damage: %+v", d)
@@ -99,31 +99,32 @@ func verify(st *Store, promises map[object.BlobID]promise) error {
 	return nil
 }
 
-// crasher clones the disk after every operation that changes it, and reopens the clone.
+// crasher simulates power failures. After operations that change the disk, it clones the disk as a
+// crash would leave it, and opens and verifies the clone.
 type crasher struct {
 	t      *testing.T
 	mem    *vfs.Mem
 	o      Options
 	oracle *oracle
-	every  int // reopen after one of so many operations
-	limit  int // reopenings
+	every  int // crash after one in this many operations, on average
+	limit  int // number of reopenings after which the test ends
 
-	mu  sync.Mutex // one crash at a time
+	mu  sync.Mutex // serializes the simulated crashes
 	ops int
 
-	rngMu  sync.Mutex // guards below
+	rngMu  sync.Mutex // guards rng and opened
 	rng    *rand.Rand
 	opened int
 }
 
-// randomInt is one of n.
+// randomInt returns a random number in [0, n).
 func (c *crasher) randomInt(n int) int {
 	c.rngMu.Lock()
 	defer c.rngMu.Unlock()
 	return c.rng.IntN(n)
 }
 
-// seeded is a way to survive, with a seed of its own.
+// seeded returns s, which selects the unsynced data that survives a crash, with a new random seed.
 func (c *crasher) seeded(s vfs.Survival) vfs.Survival {
 	c.rngMu.Lock()
 	defer c.rngMu.Unlock()
@@ -137,7 +138,7 @@ func newCrasher(t *testing.T, seed uint64, o Options, limit int) *crasher {
 	return &crasher{t: t, mem: mem, o: o, oracle: newOracle(), every: 1, limit: limit, rng: rand.New(rand.NewPCG(seed, 7))}
 }
 
-// fs is the file system for the store under test.
+// fs returns the file system for the store under test, which simulates crashes after its changes.
 func (c *crasher) fs() vfs.FS {
 	return vfs.NewInject(c.mem, vfs.Hooks{After: func(op vfs.Op, _ error) {
 		if op.Kind.Changes() {
@@ -164,8 +165,8 @@ func (c *crasher) crash(op vfs.Op) {
 	}
 }
 
-// reopen opens a crashed disk and verifies it, sometimes cutting the power once more while it
-// recovers or right after.
+// reopen opens the store on a crashed disk and verifies it. Sometimes it simulates another crash
+// during or after the recovery, up to depth levels deep.
 func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth int) error {
 	c.rngMu.Lock()
 	c.opened++
@@ -173,7 +174,7 @@ func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth
 	o := c.o
 	o.FS = mem
 	var again sync.Mutex
-	var nested error // guarded by again
+	var nested error // guarded by the mutex again
 	if depth > 0 && c.randomInt(8) == 0 {
 		o.FS = vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {
 			again.Lock()
@@ -203,15 +204,15 @@ func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth
 	return err
 }
 
-// extraBlob is the blob that a recovered store is given.
+// extraBlob and extraBlobLength describe a blob that writeAndCrashAgain adds to a recovered store.
 const extraBlob, extraBlobLength = 1 << 20, 3000
 
-// writeAndCrashAgain uses a recovered store: what it acknowledged before and what it acknowledges
-// now survives the next crash.
+// writeAndCrashAgain prepares blobs on a recovered store, and checks that both the earlier and the
+// new acknowledgements survive another crash.
 func (c *crasher) writeAndCrashAgain(st *Store, mem *vfs.Mem, promises map[object.BlobID]promise, depth int) error {
 	more := map[object.BlobID]promise{}
 	for id, p := range promises {
-		// A repeated prepare of what was found is an acknowledgement like any other.
+		// A repeated prepare of a recovered blob is an acknowledgement too, so that blob must survive.
 		if p.dropping {
 			more[id] = p
 			continue
@@ -244,7 +245,7 @@ func (c *crasher) enough() bool {
 	return c.opened >= c.limit || c.t.Failed()
 }
 
-// worker does things to the store and tells the oracle, before and after.
+// worker runs operations on the store, and records each in the oracle before and after it.
 type worker struct {
 	o   *oracle
 	st  *Store
@@ -257,11 +258,11 @@ func (w *worker) prepare(n int) error {
 	length, dropped := crashLengths[n%len(crashLengths)], false
 	w.o.note(n, func(p *promise) { p.length, dropped = length, p.dropping })
 	if dropped {
-		return nil // ids are never reused
+		return nil // the ID of a dropped blob must not be reused
 	}
 	data := testData(n, length)
 	durable, err := w.st.Prepare(ctx, testID(n), object.Epochs{Cluster: 5, Shard: 1}, [][]byte{data})
-	clear(data) // it is ours again
+	clear(data) // the caller may reuse the buffer after Prepare returns
 	if err == nil && durable {
 		w.o.note(n, func(p *promise) { p.acked = true })
 	}
@@ -281,14 +282,16 @@ func (w *worker) abort(n int) error {
 func (w *worker) delete(n int) error {
 	w.o.note(n, func(p *promise) { p.dropping = true })
 	err := w.st.Delete(ctx, testID(n))
-	if err == nil { // of a blob that was never acknowledged it promises nothing: a crash may find it, and the collector drops it
+	// Deleting a blob that was never acknowledged guarantees nothing. Recovery may still find the
+	// blob, and the garbage collector would then delete it.
+	if err == nil {
 		w.o.note(n, func(p *promise) { p.deleted = p.acked })
 	}
 	return err
 }
 
-// step does one random thing to a random blob of the worker's own range. Contradictions (commit
-// after abort) are part of it.
+// step runs one random operation on a random blob in [base, base+span). Contradictory sequences,
+// such as a commit after an abort, are intended.
 func (w *worker) step(base, span int) error {
 	n := base + w.rng.IntN(span)
 	var err error
@@ -311,7 +314,8 @@ func (w *worker) step(base, span int) error {
 	return err
 }
 
-// TestCrashScripted goes through the life of a few blobs, every operation of which is a crash (I1).
+// TestCrashScripted runs a fixed sequence of prepares, commits, aborts and deletes, and simulates
+// crashes after its file operations (I1).
 //
 //ci:part crashes
 func TestCrashScripted(t *testing.T) {
@@ -322,7 +326,7 @@ func TestCrashScripted(t *testing.T) {
 	st, err := Open("/v", o)
 	must(t, err)
 	w := &worker{o: c.oracle, st: st}
-	for n := range 24 { // several segments of both kinds
+	for n := range 24 { // enough blobs for several small and large segments
 		must(t, w.prepare(n))
 	}
 	must(t, w.commit(1))
@@ -355,8 +359,8 @@ func (c *crasher) crashNow(t *testing.T) {
 	}
 }
 
-// TestCrashRandom runs random workloads of one and of several writers, with every policy, spares,
-// zeros and timers, and restarts in between (I1).
+// TestCrashRandom simulates crashes during random workloads (I1). It covers one and several
+// writers, every fsync policy, spare segments, zero filling, timers and clean restarts.
 //
 //ci:part crashes
 func TestCrashRandom(t *testing.T) {
@@ -380,7 +384,7 @@ func TestCrashRandom(t *testing.T) {
 			ops, opened := 0, 0
 			for opened < *crashRounds/5 && !t.Failed() {
 				c := newCrasher(t, seed+uint64(ops), x.o, min(600, *crashRounds/5-opened))
-				c.every = 5 // so that stores grow old
+				c.every = 5 // crash less often, so that each store runs more operations
 				for base := 0; !c.enough(); {
 					runCrash(t, c, x.o, x.writers, &base)
 				}
@@ -391,7 +395,7 @@ func TestCrashRandom(t *testing.T) {
 	}
 }
 
-// runCrash is one life of a store.
+// runCrash opens the store, runs a random workload with simulated crashes, and closes the store.
 func runCrash(t *testing.T, c *crasher, o Options, writers int, base *int) {
 	o.FS = c.fs()
 	st, err := Open("/v", o)
@@ -415,7 +419,7 @@ func runCrash(t *testing.T, c *crasher, o Options, writers int, base *int) {
 	wg.Wait()
 	*base += 100 * writers
 	must(t, st.Close())
-	if o.Fsync != Always { // a clean close is a sync
+	if o.Fsync != Always { // Close has synced all blobs, so they now count as acknowledged
 		c.oracle.mu.Lock()
 		for id, p := range c.oracle.blobs {
 			if e, ok, _ := st.index.Get(id); ok && e.State() < 3 {

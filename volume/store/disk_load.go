@@ -8,15 +8,15 @@ import (
 // Load counts the reads and writes of the disk since the store was opened. The times include those
 // of operations that are still running, so a disk that hangs shows as slow.
 type Load struct {
-	Open          time.Duration // since the store was opened
-	Busy          time.Duration // with at least one operation running
-	Reads, Writes Operations    // a write is that of a group, with its fsync
+	Open          time.Duration // time since the store was opened
+	Busy          time.Duration // time during which at least one operation was running
+	Reads, Writes Operations    // one write is a whole group commit, including its fsync
 }
 
 // Operations counts disk operations of one kind.
 type Operations struct {
 	Count, Bytes int64
-	Time         time.Duration // of all of them together
+	Time         time.Duration // sum of the durations of all operations
 
 	running int64
 }
@@ -45,7 +45,7 @@ func (m *loadMeter) advance() {
 	}
 }
 
-// begin notes the start of an operation; kind is m.Reads or m.Writes.
+// begin records the start of a disk operation. kind must point to m.Reads or m.Writes.
 func (m *loadMeter) begin(kind *Operations) {
 	m.advance()
 	kind.running++
@@ -60,12 +60,12 @@ func (m *loadMeter) end(kind *Operations, bytes int) {
 	m.mu.Unlock()
 }
 
-// Load returns how much the disk has worked.
+// Load returns the disk activity since the store was opened.
 func (st *Store) Load() Load {
 	st.meter.advance()
 	defer st.meter.mu.Unlock()
 	return st.meter.Load
 }
 
-// Reserve returns the free space below which prepares are refused, on a file system of that size.
+// Reserve returns the free space below which prepares are refused, on a file system of total bytes.
 func (st *Store) Reserve(total uint64) uint64 { return st.o.reserve(total) }

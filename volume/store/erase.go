@@ -15,10 +15,10 @@ import (
 	"minikv/volume/segment"
 )
 
-// Erase rewrites every segment that may have bytes of a blob that was dropped before the call, also
-// those that are being appended to. It returns what it could not remove, each with its reason:
-// files with damaged data stay, because they may have the last copy of a live blob. Errors are
-// those of CompactNow.
+// Erase rewrites every segment that may hold bytes of a blob that was dropped before the call,
+// including the active segments. It returns the files that it could not remove, each with the
+// reason. Files with damaged data are kept, because they may hold the last copy of a live blob.
+// Erase returns the same errors as CompactNow.
 func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 	const op = "store.Erase"
 	inner, leave, err := st.janitor.beginTask(ctx)
@@ -28,13 +28,14 @@ func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 	defer leave()
 	marked, err := st.markForErasure(inner)
 	if err == nil {
-		r := compactRun{st: st, dead: 2, upTo: segment.NumberMax, begin: time.Now()} // no share is enough: only marked ones
+		// No segment has a dead fraction of 2, so only marked and damaged segments are compacted.
+		r := compactRun{st: st, dead: 2, upTo: segment.NumberMax, begin: time.Now()}
 		err = r.run(inner)
 	}
 	if err != nil {
 		return nil, errs.Wrap(op, cmp.Or(context.Cause(inner), err))
 	}
-	if err := st.tidy(inner); err != nil { // the background compaction may have emptied the last one
+	if err := st.tidy(inner); err != nil { // background compaction may have emptied the last marked segment
 		return nil, errs.Wrap(op, err)
 	}
 	left, err = st.listUnerased(marked)
@@ -43,7 +44,8 @@ func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 
 // markForErasure seals and marks the segments that Erase must rewrite.
 func (st *Store) markForErasure(ctx context.Context) (marked []*seg, err error) {
-	// A compaction that is under way may still append a copy of a blob that was dropped meanwhile.
+	// Wait for a running compaction, which could still append a copy of a blob that has since been
+	// dropped.
 	if err := st.compaction.lock(ctx); err != nil {
 		return nil, err
 	}
@@ -51,7 +53,7 @@ func (st *Store) markForErasure(ctx context.Context) (marked []*seg, err error) 
 	for _, s := range slices.Collect(maps.Values(*st.segments.Load())) {
 		dead, err := st.hasDeadBytes(ctx, s)
 		if (*st.segments.Load())[uint32(s.Number)] != s {
-			continue // it was removed meanwhile
+			continue // the segment was removed in the meantime
 		}
 		if err == nil && dead {
 			err = st.markSegmentForErasure(s)
@@ -90,7 +92,7 @@ func (st *Store) erasing(s *seg) bool {
 	return s.erase
 }
 
-// writtenEnd returns up to where a segment has whole records, and whether it is sealed there.
+// writtenEnd returns the offset at which the complete records of s end, and whether s is sealed.
 func (st *Store) writtenEnd(s *seg) (end int64, sealed bool, err error) {
 	sealedAt := func() int64 {
 		st.mu.Lock()
@@ -113,8 +115,8 @@ func (st *Store) writtenEnd(s *seg) (end int64, sealed bool, err error) {
 	return s.Pos(), false, nil
 }
 
-// hasDeadBytes reports whether a segment has anything but live blobs and control records: a dead
-// blob, a second copy, damage, or beyond its end what a crash or a failed write has left.
+// hasDeadBytes reports whether a segment holds anything other than live blobs and control records:
+// a dead blob, a duplicate, damage, or data that a crash or a failed write left beyond its end.
 func (st *Store) hasDeadBytes(ctx context.Context, s *seg) (dead bool, err error) {
 	end, sealed, err := st.writtenEnd(s)
 	if err != nil {
@@ -137,8 +139,8 @@ func (st *Store) hasDeadBytes(ctx context.Context, s *seg) (dead bool, err error
 	return dead, ctx.Err()
 }
 
-// listUnerased names the marked segments that are still there, and the segment files that are not
-// in use.
+// listUnerased returns a message for each marked segment that still exists, and for each damaged
+// segment file that is not in use.
 func (st *Store) listUnerased(marked []*seg) (left []string, err error) {
 	names, err := st.o.FS.List(st.dir)
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"minikv/volume/index"
 )
 
-// Evict forgets blobs that a move has brought to other volumes; it returns how many were here.
-// Their bytes go with their segments. Unlike Delete it says nothing on disk: after a crash they
-// may be here again and are evicted anew, and unlike deleted ones they may be prepared again when
-// the shard moves back.
+// Evict forgets blobs that a move has transferred to other volumes, and returns how many of them
+// were live here. Their space is freed when their segments are compacted or removed. Unlike Delete,
+// Evict writes no record, so the blobs may reappear after a crash and must then be evicted again.
+// Unlike deleted blobs, they may be prepared again if the shard moves back.
 func (st *Store) Evict(ctx context.Context, ids ...object.BlobID) (int, error) {
 	const op = "store.Evict"
 	n := 0
@@ -22,7 +22,7 @@ func (st *Store) Evict(ctx context.Context, ids ...object.BlobID) (int, error) {
 		var was index.Entry
 		alive := false
 		var err error
-		st.WhileLanded(id, func() { // a copy that lands later would bring it back
+		st.WhileLanded(id, func() { // an in-flight copy would otherwise undo the eviction
 			_, err = st.index.Update(id, func(e *index.Entry) {
 				if was, alive = *e, e.State() < index.Dropped; alive {
 					e.SetState(index.Evicted)

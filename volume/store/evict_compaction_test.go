@@ -10,8 +10,8 @@ import (
 	"minikv/volume/index"
 )
 
-// TestEvictWhileCopied: a blob that is evicted while compaction copies it does not
-// come back with the copy.
+// TestEvictWhileCopied checks that a blob that is evicted while compaction copies it does not
+// reappear when the copy is indexed.
 func TestEvictWhileCopied(t *testing.T) {
 	st := mostlyDeadStore(t, vfs.NewMem())
 	before := st.Stats().Blobs
@@ -40,7 +40,7 @@ func TestEvictWhileCopied(t *testing.T) {
 		_, err := st.Evict(ctx, id)
 		evicted <- err
 	}()
-	begun := func() bool { // it waits for the copy, or is done
+	begun := func() bool { // reports whether Evict is waiting for the copy or has finished
 		p := &st.inFlight.parts[id.Hash()>>(64-flightBits)]
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestEvict: evicted blobs are gone and their segments go; they may be prepared again, and that
-// survives closing and crashes, whether or not the index was written in between. What was not
-// prepared again may be back.
+// TestEvict checks that evicted blobs cannot be read and may be prepared again. The new copies must
+// survive a restart or crash, with or without a checkpoint in between. Evicted blobs that were not
+// prepared again may reappear.
 func TestEvict(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		for _, checkpoint := range []bool{false, true} {
@@ -56,7 +56,7 @@ func TestEvict(t *testing.T) {
 			}
 			require.NoError(t, st.Commit(t.Context(), ids[0]))
 			require.NoError(t, st.Delete(t.Context(), ids[1]))
-			prepare(9, 3) // nothing after it says that it is on disk
+			prepare(9, 3) // no later record proves that this blob was synced
 			check := func() {
 				t.Helper()
 				for i := range ids {

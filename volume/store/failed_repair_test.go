@@ -9,9 +9,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestFailedRepairKeepsOriginalRecord: with a policy that acknowledges before the sync, a blob that
-// could not be read for a moment is prepared again, and the sync of that fails. What was on disk
-// all the time counts as before, and so do the accounts of its segment.
+// TestFailedRepairKeepsOriginalRecord uses the fsync policies that acknowledge before the sync. A
+// temporarily unreadable blob is prepared again, and that sync fails. The original record must stay
+// in use, and the number of live blobs must not change.
 func TestFailedRepairKeepsOriginalRecord(t *testing.T) {
 	for _, policy := range []Policy{Interval, Never} {
 		t.Run(policy.String(), func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestFailedRepairKeepsOriginalRecord(t *testing.T) {
 			_, err = st.ReadAt(ctx, testID(1), make([]byte, 10), 0)
 			wantKind(t, err, errs.Corrupt)
 			fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath("*.seg*", vfs.Kinds(vfs.OpSync)), syscall.EIO)})
-			if prepare(1) == nil { // it waits for no sync: here is one
+			if prepare(1) == nil { // if the prepare did not wait for a sync, force one
 				if _, err := st.small.pause(); err == nil {
 					t.Fatal("no sync failed")
 				}

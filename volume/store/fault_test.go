@@ -15,9 +15,9 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestFailedSyncSealsSegment holds I12: the failed group is refused and never acknowledged later;
-// what was acknowledged before stays; the next write goes to a new segment, and all that is true
-// after a crash that leaves nothing unsynced (I9).
+// TestFailedSyncSealsSegment checks I12. A group whose write or sync fails is refused, earlier
+// blobs stay readable, and the next write goes to a new segment. The acknowledged blobs must also
+// survive a crash (I9).
 func TestFailedSyncSealsSegment(t *testing.T) {
 	for _, length := range []int{100, 20000} {
 		for name, fault := range map[string]func(op vfs.Op) vfs.Fault{
@@ -43,7 +43,7 @@ func TestFailedSyncSealsSegment(t *testing.T) {
 				if s := st.Stats(); s.WriteFailures != 1 || s.Segments != 2 {
 					t.Fatalf("%+v", s)
 				}
-				put(t, st, 3, length) // a retry is a new write
+				put(t, st, 3, length) // retrying the failed prepare writes the blob again
 				see := func(st *Store) {
 					t.Helper()
 					for n := 1; n <= 4; n++ {
@@ -68,9 +68,9 @@ func TestFailedSyncSealsSegment(t *testing.T) {
 	}
 }
 
-// TestEveryFailedOperationKeepsAcknowledgedBlobs makes each operation of a workload fail in turn,
-// once and for good. Whatever was acknowledged is there, on the running store, after a restart and
-// after a crash (I9).
+// TestEveryFailedOperationKeepsAcknowledgedBlobs fails each file operation of a workload in turn,
+// either once or permanently. All acknowledged blobs must be present in the running store and after
+// a crash (I9).
 func TestEveryFailedOperationKeepsAcknowledgedBlobs(t *testing.T) {
 	for _, fault := range []struct {
 		name  string
@@ -118,8 +118,8 @@ func TestEveryFailedOperationKeepsAcknowledgedBlobs(t *testing.T) {
 	}
 }
 
-// runWorkloadWithFaults opens, writes, drops and closes; a single fault must not keep it from
-// ending well.
+// runWorkloadWithFaults opens a store, writes and deletes blobs, and closes it. If once is true,
+// only one file operation fails, and that may fail only a few calls.
 func runWorkloadWithFaults(t *testing.T, fs vfs.FS, o *oracle, once bool) {
 	t.Helper()
 	st, err := Open("/v", tinyOptions(fs))
@@ -139,7 +139,7 @@ func runWorkloadWithFaults(t *testing.T, fs vfs.FS, o *oracle, once bool) {
 			failures++
 		}
 		if errs.Is(err, errs.StorageFull) {
-			st.Tidy(ctx) // there is space after all
+			st.Tidy(ctx) // let the store notice that the disk is not really full
 		}
 	}
 	for n := range 16 {
@@ -159,8 +159,8 @@ func runWorkloadWithFaults(t *testing.T, fs vfs.FS, o *oracle, once bool) {
 	st.Close()
 }
 
-// TestFullDisk holds I11: prepares are refused, everything else goes on, and when there is room
-// again so do prepares.
+// TestFullDisk checks I11: on a full disk, prepares are refused and all other operations work.
+// Prepares are accepted again when space is freed.
 func TestFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(3 << 20)
@@ -183,7 +183,7 @@ func TestFullDisk(t *testing.T) {
 	if n < 60 || !st.Stats().Full {
 		t.Fatalf("%d blobs fit; %+v", n, st.Stats())
 	}
-	// Something else takes all the rest.
+	// Another file takes all the remaining space.
 	hog, err := mem.Create("/hog", "")
 	must(t, err)
 	for off := int64(0); ; off += 4096 {
@@ -196,7 +196,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	must(t, st.Commit(ctx, testID(0)))
 	must(t, st.Abort(ctx, testID(1)))
-	// Deletes go on, for more than one segment of tombstones, and give space back.
+	// Deletes still work on the full disk, and free space.
 	for i := range n - 3 {
 		must(t, st.Delete(ctx, testID(i)))
 	}
@@ -217,8 +217,8 @@ func TestFullDisk(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestDeletesWorkWithNoFreeSpace: not a byte is left when the log of tombstones needs a new
-// segment.
+// TestDeletesWorkWithNoFreeSpace checks that the ballast is released when the disk is completely
+// full and the log needs a new segment for tombstones.
 func TestDeletesWorkWithNoFreeSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(4 << 20)
@@ -236,7 +236,7 @@ func TestDeletesWorkWithNoFreeSpace(t *testing.T) {
 			break
 		}
 	}
-	// Fill the segment of tombstones; each record takes 88 bytes.
+	// Fill the active segment with tombstones, which take 88 bytes each.
 	deleted := 0
 	for i := range 2000 {
 		id := testID(i % 60)
@@ -259,7 +259,8 @@ func TestDeletesWorkWithNoFreeSpace(t *testing.T) {
 	must(t, again.Close())
 }
 
-// appendDummyTombstone appends a synced record that says nothing.
+// appendDummyTombstone appends and syncs a tombstone for a blob that does not exist, to use up log
+// space.
 func (st *Store) appendDummyTombstone() error {
 	g, err := st.appendIDs(ctx, 4, []object.BlobID{testID(1 << 30)}, waitSynced)
 	if err != nil {
@@ -268,8 +269,9 @@ func (st *Store) appendDummyTombstone() error {
 	return g.wait(ctx)
 }
 
-// TestCorruptionIsReportedWithSegmentAndOffset: damage in the middle of a sealed segment is named
-// with segment and offset, the rest is served, and a repeated prepare of the lost blob is accepted.
+// TestCorruptionIsReportedWithSegmentAndOffset damages a blob in the middle of a segment. The error
+// must name the segment and offset, the other blobs must stay readable, and the lost blob can be
+// prepared again.
 func TestCorruptionIsReportedWithSegmentAndOffset(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -304,7 +306,7 @@ func TestCorruptionIsReportedWithSegmentAndOffset(t *testing.T) {
 	}
 	must(t, st.Close())
 
-	flip(e.Off() + 9) // now the header
+	flip(e.Off() + 9) // also damage the record's header
 	must(t, mem.Remove("/v/"+indexName))
 	st, err = Open("/v", tinyOptions(mem))
 	must(t, err)
@@ -318,7 +320,7 @@ func TestCorruptionIsReportedWithSegmentAndOffset(t *testing.T) {
 	}
 	put(t, st, 1, 1000)
 	check(t, st, 1, 1000)
-	st = reopen(t, st) // damage is remembered by being found again
+	st = reopen(t, st) // the damage must still be reported after a restart
 	if len(st.Damage()) != 1 {
 		t.Fatalf("%+v", st.Damage())
 	}
@@ -335,8 +337,8 @@ func contains(s, sub string) bool {
 	return false
 }
 
-// TestReadErrorIsDamage: what the disk refuses to give is an error of this replica, not of the
-// store.
+// TestReadErrorIsDamage checks that an I/O error during a read is reported as corruption of that
+// blob, and does not make the whole store unavailable.
 func TestReadErrorIsDamage(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 	st, err := Open("/v", tinyOptions(fs))
@@ -353,8 +355,8 @@ func TestReadErrorIsDamage(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestFailedSyncForgetsALargeGroup: the index hears of a large group while it is synced, and
-// forgets it when that, or its begin, fails.
+// TestFailedSyncForgetsALargeGroup checks that the blobs of a large group, which are indexed during
+// its sync, are removed from the index if Sync or StartSync fails.
 func TestFailedSyncForgetsALargeGroup(t *testing.T) {
 	for _, kind := range []vfs.OpKind{vfs.OpSync, vfs.OpStartSync} {
 		t.Run(kind.String(), func(t *testing.T) { failedSyncForgets(t, kind) })
@@ -404,7 +406,7 @@ func failedSyncForgets(t *testing.T, kind vfs.OpKind) {
 	if s := st.Stats(); s.Blobs != 1 || s.Entries != 1 {
 		t.Fatalf("%d blobs, %d entries", s.Blobs, s.Entries)
 	}
-	put(t, st, many+1, 100) // seals the failed segment
+	put(t, st, many+1, 100) // this write seals the failed segment
 	if failed := prepareAll(); failed != 0 {
 		t.Fatalf("%d failed", failed)
 	}

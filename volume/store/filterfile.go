@@ -13,13 +13,13 @@ import (
 	"minikv/volume/segment"
 )
 
-// filterName is the file of a Bloom filter over all ids of the index file of the same generation.
-// With it, after a start, that a blob is not here is known without reading the index from a cold
-// disk. It is written without a sync and may be missing, torn or older than the index: then it is
-// made again in the background. What is removed is never removed on its word (lookupUnfiltered).
+// filterName is the name of the file with a Bloom filter of all IDs in the index file of the same
+// generation. After a start, the filter answers lookups of absent blobs without reading the index
+// from a cold disk. The file is not synced, so it may be missing, torn or outdated, and is then
+// rebuilt in the background. Decisions to remove data never rely on it (see lookupUnfiltered).
 //
-//	0 16B preamble | 16 16B incarnation | 32 u64 generation | 40 u32 CRC32C of all before it | 44 u32 zero
-//	48 the filter (index.Filter), seeded with the generation, with a checksum of its own
+//	0 16B preamble | 16 16B incarnation | 32 u64 generation | 40 u32 CRC32C of all preceding bytes | 44 u32 zero
+//	48 the filter (index.Filter), seeded with the generation, with its own checksum
 const filterName = "FILTER"
 
 const filterHeadLen = 48
@@ -33,8 +33,8 @@ func (st *Store) filterHead(generation uint64) []byte {
 	return b[:filterHeadLen]
 }
 
-// writeFilter writes the filter of the index file of a generation; without it, it is made again
-// later.
+// writeFilter writes the Bloom filter for the index file of the given generation. It only logs a
+// failure, because a missing filter is rebuilt later.
 func (st *Store) writeFilter(generation uint64, f *index.Filter) {
 	if err := st.putFilter(generation, f); err != nil {
 		st.o.Logf("writing the filter of the index: %v", err)
@@ -61,7 +61,8 @@ func (st *Store) putFilter(generation uint64, f *index.Filter) error {
 	return err
 }
 
-// checkFilter looks at the head of the filter file at open. Only one of a newer format is an error.
+// checkFilter reads the header of the filter file during Open, and sets filterStale unless it
+// matches the checkpoint c. A missing or damaged file is not an error, but a newer format is.
 func (st *Store) checkFilter(c *checkpointHeader) error {
 	st.filterStale = true
 	f, err := vfs.OpenFile(st.o.FS, st.o.FS.PathJoin(st.dir, filterName), os.O_RDONLY, 0)
@@ -73,7 +74,7 @@ func (st *Store) checkFilter(c *checkpointHeader) error {
 	}
 	defer f.Close()
 	b := make([]byte, filterHeadLen)
-	n, _ := f.ReadAt(b, 0) // a short one is of no use
+	n, _ := f.ReadAt(b, 0) // a short read leaves the filter marked as stale
 	if err := segment.CheckPreamble(b[:n], segment.MagicFilter, filterName); errs.Is(err, errs.Unsupported) {
 		return err
 	}
@@ -81,17 +82,18 @@ func (st *Store) checkFilter(c *checkpointHeader) error {
 	return nil
 }
 
-// loadFilterForReplay gives the base its filter while the tail is read after a kill, if the file is
-// good: what is new in the tail is then told without touching a page of the index for each, which
-// on a cold disk is a read.
+// loadFilterForReplay loads the index's Bloom filter for crash recovery, if the filter file is
+// valid. Replay can then recognize new blobs without reading an index page from a cold disk for
+// each.
 func (st *Store) loadFilterForReplay() {
 	if f, err := st.readFilter(st.lastCheckpoint.generation); err == nil {
 		st.index.Base().SetFilter(f)
 	}
 }
 
-// fetchFilter gives the base that was found at open its filter, from the file or made again, unless
-// it has it. It is called once, in the background.
+// fetchFilter sets the Bloom filter of the base that Open loaded, unless it already has one. It
+// reads the filter file, or rebuilds the filter if that file is unusable. It runs once, in the
+// background.
 func (st *Store) fetchFilter(ctx context.Context, base *index.Base, generation uint64) error {
 	if base.Filtered() {
 		return nil
@@ -111,7 +113,7 @@ func (st *Store) fetchFilter(ctx context.Context, base *index.Base, generation u
 		return ctx.Err()
 	}
 	base.SetFilter(f)
-	st.janitor.tidyMu.Lock() // no index is written meanwhile
+	st.janitor.tidyMu.Lock() // keeps a checkpoint from replacing the index concurrently
 	defer st.janitor.tidyMu.Unlock()
 	if st.lastCheckpoint != nil && st.lastCheckpoint.generation == generation && !st.indexBad.Load() {
 		st.writeFilter(generation, f)
@@ -134,5 +136,6 @@ func (st *Store) readFilter(generation uint64) (*index.Filter, error) {
 	return index.ParseTableFilter(b[filterHeadLen:])
 }
 
-// filterMax bounds the filter file in bytes: at a byte for each blob.
+// filterMax is the maximum size of the filter file in bytes. The filter takes one byte for each
+// blob.
 const filterMax = 1 << 34

@@ -9,7 +9,8 @@ import (
 	"minikv/volume/index"
 )
 
-// coldStore is a volume with blobs 0 to 999, opened after a clean close, without its filter yet.
+// coldStore returns a store with blobs 0 to 999 that was reopened after a clean shutdown, and has
+// not loaded its Bloom filter yet. alter may change the files before the reopening.
 func coldStore(t *testing.T, alter func(mem *vfs.Mem)) *Store {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -32,13 +33,13 @@ func fetchFilter(t *testing.T, st *Store) {
 	must(t, st.fetchFilter(ctx, st.index.Base(), st.lastCheckpoint.generation))
 }
 
-// absentBlobs are so many that without a filter they touch all 10 pages of the index, but for one
-// in 10,000 times, and with it, which does not tell of one of 47, at most 8, but for one in
-// 100,000.
+// absentBlobs is the number of lookups of absent blobs in the filter tests. Without a filter, they
+// touch nearly all 10 pages of the index, except in 1 of 10,000 runs. With the filter's false
+// positive rate of 1 in 47, they touch at most 8 pages, except in 1 of 100,000 runs.
 const absentBlobs = 100
 
-// lookUpAbsentBlobs looks for blobs that are not there, and says how many pages of the index that
-// touched.
+// lookUpAbsentBlobs looks up blobs that do not exist, and returns the number of index pages that
+// have been touched.
 func lookUpAbsentBlobs(t *testing.T, st *Store) int {
 	t.Helper()
 	for n := range absentBlobs {
@@ -48,8 +49,8 @@ func lookUpAbsentBlobs(t *testing.T, st *Store) int {
 	return st.index.Base().Touched()
 }
 
-// TestFilterAvoidsIndexReadsAfterOpen: after a start the filter tells of most blobs that they are
-// not here without a look at the index, and of none that is.
+// TestFilterAvoidsIndexReadsAfterOpen checks that the Bloom filter answers most lookups of absent
+// blobs without touching the index, and hides no existing blob.
 func TestFilterAvoidsIndexReadsAfterOpen(t *testing.T) {
 	st := coldStore(t, func(*vfs.Mem) {})
 	if n := lookUpAbsentBlobs(t, st); n < 9 {
@@ -67,8 +68,8 @@ func TestFilterAvoidsIndexReadsAfterOpen(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestFilterAvoidsIndexReadsDuringReplay: after a kill, what is new in the tail is taken in without
-// a look at the index for each blob; what the index knows is still found.
+// TestFilterAvoidsIndexReadsDuringReplay checks that crash recovery uses the Bloom filter to add
+// new blobs without touching an index page for each, and still finds the blobs in the index file.
 func TestFilterAvoidsIndexReadsDuringReplay(t *testing.T) {
 	for what, alter := range map[string]func(mem *vfs.Mem){
 		"filter":    func(*vfs.Mem) {},
@@ -102,8 +103,8 @@ func TestFilterAvoidsIndexReadsDuringReplay(t *testing.T) {
 	}
 }
 
-// TestUnusableFilterIsRebuilt: a filter that is missing, damaged, cut off, or of another index is
-// not believed; it is made again and written.
+// TestUnusableFilterIsRebuilt checks that a filter file that is missing, damaged, truncated or from
+// another index is ignored, rebuilt and rewritten.
 func TestUnusableFilterIsRebuilt(t *testing.T) {
 	const name = "/v/" + filterName
 	rewrite := func(change func(b []byte) []byte) func(mem *vfs.Mem) {
@@ -145,8 +146,8 @@ func TestUnusableFilterIsRebuilt(t *testing.T) {
 	}
 }
 
-// TestLookupUnfilteredIgnoresFilter: what is asked before anything is removed does not ask the
-// filter, here one that denies everything.
+// TestLookupUnfilteredIgnoresFilter checks that lookupUnfiltered, on which removals rely, finds all
+// blobs even if the Bloom filter wrongly rules them out.
 func TestLookupUnfilteredIgnoresFilter(t *testing.T) {
 	st := coldStore(t, func(*vfs.Mem) {})
 	st.index.Base().SetFilter(index.NewTableFilter(1000, 1))

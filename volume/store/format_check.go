@@ -9,15 +9,16 @@ import (
 	"minikv/volume/segment"
 )
 
-// fileMagics are those of the files of a volume that there is one of.
+// fileMagics maps the names of a volume's fixed files to their magic numbers.
 var fileMagics = map[string]string{
 	volumeName: segment.MagicVolume, indexName: segment.MagicIndex, filterName: segment.MagicFilter,
 	cleanName: segment.MagicClean, scrubName: segment.MagicScrub,
 }
 
-// checkFormats refuses a volume with errs.Unsupported when a newer minikv wrote any of its files,
-// before anything is changed: the newer one then goes on where it was. Segments tell by themselves
-// when they are opened. Every other fault is left to whoever needs the file.
+// checkFormats returns errs.Unsupported if a newer release wrote any of the volume's files. It runs
+// before Open changes anything, so that the newer release can still continue where it stopped.
+// Segments are checked when they are opened. All other errors are left to the code that uses the
+// file.
 func checkFormats(fs vfs.FS, dir string, names []string) error {
 	for _, name := range names {
 		magic := fileMagics[name]

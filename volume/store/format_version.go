@@ -8,8 +8,8 @@ import (
 // Format returns the version of the volume's format: 1, or 2 after RaiseFormat.
 func (st *Store) Format() uint32 { return st.format.Load() }
 
-// RaiseFormat makes the volume fit for pieces of erasure-coded blobs, for good. Programs that do
-// not know pieces, and would delete them, refuse to open it afterwards.
+// RaiseFormat permanently upgrades the volume's format so that it may hold pieces of erasure-coded
+// blobs. Releases that do not know pieces, and would delete them, then refuse to open the volume.
 func (st *Store) RaiseFormat() error {
 	const op = "store.RaiseFormat"
 	if st.Format() >= object.VolumeFormatPieces {
@@ -30,8 +30,8 @@ func (st *Store) RaiseFormat() error {
 	return nil
 }
 
-// shardOf is the shard of a blob. In format 1 no id is that of a piece: users of the library choose
-// any ids.
+// shardOf returns the shard of a blob. In format 1, no ID is treated as that of an erasure-coded
+// piece, because programs that use the store as a library may choose arbitrary IDs.
 func (st *Store) shardOf(id object.BlobID, shards int) uint32 {
 	if st.Format() < object.VolumeFormatPieces || !id.Code().Valid() {
 		return uint32(id.Hash() % uint64(shards))

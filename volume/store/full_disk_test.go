@@ -13,9 +13,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestCompactionBelowTheReserve holds I11: on a disk that is full to below the reserve, of whose
-// segments each has something alive, deletes go on and only compaction gives space back. It does,
-// also when the disk refuses its first segments, and prepares go on by themselves.
+// TestCompactionBelowTheReserve checks I11 on a disk whose free space is below the reserve, and
+// whose segments all have live blobs. Deletes must work, but only compaction can free space. It
+// must do so even if creating one of its first segments fails, and prepares must then be accepted
+// again.
 func TestCompactionBelowTheReserve(t *testing.T) {
 	for _, length := range []int{3000, 20000} {
 		for refused := range 3 {
@@ -69,7 +70,8 @@ func TestCompactionBelowTheReserve(t *testing.T) {
 	}
 }
 
-// TestIntoReserve: a full volume accepts such prepares until half of its reserve is used.
+// TestIntoReserve checks that a full volume accepts prepares with an IntoReserve context until half
+// of its reserve is used.
 func TestIntoReserve(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(6 << 20)
@@ -88,7 +90,7 @@ func TestIntoReserve(t *testing.T) {
 	must(t, st.Close())
 }
 
-// fillUp prepares blobs until the volume refuses them.
+// fillUp prepares blobs until the volume is full, and returns their number.
 func fillUp(t *testing.T, st *Store, length int) int {
 	t.Helper()
 	for n := range 10000 {
@@ -103,7 +105,7 @@ func fillUp(t *testing.T, st *Store, length int) int {
 	return 0
 }
 
-// occupyDisk takes all space but so much.
+// occupyDisk writes a file outside the volume until at most left bytes are free.
 func occupyDisk(t *testing.T, mem *vfs.Mem, left uint64) {
 	t.Helper()
 	f, err := mem.Create("/hog", "")
@@ -117,8 +119,8 @@ func occupyDisk(t *testing.T, mem *vfs.Mem, left uint64) {
 	}
 }
 
-// TestFreedSpaceIsNoticedAfterEachRemoval: many dead segments take long to remove. Prepares go on
-// when there is room, not when the last one is gone.
+// TestFreedSpaceIsNoticedAfterEachRemoval checks that a full volume accepts prepares as soon as
+// enough dead segments are removed, without waiting until all are gone.
 func TestFreedSpaceIsNoticedAfterEachRemoval(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(6 << 20)
@@ -130,7 +132,7 @@ func TestFreedSpaceIsNoticedAfterEachRemoval(t *testing.T) {
 	for n := range fillUp(t, st, 20000) {
 		must(t, st.Delete(ctx, testID(n)))
 	}
-	var full []bool // before each removal
+	var full []bool // whether the store was full before each segment removal
 	fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) (f vfs.Fault) {
 		if op.Kind == vfs.OpRemove && strings.HasSuffix(op.Path, ".seg") {
 			full = append(full, st.full.Load())
@@ -144,8 +146,8 @@ func TestFreedSpaceIsNoticedAfterEachRemoval(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestFullDiskIsCompactedAutomatically: writes go on after a few deletes in each segment, and no
-// copy is begun that would not fit.
+// TestFullDiskIsCompactedAutomatically checks that a full volume accepts writes again after a few
+// deletes in each segment, and that it starts no compaction whose copies would not fit.
 func TestFullDiskIsCompactedAutomatically(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(6 << 20)
@@ -175,7 +177,8 @@ func TestFullDiskIsCompactedAutomatically(t *testing.T) {
 }
 
 // TestBackgroundWorkPausesAfterAFailure covers a dead segment whose tombstones cannot be copied
-// because the disk is full. Each attempt asks for more tidying, which must not follow at once.
+// because the disk is full. Each failed attempt wakes the janitor, which must wait for its next
+// tick instead of retrying in a loop.
 func TestBackgroundWorkPausesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})

@@ -20,14 +20,14 @@ import (
 
 var updateGolden = flag.Bool("update", false, "write the golden files of the present format")
 
-// goldenDir is what this program writes. goldenFirst is version 1 before it had an index file, with
-// a checkpoint that is ignored.
+// goldenDir holds the files that this release writes. goldenFirst holds an early form of format
+// version 1, with an ignored CHECKPOINT file instead of an index file.
 const (
 	goldenDir   = "testdata/v1-index"
 	goldenFirst = "testdata/v1"
 )
 
-// goldenOptions make the same bytes every time.
+// goldenOptions returns options with which the store writes the same bytes in every run.
 func goldenOptions(fs vfs.FS) Options {
 	o := tinyOptions(fs)
 	seed := uint64(0)
@@ -35,7 +35,7 @@ func goldenOptions(fs vfs.FS) Options {
 	return o
 }
 
-// goldenVolume is a volume with a record of every type, closed.
+// goldenVolume returns a file system with a closed volume that has a record of every type.
 func goldenVolume(t *testing.T) *vfs.Mem {
 	mem := vfs.NewMem()
 	o := goldenOptions(mem)
@@ -44,13 +44,13 @@ func goldenVolume(t *testing.T) *vfs.Mem {
 	put(t, st, 0, 0)
 	put(t, st, 1, 100)
 	put(t, st, 2, 5000)
-	put(t, st, 3, 9000) // large
+	put(t, st, 3, 9000) // goes to a large segment
 	must(t, st.Commit(ctx, testID(1), testID(3)))
 	must(t, st.Abort(ctx, testID(0)))
 	put(t, st, 4, 1)
 	must(t, st.Delete(ctx, testID(2)))
 	must(t, st.Close())
-	must(t, mem.Remove("/v/"+indexName)) // so that the segments are read and sealed
+	must(t, mem.Remove("/v/"+indexName)) // makes Open replay and seal the segments
 	st, err = Open("/v", o)
 	must(t, err)
 	put(t, st, 5, 10)
@@ -69,14 +69,14 @@ func goldenFiles(t *testing.T, mem *vfs.Mem) map[string][]byte {
 		b, err := vfs.ReadFile(mem, "/v/"+n, 1<<30)
 		must(t, err)
 		if strings.HasSuffix(n, ".seg") {
-			b = bytes.TrimRight(b, "\x00") // the reserved rest is zero
+			b = bytes.TrimRight(b, "\x00") // omit the segment's unused space, which is all zeros
 		}
 		files[n] = b
 	}
 	return files
 }
 
-// TestGoldenWrite: this version writes the bytes that version 1 always wrote.
+// TestGoldenWrite checks that this release writes exactly the golden files of format version 1.
 func TestGoldenWrite(t *testing.T) {
 	files := goldenFiles(t, goldenVolume(t))
 	if *updateGolden {
@@ -99,7 +99,8 @@ func TestGoldenWrite(t *testing.T) {
 	}
 }
 
-// TestGoldenRead: what version 1 wrote is read, with and without its index.
+// TestGoldenRead checks that the golden volumes of format version 1 can be read, with and without
+// their index files.
 func TestGoldenRead(t *testing.T) {
 	for _, x := range []struct{ dir, without string }{{goldenFirst, ""}, {goldenFirst, oldCheckpointName}, {goldenDir, ""}, {goldenDir, cleanName}, {goldenDir, indexName}, {goldenDir, filterName}} {
 		mem := vfs.NewMem()
@@ -133,8 +134,8 @@ func TestGoldenRead(t *testing.T) {
 	}
 }
 
-// TestNewerFormatIsRefused: each file of a newer version is refused by its number, and nothing is
-// changed.
+// TestNewerFormatIsRefused checks that Open refuses a volume if any of its files has a newer format
+// version, names both versions, and changes nothing.
 func TestNewerFormatIsRefused(t *testing.T) {
 	files := maps.Clone(fileMagics)
 	files[segment.Name(1, segment.Small)] = segment.MagicSegment
@@ -171,7 +172,7 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	}
 }
 
-// filesOf are the volume's files but for LOCK.
+// filesOf returns the contents of all the volume's files except LOCK.
 func filesOf(t *testing.T, mem *vfs.Mem) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -186,7 +187,8 @@ func filesOf(t *testing.T, mem *vfs.Mem) map[string]string {
 	return files
 }
 
-// TestStaleIndex: one that does not fit the segments, or is damaged, is rebuilt from them.
+// TestStaleIndex checks that all blobs are found if the index file is outdated, damaged, truncated
+// or empty.
 func TestStaleIndex(t *testing.T) {
 	mem := goldenVolume(t)
 	old, err := vfs.ReadFile(mem, "/v/"+indexName, 1<<20)

@@ -11,70 +11,73 @@ import (
 	"minikv/volume/record"
 )
 
-// group is a set of records that share one write and, mostly, one sync, as their writers see it.
+// group is the writers' handle on a group commit: a set of records that share one write and usually
+// one sync. Writers wait on it for the result.
 type group struct {
 	done     chan struct{}
-	sleepers atomic.Int64 // writers (see batch) that wait or were not run since
+	sleepers atomic.Int64 // writers that are waiting, or were woken but have not run yet
 
-	// Set before done is closed.
+	// err and durable are set before done is closed.
 	err     error
 	durable bool
 }
 
-// batch is the bytes of a group. Writers reserve their place under the log's lock and copy their
-// bytes beside each other; who commits adds headers and checksums when it is known where in which
-// segment they go. It is used again and again.
+// batch holds the records of one group commit. Each writer reserves space in it under the log's
+// lock, and then copies its data concurrently with the others. The goroutine that commits the batch
+// adds the headers and checksum tables, which depend on the segment and offset. Batches are reused.
 type batch struct {
-	// Guarded by the log's lock until someone takes the batch to commit it.
+	// The log's lock guards these fields until the batch is taken to be committed.
 	buf         []byte // aligned for direct writes
-	zeroCopyMin int    // bytes of a buffer from which on it is worth while to write it from where it is
+	zeroCopyMin int    // minimum size in bytes of a buffer that is written without a copy
 	used        int
 	entries     []entry
-	sums        []uint32 // plain block checksums of the entries, one after the other
-	writeBufs   [][]byte // of the write; kept for its memory
-	sync        bool     // someone waits for it to be on disk
-	ready       bool     // someone waits for it to be written
+	sums        []uint32 // the plain block checksums of all entries, in order
+	writeBufs   [][]byte // the buffers of the write; reused to avoid allocations
+	sync        bool     // some record must be synced
+	ready       bool     // the batch must be written without delay
 
-	began   time.Time // first record, if it was a lazy one
-	waiters *group    // nil if nobody waits
-	writers int       // of waiters, those who put and may come again
+	began   time.Time // when the first record was added, if that record is lazy
+	waiters *group    // shared by the records' writers; nil if none has asked for it
+	writers int       // number of callers of log.put that wait for this batch
 
-	copying sync.WaitGroup // writers still copying
+	copying sync.WaitGroup // counts the writers that are still copying their data
 	trace   groupTrace
 }
 
-// entry is one record of a group.
+// entry describes one record in a batch.
 type entry struct {
-	at       int // of the record in buf
-	sums     int // of its checksums in sums
+	at       int // offset of the record in batch.buf
+	sums     int // index of the record's first checksum in batch.sums
 	h        record.Header
-	isNew    bool     // see item
-	indexed  bool     // the index was told
-	borrowed [][]byte // see item; nil: all of it is in buf
+	isNew    bool     // copied from item.isNew
+	indexed  bool     // the blob has been added to the index
+	borrowed [][]byte // the caller's buffers of a zero-copy record, otherwise nil
 }
 
-// item is a record to be appended.
+// item is a record to be appended to a log.
 type item struct {
 	h    record.Header
 	sums []uint32 // plain block checksums
 	data [][]byte
 	wait waitLevel
-	// isNew says that the index did not know the blob, which is in flight.
+	// isNew is true for a blob that was not in the index when it was marked as in flight.
 	isNew bool
-	// zeroCopy lets the batch write what it can from data, without a copy: data stays as it is until
-	// the group is written.
+	// zeroCopy allows the batch to write directly from data where possible. data must then stay
+	// unchanged until the batch is written.
 	zeroCopy bool
-	span     tracing.Span // of the request that waits for it
+	span     tracing.Span // trace span of the request that waits for this record
 }
 
-// padMax is room behind a batch for the zeros of File.Padding, in bytes.
+// padMax is the number of bytes reserved after a batch's buffer for the zeros of
+// segment.File.Padding.
 const padMax = vfs.DirectAlign
 
 func newBatch(size, zeroCopyMin int) *batch {
 	return &batch{buf: vfs.AlignedBuffer(size + padMax)[:size], zeroCopyMin: zeroCopyMin}
 }
 
-// reset makes the batch ready for another group. Waiting writers keep the old group.
+// reset prepares the batch for reuse. Writers that still wait keep their reference to the old
+// group.
 func (g *batch) reset() {
 	clear(g.entries)
 	clear(g.writeBufs)
@@ -82,7 +85,8 @@ func (g *batch) reset() {
 	g.sync, g.ready, g.waiters, g.writers = false, false, nil, 0
 }
 
-// group is what those wait for who have a record in the batch. It is called with the log's lock.
+// group returns the group on which the writers of this batch wait. The caller must hold the log's
+// lock.
 func (g *batch) group() *group {
 	if g.waiters == nil {
 		g.waiters = &group{done: make(chan struct{})}
@@ -90,7 +94,8 @@ func (g *batch) group() *group {
 	return g.waiters
 }
 
-// reserve adds a record; the caller holds the log's lock and then calls fill with what it got.
+// reserve allocates space for a record and returns its offset in the batch. The caller must hold
+// the log's lock, and must then call fill with that offset.
 func (g *batch) reserve(layout record.Layout, it *item) (at int) {
 	at = g.used
 	g.used += layout.Size(int(it.h.Length))
@@ -104,8 +109,8 @@ func (g *batch) reserve(layout record.Layout, it *item) (at int) {
 	return at
 }
 
-// fill copies a record's data to its place at at, but for what is lent; all but header and table is
-// set.
+// fill copies a record's data to the offset at, except for the parts that are written without a
+// copy, and zeros the padding. The method finish later writes the header and checksum table.
 func (g *batch) fill(layout record.Layout, at int, it *item) {
 	length := int(it.h.Length)
 	begin, end := at+layout.DataOff(length), at+layout.Size(length)
@@ -121,8 +126,8 @@ func (g *batch) fill(layout record.Layout, at int, it *item) {
 	g.copying.Done()
 }
 
-// zeroCopyLen is how many bytes from the begin of d on can be written from there past the page
-// cache, when they belong at that offset of a group.
+// zeroCopyLen returns how many leading bytes of d can be written with direct I/O straight from d,
+// if they belong at the offset at in the batch.
 func (g *batch) zeroCopyLen(d []byte, at int) int {
 	n := len(d) &^ (vfs.DirectAlign - 1)
 	if n < g.zeroCopyMin || at%vfs.DirectAlign != 0 || !vfs.IsAligned(d[:n], 0) {
@@ -131,8 +136,8 @@ func (g *batch) zeroCopyLen(d []byte, at int) int {
 	return n
 }
 
-// buffers are the bytes of the group: pieces of the buffer, and between them what is lent; then so
-// many zeros, at most padMax.
+// buffers returns the buffers to write for the batch: ranges of its own buffer, interleaved with
+// the callers' zero-copy buffers. They end with pad zero bytes, at most padMax.
 func (g *batch) buffers(layout record.Layout, pad int) [][]byte {
 	g.writeBufs = g.writeBufs[:0]
 	from := 0
@@ -157,8 +162,9 @@ func (g *batch) buffers(layout record.Layout, pad int) [][]byte {
 	return g.writeBufs
 }
 
-// copyBorrowed copies what the entry at at lent, so that its owner may go. It is called with the
-// log's lock before someone takes the batch.
+// copyBorrowed copies the zero-copy buffers of the record at the offset at into the batch, so that
+// their owner may reuse them. The caller must hold the log's lock, and the batch must not have been
+// taken for a commit.
 func (g *batch) copyBorrowed(layout record.Layout, at int) {
 	for i := range g.entries {
 		e := &g.entries[i]
@@ -173,7 +179,8 @@ func (g *batch) copyBorrowed(layout record.Layout, at int) {
 	}
 }
 
-// finish writes headers and tables for the place base of the segment with the seed.
+// finish writes the records' headers and checksum tables, for a batch that will be appended at the
+// offset base of the segment with the given seed.
 func (g *batch) finish(seed uint64, base, durableTo int64, sequence func() uint64) {
 	for i := range g.entries {
 		e := &g.entries[i]
@@ -185,7 +192,8 @@ func (g *batch) finish(seed uint64, base, durableTo int64, sequence func() uint6
 	}
 }
 
-// wait waits for the group; an ended context leaves the record where it is.
+// wait waits until the group is committed, and returns its error. If ctx is canceled, wait returns
+// early, but the record is still written.
 func (g *group) wait(ctx context.Context) error {
 	if ctx.Done() == nil {
 		<-g.done

@@ -7,9 +7,9 @@ import (
 	"minikv/internal/object"
 )
 
-// inFlightSet are the blobs being prepared, so that two prepares of one id do not both append.
-// There are about as many as writers, so each part has few, which are looked through faster
-// than a map finds one.
+// inFlightSet is a per-blob lock. It holds the IDs of the blobs that are being prepared or copied,
+// so that two writers do not both append the same blob. There are about as many IDs as writers, so
+// each part has only a few, and a linear search is faster than a map.
 type inFlightSet struct {
 	parts [flightParts]struct {
 		mu      sync.Mutex
@@ -31,8 +31,8 @@ func (f *inFlightSet) init() {
 	}
 }
 
-// tryStart registers id. If it was being prepared, start waits for that to end and returns false:
-// look into the index again.
+// tryStart marks id as in flight and returns true. If id is already in flight, it waits until some
+// blob of the same part finishes and returns false, and the caller may try again.
 func (f *inFlightSet) tryStart(id object.BlobID) bool {
 	p := &f.parts[id.Hash()>>(64-flightBits)]
 	p.mu.Lock()
@@ -47,7 +47,7 @@ func (f *inFlightSet) tryStart(id object.BlobID) bool {
 	return false
 }
 
-// finish takes id off.
+// finish removes id from the set and wakes the goroutines that wait in tryStart.
 func (f *inFlightSet) finish(id object.BlobID) {
 	p := &f.parts[id.Hash()>>(64-flightBits)]
 	p.mu.Lock()

@@ -8,9 +8,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestIndexIgnoredByRecoveryIsRemoved: after a crash the index cannot be read for a moment, and the
-// segments are recovered without it: the last group is copied on and its old place sealed off.
-// After another crash the index can be read again, and would point to the old place.
+// TestIndexIgnoredByRecoveryIsRemoved covers an index file that is temporarily unreadable after a
+// crash. Recovery runs without it, copies the last records, and seals their segment below them.
+// After another crash, that file must not be used, because it points to the old locations.
 func TestIndexIgnoredByRecoveryIsRemoved(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -38,7 +38,8 @@ func TestIndexIgnoredByRecoveryIsRemoved(t *testing.T) {
 	}
 }
 
-// TestFailedIndexReadIsRetried: one failed read does not cost reading all segments.
+// TestFailedIndexReadIsRetried checks that a single I/O error on the index file does not make Open
+// discard it and read all segments.
 func TestFailedIndexReadIsRetried(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -48,7 +49,7 @@ func TestFailedIndexReadIsRetried(t *testing.T) {
 	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpRead, vfs.OpStat} {
 		fs := vfs.NewInject(mem, vfs.Hooks{Before: vfs.FailNth(1, vfs.OnPath(indexName, vfs.Kinds(kind)), syscall.EIO, 0)})
 		st, err = Open("/v", tinyOptions(fs))
-		if err != nil { // it said so
+		if err != nil { // Open may report the I/O error, and must then succeed on retry
 			st, err = Open("/v", tinyOptions(fs))
 		}
 		must(t, err)
@@ -63,7 +64,7 @@ func TestFailedIndexReadIsRetried(t *testing.T) {
 // TestDamagedIndexPageAfterACrash checks that a volume opens if a damaged page of its index is
 // needed only for the last records before a crash, which recovery copies to a new segment.
 func TestDamagedIndexPageAfterACrash(t *testing.T) {
-	for _, later := range []int{0, 1, 2} { // blobs written after the checkpoint
+	for _, later := range []int{0, 1, 2} { // number of blobs written after the checkpoint
 		mem := vfs.NewMem()
 		st, err := Open("/v", tinyOptions(mem))
 		must(t, err)
@@ -83,7 +84,7 @@ func TestDamagedIndexPageAfterACrash(t *testing.T) {
 
 		st, err = Open("/v", tinyOptions(crashed))
 		must(t, err)
-		if _, err := st.List(object.BlobID{}, 10); err != nil { // recovery has not needed the page
+		if _, err := st.List(object.BlobID{}, 10); err != nil { // recovery did not need the damaged page, so rebuild the index now
 			must(t, st.Tidy(ctx))
 		}
 		for n := range 3 + later {

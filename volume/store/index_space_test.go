@@ -8,8 +8,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestFailedIndexWriteRemovesTempFile: on a full disk what there is of an index must
-// not take the room that deletes need.
+// TestFailedIndexWriteRemovesTempFile checks that a partly written index or filter file is removed,
+// so that it does not take the space that deletes need on a full disk.
 func TestFailedIndexWriteRemovesTempFile(t *testing.T) {
 	for _, name := range []string{indexName, filterName} {
 		t.Run(name, func(t *testing.T) {
@@ -38,7 +38,8 @@ func TestFailedIndexWriteRemovesTempFile(t *testing.T) {
 	}
 }
 
-// TestIndexIsNotWrittenWithoutSpace: one for which there is no room is not begun.
+// TestIndexIsNotWrittenWithoutSpace checks that a checkpoint creates no file if the index would not
+// fit on the disk.
 func TestIndexIsNotWrittenWithoutSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	created := 0
@@ -65,8 +66,8 @@ func TestIndexIsNotWrittenWithoutSpace(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestLostFileReservesItsSegmentNumber: a segment does not get the number of one whose lost pieces
-// are kept: they would be taken for its own.
+// TestLostFileReservesItsSegmentNumber checks that a new segment does not reuse the number of a
+// .lost file, which would then appear to belong to it.
 func TestLostFileReservesItsSegmentNumber(t *testing.T) {
 	mem := vfs.NewMem()
 	must(t, mem.MkdirAll("/v", 0o755))

@@ -13,28 +13,29 @@ import (
 	"minikv/volume/segment"
 )
 
-// indexName is the file of the mapped index: what the volume held at one moment, the cut, and up
-// to where in each segment that counts all records. It stays true when it is older than the
-// segments: what lies above the cut is read from them, and entries in segments that are gone
-// count for nothing. It has
+// indexName is the name of the memory-mapped index file. It is a checkpoint: it lists the blobs
+// that the volume held at one moment, and the offset in each segment up to which it covers the
+// records. It stays valid as the segments change, because later records are replayed and entries
+// for removed segments are ignored. Its layout is:
 //
 //	  0 16B preamble      | 16 16B incarnation   | 32 u64 generation  | 40 u64 sequence | 48 u64 last segment number
 //	 56 u64 horizon       | 64 u64 newest epoch  | 72 u64 entries     | 80 u64 homes    | 88 u64 slots
-//	 96 u32 segments      | 100 u32 damages
-//	104 per segment  0 u64 number | 8 u64 seed | 16 u64 end | 24 u64 living blobs | 32 u64 their bytes | 40 u64 bytes of their records
+//	 96 u32 segments      | 100 u32 damaged ranges
+//	104 per segment  0 u64 number | 8 u64 seed | 16 u64 end | 24 u64 live blobs | 32 u64 their bytes | 40 u64 bytes of their records
 //	                 48 u8 role (0 sealed, 1 active, 2 spare) | 49 u8 flags (1 damaged, 2 stale copies) | 50 6B zero
-//	    per damage   0 u64 segment | 8 u64 from | 16 u64 to
-//	    u32 CRC32C of all before it; zeros up to a multiple of 4,096
+//	    per range    0 u64 segment | 8 u64 from | 16 u64 to
+//	    u32 CRC32C of all preceding bytes; zeros up to a multiple of 4,096
 //	then the table (index.Base), seeded with the generation
 const indexName = "INDEX"
 
-// cleanName is a file that a clean close leaves: nothing was written after the cut of the index of
-// the same generation. It is removed before anything is written. 0 16B preamble | 16 u64
-// generation | 24 u32 CRC32C
+// cleanName is the name of the marker file of a clean shutdown. It states that nothing was written
+// after the checkpoint with the same generation. Open removes it before the logs are written to.
+//
+//	0 16B preamble | 16 u64 generation | 24 u32 CRC32C
 const cleanName = "CLEAN"
 
-// oldCheckpointName is what early versions left instead of both. It is removed; the
-// segments say the same.
+// oldCheckpointName is the name of the file that early releases wrote instead of INDEX and CLEAN.
+// Open removes it, because the segments hold the same information.
 const oldCheckpointName = "CHECKPOINT"
 
 const (
@@ -44,7 +45,7 @@ const (
 	indexHeadMax    = 1 << 28
 )
 
-// The roles of segments at a cut.
+// The roles that a segment can have in a checkpoint.
 const (
 	roleSealed = 0
 	roleActive = 1
@@ -56,12 +57,13 @@ const (
 	flagStale   = 2
 )
 
-// checkpointHeader is the head of the index file.
+// checkpointHeader is the header of the index file. Its generation is a random number that ties the
+// files FILTER and CLEAN to this checkpoint.
 type checkpointHeader struct {
 	generation, sequence, lastNumber, horizon, newest uint64
 	entries, slots                                    int64
 	homes                                             uint64
-	slotted                                           bool // the file has segment.IndexVersionSlots
+	slotted                                           bool // the file's format version is segment.IndexVersionSlots
 	segments                                          map[uint64]*checkpointSegment
 	damage                                            []checkpointDamage
 }
@@ -70,7 +72,7 @@ type checkpointSegment struct {
 	seed, end            uint64
 	blobs, bytes, stored int64
 	role, flags          byte
-	layout               record.Layout // not stored
+	layout               record.Layout // not stored in the file
 }
 
 type checkpointDamage struct{ segment, from, to uint64 }
@@ -108,8 +110,8 @@ func (c *checkpointHeader) encode(incarnation segment.UUID) []byte {
 	return b[:cap(b)]
 }
 
-// decodeCheckpointHeader reads a head. Errors: errs.Unsupported for a newer version, else
-// errs.Corrupt.
+// decodeCheckpointHeader decodes the header of an index file. It returns errs.Unsupported for a
+// newer format, and errs.Corrupt for any other invalid header.
 func decodeCheckpointHeader(b []byte, incarnation segment.UUID) (*checkpointHeader, error) {
 	if err := segment.CheckPreamble(b, segment.MagicIndex, indexName); err != nil {
 		return nil, err
@@ -147,7 +149,7 @@ func decodeCheckpointHeader(b []byte, incarnation segment.UUID) (*checkpointHead
 	return c, nil
 }
 
-// count takes an entry into the accounts of its segment.
+// count adds a live index entry to the totals of its segment.
 func (c *checkpointHeader) count(e *index.Entry) {
 	if s := c.segments[uint64(e.Segment)]; s != nil && e.State() < index.Dropped {
 		s.blobs++
@@ -156,8 +158,8 @@ func (c *checkpointHeader) count(e *index.Entry) {
 	}
 }
 
-// writeIndex writes the merged entries and the head under a temporary name, gives it its name, and
-// opens it. Where there is no room for it, it takes none.
+// writeIndex writes the header and the merged entries to a temporary file, renames that to INDEX,
+// and maps it. If the index does not fit on the disk, it leaves no file behind.
 func (st *Store) writeIndex(c *checkpointHeader, m *index.Merge) (base *index.Base, err error) {
 	fs, name := st.o.FS, st.o.FS.PathJoin(st.dir, indexName)
 	if err := fs.Remove(name + ".tmp"); err != nil && !vfs.IsNotExist(err) {
@@ -176,7 +178,7 @@ func (st *Store) writeIndex(c *checkpointHeader, m *index.Merge) (base *index.Ba
 		return nil, err
 	}
 	defer f.Close()
-	for _, s := range c.segments { // an earlier attempt may have counted
+	for _, s := range c.segments { // reset the totals of an earlier, failed attempt
 		s.blobs, s.bytes, s.stored = 0, 0, 0
 	}
 	w := index.NewWriter(f, c.headLen(), m.Entries(), c.generation)
@@ -214,8 +216,8 @@ func (st *Store) writeIndex(c *checkpointHeader, m *index.Merge) (base *index.Ba
 	return base, nil
 }
 
-// roomFor refuses to begin a file of at least so many bytes that will not fit: on a full disk that
-// would take, with every attempt, what deletes need.
+// roomFor returns errs.StorageFull if a file of the given size does not fit on the disk. Otherwise,
+// each attempt to write the file would use up the space that deletes need.
 func (st *Store) roomFor(what string, bytes int64) error {
 	u, err := st.o.FS.GetDiskUsage(st.dir)
 	if err == nil && u.AvailBytes < uint64(bytes) {
@@ -224,7 +226,7 @@ func (st *Store) roomFor(what string, bytes int64) error {
 	return err
 }
 
-// mapIndex looks at the table of an index file whose head is known.
+// mapIndex maps the table of the index file f, whose header is c.
 func mapIndex(f vfs.File, c *checkpointHeader) (*index.Base, error) {
 	head := c.headLen()
 	if c.slots < 0 || c.slots > 1<<40 {
@@ -244,10 +246,11 @@ func mapIndex(f vfs.File, c *checkpointHeader) (*index.Base, error) {
 	return index.OpenBase(b[head:], c.slots, c.homes, c.entries, c.generation, unmap)
 }
 
-// loadIndex opens the index file if it is there and fits the segments; a nil cut means that the
-// segments must be read. Only one of a newer format is an error.
+// loadIndex loads the index file if it exists and matches the segments. It returns a nil header if
+// the file is missing or unusable, in which case all segments must be read. It returns an error
+// only if the file cannot be opened or has a newer format.
 func (st *Store) loadIndex(files []*segment.File) (*checkpointHeader, error) {
-	f, err := vfs.OpenFile(st.o.FS, st.o.FS.PathJoin(st.dir, indexName), os.O_RDONLY, 0) // a file that can be mapped
+	f, err := vfs.OpenFile(st.o.FS, st.o.FS.PathJoin(st.dir, indexName), os.O_RDONLY, 0) // unlike FS.Open, this returns a file that can be mapped
 	if vfs.IsNotExist(err) {
 		return nil, nil
 	}
@@ -256,7 +259,8 @@ func (st *Store) loadIndex(files []*segment.File) (*checkpointHeader, error) {
 	}
 	defer f.Close()
 	c, base, err := st.readIndex(f)
-	if err != nil && !errs.Is(err, errs.Corrupt) && !errs.Is(err, errs.Unsupported) { // without it all segments are read, which may take hours
+	// Retry once after an I/O error, because reading all segments instead may take hours.
+	if err != nil && !errs.Is(err, errs.Corrupt) && !errs.Is(err, errs.Unsupported) {
 		c, base, err = st.readIndex(f)
 	}
 	if err == nil {
@@ -283,7 +287,7 @@ func (st *Store) readIndex(f vfs.File) (*checkpointHeader, *index.Base, error) {
 	if _, err := f.ReadAt(b, 0); err != nil && len(b) > 0 {
 		return nil, nil, err
 	}
-	if len(b) == index.PageLen { // the rest of a longer head
+	if len(b) == index.PageLen { // the header may be longer than one page
 		n := indexHeadLen + indexSegmentLen*int64(binary.LittleEndian.Uint32(b[96:])) + indexDamageLen*int64(binary.LittleEndian.Uint32(b[100:])) + 4
 		if n > index.PageLen && n <= min(fi.Size(), indexHeadMax) {
 			b = make([]byte, n)
@@ -306,7 +310,8 @@ func (st *Store) readIndex(f vfs.File) (*checkpointHeader, *index.Base, error) {
 	return c, base, err
 }
 
-// checkSegments refuses an index of other segments than these.
+// checkSegments returns errs.Corrupt if the checkpoint's seed or end of a segment does not match
+// the file with that number.
 func (c *checkpointHeader) checkSegments(files []*segment.File) error {
 	for _, f := range files {
 		if s := c.segments[f.Number]; s != nil && (s.seed != f.Seed || s.end > uint64(f.Capacity) || s.end < segment.HeaderLen) {
@@ -316,7 +321,8 @@ func (c *checkpointHeader) checkSegments(files []*segment.File) error {
 	return nil
 }
 
-// applyCheckpoint takes over what the cut says; segments that are gone since are dropped.
+// applyCheckpoint restores the store's state from a checkpoint, and hides the index entries of
+// segments that no longer exist.
 func (st *Store) applyCheckpoint(c *checkpointHeader, files []*segment.File) {
 	st.sequence.Store(c.sequence)
 	st.lastNumber.Store(max(st.lastNumber.Load(), c.lastNumber))

@@ -7,8 +7,8 @@ import (
 	"minikv/volume/index"
 )
 
-// TestIndexWithInvalidHeaderValuesIsIgnored: a head with a good checksum and numbers that cannot be
-// is of no use, and the segments are read.
+// TestIndexWithInvalidHeaderValuesIsIgnored checks that Open reads the segments if the index header
+// has a valid checksum but impossible values.
 func TestIndexWithInvalidHeaderValuesIsIgnored(t *testing.T) {
 	for name, alter := range map[string]func(c *checkpointHeader){
 		"a segment ends below zero": func(c *checkpointHeader) {

@@ -11,36 +11,42 @@ import (
 	"minikv/volume/segment"
 )
 
-// janitor watches free space, removes dead segments and writes the index down; beside it run
-// compaction and the scrub, which may take their time and hold none of its locks meanwhile.
+// janitor runs the store's background work. Its tidying task watches the free space, removes dead
+// segments and writes checkpoints. Compaction and the scrub run on their own goroutines, and do not
+// hold tidyMu during their slow work.
 type janitor struct {
 	st            *Store
-	wake          chan struct{} // of the janitor
-	wakeCompactor chan struct{} // of the compactor
-	wakeRebuilder chan struct{} // of who builds a damaged index again
+	wake          chan struct{} // wakes the tidying task
+	wakeCompactor chan struct{} // wakes the compaction task
+	wakeRebuilder chan struct{} // wakes the task that rebuilds a damaged index
 	ctx           context.Context
 	cancel        context.CancelFunc
-	done          sync.WaitGroup // background work
+	done          sync.WaitGroup // counts the background goroutines
 
-	mu      sync.Mutex // guards below
+	mu      sync.Mutex // guards stopped and additions to tasks
 	stopped bool
-	tasks   sync.WaitGroup // of callers: compaction, scrub
+	tasks   sync.WaitGroup // counts running calls such as CompactNow and ScrubNow
 
-	rebuildMu   pace.Mutex // held, before tidy, while the index is built again; guards below
-	rebuildNext time.Time  // when that may be tried again, after a failure
+	// rebuildMu is held during an index rebuild, and guards rebuildNext. It must be acquired before
+	// tidyMu.
+	rebuildMu   pace.Mutex
+	rebuildNext time.Time // earliest time to retry a failed rebuild
 
-	tidyMu    pace.Mutex // one at a time; guards below
+	// tidyMu serializes tidying, segment removal and checkpoints. It guards removals, closed and
+	// indexNext.
+	tidyMu    pace.Mutex
 	removals  int64
 	closed    bool
-	indexNext time.Time // when the index may be written down again by itself, after a failure
+	indexNext time.Time // earliest time to retry a failed automatic checkpoint
 
-	unlinkedNext time.Time // when findUnlinked lists the directory again; guarded by tidy
+	unlinkedNext time.Time // when findUnlinked next lists the directory; guarded by tidyMu
 
-	ballastMu  sync.Mutex // guards the ballast
-	hasBallast bool       // it is there
+	ballastMu  sync.Mutex // guards the ballast file and hasBallast
+	hasBallast bool       // the ballast file exists
 }
 
-// indexPause is the time between attempts to write the index that fail: each may write all of it.
+// indexPause is the delay after a failed automatic checkpoint, because each attempt may write the
+// whole index.
 const indexPause = time.Minute
 
 func (j *janitor) init(st *Store) {
@@ -88,8 +94,9 @@ func (j *janitor) start() {
 	}
 }
 
-// runPeriodically runs a background task on every tick and when it is woken, until the volume is
-// closed. After a failure it waits for the next tick, because the failure itself may wake the task.
+// runPeriodically starts a goroutine that calls do on every tick and whenever woken receives a
+// value, until the volume is closed. After a failure it waits for the next tick, because the
+// failure itself may wake the task.
 func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(context.Context) error) {
 	j.done.Go(func() {
 		t := time.NewTicker(j.st.o.Tidy)
@@ -111,7 +118,7 @@ func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(co
 				continue
 			}
 			wakeups = nil
-			if now := err.Error(); now != lastLogged { // once, not every second
+			if now := err.Error(); now != lastLogged { // log a repeated error only once
 				lastLogged = now
 				j.st.o.Logf("%s: %v", name, err)
 			}
@@ -119,8 +126,8 @@ func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(co
 	})
 }
 
-// beginTask lets a caller do something that takes long: its context ends when the volume is closed,
-// which waits for leave.
+// beginTask registers a long-running call. The returned context is canceled when the volume is
+// closed, and Close waits until the caller calls leave.
 func (j *janitor) beginTask(ctx context.Context) (inner context.Context, leave func(), err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -149,10 +156,10 @@ func (j *janitor) stop() {
 	j.closed = true
 }
 
-// Tidy builds a damaged index again, looks at free space, makes the ballast again if there is room,
-// removes segments without a living blob, compacts one that is mostly dead unless that is being
-// done already, and writes the index down when much is newer than its file. All of it is done now
-// and then in the background.
+// Tidy runs one round of the maintenance that otherwise runs in the background. It rebuilds a
+// damaged index, checks the free space, recreates the ballast if there is room, and removes
+// segments without live blobs. It also compacts one mostly dead segment unless a compaction is
+// already running, and writes a checkpoint if one is due.
 func (st *Store) Tidy(ctx context.Context) error {
 	inner, leave, err := st.janitor.beginTask(ctx)
 	if err != nil {
@@ -179,7 +186,7 @@ func (st *Store) Tidy(ctx context.Context) error {
 	return st.tidy(inner)
 }
 
-// tidy is Tidy without compaction and the index: it waits for nothing that takes long.
+// tidy is like Tidy, but skips the slow steps: compaction and rebuilding a damaged index.
 func (st *Store) tidy(ctx context.Context) error {
 	j := &st.janitor
 	j.tidyMu.Lock()
@@ -187,7 +194,7 @@ func (st *Store) tidy(ctx context.Context) error {
 	if j.closed {
 		return errClosed
 	}
-	failed := j.checkSpace() // the first error; nothing keeps the rest from being done
+	failed := j.checkSpace() // keep the first error, but still run the remaining steps
 	st.findUnlinked()
 	failed = cmp.Or(failed, st.small.sealIfDamaged(), st.large.sealIfDamaged())
 	for _, s := range *st.segments.Load() {
@@ -196,7 +203,9 @@ func (st *Store) tidy(ctx context.Context) error {
 		}
 		s.Cool()
 		removed, err := st.removeIfDead(ctx, s)
-		if removed { // there may be many more, each of which is read before it goes
+		// Check the free space after each removal, because many more segments may follow, and each is
+		// read before it is removed.
+		if removed {
 			err = j.checkSpace()
 		}
 		if err != nil && failed == nil {

@@ -9,8 +9,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestUnremovableSegmentDoesNotBlockTidying: it keeps neither the other dead ones nor the index
-// from being seen to, and what it says of others is written again once, not with every attempt.
+// TestUnremovableSegmentDoesNotBlockTidying checks that a dead segment that cannot be removed does
+// not prevent other removals or checkpoints. Its control records must be rewritten once, not on
+// every attempt.
 func TestUnremovableSegmentDoesNotBlockTidying(t *testing.T) {
 	mem := vfs.NewMem()
 	var stubborn string
@@ -24,7 +25,7 @@ func TestUnremovableSegmentDoesNotBlockTidying(t *testing.T) {
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
-	put(t, st, 1, 9000) // large ones, of which one stays
+	put(t, st, 1, 9000) // two large blobs, of which blob 2 stays live
 	put(t, st, 2, 9000)
 	must(t, st.Delete(ctx, testID(1)))
 	for n := 100; st.lastNumber.Load() < 8; n++ {
@@ -38,7 +39,7 @@ func TestUnremovableSegmentDoesNotBlockTidying(t *testing.T) {
 	if st.Tidy(ctx) == nil {
 		t.Fatal("nobody is told")
 	}
-	if s := st.Stats(); s.Segments != 3 || s.Checkpoints == 0 { // the stubborn one and the active ones
+	if s := st.Stats(); s.Segments != 3 || s.Checkpoints == 0 { // the unremovable segment and the two active ones remain
 		t.Fatalf("%+v", s)
 	}
 	written := st.Stats().BytesWritten
@@ -65,7 +66,8 @@ func TestUnremovableSegmentDoesNotBlockTidying(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestGapsOfUnremovableSegmentAreSavedOnce: its pieces are set aside once, not with every attempt.
+// TestGapsOfUnremovableSegmentAreSavedOnce checks that the .lost file of a damaged segment is
+// written once, not on every failed attempt to remove the segment.
 func TestGapsOfUnremovableSegmentAreSavedOnce(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, _, _ := damagedStore(t, mem, false)
@@ -103,8 +105,8 @@ func TestGapsOfUnremovableSegmentAreSavedOnce(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestFailedCheckpointIsNotRetriedImmediately: all of it is not written again with every look of
-// the janitor.
+// TestFailedCheckpointIsNotRetriedImmediately checks that after a failed checkpoint, Tidy does not
+// write the whole index again on every call.
 func TestFailedCheckpointIsNotRetriedImmediately(t *testing.T) {
 	mem := vfs.NewMem()
 	tries := 0
@@ -130,12 +132,12 @@ func TestFailedCheckpointIsNotRetriedImmediately(t *testing.T) {
 		t.Fatalf("it was written %d times", tries)
 	}
 	fs.SetHooks(vfs.Hooks{})
-	must(t, st.Checkpoint()) // who asks for it gets it
+	must(t, st.Checkpoint()) // an explicit checkpoint ignores the retry delay
 	must(t, st.Close())
 }
 
-// TestBallastFailureDoesNotBlockTidying: dead segments go all the same, and the index is written
-// down.
+// TestBallastFailureDoesNotBlockTidying checks that dead segments are removed and checkpoints are
+// written even if the ballast cannot be created.
 func TestBallastFailureDoesNotBlockTidying(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
@@ -162,8 +164,8 @@ func TestBallastFailureDoesNotBlockTidying(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactNowDespiteASegmentThatCannotBeRemoved: the others are compacted, and who
-// asked is told in the end.
+// TestCompactNowDespiteASegmentThatCannotBeRemoved checks that CompactNow compacts the other
+// segments before it returns the error of the failed removal.
 func TestCompactNowDespiteASegmentThatCannotBeRemoved(t *testing.T) {
 	mem := vfs.NewMem()
 	st := mostlyDeadStore(t, mem)
@@ -176,7 +178,7 @@ func TestCompactNowDespiteASegmentThatCannotBeRemoved(t *testing.T) {
 	if err == nil {
 		t.Fatal("nobody is told")
 	}
-	if s := st.Stats(); s.SegmentRemoved == 0 || s.Segments > 3 { // the stubborn one, and those of the copies
+	if s := st.Stats(); s.SegmentRemoved == 0 || s.Segments > 3 { // only the unremovable segment and those with the copies remain
 		t.Fatalf("%+v", s)
 	}
 	must(t, st.Close())

@@ -14,45 +14,47 @@ import (
 	"minikv/volume/segment"
 )
 
-// log is an append-only sequence of segments of one kind. The goroutine that holds the baton
-// commits: it takes all records that have gathered, writes them at once, syncs once, and wakes
-// their writers. This is the log's committer, which also does what is due by the clock, or a writer
-// that is alone. (If the first of several writers committed, it would sync alone and split the
-// group: groups of 16 writers had 9 records instead of 13.) There is no timer: while one group is
-// synced, the next one gathers.
+// log is an append-only sequence of segments of one kind, written with group commit. Writers add
+// their records to the filling batch. The goroutine that currently owns the log commits that batch:
+// it writes all records together, syncs once, and wakes the writers.
+//
+// The owner is normally the log's committer goroutine (see run), which also does the timed work. A
+// lone writer takes ownership and commits its own record. With several writers it does not, because
+// the first writer would sync alone and make the groups smaller. No timer delays a group: the next
+// one fills while the previous one is synced.
 type log struct {
 	st     *Store
 	kind   segment.Kind
 	layout record.Layout
-	size   int // of a batch's buffer
+	size   int // size in bytes of a batch's buffer
 
 	mu              sync.Mutex
-	owned           bool          // somebody has the baton
-	filling         *batch        // gathers
-	lastGroupShared bool          // the last group was of several writers
-	idleBatch       *batch        // the other one, while it is not being written
-	batchTaken      chan struct{} // closed when open is replaced; nil if nobody waits for that
+	owned           bool          // a goroutine owns the log and may write to it
+	filling         *batch        // the batch to which new records are added
+	lastGroupShared bool          // the last committed batch had more than one record
+	idleBatch       *batch        // the second batch, while it is not being written
+	batchTaken      chan struct{} // closed when the filling batch is taken; nil if nobody waits
 	closing         bool
-	spare           *segment.File // made ahead
-	spareDone       chan struct{} // a spare is being made, until this is closed; nil: none is
-	pauseRequest    *pauseRequest // the committer is asked to rest
-	awaitedGroup    *group        // the committer rests until all of its writers run again, or enough have come back; nil: it does not
-	wantRecords     int           // records in open that are enough
-	nextWake        time.Time     // when the committer will look; zero: when it is woken
+	spare           *segment.File // the next segment, created in advance
+	spareDone       chan struct{} // closed when the spare is created; nil if none is being created
+	pauseRequest    *pauseRequest // a request that the committer has not picked up yet
+	awaitedGroup    *group        // the group whose writers waitForWriters sleeps for, or nil
+	wantRecords     int           // number of records in filling that ends waitForWriters
+	nextWake        time.Time     // when the committer's timer fires; zero if none is set
 
-	spareNeeded atomic.Bool // the spare that is being made is needed now
+	spareNeeded atomic.Bool // a write is waiting for the spare that is being created
 	wake        chan struct{}
 	stopped     chan struct{}
 
-	// Only the goroutine that holds the baton uses these.
+	// Only the goroutine that owns the log uses the following fields.
 	active       *seg
-	pendingSeals []record.End    // seals that the next segment must begin with
-	unsynced     []object.BlobID // blobs in the index that are not on disk yet (Interval, Never)
+	pendingSeals []record.End    // segment ends whose seal record is not durable yet
+	unsynced     []object.BlobID // blobs that are in the index but not synced yet
 	newEntries   newEntries
-	needsMark    bool // the last group is on disk but nothing says so
+	needsMark    bool // the last group is synced, but no later record proves that
 	lastWrite    time.Time
 	lastSync     time.Time
-	began        time.Time // of the active segment
+	began        time.Time // when the active segment became active
 }
 
 func newLog(st *Store, kind segment.Kind, size int) *log {
@@ -62,19 +64,19 @@ func newLog(st *Store, kind segment.Kind, size int) *log {
 	}
 }
 
-// waitLevel says what an appended record waits for.
+// waitLevel specifies how far a record must get before its append counts as done.
 type waitLevel uint8
 
 const (
-	waitNone    waitLevel = iota // nothing: it goes with the next group, or after a while
-	waitWritten                  // to be written
-	waitSynced                   // to be on disk
+	waitNone    waitLevel = iota // written with the next group, or after Options.LazyFlush
+	waitWritten                  // written immediately, but not necessarily synced
+	waitSynced                   // written and synced immediately
 )
 
 var errClosed = errs.E("store", errs.Unavailable, "the volume is closed")
 
-// append puts a record into the gathering batch and returns its group. It waits while the batch is
-// full.
+// append adds a record to the filling batch and returns its group, without waiting for the commit.
+// It blocks while the batch is full.
 func (l *log) append(ctx context.Context, it item) (*group, error) {
 	b, at, err := l.reserve(ctx, &it)
 	if err != nil {
@@ -89,9 +91,10 @@ func (l *log) append(ctx context.Context, it item) (*group, error) {
 	return g, nil
 }
 
-// put is append and wait; it sees to the landing of a blob. A lone writer commits itself, which
-// saves two changes of threads; meanwhile it does not look at the context. What was lent to the
-// group is not in use any more when put returns.
+// put appends a record and waits until it is committed. It makes sure that a blob leaves the
+// in-flight set, even after an error. A lone writer commits the batch itself, which saves two
+// goroutine switches, and ignores ctx while it does so. The caller may reuse the record's buffers
+// when put returns.
 func (l *log) put(ctx context.Context, it item) (durable bool, err error) {
 	it.zeroCopy, it.span = l.kind == segment.Large, tracing.Current(ctx)
 	b, at, err := l.reserve(ctx, &it)
@@ -126,8 +129,8 @@ func (l *log) put(ctx context.Context, it item) (durable bool, err error) {
 	return g.durable, nil
 }
 
-// writerResumed notes that a writer of the group runs again. The last one wakes a committer
-// that rests until then.
+// writerResumed records that a writer of g is running again. The last such writer wakes the
+// committer if it is sleeping in waitForWriters.
 func (l *log) writerResumed(g *group) {
 	if g.sleepers.Add(-1) > 0 {
 		return
@@ -139,8 +142,9 @@ func (l *log) writerResumed(g *group) {
 	l.mu.Unlock()
 }
 
-// notifyWaitingCommitter wakes a committer that rests when as many have come as it waits for, or no
-// more can; false if it does not rest. It is called with the lock.
+// notifyWaitingCommitter reports whether the committer is sleeping in waitForWriters. If so, it
+// wakes the committer once the filling batch has enough records or is full. The caller must hold
+// l.mu.
 func (l *log) notifyWaitingCommitter() bool {
 	if l.awaitedGroup == nil {
 		return false
@@ -151,8 +155,8 @@ func (l *log) notifyWaitingCommitter() bool {
 	return true
 }
 
-// returnBorrowed copies what was lent, so that its owner may go; false if it is too late for that:
-// the batch is being written.
+// returnBorrowed copies a record's zero-copy buffers into the batch, so that their owner may reuse
+// them. It returns false if the batch is already being written.
 func (l *log) returnBorrowed(b *batch, g *group, at int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -163,7 +167,7 @@ func (l *log) returnBorrowed(b *batch, g *group, at int) bool {
 	return true
 }
 
-// reserve finds a place for a record and returns with the lock held, unless it fails.
+// reserve allocates space for a record in the filling batch. On success, it returns with l.mu held.
 func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err error) {
 	size := l.layout.Size(int(it.h.Length))
 	l.mu.Lock()
@@ -193,8 +197,8 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 	return b, at, nil
 }
 
-// waitRoom waits until the full batch is taken. It is called, and returns unless it
-// fails, with the lock held.
+// waitRoom waits until the full batch has been taken for a commit. The caller must hold l.mu, which
+// is held again on success but not after an error.
 func (l *log) waitRoom(ctx context.Context) error {
 	l.filling.ready = true
 	if l.batchTaken == nil {
@@ -214,15 +218,16 @@ func (l *log) waitRoom(ctx context.Context) error {
 	return nil
 }
 
-// wakeUp lets the committer look for work, unless someone has the baton: who gives it back sees to
-// that. It is called with the lock.
+// wakeUp wakes the committer goroutine, unless the log has an owner, which checks for new work when
+// it gives up ownership. The caller must hold l.mu.
 func (l *log) wakeUp() {
 	if !l.owned {
 		wake(l.wake)
 	}
 }
 
-// commitAsWriter commits the gathering batch for a writer that took the baton, and gives it back.
+// commitAsWriter commits the filling batch on the goroutine of a lone writer that owns the log, and
+// then gives up ownership.
 func (l *log) commitAsWriter() (durable bool, err error) {
 	l.mu.Lock()
 	b := l.takeFilling()
@@ -241,7 +246,7 @@ func (l *log) commitAsWriter() (durable bool, err error) {
 	return durable, err
 }
 
-// takeFilling takes the gathering batch. The caller holds the lock and the baton.
+// takeFilling removes and returns the filling batch. The caller must hold l.mu and own the log.
 func (l *log) takeFilling() *batch {
 	b := l.filling
 	l.filling, l.idleBatch = l.idleBatch, nil
@@ -252,7 +257,7 @@ func (l *log) takeFilling() *batch {
 	return b
 }
 
-// recycle keeps the buffers of a committed batch for another group. It is called with the lock.
+// recycle keeps a committed batch for reuse. The caller must hold l.mu.
 func (l *log) recycle(b *batch) {
 	l.lastGroupShared = len(b.entries) > 1
 	b.reset()
@@ -263,7 +268,7 @@ func (l *log) recycle(b *batch) {
 	}
 }
 
-// run is the committer.
+// run is the main loop of the log's committer goroutine.
 func (l *log) run() {
 	defer close(l.stopped)
 	timer := time.NewTimer(time.Hour)
@@ -296,16 +301,17 @@ func (l *log) run() {
 	}
 }
 
-// job is what the committer has to do. It has the baton but for the last.
+// job is the next action of the committer goroutine. The committer owns the log for every kind of
+// job except waiting.
 type job struct {
 	pause    *pauseRequest
 	batch    *batch
-	tick     bool // sync, certify
+	tick     bool // a timed sync or mark record is due
 	closing  bool
-	nextWake time.Time // nothing until then, or, if zero, until it is woken
+	nextWake time.Time // with no other job, sleep until this time; if zero, until woken
 }
 
-// nextJob finds out what is to be done.
+// nextJob returns the committer's next job, and takes ownership of the log if there is work.
 func (l *log) nextJob() (j job) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -334,17 +340,20 @@ func (l *log) nextJob() (j job) {
 	return j
 }
 
-// releaseOwnership gives the baton back; the committer looks for more.
+// releaseOwnership gives up the committer's ownership of the log after a job.
 func (l *log) releaseOwnership() {
 	l.mu.Lock()
 	l.owned = false
 	l.mu.Unlock()
 }
 
-// waitForWriters gives a committed batch back and waits for the writers that were woken with it to
-// come again. Otherwise they would split into two halves that wait for each other. First it sleeps,
-// so that all cores serve the writers, until each has run or as many records are here again. Then
-// it looks a few times whether more are coming. A stalled writer delays no one.
+// waitForWriters recycles a committed batch and briefly waits for its writers to append their next
+// records. Otherwise, the writers would split into two halves that alternate and wait for each
+// other.
+//
+// It first sleeps, leaving all cores to the writers, until each of them has run or has been
+// replaced by a new record. It then polls a few times while more records arrive, so a stalled
+// writer delays no one.
 func (l *log) waitForWriters(b *batch) {
 	woken, g := b.writers, b.waiters
 	l.mu.Lock()
@@ -373,19 +382,20 @@ func (l *log) waitForWriters(b *batch) {
 	}
 }
 
-// enoughGathered says that so many records have gathered, or that no more fit. It is called with
-// the lock.
+// enoughGathered reports whether the filling batch has want records or is full, or the log is
+// closing. The caller must hold l.mu.
 func (l *log) enoughGathered(want int) bool {
 	return len(l.filling.entries) >= want || l.batchTaken != nil || l.closing
 }
 
-// maxIdlePolls is how often the committer looks in vain: where others wait to run, each look lets
-// all of them run; where they run on another core and nobody waits here, all of it takes four
-// microseconds, in which a writer that was woken last comes again.
+// maxIdlePolls is the number of consecutive polls without a new record after which the committer
+// stops waiting for writers. Each poll yields to all runnable goroutines. On an idle core, all
+// polls together take about four microseconds, which is enough for the last woken writer to return.
 const maxIdlePolls = 16
 
-// nextDeadline is when the log has something to do by the clock: write hints, sync, certify; zero:
-// never. It is called with the lock while nobody else has the baton.
+// nextDeadline returns when the log must next flush lazy records, sync, or write a mark record. It
+// returns the zero time if nothing is scheduled. The caller must hold l.mu, and no other goroutine
+// may own the log.
 func (l *log) nextDeadline() time.Time {
 	o := &l.st.o
 	switch {
@@ -400,14 +410,15 @@ func (l *log) nextDeadline() time.Time {
 	return time.Time{}
 }
 
-// finish ends the log: what it wrote is certified, unless that was done, and nothing follows.
+// finish writes a final mark record when the log is closed, unless all its records are already
+// proven durable.
 func (l *log) finish() {
 	if l.active != nil && (l.needsMark || l.active.Synced() < l.active.Pos()) {
 		l.certify(record.Clean)
 	}
 }
 
-// close stops the committer after it has written what gathered.
+// close stops the committer goroutine after it has written the remaining records.
 func (l *log) close() {
 	l.mu.Lock()
 	l.closing = true

@@ -10,8 +10,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestTimedWorkRunsAfterLoneWriter: what a log does by the clock it does after a lone writer, too,
-// who commits without the committer.
+// TestTimedWorkRunsAfterLoneWriter checks that the log writes its mark record, flushes hints and
+// syncs on time after a lone writer, which commits without the committer goroutine.
 func TestTimedWorkRunsAfterLoneWriter(t *testing.T) {
 	for _, x := range []struct {
 		name string
@@ -20,7 +20,7 @@ func TestTimedWorkRunsAfterLoneWriter(t *testing.T) {
 		want func(now, before Stats) bool
 	}{
 		{"certify", func(o *Options) { o.Certify = time.Second }, func(t *testing.T, st *Store) {
-			for n := range 10 { // no mark while it is busy
+			for n := range 10 { // the log must write no mark record while it is busy
 				put(t, st, n, 100)
 				time.Sleep(400 * time.Millisecond)
 			}
@@ -33,7 +33,7 @@ func TestTimedWorkRunsAfterLoneWriter(t *testing.T) {
 			must(t, st.Commit(ctx, testID(1)))
 		}, func(now, before Stats) bool { return now.Groups == before.Groups+1 && now.Syncs == before.Syncs }},
 		{"interval", func(o *Options) { o.Fsync, o.FsyncInterval = Interval, 100*time.Millisecond }, func(t *testing.T, st *Store) {
-			for n := range 2 { // the first one syncs, as the last sync is long ago
+			for n := range 2 { // the first prepare syncs, because there was no recent sync
 				durable, err := st.Prepare(ctx, testID(n), object.Epochs{Cluster: 1}, nil)
 				must(t, err)
 				if durable != (n == 0) {
@@ -60,8 +60,8 @@ func TestTimedWorkRunsAfterLoneWriter(t *testing.T) {
 	}
 }
 
-// TestLoneAndManyWriters: groups of one and of several follow each other in every way, and all
-// that returned is there.
+// TestLoneAndManyWriters alternates between lone and concurrent writers, and checks that every
+// acknowledged blob survives a crash.
 func TestLoneAndManyWriters(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -89,7 +89,7 @@ func TestLoneAndManyWriters(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestPutAllocatesLittle: beyond the growth of the index.
+// TestPutAllocatesLittle checks that a prepare allocates at most twice on average.
 func TestPutAllocatesLittle(t *testing.T) {
 	st, err := Open(t.TempDir(), Options{Reserve: -1, Ballast: -1, ScrubRate: -1, Fsync: Never, OverlayMax: 1 << 20})
 	must(t, err)

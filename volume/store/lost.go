@@ -13,24 +13,29 @@ import (
 	"minikv/volume/segment"
 )
 
-// A segment with a piece that does not parse may have held blobs that nobody here knows of any
-// more. It is emptied by compaction at once, whatever its dead share. What of it is alive by the
-// index but cannot be read is on the list of repairs and keeps the segment, until it was prepared
-// again or dropped. Whole records that the index lacks (the piece could be read again) are taken
-// for prepared: the collector asks the leader about them. When nothing is left, the pieces are
-// written to a file of their own and the segment goes; the damage stays reported, over restarts,
-// until it is acknowledged or an operator removes that file.
-
-// lostSuffix makes of a segment's name that of the file with its pieces:
+// A segment with a gap, a range that does not parse, may have held blobs that this volume no longer
+// knows about. Compaction empties such a segment immediately, regardless of its dead fraction.
 //
-//	0 16B preamble | 16 u64 segment | 24 u64 seed | 32 u32 pieces
-//	36 per piece   u64 from | u64 to
-//	   u32 CRC32C of all before it
-//	   the bytes of the pieces, one after the other, as the disk gave them; zeros where it gave none
+// Blobs that are live in the index but unreadable are put on the repair list, and keep the segment
+// from being removed until they are prepared again or dropped. If a gap becomes readable again, its
+// records that the index lacks are treated as prepared blobs, which the garbage collector checks
+// with the leader.
+//
+// When no live blob is left, the bytes of the gaps are saved in a .lost file and the segment is
+// removed. The damage is reported, also after restarts, until it is acknowledged or an operator
+// removes that file.
+
+// lostSuffix is appended to a segment's name to name the file that holds the segment's unparsable
+// ranges (gaps):
+//
+//	0 16B preamble | 16 u64 segment | 24 u64 seed | 32 u32 number of gaps
+//	36 per gap     u64 from | u64 to
+//	   u32 CRC32C of all preceding bytes
+//	   the bytes of all gaps as they were read from disk, with zeros for unreadable parts
 const (
 	lostSuffix  = ".lost"
 	lostHeadLen = 36
-	lostMax     = 1 << 16 // pieces that are named; the last one ends where the segment ended
+	lostMax     = 1 << 16 // maximum number of gaps in a file; the last one covers any others
 )
 
 func encodeLost(h *segment.Header, gaps []segment.Gap) []byte {
@@ -46,8 +51,8 @@ func encodeLost(h *segment.Header, gaps []segment.Gap) []byte {
 	return binary.LittleEndian.AppendUint32(b, record.CRC(b))
 }
 
-// decodeLost reads what encodeLost wrote. Errors: errs.Unsupported for a newer
-// version, else errs.Corrupt.
+// decodeLost decodes the header of a .lost file. It returns errs.Unsupported for a newer format,
+// and errs.Corrupt for any other invalid header.
 func decodeLost(b []byte, name string) ([]segment.Gap, error) {
 	if err := segment.CheckPreamble(b, segment.MagicLost, name); err != nil {
 		return nil, err
@@ -68,8 +73,8 @@ func decodeLost(b []byte, name string) ([]segment.Gap, error) {
 	return gaps, nil
 }
 
-// saveGaps writes the pieces of a segment that do not parse to a file of their own; it is on disk
-// when nil is returned.
+// saveGaps writes the unparsable ranges of a segment to its .lost file. If it returns nil, that
+// file is durable.
 func (st *Store) saveGaps(s *seg, gaps []segment.Gap) error {
 	if len(gaps) > lostMax {
 		gaps = append(gaps[:lostMax-1:lostMax-1], segment.Gap{From: gaps[lostMax-1].From, To: gaps[len(gaps)-1].To})
@@ -124,7 +129,8 @@ func (st *Store) writeLost(path string, s *seg, gaps []segment.Gap) error {
 	return f.Sync()
 }
 
-// replaceDamage replaces what was said of a segment's damage by the pieces that were set aside.
+// replaceDamage replaces the reported damage of the named segment with the gaps that are saved in
+// its .lost file.
 func (st *Store) replaceDamage(name string, gaps []segment.Gap) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -140,13 +146,15 @@ func (st *Store) replaceDamage(name string, gaps []segment.Gap) {
 	st.damage = kept
 }
 
-// checkedSuffix marks a file whose damage was acknowledged. Only its segment number is ever read.
+// checkedSuffix is appended to the name of a file whose damage was acknowledged. Open reads only
+// the segment number in such a name, so that the number is not reused.
 const checkedSuffix = ".checked"
 
-// AcknowledgeDamage ends the reports of damage in segments that are not in use: those that were set
-// aside, are missing, or cannot be opened. Call it once it is known which blobs they held. Their
-// files are renamed, not removed. A segment of another volume is left alone. A damaged one that is
-// in use is compacted again, because the blobs that stayed in it may have become readable.
+// AcknowledgeDamage stops reporting damage in segments that are not in use: those that were
+// replaced by a .lost file, are missing, or cannot be opened. Call it once the blobs that they held
+// are known. Their files are renamed, not removed, and a segment of another volume is left alone. A
+// damaged segment that is in use is compacted again, because its remaining blobs may have become
+// readable.
 func (st *Store) AcknowledgeDamage() error {
 	fs := st.o.FS
 	for _, d := range st.Damage() {
@@ -162,7 +170,7 @@ func (st *Store) AcknowledgeDamage() error {
 			continue
 		}
 		for _, name := range []string{d.Segment, d.Segment + lostSuffix} {
-			if name == d.Segment && d.To >= 0 { // compaction removes it
+			if name == d.Segment && d.To >= 0 { // only part of the segment was damaged, so compaction removes it
 				continue
 			}
 			if err := fs.Rename(fs.PathJoin(st.dir, name), fs.PathJoin(st.dir, name+checkedSuffix)); err == nil {
@@ -179,8 +187,8 @@ func (st *Store) AcknowledgeDamage() error {
 	return nil
 }
 
-// loadLost reports the pieces of earlier segments. One whose segment is still there was
-// interrupted and is done again.
+// loadLost reports the damage that is recorded in .lost files. It skips a file whose segment still
+// exists, because that removal was interrupted and will be repeated.
 func (st *Store) loadLost() {
 	names, err := st.o.FS.List(st.dir)
 	if err != nil {
@@ -220,7 +228,7 @@ func (st *Store) readLost(name string) ([]segment.Gap, error) {
 	return decodeLost(b, name)
 }
 
-// liveEntriesIn is what is alive in a segment by the index.
+// liveEntriesIn returns the index entries of the live blobs in s. It scans the whole index.
 func (st *Store) liveEntriesIn(s *seg) (living []index.Entry, err error) {
 	err = st.index.Scan(object.BlobID{}, func(e *index.Entry) bool {
 		if e.Segment == uint32(s.Number) && e.State() < index.Dropped {
@@ -235,8 +243,8 @@ func (st *Store) liveEntriesIn(s *seg) (living []index.Entry, err error) {
 	return living, nil
 }
 
-// noteUnreadable puts those of the living blobs of a segment whose headers cannot be read on
-// the list of repairs.
+// noteUnreadable adds those of the given live blobs of s whose record headers cannot be read to the
+// repair list.
 func (st *Store) noteUnreadable(s *seg, living []index.Entry) {
 	for i := range living {
 		e := &living[i]

@@ -16,8 +16,10 @@ import (
 	"minikv/volume/segment"
 )
 
-// damagedStore is a store of blobs 0 to 9, of which the headers of 3 and 4 are overwritten, in a
-// sealed segment; the index is lost if so asked.
+// damagedStore returns a store whose first, sealed segment holds blobs 0 to 9, with the record
+// headers of blobs 3 and 4 overwritten. It also returns that segment's name, the damaged range and
+// the original headers. If withIndex is false, the index file is removed before the store is
+// reopened.
 func damagedStore(t *testing.T, mem *vfs.Mem, withIndex bool) (st *Store, name string, gap segment.Gap, headers [][]byte) {
 	t.Helper()
 	o := tinyOptions(mem)
@@ -29,7 +31,7 @@ func damagedStore(t *testing.T, mem *vfs.Mem, withIndex bool) (st *Store, name s
 	}
 	e, _, err := st.index.Get(testID(3))
 	must(t, err)
-	for n := 100; st.lastNumber.Load() < 3; n++ { // more segments
+	for n := 100; st.lastNumber.Load() < 3; n++ { // fill more segments, so that the first one is sealed
 		put(t, st, n, 3000)
 	}
 	must(t, st.Close())
@@ -65,9 +67,10 @@ func exists(fs vfs.FS, name string) bool {
 	return err == nil
 }
 
-// TestDamagedSegmentIsCompactedAndGapIsSaved: without the index nobody knows what was in the piece.
-// The rest moves out, the segment goes, the piece is kept byte by byte and reported over restarts
-// until its file is removed.
+// TestDamagedSegmentIsCompactedAndGapIsSaved covers a damaged range whose blobs are unknown because
+// the index is lost. Compaction must move the other blobs, remove the segment, and save the range's
+// exact bytes in a .lost file. The damage must be reported across restarts until that file is
+// removed.
 func TestDamagedSegmentIsCompactedAndGapIsSaved(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, _ := damagedStore(t, mem, false)
@@ -100,7 +103,7 @@ func TestDamagedSegmentIsCompactedAndGapIsSaved(t *testing.T) {
 		wantKind(t, err, errs.BlobMissing)
 		st = reopen(t, st)
 	}
-	put(t, st, 3, 3000) // from another replica
+	put(t, st, 3, 3000) // repair the blob, as if from another replica
 	must(t, st.Close())
 	must(t, mem.Remove("/v/"+name+lostSuffix))
 	st, err = Open("/v", st.o)
@@ -112,8 +115,8 @@ func TestDamagedSegmentIsCompactedAndGapIsSaved(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestDamagedSegmentWaitsForRepairs: what is alive by the index and cannot be read is named and
-// keeps the segment until it was repaired or dropped.
+// TestDamagedSegmentWaitsForRepairs checks that unreadable blobs that are live in the index are
+// listed for repair, and keep their segment until they are repaired or deleted.
 func TestDamagedSegmentWaitsForRepairs(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, _, _ := damagedStore(t, mem, true)
@@ -144,8 +147,8 @@ func TestDamagedSegmentWaitsForRepairs(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestADamagedActiveSegmentIsSealed: damage in the segment that is still appended to does not wait
-// for that segment to fill up, which may never happen.
+// TestADamagedActiveSegmentIsSealed checks that a damaged active segment is sealed and compacted
+// without waiting for it to fill up, which may never happen.
 func TestADamagedActiveSegmentIsSealed(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -166,7 +169,7 @@ func TestADamagedActiveSegmentIsSealed(t *testing.T) {
 		t.Fatalf("the scrub found %+v, want one damaged range", st.Damage())
 	}
 
-	put(t, st, 2, 3000) // from another replica
+	put(t, st, 2, 3000) // repair the blob, as if from another replica
 	must(t, st.Tidy(ctx))
 	if exists(mem, "/v/"+name) || !exists(mem, "/v/"+name+lostSuffix) {
 		t.Fatal(mem.List("/v"))
@@ -182,8 +185,8 @@ func TestADamagedActiveSegmentIsSealed(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestSegmentsDeletedWhileOpen: their blobs are copied out of the open files, and survive a
-// restart, even if the volume's other files are gone too.
+// TestSegmentsDeletedWhileOpen checks that the blobs of segment files that are deleted while open
+// are copied to new segments. They must survive a restart, even if the file VOLUME was deleted too.
 func TestSegmentsDeletedWhileOpen(t *testing.T) {
 	t.Run("only segments", func(t *testing.T) { deleteSegmentsWhileOpen(t) })
 	t.Run("and VOLUME", func(t *testing.T) { deleteSegmentsWhileOpen(t, volumeName) })
@@ -242,7 +245,7 @@ func TestCloseCopiesTheBlobsOfDeletedSegments(t *testing.T) {
 	for ; st.lastNumber.Load() < 3; blobs++ {
 		put(t, st, blobs, 3000)
 	}
-	must(t, st.Tidy(ctx)) // the next regular search is not due yet
+	must(t, st.Tidy(ctx)) // after this, the janitor's next search for deleted files is not due
 	st.small.putSpare(st.small.takeSpare())
 	deleteSegments(t, mem)
 	put(t, st, blobs, 3000)
@@ -273,8 +276,8 @@ func TestDeletedSegmentsThatCannotBeCopiedAreAnError(t *testing.T) {
 	}
 }
 
-// TestBlobsInReadableAgainGapAreRecovered: records that the index lacks are not thrown away with
-// their segment, but taken for prepared.
+// TestBlobsInReadableAgainGapAreRecovered checks that records in a damaged range that becomes
+// readable again are indexed as prepared blobs, instead of being removed with their segment.
 func TestBlobsInReadableAgainGapAreRecovered(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, headers := damagedStore(t, mem, false)
@@ -299,8 +302,8 @@ func TestBlobsInReadableAgainGapAreRecovered(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCrashWhileSavingGaps: after every operation of it a crash finds the rest of the blobs
-// and the damage, once.
+// TestCrashWhileSavingGaps simulates a crash after every file operation of the compaction of a
+// damaged segment. Recovery must find all intact blobs and report the damage exactly once.
 //
 //ci:part crashes
 func TestCrashWhileSavingGaps(t *testing.T) {
@@ -356,7 +359,9 @@ func FuzzDecodeLost(f *testing.F) {
 	})
 }
 
-// A disk fails for a moment. The segment passes for damaged, and its blobs for unreadable.
+// TestDamageFromTransientReadErrorCanBeAcknowledged covers a disk that fails briefly, so that a
+// segment and its blobs appear damaged. After the disk recovers, AcknowledgeDamage must end the
+// report without losing a blob.
 func TestDamageFromTransientReadErrorCanBeAcknowledged(t *testing.T) {
 	var failing atomic.Bool
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
@@ -377,7 +382,7 @@ func TestDamageFromTransientReadErrorCanBeAcknowledged(t *testing.T) {
 	if len(st.Damage()) == 0 {
 		t.Fatal("no damage is reported")
 	}
-	for range 2 { // the second one is for the copy of the ranges that the compaction has kept
+	for range 2 { // the second round covers a .lost file that the first one wrote
 		must(t, st.AcknowledgeDamage())
 		must(t, st.Tidy(ctx))
 	}

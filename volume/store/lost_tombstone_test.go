@@ -9,15 +9,15 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestUnreadableTombstoneIsRewritten: a segment goes with a piece in which a tombstone was. The
-// blob has bytes in another segment and stays dead when the index is lost, too.
+// TestUnreadableTombstoneIsRewritten removes a segment in which a tombstone is damaged. The deleted
+// blob still has data in another segment, and must stay deleted even if the index file is lost too.
 func TestUnreadableTombstoneIsRewritten(t *testing.T) {
 	mem := vfs.NewMem()
 	o := tinyOptions(mem)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
-	put(t, st, 1, 9000) // large ones
+	put(t, st, 1, 9000) // blobs 1 and 2 go to a large segment
 	put(t, st, 2, 9000)
 	must(t, st.Delete(ctx, testID(1)))
 	first := st.small.active
@@ -48,8 +48,8 @@ func TestUnreadableTombstoneIsRewritten(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestRemovingDamagedLargeSegmentRewritesNoTombstones: when one goes with a piece that does not
-// parse, no word of other blobs can be lost with it, and none is written again.
+// TestRemovingDamagedLargeSegmentRewritesNoTombstones checks that removing a damaged large segment
+// rewrites no tombstones, because a large segment cannot have held any.
 func TestRemovingDamagedLargeSegmentRewritesNoTombstones(t *testing.T) {
 	mem := vfs.NewMem()
 	o := tinyOptions(mem)
@@ -62,7 +62,7 @@ func TestRemovingDamagedLargeSegmentRewritesNoTombstones(t *testing.T) {
 		put(t, st, n, 9000)
 		must(t, st.Delete(ctx, testID(n)))
 	}
-	for n := 1000; n < 1100; n++ { // their bytes stay, for the sake of the last
+	for n := 1000; n < 1100; n++ { // the last of these blobs stays live and keeps their segment
 		put(t, st, n, 10)
 	}
 	for n := 1000; n < 1099; n++ {
@@ -81,8 +81,9 @@ func TestRemovingDamagedLargeSegmentRewritesNoTombstones(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestReadableAgainTombstoneTakesEffect: it could not be read when the index was made from the
-// segments, and the blob was back. When its segment is looked through it counts.
+// TestReadableAgainTombstoneTakesEffect covers a tombstone that was unreadable when Open built the
+// index, so that its blob reappeared. The tombstone must take effect when its segment is scanned
+// for removal.
 func TestReadableAgainTombstoneTakesEffect(t *testing.T) {
 	mem := vfs.NewMem()
 	o := tinyOptions(mem)

@@ -12,8 +12,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestAgainstAMap runs random sequences of calls, restarts, crashes, faults and tidying under
-// random options against a map.
+// TestAgainstAMap compares the store with a model over random sequences of calls, restarts,
+// crashes, injected faults and tidying, with random options.
 func TestAgainstAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMachine(t)
@@ -25,11 +25,14 @@ func TestAgainstAMap(t *testing.T) {
 	})
 }
 
-// model is what is known of a blob: bytes (nil: never prepared), and a state that never falls.
+// model is the expected state of one blob. Its data is nil if the blob was never prepared
+// successfully.
 type model struct {
-	data            []byte
-	state           object.BlobState // 0: gone
-	hinted, maybe   bool             // a crash may lose the state; it may be there or not
+	data  []byte
+	state object.BlobState // 0 if the blob is not expected in the store
+	// hinted means that a crash may lose the blob's last change of state. maybe means that the blob
+	// may or may not be stored.
+	hinted, maybe   bool
 	dropped, purged bool
 }
 
@@ -40,7 +43,9 @@ type machine struct {
 	st   *Store
 	want map[int]*model
 
-	faulted bool // ever: hints that were to be written with a group that failed are only in the index file
+	// faulted is set once a fault has been injected. Hints that were part of a failed group then exist
+	// only in the index file.
+	faulted bool
 }
 
 func newMachine(t *rapid.T) *machine {
@@ -85,7 +90,7 @@ func (m *machine) prepare(t *rapid.T) {
 	data := testData(n, rapid.SampledFrom([]int{0, 1, 100, 5000, 9000, 64 << 10}).Draw(t, "length"))
 	given := bytes.Clone(data)
 	durable, err := m.st.Prepare(ctx, testID(n), object.Epochs{Cluster: 1}, [][]byte{given})
-	clear(given) // it is ours again
+	clear(given) // the caller may reuse the buffer after Prepare returns
 	switch {
 	case b.state != 0 && !b.maybe && !bytes.Equal(b.data, data):
 		if !errs.Is(err, errs.Conflict) {
@@ -122,7 +127,8 @@ func (m *machine) commit(t *rapid.T) {
 	}
 }
 
-// settle finds out whether a blob that may be there is; false if it still may come back.
+// settle resolves the model of a blob whose prepare failed, if the store has that blob. It returns
+// false if the blob is absent but may still appear after a restart.
 func (m *machine) settle(t *rapid.T, n int, b *model) bool {
 	if b.maybe {
 		info, err := m.st.Stat(testID(n))
@@ -145,7 +151,7 @@ func (m *machine) abort(t *rapid.T) {
 		return
 	}
 	if b.state == object.BlobCommitted && !b.maybe {
-		if b.hinted && err == nil { // the hint was lost in a crash
+		if b.hinted && err == nil { // the commit hint was lost in a crash
 			b.state, b.dropped = 0, true
 			return
 		}
@@ -209,7 +215,7 @@ func (m *machine) restart(t *rapid.T) {
 		m.mem.Remove("/v/" + indexName)
 	}
 	m.open(t)
-	if m.faulted { // hints that were written with the group that failed are lost
+	if m.faulted { // hints that were part of a failed group may be lost
 		m.resolve(t)
 	}
 }
@@ -224,7 +230,8 @@ func (m *machine) crash(t *rapid.T) {
 	m.resolve(t)
 }
 
-// resolve looks up what a crash may have lost.
+// resolve updates the model from the store for the hints and failed prepares whose outcome a crash
+// or restart has decided.
 func (m *machine) resolve(t *rapid.T) {
 	for n, b := range m.want {
 		if !b.hinted && !b.maybe {
@@ -250,7 +257,7 @@ func (m *machine) resolve(t *rapid.T) {
 	}
 }
 
-// fault lets the next change of the disk fail under one prepare.
+// fault prepares a blob while the next file operation of a random kind fails.
 func (m *machine) fault(t *rapid.T) {
 	n, b := m.blob(t)
 	if b.dropped || b.state != 0 || b.maybe {
@@ -265,9 +272,9 @@ func (m *machine) fault(t *rapid.T) {
 	if err == nil && durable {
 		b.data, b.state = data, object.BlobPrepared
 	} else {
-		b.data, b.maybe, b.hinted = nil, true, true // after a restart it may be there
+		b.data, b.maybe, b.hinted = nil, true, true // the blob of a failed prepare may appear after a restart
 	}
-	if err := m.st.Tidy(ctx); err != nil { // there is space after all
+	if err := m.st.Tidy(ctx); err != nil { // let the store notice that the disk is not really full
 		t.Fatal(err)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestSegmentMissingAfterCleanCloseIsReported: a clean close leaves all segments that its index
-// names, so one that is gone then was lost, with its living blobs. After a crash it may have been
-// removed in good order, which is not told apart.
+// TestSegmentMissingAfterCleanCloseIsReported checks that a segment with live blobs that disappears
+// after a clean shutdown is reported as damage. After a crash it is not reported, because the store
+// may have removed it after the checkpoint.
 func TestSegmentMissingAfterCleanCloseIsReported(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		mem := vfs.NewMem()

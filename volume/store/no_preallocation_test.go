@@ -8,8 +8,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestDeletesWorkOnFullDiskWithoutPreallocation: where the file system cannot reserve space, the
-// ballast is of written bytes, and is given up when a write finds no room.
+// TestDeletesWorkOnFullDiskWithoutPreallocation covers a file system that cannot reserve space. The
+// ballast must then consist of written bytes, and must be released when a write fails for lack of
+// space.
 func TestDeletesWorkOnFullDiskWithoutPreallocation(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(4 << 20)

@@ -13,9 +13,10 @@ import (
 	"minikv/volume/segment"
 )
 
-// Open opens the volume in dir, or makes one in an empty or missing folder. A folder in use is
-// refused with errs.Conflict and who holds it, one of a newer format with errs.Unsupported and both
-// versions. Damaged segments do not keep it from opening; see Store.Damage.
+// Open opens the volume in dir, or creates one if the directory is empty or missing. If the
+// directory is in use, it returns errs.Conflict, naming the holder of the lock. If the volume has a
+// newer format, it returns errs.Unsupported with both versions. Damaged segments do not make Open
+// fail; see Store.Damage.
 func Open(dir string, o Options) (*Store, error) {
 	const op = "store.Open"
 	o = o.withDefaults()
@@ -80,8 +81,8 @@ func (st *Store) open() error {
 	return nil
 }
 
-// load makes the index: from its file alone after a clean close, else also from the
-// segments, of which r tells.
+// load builds the index. After a clean shutdown, it only loads the index file and returns a nil
+// replay. Otherwise, it also replays the segments, and returns the replay for recoverTails.
 func (st *Store) load(files []*segment.File) (r *replay, err error) {
 	damageBefore := len(st.damage)
 	c, err := st.loadIndex(files)
@@ -112,8 +113,9 @@ func (st *Store) load(files []*segment.File) (r *replay, err error) {
 	return st.replay(files, nil)
 }
 
-// removeIndex removes an index file that is not used, before anything is written: what is copied on
-// and sealed without it may be where it says that blobs are, and the next start may find it good.
+// removeIndex removes an index file that this start does not use, before anything is written.
+// Recovery without that file may copy blobs and seal their segments below the old locations. A
+// later start might then accept the file, whose entries still point to those locations.
 func (st *Store) removeIndex() error {
 	err := st.o.FS.Remove(st.o.FS.PathJoin(st.dir, indexName))
 	if vfs.IsNotExist(err) {
@@ -125,7 +127,8 @@ func (st *Store) removeIndex() error {
 	return errs.WrapKind("", errs.Unavailable, err)
 }
 
-// resetIndex forgets what a damaged index file said.
+// resetIndex discards all state that was loaded from an index file that turned out to be damaged.
+// It keeps the first damageBefore damage reports, which predate the loading.
 func (st *Store) resetIndex(files []*segment.File, damageBefore int) {
 	st.index, st.lastCheckpoint = index.New(nil), nil
 	st.indexBad.Store(false)
@@ -140,8 +143,8 @@ func (st *Store) resetIndex(files []*segment.File, damageBefore int) {
 	}
 }
 
-// openFiles opens all segments, in the order of their numbers, and removes what was left half made.
-// strays are names of segments that cannot be opened.
+// openFiles opens all segments, sorted by number, and removes leftover temporary files. unopenable
+// holds the names of the segments whose header is damaged or unreadable.
 func (st *Store) openFiles() (files []*segment.File, unopenable []string, err error) {
 	names, err := st.o.FS.List(st.dir)
 	if err != nil {
@@ -202,7 +205,8 @@ func (st *Store) removeTempFiles(names []string) error {
 
 const causeForeign = "it belongs to another volume"
 
-// checkOwner says whether the segment belongs to this volume; another's is left alone and reported.
+// checkOwner reports whether the segment belongs to this volume. A segment of another volume is
+// closed and reported as damage, but not changed.
 func (st *Store) checkOwner(f *segment.File) bool {
 	if f.Volume == st.id.Volume && f.Incarnation == st.id.Incarnation {
 		return true
@@ -223,17 +227,17 @@ func (st *Store) reportDamage(d Damage) {
 	st.damage = append(st.damage, d)
 }
 
-// Damage lists what was acknowledged and cannot be read, as far as it is known.
+// Damage returns the known ranges of segments that held acknowledged data and cannot be read.
 func (st *Store) Damage() []Damage {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	return slices.Clone(st.damage)
 }
 
-// abortOpen ends what a failed open had begun, and closes what it had opened.
+// abortOpen waits for the background work of a failed Open and closes the files that it had opened.
 func (st *Store) abortOpen() {
 	st.closing.Store(true)
-	st.background.Wait() // a segment may be in the making
+	st.background.Wait() // a spare segment may still be being created
 	for _, l := range []*log{st.small, st.large} {
 		if l.spare != nil {
 			l.spare.Release()

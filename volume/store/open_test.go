@@ -12,8 +12,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestAFailedOpenLeavesNothingBehind: no file is open and nothing is done any more in a folder that
-// could not be opened; it may be another's by then.
+// TestAFailedOpenLeavesNothingBehind checks that a failed Open leaves no segment open and no
+// background work running, because another process may use the directory next.
 func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 	for name, fail := range map[string]func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options){
 		"of a newer program": func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options) {
@@ -29,8 +29,8 @@ func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 			return vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 				switch {
 				case op.Kind == vfs.OpPreallocate && made.Add(1) > 1:
-					return vfs.Fault{Delay: time.Minute} // the segment that is made ahead, when half of the first is used
-				case op.Kind == vfs.OpWrite && op.Off > 300<<10 && op.Len < 4000: // the seal, which comes last
+					return vfs.Fault{Delay: time.Minute} // delay the creation of the spare segment
+				case op.Kind == vfs.OpWrite && op.Off > 300<<10 && op.Len < 4000: // recovery's last write is the seal record
 					late.Store(true)
 				case op.Kind == vfs.OpSync && late.Load():
 					return vfs.Fault{Err: syscall.EIO}
@@ -47,7 +47,7 @@ func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 				st, err := Open("/v", o)
 				must(t, err)
 				put(t, st, 0, 4000)
-				release, err := st.small.pause() // it is synced
+				release, err := st.small.pause() // pausing the log syncs blob 0
 				must(t, err)
 				release()
 				for n := 1; n < 100; n++ {
@@ -78,7 +78,7 @@ func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 				if n := files.Load(); n != 0 {
 					t.Errorf("%d files are open", n)
 				}
-				time.Sleep(time.Hour) // of the bubble: nobody works on
+				time.Sleep(time.Hour) // advance the fake clock to expose leftover background work
 				synctest.Wait()
 			})
 		})

@@ -11,19 +11,19 @@ import (
 	"minikv/volume/segment"
 )
 
-// Policy says when a prepared blob is on disk.
+// Policy is an fsync policy. It determines when a prepared blob is synced to disk.
 type Policy uint8
 
-// The policies.
+// The fsync policies.
 const (
-	Always   Policy = iota // before it is acknowledged
-	Interval               // some time after it was acknowledged
-	Never                  // whenever the operating system likes
+	Always   Policy = iota // sync before the blob is acknowledged
+	Interval               // sync every Options.FsyncInterval, without delaying writers
+	Never                  // leave the write-back to the operating system
 )
 
 func (p Policy) String() string { return [...]string{"always", "interval", "never"}[p] }
 
-// ParsePolicy reads a policy's name.
+// ParsePolicy returns the policy with the name "always", "interval" or "never".
 func ParsePolicy(s string) (Policy, error) {
 	for _, p := range []Policy{Always, Interval, Never} {
 		if s == p.String() {
@@ -33,49 +33,84 @@ func ParsePolicy(s string) (Policy, error) {
 	return 0, errs.E("store.ParsePolicy", errs.Invalid, "%q is not an fsync policy: use always, interval or never", s)
 }
 
-// Options of a store. Zero values mean the defaults in brackets.
+// Options configures a Store. A field with the zero value takes its default.
 type Options struct {
-	FS            vfs.FS        // [vfs.OS()]
-	Fsync         Policy        // [Always]
-	FsyncInterval time.Duration // of the policy Interval [100 ms]
+	FS    vfs.FS // the default is vfs.OS()
+	Fsync Policy // the default is Always
+	// FsyncInterval is the time between syncs with the policy Interval. The default is 100 ms.
+	FsyncInterval time.Duration
 
-	// OwnIDs says that minikv's gateways made all ids. Open then need not read an index of version 1
-	// to see whether it has ids whose hash has changed since.
+	// OwnIDs declares that minikv's gateways generated all blob IDs. Open can then skip scanning an
+	// index of version 1 for arbitrary IDs, whose hash differs in later versions.
 	OwnIDs bool
 
-	SmallSegment int64 // bytes of a segment of small blobs [64 MiB]
-	LargeSegment int64 // bytes of a segment of large blobs [256 MiB]
-	FirstSegment int64 // bytes of the first small segment after a start, which nothing was prepared for [8 MiB]
-	LargeBlob    int   // blobs of so many bytes and more are large [256 KiB]
-	BlobMax      int   // largest blob in bytes, at most record.DataMax [8 MiB]
-	GroupBytes   int   // most bytes of small blobs written with one sync [4 MiB]
+	// SmallSegment is the size in bytes of a segment for small blobs. The default is 64 MiB.
+	SmallSegment int64
+	// LargeSegment is the size in bytes of a segment for large blobs. The default is 256 MiB.
+	LargeSegment int64
+	// FirstSegment is the size in bytes of a small segment that is created on demand when the log has
+	// no active segment, as on a new volume. The default is 8 MiB, or SmallSegment if that is less.
+	FirstSegment int64
+	// LargeBlob is the size in bytes from which a blob is stored in large segments. The default is 256
+	// KiB.
+	LargeBlob int
+	// BlobMax is the maximum size of a blob in bytes. The default and upper limit is record.DataMax (8
+	// MiB).
+	BlobMax int
+	// GroupBytes is the maximum number of bytes of small blobs in one group commit. The default is 4
+	// MiB.
+	GroupBytes int
 
-	Reserve int64 // bytes of free space below which prepares are refused; negative: none [the larger of 1 GiB and 3 %]
-	Ballast int64 // bytes set aside for deletes on a full disk; negative: none [256 MiB]
+	// Reserve is the free space in bytes below which prepares are refused. The default is 1 GiB or 3 %
+	// of the disk, whichever is larger. A negative value disables the reserve.
+	Reserve int64
+	// Ballast is the size in bytes of a file that is released on a full disk so that deletes keep
+	// working. The default is 256 MiB. A negative value disables the ballast.
+	Ballast int64
 
-	// Certify is how long a log rests before its last group is certified: until then, damage to that
-	// group would pass for a torn tail. Negative: only when it is closed. [1 s]
+	// Certify is how long a log must be idle before it writes a mark record, which proves that its
+	// last group of records was synced. Until then, damage to that group would look like a torn write.
+	// The default is 1 s. If it is negative, the mark is written only by Close.
 	Certify time.Duration
-	// LazyFlush is how long commit hints wait for company before they are written. [50 ms]
-	LazyFlush  time.Duration
-	OverlayMax int // entries, and a 24th of the index, that may be newer than its file [100,000]
-	// CompactDead is the dead share of a sealed segment from which on it is compacted; negative: only
-	// when Compact is called. [0.5]
-	CompactDead  float64
-	CompactRate  int64 // bytes per second copied by compaction; negative: no limit [64 MiB]
-	ScrubRate    int64 // bytes per second read by the continuous scrub; negative: none [4 MiB]
-	ScrubNowRate int64 // bytes per second read by ScrubNow; negative: no limit [128 MiB]
-	// Tidy is the time between looks at free space and dead segments; negative: only when
-	// Tidy is called. [1 s]
+	// LazyFlush is how long commit and abort hints wait for another write to join before they are
+	// written alone. The default is 50 ms.
+	LazyFlush time.Duration
+	// OverlayMax is the number of index entries newer than the index file that triggers a checkpoint.
+	// For a large index, the threshold is 1/24 of its entries instead. The default is 100,000.
+	OverlayMax int
+	// CompactDead is the fraction of dead bytes at which a sealed segment is compacted in the
+	// background. The default is 0.5. A negative value disables background compaction, but not
+	// CompactNow.
+	CompactDead float64
+	// CompactRate limits the bytes per second that compaction copies. The default is 64 MiB, and a
+	// negative value means no limit.
+	CompactRate int64
+	// ScrubRate is the number of bytes per second that the background scrub reads. The default is 4
+	// MiB, and a negative value disables that scrub.
+	ScrubRate int64
+	// ScrubNowRate limits the bytes per second that ScrubNow reads. The default is 128 MiB, and a
+	// negative value means no limit.
+	ScrubNowRate int64
+	// Tidy is the interval of the background maintenance, which checks the free space and removes dead
+	// segments. The default is 1 s. If it is negative, maintenance runs only when Store.Tidy is
+	// called.
 	Tidy time.Duration
 
-	Logf func(format string, args ...any) // what an operator should know [dropped]
-	Rand func() uint64                    // seeds of segments [crypto/rand]
+	// Logf logs events that an operator should know about. By default, they are discarded.
+	Logf func(format string, args ...any)
+	// Rand generates random values, such as segment seeds and the volume's ID. The default uses
+	// crypto/rand.
+	Rand func() uint64
 
-	zeroCopyMin   int  // bytes of a caller's buffer from which on it is written without a copy [64 KiB]
-	earlyIndexMin int  // records of a group from which on the index hears of new blobs while the disk works [8]
-	noSpares      bool // segments are made when they are needed: tests that count operations
-	noFill        bool // nothing is written with zeros ahead
+	// zeroCopyMin is the minimum size in bytes of a caller's buffer that is written without a copy.
+	// The default is 64 KiB.
+	zeroCopyMin int
+	// earlyIndexMin is the minimum number of records in a group for which new blobs are indexed during
+	// the sync instead of after it. The default is 8.
+	earlyIndexMin int
+	// noSpares disables creating segments in advance, for tests that count file operations.
+	noSpares bool
+	noFill   bool // disables filling segments with zeros in advance
 }
 
 const (
@@ -125,7 +160,7 @@ func setDefault[T comparable](p *T, v T) {
 	}
 }
 
-// validate refuses sizes that cannot work together.
+// validate returns errs.Invalid if the configured sizes do not fit together.
 func (o *Options) validate() error {
 	const op = "store.Open"
 	small, large := record.Layout{Align: segment.Small.Align()}, record.Layout{Align: segment.Large.Align()}
@@ -146,15 +181,16 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// sealSpace is room for the seals at the begin of a segment and a mark at its end, in
-// the coarser alignment.
+// sealSpace is the number of bytes that a segment needs for the seal record at its start and the
+// mark record at its end, with the 4 KiB alignment of large segments.
 const sealSpace = 4 * 4096
 
-// smallGroup is the buffer of a group of small blobs in bytes. It also holds the
-// largest control record.
+// smallGroup returns the size in bytes of a batch buffer for small blobs. It is large enough for
+// the largest control record.
 func (o *Options) smallGroup() int { return max(o.GroupBytes, record.BlockLen+4096) }
 
-// largeGroup is the buffer of a group of large blobs: one of the largest, or two of half its size.
+// largeGroup returns the size in bytes of a batch buffer for large blobs. It holds one blob of the
+// maximum size, or two of half that size.
 func (o *Options) largeGroup() int {
 	return record.Layout{Align: segment.Large.Align()}.Size(o.BlobMax) + 2*4096
 }

@@ -14,8 +14,9 @@ import (
 	"minikv/volume/segment"
 )
 
-// Programs that use the store as a library have ids of any bytes. An index of version 1 has those
-// in the order of another hash, so it is not used.
+// TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt covers programs that use the store as a library,
+// with IDs of arbitrary bytes. An index of version 1 sorts such IDs by another hash, so Open must
+// rebuild it once.
 func TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt(t *testing.T) {
 	mem, rebuilt := vfs.NewMem(), 0
 	o := tinyOptions(mem)
@@ -72,7 +73,7 @@ func TestAPieceIsStoredWithTheChecksumsOfItsWriter(t *testing.T) {
 		if n := len(stripe.AppendKnownSums(ctx, nil, pieces[2])); n != 1 {
 			t.Fatalf("%d known checksums", n)
 		}
-		for slot, piece := range pieces { // the others must not take them
+		for slot, piece := range pieces { // the other pieces must not use the checksums offered for piece 2
 			id, got := testID(i).Run().Piece(0x21, 0, slot), make([]byte, shape.PieceLen())
 			_, err := st.Prepare(ctx, id, object.Epochs{}, piece)
 			must(t, err)

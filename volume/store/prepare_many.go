@@ -9,8 +9,8 @@ import (
 	"minikv/volume/record"
 )
 
-// PrepareMany is Prepare for many blobs, which share their writes and syncs. durable says that all
-// are on disk. After an error, each blob may be there or not.
+// PrepareMany is like Prepare for many blobs, which share their writes and syncs. durable reports
+// whether all of them have been synced. After an error, each blob may or may not be stored.
 func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error) {
 	const op = "store.PrepareMany"
 	var groups []*group

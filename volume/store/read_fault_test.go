@@ -8,8 +8,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestReadErrorDuringRecoveryLosesNoBlobs: the disk fails to give something once, at any point of
-// the start after a crash. What was acknowledged last is no torn tail for that.
+// TestReadErrorDuringRecoveryLosesNoBlobs fails each read of crash recovery once, in turn. The last
+// acknowledged blobs must never be mistaken for a torn tail.
 func TestReadErrorDuringRecoveryLosesNoBlobs(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -39,7 +39,7 @@ func TestReadErrorDuringRecoveryLosesNoBlobs(t *testing.T) {
 			break
 		}
 		fs.SetHooks(vfs.Hooks{})
-		if err != nil { // it said so
+		if err != nil { // Open may report the read error, and must then succeed on retry
 			again, err = Open("/v", tinyOptions(fs))
 			must(t, err)
 		}

@@ -15,27 +15,28 @@ import (
 	"minikv/volume/segment"
 )
 
-// When a page of the index file turns out damaged while the volume is open, the file is removed,
-// so that a crash from here on lets the next start read the segments, and its table is built
-// again from them while everything else goes on: a cut is taken as for a checkpoint, the records
-// below it are read into a table in memory, that is merged with what was frozen at the cut, and
-// written as the index file of that cut. Until then what needs a damaged page is
-// errs.Unavailable; the rest is served.
+// If a page of the index file is found damaged while the volume is open, the file is removed, so
+// that a start after a crash reads the segments. The index is then rebuilt in the background. The
+// rebuild begins a checkpoint, reads all records up to it into an in-memory table, merges that
+// table with the frozen overlay, and writes the result as the checkpoint's index file. Until then,
+// operations that need a damaged page return errs.Unavailable, and all others are served.
 //
-// Why the records say it all: every entry of the file was made from records below its own cut,
-// which is below this one. What the records above the cut say of blobs below it is read too, last
-// with the janitor's lock: a segment that was removed meanwhile had its word of other segments'
-// blobs appended there. Only a hint that was not yet written at its cut may be read back as lost,
-// which a hint may be.
+// The records are sufficient because every entry of the old file came from records before the old
+// checkpoint, which precedes the new one. Control records after the new checkpoint are applied too,
+// the last of them under janitor.tidyMu, because a segment that is removed during the rebuild has
+// its control records rewritten there. Only a commit or abort hint that was still unwritten at the
+// checkpoint may be lost, which is allowed for hints.
 //
-// Reading takes long and holds no lock of the janitor: free space is watched and dead segments
-// are removed meanwhile.
+// The slow reading does not hold janitor.tidyMu, so the janitor keeps watching the free space and
+// removing dead segments.
 
-// rebuildPause is the time between attempts to build the index again that fail.
+// rebuildPause is the minimum time between the starts of two attempts to rebuild the index, if the
+// first one fails.
 const rebuildPause = time.Minute
 
-// indexError notes a damaged index file, unless err is of one that was replaced since. While the
-// volume is being opened, open reads the segments instead.
+// indexError removes the index file and starts a rebuild if err reports damage in the current index
+// file. It ignores errors about a file that has since been replaced. During Open, load reads the
+// segments instead of rebuilding.
 func (st *Store) indexError(err error) {
 	if !errs.Is(err, errs.Corrupt) {
 		return
@@ -52,15 +53,15 @@ func (st *Store) indexError(err error) {
 	wake(st.janitor.wakeRebuilder)
 }
 
-// damagedIndex says that the index file was found damaged and is removed.
+// damagedIndex reports whether the index file was found damaged and has not been rebuilt yet.
 func (st *Store) damagedIndex() bool {
 	st.indexMu.Lock()
 	defer st.indexMu.Unlock()
 	return st.indexBad.Load()
 }
 
-// asUnavailable is what a caller gets for an index that cannot be read: nothing is known of the
-// blob, not even that it is damaged.
+// asUnavailable converts an errs.Corrupt error of the index to errs.Unavailable. A damaged index
+// reveals nothing about a blob, so the caller must not conclude that the blob is damaged.
 func asUnavailable(err error) error {
 	if errs.Is(err, errs.Corrupt) {
 		return errs.WrapKind("", errs.Unavailable, err)
@@ -68,11 +69,11 @@ func asUnavailable(err error) error {
 	return err
 }
 
-// rebuildIndex builds the index again if it is damaged.
+// rebuildIndex rebuilds the index from the segments if it is damaged.
 func (st *Store) rebuildIndex(ctx context.Context) error {
 	const op = "store.rebuildIndex"
 	j := &st.janitor
-	j.rebuildMu.Lock() // one at a time
+	j.rebuildMu.Lock()
 	defer j.rebuildMu.Unlock()
 	if !st.damagedIndex() || time.Now().Before(j.rebuildNext) {
 		return nil
@@ -100,8 +101,9 @@ func (st *Store) rebuildIndex(ctx context.Context) error {
 	return nil
 }
 
-// checkpointForRebuild takes a cut, unless there is one whose file could not be written, perhaps
-// because of the damage; nil if that must wait for the next write, which seals a failed segment.
+// checkpointForRebuild returns the pending checkpoint, whose file may have failed because of the
+// damage, or begins a new one. It returns nil if the checkpoint must wait for the next write to
+// seal a failed segment.
 func (st *Store) checkpointForRebuild() (*pendingCheckpoint, error) {
 	st.janitor.tidyMu.Lock()
 	defer st.janitor.tidyMu.Unlock()
@@ -121,15 +123,15 @@ func (st *Store) checkpointForRebuild() (*pendingCheckpoint, error) {
 	return st.pendingCheckpoint, nil
 }
 
-// rebuild reads segments into a table.
+// rebuild is the state of an index rebuild, which reads the segments into an in-memory table.
 type rebuild struct {
 	st            *Store
 	table         index.Table
-	pendingStates map[object.BlobID]index.State // of blobs not met yet
-	readTo        map[uint32]int64              // up to where segments were read
+	pendingStates map[object.BlobID]index.State // states from control records for blobs not yet in table
+	readTo        map[uint32]int64              // the offset up to which each segment has been read
 }
 
-// finish reads what came last and puts the table in the place of the index.
+// finish applies the newest control records and replaces the damaged index with the rebuilt table.
 func (r *rebuild) finish(ctx context.Context, c *pendingCheckpoint) error {
 	j := &r.st.janitor
 	j.tidyMu.Lock()
@@ -150,7 +152,8 @@ func (r *rebuild) finish(ctx context.Context, c *pendingCheckpoint) error {
 	return nil
 }
 
-// scanNewRecords reads on in all segments, for what is said there of blobs that were met.
+// scanNewRecords applies the control records that all segments have received since the rebuild last
+// read them.
 func (r *rebuild) scanNewRecords(ctx context.Context) error {
 	for number := range *r.st.segments.Load() {
 		if err := r.scanNewRecordsIn(ctx, number); err != nil {
@@ -186,11 +189,12 @@ func (r *rebuild) scanNewRecordsIn(ctx context.Context, number uint32) error {
 	return err
 }
 
-// scanSegment reads all records of a segment below end.
+// scanSegment applies all records of a segment below the offset end to the rebuilt table.
 func (r *rebuild) scanSegment(ctx context.Context, number uint32, end int64) error {
 	s := r.st.segment(number)
 	if s == nil {
-		return nil // removed since the cut: dead, or copied to others above it
+		// The segment was removed after the checkpoint, so its blobs are dead or have newer copies.
+		return nil
 	}
 	defer s.Release()
 	gaps, err := s.Scan(segment.HeaderLen, end, func(off int64, h record.Header, data []byte) error {
@@ -206,7 +210,8 @@ func (r *rebuild) scanSegment(ctx context.Context, number uint32, end int64) err
 	return err
 }
 
-// applyControl raises the states of blobs; of those not met yet it is remembered.
+// applyControl raises the blobs that a control record lists to the state to. For blobs that are not
+// in the table yet, it remembers the state.
 func (r *rebuild) applyControl(data []byte, to index.State) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
@@ -236,7 +241,8 @@ func (r *rebuild) applyRecord(segment uint32, off int64, h *record.Header, data 
 	return nil
 }
 
-// noteGap notes a damaged piece of a segment, once.
+// noteGap marks s as damaged and reports the unparsable range g, unless it has already been
+// reported.
 func (st *Store) noteGap(s *seg, g segment.Gap) {
 	d := Damage{Segment: segment.Name(s.Number, s.Kind), From: g.From, To: g.To, Cause: "no valid record"}
 	st.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// storeWithSealedSegment is a store of blobs 0 to 9 in a sealed segment, and one more.
+// storeWithSealedSegment returns a store and its sealed segment, whose only live blobs are 0 to 9.
 func storeWithSealedSegment(t *testing.T, mem *vfs.Mem) (st *Store, s *seg) {
 	t.Helper()
 	o := tinyOptions(mem)
@@ -26,7 +26,7 @@ func storeWithSealedSegment(t *testing.T, mem *vfs.Mem) (st *Store, s *seg) {
 	return st, s
 }
 
-// forceIndexRebuild has the index built again.
+// forceIndexRebuild reports the store's index as damaged and rebuilds it.
 func forceIndexRebuild(t *testing.T, st *Store) {
 	t.Helper()
 	must(t, st.Checkpoint())
@@ -37,8 +37,8 @@ func forceIndexRebuild(t *testing.T, st *Store) {
 	}
 }
 
-// TestLiveBlobWithDamagedHeaderKeepsItsSegment: also when the accounts of an index that was built
-// again say that nothing is alive there.
+// TestLiveBlobWithDamagedHeaderKeepsItsSegment checks that a segment with a live but unreadable
+// blob is not removed, even if its live counts have wrongly dropped to zero after an index rebuild.
 func TestLiveBlobWithDamagedHeaderKeepsItsSegment(t *testing.T) {
 	mem := vfs.NewMem()
 	st, s := storeWithSealedSegment(t, mem)
@@ -53,7 +53,7 @@ func TestLiveBlobWithDamagedHeaderKeepsItsSegment(t *testing.T) {
 	must(t, err)
 	e, _, err := st.index.Get(testID(9))
 	must(t, err)
-	header := overwrite(t, mem, s.Path(), e.Off(), make([]byte, 64)) // for a moment
+	header := overwrite(t, mem, s.Path(), e.Off(), make([]byte, 64)) // damage the record header temporarily
 	must(t, st.Tidy(ctx))
 	if !exists(mem, s.Path()) {
 		t.Fatal("the segment went with a living blob")
@@ -68,8 +68,8 @@ func TestLiveBlobWithDamagedHeaderKeepsItsSegment(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestBlobMissingFromRebuiltIndexIsRecovered: its header could not be read when the index was built
-// again, and can be now.
+// TestBlobMissingFromRebuiltIndexIsRecovered covers a blob whose record header was unreadable
+// during an index rebuild. Compaction must recover the blob once the header is readable again.
 func TestBlobMissingFromRebuiltIndexIsRecovered(t *testing.T) {
 	mem := vfs.NewMem()
 	st, s := storeWithSealedSegment(t, mem)

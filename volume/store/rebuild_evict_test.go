@@ -11,8 +11,9 @@ import (
 	"minikv/volume/index"
 )
 
-// TestRebuiltIndexRestoresEvictedBlobs: nothing on disk but the index says that a blob was evicted,
-// so one that is built again has it back. When it is evicted once more its segment goes.
+// TestRebuiltIndexRestoresEvictedBlobs checks that evicted blobs reappear after an index rebuild,
+// because only the index records evictions. When they are evicted again, their segments must be
+// removed.
 func TestRebuiltIndexRestoresEvictedBlobs(t *testing.T) {
 	dir, o := t.TempDir(), tinyOptions(vfs.OS())
 	o.OverlayMax, o.CompactDead = 100_000, -1

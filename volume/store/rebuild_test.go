@@ -16,9 +16,9 @@ import (
 	"minikv/volume/index"
 )
 
-// storeWithDamagedIndex is an open volume with blobs 0 to 999, of which the even ones are committed
-// and each fifth is deleted, whose index file was damaged after it was opened. harm gets the file
-// and the length of its head.
+// storeWithDamagedIndex returns an open store whose index file was damaged by harm after Open. The
+// store has blobs 0 to 999, of which the even ones are committed and every fifth is deleted. harm
+// receives the file and the length of its header.
 func storeWithDamagedIndex(t *testing.T, o Options, harm func(f *os.File, head int64)) *Store {
 	t.Helper()
 	dir := t.TempDir()
@@ -56,7 +56,8 @@ var indexDamages = map[string]func(f *os.File, head int64){
 	},
 }
 
-// readAll looks at every blob: how many are served, how many cannot be said.
+// readAll reads every blob and verifies the result. It returns the number of blobs that were
+// served, and the number that failed with errs.Unavailable.
 func (x *rebuildCheck) readAll(t *testing.T, st *Store) (served, unknown int) {
 	t.Helper()
 	for n := range 1000 {
@@ -78,9 +79,9 @@ func (x *rebuildCheck) readAll(t *testing.T, st *Store) (served, unknown int) {
 
 type rebuildCheck struct{ deleted map[int]bool }
 
-// TestDamagedIndexIsRebuilt: damage of the mapped index in a running volume makes what needs the
-// damaged page unavailable, serves the rest, and is gone after the index was built again, with all
-// that happened meanwhile, and after a restart.
+// TestDamagedIndexIsRebuilt damages the mapped index of a running store. Operations that need a
+// damaged page must return errs.Unavailable, and all others must work. After the rebuild and after
+// restarts, all blobs must be available, including the changes made in the meantime.
 func TestDamagedIndexIsRebuilt(t *testing.T) {
 	for name, harm := range indexDamages {
 		t.Run(name, func(t *testing.T) {
@@ -94,7 +95,7 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 			}
 			_, err := st.List(object.BlobID{}, 10_000)
 			wantKind(t, err, errs.Unavailable)
-			for n := 1; n < 1000; n += 20 { // what can be done is done, what cannot is refused
+			for n := 1; n < 1000; n += 20 { // each delete either succeeds or returns errs.Unavailable
 				if err := st.Delete(ctx, testID(n)); err == nil {
 					x.deleted[n] = true
 				} else {
@@ -106,7 +107,7 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 			}
 			must(t, st.Tidy(ctx))
 			put(t, st, 5000, 70)
-			for range 3 { // rebuilt, opened again, opened without its index
+			for range 3 { // check after the rebuild, a restart, and a restart without INDEX
 				if _, unknown := x.readAll(t, st); unknown != 0 {
 					t.Fatalf("%d blobs are still unavailable", unknown)
 				}
@@ -143,7 +144,8 @@ func numberOf(t *testing.T, id object.BlobID) int {
 	return 5000
 }
 
-// TestDamagedIndexIsRebuiltInBackground: nobody needs to ask.
+// TestDamagedIndexIsRebuiltInBackground checks that a damaged index is rebuilt exactly once,
+// without a call of Tidy.
 func TestDamagedIndexIsRebuiltInBackground(t *testing.T) {
 	done := make(chan struct{})
 	var rebuilt atomic.Int64
@@ -169,8 +171,8 @@ func TestDamagedIndexIsRebuiltInBackground(t *testing.T) {
 	}
 }
 
-// TestLateDamageReportDoesNotDiscardRebuiltIndex: who met the damage before the index was built
-// again, and says so after it, does no harm to the new one.
+// TestLateDamageReportDoesNotDiscardRebuiltIndex checks that an error from the old index file,
+// which is reported only after the rebuild, does not cause another rebuild.
 func TestLateDamageReportDoesNotDiscardRebuiltIndex(t *testing.T) {
 	for name, harm := range indexDamages {
 		t.Run(name, func(t *testing.T) {
@@ -209,8 +211,8 @@ func TestLateDamageReportDoesNotDiscardRebuiltIndex(t *testing.T) {
 	}
 }
 
-// TestSegmentRemovedDuringRebuildKeepsItsTombstones: a segment that is removed while the segments
-// are read takes nothing with it: what it said of the death of a blob elsewhere counts.
+// TestSegmentRemovedDuringRebuildKeepsItsTombstones removes a dead segment while an index rebuild
+// is reading the segments. Its tombstone for a blob in another segment must still take effect.
 func TestSegmentRemovedDuringRebuildKeepsItsTombstones(t *testing.T) {
 	var armed atomic.Bool
 	reached, goOn := make(chan struct{}), make(chan struct{})
@@ -229,7 +231,7 @@ func TestSegmentRemovedDuringRebuildKeepsItsTombstones(t *testing.T) {
 		put(t, st, n, 7000)
 	}
 	must(t, st.Delete(ctx, testID(0)))
-	tombstoneSegment := uint32(st.small.active.Number) // where that is said
+	tombstoneSegment := uint32(st.small.active.Number) // the segment that holds the tombstone of blob 0
 	for n := 40; n < 80; n++ {
 		put(t, st, n, 7000)
 	}

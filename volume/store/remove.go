@@ -12,7 +12,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// removeIfDead removes a segment if nothing in it is alive. It is called with the janitor's lock.
+// removeIfDead removes a segment if it has no live blobs, and reports whether it did. The caller
+// must hold janitor.tidyMu.
 func (st *Store) removeIfDead(ctx context.Context, s *seg) (bool, error) {
 	j := &st.janitor
 	if !st.removable(s, j.removals) {
@@ -36,20 +37,21 @@ func (st *Store) removeIfDead(ctx context.Context, s *seg) (bool, error) {
 	return false, nil
 }
 
-// removable says whether a segment may be dead. One that is being compacted is not: copies of its
-// blobs may be under way, which must find the blobs' entries to learn of their death.
+// removable reports whether s is sealed, has no live blobs according to its counts, and is due for
+// an attempt to remove it. A segment that is being compacted is not removable, because in-flight
+// copies of its blobs need the old index entries to learn that a blob was deleted.
 func (st *Store) removable(s *seg, removals int64) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	return s.end > 0 && !s.compacting && s.blobs.Load() <= 0 && s.retryAtRemovals <= removals
 }
 
-// keepShare is the part of a segment that may be copied on when it is removed: were it more,
-// segments of nothing but tombstones would be copied round and round.
+// keepShare limits the control records that are rewritten when a segment is removed to 1/keepShare
+// of its size. Without a limit, a segment that holds only tombstones would be copied forever.
 const keepShare = 4
 
-// remove removes a dead segment; see the fifth invariant of the package. It declines when too
-// much of it must be kept.
+// remove removes a dead segment as invariant 5 of the package describes. It returns false if the
+// segment turns out to have live blobs, or too many control records that must be kept.
 func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
 	if !s.readyToRemove {
 		empty, err := st.prepareRemoval(ctx, s)
@@ -70,8 +72,9 @@ func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
 	return true, nil
 }
 
-// prepareRemoval makes sure that nothing is alive in a segment and that what it says of others is
-// elsewhere, on disk. Pieces that do not parse are set aside: see lost.go.
+// prepareRemoval verifies that s has no live blobs, and durably rewrites its control records that
+// other segments still need. It saves unparsable ranges in a .lost file (see lost.go). It reports
+// whether the segment's file may be removed.
 func (st *Store) prepareRemoval(ctx context.Context, s *seg) (bool, error) {
 	c := removalScan{st: st, s: s, stale: st.staleCopiesElsewhere(s), unread: st.knownGaps(s), keep: map[record.Type][]object.BlobID{}}
 	was := s.snapshot()
@@ -101,22 +104,23 @@ func (st *Store) prepareRemoval(ctx context.Context, s *seg) (bool, error) {
 	if len(gaps) > 0 {
 		return true, st.saveGaps(s, gaps)
 	}
-	st.replaceDamage(segment.Name(s.Number, s.Kind), nil) // all of it could be read again
+	st.replaceDamage(segment.Name(s.Number, s.Kind), nil) // the whole segment was readable, so clear any reported damage
 	return true, nil
 }
 
-// removalScan finds what a dead segment says of others.
+// removalScan scans a dead segment before its removal, and collects the control records that other
+// segments still need.
 type removalScan struct {
 	st        *Store
 	s         *seg
-	alive     int           // blobs in it, which should be 0
-	stale     bool          // other segments may hold copies that count elsewhere
-	unread    []segment.Gap // pieces that did not parse when the scan began
+	alive     int           // number of live blobs found, which should be 0
+	stale     bool          // other segments may hold stale copies of blobs
+	unread    []segment.Gap // the ranges known to be unparsable when the scan began
 	keep      map[record.Type][]object.BlobID
 	ends      []record.End
-	keptBytes int64 // bytes
+	keptBytes int64 // size of the IDs and segment ends that must be rewritten
 
-	liveTotals liveTally // that were there before
+	liveTotals liveTally // totals of the live blobs that the index already knew
 }
 
 func (c *removalScan) visit(off int64, h record.Header, data []byte) error {
@@ -142,14 +146,15 @@ func (c *removalScan) visit(off int64, h record.Header, data []byte) error {
 	return nil
 }
 
-// wasUnread says whether a record at off could not be read when the index was made, which then
-// lacks its blob. What it lacks of other places is dead: it was copied to a segment that is gone.
+// wasUnread reports whether the record at off lies in a range that was unreadable earlier, so that
+// the index may have missed its blob. Any other record without an index entry is dead: its blob was
+// copied to a segment that has since been removed.
 func (c *removalScan) wasUnread(off int64) bool {
 	return slices.ContainsFunc(c.unread, func(g segment.Gap) bool { return g.From <= off && off < g.To })
 }
 
-// staleCopiesElsewhere says whether a copy of a blob may be in another segment than the one that
-// counts, or in one that is away.
+// staleCopiesElsewhere reports whether a segment other than s may hold a superseded copy of a blob.
+// That is always assumed while some segment is unavailable.
 func (st *Store) staleCopiesElsewhere(s *seg) bool {
 	if len(st.unavailableSegments) > 0 {
 		return true
@@ -164,7 +169,7 @@ func (st *Store) staleCopiesElsewhere(s *seg) bool {
 	return false
 }
 
-// keepSeals keeps those of segments that still exist, or may.
+// keepSeals collects the entries of a seal record that refer to existing or unavailable segments.
 func (c *removalScan) keepSeals(data []byte) error {
 	ends, err := record.ParseEnds(data)
 	for _, e := range ends {
@@ -176,8 +181,9 @@ func (c *removalScan) keepSeals(data []byte) error {
 	return err
 }
 
-// keepControl keeps what is said of blobs with bytes in other segments, if nothing higher was said
-// since. The index has heard of it, unless that was made when the record could not be read.
+// keepControl collects the IDs in a control record that must be rewritten: those of blobs with data
+// in other segments, unless the blob has since reached a higher state. It also applies the record
+// to the index, which may have been built while the record was unreadable.
 func (c *removalScan) keepControl(t record.Type, data []byte) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
@@ -198,9 +204,9 @@ func (c *removalScan) keepControl(t record.Type, data []byte) error {
 	return err
 }
 
-// collectFromIndex finds out what may have been in a piece that does not parse: blobs that are
-// alive, and the only record of the death of blobs with bytes in other segments, or of where those
-// end. All that is known of such is kept.
+// collectFromIndex uses the index to reconstruct what an unparsable range of the segment may have
+// held: live blobs, the only abort or tombstone of a blob in another segment, or the only seal of
+// another segment. It keeps all such aborts, tombstones and seals that the store knows of.
 func (c *removalScan) collectFromIndex() error {
 	c.alive, c.liveTotals = 0, liveTally{}
 	err := c.st.index.Scan(object.BlobID{}, func(e *index.Entry) bool {
@@ -211,7 +217,7 @@ func (c *removalScan) collectFromIndex() error {
 			}
 			return true
 		}
-		if c.s.Kind == segment.Large { // which have seals, but no tombstones
+		if c.s.Kind == segment.Large { // large segments hold seal records, but no aborts or tombstones
 			return true
 		}
 		switch e.State() {
@@ -236,7 +242,7 @@ func (c *removalScan) collectFromIndex() error {
 	return nil
 }
 
-// rewriteKept appends what must be kept and waits until it is on disk.
+// rewriteKept appends the collected control records to the log and waits until they are durable.
 func (c *removalScan) rewriteKept(ctx context.Context) error {
 	for _, t := range []record.Type{record.Commit, record.Abort, record.Tombstone} {
 		g, err := c.st.appendIDs(ctx, t, c.keep[t], waitSynced)
@@ -250,7 +256,7 @@ func (c *removalScan) rewriteKept(ctx context.Context) error {
 	return c.st.appendSeals(ctx, c.ends)
 }
 
-// knownGaps are the pieces of the segment that are known not to parse.
+// knownGaps returns the ranges of s that have been reported as damaged.
 func (st *Store) knownGaps(s *seg) (pieces []segment.Gap) {
 	name := segment.Name(s.Number, s.Kind)
 	st.mu.Lock()
@@ -263,7 +269,7 @@ func (st *Store) knownGaps(s *seg) (pieces []segment.Gap) {
 	return pieces
 }
 
-// noteDamaged reports pieces that do not parse, each once.
+// noteDamaged reports the unparsable ranges of s, except those that are already reported.
 func (st *Store) noteDamaged(s *seg, gaps []segment.Gap) {
 	for _, g := range gaps {
 		st.noteGap(s, g)

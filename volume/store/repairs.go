@@ -6,27 +6,27 @@ import (
 	"minikv/volume/segment"
 )
 
-// Bad is a blob whose bytes here fail their checksums, or cannot be read. Preparing it again, from
-// a good replica, replaces it.
+// Bad is an entry of the repair list: a blob whose local copy fails its checksums or cannot be
+// read. Preparing the blob again with the data of a good replica replaces that copy.
 type Bad struct {
 	ID      object.BlobID
 	Segment string
-	Offset  int64 // of its record
+	Offset  int64 // offset of the blob's record in the segment
 	Cause   string
 }
 
-// badMax bounds the list of repairs, at some 300 bytes each. What is found bad beyond it is found
-// again when there is room.
+// badMax is the maximum length of the repair list, whose entries take about 300 bytes each. Further
+// damaged blobs are left out, and are found again later when the list has room.
 const badMax = 1 << 16
 
-// noteBad puts a blob on the list of repairs.
+// noteBad adds a blob to the repair list.
 func (st *Store) noteBad(e *index.Entry, cause error) {
 	s := (*st.segments.Load())[e.Segment]
 	if s == nil {
 		return
 	}
 	if st.badCount.Load() >= badMax {
-		st.Repairs() // lets those go that are no more
+		st.Repairs() // prunes the blobs that are no longer live
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -43,7 +43,7 @@ func (st *Store) noteBad(e *index.Entry, cause error) {
 	st.badCount.Store(int64(len(st.bad)))
 }
 
-// isBad says whether a blob waits for repair.
+// isBad reports whether a blob is on the repair list.
 func (st *Store) isBad(id object.BlobID) bool {
 	if st.badCount.Load() == 0 {
 		return false
@@ -54,7 +54,7 @@ func (st *Store) isBad(id object.BlobID) bool {
 	return bad
 }
 
-// clearBad takes a blob off the list.
+// clearBad removes a blob from the repair list.
 func (st *Store) clearBad(id object.BlobID) {
 	if st.badCount.Load() == 0 {
 		return
@@ -65,8 +65,8 @@ func (st *Store) clearBad(id object.BlobID) {
 	st.badCount.Store(int64(len(st.bad)))
 }
 
-// Repairs lists the living blobs that reads, compaction and scrub found bad since the volume was
-// opened, and forgets those that were deleted or moved since.
+// Repairs returns the live blobs that reads, compaction and the scrub have found damaged since the
+// volume was opened. It also prunes deleted and evicted blobs from that list.
 func (st *Store) Repairs() []Bad {
 	st.mu.Lock()
 	all := make([]Bad, 0, len(st.bad))
@@ -94,7 +94,7 @@ func (st *Store) Repairs() []Bad {
 	return living
 }
 
-// MarkBad puts a blob on the list of repairs although its record has good checksums, because the
+// MarkBad adds a blob to the repair list although its record has valid checksums, because the
 // caller found its content to be wrong.
 func (st *Store) MarkBad(id object.BlobID, cause error) {
 	if e, ok, err := st.index.Get(id); err == nil && ok && e.State() < index.Dropped {

@@ -12,30 +12,33 @@ import (
 	"minikv/volume/segment"
 )
 
-// replay brings the index up to date from the segments, after anything but a clean close: from all
-// of them, or from what is above the cut of the index file.
+// replay is the state of crash recovery, which updates the index from the segments after an unclean
+// shutdown. It reads the records that follow the checkpoint, or all records if there is no usable
+// index file. The tail of an unsealed segment is its complete records above the last offset that is
+// known to be durable.
 type replay struct {
 	st            *Store
 	files         []*segment.File
-	checkpoint    *checkpointHeader // nil: there is no index
+	checkpoint    *checkpointHeader // nil if there is no usable index file
 	tails         map[uint64]segment.Tail
-	seals         map[uint64][]foundSeal // by the segment they seal
+	seals         map[uint64][]foundSeal // keyed by the number of the sealed segment
 	pendingStates map[object.BlobID]index.State
-	sawBlob       bool // records of blobs were taken in
+	sawBlob       bool // a blob record has been applied
 
-	unsealed  []*segment.File // without a valid seal
-	tailSeals []record.End    // seals that are only in tails
-	tail      []tailRecord    // what lies in tails, in order
+	unsealed  []*segment.File // segments without a valid seal record
+	tailSeals []record.End    // seals that exist only in a tail and must be rewritten
+	tail      []tailRecord    // the records in the tails of all unsealed segments
 }
 
-// tailRecord is a record above the durable end of an unsealed segment.
+// tailRecord is a complete record above the durable end of an unsealed segment.
 type tailRecord struct {
 	f   *segment.File
 	off int64
 	h   record.Header
 }
 
-// foundSeal is a seal record's word, found in a segment at an offset.
+// foundSeal is an entry of a seal record, with the segment and offset at which that record was
+// found.
 type foundSeal struct {
 	in  uint64
 	off int64
@@ -70,8 +73,9 @@ func (st *Store) replay(files []*segment.File, c *checkpointHeader) (*replay, er
 	return r, nil
 }
 
-// keepSeal keeps the seal of a segment whose end the index knows, if it is only in a tail: the
-// index file may be lost later.
+// keepSeal queues the seal of a segment for rewriting if its record lies in the possibly unsynced
+// tail of another segment. The checkpoint knows the segment's end too, but the index file may be
+// lost later.
 func (r *replay) keepSeal(number uint64) {
 	for _, s := range r.seals[number] {
 		if _, owner := r.end(s.in, map[uint64]bool{}); owner == nil && s.off >= r.tails[s.in].Durable {
@@ -81,8 +85,8 @@ func (r *replay) keepSeal(number uint64) {
 	}
 }
 
-// startOffset says from where on a segment must be read, and whether its end is known, so that
-// nothing of it must be.
+// startOffset returns the offset from which a segment must be replayed. sealed is true if the
+// checkpoint covers the whole segment, so that nothing must be read.
 func (r *replay) startOffset(number uint64) (from int64, sealed bool) {
 	if r.checkpoint == nil || r.checkpoint.segments[number] == nil {
 		return segment.HeaderLen, false
@@ -91,9 +95,10 @@ func (r *replay) startOffset(number uint64) (from int64, sealed bool) {
 	return int64(s.end), s.role == roleSealed
 }
 
-// prescan sees everything that parses, also what turns out not to count. It refuses an index that
-// was written while one of the segments could not be opened: what others said of its blobs before
-// the cut would not be read again.
+// prescan is called in the first pass of recovery for every record that parses, even in a torn
+// tail. It collects the seals, the sequence number and the horizon. It rejects an index file that
+// was written while this segment could not be opened, because the control records from before that
+// checkpoint would not be applied to the segment's blobs.
 func (r *replay) prescan(f *segment.File, off int64, h *record.Header, data []byte) error {
 	if r.checkpoint != nil && r.checkpoint.segments[f.Number] == nil && h.Sequence <= r.checkpoint.sequence {
 		return errs.E("", errs.Corrupt, "%s does not list the older segment %s", indexName, segment.Name(f.Number, f.Kind))
@@ -108,13 +113,16 @@ func (r *replay) prescan(f *segment.File, off int64, h *record.Header, data []by
 	ends, err := record.ParseEnds(data)
 	for _, e := range ends {
 		r.seals[e.Segment] = append(r.seals[e.Segment], foundSeal{f.Number, off, e})
-		r.st.lastNumber.Store(max(r.st.lastNumber.Load(), e.Segment)) // the seal of one that is gone must not speak of another
+		// Never reuse the number of a removed segment, because its seal would then apply to the new
+		// segment.
+		r.st.lastNumber.Store(max(r.st.lastNumber.Load(), e.Segment))
 	}
 	return err
 }
 
-// end finds where a segment ends by a seal that counts: one below the end of the segment it is in.
-// No segment is sealed by one that it seals, since a segment that is sealed takes no more records.
+// end returns the end of a segment and the seal that determines it, or a nil seal if the segment is
+// unsealed. A seal is valid only if it lies below the end of the segment that contains it. Seals
+// cannot form a cycle, because a sealed segment receives no more records.
 func (r *replay) end(number uint64, visiting map[uint64]bool) (end int64, sealed *foundSeal) {
 	if end, sealed := r.startOffset(number); sealed {
 		return end, &foundSeal{in: number}
@@ -133,7 +141,8 @@ func (r *replay) end(number uint64, visiting map[uint64]bool) (end int64, sealed
 	return r.tails[number].End, nil
 }
 
-// read takes a segment's records into the index: all of a sealed one, the durable ones of another.
+// read applies a segment's records to the index: all records of a sealed segment, or the durable
+// records of an unsealed one.
 func (r *replay) read(f *segment.File) error {
 	end, seal := r.end(f.Number, map[uint64]bool{})
 	tail := r.tails[f.Number]
@@ -158,7 +167,8 @@ func (r *replay) read(f *segment.File) error {
 	return err
 }
 
-// readTail notes what a tail holds; what it says of blobs counts at once.
+// readTail collects the records above the durable end of an unsealed segment, so that recoverTails
+// can copy them. It applies commits, aborts and tombstones immediately.
 func (r *replay) readTail(f *segment.File, tail segment.Tail) error {
 	for off := tail.Durable; off < tail.End; {
 		data, h, err := f.ReadRecord(off)
@@ -171,8 +181,8 @@ func (r *replay) readTail(f *segment.File, tail segment.Tail) error {
 			}
 		}
 		if h.Type == record.Blob {
-			// Salvage looks this blob up. A damaged page must be found here, while load can
-			// still do without the index file.
+			// recoverTails will look this blob up. A damaged index page must be detected here, while load
+			// can still fall back to reading all segments.
 			if _, _, err := r.st.index.Get(h.ID); err != nil {
 				return err
 			}
@@ -183,7 +193,7 @@ func (r *replay) readTail(f *segment.File, tail segment.Tail) error {
 	return nil
 }
 
-// apply takes one record into the index and the accounts.
+// apply applies one record to the index and to the segment's live counts.
 func (r *replay) apply(s *seg, off int64, h *record.Header, data []byte) error {
 	if h.Type == record.Blob {
 		return r.applyBlob(s, off, h)
@@ -208,7 +218,7 @@ func (r *replay) applyBlob(s *seg, off int64, h *record.Header) error {
 		return err
 	}
 	if ok {
-		if old.State() != index.Evicted { // this record is newer than the index that says so
+		if old.State() != index.Evicted { // this record is newer than the checkpoint's eviction
 			state = max(state, old.State())
 		}
 		if old.State() < index.Dropped {
@@ -226,7 +236,8 @@ func (r *replay) applyBlob(s *seg, off int64, h *record.Header) error {
 	return nil
 }
 
-// applyControl raises the states of blobs; of those not met yet it is remembered.
+// applyControl raises the blobs that a control record lists to the state to. For blobs that are
+// evicted or not in the index yet, it remembers the state.
 func (r *replay) applyControl(data []byte, to index.State) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
@@ -237,15 +248,15 @@ func (r *replay) applyControl(data []byte, to index.State) error {
 	return err
 }
 
-// recoverTails copies what was found above the durable ends into the running logs, waits until it
-// is on disk, and then seals the segments it came from; those with nothing else in them go. See the
-// third invariant of the package.
+// recoverTails copies the records above the durable ends of unsealed segments to the running logs,
+// and waits until the copies are durable. It then seals those segments, or removes them if they
+// have no durable records. See invariant 3 of the package.
 func (st *Store) recoverTails(r *replay) error {
 	ctx := context.Background()
-	// The latest first: a prepare that failed may have left whole bytes, and others been acknowledged
-	// under the same id since.
+	// Copy the newest records first. A failed prepare may have left a complete record, and different
+	// data may have been acknowledged under the same ID later.
 	slices.SortFunc(r.tail, func(a, b tailRecord) int { return cmp.Compare(b.h.Sequence, a.h.Sequence) })
-	var last [2]*group // of each log; an earlier group is on disk before a later one
+	var last [2]*group // the latest group of the small log and of the large log
 	for _, t := range r.tail {
 		g, err := st.copyRecord(ctx, r, t)
 		if err != nil {
@@ -275,7 +286,8 @@ func (st *Store) recoverTails(r *replay) error {
 	return st.sealRecovered(ctx, r)
 }
 
-// sealRecovered ends the segments that no seal spoke of.
+// sealRecovered seals the unsealed segments at their durable ends, and removes those that have no
+// durable records. It also rewrites the seals that were found only in tails.
 func (st *Store) sealRecovered(ctx context.Context, r *replay) error {
 	ends := r.tailSeals
 	for _, f := range r.unsealed {
@@ -296,10 +308,10 @@ func (st *Store) sealRecovered(ctx context.Context, r *replay) error {
 	return nil
 }
 
-// endsMax is the number of seals in one record.
+// endsMax is the maximum number of segment ends in one seal record.
 const endsMax = record.BlockLen / 32
 
-// appendSeals writes where segments end; that is on disk when it returns nil.
+// appendSeals appends seal records for the given segment ends. If it returns nil, they are durable.
 func (st *Store) appendSeals(ctx context.Context, ends []record.End) error {
 	for len(ends) > 0 {
 		some := ends[:min(len(ends), endsMax)]
@@ -317,13 +329,14 @@ func (st *Store) appendSeals(ctx context.Context, ends []record.End) error {
 	return nil
 }
 
-// copyRecord appends one record of a tail again, unless it has nothing more to say.
+// copyRecord appends a copy of a record from a segment's tail, and returns its group. It returns
+// nil for a record that is no longer needed.
 func (st *Store) copyRecord(ctx context.Context, r *replay, t tailRecord) (*group, error) {
 	l, h := st.small, record.Header{Type: t.h.Type, Flags: t.h.Flags, ID: t.h.ID, Epochs: t.h.Epochs, Length: t.h.Length}
 	if h.Type == record.Blob {
 		state := r.pendingStates[h.ID]
 		if state >= index.Dropped || !st.inFlight.tryStart(h.ID) {
-			return nil, nil // dead, or its copy was under way
+			return nil, nil // the blob is dead, or a newer record of it is being copied
 		}
 		if good, err := st.hasIntactCopy(h.ID); good || err != nil {
 			st.inFlight.finish(h.ID)
@@ -344,8 +357,8 @@ func (st *Store) copyRecord(ctx context.Context, r *replay, t tailRecord) (*grou
 	return l.append(ctx, item{h: h, sums: record.Sums(nil, parts), data: parts, wait: waitSynced})
 }
 
-// hasIntactCopy says that a blob of the tail is elsewhere too, sound. A record that fails its
-// checksums may be what the one in the tail replaced.
+// hasIntactCopy reports whether the index points to an intact record of the blob. A damaged record
+// does not count, because the record in the tail may be its repair.
 func (st *Store) hasIntactCopy(id object.BlobID) (bool, error) {
 	e, ok, err := st.index.Get(id)
 	if err != nil || !ok || e.State() == index.Evicted {
@@ -363,7 +376,8 @@ func (st *Store) hasIntactCopy(id object.BlobID) (bool, error) {
 	return err == nil, err
 }
 
-// stateOf is the state that a control record gives to blobs; 0 for other records.
+// stateOf returns the state that a commit, abort or tombstone record gives its blobs, and 0 for
+// other record types.
 func stateOf(t record.Type) index.State {
 	switch t {
 	case record.Commit:

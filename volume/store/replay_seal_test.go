@@ -9,41 +9,43 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestRecoveryRewritesSealFoundOnlyInTail: the end of a segment after a failed sync is told by a
-// record that a removal copied on, and that a crash leaves above the durable end of its segment.
-// The index knows the end as well; when that is lost later, what was never acknowledged there, and
-// elsewhere was deleted since, must not come back.
+// TestRecoveryRewritesSealFoundOnlyInTail covers the seal of a segment whose sync failed. A segment
+// removal rewrites that seal, and a crash leaves it above the durable end of its new segment.
+// Recovery must rewrite it although the index file knows the end too. Otherwise, losing the index
+// would revive an unacknowledged record of a blob that has since been deleted.
 func TestRecoveryRewritesSealFoundOnlyInTail(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
 	o := tinyOptions(fs)
-	o.OverlayMax = 1000 // tidying writes no index
+	o.OverlayMax = 1000 // keeps Tidy from writing a checkpoint
 	st, err := Open("/v", o)
 	must(t, err)
-	put(t, st, 1, 100) // keeps the first segment
+	put(t, st, 1, 100) // keeps segment 1 alive
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailNth(1, vfs.OnPath("*.seg*", vfs.Kinds(vfs.OpSync)), syscall.EIO, 0)})
 	if _, err = st.Prepare(ctx, testID(2), object.Epochs{Cluster: 5}, [][]byte{testData(2, 100)}); err == nil {
 		t.Fatal("a failed sync was acknowledged")
 	}
 	fs.SetHooks(vfs.Hooks{})
-	put(t, st, 2, 100) // begins the second segment, behind the seal of the first
+	put(t, st, 2, 100) // starts segment 2, which begins with the seal of segment 1
 	must(t, st.Delete(ctx, testID(2)))
 	n := 100
 	for ; st.Stats().Segments < 3; n++ {
 		put(t, st, n, 4000)
 	}
-	must(t, st.Checkpoint()) // knows all three
+	must(t, st.Checkpoint()) // the checkpoint covers all three segments
 	for i := 100; i < n; i++ {
 		must(t, st.Delete(ctx, testID(i)))
 	}
-	must(t, st.Tidy(ctx)) // the second goes; its seal of the first is copied on, and its blobs need no tombstones any more
+	// Tidy removes segment 2 and rewrites its seal of segment 1. The tombstones of the blobs in
+	// segment 2 are no longer needed.
+	must(t, st.Tidy(ctx))
 	if s := st.Stats(); s.SegmentRemoved != 1 || s.Segments != 2 {
 		t.Fatalf("%+v", s)
 	}
 
 	crashed := mem.CrashClone(vfs.Survival{Percent: 100})
 	must(t, st.Close())
-	for range 2 { // with the index, then without
+	for range 2 { // open first with the index file, then without it
 		st, err = Open("/v", tinyOptions(crashed))
 		must(t, err)
 		check(t, st, 1, 100)

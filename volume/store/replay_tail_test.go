@@ -8,9 +8,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestRecoveryPrefersNewestOfTwoTailRecords: a prepare fails, but its bytes reach the disk; then
-// other bytes are acknowledged under the same id, in the other log. After a crash both are in
-// tails, and the acknowledged one counts.
+// TestRecoveryPrefersNewestOfTwoTailRecords covers a failed prepare whose record still reaches the
+// disk. Different data is then acknowledged under the same ID in the other log. After a crash, both
+// records are in the tails of unsealed segments, and recovery must keep the acknowledged one.
 func TestRecoveryPrefersNewestOfTwoTailRecords(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
@@ -32,8 +32,8 @@ func TestRecoveryPrefersNewestOfTwoTailRecords(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestDamageAcrossDurableEndIsReported: damage that reaches from what was surely on disk into what
-// follows is reported, and does not keep the volume from opening.
+// TestDamageAcrossDurableEndIsReported checks that damage that extends from a segment's synced
+// records into its unsynced ones is reported, and does not make Open fail.
 func TestDamageAcrossDurableEndIsReported(t *testing.T) {
 	mem := vfs.NewMem()
 	o := tinyOptions(mem)
@@ -42,7 +42,7 @@ func TestDamageAcrossDurableEndIsReported(t *testing.T) {
 	must(t, err)
 	put(t, st, 0, 1000)
 	put(t, st, 1, 1000)
-	release, err := st.small.pause() // both are synced
+	release, err := st.small.pause() // pausing the log syncs blobs 0 and 1
 	must(t, err)
 	release()
 	put(t, st, 2, 1000)

@@ -18,48 +18,51 @@ import (
 	"minikv/volume/segment"
 )
 
-// scrubName is the file that remembers how far the scrub is:
+// scrubName is the name of the file that stores the position of the background scrub:
 //
-//	0 16B preamble | 16 u64 segment, all before it is done | 24 u64 rounds | 32 u64 end of the last round, Unix seconds | 40 u32 CRC32C
+//	0 16B preamble | 16 u64 next segment to scrub | 24 u64 rounds | 32 u64 end of the last round, Unix seconds | 40 u32 CRC32C
 //
-// Early versions had no time: 32 u32 CRC32C.
+// Early releases wrote no time, and had the CRC32C at offset 32.
 const scrubName = "SCRUB"
 
-// ScrubStats is what verifying found since the volume was opened, and how far the running round is.
+// ScrubStats describes what the background scrub has found since the volume was opened, and the
+// progress of its current round.
 type ScrubStats struct {
 	Running        bool  // false between two rounds
-	Records, Bytes int64 // read
-	Bad            int64 // records and pieces of segments that failed
+	Records, Bytes int64 // records and bytes verified
+	Bad            int64 // damaged records, segment ranges and segment headers
 	Rounds         uint64
-	LastRound      time.Time     // when the last whole round ended, of this or an earlier opening; zero: never
-	Segment        uint64        // the round is here; the ones below are done
-	Done, Total    int64         // bytes of segments that the round has read, and has in all
-	ETA            time.Duration // until the round ends, at the configured rate
+	LastRound      time.Time     // end of the last full round, even before a restart; zero if none
+	Segment        uint64        // the current round has finished all segments below this number
+	Done, Total    int64         // segment bytes that the current round has read, and its total
+	ETA            time.Duration // remaining time of the round at the configured rate
 }
 
 type scrubber struct {
 	records, bytes, bad atomic.Int64
 	next, rounds        atomic.Uint64
 	at                  atomic.Int64 // offset in the segment that is being read
-	last                atomic.Int64 // end of the last round, Unix seconds; 0: never
+	last                atomic.Int64 // end of the last round in Unix seconds, or 0 if there was none
 	resting             atomic.Bool
-	saving              sync.Mutex // the file
+	saving              sync.Mutex // held while the file SCRUB is written
 }
 
-// ScrubProgress is how far ScrubNow is.
+// ScrubProgress is the progress or result of a ScrubNow call.
 type ScrubProgress struct {
 	Segment        string
-	Done, Total    int64 // bytes of segments
-	Records, Bytes int64 // verified
-	Bad            int64 // records and pieces of segments that failed, and the index if it did
+	Done, Total    int64 // bytes of segments read so far, and in total
+	Records, Bytes int64 // records and bytes verified
+	Bad            int64 // damaged records, ranges and headers, plus 1 for a damaged index
 	ETA            time.Duration
 }
 
-// ScrubNow verifies every record on disk and the index once, now, at Options.ScrubNowRate, while
-// everything else goes on, and reports what it found. What is bad is listed by Repairs and Damage.
-// progress, which may be nil, is called with every step of 1 MiB, by the caller's goroutine. An
-// ended context stops it within a step. A whole pass counts as the end of a round. Errors:
-// errs.Unavailable when the volume is closed meanwhile, or a segment cannot be read at all.
+// ScrubNow verifies every synced record and the index once, at Options.ScrubNowRate, while the
+// store keeps serving. It returns the totals; Repairs and Damage list the details. progress, if not
+// nil, is called on the caller's goroutine after each step of 1 MiB. Canceling ctx stops the scrub
+// within a step. A complete pass updates ScrubStats.LastRound.
+//
+// It returns errs.Unavailable if the volume is closed during the call, or if a segment cannot be
+// read at all.
 func (st *Store) ScrubNow(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
 	const op = "store.ScrubNow"
 	inner, leave, err := st.janitor.beginTask(ctx)
@@ -79,14 +82,14 @@ func (st *Store) ScrubNow(ctx context.Context, progress func(ScrubProgress)) (Sc
 	return r.currentProgress(), errs.Wrap(op, err)
 }
 
-// scrubRun is a call of ScrubNow.
+// scrubRun is the state of one call of ScrubNow.
 type scrubRun struct {
 	st       *Store
 	progress func(ScrubProgress)
 	begin    time.Time
 	found    scrubber
 	segment  string
-	passed   int64 // bytes of the segments before
+	passed   int64 // bytes of the segments that are already finished
 	total    int64
 }
 
@@ -112,8 +115,8 @@ func (r *scrubRun) run(ctx context.Context) error {
 	return r.verifyIndex(ctx)
 }
 
-// verifyIndex reads all pages of the index, of which lookups touch only some. A damaged one counts
-// as bad, and is built again.
+// verifyIndex reads all pages of the index, because lookups verify only some of them. A damaged
+// index counts as one bad item, and is rebuilt.
 func (r *scrubRun) verifyIndex(ctx context.Context) error {
 	err := r.st.scanLive(object.BlobID{}, func(*index.Entry) bool { return ctx.Err() == nil })
 	switch {
@@ -144,7 +147,8 @@ func (r *scrubRun) reportProgress() {
 	}
 }
 
-// scrubSize is the bytes of a segment that a scrub would read now; 0 if it is gone.
+// scrubSize returns the number of bytes of a segment that a scrub would read, or 0 if the segment
+// no longer exists.
 func (st *Store) scrubSize(number uint32) int64 {
 	s := (*st.segments.Load())[number]
 	if s == nil {
@@ -158,7 +162,7 @@ func (st *Store) scrubSize(number uint32) int64 {
 	return s.Synced()
 }
 
-// ScrubStats tells what the continuous scrub has done.
+// ScrubStats returns the findings and progress of the background scrub.
 func (st *Store) ScrubStats() ScrubStats {
 	c := &st.scrub
 	s := ScrubStats{
@@ -188,7 +192,8 @@ func (st *Store) segmentNumbers(from uint32) []uint32 {
 	return all[at:]
 }
 
-// scrubSegment verifies one segment, if it is still there, as far as it is on disk.
+// scrubSegment verifies the synced part of one segment. It does nothing if the segment no longer
+// exists.
 func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, found *scrubber, progress func()) error {
 	s := st.segment(number)
 	if s == nil {
@@ -201,7 +206,7 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	if end == 0 {
 		end = s.Synced()
 	}
-	if repaired, err := st.repairHeader(s.File); repaired || err != nil { // the records can be verified either way
+	if repaired, err := st.repairHeader(s.File); repaired || err != nil { // the records can be verified even if the header is damaged
 		found.bad.Add(1)
 	}
 	p := pace.New(nil, rate)
@@ -230,7 +235,9 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	found.bad.Add(int64(len(gaps)))
 	if len(gaps) > 0 {
 		st.noteDamaged(s, gaps)
-		if living, err := st.liveEntriesIn(s); err == nil { // also for pieces that were known: the list of repairs is lost at a restart
+		// List the blobs of already reported gaps too, because the repair list does not survive a
+		// restart.
+		if living, err := st.liveEntriesIn(s); err == nil {
 			st.noteUnreadable(s, living)
 		}
 		wake(st.janitor.wakeCompactor)
@@ -238,9 +245,9 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	return p.Did(ctx, step)
 }
 
-// RepairHeaders verifies the headers of the segments that hold some blobs, and of those that will
-// hold the next blobs, and rewrites the damaged ones. An error means that such blobs may be lost
-// when the volume is next opened.
+// RepairHeaders verifies the headers of the segments that hold the given blobs, and of the active
+// and spare segments, and rewrites the damaged ones. An error means that blobs in those segments
+// may be lost when the volume is next opened.
 func (st *Store) RepairHeaders(ids []object.BlobID) error {
 	files := st.writableSegments()
 	segments := *st.segments.Load()
@@ -306,13 +313,16 @@ func (st *Store) scrubRecord(s *seg, off int64, h *record.Header, found *scrubbe
 	e, ok, ierr := st.lookup(h.ID)
 	if ok && e.Segment == uint32(s.Number) && e.Off() == off && e.State() < index.Dropped {
 		st.noteBad(&e, err)
-	} else if ierr == nil && found != &st.scrub { // who asked for it sees what failed; the continuous scrub would tell it each round
+		// Only ScrubNow logs the damaged record. The background scrub would repeat the message in every
+		// round.
+	} else if ierr == nil && found != &st.scrub {
 		st.o.Logf("a record that no live blob needs is damaged: %v", err)
 	}
 	return ierr
 }
 
-// scrubForever goes round and round until ctx ends. The position is kept from segment to segment.
+// scrubForever scrubs all segments in repeated rounds until ctx is canceled. It saves its position
+// after each segment.
 func (st *Store) scrubForever(ctx context.Context) {
 	for ctx.Err() == nil {
 		left := st.segmentNumbers(uint32(st.scrub.next.Load()))
@@ -335,10 +345,11 @@ func (st *Store) scrubForever(ctx context.Context) {
 	}
 }
 
-// scrubPause is the least time between two rounds.
+// scrubPause is the pause between two rounds of the background scrub.
 const scrubPause = time.Hour
 
-// endRound begins the next round after a pause; false when ctx ended.
+// endRound records the end of a scrub round and pauses before the next. It returns false if ctx is
+// canceled.
 func (st *Store) endRound(ctx context.Context) bool {
 	st.scrub.rounds.Add(1)
 	st.scrub.next.Store(0)
@@ -368,7 +379,8 @@ func (st *Store) saveScrub() {
 	}
 }
 
-// loadScrub finds the position; without a good one the round begins again.
+// loadScrub loads the saved position of the background scrub. If the file is missing or invalid,
+// the round starts from the beginning.
 func (st *Store) loadScrub() {
 	b, err := vfs.ReadFile(st.o.FS, st.o.FS.PathJoin(st.dir, scrubName), 4096)
 	if err != nil || (len(b) != scrubLen && len(b) != scrubLenOld) || segment.CheckPreamble(b, segment.MagicScrub, scrubName) != nil ||

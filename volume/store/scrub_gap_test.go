@@ -6,9 +6,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestScrubListsBlobsWithDamagedHeaders: a living blob whose header has rotted is on the list of
-// repairs when the scrub was there, also in the segment that is being written to, and so is the
-// next one in the same segment.
+// TestScrubListsBlobsWithDamagedHeaders checks that the scrub lists a live blob with a damaged
+// record header for repair, even in the active segment. It must do the same for a second such blob
+// in that segment.
 func TestScrubListsBlobsWithDamagedHeaders(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -36,8 +36,8 @@ func TestScrubListsBlobsWithDamagedHeaders(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubListsDamagedBlobsAgainAfterRestart: the list of repairs is in memory only; the
-// continuous scrub finds again what it had found.
+// TestScrubListsDamagedBlobsAgainAfterRestart checks that the background scrub lists a damaged blob
+// again after a restart, because the repair list is kept only in memory.
 func TestScrubListsDamagedBlobsAgainAfterRestart(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))

@@ -16,8 +16,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestScrubFindsCorruption: every flipped bit in a living blob is found, and nothing in a sound
-// volume.
+// TestScrubFindsCorruption checks that the scrub finds nothing in an intact volume, and finds a
+// flipped bit in a live blob.
 func TestScrubFindsCorruption(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -39,8 +39,8 @@ func TestScrubFindsCorruption(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubNowLogsDamagedDeadRecords: they count as found, so who asked hears where they are,
-// though no blob is bad.
+// TestScrubNowLogsDamagedDeadRecords checks that ScrubNow counts and logs the damaged record of a
+// deleted blob, but does not list it for repair.
 func TestScrubNowLogsDamagedDeadRecords(t *testing.T) {
 	mem, o := vfs.NewMem(), tinyOptions(nil)
 	var told []string
@@ -58,7 +58,7 @@ func TestScrubNowLogsDamagedDeadRecords(t *testing.T) {
 	must(t, st.Close())
 }
 
-// flip changes a bit of a blob on disk.
+// flip flips a bit in the data of blob n on disk.
 func flip(t testing.TB, st *Store, mem *vfs.Mem, n int) {
 	t.Helper()
 	e, _, err := st.index.Get(testID(n))
@@ -79,9 +79,8 @@ func flipAt(t testing.TB, mem *vfs.Mem, path string, off int64) {
 	must(t, f.Close())
 }
 
-// TestScrubNowListsBlobsInGaps: a record whose header fails is a piece that does not
-// parse, and its blob is bad at once, also in a segment that is being written to, which no
-// compaction looks at.
+// TestScrubNowListsBlobsInGaps checks that a damaged record header is reported as damage and its
+// blob is immediately listed for repair, even in the active segment, which compaction never reads.
 func TestScrubNowListsBlobsInGaps(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -100,8 +99,8 @@ func TestScrubNowListsBlobsInGaps(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubNowVerifiesIndex: a page of it that nobody asks for may be damaged too. The next
-// start has a good one.
+// TestScrubNowVerifiesIndex checks that ScrubNow finds a damaged index page that no lookup has
+// touched, and that the next start has an intact index.
 func TestScrubNowVerifiesIndex(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -121,8 +120,8 @@ func TestScrubNowVerifiesIndex(t *testing.T) {
 	}
 }
 
-// TestRepairListIsPrunedAndBounded when their blobs are deleted or have moved, also by who only
-// counts, and are bounded.
+// TestRepairListIsPrunedAndBounded checks that deleted and evicted blobs leave the repair list and
+// its count in Stats, and that the list never exceeds badMax.
 func TestRepairListIsPrunedAndBounded(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -145,7 +144,7 @@ func TestRepairListIsPrunedAndBounded(t *testing.T) {
 	e, _, err := st.index.Get(testID(2))
 	must(t, err)
 	for n := range badMax + 10 {
-		e.ID = testID(1000 + n) // of no blob
+		e.ID = testID(1000 + n) // an ID that is not in the index
 		st.noteBad(&e, errs.E("test", errs.Corrupt, "rot"))
 	}
 	if n := len(st.bad); n > badMax {
@@ -157,8 +156,8 @@ func TestRepairListIsPrunedAndBounded(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubPositionSurvivesRestart: the position outlives a restart, and a damaged one begins
-// again.
+// TestScrubPositionSurvivesRestart checks that the background scrub's position is saved across a
+// restart, and that the round starts over if the file SCRUB is missing.
 func TestScrubPositionSurvivesRestart(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -193,8 +192,8 @@ func TestScrubPositionSurvivesRestart(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubNowReportsProgress: progress only grows up to the whole, an ended context ends it, and a
-// whole pass is remembered.
+// TestScrubNowReportsProgress checks that the progress of ScrubNow grows up to the total, that
+// canceling the context stops it, and that the time of a complete pass survives a restart.
 func TestScrubNowReportsProgress(t *testing.T) {
 	mem := vfs.NewMem()
 	o := tinyOptions(mem)
@@ -228,7 +227,9 @@ func TestScrubNowReportsProgress(t *testing.T) {
 	wantKind(t, err, errs.Unavailable)
 }
 
-// Reads do not need the header of an open segment, but the next Open does.
+// TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen checks that the scrub, a deep check and Close
+// each rewrite a damaged segment header. Reads of an open segment do not need the header, but the
+// next Open does.
 func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 	for name, verify := range map[string]func(*Store) error{
 		"scrub":        func(st *Store) error { _, err := st.ScrubNow(t.Context(), nil); return err },
@@ -253,18 +254,19 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 	}
 }
 
-// A segment that holds none of the verified blobs may hold the next ones that are written.
+// TestADeepCheckRepairsTheHeadersThatNewBlobsWillNeed checks that RepairHeaders also repairs the
+// active and spare segments. They may hold none of the checked blobs, but will hold the next ones.
 func TestADeepCheckRepairsTheHeadersThatNewBlobsWillNeed(t *testing.T) {
 	mem := vfs.NewMem()
 	o := tinyOptions(mem)
 	o.noSpares = false
 	st, err := Open("/v", o)
 	must(t, err)
-	const before, after = 25, 50 // more than half of a segment, and more than a whole one
+	const before, after = 25, 50 // blob counts that fill over half a segment, and over a whole one
 	for n := range before {
 		put(t, st, n, 3000)
 	}
-	spare := st.small.takeSpare() // waits until it is made
+	spare := st.small.takeSpare() // waits until the spare segment has been created
 	st.small.putSpare(spare)
 	flipAt(t, mem, st.small.active.Path(), 56)
 	flipAt(t, mem, spare.Path(), 56)

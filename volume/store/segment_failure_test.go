@@ -9,14 +9,14 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestSegmentNumbersAreNotReused: a seal may outlive the segment that it speaks of, in one of
-// a lower number. When all segments of higher numbers are gone, a crash must not give that number
-// to another, which would end where the old one did.
+// TestSegmentNumbersAreNotReused covers a seal record that outlives the segment that it describes,
+// in a segment with a lower number. After all higher segments are removed and the store crashes, a
+// new segment must not get the old number, or the old seal would cut it short.
 func TestSegmentNumbersAreNotReused(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
 	o := tinyOptions(fs)
-	o.OverlayMax = 1000 // tidying writes no index
+	o.OverlayMax = 1000 // keeps Tidy from writing a checkpoint
 	st, err := Open("/v", o)
 	must(t, err)
 	fail := func(n int) {
@@ -35,12 +35,12 @@ func TestSegmentNumbersAreNotReused(t *testing.T) {
 			t.Fatalf("%d segments, want %d", s.Segments, left)
 		}
 	}
-	put(t, st, 1, 100) // keeps the first segment, of small blobs
+	put(t, st, 1, 100) // keeps segment 1, which holds small blobs, alive
 	put(t, st, 2, 20000)
-	fail(9)              // ends the second early
-	put(t, st, 3, 20000) // begins the third, behind the seal of the second
+	fail(9)              // a failed sync ends segment 2 early
+	put(t, st, 3, 20000) // starts segment 3, which begins with the seal of segment 2
 	fail(9)
-	drop(3, 2) // the seal of the second goes to the first
+	drop(3, 2) // removing segment 3 moves the seal of segment 2 to segment 1
 	drop(2, 1)
 
 	st, err = Open("/v", tinyOptions(mem.CrashClone(vfs.Survival{Percent: 100})))
@@ -61,8 +61,8 @@ func TestSegmentNumbersAreNotReused(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCheckpointSealsFailedSegmentOfIdleLog: the log of large blobs failed and nobody writes to it
-// any more; the seal that it owes must not keep the index from being written down for ever.
+// TestCheckpointSealsFailedSegmentOfIdleLog covers a log of large blobs that gets no more writes
+// after a failed sync. Its pending seal record must not block checkpoints forever.
 func TestCheckpointSealsFailedSegmentOfIdleLog(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
@@ -104,8 +104,8 @@ func TestCheckpointSealsFailedSegmentOfIdleLog(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestSegmentIsRemovedIfDirectorySyncFails: when the folder cannot be synced, the segment that was
-// made is not left behind with its space.
+// TestSegmentIsRemovedIfDirectorySyncFails checks that a new segment whose directory entry cannot
+// be synced is removed, so that it does not waste space.
 func TestSegmentIsRemovedIfDirectorySyncFails(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})

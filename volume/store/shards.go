@@ -11,23 +11,29 @@ import (
 	"minikv/volume/index"
 )
 
-// Comparing replicas of a shard: those with the same ShardDigest hold the same blobs. Of others,
-// one gives its ShardFilter, and the other lists what that surely lacks (Lacking); the few that
-// a filter misses are found with one of another seed, or by comparing the whole lists
-// (ListShard). All of these are of living blobs, prepared ones included, that were there from
-// begin to end of the call; blobs that come or go meanwhile may be in them or not. None is a
-// proof that a blob may be dropped.
+// This file supports comparing the replicas of a shard. Replicas with the same ShardDigest hold the
+// same blobs. If the digests differ, one replica provides its ShardFilter, and the other lists the
+// blobs that this filter definitely lacks (Lacking). The few blobs that false positives hide are
+// found with a filter of another seed, or by comparing the full lists (ListShard).
+//
+// All these methods cover the live blobs, including prepared ones, that exist throughout the call.
+// Blobs that are added or removed during the call may or may not be included. No result is proof
+// that a blob may be dropped.
 
-// ShardDigest is object.ShardDigest.
+// ShardDigest summarizes the blobs that a replica holds of one shard.
 type ShardDigest = object.ShardDigest
 
-// filterFalsePositiveRate is the share of lacking blobs that a filter does not tell of.
+// filterFalsePositiveRate is the fraction of a replica's missing blobs that a comparison with its
+// ShardFilter overlooks.
 const filterFalsePositiveRate = 0.01
 
-// ShardDigests is what this volume holds of each of so many shards, in their order, also of those
-// it holds nothing of. The slots of which it holds pieces follow, sorted. A piece counts under the
-// id of slot 0, so all slots of a group have equal sums. It reads the whole index. Errors:
-// errs.Invalid, errs.Unavailable when the index cannot be read or the volume is closed.
+// ShardDigests returns a digest for each of the given number of shards, in order, including the
+// shards of which this volume holds nothing. The digests of the erasure-coding slots of which it
+// holds pieces follow, sorted by number. A piece is counted under the ID of its stripe's first
+// piece, so all slots of a group have equal sums.
+//
+// It reads the whole index. It returns errs.Invalid for an invalid number of shards, and
+// errs.Unavailable if the index cannot be read or the volume is closed.
 func (st *Store) ShardDigests(shards int) ([]ShardDigest, error) {
 	const op = "store.ShardDigests"
 	if err := checkShard(0, shards); err != nil {
@@ -59,9 +65,9 @@ func (st *Store) ShardDigests(shards int) ([]ShardDigest, error) {
 	return all, nil
 }
 
-// ShardFilter is a filter over the ids that this volume holds of a shard, at most
-// index.FilterLenMax bytes when marshalled. Each has another seed. It reads the whole index.
-// Errors: as ShardDigests.
+// ShardFilter returns a Bloom filter of the IDs that this volume holds of a shard. The filter
+// marshals to at most index.FilterLenMax bytes, and each call uses a new seed. ShardFilter reads
+// the whole index, and returns the same errors as ShardDigests.
 func (st *Store) ShardFilter(shard, shards int) (*index.Filter, error) {
 	const op = "store.ShardFilter"
 	if err := checkShard(shard, shards); err != nil {
@@ -82,16 +88,15 @@ func (st *Store) ShardFilter(shard, shards int) (*index.Filter, error) {
 	return f, nil
 }
 
-// Lacking gives up to limit blobs of a shard after the given one that are here and that a volume
-// with the given filter (of ShardFilter) surely lacks, as ListShard. About one in a hundred of what
-// it lacks is not told.
+// Lacking is like ListShard, but returns only the blobs that another volume definitely lacks,
+// according to the filter from that volume's ShardFilter. It overlooks about 1 % of the missing
+// blobs.
 func (st *Store) Lacking(shard, shards int, filter *index.Filter, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return st.listShard("store.Lacking", shard, shards, after, limit, func(e *index.Entry) bool { return filter.Lacks(e.ID) })
 }
 
-// ListShard gives up to limit living blobs of a shard after the given one, in the order of the ids'
-// hashes; the zero id begins at the start. Fewer than limit mean the end. Shard epochs are left out
-// (see Stat). Errors: as ShardDigests.
+// ListShard is like List, but returns only the blobs of one shard. It returns the same errors as
+// ShardDigests.
 func (st *Store) ListShard(shard, shards int, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return st.listShard("store.ListShard", shard, shards, after, limit, func(*index.Entry) bool { return true })
 }
@@ -114,16 +119,16 @@ func checkShard(shard, shards int) error {
 	return nil
 }
 
-// scanShard is scanLive of one shard.
+// scanShard is like scanLive, but visits only the blobs of one shard.
 func (st *Store) scanShard(shard, shards int, after object.BlobID, visit func(*index.Entry) bool) error {
 	return st.scanLive(after, func(e *index.Entry) bool {
 		return st.shardOf(e.ID, shards) != uint32(shard) || visit(e)
 	})
 }
 
-// scanLive visits the living blobs after the given one in the order of the ids' hashes, until
-// visit returns false. An index that cannot be read is errs.Unavailable, and so is a volume
-// that closes meanwhile.
+// scanLive calls visit for the live blobs that follow the ID after, in the order of their ID
+// hashes, until visit returns false. It returns errs.Unavailable if the index cannot be read or the
+// volume is closed.
 func (st *Store) scanLive(after object.BlobID, visit func(*index.Entry) bool) error {
 	closed := false
 	err := st.index.Scan(after, func(e *index.Entry) bool {

@@ -19,9 +19,9 @@ func digests(t *testing.T, st *Store) []ShardDigest {
 	return d
 }
 
-// TestReplicasCompare: volumes with the same blobs have the same digests, however these
-// came and whatever state they have; of volumes that differ, filters and lists find each
-// blob that one lacks.
+// TestReplicasCompare checks that volumes with the same blobs have equal digests, regardless of
+// write order and blob states. If the volumes differ, ShardFilter and Lacking must find every
+// missing blob.
 func TestReplicasCompare(t *testing.T) {
 	a, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
@@ -50,7 +50,7 @@ func TestReplicasCompare(t *testing.T) {
 	}
 	found := map[object.BlobID]bool{}
 	for shard := range testShards {
-		for len(found) < 1000 { // a filter that misses one of three, with another seed each time
+		for len(found) < 1000 { // retry with a new seed if a false positive hides a missing blob
 			lacking := lackingOf(t, a, b, shard)
 			if back := lackingOf(t, b, a, shard); len(back) != 0 {
 				t.Fatalf("a does not lack %v", back)
@@ -76,8 +76,8 @@ func TestReplicasCompare(t *testing.T) {
 	must(t, b.Close())
 }
 
-// lackingOf is what a has of a shard and b surely lacks, by way of the bytes of b's filter, in
-// pages.
+// lackingOf returns the blobs of a shard that a has and b definitely lacks. It encodes and parses
+// b's filter as a real comparison would, and reads the result in small pages.
 func lackingOf(t *testing.T, a, b *Store, shard int) (all []object.BlobInfo) {
 	t.Helper()
 	f, err := b.ShardFilter(shard, testShards)
@@ -98,7 +98,8 @@ func lackingOf(t *testing.T, a, b *Store, shard int) (all []object.BlobInfo) {
 	}
 }
 
-// TestListShard: the pages of all shards are the list of the volume, each blob in its shard.
+// TestListShard checks that paging through all shards lists every blob of the volume once, under
+// its own shard.
 func TestListShard(t *testing.T) {
 	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)

@@ -10,11 +10,12 @@ import (
 	"minikv/volume/segment"
 )
 
-// ballastName is space set aside: given up when a segment cannot be made otherwise, so that deletes
-// work on a full disk; made again before prepares are accepted.
+// ballastName is the name of the file that reserves disk space for deletes. It is removed when a
+// write fails because the disk is full, and must be recreated before prepares are accepted again.
 const ballastName = "ballast"
 
-// reserve is the free space in bytes below which prepares are refused.
+// reserve returns the free space in bytes below which prepares are refused, on a file system of
+// total bytes.
 func (o *Options) reserve(total uint64) uint64 {
 	switch {
 	case o.Reserve < 0:
@@ -32,8 +33,8 @@ func IntoReserve(ctx context.Context) context.Context {
 	return context.WithValue(ctx, intoReserve{}, true)
 }
 
-// checkSpace decides whether prepares are accepted: there is more than the reserve free, and
-// the ballast is there.
+// checkSpace recreates the ballast if possible, and decides whether prepares are accepted. They are
+// accepted if at least the reserve is free and the ballast, if configured, exists.
 func (j *janitor) checkSpace() error {
 	j.ballastMu.Lock()
 	defer j.ballastMu.Unlock()
@@ -74,7 +75,8 @@ func (j *janitor) checkSpace() error {
 	return nil
 }
 
-// createBallast makes the ballast if it is not there and that leaves the reserve free.
+// createBallast creates the ballast file, unless it already exists or would leave less than the
+// reserve free.
 func (j *janitor) createBallast(avail, reserve uint64) error {
 	fs, size := j.st.o.FS, j.st.o.Ballast
 	name := fs.PathJoin(j.st.dir, ballastName)
@@ -90,7 +92,7 @@ func (j *janitor) createBallast(avail, reserve uint64) error {
 		return errs.WrapKind("store.Tidy", errs.Unavailable, err)
 	}
 	err = vfs.Preallocate(f, size)
-	if fi, serr := f.Stat(); err == nil && (serr != nil || fi.Size() < size) { // the file system cannot reserve space
+	if fi, serr := f.Stat(); err == nil && (serr != nil || fi.Size() < size) { // the file system does not support preallocation
 		err = vfs.WriteZeros(f, 0, size)
 	}
 	if err == nil {
@@ -114,8 +116,8 @@ func (j *janitor) createBallast(avail, reserve uint64) error {
 	return nil
 }
 
-// dropBallast gives the ballast's space back; false if there was none. Prepares are refused
-// until it is there again.
+// dropBallast removes the ballast file to free its space, and reports whether it did. Prepares are
+// refused until the ballast is recreated.
 func (j *janitor) dropBallast() bool {
 	j.ballastMu.Lock()
 	defer j.ballastMu.Unlock()
@@ -134,7 +136,7 @@ func (j *janitor) dropBallast() bool {
 	return true
 }
 
-// newHeader is that of the next segment.
+// newHeader allocates the next segment number and returns the header for that segment.
 func (st *Store) newHeader(kind segment.Kind, capacity int64) (segment.Header, error) {
 	n := st.lastNumber.Add(1)
 	if n > segment.NumberMax {
@@ -145,7 +147,7 @@ func (st *Store) newHeader(kind segment.Kind, capacity int64) (segment.Header, e
 	}, nil
 }
 
-// create makes a segment; stop, if not nil, may end that early.
+// create creates a segment with the next number. fill and stop are passed to segment.Create.
 func (st *Store) create(kind segment.Kind, capacity, fill int64, stop func() error) (*segment.File, error) {
 	h, err := st.newHeader(kind, capacity)
 	if err != nil {
@@ -157,24 +159,25 @@ func (st *Store) create(kind segment.Kind, capacity, fill int64, stop func() err
 	return segment.Create(st.o.FS, st.dir, h, fill, stop)
 }
 
-// spaceShare is the part of the free space above the reserve that a new segment may take: as the
-// disk fills segments get shorter, so that their unwritten rest does not make it look full.
+// spaceShare limits a new segment to 1/spaceShare of the free space above the reserve. Segments
+// thus get shorter as the disk fills, so that their unused space does not make the disk look full.
 const spaceShare = 4
 
-// shortSegment is the length of segments on a full disk, in bytes: were they shorter, every few
-// deletes would make one.
+// shortSegment is the size in bytes of the segments that are created on a full disk. With shorter
+// segments, every few deletes would create a new file.
 const shortSegment = mib
 
-// smallDiskSegment and smallDiskShare bound segments where the reserve is small: what is alive in
-// one must fit into half of what is left of it, or nothing could be compacted once the disk is
-// full. On a large disk that would be too many files.
+// smallDiskSegment and smallDiskShare set the lowest values of the limit on a segment's size. That
+// limit is normally a quarter of the reserve, because compaction on a full disk needs a segment's
+// live data to fit in half of the remaining space. It is at least smallDiskSegment bytes, and at
+// least 1/smallDiskShare of the disk so that a large disk does not get too many files.
 const (
 	smallDiskSegment = 16 * mib
 	smallDiskShare   = 1024
 )
 
-// spaceForSegments is the free space above the reserve, and the most that a new segment may take of
-// it, in bytes.
+// spaceForSegments returns the free space above the reserve and the maximum size of a new segment,
+// both in bytes.
 func (st *Store) spaceForSegments() (free, most int64, err error) {
 	u, err := st.o.FS.GetDiskUsage(st.dir)
 	if err != nil {
@@ -188,8 +191,9 @@ func (st *Store) spaceForSegments() (free, most int64, err error) {
 	return max(0, int64(u.AvailBytes)-reserve), most, nil
 }
 
-// makeSegment makes a segment that is needed now, so without zeros; the log writes them as it goes.
-// On a full disk it makes a short one, of the ballast's space if need be.
+// makeSegment creates a segment that a write is waiting for. To save time it does not fill the
+// segment with zeros, which the log writes as it goes. On a full disk it creates a short segment,
+// and releases the ballast if necessary.
 func (st *Store) makeSegment(_ context.Context, kind segment.Kind, group int64) (*segment.File, error) {
 	capacity := st.o.LargeSegment
 	if kind == segment.Small {
@@ -200,8 +204,9 @@ func (st *Store) makeSegment(_ context.Context, kind segment.Kind, group int64) 
 	}
 	least := segment.HeaderLen + group + sealSpace
 	if room, most, err := st.spaceForSegments(); err == nil {
-		// Compaction has made sure that its copies fit. In short segments, whose ends stay unused,
-		// they could take more space than it frees.
+		// Make the segment large enough for the copies of a running compaction, which has checked that
+		// they fit. In several short segments, whose ends stay unused, the copies could take more space
+		// than the compaction frees.
 		copies := int64(0)
 		if c := &st.compaction; c.segment.Load() != 0 {
 			copies = c.total.Load() - c.done.Load() + least - group
@@ -217,8 +222,9 @@ func (st *Store) makeSegment(_ context.Context, kind segment.Kind, group int64) 
 	return st.create(kind, max(min(capacity, shortSegment), least), 0, nil)
 }
 
-// makeSpare makes a segment ahead of need, if that leaves the reserve free; zeros are only for
-// small ones, and where each group is synced. stop is that of segment.Create.
+// makeSpare creates a segment in advance, if that leaves enough space above the reserve. Only small
+// segments are filled with zeros, and only with the policy Always. stop is passed to
+// segment.Create.
 func (st *Store) makeSpare(kind segment.Kind, stop func() error) (*segment.File, error) {
 	room, most, err := st.spaceForSegments()
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// nextSegment takes the spare or makes a segment.
+// nextSegment returns the spare segment if it has room for group bytes, and otherwise creates a new
+// segment.
 func (l *log) nextSegment(group int64) (*segment.File, error) {
 	f := l.takeSpare()
 	if f != nil && f.Room() >= group+sealSpace {
@@ -20,8 +21,9 @@ func (l *log) nextSegment(group int64) (*segment.File, error) {
 	return l.st.makeSegment(context.Background(), l.kind, group)
 }
 
-// takeSpare is the spare; one that is being made is waited for and gets no more zeros: that takes
-// no longer than to make another. nil if there is none.
+// takeSpare removes and returns the spare segment, or nil if there is none. If a spare is being
+// created, takeSpare stops its zero filling and waits for it, which is no slower than creating
+// another segment.
 func (l *log) takeSpare() *segment.File {
 	l.mu.Lock()
 	making := l.spareDone
@@ -47,15 +49,16 @@ func (l *log) putSpare(f *segment.File) {
 	l.st.discard(f)
 }
 
-// A spare is made when half of the active segment is used, or earlier when the rest will be soon
-// and there is much of it: a sync into zeros takes half as long as one into reserved space, and
-// zeros that are there in time keep out of its way.
+// A spare segment is created when half of the active segment is used. For small blobs, it is
+// created earlier if spareUsed bytes are used and the rest would fill within spareSoon. A sync of
+// zero-filled space takes half as long as one of merely reserved space, and an early start finishes
+// the zeros before they are needed.
 const (
 	spareSoon = 2 * time.Second
 	spareUsed = 4 * mib
 )
 
-// spareIsDue says whether it is time to make a spare.
+// spareIsDue reports whether it is time to create a spare segment.
 func (l *log) spareIsDue() bool {
 	a := l.active
 	if l.st.o.noSpares || a == nil {
@@ -68,7 +71,7 @@ func (l *log) spareIsDue() bool {
 	return l.kind == segment.Small && used >= spareUsed && took.Seconds()*float64(a.Room()) < spareSoon.Seconds()*float64(used)
 }
 
-// maybeMakeSpare starts making the next segment in the background when it is time.
+// maybeMakeSpare starts creating the next segment in the background if one is due.
 func (l *log) maybeMakeSpare() {
 	if !l.spareIsDue() {
 		return
@@ -96,7 +99,8 @@ func (l *log) maybeMakeSpare() {
 	})
 }
 
-// stopFilling ends the filling of a spare with zeros, without an error when it is needed at once.
+// stopFilling is the stop function for the zero filling of a spare segment. It aborts the creation
+// if the store is closing, and ends only the filling if a write is waiting for the segment.
 func (l *log) stopFilling() error {
 	switch {
 	case l.st.closing.Load():

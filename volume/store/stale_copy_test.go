@@ -9,9 +9,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestDeletedBlobsStayGoneWithADamagedSegment: a damaged segment waits for a bad blob while the
-// others, copied out of it, are deleted and the segment of their copies goes. What the index then
-// lacks of the damaged one is dead, not lost.
+// TestDeletedBlobsStayGoneWithADamagedSegment keeps a damaged segment alive through its unreadable
+// blobs. Its other blobs are copied and then deleted, and the segment with the copies is removed.
+// Their old records then have no index entry, and must be treated as dead instead of being
+// recovered.
 func TestDeletedBlobsStayGoneWithADamagedSegment(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, _, _ := damagedStore(t, mem, true)

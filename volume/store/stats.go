@@ -2,31 +2,31 @@ package store
 
 import "sync/atomic"
 
-// Stats is what a store has done and holds.
+// Stats describes the contents of a store and its activity since it was opened.
 type Stats struct {
-	Blobs, Bytes   int64 // alive; bytes of data
-	Entries        int64 // in the index, dropped ones whose bytes are still on disk included
+	Blobs, Bytes   int64 // number of live blobs, and the size of their data
+	Entries        int64 // index entries, including those of dropped blobs still on disk
 	IndexBytes     int64
 	Segments       int
-	SegmentBytes   int64 // on disk
-	FreeBytes      int64 // of the file system, when last looked
-	Full           bool  // prepares are refused
-	Lacking        int64 // bytes that must become free before they are taken again
-	Damaged        int   // pieces of segments that cannot be read
+	SegmentBytes   int64 // total size of the segment files
+	FreeBytes      int64 // free space of the file system at the last check
+	Full           bool  // prepares are refused for lack of space
+	Lacking        int64 // bytes that must be freed before prepares are accepted again
+	Damaged        int   // number of unreadable ranges in segments
 	Prepares       int64
 	Deletes        int64
 	Reads          int64
 	ReadErrors     int64
-	Groups         int64 // writes
+	Groups         int64 // number of group commits
 	Syncs          int64
 	BytesWritten   int64
-	WriteFailures  int64 // writes and syncs that sealed a segment
+	WriteFailures  int64 // failed writes and syncs, each of which ended a segment
 	SegmentRemoved int64
-	Compacted      int64 // segments rewritten
-	CopiedBytes    int64 // of blobs, by compaction
-	Bad            int64 // blobs that wait for repair
-	Checkpoints    int64 // times the index was written down while open
-	Returned       int64 // bytes of segments that were removed
+	Compacted      int64 // number of segments that compaction has rewritten
+	CopiedBytes    int64 // bytes of blob data that compaction has copied
+	Bad            int64 // number of blobs on the repair list
+	Checkpoints    int64 // times that the index file was written since Open
+	Returned       int64 // total size in bytes of the removed segments
 	Horizon        uint64
 	Scrub          ScrubStats
 	Compaction     CompactStats
@@ -47,7 +47,7 @@ func (*counters) newestEpoch(newest *atomic.Uint64, epoch uint64) {
 	}
 }
 
-// Stats tells what the store has done since it was opened, and what it holds.
+// Stats returns the store's contents and its activity since it was opened.
 func (st *Store) Stats() Stats {
 	c := &st.counters
 	s := Stats{
@@ -67,5 +67,5 @@ func (st *Store) Stats() Stats {
 	return s
 }
 
-// ID names the volume for ever; it was drawn when the volume was made.
+// ID returns the volume's permanent ID, which was chosen at random when the volume was created.
 func (st *Store) ID() [16]byte { return st.id.Volume }

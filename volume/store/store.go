@@ -1,28 +1,38 @@
-// Package store is the log-structured storage engine for the blobs of one data directory: prepare,
-// commit, abort, delete, get. It is a log and an index of it; the log is the write-ahead log, bytes
-// are written once.
+// Package store is the log-structured storage engine for the blobs of one data directory. It
+// prepares, commits, aborts, deletes and reads blobs. It consists of append-only logs and an index
+// of them. There is no separate write-ahead log, so data is written only once.
 //
-// Two logs append: one for small blobs and all control records, buffered; one for large blobs, past
-// the page cache. Each is written by one committer that syncs once for all who wait (package record
-// has the bytes, package segment the files and the rule of the torn tail).
+// Store is the main type, and Options configures it. Start reading at Open in open.go and Prepare
+// in blobs.go, then see log.go for the write path and replay.go for crash recovery.
 //
-// Invariants, and why they hold:
+// There are two logs. One holds small blobs and the control records (commits, aborts and
+// tombstones), and is written through the page cache. The other holds large blobs and uses direct
+// I/O. Each log uses group commit: one sync serves all waiting writers. Package record defines the
+// format of records, and package segment the files and the torn-tail rule.
 //
-//  1. A prepare that returned durable is on disk with its whole segment below it: the group was synced before anyone was woken.
-//  2. After a failed write or sync nothing more is acknowledged from that segment. It ends where its last good sync ended; the next
-//     segment of the log begins with a seal record of that, synced together with the first group there, so before its
-//     acknowledgement. A restart in between finds the end by the torn-tail rule and may find whole records nobody was promised.
-//  3. After a crash, what lies above the last known durable point is copied into a new segment and synced before the store
-//     opens; only then the old segment is sealed below it. So nothing is acknowledged again on the word of the page cache.
-//     A crash in between leaves the old segment unsealed and the copies as duplicates, which say the same.
-//  4. The state of a blob only rises (prepared, committed, dropped), and ids are never reused, so the order in which records are
-//     read back does not matter.
-//  5. A segment is removed when it is sealed and no blob in it is alive; a piece of it that does not parse is written to a file of its
-//     own and synced before (lost.go). What its control records say of blobs
-//     (or segments) that still have bytes elsewhere is appended to the active log and synced before; the removal is synced before the
-//     index forgets the blobs that were in it. So at every moment, for each dead blob with bytes on disk, a durable record
-//     says that it is dead; a crash at any point repeats or completes the removal.
-//  6. A blob is dropped on the leader's word only (package volume); the state kept here is a hint.
+// Invariants:
+//
+//  1. If a prepare returns durable, the blob and everything before it in its segment are on disk,
+//     because a group is synced before its writers are woken.
+//  2. After a failed write or sync, nothing more is acknowledged from that segment, which ends at
+//     its last successful sync. The log's next segment begins with a seal record for it, which is
+//     synced with the first group there, before that group is acknowledged. A restart in between
+//     finds the end by the torn-tail rule, and may find complete records that were never
+//     acknowledged.
+//  3. After a crash, the records above the last offset known to be durable are copied to a new
+//     segment and synced before the store opens. Only then is the old segment sealed below them.
+//     Data that may exist only in the page cache is thus never acknowledged again. A crash in
+//     between leaves the old segment unsealed and the copies as identical duplicates.
+//  4. The state of a blob only rises (prepared, committed, dropped), and IDs are never reused, so
+//     the order in which records are replayed does not matter.
+//  5. A segment is removed when it is sealed and has no live blobs. First, its unparsable ranges
+//     are saved in a separate, synced file (lost.go), and its control records about blobs or
+//     segments that still have data elsewhere are rewritten to the active log and synced. The
+//     removal is synced before the index forgets the segment's blobs. Every deleted blob with data
+//     on disk thus always has a durable record of its deletion, and a removal that a crash
+//     interrupts is repeated or completed.
+//  6. A blob is dropped only on the leader's authority (see package volume). The state that the
+//     store keeps is only a hint.
 package store
 
 import (
@@ -48,22 +58,22 @@ type Store struct {
 	lock io.Closer
 	id   identity
 
-	format   atomic.Uint32 // version of the file VOLUME
-	formatMu sync.Mutex    // held to rewrite it
+	format   atomic.Uint32 // format version of the file VOLUME
+	formatMu sync.Mutex    // held while RaiseFormat rewrites the file VOLUME
 
 	index        *index.Index
 	inFlight     inFlightSet
 	small        *log
 	large        *log
-	checksumJobs chan *checksumJob // to the helper
+	checksumJobs chan *checksumJob // sends work to the goroutine that runs runChecksumHelper
 
 	sequence   atomic.Uint64
 	lastNumber atomic.Uint64
 	horizon    atomic.Uint64
-	newest     atomic.Uint64 // highest epoch of a prepare seen
+	newest     atomic.Uint64 // highest cluster epoch of any stored blob
 	full       atomic.Bool
 	exhausted  atomic.Bool // half of the reserve is used, or the ballast is gone
-	lowSpace   atomic.Bool // the disk is full or will be soon
+	lowSpace   atomic.Bool // the disk is full or nearly full
 	closing    atomic.Bool
 	counters   counters
 	meter      loadMeter
@@ -71,53 +81,59 @@ type Store struct {
 	janitor    janitor
 	scrub      scrubber
 	compaction compaction
-	indexMu    sync.Mutex  // held to find the index file damaged, and to put another in its place
-	indexBad   atomic.Bool // it is damaged; changed with the lock above once open
+	indexMu    sync.Mutex  // held to declare the index file damaged, or to replace it
+	indexBad   atomic.Bool // the index file is damaged; changed under indexMu after Open
 
-	lastCheckpoint    *checkpointHeader  // of the index file, nil if there is none; guarded by the janitor's lock once open
-	pendingCheckpoint *pendingCheckpoint // one that could not be written; as last
+	// lastCheckpoint is the header of the current index file, or nil if there is none. After Open, it
+	// is guarded by janitor.tidyMu.
+	lastCheckpoint *checkpointHeader
+	// pendingCheckpoint is a checkpoint whose file could not be written yet. It is guarded by
+	// janitor.tidyMu.
+	pendingCheckpoint *pendingCheckpoint
 
-	filterStale         bool            // the index's filter is missing or of no use; of open
-	unavailableSegments map[uint64]bool // numbers of segments that were here and could not be opened; may be here again at another start; as filterStale
+	filterStale bool // Open found the filter file missing or unusable
+	// unavailableSegments holds the numbers of the segments that were missing or could not be opened,
+	// and that may be back at a later start. It does not change after Open.
+	unavailableSegments map[uint64]bool
 
-	segments atomic.Pointer[map[uint32]*seg] // replaced, never altered
+	segments atomic.Pointer[map[uint32]*seg] // keyed by segment number; copy-on-write
 
-	mu       sync.Mutex // guards changes of segments, and below
+	mu       sync.Mutex // guards updates of segments, and damage and bad
 	damage   []Damage
 	bad      map[object.BlobID]Bad
-	badCount atomic.Int64 // len(bad)
+	badCount atomic.Int64 // len(bad), readable without the lock
 }
 
-// seg is a segment with its accounts.
+// seg is an open segment with its live counts and its state in the store.
 type seg struct {
 	*segment.File
 	liveCounts
 
-	// Guarded by the janitor's lock.
-	recordsCopied bool // what it says of others was written elsewhere
-	readyToRemove bool // that, and what does not parse was set aside: only the file is to be removed
+	// The following fields are guarded by janitor.tidyMu.
+	recordsCopied bool // the control records that others need have been rewritten
+	readyToRemove bool // prepareRemoval has succeeded, so only the file must be removed
 
-	// Guarded by Store.mu.
-	end              int64 // 0 while it is appended to
+	// The following fields are guarded by Store.mu.
+	end              int64 // offset at which the segment was sealed, or 0 while it is active
 	damaged          bool
-	hasStaleCopies   bool  // it has copies of blobs that count elsewhere
-	leftByCompaction int64 // living blobs that a compaction left
-	retryAtRemovals  int64 // count of removals at which it was found not worth removing
-	erase            bool  // Erase has found dead blobs in it: it goes, however little that frees
-	compacting       bool  // it is being compacted
+	hasStaleCopies   bool  // some of its blobs have a newer copy in another segment
+	leftByCompaction int64 // number of live blobs that the last compaction could not copy
+	retryAtRemovals  int64 // value of janitor.removals at which to retry a declined removal
+	erase            bool  // Erase wants the segment removed, however little that frees
+	compacting       bool  // the segment is being compacted
 }
 
-// liveCounts are of what lives in a segment. Those of before a damaged index was built again may be
-// wrong: it has evicted blobs back, and lacks what could not be read. Before a segment goes, and
-// when it was compacted, they are corrected.
+// liveCounts counts the live blobs of a segment. The counts may be wrong after a damaged index was
+// rebuilt, because the new index has evicted blobs again and lacks unreadable ones. They are
+// corrected before a segment is removed, and after it is compacted.
 type liveCounts struct {
 	blobs   atomic.Int64
-	lengths atomic.Int64 // of the blobs, in bytes
-	bytes   atomic.Int64 // of their records
+	lengths atomic.Int64 // total length of the live blobs' data in bytes
+	bytes   atomic.Int64 // total size of the live blobs' records in bytes
 }
 
-// liveTally is what a look at all that lives in a segment found; the accounts are changed by what
-// they differ from it.
+// liveTally holds plain values of a segment's liveCounts: either a snapshot of them, or the result
+// of recounting the segment.
 type liveTally struct{ blobs, lengths, bytes int64 }
 
 func (a *liveCounts) snapshot() liveTally {
@@ -128,16 +144,17 @@ func (t *liveTally) add(s *seg, e *index.Entry) {
 	t.blobs, t.lengths, t.bytes = t.blobs+1, t.lengths+int64(e.Length()), t.bytes+int64(s.Layout().Size(e.Length()))
 }
 
-// Damage is a piece of a segment that was acknowledged and cannot be read.
+// Damage is a range of a segment that held acknowledged data and cannot be read.
 type Damage struct {
-	Segment  string // file name; of one that is gone, its number as the name has it
-	From, To int64  // bytes; To -1: all of it
+	Segment  string // file name, or only the number part if the file is missing
+	From, To int64  // byte offsets; To is -1 or 0 if the whole segment is affected
 	Cause    string
 }
 
 func (st *Store) nextSequence() uint64 { return st.sequence.Add(1) }
 
-// segment finds a segment and keeps it open until Release; nil if it is gone.
+// segment returns the segment with the given number, or nil if it no longer exists. The caller must
+// release it.
 func (st *Store) segment(number uint32) *seg {
 	s := (*st.segments.Load())[number]
 	if s == nil || !s.Acquire() {
@@ -146,7 +163,7 @@ func (st *Store) segment(number uint32) *seg {
 	return s
 }
 
-// addSegment makes a new segment known.
+// addSegment adds f to the store's set of segments.
 func (st *Store) addSegment(f *segment.File) *seg {
 	s := &seg{File: f}
 	st.alterSegments(func(m map[uint32]*seg) { m[uint32(f.Number)] = s })
@@ -161,7 +178,7 @@ func (st *Store) alterSegments(alter func(map[uint32]*seg)) {
 	st.segments.Store(&m)
 }
 
-// markSealed notes that a segment has ended.
+// markSealed records that s ends at the offset end, and wakes the janitor if s has no live blobs.
 func (st *Store) markSealed(s *seg, end int64) {
 	st.mu.Lock()
 	s.end = end
@@ -171,7 +188,7 @@ func (st *Store) markSealed(s *seg, end int64) {
 	}
 }
 
-// discard removes a segment that nothing was acknowledged in.
+// discard removes and closes a spare segment that was never written to.
 func (st *Store) discard(f *segment.File) error {
 	err := st.o.FS.Remove(f.Path())
 	if err == nil {
@@ -181,7 +198,8 @@ func (st *Store) discard(f *segment.File) error {
 	return err
 }
 
-// discardActive is discard for a segment that was made known. On an error it stays as it is.
+// discardActive removes a segment that is in the store's set of segments but has no durable
+// records. After an error, the segment stays in that set.
 func (st *Store) discardActive(s *seg) error {
 	if err := st.o.FS.Remove(s.Path()); err != nil && !vfs.IsNotExist(err) {
 		return err
@@ -194,7 +212,7 @@ func (st *Store) discardActive(s *seg) error {
 	return nil
 }
 
-// entryOf is what the index keeps of a blob's record.
+// entryOf returns the index entry for the blob record at off in s.
 func entryOf(s *seg, off int64, h *record.Header) index.Entry {
 	state := index.Prepared
 	if h.Flags&record.Committed != 0 {
@@ -203,12 +221,13 @@ func entryOf(s *seg, off int64, h *record.Header) index.Entry {
 	return index.MakeEntry(h.ID, uint32(s.Number), off, int(h.Length), state, h.Epochs.Cluster)
 }
 
-// applyBlob puts a written blob into the index.
+// applyBlob points the index to a newly written record of a blob, and updates the live counts of
+// the old and new segments.
 func (st *Store) applyBlob(s *seg, off int64, h *record.Header) {
 	st.counters.newestEpoch(&st.newest, h.Epochs.Cluster)
 	old, now, replaced, err := st.index.Move(entryOf(s, off, h))
 	st.indexError(err)
-	if now.State() < index.Dropped { // it may have been deleted while it was copied
+	if now.State() < index.Dropped { // the blob may have been deleted while it was being copied
 		st.countBlob(s, int(h.Length), 1)
 	}
 	st.clearBad(h.ID)
@@ -220,8 +239,8 @@ func (st *Store) applyBlob(s *seg, off int64, h *record.Header) {
 	}
 }
 
-// markStale notes that a segment holds a copy of a blob that counts elsewhere: what is said of its
-// death must outlive that segment too.
+// markStale records that a segment holds a superseded copy of a blob. The blob's tombstone must
+// then be kept until that segment is removed too.
 func (st *Store) markStale(segment uint32) {
 	if s := (*st.segments.Load())[segment]; s != nil {
 		st.mu.Lock()
@@ -230,7 +249,8 @@ func (st *Store) markStale(segment uint32) {
 	}
 }
 
-// lookup is Get of the index; one that fails is reported.
+// lookup returns the index entry for id. If the index is damaged, it starts a rebuild and returns
+// errs.Unavailable.
 func (st *Store) lookup(id object.BlobID) (index.Entry, bool, error) {
 	e, ok, err := st.index.Get(id)
 	if err != nil {
@@ -240,7 +260,8 @@ func (st *Store) lookup(id object.BlobID) (index.Entry, bool, error) {
 	return e, ok, err
 }
 
-// lookupUnfiltered is lookup without the filter, for what is removed on its word.
+// lookupUnfiltered is like lookup, but bypasses the index's Bloom filter. It must be used wherever
+// a miss leads to the removal of data.
 func (st *Store) lookupUnfiltered(id object.BlobID) (index.Entry, bool, error) {
 	e, ok, err := st.index.Sure(id)
 	if err != nil {
@@ -250,7 +271,7 @@ func (st *Store) lookupUnfiltered(id object.BlobID) (index.Entry, bool, error) {
 	return e, ok, err
 }
 
-// countBlob adds a blob to, or takes it from, a segment's accounts.
+// countBlob adds a blob to the live counts of s if sign is 1, or subtracts it if sign is -1.
 func (st *Store) countBlob(s *seg, length int, sign int64) {
 	if s == nil {
 		return
@@ -258,8 +279,8 @@ func (st *Store) countBlob(s *seg, length int, sign int64) {
 	st.addCounts(s, sign, sign*int64(length), sign*int64(s.Layout().Size(length)))
 }
 
-// addCounts adds so many blobs to a segment's accounts, their lengths, and those of their records;
-// or takes them off, if that is negative.
+// addCounts adds a number of blobs, their data length and their record size to the live counts of
+// s. The values may be negative. It wakes the janitor if a sealed segment has no live blobs left.
 func (st *Store) addCounts(s *seg, blobs, lengths, records int64) {
 	s.bytes.Add(records)
 	s.lengths.Add(lengths)
@@ -274,15 +295,17 @@ func (st *Store) addCounts(s *seg, blobs, lengths, records int64) {
 	}
 }
 
-// correctCounts sets the accounts of a segment to what was found; was is what they said before the
-// segment was read. A blob that was deleted in between may be subtracted twice.
+// correctCounts adjusts the live counts of s after a recount. was is their value before the
+// recount, and found is its result. A blob that was deleted during the recount may be subtracted
+// twice.
 func (st *Store) correctCounts(s *seg, was, found liveTally) {
 	if was != found {
 		st.addCounts(s, found.blobs-was.blobs, found.lengths-was.lengths, found.bytes-was.bytes)
 	}
 }
 
-// raiseState raises the state of a blob; it returns the state before, 0 if there is no such blob.
+// raiseState raises a blob's state in the index to at least to. It returns the previous state, or 0
+// if the blob is not in the index.
 func (st *Store) raiseState(id object.BlobID, to index.State) (was index.State) {
 	var e index.Entry
 	_, err := st.index.Update(id, func(x *index.Entry) {
@@ -298,7 +321,8 @@ func (st *Store) raiseState(id object.BlobID, to index.State) (was index.State) 
 	return was
 }
 
-// forget takes a blob that was never on disk out of the index.
+// forget removes a blob from the index if its record lies in s at or above the offset from, and so
+// was lost in a failed write or sync.
 func (st *Store) forget(id object.BlobID, s *seg, from int64) {
 	e, ok, err := st.lookup(id)
 	if err != nil || !ok || e.Segment != uint32(s.Number) || e.Off() < from {
@@ -309,15 +333,15 @@ func (st *Store) forget(id object.BlobID, s *seg, from int64) {
 	}
 }
 
-// Close writes what is outstanding, certifies both logs, writes the index and gives the folder
-// back. First it saves what is readable only while the files are open: the blobs of deleted
-// segments, and the headers of the segments that are being written.
+// Close writes the outstanding records, ends both logs with a mark record, writes the index and
+// unlocks the directory. Before that, it saves the data that is readable only while the files are
+// open: the blobs in deleted segment files, and the headers of the active and spare segments.
 func (st *Store) Close() error {
 	unsaved := st.RescueUnlinked(context.Background())
 	if !st.closing.CompareAndSwap(false, true) {
 		return nil
 	}
-	_ = st.RepairHeaders(nil) // logs its failures, and the next start reports the damage
+	_ = st.RepairHeaders(nil) // RepairHeaders logs failures, and the next Open reports the damage
 	st.janitor.stop()
 	st.large.close()
 	st.small.close()

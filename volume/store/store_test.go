@@ -19,8 +19,8 @@ import (
 
 var ctx = context.Background()
 
-// tinyOptions are options with which a few blobs fill several segments and nothing happens by the
-// clock.
+// tinyOptions returns options with which a few blobs fill several segments, and no timer triggers
+// background work.
 func tinyOptions(fs vfs.FS) Options {
 	return Options{
 		FS: fs, SmallSegment: 128 << 10, FirstSegment: 128 << 10, LargeSegment: 128 << 10, LargeBlob: 8 << 10, BlobMax: 64 << 10, GroupBytes: 16 << 10,
@@ -35,7 +35,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// mustList gives what a list returns.
+// mustList returns a function that unwraps the result of a List call, and fails the test on an
+// error.
 func mustList(t interface {
 	Helper()
 	Fatal(...any)
@@ -62,7 +63,7 @@ func testID(n int) object.BlobID {
 	return object.NewRunBase(0, r).Blob(uint32(n) % 5)
 }
 
-// testData are bytes that only this id and length have.
+// testData returns length deterministic bytes that depend on the blob number n and on length.
 func testData(n, length int) []byte {
 	noise.Do(func() {
 		r := rand.New(rand.NewPCG(3, 4))
@@ -125,7 +126,7 @@ func TestStoreRoundTrip(t *testing.T) {
 		for i, l := range lengths {
 			put(t, st, i, l)
 		}
-		put(t, st, 2, lengths[2]) // again
+		put(t, st, 2, lengths[2]) // a repeated prepare must succeed
 		must(t, st.Commit(ctx, testID(1), testID(2)))
 		must(t, st.Abort(ctx, testID(3)))
 		must(t, st.Delete(ctx, testID(4)))
@@ -163,7 +164,7 @@ func TestStoreRoundTrip(t *testing.T) {
 			st = reopen(t, st)
 			verify()
 		}
-		// Without the checkpoint the segments say the same.
+		// Without the index file, replaying the segments must give the same state.
 		must(t, st.Close())
 		must(t, o.withDefaults().FS.Remove(dir+"/"+indexName))
 		st, err = Open(dir, o)
@@ -286,7 +287,7 @@ func TestManyWriters(t *testing.T) {
 					}
 				}
 			})
-			wg.Go(func() { // the same ids at the same time
+			wg.Go(func() { // a second writer prepares the same IDs concurrently
 				for i := range each {
 					n := w*each + i
 					if _, err := st.Prepare(ctx, testID(n), object.Epochs{Cluster: 5}, [][]byte{testData(n, 50*i+w)}); err != nil && !errs.Is(err, errs.Aborted) {
@@ -335,7 +336,7 @@ func TestListPages(t *testing.T) {
 	}
 }
 
-// segments lists the segment files in order.
+// segments returns the sorted names of the segment files in dir.
 func segments(t testing.TB, fs vfs.FS, dir string) (names []string) {
 	t.Helper()
 	all, err := fs.List(dir)
@@ -367,7 +368,7 @@ func TestDeadSegmentsAreRemoved(t *testing.T) {
 	if before < 15 || after > 5 {
 		t.Fatalf("%d segments before, %d after", before, after)
 	}
-	must(t, mem.Remove("/v/LOCK.held")) // the first is left as after a kill
+	must(t, mem.Remove("/v/LOCK.held")) // remove the lock so that the clone opens as after a kill
 	c := mem.CrashClone(vfs.Survival{Percent: 100})
 	again, err := Open("/v", tinyOptions(c))
 	must(t, err)

@@ -12,14 +12,14 @@ type groupTrace struct {
 	start, written time.Time
 }
 
-// add is called with the log's lock, for each record.
+// add records the span of a record's request if it is sampled. The caller must hold the log's lock.
 func (t *groupTrace) add(s tracing.Span) {
 	if s.Recording() {
 		t.members = append(t.members, s)
 	}
 }
 
-// now returns the time if the batch is traced.
+// now returns the current time if the batch is traced, and the zero time otherwise.
 func (t *groupTrace) now() time.Time {
 	if len(t.members) == 0 {
 		return time.Time{}
@@ -27,7 +27,8 @@ func (t *groupTrace) now() time.Time {
 	return time.Now()
 }
 
-// endTrace is called when the batch is written and perhaps synced, before its writers are woken.
+// endTrace records the write and fsync spans of a batch. It is called after the commit, before the
+// writers are woken.
 func (g *batch) endTrace(durable bool, err error) {
 	t := g.trace
 	g.trace = (groupTrace{})

@@ -9,12 +9,12 @@ import (
 	"minikv/volume/segment"
 )
 
-// unavailableFixture is a store of which one segment cannot be opened.
+// unavailableFixture is an open store with one segment that could not be opened.
 type unavailableFixture struct {
 	mem           *vfs.Mem
 	st            *Store
-	path          string // of the segment, which was being written to when there were 10 blobs
-	tombstonePath string // of the next, which has the tombstone of blob 3 and the last blob
+	path          string // the unavailable segment, which holds at least blobs 0 to 9
+	tombstonePath string // the next segment, with the last blob and the tombstone of blob 3
 	blobs         int
 }
 
@@ -40,9 +40,9 @@ func storeWithUnavailableSegment(t *testing.T) unavailableFixture {
 	return a
 }
 
-// TestReturnedSegmentRestoresOnlyLiveBlobs: a segment could not be opened for a while, and an index
-// was written without it. When it is there again, so are its living blobs, but not the deleted
-// ones, whose tombstones are in segments that the index knows.
+// TestReturnedSegmentRestoresOnlyLiveBlobs writes a checkpoint while a segment cannot be opened.
+// When the segment is readable again, its live blobs must be back. Its deleted blob must not,
+// although the tombstone precedes that checkpoint.
 func TestReturnedSegmentRestoresOnlyLiveBlobs(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		a := storeWithUnavailableSegment(t)
@@ -75,8 +75,9 @@ func TestReturnedSegmentRestoresOnlyLiveBlobs(t *testing.T) {
 	}
 }
 
-// TestReturnedSegmentIsRecognizedDespiteDamagedFirstRecord: a segment that was away when the index
-// was written is known as older by any of its records, not by its first alone.
+// TestReturnedSegmentIsRecognizedDespiteDamagedFirstRecord covers a segment that was unavailable
+// during a checkpoint, and whose first record is damaged. Recovery must recognize from its other
+// records that it is older than the checkpoint.
 func TestReturnedSegmentIsRecognizedDespiteDamagedFirstRecord(t *testing.T) {
 	a := storeWithUnavailableSegment(t)
 	mem, st, away := a.mem, a.st, a.path

@@ -6,13 +6,13 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestDeletesSurviveWhileSegmentIsUnavailable: while a segment cannot be opened, the one with the
-// tombstone of one of its blobs dies and is removed. The blob is still deleted when its segment is
-// there again, and so is one that was deleted meanwhile.
+// TestDeletesSurviveWhileSegmentIsUnavailable removes the segment with a blob's tombstone while the
+// blob's own segment cannot be opened. When that segment is readable again, the blob must still be
+// deleted, and so must a blob that was deleted in the meantime.
 func TestDeletesSurviveWhileSegmentIsUnavailable(t *testing.T) {
 	a := storeWithUnavailableSegment(t)
 	mem, st, tombstonePath, n := a.mem, a.st, a.tombstonePath, a.blobs
-	must(t, st.Delete(ctx, testID(n-1))) // the only living one there
+	must(t, st.Delete(ctx, testID(n-1))) // the only live blob in the tombstone's segment
 	must(t, st.Delete(ctx, testID(5)))
 	must(t, st.Tidy(ctx))
 	if exists(mem, tombstonePath) {

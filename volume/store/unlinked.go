@@ -11,18 +11,19 @@ import (
 	"minikv/volume/segment"
 )
 
-// A segment whose file is deleted while the volume runs stays readable, because the file is open,
-// and is lost at the next stop. The janitor treats it as damaged, so that compaction copies its
-// blobs to other segments in time.
+// A segment whose file is deleted while the volume runs stays readable through its open handle, but
+// would be lost when the volume is closed. The janitor treats it as damaged, so that compaction
+// copies its blobs to other segments in time.
 
 const (
 	causeUnlinked = "the file was deleted while it was in use; its blobs are being copied to other segments"
 	unlinkedEvery = 5 * time.Second
-	onlyDamaged   = 2 // a dead share that no segment has
+	onlyDamaged   = 2 // an impossible dead fraction, to skip merely dead segments
 )
 
-// findUnlinked marks and returns the open segments that the volume's directory does not list. The
-// caller holds the janitor's lock, which keeps the volume from removing any.
+// findUnlinked marks as damaged and returns the open segments that the volume's directory does not
+// list. It lists the directory at most every unlinkedEvery. The caller must hold janitor.tidyMu,
+// which keeps the janitor from removing segments.
 func (st *Store) findUnlinked() (unlinked []*seg) {
 	if time.Now().Before(st.janitor.unlinkedNext) {
 		return nil
@@ -30,13 +31,14 @@ func (st *Store) findUnlinked() (unlinked []*seg) {
 	st.janitor.unlinkedNext = time.Now().Add(unlinkedEvery)
 	open := *st.segments.Load()
 	names, err := st.o.FS.List(st.dir)
-	if err != nil { // the whole disk is gone, which its node reports
+	if err != nil { // the whole disk has failed, which the node reports elsewhere
 		return nil
 	}
 	slices.Sort(names)
 	for number, s := range open {
 		name := segment.Name(s.Number, s.Kind)
-		// A log discards a segment that failed its first write without the janitor's lock.
+		// Check that s is still in use, because a log removes a segment whose first write failed without
+		// holding janitor.tidyMu.
 		if _, listed := slices.BinarySearch(names, name); listed || (*st.segments.Load())[number] != s {
 			continue
 		}
@@ -54,8 +56,8 @@ func (st *Store) findUnlinked() (unlinked []*seg) {
 	return unlinked
 }
 
-// RescueUnlinked looks for deleted segment files at once, and copies their blobs to other segments.
-// An error means that blobs will be lost when the volume is closed.
+// RescueUnlinked immediately looks for segment files that were deleted while open, and copies their
+// blobs to other segments. An error means that blobs will be lost when the volume is closed.
 func (st *Store) RescueUnlinked(ctx context.Context) error {
 	const op = "store.RescueUnlinked"
 	inner, leave, err := st.janitor.beginTask(ctx)
@@ -63,8 +65,9 @@ func (st *Store) RescueUnlinked(ctx context.Context) error {
 		return errs.Wrap(op, err)
 	}
 	defer leave()
-	// Each round searches again, because the copies may go to a spare segment that was deleted too.
-	// One round may find that the background compaction has done its work.
+	// Search again in each round, because the copies may go to a spare segment that was deleted too.
+	// One round without progress is tolerated, because the background compaction may have done the
+	// work.
 	for idle := 0; ; idle++ {
 		left := st.countUnlinkedBlobs()
 		if left == 0 {
@@ -74,7 +77,7 @@ func (st *Store) RescueUnlinked(ctx context.Context) error {
 			return errs.E(op, errs.Unavailable, "%d blobs are only in deleted segment files, and are lost when the volume stops: %v",
 				left, cmp.Or(err, errors.New("they cannot be read")))
 		}
-		tidyErr := st.tidy(inner) // seals the active segments
+		tidyErr := st.tidy(inner) // seals any deleted active segment so that it can be compacted
 		var copied bool
 		copied, err = st.compactOne(inner, onlyDamaged)
 		err = cmp.Or(err, tidyErr)

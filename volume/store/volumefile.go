@@ -9,21 +9,22 @@ import (
 	"minikv/volume/segment"
 )
 
-// volumeName is the file that makes a folder a volume:
+// volumeName is the name of the file that identifies a directory as a volume:
 //
-//	0 16B preamble | 16 16B volume | 32 16B incarnation | 48 u32 CRC32C of all before it
+//	0 16B preamble | 16 16B volume | 32 16B incarnation | 48 u32 CRC32C of all preceding bytes
 const volumeName = "VOLUME"
 
 const volumeLen = 52
 
-// identity names a volume. The id may be given by the cluster; the incarnation is new
-// whenever a volume is made.
+// identity identifies a volume. Both values are chosen at random when the volume is created, and
+// every segment header repeats them.
 type identity struct {
 	Volume, Incarnation segment.UUID
 }
 
-// openIdentity reads the volume's file, makes it in a folder without segments, and makes it again,
-// when it is damaged or missing, from what the segments that could be opened say.
+// openIdentity reads the file VOLUME, or creates it in a directory without segments. If the file is
+// damaged or missing, openIdentity rebuilds it from the headers of the segments that could be
+// opened.
 func (st *Store) openIdentity(files []*segment.File, unopenable []string) (identity, error) {
 	o, name := &st.o, st.o.FS.PathJoin(st.dir, volumeName)
 	st.format.Store(segment.FormatVersion)
@@ -50,7 +51,8 @@ func (st *Store) openIdentity(files []*segment.File, unopenable []string) (ident
 	return rebuildIdentity(o, name, files, err)
 }
 
-// rebuildIdentity writes the volume's file again. It returns damage unless all segments agree.
+// rebuildIdentity rewrites the file VOLUME with the identity in the segment headers. If there are
+// no segments or they disagree, it returns the error damage.
 func rebuildIdentity(o *Options, name string, files []*segment.File, damage error) (identity, error) {
 	id, agreed := agreedIdentity(files)
 	if !agreed {
@@ -60,7 +62,8 @@ func rebuildIdentity(o *Options, name string, files []*segment.File, damage erro
 	return id, writeIdentity(o, name, id, segment.FormatVersion)
 }
 
-// agreedIdentity is what all of the segments say; false if they differ or there are none.
+// agreedIdentity returns the identity that all segment headers share. agreed is false if they
+// differ or there are no segments.
 func agreedIdentity(files []*segment.File) (id identity, agreed bool) {
 	for i, f := range files {
 		of := identity{f.Volume, f.Incarnation}

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestDamagedVolumeFileIsRebuilt: every segment says whose it is, so rot in 52 bytes costs
-// nothing; unless segments disagree.
+// TestDamagedVolumeFileIsRebuilt checks that a damaged or missing file VOLUME is rebuilt from the
+// segment headers. Open must fail if the segments disagree or there are none.
 func TestDamagedVolumeFileIsRebuilt(t *testing.T) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tinyOptions(mem))
@@ -36,7 +36,7 @@ func TestDamagedVolumeFileIsRebuilt(t *testing.T) {
 
 	other, err := Open("/other", tinyOptions(mem))
 	must(t, err)
-	for n := range 100 { // so that its segments have other numbers
+	for n := range 100 { // give the other volume a segment number that /v does not use
 		put(t, other, n, 5000)
 	}
 	last := other.small.active.Path()

@@ -14,8 +14,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// splitIntoBuffers cuts data into pieces of the given lengths, each at an address that is or is not
-// a multiple of vfs.DirectAlign.
+// splitIntoBuffers copies data into buffers of the given lengths, which it repeats as needed.
+// aligned selects whether their addresses are multiples of vfs.DirectAlign.
 func splitIntoBuffers(data []byte, aligned bool, lengths ...int) (pieces [][]byte) {
 	for i := 0; len(data) > 0; i++ {
 		n := min(lengths[i%len(lengths)], len(data))
@@ -28,8 +28,8 @@ func splitIntoBuffers(data []byte, aligned bool, lengths ...int) (pieces [][]byt
 	return pieces
 }
 
-// TestZeroCopyWritesStoreSameBlob: however the bytes of a large blob lie in memory, written from
-// there or copied, the same blob comes of them, and the memory is the caller's again.
+// TestZeroCopyWritesStoreSameBlob checks that a large blob is stored correctly whatever the sizes
+// and alignment of its buffers, and that the caller may reuse them after Prepare returns.
 func TestZeroCopyWritesStoreSameBlob(t *testing.T) {
 	for name, fs := range map[string]vfs.FS{"disk": vfs.OS(), "memory": vfs.NewMem()} {
 		t.Run(name, func(t *testing.T) {
@@ -76,18 +76,22 @@ func TestZeroCopyWritesStoreSameBlob(t *testing.T) {
 	}
 }
 
-// TestZeroCopyNeedsAlignedLongBuffers: what is aligned and long is written from where it is; the
-// rest is copied.
+// TestZeroCopyNeedsAlignedLongBuffers checks that only long, aligned buffers are written directly,
+// and that all others are copied into the batch.
 func TestZeroCopyNeedsAlignedLongBuffers(t *testing.T) {
 	for _, c := range []struct {
 		aligned bool
 		cut     int
-		pieces  int // of the write
+		pieces  int // expected number of buffers in the write
 	}{
-		{true, 64 << 10, 7},  // header, two lent, end and next header, two lent, end
-		{true, 32 << 10, 1},  // too short
-		{true, 65 << 10, 5},  // the second is too short, the third does not begin at a multiple of a block
-		{false, 64 << 10, 1}, // elsewhere in a block
+		// The write has a header, two zero-copy buffers, the rest with the next header, two more
+		// zero-copy buffers, and the rest.
+		{true, 64 << 10, 7},
+		{true, 32 << 10, 1}, // the buffers are shorter than zeroCopyMin
+		// Only the first buffer of each blob is written without a copy. The second belongs at an
+		// unaligned offset, and the third is too short.
+		{true, 65 << 10, 5},
+		{false, 64 << 10, 1}, // the buffers have unaligned addresses
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			st, err := Open("/v", Options{FS: vfs.NewMem(), Reserve: -1, Ballast: -1})
@@ -111,8 +115,8 @@ func TestZeroCopyNeedsAlignedLongBuffers(t *testing.T) {
 	}
 }
 
-// TestCanceledPrepareReleasesCallerBuffers: a writer whose context ends has its memory again when
-// Prepare returns. Its blob, which may be there or not, is whole.
+// TestCanceledPrepareReleasesCallerBuffers checks that the caller may reuse its buffers as soon as
+// a canceled Prepare returns. The blob that is still written must have the original content.
 func TestCanceledPrepareReleasesCallerBuffers(t *testing.T) {
 	const n, length = 1, 60_000
 	for _, late := range []bool{false, true} {
@@ -123,7 +127,7 @@ func TestCanceledPrepareReleasesCallerBuffers(t *testing.T) {
 			fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 			st, err := Open("/v", tinyOptions(fs))
 			must(t, err)
-			put(t, st, 0, length) // there is a segment
+			put(t, st, 0, length) // creates the active large segment
 			release, err := st.large.pause()
 			must(t, err)
 			if late {
@@ -163,7 +167,7 @@ func TestCanceledPrepareReleasesCallerBuffers(t *testing.T) {
 				release()
 			}
 			fs.SetHooks(vfs.Hooks{})
-			put(t, st, 2, length) // it is written by now
+			put(t, st, 2, length) // after this write, the canceled blob has been written too
 			check(t, st, n, length)
 			must(t, st.Close())
 		})
