@@ -10,10 +10,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// accessKeysMax is how many keys a user has at most.
+// accessKeysMax is the maximum number of access keys of a user.
 const accessKeysMax = 100
 
-// AccessKey as answers have it.
+// AccessKey describes an access key in API responses.
 type AccessKey struct {
 	UserName        string `json:",omitempty"` // absent for the account's root user
 	AccessKeyId     string
@@ -36,7 +36,8 @@ func keyOf(user string, row *metapb.AccessKeyRow) *AccessKey {
 
 type keyRequest struct{ UserName, AccessKeyId, Status string }
 
-// findAccessKey finds a key of the user that a request names.
+// findAccessKey finds the user and the access key that a request names, and authorizes the action
+// on the user.
 func (d *Draft) findAccessKey(q *keyRequest) (user *metapb.IdentityRow, key *metapb.AccessKeyRow, err error) {
 	if user, err = d.findOrSelf(q.UserName); err != nil {
 		return nil, nil, err
@@ -53,7 +54,7 @@ func (d *Draft) findAccessKey(q *keyRequest) (user *metapb.IdentityRow, key *met
 	return nil, nil, fail(NoSuchEntity, "The Access Key with id %s cannot be found.", q.AccessKeyId)
 }
 
-// newKey makes a key of a user, with a secret.
+// newKey adds an access key to a user or an account's root. The key ring encrypts the secret.
 func (d *Draft) newKey(user *metapb.IdentityRow, id, secret string) (*metapb.AccessKeyRow, error) {
 	if len(user.AccessKeys) >= accessKeysMax {
 		return nil, fail(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d", accessKeysMax)
@@ -70,7 +71,7 @@ func (d *Draft) newKey(user *metapb.IdentityRow, id, secret string) (*metapb.Acc
 }
 
 var accessKeyActions = []Verb{
-	// Beyond what AWS has, a key may have a policy that limits it, and an end.
+	// As minikv extensions, a key can have an expiration and a policy that restricts it.
 	newAction("CreateAccessKey", func(d *Draft, q *struct {
 		UserName, PolicyDocument, Description string
 		DurationSeconds                       int
@@ -138,7 +139,8 @@ var accessKeyActions = []Verb{
 		d.DeleteKey(key.AccessKey)
 		return nil, nil
 	}),
-	// It is not noted when keys are used: the answer is that of a key that never was.
+	// minikv does not record when keys are used, so the response is always that of a key that was
+	// never used.
 	newAction("GetAccessKeyLastUsed", func(d *Draft, q *struct{ AccessKeyId string }) (any, error) {
 		keys, err := d.Keys(q.AccessKeyId)
 		if err != nil {
@@ -151,7 +153,7 @@ var accessKeyActions = []Verb{
 				return nil, err
 			}
 			for _, o := range owners {
-				if o.Kind == object.KindUser { // else the account's root, who has no name
+				if o.Kind == object.KindUser { // otherwise the owner is the account's root, which has no user name
 					name = o.Name
 				}
 			}
@@ -170,9 +172,9 @@ var accessKeyActions = []Verb{
 	}),
 }
 
-const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 letters: every byte maps evenly
+const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 characters, so random bytes map to them uniformly
 
-// newID is a prefix that says of what, and 16 random letters.
+// newID returns prefix, which identifies the kind of the ID, followed by 16 random characters.
 func newID(prefix string) string {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails
@@ -182,12 +184,12 @@ func newID(prefix string) string {
 	return prefix + string(b)
 }
 
-// newSecret has 40 characters, without those that shells and URLs dislike.
+// newSecret returns a random secret key of 40 characters that need no escaping in shells or URLs.
 func newSecret() string {
 	for {
 		b := make([]byte, 30)
 		rand.Read(b)                                                   // never fails
-		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // would look like a flag
+		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // a leading dash would look like a command-line flag
 			return s
 		}
 	}

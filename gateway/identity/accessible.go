@@ -13,7 +13,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Access is what a caller may do in a bucket, or below a prefix.
+// Access describes the caller's permissions in a bucket or below a prefix.
 type Access struct {
 	List  bool // whether the caller may list the keys
 	Read  bool // whether the caller may download objects
@@ -25,24 +25,29 @@ func (a Access) exceeds(b Access) bool {
 	return a.List && !b.List || a.Read && !b.Read || a.Write && !b.Write
 }
 
-// AccessiblePrefix is a part of a bucket where the caller may do more than in all of it.
+// AccessiblePrefix is a key prefix below which the caller has more permissions than in the bucket
+// as a whole.
 type AccessiblePrefix struct {
 	Prefix string
 	Access
 }
 
-// AccessibleBucket is a bucket that the caller may use. What the caller may not know is absent.
+// AccessibleBucket is a bucket that the caller may use. Fields that the caller has no permission to
+// see are omitted.
 type AccessibleBucket struct {
 	Name         string
 	Account      string `json:",omitempty"` // 12-digit ID, if the bucket belongs to the caller's account
-	CreationDate Time   `json:",omitempty"` // requires s3:ListAllMyBuckets
+	CreationDate Time   `json:",omitempty"` // when the bucket was created; requires s3:ListAllMyBuckets
 	Access
-	Prefixes   []AccessiblePrefix `json:",omitempty"` // where the caller may do more than in the whole bucket
-	Public     *bool              `json:",omitempty"` // requires s3:GetBucketPolicyStatus
-	Versioning string             `json:",omitempty"` // Enabled, Suspended or Disabled; requires s3:GetBucketVersioning
-	ObjectLock *bool              `json:",omitempty"` // requires s3:GetBucketObjectLockConfiguration
-	Encryption string             `json:",omitempty"` // none, AES256 or aws:kms; requires s3:GetEncryptionConfiguration
-	Usage      *Holds             `json:",omitempty"` // requires usage:ListUsage or admin:DataUsageInfo
+	Prefixes []AccessiblePrefix `json:",omitempty"` // prefixes where the caller has more access than in the whole bucket
+	Public   *bool              `json:",omitempty"` // whether the bucket is public; requires s3:GetBucketPolicyStatus
+	// The versioning state: Enabled, Suspended or Disabled. Requires s3:GetBucketVersioning.
+	Versioning string `json:",omitempty"`
+	// Whether object lock is enabled. Requires s3:GetBucketObjectLockConfiguration.
+	ObjectLock *bool `json:",omitempty"`
+	// Default encryption: none, AES256 or aws:kms. Requires s3:GetEncryptionConfiguration.
+	Encryption string `json:",omitempty"`
+	Usage      *Holds `json:",omitempty"` // size and quotas; requires usage:ListUsage or admin:DataUsageInfo
 }
 
 var listAccessibleBucketsAction = newAction("ListAccessibleBuckets", func(d *Draft, q *struct {
@@ -60,7 +65,8 @@ var listAccessibleBucketsAction = newAction("ListAccessibleBuckets", func(d *Dra
 		Buckets []*AccessibleBucket
 		Page
 	}{Buckets: []*AccessibleBucket{}}
-	// The scan goes on until the page is full, since a marker must not name a hidden bucket.
+	// Keep scanning until the page is full of accessible buckets, so that the marker never reveals the
+	// name of a hidden bucket.
 	for more := true; more; {
 		a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{Prefix: q.Prefix, After: after, Limit: pageMax}}})
 		if err != nil {
@@ -69,7 +75,7 @@ var listAccessibleBucketsAction = newAction("ListAccessibleBuckets", func(d *Dra
 		for _, row := range a.GetUsage().GetBuckets() {
 			after = row.Bucket.Name
 			switch b, err := d.describeAccessible(row, after == q.Prefix); {
-			case errs.Is(err, errs.NoSuchBucket): // deleted meanwhile
+			case errs.Is(err, errs.NoSuchBucket): // the bucket was deleted during the scan
 			case err != nil:
 				return nil, err
 			case b != nil && len(answer.Buckets) == n:
@@ -84,6 +90,7 @@ var listAccessibleBucketsAction = newAction("ListAccessibleBuckets", func(d *Dra
 	return answer, nil
 })
 
+// needsObjects returns a NotImplemented error if the Directory was created without Options.Objects.
 func (d *Draft) needsObjects() error {
 	if d.dir.objects == nil {
 		return fail(NotImplemented, "%s is not implemented here.", d.action)
@@ -91,12 +98,14 @@ func (d *Draft) needsObjects() error {
 	return nil
 }
 
-// describeAccessible describes a bucket, or returns nil if the caller is not to learn of it. named
-// says that the request has its name already.
+// describeAccessible describes a bucket, or returns nil if the bucket must stay hidden from the
+// caller. named is true if the request's prefix is exactly the bucket's name, so that the caller
+// already knows the name.
 func (d *Draft) describeAccessible(u *metapb.BucketUsage, named bool) (*AccessibleBucket, error) {
 	who, row := d.ask.Who, u.Bucket
 	own := row.Owner == who.CanonicalID
-	if !own && row.Revision == 0 { // without a policy or an ACL it is shared with nobody
+	// A bucket at revision 0 has never had a policy or an ACL, so other accounts have no access.
+	if !own && row.Revision == 0 {
 		return nil, nil
 	}
 	settings, err := d.dir.objects.SettingsOf(d.ctx, row)
@@ -108,7 +117,9 @@ func (d *Draft) describeAccessible(u *metapb.BucketUsage, named bool) (*Accessib
 	places, inOwnPolicy := p.places()
 	switch {
 	case own && listAll.Allowed:
-	case own && listAll.Denied && !inOwnPolicy && !named: // a wildcard must not undo the Deny
+	// Access through a wildcard resource must not reveal a name that the Deny of s3:ListAllMyBuckets
+	// hides.
+	case own && listAll.Denied && !inOwnPolicy && !named:
 		return nil, nil
 	case !p.usable(places, named || inOwnPolicy):
 		return nil, nil
@@ -145,17 +156,20 @@ var versioningNames = map[metapb.Versioning]string{
 	metapb.Versioning_ENABLED: "Enabled", metapb.Versioning_SUSPENDED: "Suspended",
 }
 
-// probe finds out what somebody may do in a bucket, by deciding requests that are never sent.
+// A probe determines a caller's permissions in a bucket by evaluating the policies for hypothetical
+// requests.
 type probe struct {
 	who    *iam.Account
 	bucket *iam.Bucket
 	facts  func(key string) []string
 }
 
-// anyKey stands for all keys: no policy names it in particular.
+// anyKey represents an arbitrary object key. It is chosen so that only wildcards in policies match
+// it.
 const anyKey = "\uFFFD"
 
-// probe asks as the caller, with the condition keys of its request.
+// probe returns a probe of bucket b for the caller, using the condition keys of the current
+// request.
 func (d *Draft) probe(b *iam.Bucket) probe {
 	return probe{d.ask.Who, b, func(key string) []string {
 		if key == "aws:resourceaccount" || key == "s3:resourceaccount" {
@@ -168,7 +182,7 @@ func (d *Draft) probe(b *iam.Bucket) probe {
 	}}
 }
 
-// allows decides an action on a key, or a listing of a prefix.
+// allows reports whether the action is allowed on key. For a listing, key is the prefix.
 func (p probe) allows(action iam.Action, key string) bool {
 	r := iam.Request{Who: p.who, Action: action, Bucket: p.bucket, Facts: func(name string) []string {
 		switch name {
@@ -189,8 +203,8 @@ func (p probe) access(at policy.Place) Access {
 	return Access{p.allows(iam.ListBucket, at.Prefix), p.allows(iam.GetObject, at.Sample), p.allows(iam.PutObject, at.Sample)}
 }
 
-// places are the whole bucket and the parts of it that policies mention. named says that one of the
-// caller's own policies has the bucket's name.
+// places returns the whole bucket and the parts of it that policies mention, sorted by prefix.
+// named reports whether one of the caller's identity policies spells out the bucket's name.
 func (p probe) places() (all []policy.Place, named bool) {
 	r := iam.Request{Who: p.who, Bucket: p.bucket, Facts: p.facts}
 	own, granted := r.Places()
@@ -204,8 +218,9 @@ func (p probe) places() (all []policy.Place, named bool) {
 	return all, slices.ContainsFunc(own, func(at policy.Place) bool { return at.Named })
 }
 
-// usable reports whether the caller may list, read or write somewhere in the bucket. What everybody
-// may do counts only with public: else the names of all public buckets would be given away.
+// usable reports whether the caller may list, read or write somewhere in the bucket. Access that
+// the bucket grants to everyone counts only if public is true, because the listing would otherwise
+// reveal the names of all public buckets.
 func (p probe) usable(places []policy.Place, public bool) bool {
 	private, stranger := p, p
 	private.bucket = &iam.Bucket{Name: p.bucket.Name, Owner: p.bucket.Owner}
@@ -223,8 +238,8 @@ func (p probe) usable(places []policy.Place, public bool) bool {
 	})
 }
 
-// prefixes are the outermost places where the caller may do more than in the whole bucket. places
-// are sorted.
+// prefixes returns the outermost prefixes below which the caller has more access than in the whole
+// bucket. places must be sorted by prefix.
 func (p probe) prefixes(places []policy.Place, whole Access) (all []AccessiblePrefix) {
 	for _, at := range places {
 		has := p.access(at)

@@ -10,7 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Account as answers have it: a tenant with users and buckets of its own.
+// Account describes an account in API responses. An account is a tenant with its own users and
+// buckets.
 type Account struct {
 	AccountName string
 	AccountId   string
@@ -22,8 +23,8 @@ func (d *Draft) accountOf(row *metapb.IdentityRow) *Account {
 	return &Account{row.Name, d.dir.settings.ByID(row.Id).AccountID, row.Id, Time(row.CreatedMs)}
 }
 
-// requireRoot refuses all but the store's root, by a key without limits. Others manage their own
-// account.
+// requireRoot returns an AccessDenied error unless the caller is the store's root and no policy
+// restricts its key. Other callers can manage only their own account.
 func (d *Draft) requireRoot() error {
 	if d.ask.Who.Operator() {
 		return nil
@@ -31,19 +32,21 @@ func (d *Draft) requireRoot() error {
 	return fail(AccessDenied, "User: %s is not authorized to perform: %s: it requires root credentials", d.ask.Who.ARN(), d.action)
 }
 
-// auditAccount tells the audit log which account the store's root changes.
+// auditAccount records in the audit log which account the store's root is acting on.
 func (d *Draft) auditAccount(canonicalID string) {
 	if d.ask.Heard != nil {
 		d.ask.Heard(iam.Action(d.action), "arn:aws:iam::"+d.dir.settings.ByID(canonicalID).AccountID+":root", iam.Decision{Allowed: true, By: iam.ByOwner})
 	}
 }
 
-// accountsDraft is a draft of what belongs to no account: the accounts.
+// accountsDraft returns a Draft for reading the list of accounts, which itself belongs to no
+// account.
 func (d *Draft) accountsDraft() *Draft {
 	return &Draft{dir: d.dir, ctx: d.ctx, ask: d.ask, action: d.action}
 }
 
-// switchToAccount finds one by its name or its 12 digits, and makes the draft one of it.
+// switchToAccount finds an account by its name or 12-digit ID, and redirects the Draft's reads and
+// changes to that account. Only the store's root may call it.
 func (d *Draft) switchToAccount(name string) (*metapb.IdentityRow, error) {
 	if err := d.requireRoot(); err != nil {
 		return nil, err
@@ -64,7 +67,8 @@ func (d *Draft) switchToAccount(name string) (*metapb.IdentityRow, error) {
 	}
 	d.auditAccount(row.Id)
 	d.hasRead, d.change.Account = false, row.Id
-	rows, err := d.ByID(row.Id) // again, from a state that the change names
+	// Read the row again through d, so that the commit detects concurrent changes to the account.
+	rows, err := d.ByID(row.Id)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -92,7 +96,7 @@ var accountActions = []Verb{
 			return nil, err
 		}
 		account := d.dir.settings.ByDigits(fmt.Sprintf("%012d", n))
-		if d.dir.settings.Configured(account.CanonicalID) != nil { // one in a million million
+		if d.dir.settings.Configured(account.CanonicalID) != nil { // the random ID is taken (a chance of 1 in 10^12)
 			return nil, fail(EntityAlreadyExists, "The generated account ID is already in use; try again.")
 		}
 		d.auditAccount(account.CanonicalID)
@@ -114,7 +118,8 @@ var accountActions = []Verb{
 			Page
 		}{each(rows, d.accountOf), page}, err
 	}),
-	// A key of an account's root, for who has lost the others.
+	// CreateAccountAccessKey creates a key for an account's root, to restore access when its other
+	// keys are lost.
 	newAction("CreateAccountAccessKey", func(d *Draft, q *struct{ AccountName string }) (any, error) {
 		row, err := d.switchToAccount(q.AccountName)
 		if err != nil {
@@ -147,7 +152,8 @@ var accountActions = []Verb{
 				return nil, fail(DeleteConflict, "The account %s has %s, such as %s: delete them first.", row.Name, k.noun, rows[0].Name)
 			}
 		}
-		masters, more, err := d.Page(object.KindMaster, "", removeBatchMax) // no object needs them
+		// The account has no buckets, so no object needs its KMS keys.
+		masters, more, err := d.Page(object.KindMaster, "", removeBatchMax)
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +172,7 @@ var accountActions = []Verb{
 	}),
 }
 
-// newRootKey makes a key of an account's root.
+// newRootKey creates an access key for the root of an account, and returns it with its secret.
 func (d *Draft) newRootKey(row *metapb.IdentityRow) (*AccessKey, error) {
 	secret := newSecret()
 	key, err := d.newKey(row, newID("AKIA"), secret)

@@ -1,9 +1,13 @@
 // Package identity implements the IAM and STS actions on accounts, users, groups, access keys,
-// roles and policies. AWS's IAM API, the REST API, the command line and MinIO's admin API are faces
-// of the same verbs.
+// roles and policies, and the actions on quotas, KMS keys and the key ring. AWS's query APIs, the
+// REST API, the command line and MinIO's admin API all run actions through this package.
 //
-// A verb reads rows, and says what is to change. The coordinator takes the change if nobody else
-// has changed the account meanwhile; else the verb runs again.
+// A [Directory] executes actions, each of which is a [Verb]. An action reads rows through a
+// [Draft], authorizes the caller, and records its changes in the Draft. The coordinator commits the
+// changes only if the account has not changed since the reads. Otherwise the action runs again.
+//
+// Begin with [Directory.Do] in action.go. action_table.go lists the actions of each service, and
+// user.go has simple examples.
 package identity
 
 import (
@@ -26,35 +30,37 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Directory does verbs. Safe for concurrent use.
+// Directory executes IAM and STS actions. It is safe for concurrent use.
 type Directory struct {
-	meta         metadata.Store
-	ring         *keyring.Ring
+	meta metadata.Store
+	ring *keyring.Ring
+	// the accounts that are defined in the settings
 	settings     *iam.Directory
-	issuers      *oidc.Verifier   // nil: no web identity counts
-	decider      *Decider         // nil: nobody simulates
-	keys         *kms.Keys        // nil: no Vault
-	objects      *objects.Objects // nil: no verb asks about buckets
-	region       string           // in the ARNs of keys
-	retrySlot    chan struct{}    // of verbs that others have disturbed
-	fullyCounted sync.Map         // accounts of which all buckets were counted
+	issuers      *oidc.Verifier   // if nil, web identity tokens are rejected
+	decider      *Decider         // if nil, policy simulation is unavailable
+	keys         *kms.Keys        // if nil, RotateKeyring does not re-encrypt Vault's data keys
+	objects      *objects.Objects // if nil, the actions that inspect buckets are unavailable
+	region       string           // used in the ARNs of KMS keys and in presigned URLs
+	retrySlot    chan struct{}    // a lock that serializes actions that retry after a conflict
+	fullyCounted sync.Map         // set of accounts whose initial usage count is complete
 }
 
 // Options enable the optional features of a Directory.
 type Options struct {
-	Region   string           // in the ARNs of keys
-	Issuers  *oidc.Verifier   // verifies web identity tokens; nil: none is accepted
-	Decider  *Decider         // answers SimulatePrincipalPolicy; may be nil
-	DataKeys *kms.Keys        // RotateKeyring also re-encrypts those that a Vault protects; may be nil
-	Objects  *objects.Objects // for ListAccessibleBuckets, CheckPermissions and Presign; may be nil
+	Region   string           // used in the ARNs of KMS keys and in presigned URLs
+	Issuers  *oidc.Verifier   // verifies web identity tokens; if nil, all are rejected
+	Decider  *Decider         // enables policy simulation; may be nil
+	DataKeys *kms.Keys        // lets RotateKeyring re-encrypt Vault's data keys; may be nil
+	Objects  *objects.Objects // enables ListAccessibleBuckets, CheckPermissions and Presign; may be nil
 }
 
-// New makes a Directory of the identities in the metadata, without optional features.
+// New returns a Directory for the identities in meta, without optional features.
 func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory) *Directory {
 	return NewWithOptions(meta, ring, settings, Options{})
 }
 
-// NewWithOptions makes a Directory of the identities in the metadata.
+// NewWithOptions returns a Directory for the identities in meta, with the features that opt
+// enables.
 func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt Options) *Directory {
 	return &Directory{
 		meta: meta, ring: ring, settings: settings, retrySlot: make(chan struct{}, 1),
@@ -62,7 +68,7 @@ func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Direc
 	}
 }
 
-// Region sets the region in the ARNs of keys.
+// Region sets the region that is used in the ARNs of KMS keys and in presigned URLs.
 //
 // Deprecated: Pass Options.Region to NewWithOptions.
 func (x *Directory) Region(name string) *Directory {
@@ -70,26 +76,28 @@ func (x *Directory) Region(name string) *Directory {
 	return x
 }
 
-// Ask is a verb that somebody asks for.
+// Ask is a request to execute an action: the caller, its credentials and the action's parameters.
 type Ask struct {
 	Who *iam.Account
-	// Key is the access key by which the caller is known, with its secret.
+	// Key and Secret are the credentials with which the caller authenticated.
 	Key, Secret string
-	Session     *callers.Session          // of temporary credentials; nil: Key is an access key
-	Facts       func(key string) []string // what the conditions of policies ask about the request
-	// Heard is told of each decision about an identity, and of the verb before all. nil: nobody is.
+	Session     *callers.Session          // nil unless the caller uses temporary credentials
+	Facts       func(key string) []string // returns the request's values for a policy condition key
+	// Heard, if not nil, is called with each authorization decision, for the audit log. Do also calls
+	// it once before the action runs, with an empty ARN and a zero Decision.
 	Heard func(action iam.Action, arn string, d iam.Decision)
-	// Decode reads the verb's request into a struct: see Fill for the form of AWS.
+	// Decode decodes the action's parameters into a struct, for example with Fill or FillJSON.
 	Decode func(request any) error
 }
 
-// Verb is one thing that can be done.
+// Verb is an API action, such as CreateUser, together with its handler.
 type Verb struct {
-	Name string // as AWS has it: CreateUser
+	Name string // such as "CreateUser"
 	do   func(d *Draft, decode func(any) error) (answer any, err error)
 }
 
-// newAction makes a Verb of a function, which may run several times.
+// newAction returns a Verb that decodes its parameters into a Q and calls f. f may run several
+// times for one request, because an action is retried after a conflict.
 func newAction[Q any](name string, f func(d *Draft, q *Q) (any, error)) Verb {
 	return Verb{name, func(d *Draft, decode func(any) error) (any, error) {
 		q := new(Q)
@@ -104,25 +112,27 @@ func newAction[Q any](name string, f func(d *Draft, q *Q) (any, error)) Verb {
 	}}
 }
 
-// triesMax bounds how often a verb runs: others change the account, too.
+// triesMax is the maximum number of attempts of an action that conflicts with concurrent changes to
+// the account.
 const triesMax = 20
 
-// Services whose verbs these are.
+// These are the services that actions belong to.
 const (
 	IAM = "iam"
 	STS = "sts"
-	// Usage is what buckets hold, and their quotas: this store's own.
+	// Usage has the actions on bucket usage and quotas. It is a minikv extension.
 	Usage = "usage"
-	// MinIO is its admin API, whose verbs have the names of their paths.
+	// MinIO is MinIO's admin API. Its actions are named after their URL paths.
 	MinIO = "minio"
-	// KMS is keys that clients name to have objects encrypted.
+	// KMS has the actions on SSE-KMS keys.
 	KMS = "kms"
-	// Keyring is the keys that seal stored secrets: this store's own.
+	// Keyring has the actions on the key ring, which encrypts stored secrets. It is a minikv
+	// extension.
 	Keyring = "keyring"
 )
 
-// Do does a verb of a service. The answer is a struct, or nil. Errors are an *Error,
-// or of internal/errs.
+// Do executes the named action of a service. It returns the action's response, which is nil if the
+// action has none. An error is an *Error or an error of package errs.
 func (x *Directory) Do(ctx context.Context, service, name string, ask Ask) (any, error) {
 	v, ok := actionsByService[service][name]
 	if !ok && (service == IAM || service == STS) {
@@ -137,11 +147,14 @@ func (x *Directory) Do(ctx context.Context, service, name string, ask Ask) (any,
 	return x.run(ctx, v, service+":"+name, ask)
 }
 
-// run does a verb until nobody disturbs it.
+// run executes an action and commits its changes. It retries the action after a conflict, and
+// repeats it as long as it sets Draft.runAgain.
 func (x *Directory) run(ctx context.Context, v Verb, action string, ask Ask) (any, error) {
 	hasSlot := false
 	for try := 1; ; try++ {
-		if try > 1 && !hasSlot { // one after the other: else those who change an account at once disturb each other for long
+		// Retries run one at a time, because concurrent changes to an account would otherwise keep
+		// conflicting with each other.
+		if try > 1 && !hasSlot {
 			select {
 			case x.retrySlot <- struct{}{}:
 				hasSlot = true
@@ -154,7 +167,9 @@ func (x *Directory) run(ctx context.Context, v Verb, action string, ask Ask) (an
 			rule: rule{denyOnly: adminActions(iam.Action(action))}, change: metapb.ChangeIdentity{Account: ask.Who.CanonicalID}}
 		answer, err := v.do(d, ask.Decode)
 		if err == nil && !hasSlot && len(x.retrySlot) > 0 && d.changes() {
-			continue // queue up: a stream of first attempts would starve the verb that has the turn
+			// Wait for the slot instead of committing, because a stream of first attempts would starve the
+			// action that holds it.
+			continue
 		}
 		if err == nil {
 			err = d.commit()
@@ -170,36 +185,42 @@ func (x *Directory) run(ctx context.Context, v Verb, action string, ask Ask) (an
 	}
 }
 
-// Draft is what one run of a verb has read, and what it is to change.
+// Draft is the transaction of one attempt of an action. It reads from a single state of the account
+// and collects the changes to commit. A read returns errs.Conflict if the account has changed since
+// the first read.
 type Draft struct {
-	dir           *Directory
-	ctx           context.Context
-	ask           *Ask
-	rules         *object.CallerRules
+	dir *Directory
+	ctx context.Context
+	ask *Ask
+	// identifies the caller's permissions at the start of the attempt
+	rules *object.CallerRules
+	// the action to authorize, such as "iam:CreateUser"
 	action        string
-	request       any                 // the request, for conditions
-	rule          rule                // the other actions that decide about it
-	resource      *metapb.IdentityRow // that is judged now, for conditions on its tags; nil: none
-	attachmentARN []string            // ARN of the policy that is attached or detached; nil: none is
-	hasRead       bool                // change.Any is known
-	index         uint64              // of the state that was read last
+	request       any                 // the decoded parameters, for policy conditions
+	rule          rule                // further actions that affect the authorization
+	resource      *metapb.IdentityRow // the row being authorized, for conditions on its tags; may be nil
+	attachmentARN []string            // value of iam:PolicyARN while a policy is attached or detached
+	hasRead       bool                // whether a read has set change.Any, the account's revision
+	index         uint64              // Raft index of the last read
 	change        metapb.ChangeIdentity
-	// membersIndexed: the coordinators keep the members of groups and policies; see readMembers.
+	// membersIndexed is true if the coordinators maintain the member lists of groups and policies; see
+	// readMembers.
 	membersIndexed bool
-	runAgain       bool // the verb is to run again: the rest is too much for one change
-	// singleSignOn: the sessions that it makes are for the web console.
+	runAgain       bool // set by an action whose work does not fit into one commit
+	// singleSignOn marks the sessions that the action creates as single sign-on sessions of the web
+	// console.
 	singleSignOn bool
 }
 
-// Who asks.
+// Who returns the caller.
 func (d *Draft) Who() *iam.Account { return d.ask.Who }
 
-// ARN names something of the account.
+// ARN returns the ARN of an IAM resource in the caller's account.
 func (d *Draft) ARN(kind, path, name string) string {
 	return iam.ARN(d.ask.Who.AccountID, kind, path, name)
 }
 
-// arnOf names a user, group, role or managed policy, or the account's root.
+// arnOf returns the ARN of a user, group, role or managed policy, or of the account's root.
 func (d *Draft) arnOf(row *metapb.IdentityRow) string {
 	switch {
 	case row.Kind == object.KindAccount:
@@ -212,7 +233,7 @@ func (d *Draft) arnOf(row *metapb.IdentityRow) string {
 	return d.ARN(strings.ToLower(nounOf(row)), row.Path, row.Name)
 }
 
-// authorizeRow is May for what has a row, whose tags conditions may ask for.
+// authorizeRow is like May, but lets policy conditions see the tags of row, which may be nil.
 func (d *Draft) authorizeRow(row *metapb.IdentityRow, arn string) error {
 	d.resource = row
 	err := d.May(arn)
@@ -220,14 +241,16 @@ func (d *Draft) authorizeRow(row *metapb.IdentityRow, arn string) error {
 	return err
 }
 
-// May refuses the verb on what has a name, if the caller may not do it. Ask after reading: an
-// answer tells whether the caller's rights are others by now.
+// May returns an AccessDenied error unless the caller may perform the action on the resource arn.
+// Call it after reading from the metadata, because a read refreshes the caller's cached
+// permissions.
 func (d *Draft) May(arn string) error {
 	r := iam.Request{Who: d.ask.Who, Action: iam.Action(d.action), Name: arn, Facts: d.conditionValues}
 	return d.report(r.Action, arn, d.rule.decide(r))
 }
 
-// report passes a decision to the audit log, and returns the refusal if it is one.
+// report passes a decision to the audit log, and returns an AccessDenied error unless it allows the
+// action.
 func (d *Draft) report(action iam.Action, arn string, decision iam.Decision) error {
 	if d.ask.Heard != nil {
 		d.ask.Heard(action, arn, decision)
@@ -238,7 +261,9 @@ func (d *Draft) report(action iam.Action, arn string, decision iam.Decision) err
 	return fail(AccessDenied, "User: %s is not authorized to perform: %s on resource: %s", d.ask.Who.ARN(), action, arn)
 }
 
-// query reads from the one state in which the verb runs.
+// query reads identities of the Draft's account. It returns errs.Conflict if the account has
+// changed since the Draft's first read. Like every metadata read, it also refreshes the caller's
+// cached permissions.
 func (d *Draft) query(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, error) {
 	if d.dir.meta == nil {
 		return new(metapb.IdentitiesAnswer), nil
@@ -260,7 +285,8 @@ func (d *Draft) query(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, erro
 	return r, nil
 }
 
-// Named finds what has a name, in any case; nil: there is none.
+// Named returns the identity of a kind with the given name, ignoring case. It returns nil if there
+// is none.
 func (d *Draft) Named(kind uint32, name string) (*metapb.IdentityRow, error) {
 	if name == "" {
 		return nil, nil
@@ -272,7 +298,7 @@ func (d *Draft) Named(kind uint32, name string) (*metapb.IdentityRow, error) {
 	return a.Rows[0], nil
 }
 
-// ByID finds identities that have ids; those that are not there are left out.
+// ByID returns the identities with the given IDs. IDs that do not exist are skipped.
 func (d *Draft) ByID(ids ...string) ([]*metapb.IdentityRow, error) {
 	if len(ids) == 0 {
 		return nil, nil
@@ -281,19 +307,21 @@ func (d *Draft) ByID(ids ...string) ([]*metapb.IdentityRow, error) {
 	return a.GetRows(), err
 }
 
-// Keys reads access keys of the account.
+// Keys returns the rows of the given access keys of the account. Keys that do not exist are
+// skipped.
 func (d *Draft) Keys(keys ...string) ([]*metapb.AccessKeyRow, error) {
 	a, err := d.query(&metapb.IdentitiesQuery{AccessKeys: keys})
 	return a.GetKeys(), err
 }
 
-// Page reads identities of a kind by name, after one.
+// Page returns up to limit identities of a kind in name order, starting after the name after. more
+// reports whether others follow.
 func (d *Draft) Page(kind uint32, after string, limit uint32) (rows []*metapb.IdentityRow, more bool, err error) {
 	a, err := d.query(&metapb.IdentitiesQuery{Kind: kind, After: after, Limit: limit})
 	return a.GetRows(), a.GetTruncated(), err
 }
 
-// Put stores an identity.
+// Put adds a new or changed identity to the changes to commit.
 func (d *Draft) Put(row *metapb.IdentityRow) {
 	row.Account = d.change.Account
 	if !slices.Contains(d.change.Put, row) {
@@ -301,26 +329,30 @@ func (d *Draft) Put(row *metapb.IdentityRow) {
 	}
 }
 
-// Delete removes an identity.
+// Delete adds the deletion of an identity to the changes to commit.
 func (d *Draft) Delete(id string) { d.change.Delete = append(d.change.Delete, id) }
 
-// PutKey stores an access key.
+// PutKey adds a new or changed access key to the changes to commit.
 func (d *Draft) PutKey(row *metapb.AccessKeyRow) {
 	row.Account = d.change.Account
 	d.change.PutKeys = append(d.change.PutKeys, row)
 }
 
-// DeleteKey removes an access key.
+// DeleteKey adds the deletion of an access key to the changes to commit.
 func (d *Draft) DeleteKey(key string) { d.change.DeleteKeys = append(d.change.DeleteKeys, key) }
 
+// commit applies the Draft's changes atomically. It fails with errs.Conflict if the account has
+// changed since it was read, and with errs.StaleIAM if the caller's permissions have changed.
 func (d *Draft) commit() error {
 	if !d.changes() {
 		return nil
 	}
-	if r := d.ask.Who.Rights(); r != nil && len(r.Limits) > 0 { // what it makes could do more than it may
+	// Restricted credentials must not change identities, because they could create a key or user
+	// without their restrictions.
+	if r := d.ask.Who.Rights(); r != nil && len(r.Limits) > 0 {
 		return fail(AccessDenied, "User: %s is not authorized to perform: %s with credentials that a policy limits", d.ask.Who.ARN(), d.action)
 	}
-	if !strings.HasPrefix(d.action, KMS+":") { // a key of the KMS gives nobody access
+	if !strings.HasPrefix(d.action, KMS+":") { // changing a KMS key cannot grant access
 		if err := d.refuseOwnSession(); err != nil {
 			return err
 		}
@@ -332,7 +364,7 @@ func (d *Draft) commit() error {
 	return errs.Wrap("identity", err)
 }
 
-// changes reports whether the verb has anything to commit.
+// changes reports whether the Draft has anything to commit.
 func (d *Draft) changes() bool {
 	c := &d.change
 	return len(c.Put)+len(c.Delete)+len(c.PutKeys)+len(c.DeleteKeys) > 0

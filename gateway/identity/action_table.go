@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// actionsByService by service and name.
+// actionsByService holds all actions, keyed by service and then by name.
 var actionsByService = map[string]map[string]Verb{IAM: indexByName(iamActions()), STS: indexByName(stsActions), Usage: indexByName(usageActions), MinIO: indexByName(minioActions()),
 	Keyring: indexByName(keyringActions), KMS: indexByName(kmsActions)}
 
-// Names are those of a service's verbs, sorted.
+// Names returns the sorted names of a service's actions.
 func Names(service string) []string { return slices.Sorted(maps.Keys(actionsByService[service])) }
 
-// Offers reports whether a service has a verb.
+// Offers reports whether a service has the named action.
 func Offers(service, name string) bool {
 	_, ok := actionsByService[service][name]
 	return ok

@@ -8,13 +8,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// attachActions are about the managed policies of users, groups or roles.
+// attachActions returns the actions that attach, detach and list the managed policies of one kind
+// of identity.
 func attachActions(k kind) []Verb {
 	type request struct {
 		Holder
 		PolicyArn string
 	}
-	// both finds who and the policy.
+	// both finds the identity and the policy that a request names. The first authorization ignores
+	// conditions on iam:PolicyARN; authorizeAttachment checks them once the policy is known.
 	both := func(d *Draft, q *request) (who, p *metapb.IdentityRow, id string, err error) {
 		d.attachmentARN = policy.Settled
 		if who, err = d.find(k, q.name(k)); err == nil {
@@ -65,7 +67,8 @@ func attachActions(k kind) []Verb {
 	}
 }
 
-// findAttachable finds a managed policy. Its row is nil if all accounts have it.
+// findAttachable finds a managed policy by its ARN or name. For a built-in policy, p is nil and id
+// is the ARN.
 func (d *Draft) findAttachable(arn string) (p *metapb.IdentityRow, id string, err error) {
 	if arn, err = d.policyARN(arn); err != nil {
 		return nil, "", err
@@ -82,7 +85,8 @@ func (d *Draft) findAttachable(arn string) (p *metapb.IdentityRow, id string, er
 	return nil, arn, nil
 }
 
-// attach gives who has it not yet a managed policy.
+// attach attaches a managed policy to who, which must not have it yet. p is nil for a built-in
+// policy.
 func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 	if len(who.Attached) >= attachedMax {
 		return fail(LimitExceeded, "Cannot exceed quota for PoliciesPer%s: %d", k.noun, attachedMax)
@@ -95,8 +99,9 @@ func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 	return nil
 }
 
-// authorizeAttachment judges the verb again, by the policy that it is about: conditions may ask for
-// that, and it is found once the caller may do the verb at all.
+// authorizeAttachment authorizes attaching or detaching a policy again, this time with a value for
+// the iam:PolicyARN condition key. The first authorization has no such value, because the policy is
+// looked up only after it.
 func (d *Draft) authorizeAttachment(who, p *metapb.IdentityRow, id string) error {
 	d.attachmentARN = []string{id}
 	if p != nil {
@@ -116,6 +121,7 @@ func (d *Draft) detach(who, p *metapb.IdentityRow, id string) error {
 
 type attachedPolicy struct{ PolicyName, PolicyArn string }
 
+// attachedPolicies returns the managed policies that are attached to who, sorted by ARN.
 func (d *Draft) attachedPolicies(who *metapb.IdentityRow) ([]attachedPolicy, error) {
 	all := []attachedPolicy{}
 	var own []string

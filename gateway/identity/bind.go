@@ -16,8 +16,8 @@ var (
 	sessionARN = regexp.MustCompile(`^arn:aws:sts::([0-9]{12}):assumed-role/([^/]+)/([^/]+)$`)
 )
 
-// Bind finds the ids of the users, roles and sessions that a policy names: see policy.Bind. Those
-// that there are not are left out.
+// Bind maps the ARNs of the users, roles and sessions that a policy names to their unique IDs, for
+// policy.Policy.Bind. Principals that do not exist are left out.
 func (x *Directory) Bind(ctx context.Context, p *policy.Policy) (map[string]string, error) {
 	ids := make(map[string]string)
 	if x == nil || x.meta == nil {
@@ -35,6 +35,8 @@ func (x *Directory) Bind(ctx context.Context, p *policy.Policy) (map[string]stri
 	return ids, nil
 }
 
+// idOf returns the unique ID of the user, role or role session with the given ARN, or "" if there
+// is none.
 func (x *Directory) idOf(ctx context.Context, arn string) (string, error) {
 	digits, kind, path, name, session := "", uint32(object.KindRole), "", "", ""
 	if m := ownerARN.FindStringSubmatch(arn); m != nil {
@@ -61,7 +63,8 @@ func (x *Directory) idOf(ctx context.Context, arn string) (string, error) {
 	return "", nil
 }
 
-// setTrust stores who may become a role. Who is named has to be there, as on AWS.
+// setTrust validates a role's trust policy and stores it in row. As on AWS, every user and role
+// that the policy names must exist.
 func (d *Draft) setTrust(row *metapb.IdentityRow, text string) error {
 	if len(text) > policy.BytesMax {
 		return fail(LimitExceeded, "A policy has at most %d bytes; this one has %d.", policy.BytesMax, len(text))
@@ -83,7 +86,8 @@ func (d *Draft) setTrust(row *metapb.IdentityRow, text string) error {
 	return nil
 }
 
-// trustOf is the policy that says who may become a role.
+// trustOf parses a role's trust policy, and binds its principals to the IDs that they had when it
+// was stored.
 func trustOf(role *metapb.IdentityRow) (*policy.Policy, error) {
 	p, err := policy.ParseTrust([]byte(role.Trust))
 	if err != nil {

@@ -9,10 +9,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// everybodys prefix is that of policies that all accounts have.
+// builtinPrefix begins the ARN of every built-in policy. Built-in policies correspond to AWS
+// managed policies, and are available in all accounts.
 const builtinPrefix = "arn:aws:iam::aws:policy/"
 
-// builtinPolicies are the policies that all accounts have, as rows that nobody can change.
+// builtinPolicies returns newly created rows for the built-in policies, sorted by name. The rows
+// are never stored, and their ID is the policy's ARN.
 func builtinPolicies() []*metapb.IdentityRow {
 	var all []*metapb.IdentityRow
 	for arn, text := range iam.Managed {
@@ -25,7 +27,7 @@ func builtinPolicies() []*metapb.IdentityRow {
 	return all
 }
 
-// anyPolicyOf is policyOf for those that all accounts have, too.
+// anyPolicyOf is like policyOf, but also accepts the row of a built-in policy.
 func (d *Draft) anyPolicyOf(row *metapb.IdentityRow) *Policy {
 	p := d.policyOf(row)
 	if strings.HasPrefix(row.Id, builtinPrefix) {
@@ -34,8 +36,8 @@ func (d *Draft) anyPolicyOf(row *metapb.IdentityRow) *Policy {
 	return p
 }
 
-// findAnyPolicy finds a managed policy by its ARN, and asks whether the caller may do the verb with
-// it.
+// findAnyPolicy finds a built-in policy or one of the account's own by its ARN or name, and
+// authorizes the action on it.
 func (d *Draft) findAnyPolicy(arn string) (*metapb.IdentityRow, error) {
 	arn, err := d.policyARN(arn)
 	if err != nil {
@@ -44,7 +46,8 @@ func (d *Draft) findAnyPolicy(arn string) (*metapb.IdentityRow, error) {
 	if !strings.HasPrefix(arn, builtinPrefix) {
 		return d.findOwnPolicy(arn)
 	}
-	if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil { // tells whether the caller's rights are others
+	// The empty query refreshes the caller's cached permissions.
+	if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil {
 		return nil, err
 	}
 	if err := d.May(arn); err != nil {
@@ -58,12 +61,14 @@ func (d *Draft) findAnyPolicy(arn string) (*metapb.IdentityRow, error) {
 	return nil, noPolicy(arn)
 }
 
-// builtinAliases are what users of other stores call the policies that all accounts have.
+// builtinAliases maps MinIO's policy names, in lower case, to the names of the corresponding
+// built-in policies.
 var builtinAliases = map[string]string{
 	"readonly": "AmazonS3ReadOnlyAccess", "readwrite": "AmazonS3FullAccess", "consoleadmin": "AdministratorAccess",
 }
 
-// builtinARN is the ARN of a policy that all accounts have, by a plain name. Others stay.
+// builtinARN returns the ARN of the built-in policy with the given name or alias. It returns any
+// other name, and any ARN, unchanged.
 func builtinARN(name string) string {
 	if strings.HasPrefix(name, "arn:") {
 		return name

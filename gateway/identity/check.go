@@ -2,15 +2,16 @@ package identity
 
 import "cmp"
 
-// CheckUser refuses what no user can have. Settings are checked so before there is a store.
+// CheckUser validates a user's name, access key and secret key. It needs no store, so the settings
+// can be checked before the store is opened.
 func CheckUser(name, accessKey, secret string) error {
 	return cmp.Or(checkName("UserName", name, nameMax), checkChosenCredentials(accessKey, secret))
 }
 
-// CheckGroup likewise.
+// CheckGroup validates a group's name.
 func CheckGroup(name string) error { return checkName("GroupName", name, longNameMax) }
 
-// CheckPolicy likewise.
+// CheckPolicy validates the name and the document of a managed policy.
 func CheckPolicy(name, document string) error {
 	return cmp.Or(checkName("PolicyName", name, longNameMax), checkPolicy(document))
 }

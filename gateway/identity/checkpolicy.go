@@ -14,26 +14,26 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// PolicyProblem is a mistake in a policy.
+// PolicyProblem is an error or a warning about a position in a policy document.
 type PolicyProblem struct {
-	Severity string // error if the policy would be refused, or warning
+	Severity string // either error, if the policy would be refused, or warning
 	Message  string
-	Line     int // from 1
-	Column   int // from 1, in characters
-	Offset   int // from the start of the document, in UTF-16 code units
-	Length   int // in UTF-16 code units
+	Line     int // line number, starting at 1
+	Column   int // column in characters, starting at 1
+	Offset   int // offset from the start of the document, in UTF-16 code units
+	Length   int // length of the affected text, in UTF-16 code units
 }
 
-// PolicyReport is the answer of CheckPolicy.
+// PolicyReport is the response of the CheckPolicy action.
 type PolicyReport struct {
 	Valid    bool // whether the policy would be accepted
 	Problems []PolicyProblem
-	Public   bool          `json:",omitempty"` // whether a bucket policy allows something to everybody
-	Results  []CheckResult `json:",omitempty"` // in the order of Checks; absent if the policy is not valid
+	Public   bool          `json:",omitempty"` // whether a bucket policy grants public access
+	Results  []CheckResult `json:",omitempty"` // one result for each entry of Checks; absent if the policy is invalid
 
-	Actions            []string `json:",omitempty"` // returned with Vocabulary
-	ConditionKeys      []string `json:",omitempty"` // returned with Vocabulary
-	ConditionOperators []string `json:",omitempty"` // returned with Vocabulary
+	Actions            []string `json:",omitempty"` // all known actions; returned if Vocabulary is set
+	ConditionKeys      []string `json:",omitempty"` // all known condition keys; returned if Vocabulary is set
+	ConditionOperators []string `json:",omitempty"` // all known condition operators; returned if Vocabulary is set
 }
 
 type checkPolicyRequest struct {
@@ -42,7 +42,7 @@ type checkPolicyRequest struct {
 	Vocabulary                                               bool
 }
 
-// The kinds of policies.
+// These are the values of checkPolicyRequest.Kind.
 const (
 	identityPolicy = "identity"
 	bucketPolicy   = "bucket"
@@ -73,7 +73,7 @@ var checkPolicyAction = newAction("CheckPolicy", func(d *Draft, q *checkPolicyRe
 	return report, nil
 })
 
-// checkStored decides requests of an existing user, group or role.
+// checkStored evaluates q.Checks as the existing user, group or role that q.PolicySourceArn names.
 func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err error) {
 	if d.dir.decider == nil || d.dir.objects == nil {
 		return nil, fail(NotImplemented, "PolicySourceArn is not implemented here.")
@@ -100,7 +100,8 @@ func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err e
 			has.Owner = owner.AccountID
 		}
 		decision := c.simulate(&r, has)
-		if r.Bucket != nil && r.Bucket.Owner != who.CanonicalID { // another account's policy stays private
+		// Do not reveal the statements of another account's bucket policy.
+		if r.Bucket != nil && r.Bucket.Owner != who.CanonicalID {
 			decision.Sid = ""
 			results = append(results, c.result(decision))
 			continue
@@ -113,7 +114,7 @@ func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err e
 	return results, nil
 }
 
-// simulate decides a request that has only the condition keys of the check and of has.
+// simulate evaluates r using only the condition keys from the check's Context and from has.
 func (c *Check) simulate(r *iam.Request, has *facts.Simulation) iam.Decision {
 	r.Facts, r.Missing = c.facts(r, has.Value), has.Miss
 	defer func() { r.Missing = nil }()
@@ -129,7 +130,8 @@ func (c *Check) simulate(r *iam.Request, has *facts.Simulation) iam.Decision {
 	return iam.Decide(r)
 }
 
-// locate adds the position of the deciding statement. p is nil if there is none.
+// locate adds the index and line numbers of the deciding statement to the result. p is nil if no
+// statement decided.
 func (res *CheckResult) locate(p *policy.Policy, index int, at policy.Span) {
 	if p == nil || index < 0 {
 		return
@@ -141,7 +143,8 @@ func (res *CheckResult) locate(p *policy.Policy, index int, at policy.Span) {
 	}
 }
 
-// checkDraft validates a policy that is not stored, and decides requests by it alone.
+// checkDraft validates a policy document that is not stored, evaluates q.Checks against that
+// document alone, and fills in report.
 func (d *Draft) checkDraft(q *checkPolicyRequest, report *PolicyReport) error {
 	kind, text := cmp.Or(q.Kind, identityPolicy), q.PolicyDocument
 	switch {
@@ -179,7 +182,8 @@ func (d *Draft) checkDraft(q *checkPolicyRequest, report *PolicyReport) error {
 	return nil
 }
 
-// parseDraft refuses what storing the policy would, as far as that depends on its text alone.
+// parseDraft parses a policy and applies the checks that storing it would, as far as they depend
+// only on its text.
 func (d *Draft) parseDraft(kind, text, bucket string) (*policy.Policy, error) {
 	if len(text) > policy.BytesMax {
 		return nil, fail(LimitExceeded, "A policy has at most %d bytes; this one has %d.", policy.BytesMax, len(text))
@@ -198,6 +202,8 @@ func (d *Draft) parseDraft(kind, text, bucket string) (*policy.Policy, error) {
 	return p, err
 }
 
+// problemAt builds a PolicyProblem, converting the byte range at to a line, a column and UTF-16
+// offsets.
 func problemAt(text string, at policy.Span, severity, message string) PolicyProblem {
 	for at.From > 0 && at.From < len(text) && !utf8.RuneStart(text[at.From]) {
 		at.From--
@@ -210,11 +216,11 @@ func problemAt(text string, at policy.Span, severity, message string) PolicyProb
 	}
 }
 
-// draftName is the name of a draft in decisions.
+// draftName is the name under which decisions refer to the policy that is being checked.
 const draftName = "under test"
 
-// tryDraft decides a request as if the draft were the only policy of a user, bucket or role of the
-// caller's account.
+// tryDraft evaluates a check as if p were the only policy of a user, bucket or role in the caller's
+// account.
 func (d *Draft) tryDraft(p *policy.Policy, kind, principal string, c *Check) (CheckResult, error) {
 	owner := &iam.Account{CanonicalID: d.ask.Who.CanonicalID, AccountID: d.ask.Who.AccountID}
 	if kind == identityPolicy {

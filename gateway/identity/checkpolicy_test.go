@@ -9,7 +9,7 @@ import (
 	"minikv/gateway/iam"
 )
 
-// FuzzCheckDraft: every position lies inside the document, whatever the document is.
+// FuzzCheckDraft checks that every reported problem lies inside the policy document, for any input.
 func FuzzCheckDraft(f *testing.F) {
 	f.Add(`{"Id":"😀","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:Get*","Resource":"arn:aws:s3:::b/*"}]}`)
 	f.Add(`{"Statement":{"Effect":"Deny","Action":["s3:GetObjekt","*"],"Resource":"*","Condition":{"Null":{"aws:Usrname":"true"}}}}`)

@@ -9,8 +9,8 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// conditionValues gives what the request has for a condition key: here what the verb's own text
-// says.
+// conditionValues returns the values of a policy condition key for the current action. It handles
+// the keys that depend on the action's parameters or resource, and passes the others to Ask.Facts.
 func (d *Draft) conditionValues(key string) []string {
 	if key == "aws:tagkeys" {
 		return d.tagKeys()
@@ -25,7 +25,7 @@ func (d *Draft) conditionValues(key string) []string {
 	case key == "iam:policyarn":
 		return d.attachmentARN
 	case key == "aws:resourceaccount":
-		if of := d.dir.settings.ByID(d.resource.GetAccount()); of != nil { // a role may be another's
+		if of := d.dir.settings.ByID(d.resource.GetAccount()); of != nil { // the resource may be a role of another account
 			return []string{of.AccountID}
 		}
 		return []string{d.ask.Who.AccountID}
@@ -37,19 +37,20 @@ func (d *Draft) conditionValues(key string) []string {
 	}
 	for _, t := range requestList[Tag](d, "Tags") {
 		if callers.SameTagKey(t.Key, name) {
-			return []string{t.Value} // checkTags refuses a second one
+			return []string{t.Value} // checkTags rejects duplicate keys
 		}
 	}
 	return nil
 }
 
-// tagKeys are the keys of the tags that a request sets or removes.
+// tagKeys returns the keys of the tags that the request sets or removes, for aws:TagKeys.
 func (d *Draft) tagKeys() []string {
 	keys := append(each(requestList[Tag](d, "Tags"), func(t Tag) string { return t.Key }), requestList[string](d, "TagKeys")...)
 	if len(keys) == 0 {
 		return nil
 	}
-	for _, t := range d.resource.GetTags() { // a key in another case changes this tag, too
+	// Tag keys ignore case, so add the stored spelling of each existing tag that the request changes.
+	for _, t := range d.resource.GetTags() {
 		if hasTagKey(keys, t) && !slices.Contains(keys, t.Name) {
 			keys = append(keys, t.Name)
 		}
@@ -57,7 +58,7 @@ func (d *Draft) tagKeys() []string {
 	return keys
 }
 
-// resourceTag is one of what is judged.
+// resourceTag returns the value of the named tag on the resource that is being authorized.
 func (d *Draft) resourceTag(name string) (values []string) {
 	for _, t := range d.resource.GetTags() {
 		values = policy.AppendTag(values, name, t.Name, t.Value)
@@ -65,7 +66,9 @@ func (d *Draft) resourceTag(name string) (values []string) {
 	return values
 }
 
-// requestList is a list of the request's struct: all verbs have the same names for their tags.
+// requestList returns the slice in the named field of the request struct, or nil if there is no
+// such field. It works for every action, because all actions name their tag fields Tags and
+// TagKeys.
 func requestList[T any](d *Draft, field string) []T {
 	q := reflect.Indirect(reflect.ValueOf(d.request))
 	if q.Kind() != reflect.Struct {

@@ -2,11 +2,12 @@ package identity
 
 import "fmt"
 
-// Code names a refusal, as the IAM API does.
+// Code is an error code of the IAM API.
+//
 // Source: https://docs.aws.amazon.com/IAM/latest/APIReference/CommonErrors.html
 type Code string
 
-// The codes.
+// These are the error codes that minikv shares with AWS's IAM and STS APIs.
 const (
 	AccessDenied            Code = "AccessDenied"
 	NotImplemented          Code = "NotImplemented"
@@ -24,11 +25,12 @@ const (
 	IDPCommunicationError   Code = "IDPCommunicationError"
 	ConcurrentModification  Code = "ConcurrentModification"
 
-	// rewrapFailed is this store's own.
+	// rewrapFailed is specific to minikv. It means that the key ring was rotated, but Vault did not
+	// re-encrypt all data keys.
 	rewrapFailed Code = "RewrapFailed"
 )
 
-// Status is the one of HTTP.
+// Status returns the HTTP status for the error code.
 func (c Code) Status() int {
 	switch c {
 	case AccessDenied:
@@ -43,7 +45,7 @@ func (c Code) Status() int {
 	return 400
 }
 
-// Error is a refusal.
+// Error is an error that is returned to the client with an IAM error code.
 type Error struct {
 	Code    Code
 	Message string

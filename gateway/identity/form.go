@@ -12,24 +12,26 @@ import (
 	"minikv/gateway/s3"
 )
 
-// membersMax is how many entries a list of a form has at most.
+// membersMax is the maximum number of entries that Fill reads from one list in a form.
 const membersMax = 1000
 
-// Fill reads the form of AWS's query APIs into a struct: UserName=x, Tags.member.1.Key=y.
+// Fill decodes a form of AWS's query APIs, such as UserName=x&Tags.member.1.Key=y, into the struct
+// that into points to.
 func Fill(form url.Values, into any) error {
 	return fill(formFields{form, listEntries(form)}, "", reflect.ValueOf(into).Elem())
 }
 
-// formFields are those of a form.
+// formFields is a form together with an index of its list entries.
 type formFields struct {
 	url.Values
-	members map[string]bool // entries of lists that have anything: Tags.member.1
+	members map[string]bool // list entries that occur in the form, such as Tags.member.1
 }
 
-// nestedMax is how deep lists stand in lists.
+// nestedMax is the maximum nesting depth of lists in a form.
 const nestedMax = 2
 
-// listEntries looks at each name once: strangers send forms, too.
+// listEntries returns the names of the list entries that occur in a form. It makes a single pass
+// over the form, because unauthenticated clients can send large forms.
 func listEntries(form url.Values) map[string]bool {
 	const sign = ".member."
 	all := make(map[string]bool)
@@ -77,7 +79,8 @@ func fill(form formFields, at string, v reflect.Value) error {
 		return nil
 	}
 	text := form.Get(at)
-	if v.Kind() == reflect.Pointer { // it matters whether it was sent
+	// A pointer field distinguishes an absent parameter from an empty one.
+	if v.Kind() == reflect.Pointer {
 		if !form.Has(at) {
 			return nil
 		}
@@ -110,9 +113,9 @@ func fill(form formFields, at string, v reflect.Value) error {
 	return nil
 }
 
-// unimplementedField names a field of a request that is set and that this store has nothing for, by
-// its tag: to pass over it would give the caller another thing than it asked for. "": there is
-// none.
+// unimplementedField returns the name of a request field that is set but tagged as not implemented,
+// or "" if there is none. Ignoring such a field would give the caller a different result than it
+// requested.
 func unimplementedField(request any) string {
 	v := reflect.ValueOf(request).Elem()
 	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
@@ -123,7 +126,8 @@ func unimplementedField(request any) string {
 	return ""
 }
 
-// FillJSON reads a JSON object into a struct.
+// FillJSON decodes a JSON object into the struct that into points to. Empty input leaves the struct
+// unchanged.
 func FillJSON(text []byte, into any) error {
 	if len(text) == 0 {
 		return nil
@@ -134,7 +138,8 @@ func FillJSON(text []byte, into any) error {
 	return nil
 }
 
-// AppendXML writes an answer as AWS's query APIs do: the elements of lists are called member.
+// AppendXML appends a response to dst in the XML format of AWS's query APIs, in which list elements
+// are named "member".
 func AppendXML(dst []byte, answer any) []byte { return appendXML(dst, "", reflect.ValueOf(answer)) }
 
 func appendXML(dst []byte, name string, v reflect.Value) []byte {
@@ -190,9 +195,9 @@ func closeElement(dst []byte, name string) []byte {
 	return s3.AppendClose(dst, name)
 }
 
-// stringer is what writes itself.
+// stringer returns v as a fmt.Stringer, if it implements that interface.
 func stringer(v reflect.Value) (fmt.Stringer, bool) {
-	if !v.CanInterface() { // embedded
+	if !v.CanInterface() { // an embedded field of an unexported type
 		return nil, false
 	}
 	s, ok := v.Interface().(fmt.Stringer)

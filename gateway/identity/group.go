@@ -9,14 +9,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// groupsMax is how many groups a user is in at most. groupMembersMax is how many users a group has
-// at most below format level 10, where its row lists them.
+// groupsMax is the maximum number of groups that a user can belong to. groupMembersMax is the
+// maximum number of users in a group below format level 10, where the group's row lists them all.
 const (
 	groupsMax       = 100
 	groupMembersMax = 10000
 )
 
-// Group as answers have it.
+// Group describes a group in API responses.
 type Group struct {
 	Path, GroupName, GroupId, Arn string
 	CreateDate                    Time
@@ -90,7 +90,7 @@ var groupActions = []Verb{
 	}),
 	newAction("DeleteGroup", func(d *Draft, q *struct {
 		GroupName string
-		Force     bool // beyond AWS: with all that it has
+		Force     bool // also removes members and policies; a minikv extension
 	}) (any, error) {
 		d.addForceDenials(groups, q.Force)
 		row, err := d.find(groups, q.GroupName)
@@ -116,7 +116,7 @@ var groupActions = []Verb{
 	}),
 }
 
-// addToGroup puts a user into a group in which it is not yet.
+// addToGroup adds user to group. The user must not be a member yet.
 func (d *Draft) addToGroup(group, user *metapb.IdentityRow) error {
 	switch {
 	case len(user.Groups) >= groupsMax:
@@ -134,7 +134,7 @@ func (d *Draft) removeFromGroup(group, user *metapb.IdentityRow) {
 	d.removeMember(group, user)
 }
 
-// findGroupAndUser finds a group and a user. What is done to them is done to the group.
+// findGroupAndUser finds a group and a user by name. The action is authorized on the group only.
 func (d *Draft) findGroupAndUser(group, user string) (g, u *metapb.IdentityRow, err error) {
 	if g, err = d.find(groups, group); err != nil {
 		return nil, nil, err

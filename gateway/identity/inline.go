@@ -9,25 +9,26 @@ import (
 	"minikv/proto/metapb"
 )
 
-// inlineMax is how many policies of its own one has at most.
+// inlineMax is the maximum number of inline policies of a user, group or role.
 const inlineMax = 100
 
-// Document is the text of a policy: percent-encoded in XML, as AWS has it, and as it is in JSON.
+// Document is the text of a policy. It is percent-encoded in XML responses, as on AWS, and
+// unencoded in JSON responses.
 type Document string
 
-// String encodes the text.
+// String returns the percent-encoded text.
 func (x Document) String() string { return strings.ReplaceAll(url.QueryEscape(string(x)), "+", "%20") }
 
 // MarshalText implements encoding.TextMarshaler.
 func (x Document) MarshalText() ([]byte, error) { return []byte(x), nil }
 
-// inlinePolicyActions are about the policies that belong to one user, group or role alone.
+// inlinePolicyActions returns the actions on the inline policies of one kind of identity.
 func inlinePolicyActions(k kind) []Verb {
 	type named struct {
 		Holder
 		PolicyName string
 	}
-	// policyOf finds the policy that a request names.
+	// policyOf returns the identity that a request names and the index of the named inline policy.
 	policyOf := func(d *Draft, q *named) (*metapb.IdentityRow, int, error) {
 		row, err := d.find(k, q.name(k))
 		if err != nil {
@@ -98,7 +99,8 @@ func inlinePolicyActions(k kind) []Verb {
 	}
 }
 
-// checkPolicy refuses a policy that can't be read, or would not mean here what it says.
+// checkPolicy rejects an identity policy that is too large, is malformed, or uses a condition key
+// that minikv does not implement.
 func checkPolicy(text string) error {
 	if len(text) > policy.BytesMax {
 		return fail(LimitExceeded, "A policy has at most %d bytes; this one has %d.", policy.BytesMax, len(text))
@@ -113,7 +115,7 @@ func checkPolicy(text string) error {
 	return nil
 }
 
-// setPair puts a value in the place of that of its name, or behind all others.
+// setPair replaces the value of the pair with the given name, or appends a new pair.
 func setPair(all []*metapb.Pair, name, value string) []*metapb.Pair {
 	for _, p := range all {
 		if p.Name == name {

@@ -5,7 +5,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// keyringActions are for the store's root only.
+// keyringActions manage the key ring. Only the store's root may use them.
 var keyringActions = []Verb{
 	newAction("GetKeyring", func(d *Draft, _ *struct{}) (any, error) {
 		if err := d.refreshAndRequireRoot(); err != nil {
@@ -13,7 +13,8 @@ var keyringActions = []Verb{
 		}
 		return d.dir.ring.Status(d.ctx)
 	}),
-	// Lost gives up what was sealed before, if the ring does not open.
+	// With Lost, the rotation succeeds even if the key ring cannot be unlocked. The secrets that the
+	// old keys encrypted then stay unreadable.
 	newAction("RotateKeyring", func(d *Draft, q *struct{ Lost bool }) (any, error) {
 		if err := d.refreshAndRequireRoot(); err != nil {
 			return nil, err
@@ -27,7 +28,7 @@ var keyringActions = []Verb{
 		}
 		return nil, nil
 	}),
-	// Secret is a former cluster-secret, or the text of a former ring.key.
+	// Secret is a previous cluster-secret, or the contents of a previous ring.key file.
 	newAction("UnlockKeyring", func(d *Draft, q *struct{ Secret string }) (any, error) {
 		if err := d.refreshAndRequireRoot(); err != nil {
 			return nil, err
@@ -40,7 +41,8 @@ var keyringActions = []Verb{
 	}),
 }
 
-// refreshAndRequireRoot refuses all but the store's root, by what its key may do now.
+// refreshAndRequireRoot is like requireRoot, but first refreshes the caller's cached permissions
+// with an empty query.
 func (d *Draft) refreshAndRequireRoot() error {
 	if _, err := d.query(new(metapb.IdentitiesQuery)); err != nil {
 		return err

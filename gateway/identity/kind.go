@@ -10,11 +10,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// kind of those that have policies.
+// A kind describes a type of identity, such as user, group or role, so that the types can share
+// code.
 type kind struct {
+	// such as object.KindUser
 	number  uint32
-	noun    string // User
-	prefix  string // of ids
+	noun    string // as in action names, such as "User"
+	prefix  string // first letters of the unique IDs
 	nameMax int
 }
 
@@ -23,13 +25,15 @@ var (
 	groups = kind{object.KindGroup, "Group", "AGPA", longNameMax}
 	roles  = kind{object.KindRole, "Role", "AROA", nameMax}
 
+	// holders are the kinds of identities that can have policies.
 	holders = []kind{users, groups, roles}
 )
 
-// arnKind is the word in ARNs.
+// arnKind returns the resource type that ARNs use for the kind, such as "user".
 func (k kind) arnKind() string { return strings.ToLower(k.noun) }
 
-// Holder names one of them in a request or an answer.
+// Holder names the user, group or role that a request or response refers to. Only one of its fields
+// applies.
 type Holder struct {
 	UserName  string `json:",omitempty"`
 	GroupName string `json:",omitempty"`
@@ -56,7 +60,7 @@ func holder(k kind, name string) Holder {
 	return Holder{RoleName: name}
 }
 
-// findOrSelf is find for the few verbs to which a user without a name is the caller.
+// findOrSelf finds a user like find, but treats an empty name as the caller.
 func (d *Draft) findOrSelf(user string) (*metapb.IdentityRow, error) {
 	if user == "" {
 		return d.self()
@@ -64,7 +68,8 @@ func (d *Draft) findOrSelf(user string) (*metapb.IdentityRow, error) {
 	return d.find(users, user)
 }
 
-// find reads the one that a request names, and asks whether the caller may do the verb with it.
+// find reads the identity of kind k with the given name, and authorizes the action on it. It
+// returns a NoSuchEntity error only after the authorization has succeeded.
 func (d *Draft) find(k kind, name string) (*metapb.IdentityRow, error) {
 	if err := checkName(k.noun+"Name", name, k.nameMax); err != nil {
 		return nil, err
@@ -86,7 +91,8 @@ func (d *Draft) find(k kind, name string) (*metapb.IdentityRow, error) {
 	return row, nil
 }
 
-// self is the row of the caller: a user, or the account for its root.
+// self returns the caller's row and authorizes the action on it. For an account's root, this is the
+// account's row.
 func (d *Draft) self() (*metapb.IdentityRow, error) {
 	who, id := d.ask.Who, d.change.Account
 	if r := who.Rights(); r != nil && !r.Root {
@@ -105,13 +111,16 @@ func (d *Draft) self() (*metapb.IdentityRow, error) {
 		return nil, err
 	case row != nil && (row.Kind == object.KindUser || row.Kind == object.KindAccount):
 		return row, nil
-	case id == d.change.Account: // it needs a row only for its keys
+	// An account from the settings may have no stored row yet, since it needs one only for data such
+	// as its access keys.
+	case id == d.change.Account:
 		return &metapb.IdentityRow{Id: id, Kind: object.KindAccount}, nil
 	}
 	return nil, fail(ValidationError, "Must specify userName when calling with non-User credentials")
 }
 
-// create checks a new one, and that its name is free.
+// create validates and authorizes a new identity, checks that its name is unused, and returns its
+// row. The caller must Put the row.
 func (d *Draft) create(k kind, name, path, boundary string, tags []Tag) (*metapb.IdentityRow, error) {
 	if err := checkName(k.noun+"Name", name, k.nameMax); err != nil {
 		return nil, err
@@ -137,7 +146,8 @@ func (d *Draft) create(k kind, name, path, boundary string, tags []Tag) (*metapb
 	return row, setTags(row, tags)
 }
 
-// rename gives another name or path; "": it keeps that.
+// rename changes an identity's name and path, and authorizes the action on the new ARN. An empty
+// name or path is left unchanged.
 func (d *Draft) rename(k kind, row *metapb.IdentityRow, name, path string) error {
 	if path != "" {
 		p, err := checkPath(path)
@@ -166,8 +176,8 @@ func (d *Draft) rename(k kind, row *metapb.IdentityRow, name, path string) error
 	return nil
 }
 
-// addForceDenials has a Deny count on what AWS has verbs for, and removing one by force does along
-// with it.
+// addForceDenials makes a forced deletion fail if a policy denies one of the actions that it
+// includes: detaching policies, deleting inline policies and removing users from groups.
 func (d *Draft) addForceDenials(k kind, force bool) {
 	if !force {
 		return
@@ -179,7 +189,9 @@ func (d *Draft) addForceDenials(k kind, force bool) {
 	}
 }
 
-// remove deletes one that has nothing any more; force: with all that it has.
+// remove deletes a user, group or role. Without force, the identity must have no access keys,
+// policies or group memberships. With force, they are removed too. If that affects more than
+// removeBatchMax other rows, remove handles one batch and sets d.runAgain.
 func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 	if row.Kind == object.KindGroup {
 		if err := d.readMembers(removeBatchMax+1, row); err != nil {
@@ -200,7 +212,7 @@ func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 		d.DeleteKey(key)
 	}
 	named := row.Members
-	if !d.membersIndexed { // its groups and policies list it
+	if !d.membersIndexed { // below format level 10, its groups and policies also list the identity
 		named = slices.Concat(row.Groups, row.Members, attachedOwnPolicies(row))
 	}
 	d.runAgain = len(named) > removeBatchMax
@@ -209,7 +221,7 @@ func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range others { // who names it
+	for _, o := range others { // remove the references to the deleted identity
 		o.Members, o.Groups = without(o.Members, row.Id), without(o.Groups, row.Id)
 		d.Put(o)
 	}
@@ -224,10 +236,10 @@ func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 	return nil
 }
 
-// checkForcedDelete refuses to remove an identity together with its keys, policies and memberships
-// if a policy denies removing one of them by its own verb.
+// checkForcedDelete refuses to delete an identity together with its keys, policies and memberships
+// if a policy explicitly denies the action that would remove one of them separately.
 func (d *Draft) checkForcedDelete(row *metapb.IdentityRow) error {
-	if row.Kind == object.KindPolicy { // it has none of these
+	if row.Kind == object.KindPolicy { // a policy has no keys, policies or groups
 		return nil
 	}
 	of := iam.Action(nounOf(row))
@@ -257,14 +269,16 @@ func (d *Draft) checkForcedDelete(row *metapb.IdentityRow) error {
 	return cmp.Or(refusals...)
 }
 
-// removeBatchMax is how many others one change takes what is removed out of.
+// removeBatchMax is the maximum number of related rows that one commit updates or deletes when an
+// identity or an account is deleted.
 const removeBatchMax = 100
 
 func attachedOwnPolicies(row *metapb.IdentityRow) []string {
 	return slices.DeleteFunc(slices.Clone(row.Attached), func(id string) bool { return strings.HasPrefix(id, builtinPrefix) })
 }
 
-// checkDeletable refuses to remove what still has something.
+// checkDeletable returns a DeleteConflict error if an identity still has access keys, policies,
+// groups or members.
 func checkDeletable(row *metapb.IdentityRow) error {
 	for _, has := range []struct {
 		n    int

@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// MasterKey is a key for SSE-KMS as answers have it. There is no verb that deletes one: its objects
-// would be lost.
+// MasterKey describes an SSE-KMS key in API responses. No action deletes a key, because the objects
+// that it encrypts would become unreadable.
 type MasterKey struct {
 	KeyId, Name, Arn string
 	Description      string `json:",omitempty"`
@@ -25,8 +25,7 @@ func (d *Draft) masterOf(row *metapb.IdentityRow) *MasterKey {
 	return &MasterKey{row.Id, row.Name, d.masterARN(row.Id), row.Description, !row.Disabled, Time(row.CreatedMs)}
 }
 
-// findMasterKey finds a key by its id, name or ARN, and asks whether the caller may do the verb
-// with it.
+// findMasterKey finds a KMS key by its ID, name or ARN, and authorizes the action on it.
 func (d *Draft) findMasterKey(name string) (*metapb.IdentityRow, error) {
 	name = kms.KeyName(name)
 	rows, err := d.ByID(name)

@@ -2,7 +2,8 @@ package identity
 
 import "minikv/gateway/iam/policy"
 
-// allActionNames are the actions of all verbs. init fills it, since some verbs refer to it.
+// allActionNames lists the actions of all services except MinIO, as service:Name. init fills it in,
+// because a variable initializer would form a cycle with the actions that use it.
 var allActionNames []string
 
 func init() {
@@ -17,12 +18,13 @@ func init() {
 // stored; see policy.Lint.
 func LintPolicy(text string) []policy.Problem { return policy.Lint([]byte(text), allActionNames) }
 
-// malformedForMinIO is MinIO's code for a policy that it refuses.
+// malformedForMinIO is MinIO's error code for an invalid policy.
 const malformedForMinIO Code = "XMinioMalformedIAMPolicy"
 
-// checkSupportedByMinIO refuses a new policy with a mistake for which MinIO refuses it.
+// checkSupportedByMinIO rejects a new policy that has a mistake for which MinIO would reject it
+// too.
 func checkSupportedByMinIO(text string) error {
-	if err := checkPolicy(text); err != nil { // bounds the size, too
+	if err := checkPolicy(text); err != nil { // this also limits the size of the text to lint
 		return err
 	}
 	for _, p := range LintPolicy(text) {

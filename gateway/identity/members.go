@@ -9,14 +9,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// From format level 10 on the coordinators derive the members of groups and policies from the rows
-// of the members, and a Draft reads rows without them. Below that level the row of the group or
-// policy has the whole list, and the Draft changes both sides.
+// From format level 10 on, the coordinators derive the members of groups and policies from the
+// members' rows, and a Draft reads group and policy rows without their Members. Below that level,
+// the row of the group or policy holds the whole list, and the Draft updates both sides.
 
 // allMembers is the limit that readMembers takes for a complete list.
 const allMembers = math.MaxUint32
 
-// readMembers fills in the Members of groups and policies: all of them, or at least limit.
+// readMembers fills in the Members of the given group and policy rows. A list that is longer than
+// limit may be cut off at limit.
 func (d *Draft) readMembers(limit uint32, rows ...*metapb.IdentityRow) error {
 	if !d.membersIndexed || len(rows) == 0 {
 		return nil
@@ -44,8 +45,8 @@ func (d *Draft) membersOf(row *metapb.IdentityRow) (all []*metapb.IdentityRow, e
 	return all, nil
 }
 
-// addMember records that a member has gained a group or policy. of is nil for a policy that all
-// accounts have.
+// addMember stores a member that has joined the group, or gained the policy, of. Below format level
+// 10 it also updates of, which is nil for a built-in policy.
 func (d *Draft) addMember(of, member *metapb.IdentityRow) {
 	d.Put(member)
 	if of != nil && !d.membersIndexed {

@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The codes of MinIO's admin API that differ from those of IAM.
+// These error codes of MinIO's admin API differ from those of IAM.
 const (
 	noMinIOUser          Code = "XMinioAdminNoSuchUser"
 	noMinIOGroup         Code = "XMinioAdminNoSuchGroup"
@@ -21,7 +21,8 @@ const (
 	policyAlreadyApplied Code = "XMinioAdminPolicyChangeAlreadyApplied"
 )
 
-// What MinIO calls the state of users and groups, and that of keys.
+// MinIO's status values are enabled and disabled for users and groups, and on and off for access
+// keys.
 const (
 	enabled  = "enabled"
 	disabled = "disabled"
@@ -36,7 +37,8 @@ func stateOf(row *metapb.IdentityRow) string {
 	return enabled
 }
 
-// mapNotFound gives the refusal of what there is not the code that MinIO has for it.
+// mapNotFound replaces the code of a NoSuchEntity error with MinIO's more specific code. It returns
+// other errors unchanged.
 func mapNotFound(err error, code Code) error {
 	if e := (*Error)(nil); errors.As(err, &e) && e.Code == NoSuchEntity {
 		return &Error{code, e.Message}
@@ -44,12 +46,12 @@ func mapNotFound(err error, code Code) error {
 	return err
 }
 
-// minioNames are what MinIO calls policies that all accounts have, by their names here.
+// minioNames maps the names of built-in policies to the names that MinIO uses for them.
 var minioNames = map[string]string{
 	"AmazonS3ReadOnlyAccess": "readonly", "AmazonS3FullAccess": "readwrite", "AdministratorAccess": "consoleAdmin",
 }
 
-// minioName is what MinIO's clients call a managed policy.
+// minioName returns the name under which MinIO's clients see a managed policy.
 func minioName(row *metapb.IdentityRow) string {
 	if name := minioNames[row.Name]; name != "" && strings.HasPrefix(row.Id, builtinPrefix) {
 		return name
@@ -57,7 +59,7 @@ func minioName(row *metapb.IdentityRow) string {
 	return row.Name
 }
 
-// listAll reads all identities of a kind.
+// listAll reads all of the account's identities of one kind.
 func (d *Draft) listAll(number uint32) (all []*metapb.IdentityRow, err error) {
 	for after, more := "", true; more; {
 		var rows []*metapb.IdentityRow
@@ -72,8 +74,8 @@ func (d *Draft) listAll(number uint32) (all []*metapb.IdentityRow, err error) {
 	return all, nil
 }
 
-// minioPolicies are the managed policies of the account and of all accounts, by their ids, with the
-// names that MinIO's clients use. The account's own come first.
+// minioPolicies returns the account's managed policies and the built-in policies, keyed by ID. A
+// built-in policy gets its MinIO name, unless one of the account's policies has that name.
 func (d *Draft) minioPolicies() (map[string]*metapb.IdentityRow, error) {
 	own, err := d.listAll(object.KindPolicy)
 	all, taken := make(map[string]*metapb.IdentityRow, len(own)), map[string]bool{}
@@ -89,7 +91,8 @@ func (d *Draft) minioPolicies() (map[string]*metapb.IdentityRow, error) {
 	return all, err
 }
 
-// policyNames are those of who has policies, as MinIO's clients list them.
+// policyNames returns the names of the policies that are attached to who. all is the result of
+// minioPolicies.
 func policyNames(who *metapb.IdentityRow, all map[string]*metapb.IdentityRow) []string {
 	names := []string{}
 	for _, id := range who.Attached {
@@ -100,8 +103,8 @@ func policyNames(who *metapb.IdentityRow, all map[string]*metapb.IdentityRow) []
 	return names
 }
 
-// FillMinIO reads a request of MinIO's API into a struct: a JSON object, and what the query names.
-// The letter case of names does not count.
+// FillMinIO decodes a request of MinIO's admin API into a struct: first the JSON body, then the
+// query parameters. Names are matched without regard to case.
 func FillMinIO(query url.Values, body []byte, into any) error {
 	if err := FillJSON(body, into); err != nil {
 		return err

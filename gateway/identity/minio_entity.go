@@ -8,7 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// What `mc admin policy entities` shows: who has which policy.
+// These types form the response to `mc admin policy entities`, which shows the policies of users
+// and groups.
 type (
 	minioEntities struct {
 		Timestamp Time             `json:"timestamp"`
@@ -33,7 +34,8 @@ type (
 )
 
 var minioEntityActions = []Verb{
-	// Those that the request names, or all.
+	// The response covers the users, groups and policies that the request names, or all of them if it
+	// names none.
 	newAction("idp/builtin/policy-entities", func(d *Draft, q *struct{ User, Group, Policy []string }) (any, error) {
 		d.authorizeAs(opListEntities)
 		users, err := d.listAll(object.KindUser)

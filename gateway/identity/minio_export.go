@@ -14,8 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ExportMinIO gives the users, groups, policies and access keys of the account with all secrets.
-// Only the store's root may read them.
+// ExportMinIO returns the account's users, groups, policies and access keys, including all secret
+// keys, in MinIO's export format. Only the store's root may call it.
 func (x *Directory) ExportMinIO(ctx context.Context, ask Ask) (*minioadmin.Identities, error) {
 	ask.Decode = func(any) error { return nil }
 	answer, err := x.run(ctx, newAction("export-iam", func(d *Draft, _ *struct{}) (any, error) {
@@ -48,7 +48,7 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 		if strings.HasPrefix(id, builtinPrefix) {
 			continue
 		}
-		p.Name = strings.ReplaceAll(p.Name, ",", "_") // MinIO has commas between names
+		p.Name = strings.ReplaceAll(p.Name, ",", "_") // MinIO separates policy names with commas
 		for all.Policies[p.Name] != nil {
 			p.Name += "_"
 		}
@@ -93,7 +93,8 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 			all.Own.Root = d.ownerName(owner)
 			continue
 		}
-		if u := all.Users[owner.Name]; u.SecretKey == "" { // MinIO needs one: nobody knows it
+		// MinIO requires a secret key for every user, so export a random one that is not stored anywhere.
+		if u := all.Users[owner.Name]; u.SecretKey == "" {
 			u.SecretKey = newSecret()
 			all.Users[owner.Name], all.Own.Keyless = u, append(all.Own.Keyless, owner.Name)
 		}
@@ -102,7 +103,7 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 	return all, err
 }
 
-// omissions names what MinIO's format cannot hold.
+// omissions lists the parts of the account that MinIO's export format cannot represent.
 func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omission, err error) {
 	for _, u := range everyone {
 		if len(u.Tags) > 0 || u.Path != "/" {
@@ -121,7 +122,8 @@ func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omis
 	return all, nil
 }
 
-// exportPolicies adds the policies of a user or group. Those that belong to it alone get names.
+// exportPolicies records the policies of a user or group in the mapping to. MinIO has no inline
+// policies, so each one is exported as a managed policy with a generated name.
 func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *metapb.IdentityRow, policies map[string]*metapb.IdentityRow) {
 	var names []string
 	for _, id := range who.Attached {
@@ -130,7 +132,8 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 			continue
 		}
 		name := p.Name
-		if own, ok := strings.CutPrefix(id, builtinPrefix); ok && (minioBuiltinActions[name] == "" || name == "readonly") { // MinIO has no such, or another one
+		// Export the text of a built-in policy that MinIO lacks, or that has a different meaning there.
+		if own, ok := strings.CutPrefix(id, builtinPrefix); ok && (minioBuiltinActions[name] == "" || name == "readonly") {
 			name = own
 			all.Policies[name] = json.RawMessage(iam.Managed[id])
 		}
@@ -149,7 +152,7 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 	}
 }
 
-// exportKeys adds the access keys of a user, or of root.
+// exportKeys adds the access keys of a user or of the account's root to the export.
 func (d *Draft) exportKeys(all *minioadmin.Identities, owner *metapb.IdentityRow) error {
 	for some := range slices.Chunk(owner.AccessKeys, pageMax) {
 		rows, err := d.Keys(some...)

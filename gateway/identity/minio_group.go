@@ -13,7 +13,7 @@ func (d *Draft) minioGroup(name string) (*metapb.IdentityRow, error) {
 	return row, mapNotFound(err, noMinIOGroup)
 }
 
-// minioMembers finds users that a request names.
+// minioMembers finds the named users, without duplicates. It fails if one of them does not exist.
 func (d *Draft) minioMembers(names []string) (all []*metapb.IdentityRow, err error) {
 	for _, name := range names {
 		row, err := d.Named(object.KindUser, name)
@@ -37,8 +37,9 @@ func checkGroupStatus(status string) error {
 	return nil
 }
 
-// setGroupStatus changes the status in a call that does something else, too. It needs the same
-// permission as set-group-status: the policies of a disabled group deny nothing.
+// setGroupStatus changes a group's status as part of update-group-members. It requires the same
+// permission as set-group-status, because disabling a group also turns off the Deny statements of
+// its policies.
 func (d *Draft) setGroupStatus(group *metapb.IdentityRow, status string) error {
 	if err := checkGroupStatus(status); err != nil {
 		return err
@@ -52,7 +53,8 @@ func (d *Draft) setGroupStatus(group *metapb.IdentityRow, status string) error {
 }
 
 var minioGroupActions = []Verb{
-	// Makes a group when it gets its first users, and removes it when it is asked to without any.
+	// update-group-members adds or removes users. Adding creates the group if necessary, and removing
+	// an empty list of users deletes the group.
 	newAction("update-group-members", func(d *Draft, q *struct {
 		Group       string
 		Members     []string

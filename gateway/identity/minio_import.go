@@ -13,39 +13,47 @@ import (
 	"minikv/internal/object"
 )
 
-// Taken says what became of something that a MinIO server had.
+// Taken is the result of importing one policy, group, user or access key from a MinIO server. If
+// only Kind and Name are set, nothing had to change.
 type Taken struct {
 	Kind string `json:"kind"` // policy, group, user or access key
 	Name string `json:"name"`
-	Made bool   `json:"made"`          // false and no Why: it was here already, just so
-	Why  string `json:"why,omitempty"` // it is not here as it was there
+	Made bool   `json:"made"`          // the import created it
+	Why  string `json:"why,omitempty"` // why it is missing here or differs from the source
 
-	Updated bool `json:"updated,omitempty"` // it followed a change of the source
-	Removed bool `json:"removed,omitempty"` // as at the source
+	Updated bool `json:"updated,omitempty"` // it was updated to match a change at the source
+	Removed bool `json:"removed,omitempty"` // it was deleted because the source has deleted it
 }
 
-// importer takes identities over, each whole or not at all: who had a policy that is not here could
-// do more or less than before. It changes only what it has created for the same source, and
-// nobody else has changed since.
+// An importer copies identities from a MinIO export into the account. It creates each identity
+// completely or not at all, because a user that lacks one of its policies could do more or less
+// than at the source. It updates only the rows that an import from the same source created and that
+// have not been changed locally since.
 type importer struct {
 	dir *Directory
 	ctx context.Context
 	ask Ask
 	all *minioadmin.Identities
-	// root is what the owner of root's keys is called there; "": as here.
+	// root is the name of the root user at the source. If it is empty, the local root's name is
+	// assumed.
 	root string
-	// source is in the stamps of rows; "": there are none, and nothing that is here changes.
+	// source identifies the source server in the stamps of imported rows. If it is empty, rows get no
+	// stamps, and existing rows are never updated.
 	source string
 	dryRun bool
 
-	atSource map[string]bool // by kind and name here
-	created  map[string]bool // digests of kind and name; true if the source still has it
-	results  []Taken
-	failures map[string]string // why something is not here as it was there, by kind and name
-	policies map[string]string // the ARN here
+	atSource map[string]bool // identities that the source has, keyed by kind and local name
+	// created has the digests of the kind and name of all identities that imports from this source
+	// have created. The value is true if the source still has the identity.
+	created map[string]bool
+	results []Taken
+	// failures maps the kind and name of an identity to the reason why it is missing here or differs
+	// from the source.
+	failures map[string]string
+	policies map[string]string // local ARN of each policy, keyed by its name at the source
 }
 
-// Kinds of what is taken.
+// These are the values of Taken.Kind.
 const (
 	KindPolicy = "policy"
 	KindGroup  = "group"
@@ -53,17 +61,18 @@ const (
 	KindKey    = "access key"
 )
 
-// ImportMinIO makes users with their secrets, groups, policies and access keys as a MinIO server
-// had them. root is what root is called there; "": as here. Only the store's root may do it.
+// ImportMinIO creates the users (with their secret keys), groups, policies and access keys of a
+// MinIO export. root is the name of the root user at the source, or "" if it is the same as here.
+// Only the store's root may call it.
 func (x *Directory) ImportMinIO(ctx context.Context, ask Ask, all *minioadmin.Identities, root string) ([]Taken, error) {
 	return x.SyncMinIO(ctx, ask, all, SyncOptions{Root: root})
 }
 
-// SyncOptions are those of SyncMinIO.
+// SyncOptions configures SyncMinIO.
 type SyncOptions struct {
-	Root   string // see ImportMinIO
-	Source string // identifies the server that the identities come from; it has no white space
-	DryRun bool   // only compare: what would change is reported with a reason
+	Root   string // name of the source's root user; see ImportMinIO
+	Source string // identifies the source server; must not contain white space
+	DryRun bool   // change nothing, and report each difference in Taken.Why
 }
 
 // HasLevel reports whether the store has reached a format level.
@@ -71,8 +80,9 @@ func (x *Directory) HasLevel(level uint32) bool {
 	return x.meta.Layout().GetCluster().GetLevel() >= level
 }
 
-// SyncMinIO is ImportMinIO that also updates and removes what it has created for the same source.
-// That needs object.LevelLimits; below it, differences are only reported.
+// SyncMinIO is like ImportMinIO, but also updates and removes the identities that earlier calls
+// created from the same source. Below format level object.LevelLimits, such differences are only
+// reported.
 func (x *Directory) SyncMinIO(ctx context.Context, ask Ask, all *minioadmin.Identities, o SyncOptions) ([]Taken, error) {
 	ask.Decode = func(any) error { return nil }
 	i := &importer{
@@ -99,7 +109,8 @@ func (x *Directory) SyncMinIO(ctx context.Context, ask Ask, all *minioadmin.Iden
 	return i.results, nil
 }
 
-// runAction changes the account once.
+// runAction runs f as an action of the store's root, and commits its changes. In a dry run, it
+// discards the changes and describes them in Taken.Why.
 func (i *importer) runAction(f func(d *Draft) (Taken, error)) (Taken, error) {
 	answer, err := i.dir.run(i.ctx, newAction("import-iam", func(d *Draft, _ *struct{}) (any, error) {
 		if err := d.refreshAndRequireRoot(); err != nil {
@@ -124,7 +135,8 @@ func (i *importer) runAction(f func(d *Draft) (Taken, error)) (Taken, error) {
 	return t, err
 }
 
-// importOne creates or updates something that the source has.
+// importOne runs f to create or update one identity of the source, and updates i.atSource and
+// i.created.
 func (i *importer) importOne(kind, name string, f func(d *Draft) (Taken, error)) error {
 	i.atSource[kind+" "+name] = true
 	err := i.changeOne(kind, name, f)
@@ -135,8 +147,9 @@ func (i *importer) importOne(kind, name string, f func(d *Draft) (Taken, error))
 	return err
 }
 
-// changeOne changes one thing, and notes what became of it. Only what would meet all others too is
-// an error.
+// changeOne runs f for one identity and records the result. An *Error that concerns only this
+// identity becomes the result's Why. AccessDenied and internal errors are returned, because they
+// would affect all other identities too.
 func (i *importer) changeOne(kind, name string, f func(d *Draft) (Taken, error)) error {
 	t, err := i.runAction(f)
 	if e := (*Error)(nil); errors.As(err, &e) && e.Code != AccessDenied {
@@ -155,7 +168,8 @@ func (i *importer) recordFailure(kind, name, why string) {
 	i.results = append(i.results, Taken{Kind: kind, Name: name, Why: why})
 }
 
-// checkImported refuses what belongs to something that is not here as it was there.
+// checkImported returns an error if one of the named identities is missing here or differs from the
+// source.
 func (i *importer) checkImported(kind string, names []string) error {
 	for _, name := range names {
 		if i.failures[kind+" "+name] != "" {
@@ -165,7 +179,8 @@ func (i *importer) checkImported(kind string, names []string) error {
 	return nil
 }
 
-// errDiffers refuses to change what is here.
+// errDiffers returns the error for an existing identity that differs from the source and must not
+// be overwritten.
 func errDiffers(kind, name, what string) error {
 	return fail(EntityAlreadyExists, "A %s %s already exists here with %s: it is left unchanged.", kind, name, what)
 }
@@ -181,7 +196,7 @@ func (i *importer) importPolicies() error {
 	}
 	texts := map[string]json.RawMessage{}
 	maps.Copy(texts, i.all.Policies)
-	for name := range used { // those that each server has need not be in the archive
+	for name := range used { // an archive may omit MinIO's built-in policies
 		if texts[name] == nil && minioBuiltinActions[name] != "" {
 			texts[name] = json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` +
 				strings.ReplaceAll(minioBuiltinActions[name], " ", `","`) + `"],"Resource":["arn:aws:s3:::*"]}]}`)
@@ -194,7 +209,8 @@ func (i *importer) importPolicies() error {
 			i.policies[name] = arn
 			continue
 		}
-		// Names of the policies that all accounts have stay theirs.
+		// If the name is that of a built-in policy, import the policy under a prefixed name so that it
+		// does not hide the built-in one.
 		as, written := name, i.all.Own != nil && slices.Contains(i.all.Own.Written, name)
 		if builtinARN(name) != name {
 			as = "minio-" + name
@@ -207,7 +223,8 @@ func (i *importer) importPolicies() error {
 	return nil
 }
 
-// importPolicy stores a policy under the name as. If written is set, it has AWS's meaning.
+// importPolicy creates or updates the source's policy name under localName. If verbatim is true,
+// the text already has AWS's semantics and is stored without translation.
 func (i *importer) importPolicy(d *Draft, name, localName, text string, verbatim bool) (t Taken, err error) {
 	translated := text
 	if !verbatim {
@@ -256,7 +273,7 @@ func (i *importer) importGroups() error {
 	return nil
 }
 
-// policyList are the names of policies that somebody has.
+// policyList returns the distinct policy names in a mapping's comma-separated list.
 func policyList(m minioadmin.Mapping) (names []string) {
 	for _, name := range strings.Split(m.Policy, ",") {
 		if name = strings.TrimSpace(name); name != "" && !slices.Contains(names, name) {
@@ -266,7 +283,8 @@ func policyList(m minioadmin.Mapping) (names []string) {
 	return names
 }
 
-// sameText says that two policies say the same: MinIO gives the entries of lists in any order.
+// sameText reports whether two policy documents are equal apart from formatting and the order of
+// list entries, which MinIO does not preserve.
 func sameText(a, b string) bool {
 	var x, y any
 	if json.Unmarshal([]byte(a), &x) != nil || json.Unmarshal([]byte(b), &y) != nil {
@@ -275,7 +293,8 @@ func sameText(a, b string) bool {
 	return canonicalJSON(x) == canonicalJSON(y)
 }
 
-// canonicalJSON is the text of a value whose lists are sorted. A list of one is its element.
+// canonicalJSON returns a canonical encoding of a decoded JSON value, for comparisons. Lists are
+// sorted, and a list with one element equals that element.
 func canonicalJSON(v any) string {
 	if m, ok := v.(map[string]any); ok {
 		sorted := make(map[string]string, len(m))
@@ -292,6 +311,6 @@ func canonicalJSON(v any) string {
 		}
 		v = texts
 	}
-	b, _ := json.Marshal(v) // it was JSON
+	b, _ := json.Marshal(v) // cannot fail, because v was decoded from JSON
 	return string(b)
 }

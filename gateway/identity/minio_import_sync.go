@@ -1,9 +1,10 @@
 package identity
 
-// How identities that `minikv import` has created follow their source.
+// This file keeps the identities that `minikv import` has created in sync with their source.
 //
-// Each such row has a stamp in its field Imported: the source, and a digest of the row as import
-// left it. Any other change makes the digest wrong, and import never touches the row again.
+// Each such row has a stamp in its Imported field: the source, and a digest of the row as the
+// import left it. Any local change invalidates the digest, and later imports then leave the row
+// alone.
 
 import (
 	"crypto/sha256"
@@ -18,19 +19,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// createdMax bounds the list of created identities in the account's row, at 9 bytes for each.
+// createdMax limits the number of imported identities that the account's row lists. Each takes 9
+// bytes.
 const createdMax = 30_000
 
 func digestOf(values ...any) string {
-	text, _ := json.Marshal(values) // strings, numbers and lists of them
+	text, _ := json.Marshal(values) // cannot fail for these simple values
 	sum := sha256.Sum256(text)
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }
 
 func sorted(all []string) []string { return slices.Sorted(slices.Values(all)) }
 
-// stampOf returns the stamp that a user, group or policy has if nobody else has changed it. It is
-// "" if this import leaves no stamps.
+// stampOf computes the stamp for the current contents of a user, group or policy row. It returns ""
+// if this import leaves no stamps.
 func (i *importer) stampOf(row *metapb.IdentityRow) string {
 	if i.source == "" {
 		return ""
@@ -43,7 +45,8 @@ func (i *importer) stampOf(row *metapb.IdentityRow) string {
 		object.Names(row.Inline), object.Names(row.Tags), text, slices.Contains(row.AccessKeys, row.Name))
 }
 
-// keyStampOf leaves the secret out, whose digest could be attacked. setSecret removes the stamp.
+// keyStampOf computes the stamp of an access key. The digest leaves out the secret, which could
+// otherwise be guessed offline. Instead, setSecret clears the stamp when the secret changes.
 func (i *importer) keyStampOf(key *metapb.AccessKeyRow) string {
 	if i.source == "" {
 		return ""
@@ -51,6 +54,8 @@ func (i *importer) keyStampOf(key *metapb.AccessKeyRow) string {
 	return i.source + " " + digestOf(key.Owner, key.Disabled, key.ExpiresMs, key.Policy, key.Name, key.Description)
 }
 
+// owns reports whether an import from this source wrote the row and it has not been changed locally
+// since.
 func (i *importer) owns(row *metapb.IdentityRow) bool {
 	return row.Imported != "" && row.Imported == i.stampOf(row)
 }
@@ -59,8 +64,8 @@ func (i *importer) ownsKey(key *metapb.AccessKeyRow) bool {
 	return key.Imported != "" && key.Imported == i.keyStampOf(key)
 }
 
-// fromThisSource reports that an identity came from this source, whether it was changed since or
-// not.
+// fromThisSource reports whether a stamp was written by an import from this source, even if the row
+// has been changed since.
 func (i *importer) fromThisSource(stamp string) bool {
 	return i.source != "" && strings.HasPrefix(stamp, i.source+" ")
 }
@@ -81,7 +86,8 @@ func (i *importer) loadCreated(d *Draft) error {
 	return nil
 }
 
-// mayCreate refuses to bring back an identity that somebody has deleted here.
+// mayCreate returns an error if the identity was imported earlier and then deleted locally, so that
+// it is not recreated.
 func (i *importer) mayCreate(kind, name string) error {
 	if _, was := i.created[digestOf(kind, name)]; was {
 		return fail(InvalidInput, "It was imported and then deleted here: it stays deleted.")
@@ -89,7 +95,8 @@ func (i *importer) mayCreate(kind, name string) error {
 	return nil
 }
 
-// saveCreated stores which of the source's identities import has created.
+// saveCreated stores in the account's row which of the source's current identities were created by
+// an import.
 func (i *importer) saveCreated() error {
 	if i.source == "" || i.dryRun {
 		return nil
@@ -114,8 +121,8 @@ func (i *importer) saveCreated() error {
 	return err
 }
 
-// removeDeletedAtSource removes what came from this source and is no longer there: keys first and
-// policies last, so that nobody has more rights in between.
+// removeDeletedAtSource deletes the imported identities that the source no longer has. It deletes
+// keys first and policies last, so that no caller gains permissions in between.
 func (i *importer) removeDeletedAtSource() error {
 	if i.source == "" {
 		return nil
@@ -137,7 +144,7 @@ func (i *importer) removeDeletedAtSource() error {
 				keys = append(keys, row.AccessKeys...)
 				if i.fromThisSource(row.Imported) && !i.atSource[kind+" "+row.Name] {
 					gone[kind] = append(gone[kind], row.Name)
-					keys = without(keys, row.Name) // it goes with its user
+					keys = without(keys, row.Name) // the key with the user's name is deleted together with the user
 				}
 			}
 		}

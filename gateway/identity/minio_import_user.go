@@ -16,22 +16,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// sourceHolder is a user or group as the source has it.
+// sourceHolder describes a user or group as it is at the source.
 type sourceHolder struct {
-	name, secret     string // a user without a secret has no access key of its name
+	// If secret is empty, no access key with the user's name is imported.
+	name, secret     string
 	disabled         bool
 	policies, groups []string
 }
 
-// trait is a property of a user or group. follow gives a row the source's value, and reports
-// whether it had another one.
+// A trait is a property of a user or group that the import copies. Its sync function sets the
+// property of row to the source's value, and reports whether it had a different value.
 type trait struct {
-	difference        string // how a difference is reported
-	needsDependencies bool   // it needs the policies and groups that the source names
+	difference        string // describes a mismatch in messages, such as "other groups"
+	needsDependencies bool   // skip it if a required policy or group was not imported
 	sync              func(i *importer, d *Draft, k kind, row *metapb.IdentityRow, want *sourceHolder) (differed bool, err error)
 }
 
-// traits drive the creation, the update and the comparison of users and groups.
+// traits lists the properties that are used to create, update and compare imported users and
+// groups.
 var traits = []trait{
 	{"other policies", true, (*importer).syncPolicies},
 	{"another status", false, func(_ *importer, _ *Draft, _ kind, row *metapb.IdentityRow, want *sourceHolder) (bool, error) {
@@ -71,8 +73,9 @@ func (i *importer) importUsers() error {
 	return nil
 }
 
-// importHolder creates or updates a user or group with all its traits at once, so that a key never
-// counts without its policies. An error discards the draft.
+// importHolder creates or updates a user or group with all its traits in one commit, so that a
+// user's key is never valid without the user's policies. If it returns an error, nothing is
+// committed.
 func (i *importer) importHolder(d *Draft, k kind, want *sourceHolder) (t Taken, err error) {
 	dependencyErr := cmp.Or(i.checkImported(KindPolicy, want.policies), i.checkImported(KindGroup, want.groups))
 	row, err := d.Named(k.number, want.name)
@@ -93,7 +96,8 @@ func (i *importer) importHolder(d *Draft, k kind, want *sourceHolder) (t Taken, 
 	if err != nil {
 		return t, err
 	}
-	if e := (*Error)(nil); errors.As(dependencyErr, &e) { // its status and secret follow nevertheless
+	// A policy or group is missing. Report that, but still update the status and the secret key.
+	if e := (*Error)(nil); errors.As(dependencyErr, &e) {
 		t.Why = e.Message
 	}
 	for _, trait := range traits {
@@ -116,7 +120,8 @@ func (i *importer) importHolder(d *Draft, k kind, want *sourceHolder) (t Taken, 
 	return t, nil
 }
 
-// ownsSecret reports that nobody has changed the access key that has a user's name.
+// ownsSecret reports whether the access key with the user's name is absent, or unchanged since it
+// was imported.
 func (i *importer) ownsSecret(d *Draft, row *metapb.IdentityRow) (bool, error) {
 	if !slices.Contains(row.AccessKeys, row.Name) {
 		return true, nil
@@ -128,7 +133,7 @@ func (i *importer) ownsSecret(d *Draft, row *metapb.IdentityRow) (bool, error) {
 func (i *importer) syncPolicies(d *Draft, k kind, row *metapb.IdentityRow, want *sourceHolder) (bool, error) {
 	var arns, ids []string
 	for _, name := range want.policies {
-		if i.policies[name] == "" { // there was no such policy, so it allowed nothing
+		if i.policies[name] == "" { // the policy has no equivalent here, or did not exist at the source
 			continue
 		}
 		_, id, err := d.findAttachable(i.policies[name])
@@ -138,7 +143,7 @@ func (i *importer) syncPolicies(d *Draft, k kind, row *metapb.IdentityRow, want 
 		arns, ids = append(arns, i.policies[name]), append(ids, id)
 	}
 	if slices.Equal(slices.Compact(sorted(ids)), sorted(row.Attached)) {
-		return len(row.Inline) > 0, nil // only somebody here can have added those
+		return len(row.Inline) > 0, nil // MinIO has no inline policies, so these were added locally
 	}
 	return true, d.setPolicies(k, row, arns)
 }
@@ -184,7 +189,8 @@ func (i *importer) syncSecret(d *Draft, _ kind, row *metapb.IdentityRow, want *s
 	return true, i.putKey(d, row, key, &metapb.AccessKeyRow{AccessKey: want.name}, want.secret)
 }
 
-// compareKey finds an owner's access key, and reports whether it is missing or not as wanted.
+// compareKey finds one of owner's access keys, and reports whether it is missing or differs from
+// want and secret.
 func (i *importer) compareKey(d *Draft, owner *metapb.IdentityRow, want *metapb.AccessKeyRow, secret string) (key *metapb.AccessKeyRow, differs bool, err error) {
 	if !slices.Contains(owner.AccessKeys, want.AccessKey) {
 		return nil, true, nil
@@ -199,7 +205,8 @@ func (i *importer) compareKey(d *Draft, owner *metapb.IdentityRow, want *metapb.
 		key.Name != want.Name || key.Description != want.Description, err
 }
 
-// putKey makes an access key as it is wanted. key is nil if it is missing.
+// putKey creates or updates an access key so that it matches want and secret, and stamps it. key is
+// the existing row, or nil.
 func (i *importer) putKey(d *Draft, owner *metapb.IdentityRow, key, want *metapb.AccessKeyRow, secret string) error {
 	if err := checkChosenCredentials(want.AccessKey, secret); err != nil {
 		return err
@@ -223,14 +230,15 @@ func (i *importer) putKey(d *Draft, owner *metapb.IdentityRow, key, want *metapb
 	return nil
 }
 
-// hasSecret says whether an access key has this secret.
+// hasSecret reports whether secret is the secret key of the access key.
 func (d *Draft) hasSecret(key *metapb.AccessKeyRow, secret string) (bool, error) {
 	has, err := d.dir.ring.Open(d.ctx, callers.SecretPurpose(key.AccessKey), key.Secret)
 	return err == nil && subtle.ConstantTimeCompare(has, []byte(secret)) == 1, err
 }
 
-// importKeys makes the further access keys of users, and those of the old root, which are root's
-// here. Keys of somebody who was root before that mean nothing to MinIO, but are still there.
+// importKeys imports the service accounts of the source's users, and those of its root, which
+// become keys of the local root. MinIO also exports the keys of former root users, although they no
+// longer work there. importKey rejects those.
 func (i *importer) importKeys() error {
 	keys, root := map[string]minioadmin.ServiceAccount{}, i.root
 	maps.Copy(keys, i.all.Keys)
@@ -269,7 +277,7 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 	if from.Expiration != nil && from.Expiration.Unix() > 0 {
 		want.ExpiresMs = from.Expiration.UnixMilli()
 	}
-	var policyErr error // its policy cannot be taken
+	var policyErr error // set if the key's policy cannot be imported
 	if p := string(from.SessionPolicy); i.all.Own == nil && p != "" && p != "null" {
 		policyErr = checkTranslatable(p)
 	}
@@ -281,7 +289,7 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 	switch e := (*Error)(nil); {
 	case err != nil:
 		return t, err
-	case key == nil && want.ExpiresMs != 0 && want.ExpiresMs <= now(): // it opens nothing at the source either
+	case key == nil && want.ExpiresMs != 0 && want.ExpiresMs <= now(): // the key has expired, so it is useless at the source too
 		return t, nil
 	case key == nil:
 		t.Made, err = true, cmp.Or(dependencyErr, policyErr, i.mayCreate(KindKey, id))
@@ -289,7 +297,9 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 		err = cmp.Or(policyErr, errDiffers(KindKey, id, "another secret key, status, policy, expiration or description"))
 	case !i.ownsKey(key):
 		return t, cmp.Or(dependencyErr, policyErr)
-	case errors.As(policyErr, &e): // it keeps its policy, but its status and secret follow
+	// Keep the key's current policy, but still update its other properties, such as the status and the
+	// secret.
+	case errors.As(policyErr, &e):
 		t.Why, want.Policy = e.Message, key.Policy
 		_, t.Updated, err = i.compareKey(d, owner, want, from.SecretKey)
 	default:
@@ -306,8 +316,8 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 	return t, err
 }
 
-// hasOnlyMinIOClaims says that a key's owner is one of MinIO's own: of others it also has what
-// their provider said.
+// hasOnlyMinIOClaims reports whether a service account has only the claims that MinIO itself sets.
+// Further claims mean that its owner is a user of LDAP or OpenID Connect.
 func hasOnlyMinIOClaims(claims map[string]any) bool {
 	for name := range claims {
 		if !slices.Contains([]string{"accessKey", "parent", "sa-policy", "sessionPolicy", "sessionPolicy-extracted", "exp"}, name) {
@@ -317,7 +327,7 @@ func hasOnlyMinIOClaims(claims map[string]any) bool {
 	return true
 }
 
-// minioBuiltinActions are the actions of the policies that each MinIO server has.
+// minioBuiltinActions maps the names of MinIO's built-in policies to the actions that they allow.
 var minioBuiltinActions = map[string]string{
 	"consoleAdmin": "admin:* kms:* s3:*",
 	"readwrite":    "s3:*",
@@ -327,8 +337,9 @@ var minioBuiltinActions = map[string]string{
 		"admin:ServerTrace admin:TopLocksInfo",
 }
 
-// builtinEquivalent finds what all accounts have here instead of a policy of MinIO's. known: each
-// MinIO server has it. "": there is nothing that allows the same.
+// builtinEquivalent returns the ARN of the built-in policy that can replace a policy of the source,
+// or "" if there is none. known reports whether the policy is an unmodified built-in policy of
+// MinIO or minikv.
 func builtinEquivalent(name, text string) (arn string, known bool) {
 	if own, ok := iam.Managed[builtinPrefix+name]; ok && sameText(own, text) {
 		return builtinPrefix + name, true
@@ -336,13 +347,14 @@ func builtinEquivalent(name, text string) (arn string, known bool) {
 	if minioBuiltinActions[name] == "" || minioBuiltinActions[name] != actionsOf(text) {
 		return "", false
 	}
-	if name == "readonly" { // here it allows to list, too
+	if name == "readonly" { // the local readonly policy also allows listing, unlike MinIO's
 		return "", true
 	}
 	return builtinARN(name), true
 }
 
-// actionsOf are those that a policy allows on everything; "": it is of another kind.
+// actionsOf returns the sorted, space-separated actions of a policy that consists only of
+// unconditional Allow statements on all buckets. For any other policy it returns "".
 func actionsOf(text string) string {
 	var p struct {
 		Statement []struct {

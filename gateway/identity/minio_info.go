@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// minioInfo is what `mc admin info` shows of the store.
+// minioInfo is the response to `mc admin info`.
 type minioInfo struct {
 	Mode         string         `json:"mode"`
 	DeploymentID string         `json:"deploymentID"`
@@ -49,14 +49,15 @@ type (
 	}
 )
 
-// Numbers of the states of volumes that hold no data any more, or are not heard of.
+// These are the values of VolumeRow.State for a volume that is out of service and for one that has
+// been removed.
 const (
 	volumeOut     = 2
 	volumeRemoved = 3
 )
 
 var minioInfoActions = []Verb{
-	// Of the whole store, and so for the account of the store's root alone.
+	// info describes the whole store, so it is available only in the account of the store's root.
 	newAction("info", func(d *Draft, _ *struct{}) (any, error) {
 		d.authorizeAs(opInfo)
 		layout, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
@@ -90,6 +91,7 @@ var minioInfoActions = []Verb{
 // SetTargets adds the ARNs of the notification targets, which scripts pass to mc event add.
 func (info *minioInfo) SetTargets(arns []string) { info.SQSARN = arns }
 
+// add adds a volume to the response, as a drive of its node.
 func (info *minioInfo) add(v *metapb.VolumeRow) {
 	node := cmp.Or(v.Node, "local")
 	i := slices.IndexFunc(info.Servers, func(s *minioServer) bool { return s.Endpoint == node })

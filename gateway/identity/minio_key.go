@@ -10,16 +10,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// minioKey is an access key as MinIO has them: a service account of a user.
+// minioKey describes an access key in MinIO's admin API, which calls it a service account.
 type minioKey struct {
 	ParentUser    string `json:"parentUser"`
 	AccountStatus string `json:"accountStatus"`
-	ImpliedPolicy bool   `json:"impliedPolicy"` // it has none of its own
+	ImpliedPolicy bool   `json:"impliedPolicy"` // true if no policy restricts the key
 	Policy        string `json:"policy,omitempty"`
 	AccessKey     string `json:"accessKey"`
 	Name          string `json:"name,omitempty"`
 	Description   string `json:"description,omitempty"`
-	Expiration    Time   `json:"expiration"` // 1970: never, since mc crashes without any
+	// Expiration is the Unix epoch if the key never expires. It is always present, because mc crashes
+	// without it.
+	Expiration Time `json:"expiration"`
 
 	UserType     string `json:"userType,omitempty"`
 	UserProvider string `json:"userProvider,omitempty"`
@@ -36,7 +38,8 @@ func minioKeyOf(owner string, row *metapb.AccessKeyRow) *minioKey {
 	return k
 }
 
-// ownerName is what MinIO's clients call the owner of keys: the user, or the root of the account.
+// ownerName returns the name under which MinIO's clients see the owner of access keys, which is a
+// user or an account's root.
 func (d *Draft) ownerName(row *metapb.IdentityRow) string {
 	if row.Kind != object.KindAccount {
 		return row.Name
@@ -47,7 +50,8 @@ func (d *Draft) ownerName(row *metapb.IdentityRow) string {
 	return cmp.Or(row.Name, "root")
 }
 
-// minioOwner finds the owner of keys by its name. "", or the name of the caller's key: the caller.
+// minioOwner finds the owner of access keys by name. An empty name, or the caller's own access key,
+// means the caller.
 func (d *Draft) minioOwner(name string) (*metapb.IdentityRow, error) {
 	if name == "" || name == d.ask.Key {
 		return d.self()
@@ -55,15 +59,15 @@ func (d *Draft) minioOwner(name string) (*metapb.IdentityRow, error) {
 	return d.minioUser(name)
 }
 
-// callerIsRoot says whether the caller is the root of its account, whose keys nobody else sees or
-// changes.
+// callerIsRoot reports whether the caller is its account's root. Only the root may see or change
+// the root's keys.
 func (d *Draft) callerIsRoot() bool {
 	r := d.ask.Who.Rights()
 	return r == nil || r.Root
 }
 
-// minioKey finds a key and its owner. The key of a user that has its name is the user's own, and no
-// service account.
+// minioKey finds a service account and its owner, and authorizes the action on the owner. An access
+// key that equals its user's name is the user's main key, and does not count as a service account.
 func (d *Draft) minioKey(accessKey string) (*metapb.IdentityRow, *metapb.AccessKeyRow, error) {
 	keys, err := d.Keys(accessKey)
 	if err != nil {
@@ -89,7 +93,8 @@ func (d *Draft) minioKey(accessKey string) (*metapb.IdentityRow, *metapb.AccessK
 	return owner, keys[0], nil
 }
 
-// checkKeyPolicy refuses a key's policy that would not mean here what it means to MinIO.
+// checkKeyPolicy rejects a service account's policy that MinIO would reject, or that would have a
+// different meaning here.
 func checkKeyPolicy(policy json.RawMessage) error {
 	if len(policy) == 0 || string(policy) == "null" {
 		return nil
@@ -97,7 +102,8 @@ func checkKeyPolicy(policy json.RawMessage) error {
 	return cmp.Or(checkSupportedByMinIO(string(policy)), checkTranslatable(string(policy)))
 }
 
-// setKeyOptions sets what a key has besides its secret. nil: it keeps that.
+// setKeyOptions sets a key's policy, expiration, name and description. A nil or empty argument
+// leaves that property unchanged. The policy is translated from MinIO's semantics.
 func setKeyOptions(key *metapb.AccessKeyRow, policy json.RawMessage, expiration *time.Time, name, description string) error {
 	if len(policy) > 0 && string(policy) != "null" {
 		here, err := translateMinIOPolicy(string(policy))
@@ -263,13 +269,14 @@ func minioKeyInfo(d *Draft, q *minioKeyRequest) (any, error) {
 	return k, nil
 }
 
-// minioKeys are the keys of an owner. Those of sessions are not stored.
+// minioKeys lists the service accounts of one owner. Sessions is always empty, because temporary
+// credentials are not stored.
 type minioKeys struct {
 	Keys     []*minioKey `json:"serviceAccounts"`
 	Sessions []*minioKey `json:"stsKeys"`
 }
 
-// serviceAccounts are the keys of owners, by their names.
+// serviceAccounts returns the service accounts of the given owners, keyed by owner name.
 func (d *Draft) serviceAccounts(owners ...*metapb.IdentityRow) (map[string]minioKeys, error) {
 	all, names, ids := make(map[string]minioKeys, len(owners)), make(map[string]string, len(owners)), []string{}
 	for _, owner := range owners {

@@ -8,19 +8,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// operation is one thing that `mc admin` can do, and the verbs of the IAM and REST APIs that do the
-// same. A Deny of its admin action refuses these verbs, and a Deny of one of them refuses the call
-// of `mc admin`. An Allow of the admin action allows only that call.
+// An operation links an admin: action of `mc admin` to the actions of the IAM and REST APIs that
+// have the same effect. A Deny of the admin action also refuses those actions, and a Deny of one of
+// those actions also refuses the `mc admin` call. An Allow of the admin action allows only the `mc
+// admin` call.
 type operation struct {
 	admin       iam.Action
-	equivalents []iam.Action // an Allow of all verbs and all needs allows the call, too
-	needs       []iam.Action // verbs that the call includes, but that belong to another operation
-	denyOnly    []iam.Action // further verbs, of which only a Deny counts
+	equivalents []iam.Action // an Allow of all equivalents and all needs also allows the call
+	needs       []iam.Action // actions that the call includes, but that belong to another operation
+	denyOnly    []iam.Action // further actions, for which only a Deny matters
 }
 
-// operations has every operation that op has made.
+// operations lists every operation that newOperation has created.
 var operations []*operation
 
+// newOperation creates and registers an operation. Each string is a space-separated list of
+// actions.
 func newOperation(admin iam.Action, equivalents, needs, denyOnly string) *operation {
 	actions := func(s string) []iam.Action {
 		return each(strings.Fields(s), func(name string) iam.Action { return iam.Action(name) })
@@ -32,7 +35,8 @@ func newOperation(admin iam.Action, equivalents, needs, denyOnly string) *operat
 
 const adminAttachPolicy = "admin:AttachUserOrGroupPolicy"
 
-// The operations, as op(admin action, verbs, needs, also).
+// These are the operations of `mc admin`. The arguments are the admin action, equivalents, needs
+// and denyOnly.
 var (
 	opAddUser     = newOperation("admin:CreateUser", "iam:CreateUser", "iam:CreateAccessKey", "")
 	opRemoveUser  = newOperation("admin:DeleteUser", "iam:DeleteUser", "", "")
@@ -67,7 +71,8 @@ var (
 	opGetQuota = newOperation("admin:GetBucketQuota", "usage:ListUsage", "", "")
 	opSetQuota = newOperation("admin:SetBucketQuota", "usage:PutQuota", "", "")
 
-	// No call of `mc admin` does these here, but they have the effect that the admin action names.
+	// No `mc admin` call maps to the following actions. They are registered so that a Deny of the
+	// admin action with the same effect refuses them.
 	_ = newOperation(adminAttachPolicy, "iam:AttachRolePolicy iam:DetachRolePolicy iam:PutUserPolicy iam:PutGroupPolicy iam:PutRolePolicy "+
 		"iam:DeleteUserPolicy iam:DeleteGroupPolicy iam:DeleteRolePolicy", "", "")
 	_ = newOperation("admin:GetPolicy", "iam:ListPolicyVersions iam:GetUserPolicy iam:GetGroupPolicy iam:GetRolePolicy", "", "")
@@ -75,7 +80,8 @@ var (
 	_ = newOperation("admin:KMSCreateKey", "kms:CreateKey", "", "")
 )
 
-// userStatusOp is the operation that sets a user's status. One verb of IAM does both.
+// userStatusOp returns the operation that disables or enables a user. The IAM API has the single
+// action UpdateUserStatus for both.
 func userStatusOp(disable bool) *operation {
 	if disable {
 		return opDisableUser
@@ -90,8 +96,9 @@ func groupStatusOp(disable bool) *operation {
 	return opEnableGroup
 }
 
-// adminActions are the admin actions whose Deny refuses a verb of the IAM or REST API. A verb
-// without an operation counts under its own name, so that a Deny of admin:* refuses every verb.
+// adminActions returns the admin: actions whose Deny refuses an action of the IAM or REST API. An
+// action that belongs to no operation maps to admin: followed by its own name, so that a Deny of
+// admin:* refuses every action.
 func adminActions(action iam.Action) (all []iam.Action) {
 	for _, o := range operations {
 		if slices.Contains(o.equivalents, action) || slices.Contains(o.denyOnly, action) {
@@ -105,13 +112,15 @@ func adminActions(action iam.Action) (all []iam.Action) {
 	return all
 }
 
-// rule says which actions decide about a request, besides its own.
+// A rule lists the actions that affect a request's authorization in addition to the request's own
+// action.
 type rule struct {
-	alternatives []iam.Action // an Allow of all of them allows the request, and a Deny of one refuses it
-	denyOnly     []iam.Action // a Deny of one refuses it
+	alternatives []iam.Action // an Allow of all allows the request, and a Deny of any refuses it
+	denyOnly     []iam.Action // a Deny of any refuses the request
 }
 
-// simulatedRule is the rule by which a request for an action would be decided.
+// simulatedRule returns the rule under which a real request for the action would be authorized, for
+// use in simulations.
 func simulatedRule(action iam.Action) rule {
 	if service, _, _ := strings.Cut(string(action), ":"); service != IAM && service != Usage {
 		return rule{}
@@ -119,6 +128,9 @@ func simulatedRule(action iam.Action) rule {
 	return rule{denyOnly: adminActions(action)}
 }
 
+// decide evaluates r against the caller's identity policies. An explicit Deny of r's action or of
+// any action in the rule refuses it. Otherwise it needs an Allow of its own action, or of all
+// alternatives.
 func (u rule) decide(r iam.Request) iam.Decision {
 	own := iam.DecideIdentity(&r)
 	if own.Denied {
@@ -141,7 +153,8 @@ func (u rule) decide(r iam.Request) iam.Decision {
 	return all
 }
 
-// firstDeny is the first explicit Deny of one of the actions, or the zero Decision.
+// firstDeny returns the first explicit Deny of one of the actions, or the zero Decision if there is
+// none.
 func firstDeny(r iam.Request, actions []iam.Action) iam.Decision {
 	r.Implied = true
 	for _, r.Action = range actions {
@@ -152,20 +165,21 @@ func firstDeny(r iam.Request, actions []iam.Action) iam.Decision {
 	return iam.Decision{}
 }
 
-// authorizeAs has a call of MinIO's admin API authorized as an operation.
+// authorizeAs selects the operation as which a call of MinIO's admin API is authorized from here
+// on. It checks nothing itself.
 func (d *Draft) authorizeAs(o *operation) {
 	d.action, d.rule = string(o.admin), rule{slices.Concat(o.equivalents, o.needs), o.denyOnly}
 }
 
-// authorizeAlso authorizes a second operation that a call of MinIO's admin API does on a user or
-// group.
+// authorizeAlso authorizes a second operation that a call of MinIO's admin API performs on a user
+// or group.
 func (d *Draft) authorizeAlso(o *operation, row *metapb.IdentityRow) error {
 	d.authorizeAs(o)
 	return d.authorizeRow(row, d.arnOf(row))
 }
 
-// checkNotDenied refuses a request that includes the work of a verb on a row, if a policy
-// explicitly denies that verb. It needs no Allow.
+// checkNotDenied returns an error if a policy explicitly denies the action on row. It is for
+// requests that have the action's effect as a side effect, so no Allow is required.
 func (d *Draft) checkNotDenied(action iam.Action, row *metapb.IdentityRow) error {
 	denial := d.denial(action, row)
 	if !denial.Denied {
@@ -174,6 +188,7 @@ func (d *Draft) checkNotDenied(action iam.Action, row *metapb.IdentityRow) error
 	return d.report(action, d.arnOf(row), denial)
 }
 
+// denial returns the explicit Deny of the action on row, or the zero Decision if there is none.
 func (d *Draft) denial(action iam.Action, row *metapb.IdentityRow) iam.Decision {
 	d.resource = row
 	defer func() { d.resource = nil }()

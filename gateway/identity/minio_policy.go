@@ -14,7 +14,7 @@ import (
 type minioPolicyRequest struct {
 	Name   string
 	Policy json.RawMessage
-	V      string // 2: with its dates
+	V      string // with "2", the response includes the policy's name and dates
 }
 
 // minioPolicy finds a policy by the name that MinIO's clients use.
@@ -26,13 +26,13 @@ func (d *Draft) minioPolicy(name string) (*metapb.IdentityRow, error) {
 	return row, mapNotFound(err, noMinIOPolicy)
 }
 
-// minioChange is what is to change of the policies of a user or group.
+// minioChange is a request to attach policies to a user or group, or to detach them.
 type minioChange struct {
 	Policies    []string
 	User, Group string
 }
 
-// holder finds whom a change is about.
+// minioHolder finds the user or group that q names, and authorizes the action on it.
 func (d *Draft) minioHolder(q *minioChange) (kind, *metapb.IdentityRow, error) {
 	d.attachmentARN = policy.Settled
 	switch {
@@ -46,7 +46,8 @@ func (d *Draft) minioHolder(q *minioChange) (kind, *metapb.IdentityRow, error) {
 	return groups, row, err
 }
 
-// minioAttach attaches policies, or detaches them, and says which it was.
+// minioAttach attaches or detaches the policies in q, and returns the names of those that were not
+// already in the requested state.
 func (d *Draft) minioAttach(q *minioChange, detach bool) (changed []string, err error) {
 	d.authorizeAs(opAttach)
 	if detach {
@@ -168,7 +169,7 @@ var minioPolicyActions = []Verb{
 		}
 		return &minioChanged{Detached: names, UpdatedAt: Time(now())}, err
 	}),
-	// Older clients name all policies that are to count from now on.
+	// Older clients use this call, which replaces all attached policies with the named ones.
 	newAction("set-user-or-group-policy", func(d *Draft, q *struct {
 		PolicyName, UserOrGroup string
 		IsGroup                 bool
@@ -186,7 +187,8 @@ var minioPolicyActions = []Verb{
 	}),
 }
 
-// setPolicies gives a user or group exactly these managed policies.
+// setPolicies attaches and detaches managed policies so that a user or group has exactly the named
+// ones.
 func (d *Draft) setPolicies(k kind, who *metapb.IdentityRow, names []string) error {
 	want := map[string]*metapb.IdentityRow{}
 	for _, name := range names {

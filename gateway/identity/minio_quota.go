@@ -6,7 +6,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// minioUsage is what `mc stat` shows of buckets.
+// minioUsage is the response to datausageinfo, from which `mc stat` shows the usage of buckets.
 type minioUsage struct {
 	LastUpdate time.Time                   `json:"lastUpdate"`
 	Objects    uint64                      `json:"objectsCount"`
@@ -16,20 +16,22 @@ type minioUsage struct {
 	Buckets    map[string]minioBucketUsage `json:"bucketsUsageInfo"`
 }
 
-// minioBucketUsage is what a bucket holds. Objects are not counted apart from their versions.
+// minioBucketUsage is the usage of one bucket. minikv counts only versions, so Objects equals
+// Versions.
 type minioBucketUsage struct {
 	Size     uint64 `json:"size"`
 	Objects  uint64 `json:"objectsCount"`
 	Versions uint64 `json:"versionsCount"`
 }
 
-// minioQuota is that of a bucket. Older clients call its size quota.
+// minioQuota is a bucket's quota. Older clients read the size limit from Quota, and newer ones from
+// Size.
 type minioQuota struct {
 	Quota uint64 `json:"quota"`
 	Size  uint64 `json:"size"`
 	Type  string `json:"quotatype,omitempty"`
 
-	Objects uint64 `json:"objects,omitempty"` // beyond MinIO
+	Objects uint64 `json:"objects,omitempty"` // a minikv extension
 }
 
 var minioQuotaActions = []Verb{
@@ -65,7 +67,7 @@ var minioQuotaActions = []Verb{
 			return nil, err
 		}
 		all := a.GetUsage().GetBuckets()
-		if len(all) == 0 || all[0].Bucket.Name != q.Bucket { // the shortest name comes first
+		if len(all) == 0 || all[0].Bucket.Name != q.Bucket { // an exact match would be the first name with this prefix
 			return nil, fail(noBucket, "There is no bucket %s in the account.", q.Bucket)
 		}
 		quota := &minioQuota{Objects: all[0].Usage.GetQuotaObjects()}
@@ -74,7 +76,8 @@ var minioQuotaActions = []Verb{
 		}
 		return quota, nil
 	}),
-	// A quota for objects, which MinIO has none of, stays unless the request names one.
+	// MinIO has no quota for the number of objects, so an existing one is kept unless the request sets
+	// Objects.
 	newAction("set-bucket-quota", func(d *Draft, q *struct {
 		Bucket                      string
 		Quota, Size, Rate, Requests uint64

@@ -11,35 +11,40 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The policies of MinIO's clients mean what they mean there. MinIO also matches a bucket as
-// BUCKET/, and takes some actions for further ones. The default version of a policy spells that
-// out. The text as it was written is the version before, which MinIO's clients read.
+// A policy that is written through MinIO's admin API must keep the meaning that it has in MinIO.
+// Unlike AWS, MinIO also matches a bucket against the resource BUCKET/, and lets some actions imply
+// others. Such a policy is therefore translated into a text that spells this out, which is stored
+// as the default version. The original text is stored as the preceding version, and MinIO's clients
+// read that one.
 
 const bucketARN = "arn:aws:s3:::"
 
-// translation says what a statement of MinIO's means beyond what it means to AWS.
+// A translation is a set of rules that rewrites a MinIO policy so that it has the same effect under
+// AWS's semantics.
 type translation struct {
-	implied [][2]string // an action, and one that comes with it
-	// exact: actions count only by their full name, and only BUCKET/* names a bucket.
+	implied [][2]string // pairs of an action and another action that it implies
+	// exact disables wildcard matching of actions, and lets only BUCKET/* imply the bucket.
 	exact bool
 }
 
 var (
-	// firstTranslation made policies that stores still have.
+	// firstTranslation is the translation of earlier releases. It is needed to recognize the policies
+	// that they stored.
 	firstTranslation = translation{exact: true, implied: [][2]string{
 		{"s3:GetObject", "s3:GetObjectVersion"}, {"s3:GetObjectVersion", "s3:GetObject"}, {"s3:DeleteObject", "s3:DeleteObjectVersion"},
 		{"s3:ListBucket", "s3:ListBucketVersions"},
 		{"s3:PutObject", "s3:PutObjectTagging"}, // MinIO needs no permission for the tags of an upload
 	}}
 	currentTranslation = translation{implied: append(slices.Clone(firstTranslation.implied), [][2]string{
-		{"s3:GetObject", "s3:GetObjectTagging"}, {"s3:GetObjectVersion", "s3:GetObjectTagging"}, // nor for those of a copy
+		{"s3:GetObject", "s3:GetObjectTagging"}, {"s3:GetObjectVersion", "s3:GetObjectTagging"}, // MinIO needs no permission to copy tags
 		{"s3:GetObject", "s3:GetObjectVersionTagging"}, {"s3:GetObjectVersion", "s3:GetObjectVersionTagging"},
 		{"s3:GetObjectTagging", "s3:GetObjectVersionTagging"}, {"s3:PutObjectTagging", "s3:PutObjectVersionTagging"},
 		{"s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"},
 	}...)}
 )
 
-// translateMinIOPolicy gives a policy of MinIO's the text that allows the same here.
+// translateMinIOPolicy validates a MinIO policy and returns a text that has the same effect under
+// AWS's semantics.
 func translateMinIOPolicy(text string) (string, error) {
 	if err := checkPolicy(text); err != nil {
 		return "", err
@@ -47,7 +52,8 @@ func translateMinIOPolicy(text string) (string, error) {
 	return currentTranslation.translate(text)
 }
 
-// isTranslationOf reports whether a stored text is the translation of a policy of MinIO's.
+// isTranslationOf reports whether stored is the result of translating text, with the current or an
+// earlier translation.
 func isTranslationOf(stored, text string) bool {
 	return slices.ContainsFunc([]translation{currentTranslation, firstTranslation}, func(t translation) bool {
 		here, err := t.translate(text)
@@ -55,6 +61,8 @@ func isTranslationOf(stored, text string) bool {
 	})
 }
 
+// translate adds the implied actions and bucket resources to each statement. It returns text itself
+// if there is nothing to add.
 func (t translation) translate(text string) (string, error) {
 	var all map[string]any
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
@@ -91,10 +99,10 @@ func (t translation) translate(text string) (string, error) {
 	return string(b), err
 }
 
-// impliedActions are those that come with a statement's own.
+// impliedActions returns the actions that a statement's own actions imply but do not already cover.
 func (t translation) impliedActions(own []string) (more []string) {
 	names := func(pattern, action string) bool {
-		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(action)) // actions have no slash
+		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(action)) // path.Match works because actions contain no slash
 		return pattern == action || matched && !t.exact
 	}
 	for _, pattern := range own {
@@ -107,8 +115,9 @@ func (t translation) impliedActions(own []string) (more []string) {
 	return more
 }
 
-// buckets are the ARNs of the buckets that a statement's resources name as BUCKET/ or BUCKET/*.
-// untranslatable is a resource whose ARN of buckets would match further objects, too.
+// buckets returns the ARNs of the buckets that a statement's resources name as BUCKET/ or BUCKET/*.
+// untranslatable is a resource that cannot be translated, because its bucket ARN has a wildcard and
+// would match additional objects.
 func (t translation) buckets(statement map[string]any, field string) (arns []string, untranslatable string) {
 	resources := stringsOf(statement[field])
 	for _, resource := range resources {
@@ -125,7 +134,8 @@ func (t translation) buckets(statement map[string]any, field string) (arns []str
 	return arns, untranslatable
 }
 
-// checkTranslatable refuses a policy of MinIO's that would allow less here, or deny less.
+// checkTranslatable rejects a MinIO policy whose effect cannot be reproduced here, for example
+// because it uses an unknown condition key.
 func checkTranslatable(text string) error {
 	p, err := policy.ParseIdentity([]byte(text))
 	if err != nil {
@@ -154,7 +164,8 @@ func checkTranslatable(text string) error {
 	return nil
 }
 
-// putMinIOPolicy makes a policy, or gives it another text, which means what it means to MinIO.
+// putMinIOPolicy creates or replaces a policy that has MinIO's semantics. It stores the original
+// text, followed by the translation if that differs.
 func (d *Draft) putMinIOPolicy(name, text string) (*metapb.IdentityRow, error) {
 	here, err := translateMinIOPolicy(text)
 	if err == nil {
@@ -170,7 +181,8 @@ func (d *Draft) putMinIOPolicy(name, text string) (*metapb.IdentityRow, error) {
 	return row, err
 }
 
-// minioText is a policy as MinIO's clients wrote it.
+// minioText returns a policy's document for MinIO's clients. If the default version is a
+// translation, it returns the original text.
 func minioText(row *metapb.IdentityRow) string {
 	now := callers.DefaultVersion(row)
 	for _, v := range row.Versions {
@@ -184,7 +196,8 @@ func minioText(row *metapb.IdentityRow) string {
 	return now.GetDocument()
 }
 
-// asList is a list, or the one element that may stand in its place.
+// asList returns a decoded JSON value as a list, because policies may write a list of one element
+// without brackets.
 func asList(v any) []any {
 	if l, ok := v.([]any); ok {
 		return slices.Clone(l)
@@ -202,14 +215,14 @@ func stringsOf(v any) []string {
 	})
 }
 
-// aboutBuckets reports whether a statement may have an action on buckets.
+// aboutBuckets reports whether a statement may cover an action on buckets.
 func aboutBuckets(statement map[string]any) bool {
 	return statement["NotAction"] != nil || slices.ContainsFunc(stringsOf(statement["Action"]), func(s string) bool {
 		return strings.Contains(s, "*") || strings.HasPrefix(s, "s3:") && !policy.OnObjects(s)
 	})
 }
 
-// aboutObjects reports whether a statement may have an action on objects.
+// aboutObjects reports whether a statement may cover an action on objects.
 func aboutObjects(statement map[string]any) bool {
 	return statement["NotAction"] != nil || slices.ContainsFunc(stringsOf(statement["Action"]), func(s string) bool {
 		return strings.ContainsAny(s, "*?") || policy.OnObjects(s)

@@ -47,8 +47,8 @@ func TestTranslateMinIOPolicy(t *testing.T) {
 	}
 }
 
-// TestStoredTranslationsShowTheirOriginal: mc reads a policy as it wrote it, whichever release
-// translated it.
+// TestStoredTranslationsShowTheirOriginal checks that mc reads a policy back as it wrote it,
+// whichever release translated the policy.
 func TestStoredTranslationsShowTheirOriginal(t *testing.T) {
 	const written = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::a/*"}]}`
 	current, err := translateMinIOPolicy(written)

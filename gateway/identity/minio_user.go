@@ -10,7 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Access keys that clients choose: signatures have them between slashes, commas and equals signs.
+// chosenKeyPattern matches the access keys that clients may choose. It excludes slashes, commas and
+// equals signs, which delimit the key in a signature.
 var chosenKeyPattern = regexp.MustCompile(`^[\w+.@-]{3,64}$`)
 
 const (
@@ -28,7 +29,7 @@ func checkChosenCredentials(key, secret string) error {
 	return nil
 }
 
-// checkKeyUnused refuses an access key that somebody has, in whichever account.
+// checkKeyUnused returns an error if the access key exists in any account.
 func (d *Draft) checkKeyUnused(key string) error {
 	taken := d.dir.settings.ByKey(key) != nil
 	if !taken {
@@ -44,18 +45,18 @@ func (d *Draft) checkKeyUnused(key string) error {
 	return nil
 }
 
-// setSecret gives a key another secret.
+// setSecret replaces the secret of an access key.
 func (d *Draft) setSecret(key *metapb.AccessKeyRow, secret string) error {
 	sealed, err := d.dir.ring.SealStored(d.ctx, callers.SecretPurpose(key.AccessKey), []byte(secret))
 	if err != nil {
 		return err
 	}
-	key.Secret, key.Imported = sealed, "" // minikv import leaves the key alone from now on
+	key.Secret, key.Imported = sealed, "" // without a stamp, minikv import leaves the key alone
 	d.PutKey(key)
 	return nil
 }
 
-// minioUser is a user as MinIO has them: its name is its access key.
+// minioUser describes a user in MinIO's admin API, where a user's name is also its access key.
 type minioUser struct {
 	PolicyName string   `json:"policyName,omitempty"`
 	Status     string   `json:"status"`
@@ -83,7 +84,7 @@ func (d *Draft) minioUser(name string) (*metapb.IdentityRow, error) {
 }
 
 var minioUserActions = []Verb{
-	// Makes a user, or gives it another secret.
+	// add-user creates a user, or replaces the secret key and the status of an existing one.
 	newAction("add-user", func(d *Draft, q *minioUserRequest) (any, error) {
 		d.authorizeAs(opAddUser)
 		if err := checkChosenCredentials(q.AccessKey, q.SecretKey); err != nil {
@@ -185,7 +186,7 @@ var minioUserActions = []Verb{
 	}),
 }
 
-// namesOf are names by ids.
+// namesOf maps the IDs of rows to their names.
 func namesOf(rows []*metapb.IdentityRow) map[string]string {
 	m := make(map[string]string, len(rows))
 	for _, row := range rows {

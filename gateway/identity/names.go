@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Lengths of names, in characters.
+// These are the maximum lengths of names and paths, in characters.
 const (
 	nameMax     = 64
-	longNameMax = 128 // of groups and policies
+	longNameMax = 128 // for groups, policies and KMS keys
 	pathMax     = 512
 )
 
-// Map is a list of names and values, which XML shows as entries.
+// Map is a list of key-value pairs. AppendXML names its elements "entry" instead of "member".
 type Map []entry
 
 var (
@@ -41,10 +41,11 @@ func checkPath(s string) (string, error) {
 	return s, nil
 }
 
-// Time is one in milliseconds since 1970, written as ISO 8601 in whole seconds.
+// Time is a timestamp in milliseconds since the Unix epoch. It is encoded in RFC 3339 format, in
+// whole seconds.
 type Time int64
 
-// String writes the time.
+// String returns the time in RFC 3339 format, in UTC.
 func (t Time) String() string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
 
 // MarshalText implements encoding.TextMarshaler.

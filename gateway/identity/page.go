@@ -8,14 +8,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Paging is what a request for a list says of the page.
+// Paging holds the pagination parameters of a list request.
 type Paging struct {
 	Marker     string
 	MaxItems   int
 	PathPrefix string
 }
 
-// Page is what its answer says.
+// Page holds the pagination fields of a list response.
 type Page struct {
 	IsTruncated bool
 	Marker      string `json:",omitempty"`
@@ -26,7 +26,8 @@ const (
 	pageMax     = 1000
 )
 
-// bounds checks a page, and gives where it begins and how many it has.
+// bounds validates the parameters, and returns the name after which the page starts and the page
+// size.
 func (q *Paging) bounds() (after string, n int, err error) {
 	b, err := base64.RawURLEncoding.DecodeString(q.Marker)
 	switch {
@@ -42,7 +43,7 @@ func (q *Paging) bounds() (after string, n int, err error) {
 
 func marker(last string) string { return base64.RawURLEncoding.EncodeToString([]byte(last)) }
 
-// list reads a page of identities of a kind below a path.
+// list reads one page of the identities of a kind whose path begins with q.PathPrefix.
 func (d *Draft) list(number uint32, q *Paging) (found []*metapb.IdentityRow, p Page, err error) {
 	after, n, err := q.bounds()
 	for err == nil {
@@ -67,8 +68,8 @@ func (d *Draft) list(number uint32, q *Paging) (found []*metapb.IdentityRow, p P
 	return found, p, err
 }
 
-// paginate is a page of a list that is at hand, sorted by name: where a page ends, the next one
-// begins even if that entry is gone by then.
+// paginate sorts an in-memory list by name and returns the requested page. The marker is the last
+// name of the previous page, so paging continues correctly even if that entry has been deleted.
 func paginate[T any](all []T, name func(T) string, q *Paging) ([]T, Page, error) {
 	after, n, err := q.bounds()
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 //go:embed testdata/parameters.txt
 var parameters string
 
-// TestEverySDKParameterIsReadOrListedAsIgnored: each parameter that AWS's SDK sends is read, by the
-// name that it has there.
+// TestEverySDKParameterIsReadOrListedAsIgnored checks that each parameter that the AWS SDK sends is
+// either decoded under its AWS name or listed in ignoredParameters.
 func TestEverySDKParameterIsReadOrListedAsIgnored(t *testing.T) {
 	stop := errors.New("stop")
 	seen := 0
@@ -42,7 +42,8 @@ func TestEverySDKParameterIsReadOrListedAsIgnored(t *testing.T) {
 	require.Greater(t, seen, 200)
 }
 
-// hasValue says whether a value has more than empty entries of lists.
+// hasValue reports whether decoding has set any field of v. A list entry whose fields are all zero
+// does not count, unless its type has no fields.
 func hasValue(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Slice:

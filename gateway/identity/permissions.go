@@ -13,31 +13,32 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Check asks whether an action would be allowed.
+// Check describes a hypothetical request whose authorization is to be tested.
 type Check struct {
 	Action   string
 	Resource string              `json:",omitempty"` // BUCKET, BUCKET/KEY or an ARN; the default is *
 	Context  map[string][]string `json:",omitempty"` // values of condition keys
 }
 
-// CheckResult is the answer to a Check.
+// CheckResult is the outcome of a Check.
 type CheckResult struct {
 	Action, Resource string
 	Allowed          bool
-	Decision         string // allowed, explicitDeny or implicitDeny
+	Decision         string // one of allowed, explicitDeny or implicitDeny
 	Reason           string // the decision as a sentence
 	Policy           string `json:",omitempty"` // name of the identity policy that decided
 	Sid              string `json:",omitempty"` // ID of the statement that decided
-	Statement        *int   `json:",omitempty"` // index of that statement, from 0; only from CheckPolicy
-	Line             int    `json:",omitempty"` // first line of that statement; only from CheckPolicy
-	EndLine          int    `json:",omitempty"` // last line of that statement; only from CheckPolicy
-	// MissingContextValues are the condition keys that had no value; only from CheckPolicy.
+	Statement        *int   `json:",omitempty"` // zero-based index of the deciding statement; set only by CheckPolicy
+	Line             int    `json:",omitempty"` // first line of the deciding statement; set only by CheckPolicy
+	EndLine          int    `json:",omitempty"` // last line of the deciding statement; set only by CheckPolicy
+	// The condition keys that a policy tested but that had no value. Set only by CheckPolicy.
 	MissingContextValues []string `json:",omitempty"`
 }
 
 const s3ARNPrefix = "arn:aws:s3:::"
 
-// request parses the check. A request for an action of S3 has the bucket's name and no Bucket yet.
+// request validates the check and converts it to an authorization request. For an S3 action, Name
+// is the bucket's name, and the caller must still set Bucket.
 func (c *Check) request(who *iam.Account) (iam.Request, error) {
 	r := iam.Request{Who: who, Action: iam.Action(c.Action), Name: cmp.Or(c.Resource, "*")}
 	service, name, _ := strings.Cut(c.Action, ":")
@@ -57,8 +58,8 @@ func (c *Check) request(who *iam.Account) (iam.Request, error) {
 
 func onS3(r *iam.Request) bool { return policy.Known(string(r.Action)) }
 
-// facts gives the values of the check's context, and else those of fallback. The key of a listing
-// is its prefix.
+// facts returns a lookup function for condition keys that consults the check's Context first, and
+// then fallback. For an action on a bucket, it clears r.Key and uses that value as s3:prefix.
 func (c *Check) facts(r *iam.Request, fallback func(key string) []string) func(string) []string {
 	prefix := ""
 	if onS3(r) && !policy.OnObjects(c.Action) {
@@ -107,7 +108,8 @@ func checkCount(checks []Check, least int) error {
 	return nil
 }
 
-// bucketCache reads each bucket of a request once. A bucket that does not exist is nil.
+// bucketCache ensures that a request reads each bucket only once. The entry of a bucket that does
+// not exist is nil.
 type bucketCache map[string]*iam.Bucket
 
 func (all bucketCache) get(d *Draft, name string) (b *iam.Bucket, err error) {
@@ -121,7 +123,7 @@ func (all bucketCache) get(d *Draft, name string) (b *iam.Bucket, err error) {
 	return b, err
 }
 
-// placeholderBucket is a bucket of an account that has no rules.
+// placeholderBucket returns a bucket without a policy or an ACL that belongs to owner.
 func placeholderBucket(name string, owner *iam.Account) *iam.Bucket {
 	return &iam.Bucket{Name: name, Owner: owner.CanonicalID}
 }
@@ -130,7 +132,8 @@ var checkPermissionsAction = newAction("CheckPermissions", func(d *Draft, q *str
 	if err := cmp.Or(checkCount(q.Checks, 1), d.needsObjects()); err != nil {
 		return nil, err
 	}
-	if _, err := d.query(new(metapb.IdentitiesQuery)); err != nil { // refreshes the caller's rights
+	// The empty query refreshes the caller's cached permissions.
+	if _, err := d.query(new(metapb.IdentitiesQuery)); err != nil {
 		return nil, err
 	}
 	results, buckets := make([]CheckResult, len(q.Checks)), bucketCache{}
@@ -141,7 +144,8 @@ var checkPermissionsAction = newAction("CheckPermissions", func(d *Draft, q *str
 			return nil, err
 		}
 		for key := range c.Context {
-			// These would let the caller ask what others may do.
+			// Overriding the global aws: keys would let the caller probe the permissions of other
+			// principals.
 			if k := strings.ToLower(key); strings.HasPrefix(k, "aws:") && k != "aws:tagkeys" && !strings.HasPrefix(k, "aws:requesttag/") {
 				return nil, fail(InvalidInput, "The condition key %s has the value of this request; remove it from Context.", key)
 			}
@@ -159,8 +163,9 @@ var checkPermissionsAction = newAction("CheckPermissions", func(d *Draft, q *str
 	return struct{ Results []CheckResult }{results}, nil
 })
 
-// checkOwnS3Action decides a request of the caller, and hides what the caller may not know about
-// the bucket. A bucket that does not exist counts as one that the account has just created.
+// checkOwnS3Action evaluates an S3 request as the caller. It hides details of the bucket policy
+// from a caller who may not read that policy. If b is nil, the bucket does not exist, and is
+// treated as a new bucket of the caller's account.
 func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Decision {
 	bare := placeholderBucket(r.Name, r.Who)
 	p := d.probe(cmp.Or(b, bare))
@@ -168,7 +173,7 @@ func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Dec
 	if r.Action != iam.CreateBucket && r.Action != iam.ListAllMyBuckets {
 		r.Bucket = p.bucket
 	}
-	if r.Key == "" && policy.OnObjects(c.Action) { // on some key
+	if r.Key == "" && policy.OnObjects(c.Action) { // no key was given, so look for a key on which the action is allowed
 		places, _ := p.places()
 		i := slices.IndexFunc(places, func(at policy.Place) bool { return p.allows(r.Action, at.Sample) })
 		r.Key = cmp.Or(places[max(i, 0)].Sample, anyKey)
@@ -179,13 +184,14 @@ func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Dec
 	}
 	decision.Sid = ""
 	r.Bucket = bare
-	if decision.Denied && !iam.Decide(&r).Allowed { // as if there were no such bucket
+	// The request would fail without the bucket policy too, so do not reveal that the bucket exists.
+	if decision.Denied && !iam.Decide(&r).Allowed {
 		return iam.Decision{}
 	}
 	return decision
 }
 
-// checkOwnAction decides an action of another service than S3.
+// checkOwnAction evaluates an action of a service other than S3 as the caller.
 func (d *Draft) checkOwnAction(c *Check, r iam.Request) CheckResult {
 	r.Facts = c.facts(&r, d.conditionValues)
 	service, name, _ := strings.Cut(c.Action, ":")
@@ -220,5 +226,6 @@ func (d *Draft) checkOwnAction(c *Check, r iam.Request) CheckResult {
 	return c.result(decision)
 }
 
-// storeWideActions are about the whole store, not about an account.
+// storeWideActions concern the whole store, so they are available only in the account of the
+// store's root.
 var storeWideActions = []string{"admin:ServerInfo", "admin:ServerTrace", "admin:ConsoleLog", "admin:Prometheus"}

@@ -12,13 +12,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of managed policies.
+// These constants limit the versions of a managed policy and the managed policies that are attached
+// to one identity.
 const (
 	versionsMax = 5
 	attachedMax = 20
 )
 
-// Policy as answers have it.
+// Policy describes a managed policy in API responses.
 type Policy struct {
 	PolicyName, PolicyId, Arn, Path, DefaultVersionId string
 	AttachmentCount                                   int
@@ -29,7 +30,7 @@ type Policy struct {
 	Tags                                              []Tag `json:",omitempty"`
 }
 
-// PolicyVersion as answers have it.
+// PolicyVersion describes a version of a managed policy in API responses.
 type PolicyVersion struct {
 	Document         Document `json:",omitempty"`
 	VersionId        string
@@ -50,7 +51,8 @@ func (d *Draft) policyOf(row *metapb.IdentityRow) *Policy {
 	return p
 }
 
-// policyARN is the ARN of a policy by a plain name: the account's own comes first.
+// policyARN resolves a policy's name to its ARN. A policy of the account takes precedence over a
+// built-in policy of the same name. An ARN or an unknown name is returned unchanged.
 func (d *Draft) policyARN(name string) (string, error) {
 	if strings.HasPrefix(name, "arn:") {
 		return name, nil
@@ -66,7 +68,8 @@ func noPolicy(arn string) error {
 	return fail(NoSuchEntity, "Policy %s does not exist or is not attachable.", arn)
 }
 
-// findOwnPolicy is findAnyPolicy for those of the account alone: only they can be changed.
+// findOwnPolicy finds one of the account's managed policies and authorizes the action on it. Unlike
+// findAnyPolicy, it rejects built-in policies, which cannot be changed.
 func (d *Draft) findOwnPolicy(arn string) (*metapb.IdentityRow, error) {
 	row, err := d.policyNamed(arn)
 	if row != nil {
@@ -78,7 +81,8 @@ func (d *Draft) findOwnPolicy(arn string) (*metapb.IdentityRow, error) {
 	return row, err
 }
 
-// policyNamed finds one of the account's.
+// policyNamed finds one of the account's managed policies by its ARN or name, without authorizing
+// the action.
 func (d *Draft) policyNamed(arn string) (*metapb.IdentityRow, error) {
 	if !strings.HasPrefix(arn, "arn:") {
 		row, err := d.Named(object.KindPolicy, arn)
@@ -116,7 +120,7 @@ func versionOf(row *metapb.IdentityRow, id string) (int, error) {
 
 type policyRequest struct {
 	PolicyArn, VersionId string
-	Force                bool // beyond AWS: with all its versions
+	Force                bool // also deletes all versions of the policy; a minikv extension
 }
 
 var policyActions = []Verb{
@@ -136,7 +140,8 @@ var policyActions = []Verb{
 		d.Put(row)
 		return struct{ Policy *Policy }{d.policyOf(row)}, nil
 	}),
-	// Beyond AWS: makes a policy, or a new version that counts in the place of the oldest one.
+	// PutPolicy is a minikv extension. It creates a policy, or adds a new default version to an
+	// existing one and drops the oldest version if there are too many.
 	newAction("PutPolicy", func(d *Draft, q *struct{ PolicyName, PolicyDocument string }) (any, error) {
 		d.rule.alternatives = []iam.Action{"iam:CreatePolicy", "iam:CreatePolicyVersion", "iam:SetDefaultPolicyVersion"}
 		row, err := d.putPolicy(q.PolicyName, q.PolicyDocument)
@@ -245,7 +250,8 @@ var policyActions = []Verb{
 	}),
 }
 
-// errPolicyAttached refuses to remove a policy, and names one who has it.
+// errPolicyAttached returns the error for deleting a policy that is still attached. The message
+// names one identity that has the policy.
 func (d *Draft) errPolicyAttached(row *metapb.IdentityRow) error {
 	such := ""
 	who, err := d.ByID(row.Members[0])
@@ -257,7 +263,7 @@ func (d *Draft) errPolicyAttached(row *metapb.IdentityRow) error {
 	return cmp.Or(err, fail(DeleteConflict, "Cannot delete a policy attached to entities%s.", such))
 }
 
-// putPolicy makes a policy, or gives it another document.
+// putPolicy creates a managed policy, or makes document the new default version of an existing one.
 func (d *Draft) putPolicy(name, document string) (*metapb.IdentityRow, error) {
 	err := checkName("PolicyName", name, longNameMax)
 	if err == nil {
@@ -281,7 +287,8 @@ func (d *Draft) putPolicy(name, document string) (*metapb.IdentityRow, error) {
 	return row, nil
 }
 
-// addVersion has another text count, in the place of the oldest one.
+// addVersion makes document the policy's new default version. If the policy then has more than
+// versionsMax versions, it drops the oldest.
 func addVersion(row *metapb.IdentityRow, document string) {
 	v := &metapb.PolicyVersion{Number: 1, Document: document, CreatedMs: now()}
 	if n := len(row.Versions); n > 0 {

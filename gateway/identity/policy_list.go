@@ -8,7 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// boundaryUsageFilter asks for policies as permissions boundaries, which nobody has here.
+// boundaryUsageFilter is the PolicyUsageFilter value that selects permissions boundaries. minikv
+// does not support them, so the result is always empty.
 const boundaryUsageFilter = "PermissionsBoundary"
 
 var policyListActions = []Verb{
@@ -20,7 +21,8 @@ var policyListActions = []Verb{
 		if q.Scope != "" && q.Scope != "All" && q.Scope != "AWS" && q.Scope != "Local" {
 			return nil, fail(ValidationError, "Value %q at 'scope' must be All, AWS or Local.", q.Scope)
 		}
-		_, err := d.query(&metapb.IdentitiesQuery{}) // tells whether the caller's rights are others
+		// The empty query refreshes the caller's cached permissions.
+		_, err := d.query(&metapb.IdentitiesQuery{})
 		if err == nil {
 			err = d.May(d.ARN("policy", q.PathPrefix, ""))
 		}
@@ -62,7 +64,7 @@ var policyListActions = []Verb{
 	}),
 }
 
-// nounOf says of which kind a holder of policies is.
+// nounOf returns "User", "Group" or "Role", according to the row's kind. It panics for other kinds.
 func nounOf(row *metapb.IdentityRow) string {
 	i := slices.IndexFunc(holders, func(k kind) bool { return k.number == row.Kind })
 	return holders[i].noun
@@ -91,10 +93,10 @@ func entitiesOf(members []*metapb.IdentityRow, page Page) any {
 	return a
 }
 
-// fillBuiltinMembers finds who of the account has policies that all accounts have: no stored row
-// says so.
+// fillBuiltinMembers fills in the Members of built-in policies by scanning the account's users,
+// groups and roles. Built-in policies have no stored row that records their members.
 func (d *Draft) fillBuiltinMembers(policies ...*metapb.IdentityRow) error {
-	if !strings.HasPrefix(policies[0].Id, builtinPrefix) { // one of the account's own
+	if !strings.HasPrefix(policies[0].Id, builtinPrefix) { // a policy of the account, not a built-in policy
 		return nil
 	}
 	for _, k := range holders {
@@ -113,14 +115,17 @@ func (d *Draft) fillBuiltinMembers(policies ...*metapb.IdentityRow) error {
 	return nil
 }
 
-// listPolicies lists those that all accounts have, then those of the account.
+// listPolicies returns one page of managed policies: first the built-in ones, then the account's
+// own. If attached is true, it leaves out policies that are not attached to any identity.
 func (d *Draft) listPolicies(scope string, attached bool, q *Paging) ([]*metapb.IdentityRow, Page, error) {
 	after, n, err := q.bounds()
 	if err != nil {
 		return nil, Page{}, err
 	}
 	var found []*metapb.IdentityRow
-	own, isOwn := strings.CutPrefix(after, "/") // no name has one
+	// A marker that begins with a slash, which no name contains, points into the account's own
+	// policies.
+	own, isOwn := strings.CutPrefix(after, "/")
 	if scope != "Local" && !isOwn {
 		all := builtinPolicies()
 		if err := d.fillBuiltinMembers(all...); err != nil {

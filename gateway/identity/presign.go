@@ -17,17 +17,19 @@ import (
 	"minikv/sigv4"
 )
 
-// Lifetimes of presigned URLs, in seconds.
+// These are the default and maximum lifetimes of a presigned URL, in seconds.
 const (
 	presignDefault = 3600
 	presignMax     = 7 * 24 * 3600 // the limit of Signature Version 4
 )
 
-// PresignedURL is the answer of Presign.
+// PresignedURL is the response of the Presign action.
 type PresignedURL struct {
 	Url        string
-	Expiration Time   // when the URL stops working
-	LimitedBy  string `json:",omitempty"` // key or session, if the URL expires with it, earlier than requested
+	Expiration Time // when the URL stops working
+	// Set to "key" or "session" if the URL expires earlier than requested because the signing
+	// credentials do.
+	LimitedBy string `json:",omitempty"`
 }
 
 type presignRequest struct {
@@ -64,12 +66,12 @@ var presignAction = newAction("Presign", func(d *Draft, q *presignRequest) (any,
 	if err != nil {
 		return nil, fail(ValidationError, "Cannot sign the URL: %s", err)
 	}
-	unsigned, _, _ := strings.Cut(target, "?") // keeps its escapes
+	unsigned, _, _ := strings.Cut(target, "?") // keep the path exactly as target escaped it
 	return &PresignedURL{unsigned + signed[strings.IndexByte(signed, '?'):], Time(ends.UnixMilli()), limitedBy}, nil
 })
 
-// target checks the request, fills in its defaults, and returns the unsigned URL. Its query follows
-// "?", and each parameter begins with "&".
+// target validates the request, fills in its defaults, and returns the unsigned URL. The URL always
+// contains "?", and every query parameter, even the first, begins with "&".
 func (q *presignRequest) target() (string, error) {
 	q.Method, q.DurationSeconds = cmp.Or(q.Method, http.MethodGet), cmp.Or(q.DurationSeconds, presignDefault)
 	u, err := url.Parse(q.Endpoint)
@@ -86,11 +88,13 @@ func (q *presignRequest) target() (string, error) {
 	case q.DurationSeconds < 0 || q.DurationSeconds > presignMax:
 		return "", fail(ValidationError, "DurationSeconds is %d; allowed: 1 to %d (7 days).", q.DurationSeconds, presignMax)
 	}
-	// Clients leave out a default port, and the host is signed.
+	// Remove a default port, because clients omit it from the Host header, which is signed.
 	host := strings.TrimSuffix(strings.ToLower(u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 	name := sigv4.EncodeQuery(q.Bucket + "/" + q.Key)
 	if segments := "/" + q.Key + "/"; !strings.Contains(segments, "/./") && !strings.Contains(segments, "/../") {
-		name = strings.ReplaceAll(name, "%2F", "/") // else browsers would resolve the dots
+		// Slashes stay escaped in a key with "." or ".." segments, which browsers would otherwise
+		// resolve.
+		name = strings.ReplaceAll(name, "%2F", "/")
 	}
 	target := u.Scheme + "://" + host + "/" + name + "?"
 	if q.VersionId != "" {
@@ -103,7 +107,8 @@ func (q *presignRequest) target() (string, error) {
 	return target, nil
 }
 
-// mayPresign refuses a URL that would be refused now. Each use of the URL is authorized again.
+// mayPresign returns an error if the caller could not make the URL's request right now. Each use of
+// the URL is authorized again.
 func (d *Draft) mayPresign(q *presignRequest) (err error) {
 	ask := objects.Ask{
 		Who: d.ask.Who, Action: iam.GetObject, Bucket: object.Bucket(q.Bucket), Key: object.Key(q.Key), Version: q.VersionId,
@@ -131,28 +136,30 @@ func (d *Draft) mayPresign(q *presignRequest) (err error) {
 	return d.report(iam.Action(d.action), arn, iam.Decision{Allowed: true})
 }
 
-// presignedFacts are the condition keys in which a use of the URL differs from the request for it.
+// presignedFacts holds the condition keys whose values differ between a use of the URL and the
+// Presign request.
 var presignedFacts = map[string]string{
 	"s3:authtype": "REST-QUERY-STRING", "s3:signatureversion": "AWS4-HMAC-SHA256", "s3:signatureage": "0",
 	"s3:x-amz-content-sha256": sigv4.UnsignedPayload, "s3:objectcreationoperation": "true",
 }
 
-// signingKey is the credentials that sign a URL.
+// signingKey holds the credentials that sign a URL.
 type signingKey struct {
-	kind               string // key or session
+	kind               string // "key" or "session", whichever determines the expiration
 	key, secret, token string
-	expires            time.Time // zero: never
+	expires            time.Time // zero if the credentials never expire
 }
 
-// signingKey chooses credentials with the caller's rights that last no longer than the caller's.
-// The exception is a download link after single sign-on, since such a user has no access key that
-// could sign it. The link allows only its own request, and only while the role does.
+// signingKey chooses credentials that have the caller's permissions and expire no later than the
+// caller's own. The exception is a download link for a single sign-on user, who has no access key
+// that could sign it: that link may outlive the session. It allows only its own request, and only
+// as long as the role does.
 func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	with, session := signingKey{kind: "key", key: d.ask.Key, secret: d.ask.Secret}, d.ask.Session
 	switch {
 	case session != nil:
 		with.key = session.Base
-	case with.key == "": // a server for development lets in who has no key
+	case with.key == "": // a development server accepts requests without an access key
 		with.key = d.ask.Who.AccessKey
 		with.secret, _ = d.dir.settings.Secret(with.key)
 	}
@@ -168,8 +175,8 @@ func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	if session == nil {
 		return with, nil
 	}
-	// A copy of the session with a secret that nobody learns, so that the URL does not contain the
-	// caller's own token.
+	// Sign with a copy of the session whose secret is never disclosed, so that the URL does not
+	// contain the caller's own token.
 	urlSession := *session
 	urlSession.AccessKey, urlSession.Secret = newID("ASIA"), newSecret()
 	if session.SingleSignOn && q.Method == http.MethodGet {

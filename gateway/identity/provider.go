@@ -9,7 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of providers of OpenID Connect.
+// These constants limit the client IDs, the thumbprints and the URL length of an OpenID Connect
+// provider.
 const (
 	clientIDsMax   = 100
 	thumbprintsMax = 5
@@ -22,7 +23,7 @@ func providerARN(digits, issuer string) string {
 	return "arn:aws:iam::" + digits + ":oidc-provider/" + issuer
 }
 
-// findProvider finds one by its ARN, and asks whether the caller may do the verb with it.
+// findProvider finds an OpenID Connect provider by its ARN, and authorizes the action on it.
 func (d *Draft) findProvider(arn string) (*metapb.IdentityRow, error) {
 	issuer, ok := strings.CutPrefix(arn, d.providerARN(""))
 	if !ok || issuer == "" {
@@ -30,7 +31,7 @@ func (d *Draft) findProvider(arn string) (*metapb.IdentityRow, error) {
 	}
 	row, err := d.Named(object.KindProvider, issuer)
 	if row != nil {
-		arn = d.providerARN(row.Name) // as policies know it, whatever its case here
+		arn = d.providerARN(row.Name) // policies match the stored spelling, not the request's
 	}
 	if err == nil {
 		err = d.authorizeRow(row, arn)
@@ -72,7 +73,8 @@ var providerActions = []Verb{
 		if old != nil {
 			return nil, fail(EntityAlreadyExists, "Provider with url %s already exists.", q.Url)
 		}
-		// Two providers of one account differ in more than letter case, or not at all: as hosts do.
+		// Name holds the issuer's URL without its scheme, and Path holds the scheme. Names are unique
+		// without regard to case, like host names.
 		row := &metapb.IdentityRow{
 			Id: newID("OIDC"), Kind: object.KindProvider, Name: issuer, Path: scheme + "://", CreatedMs: now(),
 			ClientIds: q.ClientIDList, Thumbprints: q.ThumbprintList,

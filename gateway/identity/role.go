@@ -5,13 +5,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Length of sessions of roles, in seconds.
+// These are the default and maximum durations of a role session, in seconds.
 const (
 	sessionDefault = 3600
 	sessionMax     = 43200
 )
 
-// Role as answers have it.
+// Role describes a role in API responses.
 type Role struct {
 	Path, RoleName, RoleId, Arn string
 	CreateDate                  Time
@@ -71,7 +71,7 @@ var roleActions = []Verb{
 	}),
 	newAction("UpdateRole", func(d *Draft, q *struct {
 		RoleName           string
-		Description        *string // none: it stays
+		Description        *string // if absent, the description is unchanged
 		MaxSessionDuration int
 	}) (any, error) {
 		row, err := d.find(roles, q.RoleName)
@@ -109,7 +109,7 @@ var roleActions = []Verb{
 	}),
 	newAction("DeleteRole", func(d *Draft, q *struct {
 		RoleName string
-		Force    bool // beyond AWS: with all that it has
+		Force    bool // also removes the role's policies; a minikv extension
 	}) (any, error) {
 		d.addForceDenials(roles, q.Force)
 		row, err := d.find(roles, q.RoleName)
@@ -118,7 +118,7 @@ var roleActions = []Verb{
 		}
 		return nil, err
 	}),
-	// There are no instances, and so no profiles: tools ask before they delete a role.
+	// minikv has no instance profiles, but tools list them before they delete a role.
 	newAction("ListInstanceProfilesForRole", func(d *Draft, q *struct{ RoleName string }) (any, error) {
 		_, err := d.find(roles, q.RoleName)
 		return struct {
@@ -128,6 +128,8 @@ var roleActions = []Verb{
 	}),
 }
 
+// setMaxSessionDuration sets a role's maximum session duration. Zero keeps the current value, or
+// selects the default for a new role.
 func setMaxSessionDuration(row *metapb.IdentityRow, seconds int) error {
 	switch {
 	case seconds == 0 && row.SessionMaxS == 0:

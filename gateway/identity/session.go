@@ -14,23 +14,25 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Lengths of sessions, in seconds.
+// These constants are durations of sessions, in seconds. An "own" session has the caller's own
+// permissions instead of a role's.
 const (
-	sessionMin       = 900
-	ownSessionMax    = 129600 // 36 hours
+	sessionMin    = 900
+	ownSessionMax = 129600 // 36 hours
+	// the default for GetSessionToken
 	ownSessionLength = 43200
 )
 
-// sessionPolicyMax is the length of a session's policy.
+// sessionPolicyMax is the maximum length of an inline session policy, in bytes.
 const sessionPolicyMax = 2048
 
-// Credentials of a session.
+// Credentials are the temporary credentials of an STS session.
 type Credentials struct {
 	AccessKeyId, SecretAccessKey, SessionToken string
 	Expiration                                 Time
 }
 
-// managedARN names a managed policy that is to limit a session.
+// managedARN names a managed policy that restricts a session.
 type managedARN struct {
 	Arn string `xml:"arn"`
 }
@@ -54,7 +56,8 @@ type assumeRequest struct {
 	ProvidedContexts  []struct{} `here:"no"`
 }
 
-// Factor is the second one of a caller. There is none here, and who sends one relies on it.
+// Factor holds the parameters for multi-factor authentication (MFA). minikv has no MFA devices, and
+// rejects requests that set them, because the client would rely on a check that never happens.
 type Factor struct{ SerialNumber, TokenCode string }
 
 func (f *Factor) refuse() error {
@@ -70,8 +73,8 @@ var (
 )
 
 var stsActions = []Verb{
-	// Clients of MinIO name no role, or one that there can't be: they get a session of the
-	// caller's own rights.
+	// MinIO's clients send no role ARN, or a placeholder. They get a session with the caller's own
+	// permissions.
 	newAction("AssumeRole", func(d *Draft, q *assumeRequest) (any, error) {
 		if err := q.refuse(); err != nil {
 			return nil, err
@@ -80,7 +83,8 @@ var stsActions = []Verb{
 			return nil, err
 		}
 		if !roleARN.MatchString(q.RoleArn) {
-			if strings.HasPrefix(q.RoleArn, "arn:aws:iam:") { // a slip must not give more than the role has
+			// A mistyped role ARN must not yield the caller's own permissions, which may exceed the role's.
+			if strings.HasPrefix(q.RoleArn, "arn:aws:iam:") {
 				return nil, fail(ValidationError, "%s is not the ARN of a role, which is arn:aws:iam::ACCOUNT:role/NAME.", q.RoleArn)
 			}
 			c, err := d.ownSession(q.DurationSeconds, sessionDefault, q.Policy, q.PolicyArns)
@@ -114,7 +118,8 @@ var stsActions = []Verb{
 	webIdentityAction,
 	presignAction,
 	newAction("GetCallerIdentity", func(d *Draft, _ *struct{}) (any, error) {
-		if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil { // tells whether the caller is gone
+		// The empty query fails if the caller's credentials have been revoked.
+		if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil {
 			return nil, err
 		}
 		who := d.ask.Who
@@ -122,7 +127,8 @@ var stsActions = []Verb{
 	}),
 }
 
-// sessionDuration checks how long a session is to last.
+// sessionDuration validates a requested session duration. All arguments are in seconds: asked is
+// the request, length is the default that applies if asked is zero, and most is the maximum.
 func sessionDuration(asked, length, most int) (time.Duration, error) {
 	if asked == 0 {
 		asked = min(length, most)
@@ -134,9 +140,10 @@ func sessionDuration(asked, length, most int) (time.Duration, error) {
 	return time.Duration(asked) * time.Second, nil
 }
 
-// ownSession is one of the caller's own rights. It ends with the key that asks for it.
+// ownSession issues temporary credentials with the caller's own permissions. They stop working when
+// the access key that requested them does.
 func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (*Credentials, error) {
-	keys, err := d.Keys(d.ask.Key) // also tells whether the caller is gone
+	keys, err := d.Keys(d.ask.Key) // this read also fails if the caller's key has been revoked
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +151,7 @@ func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (
 	if r != nil && r.Session {
 		return nil, fail(AccessDenied, "Cannot call %s with session credentials", strings.TrimPrefix(d.action, "sts:"))
 	}
-	if d.ask.Key == "" { // a server for development lets in who has none
+	if d.ask.Key == "" { // a development server accepts requests without an access key
 		return nil, fail(AccessDenied, "Temporary credentials with the caller's own permissions require an access key.")
 	}
 	life, err := sessionDuration(asked, length, ownSessionMax)
@@ -163,8 +170,8 @@ func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (
 	return d.issueCredentials(s, who.AccountID, life, limit, arns)
 }
 
-// checkOwnSessionNotDenied refuses AssumeRole without a role if a policy explicitly denies the
-// action on the caller itself. It needs no Allow.
+// checkOwnSessionNotDenied refuses AssumeRole without a role if a policy explicitly denies
+// sts:AssumeRole on the caller's own ARN. No Allow is required.
 func (d *Draft) checkOwnSessionNotDenied(q *assumeRequest) error {
 	r := iam.Request{
 		Who: d.ask.Who, Action: iam.Action(d.action), Name: d.ask.Who.ARN(),
@@ -176,8 +183,9 @@ func (d *Draft) checkOwnSessionNotDenied(q *assumeRequest) error {
 	return nil
 }
 
-// refuseOwnSession refuses temporary credentials that have a caller's own rights. If they could
-// change identities or read secrets, their holder could keep access after they expire.
+// refuseOwnSession returns an error if the caller uses temporary credentials that are not from a
+// role. If such credentials could change identities or read secrets, their holder could keep access
+// after they expire.
 func (d *Draft) refuseOwnSession() error {
 	if r := d.ask.Who.Rights(); r == nil || !r.Session || r.Role != "" {
 		return nil
@@ -186,31 +194,35 @@ func (d *Draft) refuseOwnSession() error {
 		d.ask.Who.ARN(), d.action)
 }
 
-// inAccount reads another account, by its 12 digits, and changes nothing in it.
+// inAccount returns a Draft for reading the account with the given 12-digit ID. That Draft is never
+// committed.
 func (d *Draft) inAccount(digits string) *Draft {
 	of := &Draft{dir: d.dir, ctx: d.ctx, ask: d.ask}
 	of.change.Account = d.dir.settings.ByDigits(digits).CanonicalID
 	return of
 }
 
-// findRole finds the one that a request names, in whichever account.
+// findRole finds a role in any account by its ARN, which must match roleARN. It returns a nil row
+// if there is no such role, and the account's 12-digit ID in either case.
 func (d *Draft) findRole(arn string) (row *metapb.IdentityRow, digits string, err error) {
 	m := roleARN.FindStringSubmatch(arn)
 	of := d.inAccount(m[1])
 	row, err = of.Named(object.KindRole, m[3])
 	d.index = of.index
-	if err == nil && (row == nil || row.Path != m[2] || row.Name != m[3]) { // policies know it by this name only
+	// Require the exact path and case, because policies are matched against the ARN in the request.
+	if err == nil && (row == nil || row.Path != m[2] || row.Name != m[3]) {
 		row = nil
 	}
 	return row, m[1], err
 }
 
-// mayAssume asks the role's trust policy, and the caller's own ones: a role of another
-// account, and one that trusts a whole account, needs both. Who may not is not told whether
-// there is such a role.
+// mayAssume authorizes AssumeRole. The role's trust policy must allow it, and no policy of the
+// caller, its key or its session may rule it out. The caller's identity policies must also allow it
+// if the role is in another account or trusts a whole account. A nil role gets the same error as a
+// denial, so that the error does not reveal whether the role exists.
 func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error) {
 	var own iam.Decision
-	defer func() { // for the audit log: which role it was
+	defer func() { // record the role and the decision in the audit log
 		if err != nil && !own.Denied {
 			own = iam.Decision{}
 		}
@@ -231,7 +243,7 @@ func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error
 	d.resource = role
 	defer func() { d.resource = nil }()
 	actions := []string{"sts:AssumeRole"}
-	if len(q.Tags) > 0 { // they may decide what the session may do
+	if len(q.Tags) > 0 { // session tags can affect the session's permissions
 		actions = append(actions, "sts:TagSession")
 	}
 	facts := func(key string) []string { return d.assumeConditionValues(q, key) }
@@ -246,7 +258,8 @@ func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error
 	return nil
 }
 
-// assumeConditionValues is what the conditions of a trust policy ask about a request.
+// assumeConditionValues is like conditionValues, but adds the condition keys of an AssumeRole
+// request.
 func (d *Draft) assumeConditionValues(q *assumeRequest, key string) []string {
 	switch key {
 	case "sts:externalid":
@@ -264,7 +277,8 @@ func oneOrNone(s string) []string {
 	return []string{s}
 }
 
-// assume makes a session of a role. said: see callers.Session.
+// assume creates a session of a role, after the caller has been authorized. claims holds the claims
+// of a web identity token by condition key, or is nil.
 func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest, claims map[string][]string) (*assumed, error) {
 	if !sessionName.MatchString(q.RoleSessionName) {
 		return nil, fail(ValidationError, `Value at 'roleSessionName' must have 2 to 64 characters of [\w+=,.@-].`)
@@ -284,8 +298,8 @@ func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest
 	return &assumed{c, assumedRole{role.Id + ":" + s.Name, "arn:aws:sts::" + digits + ":assumed-role/" + role.Name + "/" + s.Name}}, err
 }
 
-// managedPolicyText is the text of a managed policy, as it is now, that limits a session of an
-// account: one of its own, or one that all accounts have.
+// managedPolicyText returns the current text of a managed policy that is to restrict a session. The
+// policy must be built in, or belong to the account with the ID digits.
 func (d *Draft) managedPolicyText(arn, digits string) (string, error) {
 	if text, ok := iam.Managed[arn]; ok {
 		return text, nil
@@ -304,7 +318,8 @@ func (d *Draft) managedPolicyText(arn, digits string) (string, error) {
 	return callers.DefaultVersion(row).GetDocument(), nil
 }
 
-// issueCredentials makes the credentials, which a policy and managed ones limit.
+// issueCredentials completes the session s and encrypts it into a session token. The inline policy
+// limit and the managed policies arns restrict the session.
 func (d *Draft) issueCredentials(s *callers.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
 	for _, p := range arns {
 		text, err := d.managedPolicyText(p.Arn, digits)

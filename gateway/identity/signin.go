@@ -15,18 +15,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// WebSignIn asks for a role for a person whose ID token has been verified.
+// WebSignIn is a request for a role session for a user whose ID token has already been verified.
 type WebSignIn struct {
 	Claims  *oidc.Claims
-	Account string   // the 12 digits of the account whose roles are meant by name
-	Roles   []string // names or ARNs, in the order of preference; empty: all roles of Account
-	// Duration is how long the session should last. The role's maximum shortens it.
+	Account string // 12-digit ID of the account in which role names are looked up
+	// Roles lists role names or ARNs in order of preference. If it is empty, all roles of Account are
+	// tried.
+	Roles []string
+	// Duration is the requested length of the session. It is capped at the role's maximum.
 	Duration time.Duration
 }
 
-// AssumeFirstRole is AssumeRoleWithWebIdentity for the first role that trusts the token. Of ask, it
-// uses Facts and Heard. Unlike in that action, a token without email_verified has an unverified
-// email address.
+// AssumeFirstRole is like AssumeRoleWithWebIdentity for the first of q.Roles that trusts the token.
+// It uses only the Facts and Heard fields of ask. Unlike that action, it treats the email address
+// of a token without an email_verified claim as unverified.
 func (x *Directory) AssumeFirstRole(ctx context.Context, ask Ask, q WebSignIn) (*Credentials, error) {
 	ask.Who = iam.Anonymous
 	assume := Verb{Name: WithWebIdentity, do: func(d *Draft, _ func(any) error) (any, error) { return d.assumeFirstRole(&q) }}
@@ -44,10 +46,10 @@ func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
 	}
 	name := sessionNameOf(q.Claims)
 	d.singleSignOn = true
-	providers := map[string]*metapb.IdentityRow{} // by account
+	providers := map[string]*metapb.IdentityRow{} // keyed by account ID
 	for _, role := range roles {
 		account := d.dir.settings.ByID(role.Account)
-		if account == nil { // it was removed from the settings just now
+		if account == nil { // the account was just removed from the settings
 			continue
 		}
 		digits := account.AccountID
@@ -77,7 +79,7 @@ func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
 		name, cmp.Or(strings.Join(groups, ", "), "none in the ID token"))
 }
 
-// candidateRoles reads the roles to try. One that does not exist is left out, so that deleting a
+// candidateRoles reads the roles to try. It skips roles that do not exist, so that deleting one
 // role does not lock out the users of the others.
 func (d *Draft) candidateRoles(q *WebSignIn) (roles []*metapb.IdentityRow, err error) {
 	own := d.inAccount(q.Account)
@@ -111,7 +113,8 @@ func (d *Draft) candidateRoles(q *WebSignIn) (roles []*metapb.IdentityRow, err e
 	return roles, nil
 }
 
-// providerForClaims returns the account's provider for a token's issuer and client.
+// providerForClaims returns the account's OpenID Connect provider for a token's issuer and client
+// ID, or an error if none is registered.
 func (d *Draft) providerForClaims(c *oidc.Claims, digits string) (*metapb.IdentityRow, error) {
 	_, host, _ := strings.Cut(c.Issuer, "://")
 	row, err := d.Named(object.KindProvider, host)
@@ -127,9 +130,10 @@ var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
 // sessionNameMax is the length of the longest session name.
 const sessionNameMax = 64
 
-// sessionNameOf names a person in the session's ARN, which policies and logs rely on. A verified
-// email address or the subject identifies one person if it fits unchanged. People choose their user
-// names, so these and all changed names end with a digest of the subject.
+// sessionNameOf returns the role session name for a user. Policies and logs rely on this name, so
+// it must identify one person. A verified email address or the subject is used as is, if it is a
+// valid session name. A user name, which people can choose, and any name that had to be altered end
+// with a digest of the issuer and the subject.
 func sessionNameOf(c *oidc.Claims) string {
 	name, unique := c.Subject, true
 	if names, _ := c.Values("preferred_username"); len(names) == 1 && names[0] != "" && names[0] != c.Subject {
@@ -147,7 +151,8 @@ func sessionNameOf(c *oidc.Claims) string {
 	return clean[:min(len(clean), sessionNameMax-len(digest))] + digest
 }
 
-// emailVerified reports whether the issuer has verified the token's email claim.
+// emailVerified reports whether the issuer has verified the token's email address. It returns
+// byDefault if the token has no email_verified claim.
 func emailVerified(c *oidc.Claims, byDefault bool) bool {
 	values, ok := c.Values("email_verified")
 	if ok && len(values) == 0 {

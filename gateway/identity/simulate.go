@@ -11,29 +11,30 @@ import (
 	"minikv/internal/errs"
 )
 
-// Decider knows what decides about requests beside the identities themselves.
+// Decider provides the lookups that policy simulation needs.
 type Decider struct {
-	// Principal is a user or role with all that it may do, by its id; nil: there is none.
+	// Principal returns the user, group, role or account root with the given ID, together with its
+	// policies. It returns nil if the identity does not exist or is disabled.
 	Principal func(ctx context.Context, id string) (*iam.Account, error)
-	// Bucket is one with its rules; errs.NoSuchBucket.
+	// Bucket returns a bucket with its policy and ACL, or errs.NoSuchBucket.
 	Bucket func(ctx context.Context, name string) (*iam.Bucket, error)
 }
 
-// Decides lets SimulatePrincipalPolicy answer.
+// Decides sets the Decider, which enables SimulatePrincipalPolicy.
 //
 // Deprecated: Pass Options.Decider to NewWithOptions.
 func (x *Directory) Decides(by Decider) { x.decider = &by }
 
-// Evaluation is what would be decided.
+// Evaluation is the result of simulating one action on one resource.
 type Evaluation struct {
 	EvalActionName, EvalResourceName string
-	EvalDecision                     string // allowed, explicitDeny or implicitDeny
+	EvalDecision                     string // one of allowed, explicitDeny or implicitDeny
 	MatchedStatements                []Matched
-	// MissingContextValues are the condition keys that a policy asked for and that had no value.
+	// The condition keys that a policy tested but that had no value.
 	MissingContextValues []string `json:",omitempty"`
 }
 
-// Matched names what decided.
+// Matched identifies the rule that decided a simulated request.
 type Matched struct {
 	SourcePolicyType string // the kind of rule that decided, such as identity, policy or acl
 	SourcePolicyId   string `json:",omitempty"` // the policy's name
@@ -53,12 +54,13 @@ type simulateRequest struct {
 	CallerArn, ResourceOwner, ResourcePolicy            string     `here:"no"`
 }
 
-// simulateMax bounds the decisions of one request.
+// simulateMax is the maximum number of decisions that one simulation or permission check may
+// request.
 const simulateMax = 1000
 
 var simulateActions = []Verb{
-	// Unlike on AWS the policy, ACL and owner of the bucket count, too: it is what a request would
-	// get.
+	// Unlike on AWS, the simulation includes the bucket's policy, ACL and owner, so its result is the
+	// decision that a real request would get.
 	newAction("SimulatePrincipalPolicy", func(d *Draft, q *simulateRequest) (any, error) {
 		if d.dir.decider == nil {
 			return nil, fail(NotImplemented, "SimulatePrincipalPolicy is not implemented here.")
@@ -94,8 +96,8 @@ var simulateActions = []Verb{
 	}),
 }
 
-// findPolicySource finds who is asked about: a user, group or role of the caller's account, or its
-// root.
+// findPolicySource returns the principal to simulate, and authorizes the action on it. arn must
+// name a user, group or role of the caller's account, or the account's root.
 func (d *Draft) findPolicySource(arn string) (*iam.Account, error) {
 	id, kinds := d.change.Account, holders
 	if i := slices.IndexFunc(kinds, func(k kind) bool { return strings.HasPrefix(arn, d.ARN(k.arnKind(), "/", "")) }); i >= 0 {
@@ -137,15 +139,21 @@ func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulat
 				has.Owner = owner.AccountID
 			}
 		}
-		if policy.IsUndo(action) { // only the caller's own policies allow it, in its own account
+		// Only identity policies can allow the undo actions, and only on buckets of the principal's own
+		// account.
+		// Only identity policies can allow the soft delete (undo:) actions, and only on buckets of the
+		// principal's own account.
+		if policy.IsUndo(action) {
 			if !foreign {
 				decision = iam.DecideIdentity(&r)
 			}
 		} else {
 			decision = iam.Decide(&r)
-			if foreign { // the text of another account's policy stays private
+			if foreign { // do not reveal details of another account's bucket policy
 				decision.Sid, has.Missing, r.Bucket = "", nil, &iam.Bucket{Name: b.Name, Owner: b.Owner}
-				iam.Decide(&r) // finds the keys that the caller's own policies miss
+				// Evaluate again without the bucket policy, to collect only the missing keys of the principal's
+				// own policies.
+				iam.Decide(&r)
 			}
 		}
 	} else {

@@ -10,15 +10,16 @@ import (
 	"strings"
 )
 
-// ignoredParameters has the parameters of AWS that change no response here, by their verbs; "": of
-// any.
+// ignoredParameters lists, for each action, the AWS parameters that minikv accepts and ignores
+// because they would not change the response. The entry for "" applies to all actions.
 var ignoredParameters = map[string]string{
 	"": "MinimumSessionTokenSize ProviderId ResourceHandlingOption ContextEntries.member.1.ContextKeyType",
 
-	"ListPolicyVersions":      "Marker MaxItems", // there are at most five
-	"SimulatePrincipalPolicy": "Marker MaxItems", // all come at once
+	"ListPolicyVersions":      "Marker MaxItems", // a policy has at most five versions
+	"SimulatePrincipalPolicy": "Marker MaxItems", // all results are returned in one page
 
-	"ListAccountAliases":             "Marker MaxItems", // and these lists are always empty
+	// The lists of the following actions are always empty.
+	"ListAccountAliases":             "Marker MaxItems",
 	"ListInstanceProfilesForRole":    "Marker MaxItems",
 	"ListMFADevices":                 "Marker MaxItems",
 	"ListSSHPublicKeys":              "Marker MaxItems",
@@ -27,8 +28,8 @@ var ignoredParameters = map[string]string{
 	"ListVirtualMFADevices":          "Marker MaxItems AssignmentStatus",
 }
 
-// FillStrictJSON is FillJSON that refuses a field which the verb does not have. Otherwise, a
-// misspelled restriction would yield credentials without it.
+// FillStrictJSON is like FillJSON, but rejects fields that the action does not have. Otherwise, a
+// misspelled restriction would yield credentials without that restriction.
 func FillStrictJSON(action string, text []byte, into any) error {
 	if err := FillJSON(text, into); err != nil || len(text) == 0 {
 		return err
@@ -40,7 +41,8 @@ func FillStrictJSON(action string, text []byte, into any) error {
 	return checkFields(action, "", sent, reflect.TypeOf(into).Elem())
 }
 
-// checkFields compares the JSON value at a path with its type. Like encoding/json, it ignores case.
+// checkFields returns an error if the JSON value sent, found at path, has a field that type t
+// lacks. Like encoding/json, it ignores the case of field names.
 func checkFields(action, path string, sent any, t reflect.Type) error {
 	if list, ok := sent.([]any); ok && t.Kind() == reflect.Slice {
 		for i, entry := range list {
@@ -74,7 +76,8 @@ func jsonName(f reflect.StructField) string {
 	return cmp.Or(name, f.Name)
 }
 
-// notImplemented reports whether a field exists only so that the verb can refuse it.
+// notImplemented reports whether a request field is tagged `here:"no"`. Such a field exists only so
+// that requests that set it can be rejected.
 func notImplemented(f reflect.StructField) bool { return f.Tag.Get("here") == "no" }
 
 func isIgnoredParameter(action, name string) bool {

@@ -6,7 +6,7 @@ import (
 	"minikv/internal/object"
 )
 
-// entry of a map, as AWS writes them.
+// entry is an element of a Map, in the XML form that AWS uses.
 type entry struct {
 	Key   string `xml:"key"`
 	Value int    `xml:"value"`
@@ -30,7 +30,7 @@ var summaryActions = []Verb{
 				}
 			}
 			a.SummaryMap = append(a.SummaryMap, entry{k.name, n})
-			if k.number != object.KindProvider { // their number has no limit
+			if k.number != object.KindProvider { // minikv does not limit their number, so report the largest quota
 				a.SummaryMap = append(a.SummaryMap, entry{k.name + "Quota", math.MaxInt32})
 			}
 		}

@@ -7,18 +7,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// tagsMax is how many tags one has at most.
+// tagsMax is the maximum number of tags of an identity or a session.
 const tagsMax = 50
 
-// Tag of an identity.
+// Tag is a key-value pair on a user, role, policy, provider or session.
 type Tag struct{ Key, Value string }
 
 func tagsOf(row *metapb.IdentityRow) []Tag {
 	return each(row.Tags, func(p *metapb.Pair) Tag { return Tag{p.Name, p.Value} })
 }
 
-// checkTags validates the tags of a request. Keys that differ only in case are duplicates: a
-// condition would see one value while the other one is used.
+// checkTags validates the tags of a request. Keys that differ only in case count as duplicates,
+// because a policy condition could otherwise check one value while the other is stored.
 func checkTags(tags []Tag) error {
 	if len(tags) > tagsMax {
 		return errTooManyTags()
@@ -38,7 +38,8 @@ func errTooManyTags() error {
 	return fail(LimitExceeded, "The number of tags has reached the maximum limit: %d", tagsMax)
 }
 
-// setTags adds tags. Each replaces the tag that has its key, in any case.
+// setTags adds tags to a row. A new tag replaces an existing tag with the same key, regardless of
+// case.
 func setTags(row *metapb.IdentityRow, tags []Tag) error {
 	if err := checkTags(tags); err != nil {
 		return err
@@ -53,19 +54,20 @@ func setTags(row *metapb.IdentityRow, tags []Tag) error {
 	return nil
 }
 
-// hasTagKey reports whether one of the keys names a tag.
+// hasTagKey reports whether keys contains the tag's key, regardless of case.
 func hasTagKey(keys []string, tag *metapb.Pair) bool {
 	return slices.ContainsFunc(keys, func(key string) bool { return callers.SameTagKey(key, tag.Name) })
 }
 
-// taggableKind is what has tags, and how requests name it.
+// taggableKind is a kind of identity that can have tags, with the function that finds the identity
+// that a request names.
 type taggableKind struct {
 	noun string
 	find func(d *Draft, q *tagRequest) (*metapb.IdentityRow, error)
 }
 
-// tagRequest names what has the tags. Each verb adds only the list that it uses, since conditions
-// see the Tags and TagKeys of a request.
+// tagRequest names the identity that a tag action refers to. It has no Tags or TagKeys field,
+// because policy conditions read those fields: each action adds only the one that it uses.
 type tagRequest struct {
 	Holder
 	PolicyArn, OpenIDConnectProviderArn string

@@ -2,8 +2,9 @@ package identity
 
 import "minikv/proto/metapb"
 
-// Tools look for these before they delete a user, and would not go on without an
-// answer: there are none.
+// unsupportedFeatureActions cover IAM features that minikv lacks, such as SSH keys and MFA devices.
+// They report that no such items exist, because tools like Terraform list them before deleting a
+// user and stop on an error.
 var unsupportedFeatureActions = []Verb{
 	newAction("ListSSHPublicKeys", func(d *Draft, q *struct{ UserName string }) (any, error) {
 		return struct {
@@ -42,20 +43,22 @@ var unsupportedFeatureActions = []Verb{
 	newAction("DeleteLoginProfile", noLogin),
 }
 
-// checkUserExists asks whether the caller may ask about a user, and whether there is one.
+// checkUserExists authorizes the action on the named user and checks that the user exists.
 func (d *Draft) checkUserExists(name string) error {
 	_, err := d.findOrSelf(name)
 	return err
 }
 
-// authorizeAccountWide asks whether the caller may ask about the whole account.
+// authorizeAccountWide authorizes an action that names no particular resource.
 func (d *Draft) authorizeAccountWide() error {
-	if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil { // tells whether the caller's rights are others
+	// The empty query refreshes the caller's cached permissions.
+	if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil {
 		return err
 	}
 	return d.May("*")
 }
 
+// noLogin handles the login profile actions. It always fails, because users have no passwords.
 func noLogin(d *Draft, q *struct{ UserName string }) (any, error) {
 	if err := d.checkUserExists(q.UserName); err != nil {
 		return nil, err

@@ -9,21 +9,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// BucketUsage is what a bucket holds.
+// BucketUsage reports the usage and the quotas of one bucket.
 type BucketUsage struct {
 	BucketName string
 	Account    string `json:",omitempty"` // 12-digit ID of the owning account
 	Holds
 }
 
-// Holds is what a bucket or an account holds, and may.
+// Holds reports the usage and the quotas of a bucket or an account.
 type Holds struct {
 	Objects      uint64 // number of objects, including all versions
-	Bytes        uint64 // total size of those objects
+	Bytes        uint64 // total size of all objects and versions
 	UploadBytes  uint64 `json:",omitempty"` // total size of the parts of incomplete uploads
 	QuotaBytes   uint64 `json:",omitempty"` // size quota; absent if there is none
 	QuotaObjects uint64 `json:",omitempty"` // object quota; absent if there is none
-	Counting     bool   `json:",omitempty"` // whether the first count is still running, so that the numbers are lower bounds
+	// Whether the initial count is still running. If so, the numbers are lower bounds.
+	Counting bool `json:",omitempty"`
 }
 
 func holdsOf(u *metapb.UsageRow) Holds {
@@ -31,7 +32,8 @@ func holdsOf(u *metapb.UsageRow) Holds {
 }
 
 var usageActions = []Verb{
-	// The buckets of the caller's account; for the store's root those of another, or of all.
+	// ListUsage lists the buckets of the caller's account. The store's root can also request another
+	// account, or all accounts.
 	newAction("ListUsage", func(d *Draft, q *struct {
 		AccountName string
 		All         bool
@@ -54,7 +56,8 @@ var usageActions = []Verb{
 			return nil, err
 		}
 		for _, b := range a.GetUsage().GetBuckets() {
-			if b.Usage == nil { // the coordinators count as soon as all of them can
+			// The coordinators start counting once the format level allows it, so try to raise the level.
+			if b.Usage == nil {
 				_ = metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity)
 				break
 			}
@@ -74,7 +77,7 @@ var usageActions = []Verb{
 		if account != "" {
 			h := holdsOf(a.GetUsage().Account)
 			h.Counting = slices.ContainsFunc(answer.Buckets, func(b *BucketUsage) bool { return b.Counting })
-			if !h.Counting { // others may be
+			if !h.Counting { // buckets on other pages may still be being counted
 				if h.Counting, err = d.isCounting(account); err != nil {
 					return nil, err
 				}
@@ -86,7 +89,8 @@ var usageActions = []Verb{
 		}
 		return answer, nil
 	}),
-	// A bucket's quota is set by its account, an account's by the store's root. 0: none.
+	// An account sets the quotas of its buckets, and only the store's root sets the quota of an
+	// account. Zero removes a quota.
 	newAction("PutQuota", func(d *Draft, q *struct {
 		BucketName, AccountName string
 		Bytes, Objects          uint64
@@ -110,7 +114,8 @@ var usageActions = []Verb{
 	}),
 }
 
-// isCounting says whether a bucket of an account is being counted. Once none is, none ever will be.
+// isCounting reports whether the initial usage count of any of the account's buckets is still
+// running. A negative result is cached, because later buckets are counted from their creation.
 func (d *Draft) isCounting(account string) (bool, error) {
 	if _, exact := d.dir.fullyCounted.Load(account); exact {
 		return false, nil
@@ -127,7 +132,9 @@ func (d *Draft) isCounting(account string) (bool, error) {
 			after = b.Bucket.Name
 		}
 		if !a.GetUsage().GetTruncated() {
-			if after != "" { // else the first one may still be made by a cluster that does not count
+			// Do not cache the result for an account without buckets, since the cluster may not count usage
+			// yet when it creates the first one.
+			if after != "" {
 				d.dir.fullyCounted.Store(account, true)
 			}
 			return false, nil
@@ -135,7 +142,8 @@ func (d *Draft) isCounting(account string) (bool, error) {
 	}
 }
 
-// setBucketQuota sets the quota of a bucket that a caller may set it for.
+// setBucketQuota authorizes the caller and sets a bucket's quota. Only the store's root may set it
+// for a bucket of another account.
 func (d *Draft) setBucketQuota(name string, cmd *metapb.SetQuota) error {
 	a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
 	if err != nil {
@@ -162,7 +170,8 @@ func (d *Draft) setQuota(cmd *metapb.SetQuota) error {
 	return errs.Wrap("identity", err)
 }
 
-// usageAccount is the account whose buckets are asked for. "": all.
+// usageAccount returns the canonical ID of the account that a usage request refers to, or "" for
+// all accounts. Only the store's root may name an account or request all.
 func (d *Draft) usageAccount(name string, all bool) (string, error) {
 	if name == "" && !all {
 		return d.ask.Who.CanonicalID, nil

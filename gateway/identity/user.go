@@ -8,7 +8,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// User as answers have it.
+// User describes a user in API responses.
 type User struct {
 	Path       string
 	UserName   string `json:",omitempty"` // absent for the account's root user
@@ -75,7 +75,7 @@ var userActions = []Verb{
 	}),
 	newAction("DeleteUser", func(d *Draft, q *struct {
 		UserName string
-		Force    bool // beyond AWS: with all that it has
+		Force    bool // also removes keys, policies and memberships; a minikv extension
 	}) (any, error) {
 		d.addForceDenials(users, q.Force)
 		row, err := d.find(users, q.UserName)
@@ -84,7 +84,8 @@ var userActions = []Verb{
 		}
 		return nil, err
 	}),
-	// Beyond AWS: all keys of a disabled user are refused.
+	// UpdateUserStatus is a minikv extension. While a user is inactive, all of its access keys are
+	// rejected.
 	newAction("UpdateUserStatus", func(d *Draft, q *struct{ UserName, Status string }) (any, error) {
 		d.rule.denyOnly = []iam.Action{userStatusOp(q.Status == "Inactive").admin}
 		row, err := d.find(users, q.UserName)
@@ -114,7 +115,8 @@ var userActions = []Verb{
 	}),
 }
 
-// each maps a list; the result is never nil, since lists are shown when they are empty.
+// each returns the results of applying f to every element. The result is never nil, so that an
+// empty list is encoded as [] instead of null.
 func each[T, U any](all []T, f func(T) U) []U {
 	out := make([]U, len(all))
 	for i, x := range all {

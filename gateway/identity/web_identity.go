@@ -13,7 +13,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Issuers sets who checks web identities; without it, there are none.
+// Issuers sets the verifier for web identity tokens. Without one, all tokens are rejected.
 //
 // Deprecated: Pass Options.Issuers to NewWithOptions.
 func (x *Directory) Issuers(v *oidc.Verifier) *Directory {
@@ -21,8 +21,8 @@ func (x *Directory) Issuers(v *oidc.Verifier) *Directory {
 	return x
 }
 
-// WithWebIdentity is the one verb that needs no signature: a token of somebody else
-// stands in its place.
+// WithWebIdentity is the name of the only action that needs no request signature. The caller
+// authenticates with a token from an OpenID Connect provider instead.
 const WithWebIdentity = "AssumeRoleWithWebIdentity"
 
 type webRequest struct {
@@ -74,8 +74,8 @@ var webIdentityAction = newAction(WithWebIdentity, func(d *Draft, q *webRequest)
 	return webAnswer{claims.Subject, claims.Client(provider.ClientIds), *a, claims.Issuer}, nil
 })
 
-// withheldHint continues a refusal if the token lacks claims that the user has. It says nothing
-// about the role.
+// withheldHint returns text to append to an error message if the provider left claims out of the
+// token, and "" otherwise. The text reveals nothing about the role.
 func withheldHint(c *oidc.Claims) string {
 	names := c.Withheld()
 	if len(names) == 0 {
@@ -85,8 +85,8 @@ func withheldHint(c *oidc.Claims) string {
 		"so no role that tests them can trust it. Have the provider send only the groups that are assigned to this application."
 }
 
-// providerForIssuer finds the provider that the account registered for an issuer. No other issuer
-// is ever called.
+// providerForIssuer returns the provider that the account has registered for an issuer. It runs
+// before the token is verified, so that minikv never contacts an unregistered issuer.
 func (d *Draft) providerForIssuer(name string) (*metapb.IdentityRow, error) {
 	_, host, _ := strings.Cut(name, "://")
 	row, err := d.Named(object.KindProvider, host)
@@ -99,22 +99,23 @@ func (d *Draft) providerForIssuer(name string) (*metapb.IdentityRow, error) {
 	return row, nil
 }
 
-// trusts asks the role's trust policy, which must name the provider: that it names everybody is not
-// enough. An email address that is not verified can match a Deny, but no Allow may depend on it.
+// trusts reports whether the role's trust policy allows a web identity token. The policy must name
+// the provider explicitly; a wildcard principal is not enough. An unverified email address can
+// match a Deny, but an Allow must not depend on it.
 func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb.IdentityRow, c *oidc.Claims, session string, verifiedEmail bool) bool {
 	trust, err := policy.ParseTrust([]byte(role.Trust))
 	if err != nil {
 		return false
 	}
 	claimValues := claimConditionValues(provider, c)
-	for _, key := range trust.Keys() { // a trust policy sees every claim
+	for _, key := range trust.Keys() { // unlike other policies, a trust policy can test any claim
 		name, ofToken := strings.CutPrefix(key, policy.KeyName(provider.Name+":"))
 		if !ofToken || sessionClaims[strings.ToLower(name)] != nil || policy.KnownKey(key) {
 			continue
 		}
 		var ok bool
 		if claimValues[key], ok = c.Values(name); !ok {
-			return false // a Deny might have applied
+			return false // the claim is unreadable, and a Deny might have matched it
 		}
 	}
 	d.resource = role
@@ -156,8 +157,9 @@ var sessionClaims = map[string]func(*oidc.Claims) []string{
 	"amr":  func(c *oidc.Claims) []string { return c.Amr },
 }
 
-// checkNewPolicy is checkPolicy, and refuses a claim that sessions do not keep: a Deny that asks
-// for it would deny nobody. The settings, which have no request, may still have such a policy.
+// checkNewPolicy is like checkPolicy, but also rejects conditions on token claims that sessions do
+// not keep, because a Deny with such a condition would never apply. Policies from the settings, for
+// which Ask.Facts is nil, are exempt.
 func (d *Draft) checkNewPolicy(text string) error {
 	if err := checkPolicy(text); err != nil || d.ask.Facts == nil {
 		return err
@@ -167,7 +169,7 @@ func (d *Draft) checkNewPolicy(text string) error {
 		return err
 	}
 	for _, key := range p.Keys() {
-		host, _, _ := strings.Cut(key, ":") // of an issuer; names of services have no dot
+		host, _, _ := strings.Cut(key, ":") // an issuer's host has a dot, unlike a service name such as s3
 		claim := strings.ToLower(key[strings.LastIndexByte(key, ':')+1:])
 		if (strings.Contains(host, ".") || host == "localhost") && sessionClaims[claim] == nil {
 			return fail(MalformedPolicyDocument, "The condition key or variable %s has a value only in a trust policy. "+
@@ -177,7 +179,8 @@ func (d *Draft) checkNewPolicy(text string) error {
 	return nil
 }
 
-// claimConditionValues is what conditions may ask of a token, by key: issuer.example:sub.
+// claimConditionValues returns the token's sessionClaims by condition key, such as
+// issuer.example:sub.
 func claimConditionValues(provider *metapb.IdentityRow, c *oidc.Claims) map[string][]string {
 	said := make(map[string][]string)
 	for name, of := range sessionClaims {
