@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	responseBytesMax = 1 << 20 // bytes of an issuer's answer
-	keysMax          = 100     // of one issuer
+	responseBytesMax = 1 << 20 // largest response that is accepted from an issuer
+	keysMax          = 100     // maximum number of keys that are kept for one issuer
 )
 
-// keySet are those of an issuer, as it published them.
+// keySet holds the public signing keys that an issuer has published.
 type keySet struct {
 	all       []jose.JSONWebKey
 	fetchedAt time.Time
 }
 
-// withID are the keys that a token may mean. One without a key id may mean each.
+// withID returns the keys with the given key ID. If id is empty, as for a token without a key ID,
+// it returns all keys.
 func (k *keySet) withID(id string) (found []jose.JSONWebKey) {
 	if k == nil {
 		return nil
@@ -39,7 +40,7 @@ func (k *keySet) withID(id string) (found []jose.JSONWebKey) {
 	return found
 }
 
-// fetchKeys asks an issuer for its keys.
+// fetchKeys downloads an issuer's discovery document and then its signing keys.
 func (v *Verifier) fetchKeys(ctx context.Context, issuer string) (*keySet, error) {
 	about, err := v.discover(ctx, issuer)
 	if err != nil {
@@ -53,7 +54,8 @@ func (v *Verifier) fetchKeys(ctx context.Context, issuer string) (*keySet, error
 	}
 	k := &keySet{fetchedAt: v.now()}
 	for _, text := range set.Keys {
-		var key jose.JSONWebKey // what is of another kind is for others
+		// Decode each key separately, so that keys of unsupported types are skipped.
+		var key jose.JSONWebKey
 		if key.UnmarshalJSON(text) == nil && isSigningKey(&key) && len(k.all) < keysMax {
 			key.Certificates = nil
 			k.all = append(k.all, key)
@@ -65,7 +67,8 @@ func (v *Verifier) fetchKeys(ctx context.Context, issuer string) (*keySet, error
 	return k, nil
 }
 
-// isSigningKey says whether the key is a public one for signatures.
+// isSigningKey reports whether key is a valid RSA, ECDSA or Ed25519 public key that may verify
+// signatures.
 func isSigningKey(key *jose.JSONWebKey) bool {
 	if key.Use != "" && key.Use != "sig" || !key.Valid() {
 		return false
@@ -98,7 +101,8 @@ func (v *Verifier) get(ctx context.Context, address string, into any) error {
 	return nil
 }
 
-// CheckURL refuses what keys can't be trusted from: they come by HTTPS, or from this machine.
+// CheckURL returns an error unless address is an HTTPS URL, or an HTTP URL of a loopback host. Keys
+// from any other URL could be forged in transit.
 func CheckURL(address string) error {
 	u, err := url.Parse(address)
 	switch {

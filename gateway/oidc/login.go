@@ -16,8 +16,9 @@ import (
 	"time"
 )
 
-// Client obtains ID tokens for people from one issuer, by the authorization code flow with PKCE.
-// Safe for concurrent use.
+// Client signs users in at one issuer and obtains their ID tokens, using the authorization code
+// flow with PKCE. It is safe for concurrent use.
+//
 // Source: OpenID Connect Core 1.0, section 3.1, and RFC 7636.
 type Client struct {
 	v                  *Verifier
@@ -29,7 +30,7 @@ type Client struct {
 	discoveredAt time.Time
 }
 
-// NewClient returns a Client. The secret of a public client is empty.
+// NewClient returns a Client for an issuer. secret is empty for a public client.
 func (v *Verifier) NewClient(issuer, clientID, secret string) *Client {
 	return &Client{v: v, issuer: issuer, id: clientID, secret: secret}
 }
@@ -54,7 +55,8 @@ func (v *Verifier) discover(ctx context.Context, issuer string) (*endpoints, err
 	return e, nil
 }
 
-// discover caches the document and also a failure, since anybody can begin a sign-in.
+// discover returns the issuer's discovery document. It caches the document, and also failures,
+// because unauthenticated clients can begin a sign-in and must not be able to flood the issuer.
 func (c *Client) discover(ctx context.Context) (*endpoints, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,12 +73,13 @@ func (c *Client) discover(ctx context.Context) (*endpoints, error) {
 	return c.endpoints, nil
 }
 
-// Login is one sign-in between its two steps. Only the browser that began it may hold it.
+// Login is the state of a sign-in between Begin and Finish. It must be given only to the browser
+// that began the sign-in.
 type Login struct {
 	State, Nonce, CodeVerifier, RedirectURI string
 }
 
-// Begin returns a new Login and the URL at which the person signs in.
+// Begin returns a new Login and the issuer's URL at which the user signs in.
 func (c *Client) Begin(ctx context.Context, redirectURI string, scopes []string) (Login, string, error) {
 	e, err := c.discover(ctx)
 	if err != nil {
@@ -87,7 +90,7 @@ func (c *Client) Begin(ctx context.Context, redirectURI string, scopes []string)
 	if !slices.Contains(scopes, "openid") {
 		scopes = append([]string{"openid"}, scopes...)
 	}
-	u, _ := url.Parse(e.Authorization) // CheckURL has parsed it
+	u, _ := url.Parse(e.Authorization) // CheckURL has already parsed this URL successfully
 	query := u.Query()
 	for name, value := range map[string]string{
 		"response_type": "code", "client_id": c.id, "redirect_uri": redirectURI, "scope": strings.Join(scopes, " "),
@@ -158,7 +161,7 @@ func (c *Client) exchange(ctx context.Context, l Login, code string) (idToken st
 		Error       string `json:"error"`
 		Description string `json:"error_description"`
 	}
-	_ = json.Unmarshal(response.Body, &body) // other content has no token
+	_ = json.Unmarshal(response.Body, &body) // a body that is not JSON is reported below as lacking a token
 	switch {
 	case response.Status != http.StatusOK:
 		reason := strings.TrimSpace(cmp.Or(body.Error, "no reason given") + " " + body.Description)

@@ -25,13 +25,15 @@ import (
 	"minikv/internal/reach"
 )
 
-// provider is an issuer on loopback.
+// provider is a fake issuer on loopback, together with a Verifier and a clock that the test
+// controls.
 type provider struct {
-	t             *testing.T
-	keys          []any // of its answer
+	t    *testing.T
+	keys []any // the key set that it serves
+	// number of requests for the discovery document
 	discoveries   int
 	broken        bool
-	claimedIssuer string // that it is; "": the truth
+	claimedIssuer string // if set, replaces the issuer in the discovery document
 	v             *Verifier
 	now           time.Time
 }
@@ -131,7 +133,7 @@ func TestAlgorithms(t *testing.T) {
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, ecKey, "rsa")), ErrInvalid)
 	require.ErrorIs(t, i.verify(i.token(jose.RS512, rsaKey, "rsa")), ErrInvalid)
 
-	// The public key is no secret that a token could be signed with.
+	// A token that is signed with HS256, using the public key as the secret, must be rejected.
 	public := x509.MarshalPKCS1PublicKey(&rsaKey.PublicKey)
 	require.ErrorIs(t, i.verify(i.token(jose.HS256, public, "rsa")), ErrInvalid)
 	require.ErrorIs(t, i.verify(i.token(jose.HS256, []byte("secret-secret-secret-secret-123"+"4"), "oct")), ErrInvalid)
@@ -141,8 +143,8 @@ func TestAlgorithms(t *testing.T) {
 	require.Equal(t, 1, i.discoveries)
 }
 
-// TestKeyRotationIsPickedUp: a new key counts once a minute has passed since the issuer was asked,
-// and one that is gone does not count for long.
+// TestKeyRotationIsPickedUp checks that a new key is accepted one minute after the last fetch, and
+// that a withdrawn key is rejected after refreshAfter at the latest.
 func TestKeyRotationIsPickedUp(t *testing.T) {
 	i := newProvider(t)
 	first, second := newECKey(t), newECKey(t)
@@ -166,7 +168,8 @@ func TestKeyRotationIsPickedUp(t *testing.T) {
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, second, "2")), ErrInvalid, "taken back")
 }
 
-// TestCachedKeysOutliveIssuerOutage: its keys count for a while.
+// TestCachedKeysOutliveIssuerOutage checks that the keys of an unreachable issuer stay valid for
+// keysValidFor, and no longer.
 func TestCachedKeysOutliveIssuerOutage(t *testing.T) {
 	i := newProvider(t)
 	key := newECKey(t)

@@ -1,9 +1,15 @@
-// Package oidc verifies OpenID Connect (OIDC) tokens, the JWTs that issuers give to people, jobs
-// and pods.
+// Package oidc verifies OpenID Connect (OIDC) tokens, the JWTs that identity providers issue to
+// users, CI jobs and pods.
 //
-//  1. A token counts only for who registered its issuer: nobody else can make the store call a server.
-//  2. Signatures are RS256, ES256 or EdDSA, by a key that the issuer publishes.
-//  3. An issuer is asked for its keys at most once a minute, whatever strangers send.
+// [Parse] decodes a token, and [Verifier.Verify] checks it against the issuer's keys and returns
+// its [Claims]. Begin there. [Client] implements browser sign-in for the web console. These rules
+// apply:
+//
+//  1. Callers verify a token only if its issuer is registered, so a token cannot make the store
+//     contact an arbitrary server.
+//  2. A signature must be RS256, ES256 or EdDSA, by a key that the issuer publishes.
+//  3. Whatever tokens arrive, an issuer's keys are fetched at most once a minute, or every 10
+//     seconds after a failure.
 package oidc
 
 import (
@@ -19,15 +25,15 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// TokenMax is how long a token may be, as on AWS.
+// TokenMax is the maximum length of a token in bytes, as on AWS.
 const TokenMax = 20000
 
-// leeway is how far the clocks of the issuer and of the store may be apart.
+// leeway is the clock skew that is tolerated between the issuer and the store.
 const leeway = time.Minute
 
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.EdDSA}
 
-// Kinds of refusals.
+// Parse and Verify return errors that wrap one of these.
 var (
 	ErrInvalid = errors.New("the token is not valid")
 	ErrExpired = errors.New("the token has expired")
@@ -38,17 +44,18 @@ func refuse(kind error, format string, a ...any) error {
 	return fmt.Errorf("%w: %s", kind, fmt.Sprintf(format, a...))
 }
 
-// Claims are what a token says of who has it.
+// Claims holds the claims of a token, which describe the identity that it was issued to.
 type Claims struct {
 	jwt.Claims
-	Azp string       `json:"azp"` // whom it was given to
-	Amr jwt.Audience `json:"amr"` // how they signed in
+	Azp string       `json:"azp"` // authorized party: the client that the token was issued to
+	Amr jwt.Audience `json:"amr"` // authentication methods that the user signed in with
 
-	all map[string]any // of a verified token
+	all map[string]any // every claim by name; set only after verification
 }
 
-// Clients are the client ids that a token is for. As on AWS, azp takes the place of aud if the
-// token has both.
+// Clients returns the client IDs that the token was issued for. As on AWS, azp takes the place of
+// aud if the token has both.
+//
 // Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/id_roles_providers_create_oidc.html
 func (c *Claims) Clients() []string {
 	if c.Azp != "" {
@@ -57,7 +64,7 @@ func (c *Claims) Clients() []string {
 	return c.Audience
 }
 
-// Client is the first of the token's Clients that is listed; "": none is.
+// Client returns the first of the token's Clients that is in listed, or "" if there is none.
 func (c *Claims) Client(listed []string) string {
 	for _, id := range c.Clients() {
 		if slices.Contains(listed, id) {
@@ -67,9 +74,9 @@ func (c *Claims) Client(listed []string) string {
 	return ""
 }
 
-// Values returns the values of any claim of a verified token, as text. The case of the name does
-// not count. ok is false if the claim has no such values: it holds an object, the token has it
-// under several spellings, or it is Withheld.
+// Values returns the values of any claim of a verified token as text, ignoring the case of name. An
+// absent claim has no values. ok is false if the values cannot be determined: the claim holds an
+// object, appears under several spellings, or is Withheld.
 func (c *Claims) Values(name string) (values []string, ok bool) {
 	if slices.ContainsFunc(c.Withheld(), func(claim string) bool { return strings.EqualFold(claim, name) }) {
 		return nil, false
@@ -116,14 +123,14 @@ func (c *Claims) Withheld() []string {
 	return names
 }
 
-// Token is one that was read, and that nobody has vouched for.
+// Token is a parsed token whose signature has not been verified.
 type Token struct {
 	signed *jwt.JSONWebToken
 	claims Claims
 }
 
-// Parse reads a token. What is wrong with it whoever made it is refused here, before
-// anything else is asked.
+// Parse decodes a token without verifying its signature. It rejects tokens that are malformed,
+// incomplete or not valid at the time now, so that they cause no lookups or network requests.
 func Parse(text string, now time.Time) (*Token, error) {
 	if len(text) > TokenMax {
 		return nil, refuse(ErrInvalid, "it has %d characters; at most %d are allowed", len(text), TokenMax)
@@ -145,10 +152,10 @@ func Parse(text string, now time.Time) (*Token, error) {
 	return t, t.claims.checkTimes(now)
 }
 
-// Issuer is who the token says has made it.
+// Issuer returns the token's unverified iss claim.
 func (t *Token) Issuer() string { return t.claims.Issuer }
 
-// Subject is who the token says has it.
+// Subject returns the token's unverified sub claim.
 func (t *Token) Subject() string { return t.claims.Subject }
 
 func (c *Claims) checkTimes(now time.Time) error {

@@ -9,19 +9,22 @@ import (
 	"minikv/internal/reach"
 )
 
-// issuersMax is of how many issuers the keys are kept.
+// issuersMax is the maximum number of issuers whose keys are cached. When it is reached, the whole
+// cache is cleared.
 const issuersMax = 200
 
-// Keys are asked for anew after refreshAfter, so that those end that an issuer takes back. If it
-// does not answer, they count until keysValidFor is over.
+// An issuer's keys are fetched again after refreshAfter, so that revoked keys stop working. If the
+// issuer is unreachable, cached keys stay valid until they are keysValidFor old.
 const (
-	refreshAfter  = 10 * time.Minute
-	keysValidFor  = time.Hour
+	refreshAfter = 10 * time.Minute
+	keysValidFor = time.Hour
+	// minimum time between fetches
 	fetchInterval = time.Minute
-	retryInterval = 10 * time.Second // when the issuer did not answer
+	retryInterval = 10 * time.Second // minimum time between fetches after a failure
 )
 
-// Verifier checks tokens. Safe for concurrent use.
+// Verifier verifies the signatures of tokens, and caches the keys of their issuers. It is safe for
+// concurrent use.
 type Verifier struct {
 	client *reach.Client
 	now    func() time.Time
@@ -30,30 +33,31 @@ type Verifier struct {
 	issuers map[string]*issuer
 }
 
-// New makes a Verifier that asks issuers by a client.
+// New returns a Verifier that uses client to contact issuers.
 func New(client *reach.Client) *Verifier {
 	return &Verifier{client: client, now: time.Now, issuers: make(map[string]*issuer)}
 }
 
-// issuer is one that somebody registered.
+// issuer is the cache entry of a registered issuer.
 type issuer struct {
-	fetchMu sync.Mutex // holds who asks it
+	fetchMu sync.Mutex // held while the keys are being fetched
 	state   atomic.Pointer[issuerState]
 }
 
-// issuerState is what an issuer said. Not changed by anybody.
+// issuerState is an immutable snapshot of an issuer's keys and the outcome of the last fetch.
 type issuerState struct {
-	keys      *keySet   // nil: none yet
-	lastFetch time.Time // the last time
-	lastErr   error     // of that time; nil: it gave keys
+	keys      *keySet   // nil until a fetch has succeeded
+	lastFetch time.Time // time of the last attempt
+	lastErr   error     // nil if the last attempt succeeded
 }
 
-// hasKey says whether there is a key that a token may mean.
+// hasKey reports whether the cached keys are still valid and include one that matches the key ID.
 func (k *issuerState) hasKey(id string, now time.Time) bool {
 	return k.keys != nil && now.Sub(k.keys.fetchedAt) < keysValidFor && len(k.keys.withID(id)) > 0
 }
 
-// fetchDue says whether the issuer is to be asked, and may be asked again.
+// fetchDue reports whether the keys are stale or lack the key ID, and the rate limit allows another
+// fetch.
 func (k *issuerState) fetchDue(id string, now time.Time) bool {
 	wait := fetchInterval
 	if k.lastErr != nil {
@@ -77,8 +81,9 @@ func (v *Verifier) issuer(name string) *issuer {
 	return i
 }
 
-// Verify says what a token's issuer vouches for. It is called for issuers that are registered, with
-// the client ids that may present their tokens.
+// Verify checks a token's client ID, signature and validity period, and returns its claims. clients
+// lists the accepted client IDs. Verify may contact the token's issuer, so the caller must first
+// check that the issuer is registered.
 func (v *Verifier) Verify(ctx context.Context, t *Token, clients []string) (*Claims, error) {
 	if t.claims.Client(clients) == "" {
 		if t.claims.Azp != "" {
@@ -103,14 +108,14 @@ func (v *Verifier) Verify(ctx context.Context, t *Token, clients []string) (*Cla
 	return nil, refuse(ErrInvalid, "its signature is wrong")
 }
 
-// keys are those of an issuer, asked for if they are old or lack the one with an id. Who has a key
-// that counts does not wait for another's question.
+// keys returns an issuer's keys, and fetches them first if they are stale or lack the key ID. A
+// caller whose key is cached and still valid does not wait for another caller's fetch.
 func (v *Verifier) keys(ctx context.Context, name, id string) (*keySet, error) {
 	i, now := v.issuer(name), v.now()
 	if k := i.state.Load(); k.fetchDue(id, now) && (i.fetchMu.TryLock() || !k.hasKey(id, now) && locked(&i.fetchMu)) {
 		if k = i.state.Load(); k.fetchDue(id, now) {
 			next := &issuerState{keys: k.keys, lastFetch: now}
-			// The answer is for others, too, so it does not end with this request.
+			// Other requests use the result too, so canceling this request must not cancel the fetch.
 			if got, err := v.fetchKeys(context.WithoutCancel(ctx), name); err != nil {
 				next.lastErr = err
 			} else {
@@ -127,6 +132,7 @@ func (v *Verifier) keys(ctx context.Context, name, id string) (*keySet, error) {
 	return k.keys, nil
 }
 
+// locked locks m and returns true, for use in a condition.
 func locked(m *sync.Mutex) bool {
 	m.Lock()
 	return true
