@@ -48,8 +48,8 @@ func (c *call) client() *facts.Request {
 	return &facts.Request{Request: c.HTTP, Proxies: c.s.cfg.Proxies}
 }
 
-// plaintext reports whether the browser's requests cross a network without TLS.
-func (c *call) plaintext() bool {
+// isPlaintext reports whether the browser's requests cross a network without TLS.
+func (c *call) isPlaintext() bool {
 	page := c.pageURL()
 	return page.Scheme != "https" && !isLoopbackHost(page.Host)
 }

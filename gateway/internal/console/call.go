@@ -85,7 +85,7 @@ func (c *call) Handle() error {
 	h := c.Header()
 	h["x-amz-request-id"] = []string{c.ID}
 	h.Set("Server", "minikv")
-	restrict(h)
+	setSecurityHeaders(h)
 	if c.refusal != nil {
 		return c.refusal
 	}
@@ -102,8 +102,9 @@ func (c *call) methodNotAllowed(allowed ...string) error {
 	return fail(http.StatusMethodNotAllowed, "MethodNotAllowed", "This path takes %s.", list)
 }
 
-// restrict sets the headers that keep a browser from running, caching or sharing a response.
-func restrict(h http.Header) {
+// setSecurityHeaders sets the headers that keep a browser from running, caching or sharing a
+// response.
+func setSecurityHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "sandbox; default-src 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")

@@ -45,7 +45,7 @@ type failureCount struct {
 // reserve counts an attempt as failed before it is made, so that parallel attempts cannot exceed
 // the limit. If the address has reached the limit, it returns how long the client must wait.
 func (f *failures) reserve(address string, now time.Time) (wait time.Duration) {
-	address = network(address)
+	address = limitKey(address)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if now.Sub(f.swept) > failureWindow {
@@ -69,7 +69,7 @@ func (f *failures) reserve(address string, now time.Time) (wait time.Duration) {
 
 // release takes back the reservation of an attempt that has not failed.
 func (f *failures) release(address string) {
-	address = network(address)
+	address = limitKey(address)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if count := f.counts[address]; count.n > 0 {
@@ -78,8 +78,8 @@ func (f *failures) release(address string) {
 	}
 }
 
-// network returns the /64 of an IPv6 address, all of which belongs to one client.
-func network(address string) string {
+// limitKey returns the /64 of an IPv6 address, all of which belongs to one client.
+func limitKey(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if err != nil || ip.Unmap().Is4() {
 		return address

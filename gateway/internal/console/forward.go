@@ -49,7 +49,7 @@ func (c *call) forwardS3() error {
 	}
 	return c.serveS3(c.apiResponse(func(h http.Header) {
 		if isObject(h) {
-			present(h, "application/octet-stream", "attachment")
+			setPresentation(h, "application/octet-stream", "attachment")
 		}
 	}), r)
 }
@@ -137,7 +137,7 @@ var storedHeaders = []string{"Content-Type", "Content-Encoding", "Content-Dispos
 // isObject reports whether a response is that of GetObject or HeadObject.
 func isObject(h http.Header) bool { return len(h["Accept-Ranges"]) > 0 }
 
-func present(h http.Header, contentType, disposition string) {
+func setPresentation(h http.Header, contentType, disposition string) {
 	h.Set("Content-Type", contentType)
 	h.Set("Content-Disposition", disposition)
 }
@@ -155,7 +155,7 @@ func (w *apiResponse) WriteHeader(status int) {
 				}
 			}
 		}
-		restrict(h)
+		setSecurityHeaders(h)
 		h.Set("X-Accel-Buffering", "no") // nginx would hold back the lines of a stream
 		if w.adjust != nil && status < http.StatusMultipleChoices {
 			w.adjust(h)

@@ -13,7 +13,7 @@ import (
 
 const (
 	callbackPath = "oidc/callback"
-	loginMax     = 10 * time.Minute // how long a person may take at the provider
+	loginTimeout = 10 * time.Minute // how long a person may take at the provider
 	returnToMax  = 2 << 10          // bytes; leaves room in the cookie for the rest
 	messageMax   = 1 << 10          // bytes of an error that is passed in a URL
 )
@@ -69,7 +69,7 @@ func (c *call) startOIDC() error {
 	}
 	cookie := loginCookie(login.State)
 	cookie.Value = base64URL.EncodeToString(marshal(pendingLogin{login, c.binding.String(), pageRoute(q.ReturnTo)}))
-	cookie.MaxAge, cookie.Secure = int(loginMax.Seconds()), page.Scheme == "https"
+	cookie.MaxAge, cookie.Secure = int(loginTimeout.Seconds()), page.Scheme == "https"
 	http.SetCookie(c, cookie)
 	return c.sendJSON(http.StatusOK, map[string]string{"url": location})
 }
@@ -113,7 +113,7 @@ func (c *call) completeLogin() (returnTo string, err error) {
 	login, page, ok := c.takeLogin(query.Get("state"))
 	switch issuer := query.Get("iss"); { // RFC 9207
 	case !ok:
-		return "", badRequest("Single sign-on failed: the state matches no sign-in that this browser began in the last %.0f minutes. Try again.", loginMax.Minutes())
+		return "", badRequest("Single sign-on failed: the state matches no sign-in that this browser began in the last %.0f minutes. Try again.", loginTimeout.Minutes())
 	case issuer != "" && issuer != cfg.OIDC.Issuer:
 		return "", badRequest("Single sign-on failed: the response comes from the issuer %q instead of %q.", issuer, cfg.OIDC.Issuer)
 	case query.Has("error"):

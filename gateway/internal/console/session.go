@@ -76,7 +76,7 @@ func (u *user) sign(purpose, text string) string {
 	return base64URL.EncodeToString(mac.Sum(nil))
 }
 
-func (u *user) signed(purpose, text, signature string) bool {
+func (u *user) verifySignature(purpose, text, signature string) bool {
 	return u.found != nil && hmac.Equal([]byte(u.sign(purpose, text)), []byte(signature))
 }
 
@@ -143,7 +143,7 @@ func (c *call) verifyCookie(ctx context.Context) (*user, error) {
 		return nil, err
 	case u.found == nil && !opened: // the key may be in the metadata
 		return nil, errStarting
-	case !u.signed("session", text, signature):
+	case !u.verifySignature("session", text, signature):
 		return nil, errNotSignedIn
 	}
 	return u, nil

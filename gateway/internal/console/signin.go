@@ -61,7 +61,7 @@ func (u *user) info() *userInfo {
 func (c *call) sendSession(u *user) error {
 	cfg, page := &c.s.cfg, c.pageURL()
 	info := sessionInfo{
-		KeySignInRefusal: c.keySignInRefusal(), Plaintext: c.plaintext(), Region: cfg.Region,
+		KeySignInRefusal: c.keySignInRefusal(), Plaintext: c.isPlaintext(), Region: cfg.Region,
 		S3URL: cmp.Or(cfg.S3URL, c.s.portURL(cfg.S3, page.Host)), RESTURL: c.restURL(page),
 	}
 	info.KeySignIn = info.KeySignInRefusal == ""
@@ -79,7 +79,7 @@ func (c *call) keySignInRefusal() string {
 	if err := c.checkOwnOrigin(); err != nil {
 		return failureOf(err).Message
 	}
-	if c.s.cfg.Plaintext || !c.plaintext() {
+	if c.s.cfg.Plaintext || !c.isPlaintext() {
 		return ""
 	}
 	return "This connection would send the secret key without TLS. " +

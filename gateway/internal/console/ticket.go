@@ -225,7 +225,7 @@ func (c *call) download() error {
 		}
 		text, method = strings.TrimPrefix(string(body), "ticket="), http.MethodGet // base64url needs no escapes
 	}
-	if !u.signed("ticket", text, query.Get("signature")) {
+	if !u.verifySignature("ticket", text, query.Get("signature")) {
 		return fail(http.StatusForbidden, "AccessDenied", "The download link is damaged or belongs to another session. Start the download again in the console.")
 	}
 	t, err := decodeTicket(text)
@@ -253,7 +253,7 @@ func (c *call) downloadObject(u *user, t *signedTicket, method string) error {
 	return c.serveS3(c.apiResponse(func(h http.Header) {
 		// An <img> shows an attachment too, and never runs the scripts of an SVG.
 		inline := t.ShowAs != "" && t.ShowAs != svgType
-		present(h, cmp.Or(t.ShowAs, "application/octet-stream"), disposition(inline, path.Base(t.Key)))
+		setPresentation(h, cmp.Or(t.ShowAs, "application/octet-stream"), disposition(inline, path.Base(t.Key)))
 		if t.ShowAs == pdfType { // browsers do not start their viewer in a sandbox
 			h.Set("Content-Security-Policy", "frame-ancestors 'self'")
 		}

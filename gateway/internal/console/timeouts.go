@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	writePieceMax = 256 << 10       // how many bytes one write deadline covers
-	discardMax    = 5 * time.Second // how long net/http may read a body that the handler has left
+	writePieceMax  = 256 << 10       // how many bytes one write deadline covers
+	discardTimeout = 5 * time.Second // how long net/http may read a body that the handler has left
 )
 
 // timedExchange is the body of a request and its response. It ends a read or write that makes no
@@ -55,6 +55,6 @@ func (t *timedExchange) Unwrap() http.ResponseWriter { return t.ResponseWriter }
 // finish is called after the handler.
 func (t *timedExchange) finish() {
 	if !t.ended {
-		_ = t.control.SetReadDeadline(time.Now().Add(min(t.idle, discardMax)))
+		_ = t.control.SetReadDeadline(time.Now().Add(min(t.idle, discardTimeout)))
 	}
 }
