@@ -14,7 +14,7 @@ import (
 
 func (u undo) caller() *iam.Requester { return iam.RequesterOf(u.ctx) }
 
-func (u undo) denied(bucket string) error {
+func (u undo) errDenied(bucket string) error {
 	if bucket == "" {
 		return u.fail(errs.AccessDenied, "this request needs root credentials, or a policy that allows %s", u.spec.Right)
 	}
@@ -34,8 +34,8 @@ func (u undo) mayName(bucket string) bool {
 	return u.may(&metapb.BucketRow{Name: bucket, Owner: ops.Viewer(u.ctx)})
 }
 
-// rootOnly guards what changes the whole store.
-func (u undo) rootOnly() error {
+// requireRoot guards what changes the whole store.
+func (u undo) requireRoot() error {
 	if ops.Viewer(u.ctx) != "" {
 		return u.fail(errs.AccessDenied, "only root may do this for the whole store: name a bucket")
 	}
@@ -59,7 +59,7 @@ func withRules(b *metapb.BucketRow, set documents.Set) *iam.Bucket {
 // findToList is find for a request that names the keys below a prefix.
 func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, error) {
 	u.keys = &iam.Keys{Prefix: prefix}
-	m, err := u.find(bucket, moment)
+	m, err := u.findMoment(bucket, moment)
 	if err != nil {
 		return nil, err
 	}
@@ -67,12 +67,12 @@ func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, e
 	if err != nil {
 		return nil, err
 	}
-	return m, u.authorizeListing(u.binding(withRules(m.Bucket, set), m.Deleted))
+	return m, u.authorizeListing(u.effectiveRules(withRules(m.Bucket, set), m.Deleted))
 }
 
-// binding returns a bucket with the rules that bind the caller. The root of an account can remove
-// any bucket policy, so that of a deleted bucket, which nobody can change, does not bind it.
-func (u undo) binding(b *iam.Bucket, deleted bool) *iam.Bucket {
+// effectiveRules returns a bucket with the rules that bind the caller. The root of an account can
+// remove any bucket policy, so that of a deleted bucket, which nobody can change, does not bind it.
+func (u undo) effectiveRules(b *iam.Bucket, deleted bool) *iam.Bucket {
 	if caller := u.caller(); deleted && caller != nil && caller.Who.Unlimited() {
 		return &iam.Bucket{Name: b.Name, Owner: b.Owner}
 	}
@@ -96,11 +96,11 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 	}
 	if t.Deleted {
 		if !caller.MayUse(b.Name, b.Owner) { // the right on some keys does not bring back the bucket
-			return u.denied(b.Name)
+			return u.errDenied(b.Name)
 		}
 		effects = append(effects, iam.CreateBucket)
 	}
-	return caller.Authorize(iam.Work{Bucket: u.binding(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
+	return caller.Authorize(iam.Work{Bucket: u.effectiveRules(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
 }
 
 // authorizeErasure refuses a change that can erase the history of a bucket or of the request's
@@ -123,10 +123,10 @@ func (u undo) mayListJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 	return u.authorizeListing(&iam.Bucket{Name: b.Name, Owner: b.Owner}) == nil
 }
 
-// mayPublish reports whether a restore may bring back public ACLs: no policy denies the caller to
-// set them.
-func (u undo) mayPublish(b *iam.Bucket, deleted bool) bool {
-	return u.caller().Authorize(iam.Work{Bucket: u.binding(b, deleted), Keys: *u.keys, Effects: []iam.Action{iam.PutObjectACL}, OtherAccounts: true}) == nil
+// mayRestorePublicACLs reports whether a restore may bring back public ACLs: no policy denies the
+// caller to set them.
+func (u undo) mayRestorePublicACLs(b *iam.Bucket, deleted bool) bool {
+	return u.caller().Authorize(iam.Work{Bucket: u.effectiveRules(b, deleted), Keys: *u.keys, Effects: []iam.Action{iam.PutObjectACL}, OtherAccounts: true}) == nil
 }
 
 // mayConfigure reports whether the caller may change a bucket's configuration by a restore: it

@@ -23,13 +23,13 @@ func (a *actors) add(page *metapb.RestorePlanAnswer) {
 	a.merge(&actors{page.Matched || len(page.Changes) > 0, page.Actors}, true) // an older leader sets only Changes
 }
 
-func (a *actors) merge(other *actors, named bool) {
+func (a *actors) merge(other *actors, withNames bool) {
 	a.matched = a.matched || other.matched
 	if a.changes == nil {
 		a.changes = map[string]uint64{}
 	}
 	for by, n := range other.changes {
-		if named && (len(a.changes) < 100*callersMax || a.changes[by] > 0) {
+		if withNames && (len(a.changes) < 100*callersMax || a.changes[by] > 0) {
 			a.changes[by] += n
 		}
 	}

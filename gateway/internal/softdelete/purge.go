@@ -29,11 +29,11 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 		}
 		op.KeepS = new(uint32(d / time.Second))
 	}
-	err := u.rootOnly()
+	err := u.requireRoot()
 	if q.Bucket != "" {
 		var b *metapb.BucketHistory
-		if b, err = u.existing(q.Bucket); err == nil {
-			err = cmp.Or(u.authorizeErasure(b.Bucket), u.mayRaise())
+		if b, err = u.existingBucket(q.Bucket); err == nil {
+			err = cmp.Or(u.authorizeErasure(b.Bucket), u.checkMayRaiseLevel())
 		}
 	}
 	if err != nil {
@@ -94,7 +94,7 @@ func (u undo) erasedBy(op *metapb.SetSoftDelete) (*ops.UndoErased, error) {
 }
 
 func (u undo) purge(q *ops.UndoPurgeRequest) (*ops.UndoPurgeAnswer, error) {
-	if err := u.rootOnly(); q.All && err != nil {
+	if err := u.requireRoot(); q.All && err != nil {
 		return nil, err
 	}
 	if q.Prefix != "" {

@@ -40,8 +40,8 @@ type restoreReport struct {
 // eachTarget calls f for the bucket of a request, or for all buckets. In that case it returns the
 // buckets that can't be restored, instead of failing.
 func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out restoreReport, err error) {
-	to, err := u.moment(q.To)
-	until, badUntil := u.moment(q.Until)
+	to, err := u.parseMoment(q.To)
+	until, badUntil := u.parseMoment(q.Until)
 	if err = cmp.Or(err, badUntil); err == nil && to == "" && q.To != "" {
 		err = u.fail(errs.Invalid, "the moment to return to must be in the past")
 	}
@@ -81,20 +81,20 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out resto
 
 // restoreName calls f for one of the buckets that have had a name, and reports what that leaves
 // out.
-func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string, out *restoreReport, f func(target) error) error {
-	name := named[0].Bucket.Name
-	t, err := u.target(q, named, to, until)
+func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistory, to, until string, out *restoreReport, f func(target) error) error {
+	name := sameName[0].Bucket.Name
+	t, err := u.resolveTarget(q, sameName, to, until)
 	if err != nil {
 		return err
 	}
-	for _, b := range named {
+	for _, b := range sameName {
 		switch order, oldest := bytes.Compare(b.Bucket.Id, t.Bucket.Id), hex.EncodeToString(b.Floor.GetStamp()); {
 		case order == 0 && q.Undelete && to == "" && shortened(b, u.now):
 			out.Notes = append(out.Notes, fmt.Sprintf("lack of space has pushed out what was deleted in %s before %s", name, timeText(b.Floor.TimeMs)))
 		case order < 0 && b.DeletedMs > t.At.TimeMs && b.Kept.GetKeptRows() > 0 && (q.Undelete || q.Filtered()):
 			earlier := *q
 			earlier.Bucket = "" // so that it has no spec without objects that return
-			e, err := u.target(&earlier, named, oldest, until)
+			e, err := u.resolveTarget(&earlier, sameName, oldest, until)
 			if err != nil {
 				return err
 			}
@@ -105,7 +105,7 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 			}
 		}
 	}
-	if t.settings.expired {
+	if t.settings.expiredByCallerRules {
 		out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "that caller has changed the lifecycle rules, and rules have " +
 			"deleted objects: repeat the command with --lifecycle instead of the caller to bring them back"})
 	}
@@ -119,7 +119,7 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 		}
 	}
 	if t.actors != nil {
-		out.actors.merge(t.actors, u.authorizeListing(u.binding(t.bucket, t.Deleted)) == nil)
+		out.actors.merge(t.actors, u.authorizeListing(u.effectiveRules(t.bucket, t.Deleted)) == nil)
 	}
 	switch {
 	case t.spec == nil:
@@ -127,7 +127,7 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 			out.Settings = append(out.Settings, t.settings.changes...)
 		}
 		return nil
-	case t.Deleted && named[len(named)-1].DeletedMs == 0:
+	case t.Deleted && sameName[len(sameName)-1].DeletedMs == 0:
 		return u.fail(errs.Conflict, "bucket %q was deleted, and another bucket has its name by now: delete that one, or copy the objects "+
 			"from the alias %s", name, object.Alias(name, to))
 	}
@@ -144,7 +144,7 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 	if t.Deleted && t.bucket.Rules.Public() {
 		out.Notes = append(out.Notes, fmt.Sprintf("%s returns with a public policy or ACL", name))
 	}
-	if q.Lifecycle && t.settings.expires {
+	if q.Lifecycle && t.settings.hasExpiryRules {
 		out.Notes = append(out.Notes, fmt.Sprintf("%s still has lifecycle rules, which may expire the objects again", name))
 	}
 	return nil
@@ -164,27 +164,27 @@ func (u undo) checkOwner(t target) error {
 
 func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// target resolves the moments of a request for a bucket. It has no spec if a restore of all buckets
-// does not concern this one.
-func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string) (t target, err error) {
-	bucket := named[0].Bucket.Name
-	if t.MomentAnswer, err = u.find(bucket, to); err != nil {
+// resolveTarget resolves the moments of a request for a bucket. It has no spec if a restore of all
+// buckets does not concern this one.
+func (u undo) resolveTarget(q *ops.RestoreRequest, sameName []*metapb.BucketHistory, to, until string) (t target, err error) {
+	bucket := sameName[0].Bucket.Name
+	if t.MomentAnswer, err = u.findMoment(bucket, to); err != nil {
 		return t, err
 	}
 	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete, Exact: q.Exact}
 	if q.Lifecycle {
 		spec.User = object.LifecycleUser
 	}
-	filtered, gone := q.Filtered(), t.Deleted && t.NotKept != "" && deletedBefore(named, t)
+	filtered, alreadyDeleted := q.Filtered(), t.Deleted && t.NotKept != "" && deletedBefore(sameName, t)
 	switch {
 	case t.Snapshot && (filtered || q.Undelete || until != ""):
 		return t, u.fail(errs.Invalid, "a snapshot is restored as a whole, for all keys and users and up to now: give a time instead")
 	case t.Off && !t.Snapshot:
-		return t, u.off(bucket)
-	case t.NotKept == "", q.Undelete && to == "", (q.Undelete || filtered) && t.Complete && !gone:
-	case q.Bucket == "" && (t.Complete || gone): // it did not exist then
+		return t, u.errOff(bucket)
+	case t.NotKept == "", q.Undelete && to == "", (q.Undelete || filtered) && t.Complete && !alreadyDeleted:
+	case q.Bucket == "" && (t.Complete || alreadyDeleted): // it did not exist then
 		return t, nil
-	case gone:
+	case alreadyDeleted:
 		return t, u.fail(errs.Conflict, "%s: give an earlier moment", t.NotKept)
 	case !q.Partial && !q.Undelete:
 		return t, u.fail(errs.Conflict, "%s; a partial restore (--partial) brings back what is still kept", t.NotKept)
@@ -192,7 +192,7 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 		spec.Partial = true
 	}
 	if until != "" {
-		end, err := u.find(bucket, until)
+		end, err := u.findMoment(bucket, until)
 		if err != nil {
 			return t, err
 		}
@@ -208,7 +208,7 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 	if t.bucket = withRules(t.Bucket, t.settings.documents); t.bucket.Rules != nil {
 		spec.BlockPublic = t.bucket.Rules.NotPublicACL
 	}
-	spec.BlockPublic = spec.BlockPublic || !u.mayPublish(t.bucket, t.Deleted)
+	spec.BlockPublic = spec.BlockPublic || !u.mayRestorePublicACLs(t.bucket, t.Deleted)
 	if filtered && !t.actors.matched {
 		err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 			t.actors.add(page)
@@ -219,11 +219,11 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 		}
 	}
 	// A deleted bucket that a caller's rules have emptied returns without them, for the next restore.
-	if t.Deleted && t.settings.expired || !t.Deleted && len(t.settings.reverted) > 0 {
+	if t.Deleted && t.settings.expiredByCallerRules || !t.Deleted && len(t.settings.reverted) > 0 {
 		return t, nil
 	}
 	if q.Bucket == "" && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
-		if idle, err := u.idle(t); err != nil || idle {
+		if idle, err := u.isNoOp(t); err != nil || idle {
 			t.spec = nil
 			return t, err
 		}
@@ -233,15 +233,16 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 
 // deletedBefore is for a deleted bucket that can't be shown as of its moment. It reports whether
 // the moment is too late for that, instead of too early.
-func deletedBefore(named []*metapb.BucketHistory, t target) bool {
-	return slices.ContainsFunc(named, func(b *metapb.BucketHistory) bool {
+func deletedBefore(sameName []*metapb.BucketHistory, t target) bool {
+	return slices.ContainsFunc(sameName, func(b *metapb.BucketHistory) bool {
 		return bytes.Equal(b.Bucket.Id, t.Bucket.Id) && bytes.Compare(b.Floor.GetStamp(), t.At.Stamp) <= 0 && b.Floor.GetTimeMs() <= cmp.Or(t.At.TimeMs, math.MaxInt64)
 	})
 }
 
-// idle reports whether a restore is known to change nothing, and so needs no job. Of a bucket that
-// exists it reads one page. Only objects that return are a reason to create a deleted one again.
-func (u undo) idle(t target) (idle bool, err error) {
+// isNoOp reports whether a restore is known to change nothing, and so needs no job. Of a bucket
+// that exists it reads one page. Only objects that return are a reason to create a deleted one
+// again.
+func (u undo) isNoOp(t target) (idle bool, err error) {
 	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 		idle = len(page.Changes) == 0 && page.Step.Done && (t.Deleted || !t.spec.Partial)
 		return len(page.Changes) == 0 && t.Deleted
@@ -273,7 +274,7 @@ func (u undo) readPlan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, e
 // planOf goes through all that the restore of a bucket would do, and names the first changes.
 func (u undo) planOf(t target, changes int) (*ops.BucketPlan, error) {
 	p := &ops.BucketPlan{
-		Bucket: t.Bucket.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: t.settings.lock != nil, Lifecycle: t.settings.expires,
+		Bucket: t.Bucket.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: t.settings.lock != nil, Lifecycle: t.settings.hasExpiryRules,
 		Changes: []ops.Change{},
 	}
 	return p, u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
@@ -298,11 +299,11 @@ func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 	a, left := &ops.RestorePlan{Buckets: []ops.BucketPlan{}}, planTotalMax
 	u.keys = &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
 	out, err := u.eachTarget(q, func(t target) error {
-		named := min(left, planChangesMax)
-		if u.authorizeListing(u.binding(t.bucket, t.Deleted)) != nil { // the plan then has only counts
-			named = 0
+		changesMax := min(left, planChangesMax)
+		if u.authorizeListing(u.effectiveRules(t.bucket, t.Deleted)) != nil { // the plan then has only counts
+			changesMax = 0
 		}
-		p, err := u.planOf(t, named)
+		p, err := u.planOf(t, changesMax)
 		if err == nil {
 			a.Buckets, left = append(a.Buckets, *p), left-len(p.Changes)
 		}
@@ -382,7 +383,7 @@ func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 		}
 	}
 	if len(a.Jobs) == 0 && !u.mayName("*") && !slices.ContainsFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return u.may(b.Bucket) }) {
-		return nil, u.denied("")
+		return nil, u.errDenied("")
 	}
 	for _, id := range q.IDs {
 		if !slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.ID == id }) {

@@ -18,12 +18,12 @@ import (
 
 // settings is the configuration of a bucket as a restore will leave it.
 type settings struct {
-	documents documents.Set
-	lock      *metapb.LockDefault
-	expires   bool
-	reverted  []*metapb.PastSettingRef
-	changes   []ops.SettingChange // all that the restore selects, reverted or not
-	expired   bool                // the caller changed the lifecycle rules, and rules have deleted objects
+	documents            documents.Set
+	lock                 *metapb.LockDefault
+	hasExpiryRules       bool
+	reverted             []*metapb.PastSettingRef
+	changes              []ops.SettingChange // all that the restore selects, reverted or not
+	expiredByCallerRules bool                // the caller changed the lifecycle rules, and rules have deleted objects
 }
 
 // revertsSettings reports whether a restore concerns the configuration: it reverts what one caller
@@ -40,7 +40,7 @@ func policyFirst(a, b *metapb.SettingChange) int {
 
 // planSettings finds the configuration that the objects of a restore return to.
 func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err error) {
-	s.lock, s.expires = t.Bucket.Lock, t.Bucket.Expires
+	s.lock, s.hasExpiryRules = t.Bucket.Lock, t.Bucket.Expires
 	if s.documents, err = documentsOf(t.MomentAnswer); err != nil || !revertsSettings(q, t) {
 		return s, err
 	}
@@ -64,7 +64,7 @@ func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err err
 	}
 	for _, c := range slices.SortedFunc(slices.Values(page.Settings), policyFirst) {
 		if c.Was.Name == lifecycleName && byCaller {
-			if s.expired, err = u.rulesHaveDeleted(t); err != nil {
+			if s.expiredByCallerRules, err = u.lifecycleHasDeleted(t); err != nil {
 				return s, err
 			}
 		}
@@ -88,9 +88,9 @@ func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err err
 
 const lifecycleName = "lifecycle"
 
-// rulesHaveDeleted reports whether a restore like t would bring back objects if it selected the
+// lifecycleHasDeleted reports whether a restore like t would bring back objects if it selected the
 // changes of lifecycle rules.
-func (u undo) rulesHaveDeleted(t target) (some bool, err error) {
+func (u undo) lifecycleHasDeleted(t target) (some bool, err error) {
 	t.spec = proto.CloneOf(t.spec)
 	t.spec.AccessKey, t.spec.User = "", object.LifecycleUser
 	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
@@ -100,9 +100,9 @@ func (u undo) rulesHaveDeleted(t target) (some bool, err error) {
 	return some, err
 }
 
-// commandsOfSettings name the commands for the settings that a restore leaves to a person. Setting
-// them checks other stores and pools, or erases history.
-var commandsOfSettings = map[string]string{
+// manualSettingCommands name the commands for the settings that a restore leaves to a person.
+// Setting them checks other stores and pools, or erases history.
+var manualSettingCommands = map[string]string{
 	object.ReplicationDocument: "minikv replicate", object.RemotesDocument: "minikv remote", object.OriginDocument: "minikv origin",
 	object.SettingStorage: "minikv storage", object.SettingSoftDelete: "minikv undo set",
 }
@@ -113,8 +113,8 @@ func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) stri
 	switch {
 	case c.Conflict:
 		return "somebody else has changed it later"
-	case commandsOfSettings[was.Name] != "":
-		return "a restore does not revert it: correct it with " + commandsOfSettings[was.Name]
+	case manualSettingCommands[was.Name] != "":
+		return "a restore does not revert it: correct it with " + manualSettingCommands[was.Name]
 	case q.Undelete && q.To == "" && !t.Deleted: // that would reach back through the whole period
 		return "an undelete reverts it only with --since"
 	case was.Name != object.SettingVersioning:
@@ -129,7 +129,7 @@ func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) stri
 // whyNotAllowed explains why the caller may not bring back a setting, under the documents that the
 // bucket will have by then. It is empty if the caller may.
 func (u undo) whyNotAllowed(q *ops.RestoreRequest, t target, set documents.Set, was *metapb.Setting) string {
-	b := u.binding(withRules(t.Bucket, set), t.Deleted)
+	b := u.effectiveRules(withRules(t.Bucket, set), t.Deleted)
 	var action iam.Action
 	switch kind := documents.TypeOf(was.Name); {
 	case was.Name == object.SettingQuota && u.maySetQuota(b, q.AllAccounts):
@@ -176,14 +176,14 @@ func (s *settings) revert(b *metapb.BucketRow, c *metapb.SettingChange, all []*m
 			return "somebody else has changed it after an earlier change, and left it public", nil
 		}
 		// A block of public access binds the earlier document, unless it is reverted too.
-		blockGoes := slices.ContainsFunc(all, func(c *metapb.SettingChange) bool { return c.Was.Name == "publicAccessBlock" && !c.Conflict })
-		if !blockGoes && documents.Allowed(old[was.Name], withRules(b, s.documents).Rules) != nil {
+		blockReverted := slices.ContainsFunc(all, func(c *metapb.SettingChange) bool { return c.Was.Name == "publicAccessBlock" && !c.Conflict })
+		if !blockReverted && documents.Allowed(old[was.Name], withRules(b, s.documents).Rules) != nil {
 			return "the bucket's public access block or ownership controls do not allow the earlier one", nil
 		}
 		s.documents[was.Name] = old[was.Name]
 	}
 	if c.Was.Name == lifecycleName {
-		s.expires = c.Was.Expires
+		s.hasExpiryRules = c.Was.Expires
 	}
 	s.reverted = append(s.reverted, &metapb.PastSettingRef{Name: c.Was.Name, At: c.At})
 	return remains, nil

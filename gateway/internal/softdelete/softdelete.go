@@ -63,9 +63,9 @@ func (u undo) inUse() (bool, error) {
 	return u.meta.Layout().GetCluster().GetLevel() >= object.LevelSoftDelete, err
 }
 
-// mayRaise refuses the first use of soft delete in an upgraded store to everybody but root: it
-// raises the format level for good.
-func (u undo) mayRaise() error {
+// checkMayRaiseLevel refuses the first use of soft delete in an upgraded store to everybody but
+// root: it raises the format level for good.
+func (u undo) checkMayRaiseLevel() error {
 	if inUse, err := u.inUse(); err != nil || inUse || ops.Viewer(u.ctx) == "" {
 		return err
 	}
@@ -89,9 +89,9 @@ func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuer
 	}
 }
 
-// moment translates what a person may write into what object.ParseMoment reads: a time in RFC 3339,
-// or how long ago it was, as in "90m". Empty and "now" give the empty string.
-func (u undo) moment(text string) (string, error) {
+// parseMoment translates what a person may write into what object.ParseMoment reads: a time in RFC
+// 3339, or how long ago it was, as in "90m". Empty and "now" give the empty string.
+func (u undo) parseMoment(text string) (string, error) {
 	t, err := time.Parse(time.RFC3339, strings.ToUpper(text))
 	if m, notMoment := object.ParseMoment(strings.ToLower(text)); notMoment == nil {
 		if t = m.Time; t.IsZero() {
@@ -114,7 +114,7 @@ func (u undo) moment(text string) (string, error) {
 // history reads what the buckets keep that the caller may use: those that have had a name, or all.
 func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 	if bucket != "" && !u.mayName(bucket) {
-		return nil, u.denied(bucket)
+		return nil, u.errDenied(bucket)
 	}
 	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
 	if err != nil {
@@ -122,13 +122,13 @@ func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 	}
 	h.Buckets = slices.DeleteFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return !u.may(b.Bucket) })
 	if len(h.Buckets) == 0 && (bucket != "" || !u.mayName("*")) {
-		return nil, u.denied(bucket)
+		return nil, u.errDenied(bucket)
 	}
 	return h, nil
 }
 
-// existing returns a bucket that is not deleted, if the caller may use it.
-func (u undo) existing(bucket string) (*metapb.BucketHistory, error) {
+// existingBucket returns a bucket that is not deleted, if the caller may use it.
+func (u undo) existingBucket(bucket string) (*metapb.BucketHistory, error) {
 	if bucket == "" {
 		return nil, u.fail(errs.Invalid, "the request names no bucket")
 	}
@@ -143,17 +143,17 @@ func (u undo) existing(bucket string) (*metapb.BucketHistory, error) {
 	return b, nil
 }
 
-// find resolves a moment of a bucket that the caller may use.
-func (u undo) find(bucket, moment string) (*metapb.MomentAnswer, error) {
+// findMoment resolves a moment of a bucket that the caller may use.
+func (u undo) findMoment(bucket, moment string) (*metapb.MomentAnswer, error) {
 	if !u.mayName(bucket) {
-		return nil, u.denied(bucket)
+		return nil, u.errDenied(bucket)
 	}
 	if bucket == "" {
 		return nil, u.fail(errs.Invalid, "the request names no bucket")
 	}
 	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Moment{Moment: &metapb.MomentQuery{Bucket: bucket, Moment: moment}}})
 	if err == nil && !u.may(a.GetMoment().GetBucket()) {
-		err = u.denied(bucket)
+		err = u.errDenied(bucket)
 	} else if errs.Is(err, errs.NoSuchBucket) { // another account must not learn which snapshots there are
 		if _, notOwn := u.history(bucket); notOwn != nil {
 			err = notOwn
@@ -199,7 +199,7 @@ func (u undo) status(q *ops.UndoStatusRequest) (*ops.UndoStatusAnswer, error) {
 }
 
 func (u undo) snapshots(q *ops.SnapshotListRequest) (*ops.SnapshotListAnswer, error) {
-	b, err := u.existing(q.Bucket)
+	b, err := u.existingBucket(q.Bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -215,12 +215,12 @@ func snapshotOf(bucket string, row *metapb.SnapshotRow) *ops.Snapshot {
 }
 
 func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
-	at, err := u.moment(q.At)
+	at, err := u.parseMoment(q.At)
 	if err != nil {
 		return nil, err
 	}
-	b, err := u.existing(q.Bucket)
-	if err = cmp.Or(err, object.CheckSnapshotName(q.Name), u.mayRaise()); err != nil {
+	b, err := u.existingBucket(q.Bucket)
+	if err = cmp.Or(err, object.CheckSnapshotName(q.Name), u.checkMayRaiseLevel()); err != nil {
 		return nil, err
 	}
 	switch { // the command would be refused, but still raise the format level
@@ -233,7 +233,7 @@ func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
 }
 
 func (u undo) removeSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
-	b, err := u.existing(q.Bucket)
+	b, err := u.existingBucket(q.Bucket)
 	switch {
 	case err != nil:
 		return nil, err
@@ -265,8 +265,8 @@ func conflictOfState(err error) error {
 }
 
 func (u undo) diff(q *ops.DiffRequest) (*ops.DiffAnswer, error) {
-	from, err := u.moment(q.From)
-	to, badTo := u.moment(q.To)
+	from, err := u.parseMoment(q.From)
+	to, badTo := u.parseMoment(q.To)
 	if err = cmp.Or(err, badTo); err == nil && from == "" {
 		err = u.fail(errs.Invalid, "a diff needs a first moment that is in the past")
 	}
@@ -296,7 +296,7 @@ func (u undo) deleted(q *ops.DeletedRequest) (*ops.DeletedAnswer, error) {
 		return nil, err
 	}
 	if m.Off {
-		return nil, u.off(q.Bucket)
+		return nil, u.errOff(q.Bucket)
 	}
 	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Deleted{Deleted: &metapb.DeletedQuery{
 		Bucket: q.Bucket, BucketId: m.Bucket.Id, Prefix: q.Prefix, Delimiter: q.Delimiter, After: q.Token, Limit: q.Limit,
@@ -319,7 +319,7 @@ func (u undo) deleted(q *ops.DeletedRequest) (*ops.DeletedAnswer, error) {
 	return a, nil
 }
 
-func (u undo) off(bucket string) error {
+func (u undo) errOff(bucket string) error {
 	return u.fail(errs.Conflict, "soft delete is off for bucket %q; minikv undo set turns it on for future changes", bucket)
 }
 
