@@ -24,7 +24,7 @@ type Operations struct {
 
 // Handlers returns the operations of this package and those of soft delete.
 func (g *Operations) Handlers() []ops.Handler {
-	return slices.Concat(g.originOps(), g.workerOps(), g.storageOps(), []ops.Handler{ops.VerifyContents.Handle(g.contents)},
+	return slices.Concat(g.originOps(), g.workerOps(), g.storageOps(), []ops.Handler{ops.VerifyContents.Handle(g.verifyContents)},
 		softdelete.Operations(g.Origins, g.Now))
 }
 

@@ -12,11 +12,11 @@ import (
 	"minikv/internal/pace"
 )
 
-func (g *Operations) contents(ctx context.Context, q *ops.ContentsRequest, tell ops.Progress) (*ops.ContentsAnswer, error) {
+func (g *Operations) verifyContents(ctx context.Context, q *ops.ContentsRequest, progress ops.Progress) (*ops.ContentsAnswer, error) {
 	p := pace.New(nil, q.BytesPerSecond)
-	totals := tell.Throttled()
+	totals := progress.Throttled()
 	found, unread := findings.Set{}, map[string]bool{}
-	did, err := g.Objects.VerifyContents(ctx, objects.ContentsOptions{Bucket: q.Bucket, Pace: func(ctx context.Context, n int64) error { return p.Wait(ctx, n, nil) }},
+	result, err := g.Objects.VerifyContents(ctx, objects.ContentsOptions{Bucket: q.Bucket, Pace: func(ctx context.Context, n int64) error { return p.Wait(ctx, n, nil) }},
 		func(w objects.WrongContent) error {
 			name := findings.Contents + w.Bucket
 			if w.Kind == "unread" { // the read has reported the replicas
@@ -24,7 +24,7 @@ func (g *Operations) contents(ctx context.Context, q *ops.ContentsRequest, tell 
 			} else {
 				found.Add(name, fmt.Sprintf("%s/%s: %s", w.Bucket, w.Key, w.Text))
 			}
-			return tell(ops.ContentsEvent{Wrong: &ops.WrongContent{Bucket: w.Bucket, Key: w.Key, Version: w.Version, Kind: w.Kind, Text: w.Text}})
+			return progress(ops.ContentsEvent{Wrong: &ops.WrongContent{Bucket: w.Bucket, Key: w.Key, Version: w.Version, Kind: w.Kind, Text: w.Text}})
 		},
 		func(c objects.Contents) error { return totals(ops.ContentsEvent{Progress: contentsAnswer(c)}) })
 	complete := err == nil
@@ -35,7 +35,7 @@ func (g *Operations) contents(ctx context.Context, q *ops.ContentsRequest, tell 
 	if err != nil {
 		return nil, err
 	}
-	return contentsAnswer(did), nil
+	return contentsAnswer(result), nil
 }
 
 func contentsAnswer(c objects.Contents) *ops.ContentsAnswer {

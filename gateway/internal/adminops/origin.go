@@ -44,7 +44,7 @@ func (g *Operations) originOps() []ops.Handler {
 		ops.OriginEnd.Handle(func(ctx context.Context, q *ops.OriginEndRequest, _ ops.Progress) (*ops.OriginEnded, error) {
 			lost, err := g.Origins.EndAccepting(ctx, q.Bucket, q.Force, q.AcceptLoss)
 			if errs.Is(err, errs.Conflict) && len(lost) > 0 {
-				err = lacking(q.Bucket, lost)
+				err = errUnacceptedLosses(q.Bucket, lost)
 			}
 			return &ops.OriginEnded{Losses: originLosses(lost)}, err
 		}),
@@ -64,8 +64,8 @@ func originLosses(lost []origin.Loss) (all []ops.OriginLoss) {
 	return all
 }
 
-// lacking is the refusal to end an origin because of losses.
-func lacking(bucket string, lost []origin.Loss) error {
+// errUnacceptedLosses is the refusal to end an origin because of losses.
+func errUnacceptedLosses(bucket string, lost []origin.Loss) error {
 	var names, reasons []string
 	for _, l := range lost {
 		if !l.Accepted {
@@ -101,12 +101,12 @@ func (g *Operations) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.
 	return new(ops.None), err
 }
 
-// originsWait bounds what noteOrigins adds to the time of a status.
-const originsWait = time.Second
+// noteOriginsTimeout bounds what noteOrigins adds to the time of a status.
+const noteOriginsTimeout = time.Second
 
 // noteOrigins adds to a status which buckets show another store, if that is known in time.
 func (g *Operations) noteOrigins(ctx context.Context, st *ops.StatusAnswer) {
-	ctx, cancel := context.WithTimeout(ctx, originsWait)
+	ctx, cancel := context.WithTimeout(ctx, noteOriginsTimeout)
 	defer cancel()
 	all, err := g.Origins.Buckets(ctx)
 	if err != nil {

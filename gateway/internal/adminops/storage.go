@@ -118,12 +118,12 @@ func (s storage) settings(b *metapb.BucketRow) (all []ops.StorageSetting) {
 		own[r.StorageClass] = r
 	}
 	for _, class := range slices.Sorted(maps.Keys(own)) {
-		now, rule := s.objects.StorageOf(b, class), own[class]
+		effective, rule := s.objects.StorageOf(b, class), own[class]
 		if class == "" {
-			now = s.objects.StorageOf(b, "*") // a class that no rule names
+			effective = s.objects.StorageOf(b, "*") // a class that no rule names
 		}
 		x := ops.StorageSetting{
-			Bucket: b.GetName(), Class: class, Code: now.Code.String(), Compress: now.Compression.String(),
+			Bucket: b.GetName(), Class: class, Code: effective.Code.String(), Compress: effective.Compression.String(),
 			OwnCode: b == nil && class == "" || rule != nil && rule.Pool != nil, OwnCompress: rule.GetCompression() != 0,
 		}
 		if !object.HasPool(l, rule.GetPool()) {
@@ -135,7 +135,7 @@ func (s storage) settings(b *metapb.BucketRow) (all []ops.StorageSetting) {
 }
 
 func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
-	rule, err := s.rule(q)
+	rule, err := s.parseRule(q)
 	if err != nil {
 		return nil, err
 	}
@@ -145,9 +145,9 @@ func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
 		}
 	}
 	// The command raises the format level, which is not worth it for what an older store does anyway.
-	usual := rule.Pool == nil && rule.Compression == 0 ||
+	isDefault := rule.Pool == nil && rule.Compression == 0 ||
 		q.Bucket == "" && q.Class == "" && rule.GetPool() == 0 && rule.Compression <= uint32(object.CompressOff)
-	if !usual || s.meta.Layout().GetCluster().GetLevel() >= object.LevelPools {
+	if !isDefault || s.meta.Layout().GetCluster().GetLevel() >= object.LevelPools {
 		op := &metapb.SetStorage{Bucket: q.Bucket, Rule: rule, SetPool: q.Code != "", SetCompression: q.Compress != ""}
 		if err := s.objects.SetStorage(s.ctx, op); err != nil {
 			return nil, err
@@ -156,8 +156,8 @@ func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
 	return s.show(&ops.StorageShowRequest{Bucket: q.Bucket})
 }
 
-// rule checks a request and gives the rule that it asks for.
-func (s storage) rule(q *ops.StorageSetRequest) (*metapb.StorageRule, error) {
+// parseRule checks a request and gives the rule that it asks for.
+func (s storage) parseRule(q *ops.StorageSetRequest) (*metapb.StorageRule, error) {
 	rule := &metapb.StorageRule{StorageClass: strings.ToUpper(q.Class)}
 	if q.Code == "" && q.Compress == "" {
 		return nil, s.invalid("the request changes nothing: give a code, a compression, or both")

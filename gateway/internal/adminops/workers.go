@@ -29,9 +29,9 @@ func (g *Operations) workerOps() []ops.Handler {
 			if err != nil {
 				return nil, err
 			}
-			rows, err := c.selected()
+			rows, err := c.selectedWorkers()
 			if err == nil && op.Name == ops.WorkerList.Name {
-				err = c.nameOldestOfFailing(rows)
+				err = c.addOldestChangesOfFailing(rows)
 			}
 			c.answer.Workers, c.answer.Changes = ops.DescribeWorkers(rows), changes
 			return c.answer, err
@@ -42,8 +42,8 @@ func (g *Operations) workerOps() []ops.Handler {
 	}
 }
 
-// selected reads the workers that the request names, including those of deleted buckets.
-func (c workerCall) selected() ([]*metapb.WorkerRow, error) {
+// selectedWorkers reads the workers that the request names, including those of deleted buckets.
+func (c workerCall) selectedWorkers() ([]*metapb.WorkerRow, error) {
 	if err := c.meta.RefreshLayout(c.ctx); err != nil {
 		return nil, err
 	}
@@ -78,18 +78,18 @@ func (c workerCall) list() (uint64, error) {
 	return 0, nil
 }
 
-func (c workerCall) nameOldestOfFailing(rows []*metapb.WorkerRow) (err error) {
+func (c workerCall) addOldestChangesOfFailing(rows []*metapb.WorkerRow) (err error) {
 	for _, w := range rows {
 		if err == nil && w.Error != "" {
-			err = c.nameOldest(w)
+			err = c.addOldestChange(w)
 		}
 	}
 	return err
 }
 
-// nameOldest adds the oldest change that a worker has not delivered to the answer. Only root
+// addOldestChange adds the oldest change that a worker has not delivered to the answer. Only root
 // learns it, for its own buckets, because the rights to manage workers do not include listing.
-func (c workerCall) nameOldest(w *metapb.WorkerRow) error {
+func (c workerCall) addOldestChange(w *metapb.WorkerRow) error {
 	a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: &metapb.ChangesQuery{BucketId: w.BucketId, Worker: w.Name, Limit: 1}}})
 	for _, change := range a.GetChanges().GetChanges() {
 		if ops.Viewer(c.ctx) == "" && c.root == a.GetChanges().GetBucket().GetOwner() {
@@ -103,7 +103,7 @@ func (c workerCall) skip() (skipped uint64, err error) {
 	if c.Bucket == "" || c.Worker == "" {
 		return 0, errs.E(c.op, errs.Invalid, "name the bucket and the worker; minikv worker ls shows them")
 	}
-	rows, err := c.selected()
+	rows, err := c.selectedWorkers()
 	for _, w := range rows { // a deleted bucket comes before a new one with its name
 		at := object.PositionNumber(w.Position)
 		if at == w.Head || skipped > 0 && !c.All {
@@ -112,7 +112,7 @@ func (c workerCall) skip() (skipped uint64, err error) {
 		if !c.All && w.Error == "" { // its position may only not be recorded yet
 			return 0, errs.E(c.op, errs.Conflict, "the worker %s does not fail, so nothing was skipped; --all skips its changes anyway", w.Name)
 		}
-		if err := c.nameOldest(w); err != nil {
+		if err := c.addOldestChange(w); err != nil {
 			return 0, err
 		}
 		now, err := c.update(w, &metapb.UpdateWorker{Skip: at + 1, SkipAll: c.All})
@@ -128,7 +128,7 @@ func (c workerCall) acknowledge() (lost uint64, err error) {
 	if (c.Bucket == "") != c.All {
 		return 0, errs.E(c.op, errs.Invalid, "name either a bucket or --all")
 	}
-	rows, err := c.selected()
+	rows, err := c.selectedWorkers()
 	for _, w := range rows {
 		if w.Lost == 0 {
 			continue
