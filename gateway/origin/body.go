@@ -25,7 +25,7 @@ type originBody struct {
 	key string
 	row *metapb.ObjectRow
 
-	sums   *digest.Hasher // nil: nothing is known of the bytes
+	hasher *digest.Hasher // nil: nothing is known of the bytes
 	want   digest.Checksum
 	byETag bool // want is the ETag, which only looks like an MD5 at some stores
 }
@@ -34,13 +34,13 @@ type originBody struct {
 // be MD5s, if none has been one.
 const otherETagsMax = 3
 
-// expect finds a checksum of the whole. An ETag is one if the object came in one piece, and was not
-// encrypted with a key of its own.
-func (b *originBody) expect(h http.Header) {
+// chooseChecksum finds a checksum of the whole. An ETag is one if the object came in one piece, and
+// was not encrypted with a key of its own.
+func (b *originBody) chooseChecksum(h http.Header) {
 	b.want = objects.DigestChecksum(b.row.Checksum)
 	if b.want.Type != digest.FullObject {
-		way := h.Get(s3.HeaderEncryption)
-		if _, ok := digest.ParseETag(h.Get("ETag")); !ok || b.row.EtagParts > 0 || way != "" && way != s3.AES256 || h.Get(s3.HeaderCustomerAlgorithm) != "" {
+		encryption := h.Get(s3.HeaderEncryption)
+		if _, ok := digest.ParseETag(h.Get("ETag")); !ok || b.row.EtagParts > 0 || encryption != "" && encryption != s3.AES256 || h.Get(s3.HeaderCustomerAlgorithm) != "" {
 			return
 		}
 		if b.src.otherETags.Load() >= otherETagsMax && b.src.md5ETags.Load() == 0 {
@@ -49,7 +49,7 @@ func (b *originBody) expect(h http.Header) {
 		b.want, _ = digest.New(digest.MD5, b.row.Etag)
 		b.byETag = true
 	}
-	b.sums = digest.NewHasher(digest.Options{Checksums: digest.SetOf(b.want.Algorithm)})
+	b.hasher = digest.NewHasher(digest.Options{Checksums: digest.SetOf(b.want.Algorithm)})
 }
 
 func (b *originBody) Read(p []byte) (int, error) {
@@ -58,14 +58,14 @@ func (b *originBody) Read(p []byte) (int, error) {
 	}
 	n, err := b.ReadCloser.Read(p[:min(uint64(len(p)), b.left)])
 	b.left -= uint64(n)
-	if b.sums != nil {
-		b.sums.Write(p[:n])
+	if b.hasher != nil {
+		b.hasher.Write(p[:n])
 	}
 	switch {
 	case b.left > 0 && err != nil:
 		return n, unavailable(b.ctx, fmt.Errorf("the object ended %d bytes early: %w", b.left, err))
-	case b.left == 0 && b.sums != nil:
-		sums := b.sums.Sums()
+	case b.left == 0 && b.hasher != nil:
+		sums := b.hasher.Sums()
 		if err := b.verify(sums.Checksum(b.want.Algorithm)); err != nil {
 			return 0, err
 		}
@@ -102,9 +102,9 @@ func (b *originBody) verify(got digest.Checksum) error {
 
 // Close implements io.Closer.
 func (b *originBody) Close() error {
-	if b.sums != nil {
-		b.sums.Release()
-		b.sums = nil
+	if b.hasher != nil {
+		b.hasher.Release()
+		b.hasher = nil
 	}
 	return b.ReadCloser.Close()
 }

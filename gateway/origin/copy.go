@@ -28,32 +28,32 @@ type Copied struct {
 const copiersMax = 16
 
 // Copy is CopyReporting without the losses.
-func (s *Store) Copy(ctx context.Context, bucket string, tell func(Copied) error) (did Copied, err error) {
-	did, _, err = s.CopyReporting(ctx, bucket, tell)
-	return did, err
+func (s *Store) Copy(ctx context.Context, bucket string, progress func(Copied) error) (total Copied, err error) {
+	total, _, err = s.CopyReporting(ctx, bucket, progress)
+	return total, err
 }
 
 // CopyReporting brings all that is still at the origin of a bucket, and reports its progress; an
 // error of tell ends it. Broken off, it goes on where it was: what is here is not copied again. It
 // returns the losses of the bucket, also those of earlier copies.
-func (s *Store) CopyReporting(ctx context.Context, bucket string, tell func(Copied) error) (did Copied, lost []Loss, err error) {
+func (s *Store) CopyReporting(ctx context.Context, bucket string, progress func(Copied) error) (total Copied, lost []Loss, err error) {
 	d, b, err := s.document(ctx, bucket)
 	if err == nil && d == nil {
 		err = errs.E("origin.Copy", errs.InvalidRequest, "the bucket %s has no origin", bucket)
 	}
 	if err != nil {
-		return did, nil, err
+		return total, nil, err
 	}
 	var mu sync.Mutex
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(copiersMax)
-	try := s.patient(gctx, b)
-	lost, err = s.eachLeft(gctx, b, try, func(f found) bool {
+	try := s.retryWhileUnavailable(gctx, b)
+	lost, err = s.eachUncopied(gctx, b, try, func(f listEntry) bool {
 		g.Go(func() error {
-			var became outcome
+			var result outcome
 			err := try(func() (err error) {
-				if became, err = s.bring(gctx, b, f.Key); err == nil && became == missing {
-					err = s.unlisted(gctx, b, f.Key)
+				if result, err = s.fetch(gctx, b, f.Key); err == nil && result == notAtOrigin {
+					err = s.confirmDeleted(gctx, b, f.Key)
 				}
 				return err
 			})
@@ -63,73 +63,73 @@ func (s *Store) CopyReporting(ctx context.Context, bucket string, tell func(Copi
 			case gctx.Err() != nil:
 				return gctx.Err()
 			case err != nil:
-				did.Failed++
-				did.Key, did.Cause = f.Key, errs.Plain(err)
-			case became == otherETag:
-				did.OtherETags++
+				total.Failed++
+				total.Key, total.Cause = f.Key, errs.Plain(err)
+			case result == copiedWithOtherETag:
+				total.OtherETags++
 				fallthrough
-			case became == arrived:
-				did.Objects, did.Bytes = did.Objects+1, did.Bytes+f.Size
+			case result == knownLocally:
+				total.Objects, total.Bytes = total.Objects+1, total.Bytes+f.Size
 			}
-			return tell(did)
+			return progress(total)
 		})
 		return gctx.Err() == nil
 	})
 	if err = errors.Join(g.Wait(), err); err != nil { // before did is read
-		return did, nil, err
+		return total, nil, err
 	}
-	lost, err = s.losses(ctx, b, s.patient(ctx, b), lost)
-	return did, lost, err
+	lost, err = s.allLosses(ctx, b, s.retryWhileUnavailable(ctx, b), lost)
+	return total, lost, err
 }
 
-// unlisted makes sure that a listed key which the origin does not serve was deleted there.
-func (s *Store) unlisted(ctx context.Context, b *metapb.BucketRow, key string) error {
+// confirmDeleted makes sure that a listed key which the origin does not serve was deleted there.
+func (s *Store) confirmDeleted(ctx context.Context, b *metapb.BucketRow, key string) error {
 	src, err := s.source(ctx, b)
 	if err != nil {
 		return err
 	}
 	entry, err := src.listed(ctx, key)
 	if entry != nil {
-		err = entry.is(nil)
+		err = entry.checkMatches(nil)
 	}
 	return err
 }
 
-// trier does something, perhaps more than once.
-type trier func(do func() error) error
+// retryFunc does something, perhaps more than once.
+type retryFunc func(do func() error) error
 
-func once(do func() error) error { return do() }
+func noRetry(do func() error) error { return do() }
 
 // An origin that restarts or is busy is asked again for some two minutes.
-const patienceTriesMax = 14
+const retryTriesMax = 14
 
-var patienceBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 20 * time.Second}
+var retryBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 20 * time.Second}
 
-// patient does again what fails because the origin of a bucket does not answer. What it can't give
-// though it answers fails soon.
-func (s *Store) patient(ctx context.Context, b *metapb.BucketRow) trier {
+// retryWhileUnavailable does again what fails because the origin of a bucket does not answer. What
+// it can't give though it answers fails soon.
+func (s *Store) retryWhileUnavailable(ctx context.Context, b *metapb.BucketRow) retryFunc {
 	return func(do func() error) error {
 		refusals := map[string]bool{}
 		for try := 1; ; try++ {
 			err := do()
-			if s3client.Status(err) != 0 && !refusals[err.Error()] && len(refusals) < patienceTriesMax {
+			if s3client.Status(err) != 0 && !refusals[err.Error()] && len(refusals) < retryTriesMax {
 				refusals[err.Error()], try = true, 1 // a copy takes several requests, and got to another one
 			}
-			if !errs.Is(err, errs.Unavailable) || try == patienceTriesMax {
+			if !errs.Is(err, errs.Unavailable) || try == retryTriesMax {
 				return err
 			}
-			if try >= bringTriesMax && !errs.Is(s.answers(ctx, b), errs.Unavailable) {
+			if try >= fetchTriesMax && !errs.Is(s.pingOrigin(ctx, b), errs.Unavailable) {
 				return err
 			}
-			if err := patienceBackoff.Wait(ctx, try); err != nil {
+			if err := retryBackoff.Wait(ctx, try); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// answers asks the origin for its bucket.
-func (s *Store) answers(ctx context.Context, b *metapb.BucketRow) error {
+// pingOrigin asks the origin for its bucket.
+func (s *Store) pingOrigin(ctx context.Context, b *metapb.BucketRow) error {
 	src, err := s.source(ctx, b)
 	if err != nil {
 		return err

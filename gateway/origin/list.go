@@ -11,22 +11,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// wanted says which keys a page is to have.
-type wanted struct {
+// keyRange says which keys a page is to have.
+type keyRange struct {
 	prefix, delimiter string
 	after             string // exclusive, or a common prefix that was shown
 	start, end        string // of a range: inclusive, exclusive; "": no bound
 }
 
-// here is a part of a page as this store has it, at one moment.
-type here[E any] struct {
+// localPage is a part of a page as this store has it, at one moment.
+type localPage[E any] struct {
 	entries []E
 	more    bool // entries follow the last one
 	gone    *metapb.Gone
 }
 
-// end is the last key up to which the part is complete, but at most limit. "" stands for no bound.
-func (h *here[E]) end(key func(E) string, limit string) string {
+// completeUpTo is the last key up to which the part is complete, but at most limit. "" stands for
+// no bound.
+func (h *localPage[E]) completeUpTo(key func(E) string, limit string) string {
 	bound := func(last string) {
 		if limit == "" || last < limit {
 			limit = last
@@ -45,12 +46,12 @@ func (h *here[E]) end(key func(E) string, limit string) string {
 type lister[E any] struct {
 	s     *Store
 	b     *metapb.BucketRow
-	want  wanted
+	want  keyRange
 	limit int
-	// read gives entries of this store after those that it gave last, or after a key beyond them.
-	read func(ctx context.Context, after string, limit int) (here[E], error)
-	key  func(E) string
-	of   func(found) (E, error)
+	// readLocal gives entries of this store after those that it gave last, or after a key beyond them.
+	readLocal func(ctx context.Context, after string, limit int) (localPage[E], error)
+	key       func(E) string
+	convert   func(listEntry) (E, error)
 }
 
 // page gives at most limit entries; more: there are others.
@@ -60,20 +61,20 @@ func (l *lister[E]) page(ctx context.Context) (all []E, more bool, err error) {
 		return nil, false, err
 	}
 	for after := l.want.after; ; {
-		there, others, err := l.there(ctx, src, after)
+		remote, moreRemote, err := l.readOrigin(ctx, src, after)
 		if err != nil {
 			return nil, false, err
 		}
-		local, err := l.read(ctx, after, l.limit+1-len(all))
+		local, err := l.readLocal(ctx, after, l.limit+1-len(all))
 		if err != nil {
 			return nil, false, err
 		}
 		end := ""
-		if others {
-			end = there[len(there)-1].Key
+		if moreRemote {
+			end = remote[len(remote)-1].Key
 		}
-		end = local.end(l.key, end) // up to end both stores are known, and what is gone here
-		both, err := l.merge(ctx, local, there, end)
+		end = local.completeUpTo(l.key, end) // up to end both stores are known, and what is gone here
+		both, err := l.merge(ctx, local, remote, end)
 		if err != nil {
 			return nil, false, err
 		}
@@ -87,17 +88,17 @@ func (l *lister[E]) page(ctx context.Context) (all []E, more bool, err error) {
 	}
 }
 
-// there is a page of the origin, within the bounds of a range.
-func (l *lister[E]) there(ctx context.Context, src *source, after string) (page []found, more bool, err error) {
-	var first []found
+// readOrigin is a page of the origin, within the bounds of a range.
+func (l *lister[E]) readOrigin(ctx context.Context, src *source, after string) (page []listEntry, more bool, err error) {
+	var first []listEntry
 	if l.want.start > after {
 		after = l.want.start
-		d, err := src.look(ctx, after, 0) // pages begin behind a key
+		d, err := src.lookup(ctx, after, 0) // pages begin behind a key
 		if err != nil {
 			return nil, false, err
 		}
 		if d.row != nil && strings.HasPrefix(after, l.want.prefix) {
-			first = []found{{Key: after, row: d.row}}
+			first = []listEntry{{Key: after, row: d.row}}
 		}
 	}
 	if page, more, err = src.list(ctx, l.want.prefix, l.want.delimiter, after); err != nil {
@@ -105,7 +106,7 @@ func (l *lister[E]) there(ctx context.Context, src *source, after string) (page 
 	}
 	page = append(first, page...)
 	if l.want.end != "" {
-		if i := slices.IndexFunc(page, func(f found) bool { return f.Key >= l.want.end }); i >= 0 {
+		if i := slices.IndexFunc(page, func(f listEntry) bool { return f.Key >= l.want.end }); i >= 0 {
 			return page[:i], false, nil
 		}
 	}
@@ -114,7 +115,7 @@ func (l *lister[E]) there(ctx context.Context, src *source, after string) (page 
 
 // merge puts entries up to end in order. Those of this store hide the origin's, and so
 // does what is gone here.
-func (l *lister[E]) merge(ctx context.Context, local here[E], there []found, end string) (all []E, err error) {
+func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []listEntry, end string) (all []E, err error) {
 	known := make(map[string]bool, len(local.entries))
 	for _, e := range local.entries {
 		known[l.key(e)] = true
@@ -129,7 +130,7 @@ func (l *lister[E]) merge(ctx context.Context, local here[E], there []found, end
 			all, rest = append(all, rest[0]), rest[1:]
 		}
 	}
-	for _, f := range there {
+	for _, f := range remote {
 		if end != "" && f.Key > end {
 			break
 		}
@@ -137,17 +138,17 @@ func (l *lister[E]) merge(ctx context.Context, local here[E], there []found, end
 			continue
 		}
 		if gone[f.Key] {
-			if !f.prefix {
+			if !f.isPrefix {
 				continue
 			}
-			if _, some, err := l.s.current(l.b, &metapb.ListObjectsQuery{Bucket: l.b.Name, Prefix: f.Key}, 0).page(ctx); err != nil {
+			if _, some, err := l.s.objectLister(l.b, &metapb.ListObjectsQuery{Bucket: l.b.Name, Prefix: f.Key}, 0).page(ctx); err != nil {
 				return nil, err
 			} else if !some { // all below the prefix are
 				continue
 			}
 		}
 		upTo(f.Key)
-		e, err := l.of(f)
+		e, err := l.convert(f)
 		if err != nil {
 			return nil, err
 		}
@@ -160,23 +161,23 @@ func (l *lister[E]) merge(ctx context.Context, local here[E], there []found, end
 // goneMax is how many keys that are gone come with a page.
 const goneMax = 1000
 
-// current lists current objects.
-func (s *Store) current(b *metapb.BucketRow, q *metapb.ListObjectsQuery, limit int) *lister[*metapb.ListEntry] {
+// objectLister lists current objects.
+func (s *Store) objectLister(b *metapb.BucketRow, q *metapb.ListObjectsQuery, limit int) *lister[*metapb.ListEntry] {
 	return &lister[*metapb.ListEntry]{
 		s: s, b: b, limit: limit,
-		want: wanted{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After, start: q.Start, end: q.End},
-		read: func(ctx context.Context, after string, limit int) (here[*metapb.ListEntry], error) {
+		want: keyRange{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After, start: q.Start, end: q.End},
+		readLocal: func(ctx context.Context, after string, limit int) (localPage[*metapb.ListEntry], error) {
 			part := proto.CloneOf(q)
 			part.After, part.Limit, part.WantGone = after, uint32(limit), goneMax
 			a, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: part}})
 			if err == nil {
-				err = s.same(b, a.GetListObjects().GetBucket())
+				err = s.checkSameOrigin(b, a.GetListObjects().GetBucket())
 			}
-			return here[*metapb.ListEntry]{a.GetListObjects().GetEntries(), a.GetListObjects().GetTruncated(), a.GetListObjects().GetGone()}, err
+			return localPage[*metapb.ListEntry]{a.GetListObjects().GetEntries(), a.GetListObjects().GetTruncated(), a.GetListObjects().GetGone()}, err
 		},
 		key: (*metapb.ListEntry).GetKey,
-		of: func(f found) (*metapb.ListEntry, error) {
-			if f.prefix {
+		convert: func(f listEntry) (*metapb.ListEntry, error) {
+			if f.isPrefix {
 				return &metapb.ListEntry{Key: f.Key}, nil
 			}
 			row, err := proto.Marshal(f.rowIn(b))
@@ -185,18 +186,18 @@ func (s *Store) current(b *metapb.BucketRow, q *metapb.ListObjectsQuery, limit i
 	}
 }
 
-// same refuses to go on with a bucket whose origin is another one by now: pages of two would be
-// one.
-func (s *Store) same(b, now *metapb.BucketRow) error {
+// checkSameOrigin refuses to go on with a bucket whose origin is another one by now: pages of two
+// would be one.
+func (s *Store) checkSameOrigin(b, now *metapb.BucketRow) error {
 	if string(now.GetId()) == string(b.Id) && now.Origin == b.Origin {
 		return nil
 	}
-	s.note(now)
+	s.rememberBucket(now)
 	return errs.E("origin.list", errs.Unavailable, "the origin of the bucket %s was changed or removed during the listing", b.Name)
 }
 
 // rowIn is the row that a key of the list has here.
-func (f *found) rowIn(b *metapb.BucketRow) *metapb.ObjectRow {
+func (f *listEntry) rowIn(b *metapb.BucketRow) *metapb.ObjectRow {
 	row := f.row
 	if row == nil {
 		row = newRow(f.ETag, f.Size, f.LastModified)
@@ -215,7 +216,7 @@ func (s *Store) listObjects(ctx context.Context, b *metapb.BucketRow, q *metapb.
 	a := &metapb.ListObjectsAnswer{Bucket: b}
 	var err error
 	if q.Limit > 0 {
-		a.Entries, a.Truncated, err = s.current(b, q, int(q.Limit)).page(ctx)
+		a.Entries, a.Truncated, err = s.objectLister(b, q, int(q.Limit)).page(ctx)
 	}
 	return &metapb.Answer{A: &metapb.Answer_ListObjects{ListObjects: a}}, err
 }
@@ -225,8 +226,8 @@ func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb
 	a := &metapb.ListVersionsAnswer{Bucket: b}
 	at, version := q.After, q.AfterVersion // where the last entry of this store was
 	l := &lister[*metapb.VersionEntry]{
-		s: s, b: b, limit: int(q.Limit), want: wanted{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After},
-		read: func(ctx context.Context, after string, limit int) (h here[*metapb.VersionEntry], err error) {
+		s: s, b: b, limit: int(q.Limit), want: keyRange{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After},
+		readLocal: func(ctx context.Context, after string, limit int) (h localPage[*metapb.VersionEntry], err error) {
 			part := proto.CloneOf(q)
 			part.After, part.AfterVersion, part.Limit, part.WantGone = after, nil, uint32(limit), goneMax
 			if after == at { // else all of its versions were shown
@@ -234,17 +235,17 @@ func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb
 			}
 			r, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: part}})
 			if err == nil {
-				err = s.same(b, r.GetListVersions().GetBucket())
+				err = s.checkSameOrigin(b, r.GetListVersions().GetBucket())
 			}
-			h = here[*metapb.VersionEntry]{r.GetListVersions().GetEntries(), r.GetListVersions().GetTruncated(), r.GetListVersions().GetGone()}
+			h = localPage[*metapb.VersionEntry]{r.GetListVersions().GetEntries(), r.GetListVersions().GetTruncated(), r.GetListVersions().GetGone()}
 			if n := len(h.entries); h.more && n > 0 {
 				at, version = h.entries[n-1].Key, h.entries[n-1].Row.GetVersion()
 			}
 			return h, err
 		},
 		key: (*metapb.VersionEntry).GetKey,
-		of: func(f found) (*metapb.VersionEntry, error) {
-			if f.prefix {
+		convert: func(f listEntry) (*metapb.VersionEntry, error) {
+			if f.isPrefix {
 				return &metapb.VersionEntry{Key: f.Key}, nil
 			}
 			return &metapb.VersionEntry{Key: f.Key, Row: f.rowIn(b), Latest: true}, nil
@@ -257,8 +258,8 @@ func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb
 	return &metapb.Answer{A: &metapb.Answer_ListVersions{ListVersions: a}}, err
 }
 
-// decoded is the row of an entry; nil: it is a common prefix.
-func decoded(e *metapb.ListEntry) (*metapb.ObjectRow, error) {
+// decodeRow is the row of an entry; nil: it is a common prefix.
+func decodeRow(e *metapb.ListEntry) (*metapb.ObjectRow, error) {
 	if len(e.Row) == 0 {
 		return nil, nil
 	}

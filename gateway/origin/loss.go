@@ -38,8 +38,8 @@ func lossOf(property, key, reason string) Loss {
 // separate from the origin's document, since a change of that one cancels the running copies.
 const lossDocument = "origin-losses"
 
-// recorded reads the losses that a bucket has recorded.
-func (s *Store) recorded(ctx context.Context, bucket string) (lost []Loss, b *metapb.BucketRow, err error) {
+// recordedLosses reads the losses that a bucket has recorded.
+func (s *Store) recordedLosses(ctx context.Context, bucket string) (lost []Loss, b *metapb.BucketRow, err error) {
 	b, err = s.readDocument(ctx, bucket, lossDocument, &lost)
 	return lost, b, err
 }
@@ -50,10 +50,10 @@ func (s *Store) Record(ctx context.Context, bucket string, lost []Loss, repaired
 	if len(lost)+len(repaired) == 0 {
 		return nil
 	}
-	return again(func() error {
-		known, b, err := s.recorded(ctx, bucket)
+	return retryIfStale(func() error {
+		known, b, err := s.recordedLosses(ctx, bucket)
 		all := slices.DeleteFunc(slices.Clone(known), func(l Loss) bool { return slices.Contains(repaired, l.Property) })
-		if all = merged(all, lost); err != nil || slices.Equal(all, known) {
+		if all = mergeLosses(all, lost); err != nil || slices.Equal(all, known) {
 			return err
 		}
 		cmd := &metapb.SetBucketConfig{Name: lossDocument}
@@ -66,8 +66,8 @@ func (s *Store) Record(ctx context.Context, bucket string, lost []Loss, repaired
 	})
 }
 
-// merged appends the losses of properties that the list does not have yet.
-func merged(all, more []Loss) []Loss {
+// mergeLosses appends the losses of properties that the list does not have yet.
+func mergeLosses(all, more []Loss) []Loss {
 	for _, l := range more {
 		if !slices.ContainsFunc(all, func(known Loss) bool { return known.Property == l.Property }) {
 			all = append(all, l)
@@ -76,9 +76,9 @@ func merged(all, more []Loss) []Loss {
 	return all
 }
 
-// losses returns all losses of a bucket: those that a walk has seen, those that its copies have
+// allLosses returns all losses of a bucket: those that a walk has seen, those that its copies have
 // recorded, and older versions.
-func (s *Store) losses(ctx context.Context, b *metapb.BucketRow, try trier, seen []Loss) ([]Loss, error) {
+func (s *Store) allLosses(ctx context.Context, b *metapb.BucketRow, try retryFunc, seen []Loss) ([]Loss, error) {
 	var versions []Loss
 	err := try(func() error {
 		src, err := s.source(ctx, b)
@@ -90,6 +90,6 @@ func (s *Store) losses(ctx context.Context, b *metapb.BucketRow, try trier, seen
 	if err != nil {
 		return nil, err
 	}
-	known, _, err := s.recorded(ctx, b.Name)
-	return merged(merged(known, seen), versions), err
+	known, _, err := s.recordedLosses(ctx, b.Name)
+	return mergeLosses(mergeLosses(known, seen), versions), err
 }

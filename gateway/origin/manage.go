@@ -32,8 +32,8 @@ type document struct {
 	Secret []byte `json:"secret,omitempty"` // sealed by the key ring
 }
 
-// purpose is for what the secret is sealed.
-func purpose(b *metapb.BucketRow) string { return "origin of bucket " + string(b.Id) }
+// secretPurpose is for what the secret is sealed.
+func secretPurpose(b *metapb.BucketRow) string { return "origin of bucket " + string(b.Id) }
 
 // document reads that of a bucket; nil: it has none.
 func (s *Store) document(ctx context.Context, bucket string) (d *document, b *metapb.BucketRow, err error) {
@@ -54,7 +54,7 @@ func (s *Store) readDocument(ctx context.Context, bucket, name string, into any)
 	if row == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "there is no bucket %s", bucket)
 	}
-	s.note(row)
+	s.rememberBucket(row)
 	for _, d := range a.GetGetConfig().Documents {
 		if d.Name == name {
 			return row, errs.WrapKind(op, errs.Corrupt, json.Unmarshal(d.Document, into))
@@ -63,11 +63,11 @@ func (s *Store) readDocument(ctx context.Context, bucket, name string, into any)
 	return row, nil
 }
 
-func (s *Store) opened(ctx context.Context, b *metapb.BucketRow, d *document) (string, error) {
+func (s *Store) decryptSecret(ctx context.Context, b *metapb.BucketRow, d *document) (string, error) {
 	if d.AccessKey == "" {
 		return "", nil
 	}
-	secret, err := s.ring.Open(ctx, purpose(b), d.Secret)
+	secret, err := s.ring.Open(ctx, secretPurpose(b), d.Secret)
 	return string(secret), err
 }
 
@@ -78,27 +78,27 @@ func (s *Store) reseal(ctx context.Context, newest uint32, left map[uint32]int) 
 		if err != nil || b.AccessKey == "" {
 			continue
 		}
-		err = again(func() error {
+		err = retryIfStale(func() error {
 			d, row, err := s.document(ctx, b.Name)
 			if err != nil || d == nil || keyring.SealedBy(d.Secret) == newest {
 				return err
 			}
-			secret, err := s.ring.Open(ctx, purpose(row), d.Secret)
+			secret, err := s.ring.Open(ctx, secretPurpose(row), d.Secret)
 			if err != nil {
 				left[keyring.SealedBy(d.Secret)]++
 				return nil
 			}
-			if d.Secret, err = s.ring.SealStored(ctx, purpose(row), secret); err != nil {
+			if d.Secret, err = s.ring.SealStored(ctx, secretPurpose(row), secret); err != nil {
 				return err
 			}
-			return s.store(ctx, row, d)
+			return s.storeDocument(ctx, row, d)
 		})
 	}
 	return err
 }
 
-// store replaces the document of a bucket; nil removes it.
-func (s *Store) store(ctx context.Context, b *metapb.BucketRow, d *document) error {
+// storeDocument replaces the document of a bucket; nil removes it.
+func (s *Store) storeDocument(ctx context.Context, b *metapb.BucketRow, d *document) error {
 	cmd := &metapb.SetBucketConfig{Name: object.OriginDocument}
 	if d != nil {
 		text, err := json.Marshal(d)
@@ -121,8 +121,8 @@ func (s *Store) setDocument(ctx context.Context, b *metapb.BucketRow, cmd *metap
 // triesMax is for others who configure the bucket at the same time.
 const triesMax = 10
 
-// again does what changes a bucket once more when the bucket was changed meanwhile.
-func again(do func() error) (err error) {
+// retryIfStale does what changes a bucket once more when the bucket was changed meanwhile.
+func retryIfStale(do func() error) (err error) {
 	for range triesMax {
 		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
 			break
@@ -156,50 +156,50 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 		return err
 	}
 	d.SinceMs = time.Now().UnixMilli()
-	return again(func() error {
+	return retryIfStale(func() error {
 		_, row, err := s.document(ctx, bucket)
 		if err == nil && secret != "" {
-			d.Secret, err = s.ring.SealStored(ctx, purpose(row), []byte(secret))
+			d.Secret, err = s.ring.SealStored(ctx, secretPurpose(row), []byte(secret))
 		}
 		if err != nil {
 			return err
 		}
-		return s.store(ctx, row, d)
+		return s.storeDocument(ctx, row, d)
 	})
 }
 
 // End takes the origin from a bucket. errs.Conflict: some objects are only there, or the copies
 // lack properties, unless these are given up.
-func (s *Store) End(ctx context.Context, bucket string, giveUp bool) error {
-	_, err := s.EndAccepting(ctx, bucket, giveUp, nil)
+func (s *Store) End(ctx context.Context, bucket string, force bool) error {
+	_, err := s.EndAccepting(ctx, bucket, force, nil)
 	return err
 }
 
 // EndAccepting is End that accepts the loss of some properties. It returns all losses, also with
 // the errs.Conflict that they cause.
-func (s *Store) EndAccepting(ctx context.Context, bucket string, giveUp bool, accepted []string) (lost []Loss, err error) {
+func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, accepted []string) (lost []Loss, err error) {
 	const op = "origin.End"
-	err = again(func() error {
+	err = retryIfStale(func() error {
 		d, row, err := s.document(ctx, bucket)
 		switch {
 		case err != nil:
 			return err
 		case d == nil:
 			return errs.E(op, errs.InvalidRequest, "the bucket %s has no origin", bucket)
-		case giveUp: // the origin may be gone
-			lost, _, err = s.recorded(ctx, bucket)
+		case force: // the origin may be gone
+			lost, _, err = s.recordedLosses(ctx, bucket)
 		default:
-			lost, err = s.complete(ctx, row)
+			lost, err = s.checkComplete(ctx, row)
 		}
 		if err != nil {
 			return err
 		}
 		for _, l := range lost {
-			if !giveUp && !l.Accepted && !slices.Contains(accepted, l.Property) {
+			if !force && !l.Accepted && !slices.Contains(accepted, l.Property) {
 				return errs.E(op, errs.Conflict, "the bucket %s lacks the %s of its origin: %s", bucket, l.Property, l.Reason)
 			}
 		}
-		return s.store(ctx, row, nil)
+		return s.storeDocument(ctx, row, nil)
 	})
 	if err != nil {
 		return lost, err
@@ -211,10 +211,11 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, giveUp bool, ac
 	return lost, s.Record(ctx, bucket, nil, properties...) // a later origin starts without them
 }
 
-// complete refuses a bucket of which some objects are only at the origin, and returns its losses.
-func (s *Store) complete(ctx context.Context, b *metapb.BucketRow) ([]Loss, error) {
+// checkComplete refuses a bucket of which some objects are only at the origin, and returns its
+// losses.
+func (s *Store) checkComplete(ctx context.Context, b *metapb.BucketRow) ([]Loss, error) {
 	left := ""
-	seen, err := s.eachLeft(ctx, b, once, func(f found) bool {
+	seen, err := s.eachUncopied(ctx, b, noRetry, func(f listEntry) bool {
 		left = f.Key
 		return false
 	})
@@ -224,7 +225,7 @@ func (s *Store) complete(ctx context.Context, b *metapb.BucketRow) ([]Loss, erro
 	if err != nil {
 		return nil, err
 	}
-	return s.losses(ctx, b, once, seen)
+	return s.allLosses(ctx, b, noRetry, seen)
 }
 
 // Named is a bucket with its origin.

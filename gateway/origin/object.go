@@ -18,52 +18,52 @@ import (
 	"minikv/proto/metapb"
 )
 
-// described is what the origin says of an object.
-type described struct {
+// objectInfo is what the origin says of an object.
+type objectInfo struct {
 	row    *metapb.ObjectRow // nil: there is none
 	part   *metapb.PartRow   // that was asked for; nil: there is none
 	header http.Header
 }
 
-// look reads what the origin says of a key, and of a part if number is not 0. Every row of an
+// lookup reads what the origin says of a key, and of a part if number is not 0. Every row of an
 // object at the origin comes from here or from a listing, and never describes another key's object.
-func (s *source) look(ctx context.Context, key string, number uint32) (d described, err error) {
-	var entry *found
+func (s *source) lookup(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
+	var entry *listEntry
 	if ambiguous(key) {
 		if entry, err = s.listed(ctx, key); entry == nil {
-			return described{}, err
+			return objectInfo{}, err
 		}
 	}
 	if d, err = s.head(ctx, key, number); err != nil {
-		return described{}, err
+		return objectInfo{}, err
 	}
 	switch _, usual := digest.ParseETag(d.header.Get("ETag")); {
 	case entry != nil:
-		err = entry.is(d.row)
+		err = entry.checkMatches(d.row)
 	case d.row != nil && !usual: // perhaps the maintenance page of a web server in front of the store
 		if entry, err = s.listed(ctx, key); entry == nil {
-			return described{}, err
+			return objectInfo{}, err
 		}
 	}
-	if err == nil && d.row != nil && tagged(d.header) {
-		if d.row.Tags, err = s.tags(ctx, key, d.header.Get("ETag")); denied(err) {
+	if err == nil && d.row != nil && hasTags(d.header) {
+		if d.row.Tags, err = s.tags(ctx, key, d.header.Get("ETag")); isDenied(err) {
 			err = nil // whatever depends on the tags asks again
 		}
 	}
 	if err != nil {
-		return described{}, err
+		return objectInfo{}, err
 	}
 	return d, nil
 }
 
 // head asks the origin for a path.
-func (s *source) head(ctx context.Context, key string, number uint32) (d described, err error) {
+func (s *source) head(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
 	a, err := s.bucket.Stat(ctx, key, "", int(number))
 	switch {
 	case err != nil:
-		return d, s.failure(ctx, http.MethodHead, err)
+		return d, s.convertError(ctx, http.MethodHead, err)
 	case a == nil:
-		return d, s.stands(ctx)
+		return d, s.checkBucketExists(ctx)
 	}
 	d.header = a.Header
 	if d.row, err = rowOfHeader(a.Header, a.Size); err != nil {
@@ -150,7 +150,7 @@ func (s *source) open(ctx context.Context, key string, row *metapb.ObjectRow, of
 	}
 	b := &originBody{ReadCloser: a.Body, ctx: ctx, left: n, src: s, key: key, row: row}
 	if off == 0 && n == row.Size {
-		b.expect(a.Header)
+		b.chooseChecksum(a.Header)
 	}
 	return b, nil
 }

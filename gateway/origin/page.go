@@ -11,16 +11,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// found is a key of a page of the origin, or a common prefix.
-type found struct {
+// listEntry is a key of a page of the origin, or a common prefix.
+type listEntry struct {
 	Key          string
 	Size         uint64
 	ETag         string
 	LastModified time.Time
 	StorageClass string
 
-	prefix bool
-	row    *metapb.ObjectRow // nil: it is made of the fields above
+	isPrefix bool
+	row      *metapb.ObjectRow // nil: it is made of the fields above
 }
 
 // pageMax is how many keys every store gives at once.
@@ -41,18 +41,18 @@ func (s *source) cursor(prefix, delimiter, after string, limit int) cursor {
 
 // next returns the keys and then the common prefixes of a page, in the origin's order. Only the
 // last page is empty. After an error it may be called again.
-func (c cursor) next(ctx context.Context) ([]found, error) {
+func (c cursor) next(ctx context.Context) ([]listEntry, error) {
 	entries, err := c.Next(ctx)
-	page := make([]found, len(entries))
+	page := make([]listEntry, len(entries))
 	for i, e := range entries {
-		page[i] = found{Key: e.Key, Size: uint64(e.Size), ETag: e.ETag, LastModified: e.Modified, StorageClass: e.StorageClass, prefix: e.Prefix}
+		page[i] = listEntry{Key: e.Key, Size: uint64(e.Size), ETag: e.ETag, LastModified: e.Modified, StorageClass: e.StorageClass, isPrefix: e.Prefix}
 	}
-	return page, c.src.failure(ctx, "a listing", err)
+	return page, c.src.convertError(ctx, "a listing", err)
 }
 
 // list is a page of keys after one, in order. more: others follow, and the page is not empty. A
 // list that is out of order would hide keys, so it is an error.
-func (s *source) list(ctx context.Context, prefix, delimiter, after string) (page []found, more bool, err error) {
+func (s *source) list(ctx context.Context, prefix, delimiter, after string) (page []listEntry, more bool, err error) {
 	if some, err := s.hasPrefix(ctx, prefix); !some {
 		return nil, false, err
 	}
@@ -70,29 +70,29 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 			return nil, false, err
 		}
 		for _, f := range all {
-			if f.Key <= last[f.prefix] {
-				return nil, false, outOfOrder(f.Key, last[f.prefix])
+			if f.Key <= last[f.isPrefix] {
+				return nil, false, outOfOrder(f.Key, last[f.isPrefix])
 			}
-			last[f.prefix] = f.Key
+			last[f.isPrefix] = f.Key
 			if f.Key > after {
 				page = append(page, f)
 			}
 		}
 	}
-	slices.SortFunc(page, func(a, b found) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(page, func(a, b listEntry) int { return strings.Compare(a.Key, b.Key) })
 	return page, c.More(), nil
 }
 
 // beginsAfter checks the first page of a list that is to begin after a key. It may repeat that key
 // or its common prefix. Earlier keys are harmless only if the store ignores start-after: else it
 // has another order, and has not listed them before.
-func (s *source) beginsAfter(ctx context.Context, page []found, prefix, delimiter, after string) error {
-	i := slices.IndexFunc(page, func(f found) bool { return f.Key < after && !(f.prefix && strings.HasPrefix(after, f.Key)) })
+func (s *source) beginsAfter(ctx context.Context, page []listEntry, prefix, delimiter, after string) error {
+	i := slices.IndexFunc(page, func(f listEntry) bool { return f.Key < after && !(f.isPrefix && strings.HasPrefix(after, f.Key)) })
 	if i < 0 {
 		return nil
 	}
 	first, err := s.cursor(prefix, delimiter, "", pageMax).next(ctx)
-	if err == nil && !slices.EqualFunc(first, page, func(a, b found) bool { return a.Key == b.Key }) {
+	if err == nil && !slices.EqualFunc(first, page, func(a, b listEntry) bool { return a.Key == b.Key }) {
 		err = outOfOrder(page[i].Key, strings.TrimSuffix(after, afterAll))
 	}
 	return err

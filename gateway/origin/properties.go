@@ -15,15 +15,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// unlessAbsent converts the error of reading a subresource. One that the origin does not have, or
+// ignoreAbsent converts the error of reading a subresource. One that the origin does not have, or
 // whose object is gone, is not set. See denied for the errors that remain.
-func (s *source) unlessAbsent(ctx context.Context, name string, err error) error {
+func (s *source) ignoreAbsent(ctx context.Context, name string, err error) error {
 	switch status := s3client.Status(err); {
 	case errors.Is(err, s3client.ErrUnsupported), status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented,
 		status == http.StatusNotFound && s3client.Code(err) != "NoSuchBucket", status == http.StatusBadRequest && !s3client.Temporary(err):
 		return nil
 	}
-	return s.failure(ctx, "GET ?"+name, err)
+	return s.convertError(ctx, "GET ?"+name, err)
 }
 
 // properties returns the subresources of an object, or of the bucket if key is empty.
@@ -31,12 +31,12 @@ func (s *source) properties(key, etag string) s3client.Properties {
 	return s.bucket.Properties(s3client.Entry{Key: key, ETag: s3client.PlainETag(etag)}, nil)
 }
 
-// denied reports whether the origin has refused a request to the credentials.
-func denied(err error) bool {
+// isDenied reports whether the origin has refused a request to the credentials.
+func isDenied(err error) bool {
 	return s3client.Status(err) == http.StatusForbidden || s3client.Status(err) == http.StatusUnauthorized
 }
 
-func tagged(h http.Header) bool {
+func hasTags(h http.Header) bool {
 	n := h.Get("X-Amz-Tagging-Count")
 	return n != "" && n != "0"
 }
@@ -45,7 +45,7 @@ func tagged(h http.Header) bool {
 func (s *source) tags(ctx context.Context, key, etag string) ([]*metapb.Pair, error) {
 	read, err := s.properties(key, etag).Tags(ctx)
 	if err != nil {
-		return nil, s.unlessAbsent(ctx, "tagging", err)
+		return nil, s.ignoreAbsent(ctx, "tagging", err)
 	}
 	tags := make([]s3.Tag, len(read))
 	for i, t := range read {
@@ -72,10 +72,10 @@ func (s *Store) Tags(ctx context.Context, b *metapb.BucketRow, key string, row *
 
 // sealOf is the kind of encryption that an object has at the origin, and needs here; nil: none.
 func sealOf(h http.Header) *metapb.Seal {
-	switch way := h.Get(s3.HeaderEncryption); {
-	case strings.HasPrefix(way, s3.KMS):
+	switch encryption := h.Get(s3.HeaderEncryption); {
+	case strings.HasPrefix(encryption, s3.KMS):
 		return &metapb.Seal{Kind: object.SealedByMaster}
-	case way != "":
+	case encryption != "":
 		return &metapb.Seal{Kind: object.SealedByStore}
 	}
 	return nil
@@ -88,8 +88,8 @@ func (s *source) mayLock(ctx context.Context) (bool, error) {
 		return *known, nil
 	}
 	var lock struct{ ObjectLockEnabled string }
-	err := s.unlessAbsent(ctx, "object-lock", s.properties("", "").Decode(ctx, "object-lock", "ObjectLockConfiguration", &lock))
-	if err != nil && !denied(err) {
+	err := s.ignoreAbsent(ctx, "object-lock", s.properties("", "").Decode(ctx, "object-lock", "ObjectLockConfiguration", &lock))
+	if err != nil && !isDenied(err) {
 		return false, err
 	}
 	may := err != nil || lock.ObjectLockEnabled == "Enabled"
@@ -100,7 +100,7 @@ func (s *source) mayLock(ctx context.Context) (bool, error) {
 // inspect completes the row of an object before it is copied, and returns the properties that the
 // copy will lack. A store leaves a header out if the credentials may not read its property, so a
 // missing header proves nothing.
-func (c *copying) inspect(ctx context.Context) (lost []Loss, err error) {
+func (c *objectCopy) inspect(ctx context.Context) (lost []Loss, err error) {
 	for _, p := range []struct {
 		name string
 		read func(context.Context) error
@@ -113,7 +113,7 @@ func (c *copying) inspect(ctx context.Context) (lost []Loss, err error) {
 	} {
 		var why notCopied
 		switch err := p.read(ctx); {
-		case denied(err):
+		case isDenied(err):
 			lost = append(lost, lossOf(p.name, c.key, "the credentials may not read it at the origin"))
 		case errors.Is(err, s3client.ErrGarbled) && p.name != LostTags:
 			lost = append(lost, lossOf(p.name, c.key, "cannot parse the origin's response"))
@@ -131,28 +131,28 @@ type notCopied string
 
 func (n notCopied) Error() string { return string(n) }
 
-const noLocksHere notCopied = "the bucket here has no object lock"
+const errNoObjectLock notCopied = "the bucket here has no object lock"
 
-func (c *copying) readTags(ctx context.Context) (err error) {
+func (c *objectCopy) readTags(ctx context.Context) (err error) {
 	if len(c.row.Tags) == 0 {
 		c.row.Tags, err = c.src.tags(ctx, c.key, c.header.Get("ETag"))
 	}
 	return err
 }
 
-func (c *copying) properties() s3client.Properties {
+func (c *objectCopy) properties() s3client.Properties {
 	return c.src.properties(c.key, c.header.Get("ETag"))
 }
 
 // readLock calls read if the origin's objects may have locks.
-func (c *copying) readLock(ctx context.Context, name string, read func() error) error {
+func (c *objectCopy) readLock(ctx context.Context, name string, read func() error) error {
 	if may, err := c.src.mayLock(ctx); !may {
 		return err
 	}
-	return c.src.unlessAbsent(ctx, name, read())
+	return c.src.ignoreAbsent(ctx, name, read())
 }
 
-func (c *copying) readRetention(ctx context.Context) (err error) {
+func (c *objectCopy) readRetention(ctx context.Context) (err error) {
 	mode, until := c.row.Lock.GetMode(), c.row.Lock.GetUntilMs()
 	if mode == 0 {
 		err = c.readLock(ctx, "retention", func() error {
@@ -165,13 +165,13 @@ func (c *copying) readRetention(ctx context.Context) (err error) {
 	case err != nil || mode == 0 || until <= time.Now().UnixMilli():
 		return err
 	case !c.permit.Bucket().ObjectLock:
-		return noLocksHere
+		return errNoObjectLock
 	}
 	c.lock = &metapb.Lock{Mode: mode, UntilMs: until}
 	return nil
 }
 
-func (c *copying) readLegalHold(ctx context.Context) (err error) {
+func (c *objectCopy) readLegalHold(ctx context.Context) (err error) {
 	held := c.row.Lock.GetHold() == object.HoldOn
 	if c.row.Lock.GetHold() == 0 {
 		err = c.readLock(ctx, "legal-hold", func() (err error) {
@@ -183,7 +183,7 @@ func (c *copying) readLegalHold(ctx context.Context) (err error) {
 	case err != nil || !held:
 		return err
 	case !c.permit.Bucket().ObjectLock:
-		return noLocksHere
+		return errNoObjectLock
 	}
 	c.lock = &metapb.Lock{Mode: c.lock.GetMode(), UntilMs: c.lock.GetUntilMs(), Hold: object.HoldOn}
 	return nil
@@ -191,7 +191,7 @@ func (c *copying) readLegalHold(ctx context.Context) (err error) {
 
 // readACL finds out whether the object grants anything to others than its owner. Accounts differ
 // between stores, so ACLs are not copied.
-func (c *copying) readACL(ctx context.Context) error {
+func (c *objectCopy) readACL(ctx context.Context) error {
 	if strings.HasPrefix(c.header.Get("Server"), "MinIO") { // it has no ACLs, and refuses the question to most users
 		return nil
 	}
@@ -200,7 +200,7 @@ func (c *copying) readACL(ctx context.Context) error {
 		Grantees []struct{ ID, URI, EmailAddress string } `xml:"AccessControlList>Grant>Grantee"`
 	}
 	if err := c.properties().Decode(ctx, "acl", "AccessControlPolicy", &acl); err != nil {
-		return c.src.unlessAbsent(ctx, "acl", err)
+		return c.src.ignoreAbsent(ctx, "acl", err)
 	}
 	for _, g := range acl.Grantees {
 		if g.URI != "" || g.ID != acl.Owner && g.ID+g.EmailAddress != "" {
@@ -210,7 +210,7 @@ func (c *copying) readACL(ctx context.Context) error {
 	return nil
 }
 
-func (c *copying) readMetadata(context.Context) error {
+func (c *objectCopy) readMetadata(context.Context) error {
 	if n := c.header.Get("X-Amz-Missing-Meta"); n != "" && n != "0" {
 		return notCopied("the origin has entries that it can't send as headers")
 	}
@@ -221,7 +221,7 @@ func (c *copying) readMetadata(context.Context) error {
 func (s *source) olderVersions(ctx context.Context) ([]Loss, error) {
 	key, err := s.firstOlderVersion(ctx)
 	switch {
-	case denied(err):
+	case isDenied(err):
 		return []Loss{{Property: LostVersions, Reason: "the credentials may not list the versions at the origin"}}, nil
 	case key != "":
 		return []Loss{lossOf(LostVersions, key, "only the current version is copied")}, nil
@@ -231,13 +231,13 @@ func (s *source) olderVersions(ctx context.Context) ([]Loss, error) {
 
 func (s *source) firstOlderVersion(ctx context.Context) (key string, err error) {
 	var versioning struct{ Status string }
-	err = s.unlessAbsent(ctx, "versioning", s.properties("", "").Decode(ctx, "versioning", "VersioningConfiguration", &versioning))
-	if !denied(err) && versioning.Status != "Enabled" && versioning.Status != "Suspended" {
+	err = s.ignoreAbsent(ctx, "versioning", s.properties("", "").Decode(ctx, "versioning", "VersioningConfiguration", &versioning))
+	if !isDenied(err) && versioning.Status != "Enabled" && versioning.Status != "Suspended" {
 		return "", err
 	}
 	for e, err := range s.bucket.Versions(s3client.ListOptions{}).All(ctx) {
 		if err != nil {
-			return "", s.unlessAbsent(ctx, "versions", err)
+			return "", s.ignoreAbsent(ctx, "versions", err)
 		}
 		if !e.Latest && !e.Marker {
 			return e.Key, nil

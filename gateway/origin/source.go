@@ -22,26 +22,27 @@ type source struct {
 	bucket   *s3client.Bucket
 	revision uint64 // of the document
 
-	stood atomic.Int64         // when its bucket was last seen, in nanoseconds since 1970
-	locks atomic.Pointer[bool] // the answer of mayLock; nil: not asked yet
+	bucketSeenAt atomic.Int64         // when its bucket was last seen, in nanoseconds since 1970
+	locks        atomic.Pointer[bool] // the answer of mayLock; nil: not asked yet
 
 	// How many ETags that look like an MD5 were the MD5 of their object, and how many were not.
 	md5ETags, otherETags atomic.Int64
 }
 
-// standsFor is how long it is believed that the bucket of an origin is still there.
-const standsFor = 10 * time.Second
+// bucketCheckInterval is how long it is believed that the bucket of an origin is still there.
+const bucketCheckInterval = 10 * time.Second
 
-// stands makes sure that a key is missing, and not its whole bucket: HEAD has no words to tell.
-func (s *source) stands(ctx context.Context) error {
-	if now := time.Now().UnixNano(); now-s.stood.Load() < int64(standsFor) {
+// checkBucketExists makes sure that a key is missing, and not its whole bucket: HEAD has no words
+// to tell.
+func (s *source) checkBucketExists(ctx context.Context) error {
+	if now := time.Now().UnixNano(); now-s.bucketSeenAt.Load() < int64(bucketCheckInterval) {
 		return nil
 	}
 	a, err := s.do(ctx, http.MethodHead, "", nil)
 	if err != nil {
 		return err
 	}
-	s.stood.Store(time.Now().UnixNano())
+	s.bucketSeenAt.Store(time.Now().UnixNano())
 	return a.Body.Close()
 }
 
@@ -81,11 +82,11 @@ func (s *source) do(ctx context.Context, method, key string, header http.Header)
 	case s3client.Status(err) == http.StatusNotFound && key != "" && s3client.Code(err) != "NoSuchBucket":
 		return nil, nil
 	}
-	return a, s.failure(ctx, method, err)
+	return a, s.convertError(ctx, method, err)
 }
 
-// failure turns an error of a request to the origin into one of this store.
-func (s *source) failure(ctx context.Context, request string, err error) error {
+// convertError turns an error of a request to the origin into one of this store.
+func (s *source) convertError(ctx context.Context, request string, err error) error {
 	const op = "origin"
 	refused, answered := errors.AsType[*s3client.Error](err)
 	switch {
@@ -99,7 +100,7 @@ func (s *source) failure(ctx context.Context, request string, err error) error {
 		return errs.E(op, errs.InvalidPartNumber, "the object at the origin has no such part")
 	}
 	err = errs.E(op, errs.Unavailable, "the origin %s answers %d %s %s to %s", s.base, refused.Status, http.StatusText(refused.Status), refused.Code, request)
-	return &refusal{err, refused}
+	return &responseError{err, refused}
 }
 
 // unavailable keeps what the client itself has ended.
@@ -110,12 +111,13 @@ func unavailable(ctx context.Context, err error) error {
 	return errs.WrapKind("origin", errs.Unavailable, fmt.Errorf("cannot reach the origin: %w", err))
 }
 
-// refusal is an error of this store that keeps the origin's, for s3client.Code and s3client.Status.
-type refusal struct {
+// responseError is an error of this store that keeps the origin's, for s3client.Code and
+// s3client.Status.
+type responseError struct {
 	error
 	origin *s3client.Error
 }
 
-func (r *refusal) Unwrap() error       { return r.error }
-func (r *refusal) ErrorCode() string   { return r.origin.Code }
-func (r *refusal) HTTPStatusCode() int { return r.origin.Status }
+func (r *responseError) Unwrap() error       { return r.error }
+func (r *responseError) ErrorCode() string   { return r.origin.Code }
+func (r *responseError) HTTPStatusCode() int { return r.origin.Status }

@@ -48,7 +48,7 @@ func writeObject(w http.ResponseWriter, etag, content string) {
 }
 
 // The origin does to paths whatever some store or proxy does.
-func TestLookFindsOnlyItsOwnKey(t *testing.T) {
+func TestLookupFindsOnlyTheExactKey(t *testing.T) {
 	listed := []string{"100%", "a b", "dir/", "private//a", "private/a", "ü"}
 	src := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if q := r.URL.Query(); q.Has("list-type") {
@@ -80,7 +80,7 @@ func TestLookFindsOnlyItsOwnKey(t *testing.T) {
 		}
 	})
 	for _, key := range []string{"100%", "dir/", "private/a", "ü"} {
-		d, err := src.look(t.Context(), key, 0)
+		d, err := src.lookup(t.Context(), key, 0)
 		require.NoError(t, err, key)
 		require.EqualValues(t, len(key), d.row.GetSize(), key)
 	}
@@ -90,12 +90,12 @@ func TestLookFindsOnlyItsOwnKey(t *testing.T) {
 		"a+b", "dir__XLDIR__",
 	} {
 		for part := range uint32(2) {
-			d, err := src.look(t.Context(), key, part)
+			d, err := src.lookup(t.Context(), key, part)
 			require.NoError(t, err, key)
 			require.Nil(t, d.row, key)
 		}
 	}
-	_, err := src.look(t.Context(), "private//a", 0)
+	_, err := src.lookup(t.Context(), "private//a", 0)
 	require.ErrorContains(t, err, "does not answer its path with that object")
 	page, _, err := src.list(t.Context(), "/private/", "", "")
 	require.NoError(t, err)
@@ -141,7 +141,7 @@ func TestListIsNeverSilentlyShort(t *testing.T) {
 }
 
 // An ETag that is no MD5 is accepted, but bytes that are damaged on their way are not (I10).
-func TestETagThatIsNoMD5(t *testing.T) {
+func TestNonMD5ETagIsAcceptedButCorruptionIsNot(t *testing.T) {
 	var gets atomic.Int64
 	src := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -154,7 +154,7 @@ func TestETagThatIsNoMD5(t *testing.T) {
 		}
 	})
 	read := func(key string) (string, error) {
-		d, err := src.look(t.Context(), key, 0)
+		d, err := src.lookup(t.Context(), key, 0)
 		require.NoError(t, err)
 		body, err := src.open(t.Context(), key, d.row, 0, d.row.Size)
 		require.NoError(t, err)

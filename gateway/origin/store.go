@@ -24,10 +24,10 @@ type Store struct {
 	http    *reach.Client
 	objects *objects.Objects // over this Store
 
-	some    atomic.Bool // a bucket has an origin
-	mu      sync.Mutex
-	buckets map[string]*metapb.BucketRow // with an origin, by id, as seen last
-	sources map[string]*source           // by id
+	anyOrigin atomic.Bool // a bucket has an origin
+	mu        sync.Mutex
+	buckets   map[string]*metapb.BucketRow // with an origin, by id, as seen last
+	sources   map[string]*source           // by id
 
 	ctx    context.Context // of copies, which go on when their client leaves
 	cancel context.CancelFunc
@@ -54,9 +54,9 @@ func (s *Store) Close() {
 	s.http.Close()
 }
 
-// note remembers a bucket with an origin: commands name only its id and revision.
-func (s *Store) note(b *metapb.BucketRow) {
-	if b.GetOrigin() == 0 && !s.some.Load() {
+// rememberBucket remembers a bucket with an origin: commands name only its id and revision.
+func (s *Store) rememberBucket(b *metapb.BucketRow) {
+	if b.GetOrigin() == 0 && !s.anyOrigin.Load() {
 		return
 	}
 	s.mu.Lock()
@@ -69,7 +69,7 @@ func (s *Store) note(b *metapb.BucketRow) {
 		delete(s.buckets, id)
 		delete(s.sources, id)
 	}
-	s.some.Store(len(s.buckets) > 0)
+	s.anyOrigin.Store(len(s.buckets) > 0)
 }
 
 // bucketOf is the bucket that a command names, if it has an origin; else nil. If the row is another
@@ -98,7 +98,7 @@ func (s *Store) source(ctx context.Context, b *metapb.BucketRow) (*source, error
 	if d == nil || string(row.Id) != string(b.Id) {
 		return nil, errs.E("origin.source", errs.SourceChanged, "the bucket %s has no origin any more", b.Name)
 	}
-	secret, err := s.opened(ctx, row, d)
+	secret, err := s.decryptSecret(ctx, row, d)
 	if err != nil {
 		return nil, err
 	}
@@ -116,14 +116,14 @@ func (s *Store) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, erro
 	if err != nil {
 		return a, err
 	}
-	b := rowOf(a)
-	s.note(b)
+	b := bucketOfAnswer(a)
+	s.rememberBucket(b)
 	if b.GetOrigin() == 0 {
 		return a, nil
 	}
 	switch q := q.Q.(type) {
 	case *metapb.Query_GetObject:
-		_, err := s.look(ctx, q.GetObject, a.GetGetObject())
+		_, err := s.lookupAtOrigin(ctx, q.GetObject, a.GetGetObject())
 		return a, err
 	case *metapb.Query_ListObjects:
 		return s.listObjects(ctx, b, q.ListObjects)
@@ -133,8 +133,8 @@ func (s *Store) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, erro
 	return a, nil
 }
 
-// rowOf is the bucket that an answer is about; nil: none, or many.
-func rowOf(a *metapb.Answer) *metapb.BucketRow {
+// bucketOfAnswer is the bucket that an answer is about; nil: none, or many.
+func bucketOfAnswer(a *metapb.Answer) *metapb.BucketRow {
 	switch a := a.GetA().(type) {
 	case *metapb.Answer_Bucket:
 		return a.Bucket
@@ -152,9 +152,9 @@ func rowOf(a *metapb.Answer) *metapb.BucketRow {
 	return nil
 }
 
-// look finds an object that is not known here at the origin, which knows none of its other
-// versions. It returns the header of the origin's answer, if there was one.
-func (s *Store) look(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.GetObjectAnswer) (http.Header, error) {
+// lookupAtOrigin finds an object that is not known here at the origin, which knows none of its
+// other versions. It returns the header of the origin's answer, if there was one.
+func (s *Store) lookupAtOrigin(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.GetObjectAnswer) (http.Header, error) {
 	if a.GetBucket().GetOrigin() == 0 || a.Row != nil || a.Known || q.Version != "" && q.Version != object.NullVersion {
 		return nil, nil
 	}
@@ -162,7 +162,7 @@ func (s *Store) look(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.Ge
 	if err != nil {
 		return nil, err
 	}
-	d, err := src.look(ctx, q.Key, q.PartNumber)
+	d, err := src.lookup(ctx, q.Key, q.PartNumber)
 	if d.row == nil {
 		return nil, err
 	}

@@ -8,19 +8,19 @@ import (
 	"minikv/proto/metapb"
 )
 
-// eachLeft calls f with the keys that are still at the origin, until it says no. It follows the
+// eachUncopied calls f with the keys that are still at the origin, until it says no. It follows the
 // origin's continuation tokens and looks each key up here, so it misses none, whatever the order of
 // the origin's list. Each page is read by try. It returns a loss if it saw a copy that is outdated.
-func (s *Store) eachLeft(ctx context.Context, b *metapb.BucketRow, try trier, f func(found) bool) (lost []Loss, err error) {
+func (s *Store) eachUncopied(ctx context.Context, b *metapb.BucketRow, try retryFunc, f func(listEntry) bool) (lost []Loss, err error) {
 	src, err := s.source(ctx, b)
 	if err != nil {
 		return nil, err
 	}
 	for c := src.cursor("", "", "", pageMax); c.More(); {
-		var page []found
+		var page []listEntry
 		var known map[string]*metapb.ObjectRow
 		if err = try(func() (err error) { page, err = c.next(ctx); return err }); err == nil && len(page) > 0 {
-			err = try(func() (err error) { known, err = s.knownOf(ctx, b, page); return err })
+			err = try(func() (err error) { known, err = s.knownKeys(ctx, b, page); return err })
 		}
 		if err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ func (s *Store) eachLeft(ctx context.Context, b *metapb.BucketRow, try trier, f 
 
 // replaces reports whether the object at the origin is a newer one than its copy here. A copy has
 // the origin's time, in whole seconds. What a client has written here counts anyway.
-func (f *found) replaces(row *metapb.ObjectRow) bool {
+func (f *listEntry) replaces(row *metapb.ObjectRow) bool {
 	there := newRow(f.ETag, f.Size, f.LastModified)
 	switch seconds := f.LastModified.Unix(); {
 	case row.ModifiedMs%1000 != 0 || seconds < row.ModifiedMs/1000:
@@ -51,9 +51,9 @@ func (f *found) replaces(row *metapb.ObjectRow) bool {
 	return !bytes.Equal(row.Etag, there.Etag)
 }
 
-// knownOf returns those keys of a page that are known here: with their rows, or with nil if they
+// knownKeys returns those keys of a page that are known here: with their rows, or with nil if they
 // were deleted.
-func (s *Store) knownOf(ctx context.Context, b *metapb.BucketRow, page []found) (map[string]*metapb.ObjectRow, error) {
+func (s *Store) knownKeys(ctx context.Context, b *metapb.BucketRow, page []listEntry) (map[string]*metapb.ObjectRow, error) {
 	keys := make([]string, len(page))
 	for i := range page {
 		keys[i] = page[i].Key
@@ -61,7 +61,7 @@ func (s *Store) knownOf(ctx context.Context, b *metapb.BucketRow, page []found) 
 	slices.Sort(keys)
 	known := make(map[string]*metapb.ObjectRow, len(keys))
 	for len(keys) > 0 {
-		local, err := s.current(b, &metapb.ListObjectsQuery{Bucket: b.Name, Start: keys[0]}, 0).read(ctx, "", pageMax)
+		local, err := s.objectLister(b, &metapb.ListObjectsQuery{Bucket: b.Name, Start: keys[0]}, 0).readLocal(ctx, "", pageMax)
 		if err != nil {
 			return nil, err
 		}
@@ -72,12 +72,12 @@ func (s *Store) knownOf(ctx context.Context, b *metapb.BucketRow, page []found) 
 		}
 		for _, e := range local.entries {
 			if _, wanted := slices.BinarySearch(keys, e.Key); wanted {
-				if known[e.Key], err = decoded(e); err != nil {
+				if known[e.Key], err = decodeRow(e); err != nil {
 					return nil, err
 				}
 			}
 		}
-		end := local.end((*metapb.ListEntry).GetKey, "")
+		end := local.completeUpTo((*metapb.ListEntry).GetKey, "")
 		keys = slices.DeleteFunc(keys, func(key string) bool { return end == "" || key <= end })
 	}
 	return known, nil

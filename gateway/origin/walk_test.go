@@ -23,7 +23,7 @@ func TestReplacementsAtTheOriginAreDetected(t *testing.T) {
 		"older than the copy":           {later, copied, "longer", false},
 		"written here by a client":      {copied.Add(time.Millisecond), later, "longer", false},
 	} {
-		there := found{ETag: etagOf(c.content), Size: uint64(len(c.content)), LastModified: c.there}
+		there := listEntry{ETag: etagOf(c.content), Size: uint64(len(c.content)), LastModified: c.there}
 		require.Equal(t, c.replaced, there.replaces(newRow(etagOf("old"), 3, c.here)), name)
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// bringersMax is how many objects one command brings at once.
-const bringersMax = 8
+// fetchConcurrency is how many objects one command brings at once.
+const fetchConcurrency = 8
 
 // Do proposes a command. What it needs of keys that are still at the origin is brought first.
 func (s *Store) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
-	if s.some.Load() {
-		if err := s.prepare(ctx, cmd); err != nil {
+	if s.anyOrigin.Load() {
+		if err := s.fetchNeeded(ctx, cmd); err != nil {
 			return nil, err
 		}
 	}
@@ -26,98 +26,98 @@ func (s *Store) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, er
 		return res, err
 	}
 	if b := res.GetBucket(); b != nil {
-		s.note(b)
+		s.rememberBucket(b)
 	}
 	if gone := cmd.GetDeleteBucket(); gone != nil {
-		s.note(&metapb.BucketRow{Id: gone.Bucket.GetId(), Revision: math.MaxUint64})
+		s.rememberBucket(&metapb.BucketRow{Id: gone.Bucket.GetId(), Revision: math.MaxUint64})
 	}
 	return res, nil
 }
 
-// needs collects the keys that a command needs here.
-type needs struct {
+// neededKeys collects the keys that a command needs here.
+type neededKeys struct {
 	s    *Store
-	keys []need
+	keys []neededKey
 }
 
-type need struct {
+type neededKey struct {
 	b   *metapb.BucketRow
 	key string
 }
 
-// object: the command asks what the key has.
-func (n *needs) object(ref *metapb.BucketRef, key, version string) {
+// addRead: the command asks what the key has.
+func (n *neededKeys) addRead(ref *metapb.BucketRef, key, version string) {
 	if b := n.s.bucketOf(ref); b != nil && (version == "" || version == object.NullVersion) {
-		n.keys = append(n.keys, need{b, key})
+		n.keys = append(n.keys, neededKey{b, key})
 	}
 }
 
-// write: the command replaces what the key has, under conditions. Where versions are kept, the old
-// one is to be among them.
-func (n *needs) write(ref *metapb.BucketRef, key string, c *metapb.Conditions) {
+// addWrite: the command replaces what the key has, under conditions. Where versions are kept, the
+// old one is to be among them.
+func (n *neededKeys) addWrite(ref *metapb.BucketRef, key string, c *metapb.Conditions) {
 	if b := n.s.bucketOf(ref); c != nil || b.GetVersioning() == metapb.Versioning_ENABLED {
-		n.object(ref, key, "")
+		n.addRead(ref, key, "")
 	}
 }
 
-func (s *Store) prepare(ctx context.Context, cmd *metapb.Command) error {
-	n := needs{s: s}
+func (s *Store) fetchNeeded(ctx context.Context, cmd *metapb.Command) error {
+	n := neededKeys{s: s}
 	switch op := cmd.Op.(type) {
 	case *metapb.Command_PutObject:
 		if op.PutObject.Brought == nil {
-			if err := s.free(ctx, op.PutObject.Bucket, op.PutObject.Key, op.PutObject.Conditions); err != nil {
+			if err := s.checkAbsent(ctx, op.PutObject.Bucket, op.PutObject.Key, op.PutObject.Conditions); err != nil {
 				return err
 			}
-			n.write(op.PutObject.Bucket, op.PutObject.Key, op.PutObject.Conditions)
+			n.addWrite(op.PutObject.Bucket, op.PutObject.Key, op.PutObject.Conditions)
 		}
 	case *metapb.Command_CompleteUpload:
 		up := op.CompleteUpload.Upload
 		if op.CompleteUpload.Brought == nil {
-			if err := s.free(ctx, up.GetBucket(), up.GetKey(), op.CompleteUpload.Conditions); err != nil {
+			if err := s.checkAbsent(ctx, up.GetBucket(), up.GetKey(), op.CompleteUpload.Conditions); err != nil {
 				return err
 			}
-			n.write(up.GetBucket(), up.GetKey(), op.CompleteUpload.Conditions)
+			n.addWrite(up.GetBucket(), up.GetKey(), op.CompleteUpload.Conditions)
 		}
 	case *metapb.Command_DeleteObjects:
 		for _, k := range op.DeleteObjects.Keys {
-			n.write(op.DeleteObjects.Bucket, k.Key, k.Conditions)
+			n.addWrite(op.DeleteObjects.Bucket, k.Key, k.Conditions)
 			if b := n.s.bucketOf(op.DeleteObjects.Bucket); k.Version != "" && b.GetVersioning() != metapb.Versioning_UNVERSIONED {
-				n.object(op.DeleteObjects.Bucket, k.Key, k.Version)
+				n.addRead(op.DeleteObjects.Bucket, k.Key, k.Version)
 			}
 		}
 	case *metapb.Command_CopyObject:
-		n.object(op.CopyObject.Source.GetBucket(), op.CopyObject.Source.GetKey(), op.CopyObject.Source.GetVersion())
-		n.write(op.CopyObject.Bucket, op.CopyObject.Key, op.CopyObject.Conditions)
+		n.addRead(op.CopyObject.Source.GetBucket(), op.CopyObject.Source.GetKey(), op.CopyObject.Source.GetVersion())
+		n.addWrite(op.CopyObject.Bucket, op.CopyObject.Key, op.CopyObject.Conditions)
 	case *metapb.Command_CopyPart:
-		n.object(op.CopyPart.Source.GetBucket(), op.CopyPart.Source.GetKey(), op.CopyPart.Source.GetVersion())
+		n.addRead(op.CopyPart.Source.GetBucket(), op.CopyPart.Source.GetKey(), op.CopyPart.Source.GetVersion())
 	case *metapb.Command_RenameObject:
-		n.object(op.RenameObject.Bucket, op.RenameObject.Move.GetSource(), "")
-		n.write(op.RenameObject.Bucket, op.RenameObject.Key, op.RenameObject.Conditions)
+		n.addRead(op.RenameObject.Bucket, op.RenameObject.Move.GetSource(), "")
+		n.addWrite(op.RenameObject.Bucket, op.RenameObject.Key, op.RenameObject.Conditions)
 	case *metapb.Command_PutTags:
-		n.object(op.PutTags.Bucket, op.PutTags.Key, op.PutTags.Version)
+		n.addRead(op.PutTags.Bucket, op.PutTags.Key, op.PutTags.Version)
 	case *metapb.Command_PutAcl:
-		n.object(op.PutAcl.Bucket, op.PutAcl.Key, op.PutAcl.Version)
+		n.addRead(op.PutAcl.Bucket, op.PutAcl.Key, op.PutAcl.Version)
 	case *metapb.Command_SetLock:
-		n.object(op.SetLock.Bucket, op.SetLock.Key, op.SetLock.Version)
+		n.addRead(op.SetLock.Bucket, op.SetLock.Key, op.SetLock.Version)
 	case *metapb.Command_Batch:
-		n.batch(op.Batch)
+		n.addBatch(op.Batch)
 	case *metapb.Command_DeleteBucket:
-		return s.empty(ctx, op.DeleteBucket.Bucket)
+		return s.checkEmpty(ctx, op.DeleteBucket.Bucket)
 	}
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(bringersMax)
+	g.SetLimit(fetchConcurrency)
 	for _, k := range n.keys {
 		g.Go(func() error {
-			_, err := s.bring(gctx, k.b, k.key)
+			_, err := s.fetch(gctx, k.b, k.key)
 			return err
 		})
 	}
 	return g.Wait()
 }
 
-// free refuses a write to a key that must be free, and has an object at the origin. That need
-// not come here for it.
-func (s *Store) free(ctx context.Context, ref *metapb.BucketRef, key string, c *metapb.Conditions) error {
+// checkAbsent refuses a write to a key that must be free, and has an object at the origin. That
+// need not come here for it.
+func (s *Store) checkAbsent(ctx context.Context, ref *metapb.BucketRef, key string, c *metapb.Conditions) error {
 	b := s.bucketOf(ref)
 	if b == nil || !c.GetIfNoneMatchAny() {
 		return nil
@@ -129,29 +129,29 @@ func (s *Store) free(ctx context.Context, ref *metapb.BucketRef, key string, c *
 	return err
 }
 
-// batch answers for each key whether it was found, and all or nothing is done.
-func (n *needs) batch(op *metapb.Batch) {
+// addBatch answers for each key whether it was found, and all or nothing is done.
+func (n *neededKeys) addBatch(op *metapb.Batch) {
 	for _, o := range op.Ops {
 		switch {
 		case o.GetPut() != nil:
-			n.write(op.Bucket, o.Key, o.Conditions)
+			n.addWrite(op.Bucket, o.Key, o.Conditions)
 		case o.GetMove() != nil:
-			n.object(op.Bucket, o.GetMove().Source, "")
-			n.write(op.Bucket, o.Key, o.Conditions)
+			n.addRead(op.Bucket, o.GetMove().Source, "")
+			n.addWrite(op.Bucket, o.Key, o.Conditions)
 		default:
-			n.object(op.Bucket, o.Key, o.Version)
+			n.addRead(op.Bucket, o.Key, o.Version)
 		}
 	}
 }
 
-// empty refuses to delete a bucket of which something is still at the origin.
-func (s *Store) empty(ctx context.Context, ref *metapb.BucketRef) error {
+// checkEmpty refuses to delete a bucket of which something is still at the origin.
+func (s *Store) checkEmpty(ctx context.Context, ref *metapb.BucketRef) error {
 	b := s.bucketOf(ref)
 	if b == nil {
 		return nil
 	}
 	some := false
-	_, err := s.eachLeft(ctx, b, once, func(found) bool { some = true; return false })
+	_, err := s.eachUncopied(ctx, b, noRetry, func(listEntry) bool { some = true; return false })
 	if err == nil && some {
 		err = errs.E("origin.empty", errs.BucketNotEmpty, "the bucket %s has objects that are still at its origin", b.Name)
 	}

@@ -20,16 +20,16 @@ import (
 // so such a key is requested only if the origin lists exactly that key.
 func ambiguous(key string) bool {
 	for segment := range strings.SplitSeq(key, "/") {
-		if oddSegment(segment) || strings.HasSuffix(segment, "__XLDIR__") {
+		if isUnsafeSegment(segment) || strings.HasSuffix(segment, "__XLDIR__") {
 			return true
 		}
 	}
 	return strings.ContainsAny(key, "%+;?#") || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r >= unicode.MaxASCII })
 }
 
-// oddSegment reports whether a file system may not have this part of a path as the name of a
+// isUnsafeSegment reports whether a file system may not have this part of a path as the name of a
 // folder.
-func oddSegment(s string) bool {
+func isUnsafeSegment(s string) bool {
 	return s == "" || s[0] == ' ' || strings.TrimRight(s, ". ") != s || strings.Contains(s, `\`)
 }
 
@@ -43,7 +43,7 @@ func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 		if !isFolder && segment != "." && segment != ".." && !strings.Contains(segment, `\`) {
 			return true, nil
 		}
-		if oddSegment(segment) {
+		if isUnsafeSegment(segment) {
 			break
 		}
 		rest = below
@@ -56,9 +56,9 @@ func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 	for c := s.cursor(prefix[:len(prefix)-len(rest)], "", before, probePage); c.More(); {
 		page, err := c.next(ctx)
 		if err != nil {
-			return false, unlessImpossible(err)
+			return false, ignoreInvalidName(err)
 		}
-		if i := slices.IndexFunc(page, func(f found) bool { return f.Key >= prefix }); i >= 0 {
+		if i := slices.IndexFunc(page, func(f listEntry) bool { return f.Key >= prefix }); i >= 0 {
 			return strings.HasPrefix(page[i].Key, prefix), nil
 		}
 	}
@@ -69,7 +69,7 @@ func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 const probePage = 100
 
 // listed returns the entry of exactly this key in the origin's listing, or nil.
-func (s *source) listed(ctx context.Context, key string) (*found, error) {
+func (s *source) listed(ctx context.Context, key string) (*listEntry, error) {
 	if some, err := s.hasPrefix(ctx, key); !some {
 		return nil, err
 	}
@@ -79,19 +79,20 @@ func (s *source) listed(ctx context.Context, key string) (*found, error) {
 			return &page[i], nil
 		}
 	}
-	return nil, unlessImpossible(err)
+	return nil, ignoreInvalidName(err)
 }
 
-// unlessImpossible drops the error with which MinIO refuses to list what none of its keys can be.
-func unlessImpossible(err error) error {
+// ignoreInvalidName drops the error with which MinIO refuses to list what none of its keys can be.
+func ignoreInvalidName(err error) error {
 	if strings.HasPrefix(s3client.Code(err), "XMinioInvalid") {
 		return nil
 	}
 	return err
 }
 
-// is refuses an answer to HEAD that does not describe the listed object. row is nil for 404.
-func (f *found) is(row *metapb.ObjectRow) error {
+// checkMatches refuses an answer to HEAD that does not describe the listed object. row is nil for
+// 404.
+func (f *listEntry) checkMatches(row *metapb.ObjectRow) error {
 	if row != nil && row.Size == f.Size && (f.Size == 0 || bytes.Equal(row.Etag, newRow(f.ETag, f.Size, f.LastModified).Etag)) {
 		return nil
 	}

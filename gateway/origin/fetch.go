@@ -18,29 +18,29 @@ import (
 )
 
 const (
-	bringTriesMax = 4 // of an object that changes at the origin
-	partsAtOnce   = 4
+	fetchTriesMax   = 4 // of an object that changes at the origin
+	partConcurrency = 4
 )
 
 // outcome says what became of a key that was to be copied.
 type outcome uint8
 
 const (
-	missing   outcome = iota // the origin does not have it
-	arrived                  // it is known here
-	otherETag                // it was copied, and has another ETag here
+	notAtOrigin         outcome = iota // the origin does not have it
+	knownLocally                       // it is known here
+	copiedWithOtherETag                // it was copied, and has another ETag here
 )
 
-// bring copies the object of a key here, if it is not known here yet. Who asks for the
+// fetch copies the object of a key here, if it is not known here yet. Who asks for the
 // same key waits for the same copy, which goes on when its clients leave: a large one is
 // there for their next try.
-func (s *Store) bring(ctx context.Context, b *metapb.BucketRow, key string) (outcome, error) {
+func (s *Store) fetch(ctx context.Context, b *metapb.BucketRow, key string) (outcome, error) {
 	done := make(chan singleflight.Result, 1)
 	s.wg.Go(func() {
 		done <- <-s.copies.DoChan(string(b.Id)+key, func() (any, error) {
 			for try := 1; ; try++ {
-				did, err := s.copy(s.ctx, b.Name, key)
-				if !errs.Is(err, errs.SourceChanged) || try == bringTriesMax {
+				did, err := s.copyObject(s.ctx, b.Name, key)
+				if !errs.Is(err, errs.SourceChanged) || try == fetchTriesMax {
 					return did, errs.Wrap("origin.bring", err)
 				}
 			}
@@ -50,53 +50,53 @@ func (s *Store) bring(ctx context.Context, b *metapb.BucketRow, key string) (out
 	case r := <-done:
 		return r.Val.(outcome), r.Err
 	case <-ctx.Done():
-		return missing, ctx.Err()
+		return notAtOrigin, ctx.Err()
 	}
 }
 
-func (s *Store) copy(ctx context.Context, bucket, key string) (outcome, error) {
+func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, error) {
 	q := &metapb.GetObjectQuery{Bucket: bucket, Key: key}
 	answer, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}})
 	a := answer.GetGetObject()
 	if err != nil || a.GetRow() != nil || a.GetKnown() {
-		return arrived, err
+		return knownLocally, err
 	}
-	c := &copying{s: s, key: key}
-	c.header, err = s.look(ctx, q, a)
+	c := &objectCopy{s: s, key: key}
+	c.header, err = s.lookupAtOrigin(ctx, q, a)
 	if a.GetRow() == nil {
-		return missing, err
+		return notAtOrigin, err
 	}
 	c.row, c.brought = a.Row, &metapb.Brought{Origin: a.Bucket.Origin, ModifiedMs: a.Row.ModifiedMs}
 	if c.src, err = s.source(ctx, a.Bucket); err != nil {
-		return missing, err
+		return notAtOrigin, err
 	}
 	c.permit, err = s.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.PutObject, Bucket: object.Bucket(bucket), Key: object.Key(key)})
 	if err != nil {
-		return missing, err
+		return notAtOrigin, err
 	}
 	lost, err := c.inspect(ctx)
 	if err == nil {
 		err = s.Record(ctx, bucket, lost) // first, so that no crash leaves a loss unrecorded
 	}
 	if err != nil {
-		return missing, err
+		return notAtOrigin, err
 	}
-	write := c.whole
+	write := c.putWhole
 	if c.row.EtagParts > 0 {
-		write = c.parts
+		write = c.putParts
 	}
 	res, err := write(ctx)
 	switch {
 	case errs.Is(err, errs.Precondition): // it is known by now
-		return arrived, nil
+		return knownLocally, nil
 	case err == nil && !bytes.Equal(res.Etag, c.row.Etag):
-		return otherETag, nil
+		return copiedWithOtherETag, nil
 	}
-	return arrived, err
+	return knownLocally, err
 }
 
-// copying is one object on its way.
-type copying struct {
+// objectCopy is one object on its way.
+type objectCopy struct {
 	s       *Store
 	src     *source
 	key     string
@@ -108,12 +108,12 @@ type copying struct {
 }
 
 // encryption is that of the copy: the bucket's default, but none only if the original has none.
-func (c *copying) encryption() objects.Encryption {
+func (c *objectCopy) encryption() objects.Encryption {
 	return objects.Encryption{WithoutDefault: c.row.Seal.GetKind()}
 }
 
 // body opens a part of the bytes; of none there is nothing to ask for.
-func (c *copying) body(ctx context.Context, off, n uint64) (objects.Body, io.Closer, error) {
+func (c *objectCopy) body(ctx context.Context, off, n uint64) (objects.Body, io.Closer, error) {
 	if n == 0 {
 		return objects.Body{}, io.NopCloser(nil), nil
 	}
@@ -121,11 +121,11 @@ func (c *copying) body(ctx context.Context, off, n uint64) (objects.Body, io.Clo
 	return objects.Body{Reader: r, Size: int64(n)}, r, err
 }
 
-func (c *copying) algorithm() digest.Algorithm {
+func (c *objectCopy) algorithm() digest.Algorithm {
 	return digest.Algorithm(c.row.Checksum.GetAlgorithm())
 }
 
-func (c *copying) whole(ctx context.Context) (*metapb.PutResult, error) {
+func (c *objectCopy) putWhole(ctx context.Context) (*metapb.PutResult, error) {
 	body, end, err := c.body(ctx, 0, c.row.Size)
 	if err != nil {
 		return nil, err
@@ -137,9 +137,9 @@ func (c *copying) whole(ctx context.Context) (*metapb.PutResult, error) {
 	})
 }
 
-// parts copies an object part by part, so that it keeps its ETag.
-func (c *copying) parts(ctx context.Context) (_ *metapb.PutResult, err error) {
-	sizes, err := c.sizes(ctx)
+// putParts copies an object part by part, so that it keeps its ETag.
+func (c *objectCopy) putParts(ctx context.Context) (_ *metapb.PutResult, err error) {
+	sizes, err := c.partSizes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (c *copying) parts(ctx context.Context) (_ *metapb.PutResult, err error) {
 	}()
 	done := make([]*metapb.CompletePart, len(sizes))
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(partsAtOnce)
+	g.SetLimit(partConcurrency)
 	off := uint64(0)
 	for i, n := range sizes {
 		at := off
@@ -186,15 +186,16 @@ func (c *copying) parts(ctx context.Context) (_ *metapb.PutResult, err error) {
 }
 
 // abort gives the parts up. If it fails, they go with other forgotten uploads.
-func (c *copying) abort(ctx context.Context, to objects.UploadTarget) {
+func (c *objectCopy) abort(ctx context.Context, to objects.UploadTarget) {
 	p, err := c.s.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.AbortMultipartUpload, Bucket: object.Bucket(c.permit.Bucket().Name), Key: object.Key(c.key)})
 	if err == nil {
 		_ = c.s.objects.AbortUpload(ctx, objects.UploadTarget{Permit: p, ID: to.ID})
 	}
 }
 
-// sizes of the parts. Most objects have equal ones, but for the last; of others each is asked for.
-func (c *copying) sizes(ctx context.Context) ([]uint64, error) {
+// partSizes of the parts. Most objects have equal ones, but for the last; of others each is asked
+// for.
+func (c *objectCopy) partSizes(ctx context.Context) ([]uint64, error) {
 	sizes := make([]uint64, c.row.EtagParts)
 	left := c.row.Size
 	for i := range sizes {
@@ -206,7 +207,7 @@ func (c *copying) sizes(ctx context.Context) ([]uint64, error) {
 			}
 			n = d.part.GetSize()
 			if d.part == nil { // a store that does not tell: the ETag will be another
-				return evenly(c.row.Size, len(sizes)), nil
+				return splitEvenly(c.row.Size, len(sizes)), nil
 			}
 		}
 		sizes[i] = min(n, left)
@@ -218,8 +219,8 @@ func (c *copying) sizes(ctx context.Context) ([]uint64, error) {
 	return sizes, nil
 }
 
-// evenly cuts a size into parts that an upload may have.
-func evenly(size uint64, parts int) (sizes []uint64) {
+// splitEvenly cuts a size into parts that an upload may have.
+func splitEvenly(size uint64, parts int) (sizes []uint64) {
 	const mebibyte = 1 << 20
 	n := max((size/uint64(parts)+mebibyte-1)/mebibyte*mebibyte, object.PartBytesMin)
 	for ; size > 0; size -= sizes[len(sizes)-1] {
