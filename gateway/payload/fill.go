@@ -32,8 +32,8 @@ type blob struct {
 	// Stripes of it that failed, and that were refused for a stale shard epoch.
 	stripeTries, staleTries int
 
-	prev    *blob         // the one before it in the body; nil: none, or settled
-	settled chan struct{} // closed when its counter is final, or the write has failed
+	prevBlob *blob         // the one before it in the body; nil: none, or settled
+	settled  chan struct{} // closed when its counter is final, or the write has failed
 
 	awaitHash func() // returns when its bytes are hashed; set when it is full
 

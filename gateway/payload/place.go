@@ -75,15 +75,15 @@ func (w *Write) place(ctx context.Context, a *attempt) {
 			w.fail(err)
 			return
 		}
-		if b.prev == nil {
+		if b.prevBlob == nil {
 			return
 		}
-		<-b.prev.settled
+		<-b.prevBlob.settled
 		w.mu.Lock()
 		again := w.err == nil && a.id.Counter() < w.attempts[b.index-1].id.Counter()
 		w.mu.Unlock()
 		if !again {
-			b.prev = nil // lets go of the chain
+			b.prevBlob = nil // lets go of the chain
 			return
 		}
 		a.abandon()

@@ -175,7 +175,7 @@ func (w *Write) stream(ctx context.Context, f *bodyReader) error {
 			b.unref()
 			b.endHashing()
 		default:
-			b.index, b.prev, b.settled = index, prev, make(chan struct{})
+			b.index, b.prevBlob, b.settled = index, prev, make(chan struct{})
 			prev = b
 			err = w.send(ctx, b, f.ended && index == 0)
 		}
