@@ -7,8 +7,8 @@ import (
 	"minikv/internal/object"
 )
 
-// TestRunBasesAreUniqueAndOrdered: names differ across blocks and writers, ascend within a block,
-// and spread over shards.
+// Run bases are unique across random prefixes and generators, ascend within one prefix, and spread
+// evenly over the shards.
 func TestRunBasesAreUniqueAndOrdered(t *testing.T) {
 	const shards, each = 256, runsPerPrefix + 1000
 	seen := make(map[object.RunBase]bool)

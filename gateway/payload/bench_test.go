@@ -11,7 +11,8 @@ import (
 	"minikv/internal/object"
 )
 
-// sink is a volume that costs nothing.
+// benchStore returns a store with rf replicas, on volumes that discard writes and do no work for
+// reads.
 func benchStore(b *testing.B, rf int) *Store {
 	c := newCluster(rf, rf, 256, 4<<20)
 	for n := range c.volumes {
@@ -73,7 +74,7 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// BenchmarkHash is the bound of writing.
+// BenchmarkHash measures hashing alone, which is the upper limit of write throughput.
 func BenchmarkHash(b *testing.B) {
 	data := body(1 << 20)
 	b.SetBytes(1 << 20)

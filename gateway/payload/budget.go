@@ -10,44 +10,50 @@ import (
 	"minikv/internal/tracing"
 )
 
-// The last quarter of the common part (of the memory for answers, which begin small when it is
-// short: the last eighth) is for accounts that hold no more than an equal part each, of which one
-// is kept for the next account to come; an equal part is a sixteenth at least.
+// Fairness between accounts (P6). The last quarter of a budget's common part (the memory outside
+// the reserve) is headroom: an account may use it only while it holds no more than a fair share.
+// For reads, which use smaller buffers when memory is short, the headroom is the last eighth. A
+// fair share is the common part divided by the number of active accounts plus one, which leaves
+// room for the next account. It is never less than a sixteenth.
 const (
 	headroomDivisor     = 4
 	readHeadroomDivisor = 8
 	fairSharesMax       = 16
 )
 
-// Budget is a bounded number of bytes, given out in turn to the accounts that wait, and first come,
-// first served within one. See the package comment for the reserve.
+// Budget limits the total number of bytes of buffer memory. It serves waiting accounts round-robin,
+// and the requests of one account in order of arrival. It consists of a common part and a reserve;
+// see the package comment.
 type Budget struct {
 	wait   time.Duration
-	stalls atomic.Uint64 // fillers that were ended
+	stalls atomic.Uint64 // number of holders that were interrupted for stalling
 
 	mu          sync.Mutex
-	free        int64 // of the common part
-	reserveFree int64 // free of the reserve
-	limit       int64 // of both parts together
-	headroom    int64 // one part of so many is for accounts that hold no more than an equal part
-	// reserveSize is the size of the reserve.
+	free        int64 // free bytes in the common part
+	reserveFree int64 // free bytes in the reserve
+	limit       int64 // size of the common part and the reserve together
+	// headroom is the divisor of the common part that yields the amount reserved for accounts within
+	// their fair share. For example, 4 reserves a quarter.
+	headroom int64
+	// reserveSize is the size of the reserve in bytes.
 	reserveSize  int64
-	reserveOwner *holder           // the one filler that may use the reserve
-	shares       map[string]*share // by account; as many as there are accounts
-	active       int               // of them hold or wait
-	queue        []*share          // those with waiters; the first is served next
-	holders      holderList        // fillers that hold memory
+	reserveOwner *holder           // the only holder that may use the reserve, or nil
+	shares       map[string]*share // by account; entries are never removed
+	active       int               // number of accounts that hold memory or wait for it
+	queue        []*share          // the shares that have waiters; the first is served next
+	holders      holderList        // the holders that sweep checks for stalls
 	lastSweep    time.Time
 }
 
-// share is what one account holds and waits for.
+// share tracks the memory that one account holds and waits for.
 type share struct {
-	bounded bool      // the share of nobody in particular is not: readers have it
-	active  bool      // counted
-	held    int64     // of the common part
-	waiting []*waiter // in the order they came
+	bounded bool      // limited to a fair share; false for requests without an account
+	active  bool      // counted in Budget.active
+	held    int64     // bytes held from the common part
+	waiting []*waiter // in order of arrival
 }
 
+// waiter is a queued request for n bytes. ready is closed when the request is granted.
 type waiter struct {
 	n       int64
 	holder  *holder
@@ -57,17 +63,17 @@ type waiter struct {
 	got     grant
 }
 
-// grant is memory that was given, to be released once.
+// grant is memory acquired from a Budget. It must be released exactly once.
 type grant struct {
 	b        *Budget
 	share    *share
 	n        int64
-	reserved bool    // from the reserve
-	holder   *holder // that has it; nil: nobody in particular
+	reserved bool    // taken from the reserve
+	holder   *holder // nil if the memory was acquired without a holder
 }
 
-// NewBudget makes a budget of limit bytes, of which reserve (at most half) are kept for
-// one filler at a time.
+// NewBudget returns a budget of limit bytes. Of those, reserve bytes (at most half of limit) are
+// set aside for one upload at a time. wait is the longest time that a request waits for memory.
 func NewBudget(limit, reserve int64, wait time.Duration) *Budget {
 	reserve = min(reserve, limit/2)
 	b := &Budget{wait: wait, free: limit - reserve, reserveFree: reserve, reserveSize: reserve, limit: limit, headroom: headroomDivisor, shares: map[string]*share{}}
@@ -75,15 +81,15 @@ func NewBudget(limit, reserve int64, wait time.Duration) *Budget {
 	return b
 }
 
-// Used is how many bytes are out; more than the limit only by force.
+// Used returns the number of bytes in use. It exceeds the limit only through forceAcquire.
 func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.limit - b.free - b.reserveFree
 }
 
-// acquire takes n bytes for who (nil: for nobody in particular). It waits at most the budget's
-// wait, then errs.SlowDown.
+// acquire takes n bytes for the holder who, which may be nil. It returns errs.SlowDown if the
+// memory does not become available within b.wait.
 func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, error) {
 	b.mu.Lock()
 	sh := b.shareOf(who)
@@ -113,8 +119,9 @@ func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, erro
 	return w.got, nil
 }
 
-// await waits for a grant. A write that waits a while drops the replicas whose lag holds memory,
-// and whoever waits looks now and then for uploads that hold memory and stand still.
+// await blocks until w is granted, ctx is done, or b.wait has passed. After a short wait, an upload
+// drops its own lagging replicas, whose unfinished calls hold memory. Every waiter also
+// periodically calls sweep to interrupt stalled clients.
 func (b *Budget) await(ctx context.Context, w *waiter) error {
 	const op = "payload.Budget"
 	end := time.NewTimer(b.wait)
@@ -141,7 +148,8 @@ func (b *Budget) await(ctx context.Context, w *waiter) error {
 	}
 }
 
-// shareOf finds the share of an account. The caller holds mu.
+// shareOf returns the share of a holder's account, and creates it if necessary. The caller must
+// hold b.mu.
 func (b *Budget) shareOf(who *holder) *share {
 	account := ""
 	if who != nil {
@@ -155,8 +163,8 @@ func (b *Budget) shareOf(who *holder) *share {
 	return sh
 }
 
-// contended says that somebody waits for memory that all may have, not only for what its own
-// account holds. The caller holds mu.
+// contended reports whether some account is waiting because memory is short, and not merely because
+// it has exceeded its fair share. The caller must hold b.mu.
 func (b *Budget) contended() bool {
 	for _, sh := range b.queue {
 		if b.withinShare(sh, sh.waiting[0].n) {
@@ -166,7 +174,8 @@ func (b *Budget) contended() bool {
 	return false
 }
 
-// withinShare says that n more bytes are within an account's share. The caller holds mu.
+// withinShare reports whether fairness allows an account to take n more bytes: it holds nothing
+// yet, it stays within its fair share, or the headroom stays free. The caller must hold b.mu.
 func (b *Budget) withinShare(sh *share, n int64) bool {
 	if !sh.bounded {
 		return true
@@ -179,7 +188,8 @@ func (b *Budget) withinShare(sh *share, n int64) bool {
 	return sh.held == 0 || sh.held+n <= equal || b.free-n >= common/b.headroom
 }
 
-// updateActive keeps active. The caller holds mu.
+// updateActive updates the count of active accounts after sh has changed. The caller must hold
+// b.mu.
 func (b *Budget) updateActive(sh *share) {
 	if now := sh.bounded && (sh.held > 0 || len(sh.waiting) > 0); now != sh.active {
 		sh.active = now
@@ -191,12 +201,14 @@ func (b *Budget) updateActive(sh *share) {
 	}
 }
 
-// ownsReserve says that the reserve's owner asks for what the reserve has: it never queues.
+// ownsReserve reports whether who owns the reserve and the reserve has n bytes free. Such a request
+// bypasses the queue.
 func (b *Budget) ownsReserve(who *holder, n int64) bool {
 	return who != nil && b.reserveOwner == who && b.reserveFree >= n
 }
 
-// allocate takes n bytes if there are any for who. The caller holds mu.
+// allocate takes n bytes for who from the common part or the reserve, and reports whether that was
+// possible. It does not wait. The caller must hold b.mu.
 func (b *Budget) allocate(who *holder, sh *share, n int64) (grant, bool) {
 	g := grant{b: b, share: sh, n: n, holder: who}
 	switch {
@@ -207,7 +219,9 @@ func (b *Budget) allocate(who *holder, sh *share, n int64) (grant, bool) {
 		sh.held += n
 		b.updateActive(sh)
 	case who != nil && b.reserveOwner == nil && b.reserveFree == b.reserveSize && b.reserveFree >= n:
-		b.reserveOwner = who // only of the whole reserve: then it never waits again
+		// Only a completely free reserve gets a new owner, so that the owner never has to wait for memory
+		// again.
+		b.reserveOwner = who
 		g.reserved = true
 	default:
 		return g, false
@@ -223,7 +237,8 @@ func (b *Budget) allocate(who *holder, sh *share, n int64) (grant, bool) {
 	return g, true
 }
 
-// cancelWait takes a waiter out of the queue; true if it had been granted in the same moment.
+// cancelWait removes a waiter from the queue. It returns true if the waiter has already been
+// granted its memory.
 func (b *Budget) cancelWait(w *waiter) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -252,7 +267,8 @@ func (b *Budget) cancelWait(w *waiter) bool {
 	return false
 }
 
-// tryAcquire takes n bytes if they are free and nobody waits.
+// tryAcquire takes n bytes without waiting, if they are free, fairness allows it, and no other
+// request is waiting.
 func (b *Budget) tryAcquire(who *holder, n int64) (grant, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -263,8 +279,8 @@ func (b *Budget) tryAcquire(who *holder, n int64) (grant, bool) {
 	return b.allocate(who, sh, n)
 }
 
-// forceAcquire takes n bytes even if they are not there: for the rare second buffer of a read
-// whose replica hangs.
+// forceAcquire takes n bytes even if that exceeds the limit. It is for rare cases: the extra buffer
+// of a read whose replica is slow, and a blob that is copied because its shard has moved.
 func (b *Budget) forceAcquire(n int64) grant {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -274,7 +290,8 @@ func (b *Budget) forceAcquire(n int64) grant {
 	return grant{b: b, share: sh, n: n}
 }
 
-// growReserve makes the reserve at least n bytes, and the limit at least twice that.
+// growReserve enlarges the reserve to n bytes if it is smaller, and raises the limit to 2*n if
+// necessary.
 func (b *Budget) growReserve(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -286,14 +303,14 @@ func (b *Budget) growReserve(n int64) {
 	}
 }
 
-// commonSize is the size of the budget without its reserve.
+// commonSize returns the size of the budget without its reserve.
 func (b *Budget) commonSize() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.limit - b.reserveSize
 }
 
-// release gives the bytes back. The zero grant has none.
+// release returns the memory to the budget. It does nothing for the zero grant.
 func (g grant) release() {
 	b := g.b
 	if b == nil {
@@ -314,7 +331,7 @@ func (g grant) release() {
 	b.mu.Unlock()
 }
 
-// shrink keeps n bytes of a grant and gives the rest back.
+// shrink returns a grant for n of g's bytes, and releases the rest.
 func (g grant) shrink(n int64) grant {
 	rest := g
 	rest.n = g.n - n
@@ -323,8 +340,8 @@ func (g grant) shrink(n int64) grant {
 	return g
 }
 
-// unregister ends the filling of a blob, or a reader: its claim to the reserve, which gives it no
-// more, and its being watched. What it holds comes back by release.
+// unregister is called when a blob is full or a reader is closed. The holder gives up its ownership
+// of the reserve, and is no longer checked for stalls. Its grants must still be released.
 func (b *Budget) unregister(who *holder) {
 	b.mu.Lock()
 	b.holders.remove(who)
@@ -335,8 +352,9 @@ func (b *Budget) unregister(who *holder) {
 	b.mu.Unlock()
 }
 
-// serveWaiters serves the accounts that wait, one grant each in turn, until memory is short for the
-// next. An account that holds its share is passed over. The caller holds mu.
+// serveWaiters grants memory to the waiting accounts round-robin, one request at a time, until the
+// next request does not fit. It skips accounts that have exceeded their fair share. The caller must
+// hold b.mu.
 func (b *Budget) serveWaiters() {
 	for i := 0; i < len(b.queue); {
 		sh := b.queue[i]
@@ -362,7 +380,7 @@ func (b *Budget) serveWaiters() {
 	}
 }
 
-// pressure is how much is out, in quarters: 0 to 4.
+// pressure returns how much of the budget is in use, in whole quarters from 0 to 4.
 func (b *Budget) pressure() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -21,7 +21,7 @@ func TestBudgetIsFirstComeFirstServed(t *testing.T) {
 		held := mustAcquire(t, b, nil, 40, 10, 40)
 		var order []int
 		var mu sync.Mutex
-		for i, n := range []int64{50, 10, 40} { // the second would fit, but has to wait
+		for i, n := range []int64{50, 10, 40} { // the second request would fit, but must wait for the first
 			go func() {
 				_, err := b.acquire(ctx, nil, n)
 				require.NoError(t, err)
@@ -60,7 +60,7 @@ func TestBudgetWaitIsBounded(t *testing.T) {
 	})
 }
 
-// A large request at the head that gives up lets the small ones behind it pass.
+// When a large request at the head of the queue is canceled, the smaller one behind it is served.
 func TestCanceledWaiterUnblocksQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(10, 0, time.Minute)
@@ -78,7 +78,7 @@ func TestCanceledWaiterUnblocksQueue(t *testing.T) {
 	})
 }
 
-// The reserve goes to one filler at a time, whole, and comes back whole.
+// The reserve has one owner at a time, and gets a new owner only when all of it has been released.
 func TestReserveHasOneOwner(t *testing.T) {
 	b := NewBudget(100, 40, time.Millisecond)
 	one, two := &holder{}, &holder{}
@@ -117,8 +117,8 @@ func canAcquire(b *Budget, n int64) bool {
 	return ok
 }
 
-// The argument of the package comment: far more uploads than the budget has blobs, all of them
-// partly filled, and all end.
+// The test checks the deadlock argument in the package comment. There are far more uploads than the
+// budget has room for blobs, each has a partly filled blob, and all must finish.
 func TestUploadsDoNotDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const uploads, size, blob = 100, 3 << 20, 1 << 20
@@ -129,7 +129,7 @@ func TestUploadsDoNotDeadlock(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range uploads {
 			wg.Go(func() {
-				// Each stops in the middle of its first blob until all have come that far.
+				// Each upload pauses in the middle of its first blob, long enough for all others to start.
 				r := &pausingReader{n: size, pause: time.Duration(1000+i) * time.Millisecond, at: 300 << 10}
 				_, err := s.Write(context.Background(), r, WriteOptions{Size: size, Digests: md5Only})
 				require.NoError(t, err)
@@ -145,7 +145,7 @@ func TestUploadsDoNotDeadlock(t *testing.T) {
 	})
 }
 
-// pausingReader gives n zero bytes and once, after at bytes, waits.
+// pausingReader returns n bytes of arbitrary data, and sleeps once, after at bytes.
 type pausingReader struct {
 	n, got, at int
 	pause      time.Duration
@@ -156,7 +156,7 @@ func (p *pausingReader) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if p.got >= p.at && p.pause > 0 {
-		time.Sleep(p.pause) // fake time
+		time.Sleep(p.pause) // on synctest's fake clock
 		p.pause = 0
 	}
 	n := min(len(b), p.n-p.got, 10000)
@@ -164,8 +164,8 @@ func (p *pausingReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// A client that has sent little holds little; one that dribbles for ever makes others wait only so
-// long.
+// An upload holds memory in proportion to the data that its client has sent, not to its declared
+// size.
 func TestSlowClientsHoldWhatTheySent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 4<<20)
@@ -199,7 +199,7 @@ func TestUploadGetsSlowDownWhileStalledUploadHoldsBudget(t *testing.T) {
 		s := NewStore(c, Options{BudgetBytes: 1 << 20, BudgetWait: time.Second})
 		pr, pw := io.Pipe()
 		go s.Write(context.Background(), pr, WriteOptions{Size: -1, Digests: md5Only})
-		_, err := pw.Write(make([]byte, 900<<10)) // owns the reserve now, and stalls
+		_, err := pw.Write(make([]byte, 900<<10)) // the upload takes the reserve, and then stalls
 		require.NoError(t, err)
 		synctest.Wait()
 		start := time.Now()
@@ -213,7 +213,8 @@ func TestUploadGetsSlowDownWhileStalledUploadHoldsBudget(t *testing.T) {
 	})
 }
 
-// 64 large uploads at once, at full speed, within the default budget.
+// The test runs 64 large uploads concurrently at full speed, and checks that they stay within the
+// default budget.
 func TestManyLargeUploadsStayWithinBudget(t *testing.T) {
 	const uploads, size = 64, 12 << 20
 	c := newCluster(1, 1, 64, 4<<20)

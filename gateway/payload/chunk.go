@@ -2,34 +2,37 @@ package payload
 
 import "sync"
 
-// Sizes of buffers, in bytes. A body starts small and takes larger ones once its client has
-// shown that it sends.
+// Buffer sizes in bytes. An upload starts with small buffers, and takes larger ones once its client
+// has sent enough data.
 const (
 	chunkTiny   = 4 << 10
 	chunkSmall  = 64 << 10
 	chunkMiddle = 256 << 10
 	chunkLarge  = 1 << 20
-	// chunkSealed is for reads: 1 MiB in 17 sealed blocks, and the one that they are opened over.
+	// chunkSealed is the size for reading 1 MiB of encrypted data. It holds 17 encrypted blocks, and
+	// one more block of space for decrypting them within the buffer (see sealedLayout).
 	chunkSealed = chunkLarge + 2*blockBytes
 )
 
 var chunkSizes = [...]int{chunkTiny, chunkSmall, chunkMiddle, chunkLarge, chunkSealed}
 
+// A size class is an index into chunkSizes.
 const (
 	classLarge  = 3
 	classSealed = 4
 )
 
-// chunk is a pooled buffer that is paid for from a budget.
+// chunk is a pooled buffer whose size is charged to a Budget.
 type chunk struct {
-	buf   []byte // full length of its class
+	buf   []byte // always has the full length of its size class
 	class uint8
 	paid  grant
 }
 
 var chunkPools [len(chunkSizes)]sync.Pool
 
-// newChunk takes a buffer of the class from its pool; the caller has paid for it.
+// newChunk takes a buffer of a size class from its pool. paid is the grant that the caller has
+// acquired for it.
 func newChunk(class int, paid grant) *chunk {
 	c, _ := chunkPools[class].Get().(*chunk)
 	if c == nil {
@@ -39,7 +42,7 @@ func newChunk(class int, paid grant) *chunk {
 	return c
 }
 
-// release gives the buffer to its pool and the bytes to their budget.
+// release returns the buffer to its pool and its bytes to the budget.
 func (c *chunk) release() {
 	paid := c.paid
 	c.paid = grant{}
@@ -47,13 +50,15 @@ func (c *chunk) release() {
 	paid.release()
 }
 
-// abandon is release for a buffer that a volume may still use: it is left to the garbage collector.
+// abandon returns the bytes to the budget but leaves the buffer to the garbage collector, because a
+// volume may still be using it.
 func (c *chunk) abandon() { c.paid.release() }
 
-// replace abandons a chunk, and gives another one of its class for the same bytes of the budget.
+// replace returns a new chunk of the same size class that takes over c's grant. c's buffer is left
+// to the garbage collector.
 func (c *chunk) replace() *chunk { return newChunk(int(c.class), c.paid) }
 
-// shrink replaces a chunk by one of a smaller class and gives the difference to the budget.
+// shrink exchanges c for a chunk of a smaller size class, and returns the difference to the budget.
 func (c *chunk) shrink(class int) *chunk {
 	paid := c.paid.shrink(int64(chunkSizes[class]))
 	c.paid = grant{}
@@ -61,7 +66,7 @@ func (c *chunk) shrink(class int) *chunk {
 	return newChunk(class, paid)
 }
 
-// classFor is the smallest class that holds n bytes, or classLarge.
+// classFor returns the smallest size class that holds n bytes, or classLarge if n is larger.
 func classFor(n int) int {
 	for class, size := range chunkSizes[:classLarge] {
 		if n <= size {
@@ -71,9 +76,9 @@ func classFor(n int) int {
 	return classLarge
 }
 
-// fillClass picks the next buffer of a blob of which rem bytes are still wanted, when the
-// body has got bytes so far. Small first, so that a client that sends little holds little;
-// never much more than rem.
+// fillClass returns the size class for the next buffer of a blob. got is the number of bytes of the
+// body read so far, and rem is the number that the blob still needs. Buffers start small, so that a
+// client that sends little data holds little memory, and they never exceed rem by 64 KiB or more.
 func fillClass(got uint64, rem int) int {
 	top := classLarge
 	switch {

@@ -13,14 +13,16 @@ import (
 )
 
 const (
-	// compressAbove is the size up to which bodies are not compressed: they would save no disk block.
+	// compressAbove is the size up to which bodies are not compressed, because that would not save a
+	// disk block.
 	compressAbove = 4 << 10
-	// rawFramesMax bounds the frames that are not tried after one that did not compress.
+	// rawFramesMax is the maximum number of frames that are stored without an attempt to compress
+	// them, after a frame that did not compress.
 	rawFramesMax = 16
 )
 
-// framer reads a body, hashes it, and gives the stream of its compressed frames. Its only buffer
-// holds one frame, before and after compression.
+// framer is an io.Reader that reads a body, hashes it, and returns its stream of compressed frames
+// (see package frame). Its only buffer holds one frame, first uncompressed and then compressed.
 type framer struct {
 	holder
 	ctx    context.Context
@@ -28,18 +30,22 @@ type framer struct {
 	hasher *digest.Hasher
 	codec  *frame.Codec
 	chunk  *chunk
-	// progress also counts the client's bytes: few compressed ones do not mean that it stands still.
+	// progress is the transfer counter of the blob being filled. The framer adds the client's
+	// uncompressed bytes to it, so that a highly compressible upload does not look stalled.
 	progress *atomic.Int64
 
-	header, data  []byte // what is still to be given of the current frame
-	headerRoom    [object.FrameHeaderBytes]byte
-	offsets       []byte // of the frames so far; 160 KiB for the largest body
-	length        uint64 // of the frames so far
-	skip, backoff int    // frames not to try: from here on, and after the next that does not compress
+	header, data []byte // the unread rest of the current frame
+	headerRoom   [object.FrameHeaderBytes]byte
+	offsets      []byte // encoded offsets of the frames so far; at most 160 KiB
+	length       uint64 // total length of the frames so far
+	// skip is the number of upcoming frames to store without trying to compress them. backoff is the
+	// value that skip was last set to; it doubles with each further failure.
+	skip, backoff int
 }
 
-// compress makes f give the compressed stream of its body, if the first frame compresses. Otherwise
-// f still gives the body. The caller releases the framer, also after an error.
+// compress switches f to the compressed stream of its body, if the first frame compresses.
+// Otherwise f still returns the unchanged body. The caller must release the returned framer, even
+// after an error.
 func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 	least := max(compressAbove, f.inlineMax)
 	if f.size >= 0 && f.size <= int64(least) {
@@ -57,7 +63,7 @@ func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 	paid, ok := z.budget.tryAcquire(&z.holder, int64(chunkSizes[class]))
 	if !ok {
 		if f.small() {
-			return nil, nil // it does not wait behind large bodies (P6)
+			return nil, nil // a small body must not wait behind large ones (P6)
 		}
 		var err error
 		if paid, err = z.budget.acquire(ctx, &z.holder, int64(chunkSizes[class])); err != nil {
@@ -87,7 +93,8 @@ func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 	return z, nil
 }
 
-// readFrame reads the next frame of the body into the buffer. It is empty only at the body's end.
+// readFrame reads the next frame of the body into the buffer. The result is empty only at the end
+// of the body.
 func (z *framer) readFrame() ([]byte, error) {
 	z.busy.Store(false)
 	defer z.busy.Store(true)
@@ -110,7 +117,7 @@ func (z *framer) readFrame() ([]byte, error) {
 	return buf[:n], err
 }
 
-// put makes data the current frame.
+// put makes data the current frame, and records its offset.
 func (z *framer) put(data []byte, raw bool) {
 	number := uint64(len(z.offsets) / object.FrameOffsetBytes)
 	z.header, z.data = frame.Header{Length: len(data), Raw: raw}.Append(z.headerRoom[:0], number), data
@@ -118,14 +125,14 @@ func (z *framer) put(data []byte, raw bool) {
 	z.length += uint64(len(z.header) + len(data))
 }
 
-// next reads, hashes and compresses a frame. After one that does not compress, it does not try the
-// next 1, 2, 4 ... frames.
+// next reads, hashes and compresses a frame. After a frame that does not compress, it backs off
+// exponentially, and stores the next 1, 2, 4 ... frames uncompressed.
 func (z *framer) next() error {
 	body, err := z.readFrame()
 	if err != nil || len(body) == 0 {
 		return err
 	}
-	z.hasher.Feed(body) // beside the compression
+	z.hasher.Feed(body) // hash concurrently with the compression
 	defer z.hasher.Wait()
 	switch {
 	case z.skip > 0:
@@ -165,7 +172,7 @@ func (z *framer) Read(p []byte) (int, error) {
 	return n + m, nil
 }
 
-// release gives the buffer back. It may be called again, and on nil.
+// release frees the framer's buffer. It may be called more than once, and on a nil framer.
 func (z *framer) release() {
 	if z != nil && z.chunk != nil {
 		z.budget.unregister(&z.holder)
@@ -174,7 +181,8 @@ func (z *framer) release() {
 	}
 }
 
-// replayReader gives a body unchanged after its first frame was read and did not compress.
+// replayReader returns a body unchanged after its first frame was read and did not compress: first
+// that frame, and then the rest of the body.
 type replayReader struct {
 	z     *framer
 	first *bytes.Reader

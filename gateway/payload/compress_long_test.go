@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The offsets of more frames than are read at once.
+// The body has more than offsetsMax frames, so the reader must fetch the frame offsets in several
+// reads.
 //
 //ci:part stripes
 func TestCompressedBodyWithMoreOffsetsThanOneRead(t *testing.T) {

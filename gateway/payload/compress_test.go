@@ -61,7 +61,8 @@ func TestSmallOrIncompressibleBodiesAreNotCompressed(t *testing.T) {
 	require.Less(t, run.Frames.Length, uint64(100), "frames are never inline, however short")
 }
 
-// P6.
+// When the compression budget is used up, a small body is stored uncompressed instead of waiting
+// (P6).
 func TestASmallBodyDoesNotWaitForCompression(t *testing.T) {
 	s := codedStore(t, newCluster(1, 1, 4, 1<<20), Options{})
 	defer s.framing.forceAcquire(s.framing.limit).release()
@@ -103,7 +104,7 @@ func TestARangeReadsOnlyItsFrames(t *testing.T) {
 	require.Less(t, read.Load(), int64(frameLen))
 }
 
-// numberedFrames gives zeros, but for the number of each frame in its first byte.
+// numberedFrames returns zeros, except that the first byte of each frame is the frame's number.
 type numberedFrames struct{ off int }
 
 func (r *numberedFrames) Read(p []byte) (int, error) {
@@ -116,8 +117,9 @@ func (r *numberedFrames) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// FuzzCompressedStream changes a stored stream or its length. A read then fails, or gives the right
-// bytes: all frames of this body have a checksum, and one changed byte cannot remove it.
+// FuzzCompressedStream modifies a byte of a stored compressed stream, or shortens its length. A
+// read must then fail or return the correct bytes, because every frame of this body has a checksum,
+// which a change to one byte cannot remove.
 func FuzzCompressedStream(f *testing.F) {
 	b := bytes.Repeat([]byte("0123456789abcdefghijklmnopqrstuvwxyz."), 3*frameLen/37)
 	c := newCluster(1, 1, 1, 4<<20)

@@ -2,12 +2,13 @@ package payload
 
 import "sync/atomic"
 
-// Counts are totals of erasure coding and compression since the Store was made.
+// Counts holds the erasure coding and compression totals since the Store was created.
 type Counts struct {
 	Stripes       uint64 // blobs written as stripes
-	Fallbacks     uint64 // blobs written as replicas although they were to be stripes
-	DegradedReads uint64 // reads of a piece that needed the other pieces
-	// Bytes of compressed bodies before and after compression, and of bodies that did not compress.
+	Fallbacks     uint64 // blobs that should have been stripes but were replicated
+	DegradedReads uint64 // reads of a piece that needed reconstruction from other pieces
+	// CompressedIn and CompressedOut are the bytes of compressed bodies before and after compression.
+	// Incompressible is the bytes of the bodies that did not compress.
 	CompressedIn, CompressedOut, Incompressible uint64
 }
 
@@ -16,7 +17,7 @@ type counts struct {
 	compressedIn, compressedOut, incompressible atomic.Uint64
 }
 
-// Counts gives the current totals.
+// Counts returns the current totals.
 func (s *Store) Counts() Counts {
 	c := &s.counts
 	return Counts{
@@ -25,7 +26,8 @@ func (s *Store) Counts() Counts {
 	}
 }
 
-// updateCounts adds a write that has succeeded. tried says that compression was tried on it.
+// updateCounts adds a successful write to the store's Counts. tried is true if compression was
+// attempted.
 func (w *Write) updateCounts(tried bool) {
 	c := &w.s.counts
 	if w.frames != nil {

@@ -9,25 +9,27 @@ import (
 	"minikv/internal/object"
 )
 
-// offsetsMax is how many offsets of frames are read at once: those of 512 MiB of a body.
+// offsetsMax is the maximum number of frame offsets that one read fetches. They cover 512 MiB of a
+// body.
 const offsetsMax = 2048
 
-// frameRange is a read of a compressed run: whole frames, of which some bytes are wanted.
+// frameRange describes a read from a compressed run: the whole frames that contain the requested
+// bytes.
 type frameRange struct {
 	blobs    runBlobs
-	from, to uint64 // where the frames are in the stream
-	off      uint64 // of the first wanted byte in the body
-	length   uint64 // of the body
+	from, to uint64 // byte range of the frames in the compressed stream
+	off      uint64 // offset of the first requested byte in the uncompressed body
+	length   uint64 // length of the whole uncompressed body
 }
 
-// frameOffsets are the offsets of consecutive frames in their stream.
+// frameOffsets caches the offsets of consecutive frames in a compressed stream.
 type frameOffsets struct {
 	first uint64 // number of the first frame
 	list  []byte
 }
 
-// planFrames plans a read of at most n bytes of a compressed run into limit bytes. It ends where a
-// frame does, if it can, so that no frame is decompressed twice.
+// planFrames plans a read of at most n bytes of a compressed run into a buffer of limit bytes. If
+// possible, the read ends at a frame boundary, so that no frame is decompressed twice.
 func (p *plan) planFrames(ctx context.Context, n uint64, limit int) (readOp, error) {
 	within := p.off % object.FrameBytes
 	n = min(n, uint64(limit), max(1, uint64(limit)/object.FrameBytes)*object.FrameBytes-within)
@@ -45,7 +47,8 @@ func (p *plan) planFrames(ctx context.Context, n uint64, limit int) (readOp, err
 	return readOp{frames: r, wanted: int(n)}, nil
 }
 
-// frameOffset is where a frame begins in the stream, or where the last one ends.
+// frameOffset returns the offset of a frame in the compressed stream. If number is the count of
+// frames, it returns the end of the last frame.
 func (p *plan) frameOffset(ctx context.Context, number uint64) (uint64, error) {
 	const width = object.FrameOffsetBytes
 	count := object.FrameCount(p.run.Length)
@@ -58,7 +61,7 @@ func (p *plan) frameOffset(ctx context.Context, number uint64) (uint64, error) {
 	}
 	o := &p.offsets
 	if number-o.first >= uint64(len(o.list))/width {
-		last := min(object.FrameCount(p.off+min(p.length, p.left)), count-1) // that the slice needs
+		last := min(object.FrameCount(p.off+min(p.length, p.left)), count-1) // the last offset that the current slice needs
 		from, n := table+number*width, min(last+1-number, offsetsMax)*width
 		r, err := p.s.openStream(ctx, p.blobs, from, from+n)
 		if err != nil {
@@ -74,7 +77,7 @@ func (p *plan) frameOffset(ctx context.Context, number uint64) (uint64, error) {
 	return binary.LittleEndian.Uint64(o.list[(number-o.first)*width:]), nil
 }
 
-// fetchFrames reads frames and decompresses the wanted bytes into dst.
+// fetchFrames reads frames and decompresses the requested bytes into dst.
 func (s *Store) fetchFrames(ctx context.Context, fr *frameRange, dst []byte) error {
 	r, err := s.openStream(ctx, fr.blobs, fr.from, fr.to)
 	if err != nil {
@@ -93,20 +96,21 @@ func (s *Store) fetchFrames(ctx context.Context, fr *frameRange, dst []byte) err
 	return nil
 }
 
-// streamReader reads a range of the stream of a compressed run, in order.
+// streamReader sequentially reads a range of the stream of a compressed run.
 type streamReader struct {
 	s       *Store
 	blobs   runBlobs
-	off, to uint64 // what is still to be fetched
-	paid    grant  // for the three chunks
+	off, to uint64 // the range of the stream that is not fetched yet
+	paid    grant  // covers fetched, joined and whole
 	fetched *chunk
-	rest    []byte // of fetched, not given yet
-	joined  *chunk // for bytes that two fetches share; nil until then
-	whole   *chunk // for a frame of which a part is wanted; nil until then
+	rest    []byte // the unread bytes in fetched
+	joined  *chunk // joins data that spans two fetches; allocated on first use
+	whole   *chunk // holds a frame that is only partly requested; allocated on first use
 }
 
-// openStream takes all the memory that the read can need at once, so it never waits while it holds
-// some. Close the reader.
+// openStream returns a reader for a range of a compressed stream. It acquires all the memory that
+// the read can need in one step, so that the read never waits while it holds memory. The caller
+// must close the reader.
 func (s *Store) openStream(ctx context.Context, b runBlobs, from, to uint64) (*streamReader, error) {
 	n := int(min(to-from, chunkLarge))
 	if b.cipher != nil && n > blockBytes {
@@ -129,7 +133,7 @@ func (r *streamReader) close() {
 	r.paid.release()
 }
 
-// frameBuffer makes *c a chunk for one frame if it is nil, and gives its buffer.
+// frameBuffer returns the buffer of *c, after allocating a chunk for one frame if *c is nil.
 func frameBuffer(c **chunk) []byte {
 	if *c == nil {
 		*c = newChunk(classFor(object.FrameBytes), grant{})
@@ -137,7 +141,8 @@ func frameBuffer(c **chunk) []byte {
 	return (*c).buf
 }
 
-// next gives the next n bytes, at most a frame's. They are valid until the next call.
+// next returns the next n bytes of the stream. n must not exceed the size of a frame. The bytes are
+// valid until the next call.
 func (r *streamReader) next(ctx context.Context, n int) ([]byte, error) {
 	if uint64(n) > uint64(len(r.rest))+r.to-r.off {
 		return nil, errs.E("payload.fetch", errs.Corrupt, "a compressed frame of run %v is longer than its offsets allow", r.blobs.base)
@@ -168,7 +173,8 @@ func (r *streamReader) next(ctx context.Context, n int) ([]byte, error) {
 	}
 }
 
-// frame reads the next frame, which holds size bytes of the body, and fills dst from skip on.
+// frame reads the next frame, which holds size bytes of the body, and fills dst with those bytes,
+// starting at offset skip.
 func (r *streamReader) frame(ctx context.Context, number uint64, size, skip int, dst []byte) error {
 	b, err := r.next(ctx, object.FrameHeaderBytes)
 	if err != nil {

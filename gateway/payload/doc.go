@@ -1,36 +1,56 @@
-// Package payload is the gateway's data path: it splits and hashes request bodies into blobs,
-// prepares them on a write quorum, and reads ranges from any good replica.
+// Package payload is the gateway's data path. It hashes request bodies, splits them into blobs and
+// prepares each blob on a write quorum of volumes, and it reads byte ranges back from any intact
+// replica.
 //
-//	P1 A blob counts as written when rf/2+1 distinct volumes confirmed it, durably under the policy "always"; a volume that
-//	   lagged, erred or answered late is simply not listed.
-//	P2 A run's base is new for every Write. A counter is never used for two different contents.
-//	P3 Abort reaches a volume only for blobs that no proposal carries; the caller vouches for it by calling Write.Abort.
-//	P4 A Reader gives exactly the bytes asked for, each verified by the volume, or an error; never less without one.
-//	P5 Body memory stays within the Budget: uploads hold what their clients sent, rounded up to a chunk, and at most
-//	   blobsInFlight+1 blobs each; readers have a budget of their own, half as large, and at most two buffers of 1 MiB each.
-//	   The bodies of a WriteMany are their caller's, who limits them.
-//	P6 Nobody waits for memory because of others' crowds: the last quarter (for readers the last eighth) is for accounts that hold no
-//	   more than an equal part, accounts that wait are served in turn, bodies of at most 64 KiB have a sixteenth more to themselves
-//	   in each direction, and while somebody waits, uploads and reads whose clients stand still (fewer than 64 KiB in 5 s) are ended.
-//	P7 With several volumes, a call to one that hangs blocks no request. It keeps its buffer, which is never used again, and the
-//	   budget gets the bytes back.
-//	P8 A stripe counts as written when all of its pieces are confirmed. Otherwise the blob is written as replicas. Bytes that
-//	   were reconstructed are verified against the writer's checksums.
+// The main type is Store. Store.Write (write.go) stores a body and returns a Write, and
+// Store.NewReader (reader.go) returns a Reader; begin with those two functions. A Budget limits the
+// memory of both.
 //
-// A body is compressed, cut into blobs, encrypted and erasure-coded, in that order. A blob's parity
-// is part of its memory. Frames that are compressed, frames that are decompressed, and pieces that
-// are decoded have a budget each. Whoever holds memory of one of them never waits for the same one.
+// The package makes these guarantees, which comments and tests cite by number:
 //
-// Why uploads cannot deadlock on the budget. A body takes memory chunk by chunk while a blob fills
-// and gives a blob's chunks back when the last prepare of the blob has returned and it is hashed;
-// neither takes memory, and both end (VolumeTimeout). So memory can only be stuck in blobs that are
-// being filled. A part of the budget as large as a blob, the reserve, is kept for one filler at a
-// time: whoever is first in the queue when the rest is used up owns the reserve until its blob is
-// done. The owner needs at most a blob and has it, so it never waits for memory again before that
-// blob is prepared; it waits for its client only, whose idle time the HTTP server bounds. Hence
-// while anyone waits, one filler is running, and its end feeds the next in the queue, which is
-// first in, first out for each account and in turn between accounts; the reserve takes no account's
-// share into account. And whoever waits longer than BudgetWait gets errs.SlowDown: the bound for a
-// crowd of clients that dribble. Readers take their first buffer while they hold nothing, and a
-// second only if it is free.
+//   - P1: A blob counts as written when a majority (rf/2+1) of its shard's volumes have confirmed
+//     it. With the fsync policy "always", they must have synced it. A volume that lagged, failed or
+//     responded late is not listed as having the blob.
+//   - P2: Every Write has a new run base. A counter is never used for two different contents.
+//   - P3: An abort reaches a volume only for blobs that no proposal references. The caller
+//     guarantees this when it calls Write.Abort.
+//   - P4: A Reader returns exactly the requested bytes, each verified by the volume, or an error.
+//     It never returns fewer bytes without an error.
+//   - P5: The memory for bodies stays within the Budget. An upload holds as much as its client has
+//     sent, rounded up to a chunk, and at most blobsInFlight+1 blobs. Readers have a separate
+//     budget of half the size, and each holds at most aheadMax+1 buffers of about 1 MiB. The bodies
+//     of a WriteMany belong to its caller, which limits them.
+//   - P6: One account's requests cannot starve other accounts of memory. The last quarter of the
+//     budget (for readers, the last eighth) is reserved for accounts that hold no more than a fair
+//     share, and waiting accounts are served round-robin. Bodies of at most 64 KiB have an
+//     additional sixteenth of the budget in each direction. While any request waits for memory,
+//     uploads and reads whose clients have stalled (less than 64 KiB in 5 s) are interrupted.
+//   - P7: With several volumes, a call to a volume that hangs blocks no request. The call keeps its
+//     buffer, which is never reused, and the bytes are returned to the budget.
+//   - P8: A stripe counts as written when all its pieces are confirmed. Otherwise the blob is
+//     written as replicas. Reconstructed bytes are verified against the writer's checksums.
+//
+// A body is compressed, split into blobs, encrypted and erasure-coded, in that order. A blob's
+// parity counts as part of its memory. Compression, decompression and the reconstruction of pieces
+// each have their own budget. A request that holds memory from one of these three never waits for
+// more from the same one.
+//
+// # Why uploads cannot deadlock on the budget
+//
+// An upload acquires memory chunk by chunk while it fills a blob. It releases the blob's chunks
+// when the blob is hashed and its last prepare has returned. Neither step needs more memory, and
+// both end in bounded time (VolumeTimeout). Memory can therefore be stuck only in blobs that are
+// being filled.
+//
+// A part of the budget as large as one blob, the reserve, belongs to one such blob at a time. When
+// the rest of the budget is used up, the first waiter in the queue becomes the reserve's owner
+// until its blob is full. The reserve covers all that the owner can need, so the owner never waits
+// for memory again before that blob is prepared. It waits only for its client, whose idle time the
+// HTTP server limits. Thus, while any upload waits, one upload is making progress, and the memory
+// that it releases goes to the next waiter. The queue is first in, first out within an account and
+// round-robin between accounts, and the reserve ignores fair shares. A request that waits longer
+// than BudgetWait gets errs.SlowDown, which limits the wait behind many slow clients.
+//
+// A reader waits for its first buffer while it holds no memory, and takes more buffers only if they
+// are free.
 package payload

@@ -17,7 +17,7 @@ import (
 
 func holderOf(account string) *holder { return &holder{account: account} }
 
-// P6: one account never has it all, and those that wait are served in turn.
+// One account cannot take the whole budget, and waiting accounts are served round-robin (P6).
 func TestBudgetIsFairBetweenAccounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(100, 0, time.Minute)
@@ -56,7 +56,7 @@ func TestBudgetIsFairBetweenAccounts(t *testing.T) {
 	})
 }
 
-// stallingBody gives some bytes and then nothing, until it is interrupted.
+// stallingBody returns n bytes, and then blocks until it is interrupted.
 type stallingBody struct {
 	n     int
 	ended chan struct{}
@@ -77,7 +77,8 @@ func (s *stallingBody) Read(p []byte) (int, error) {
 
 func (s *stallingBody) interrupt() { s.once.Do(func() { close(s.ended) }) }
 
-// P6: hundreds of uploads that stand still, and what becomes of those who come then.
+// While hundreds of stalled uploads hold the memory, a small upload does not wait at all, and a
+// large one waits only until some of them are interrupted (P6).
 func TestStalledUploadsAreInterruptedToFreeMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 4<<20)
@@ -111,8 +112,10 @@ func TestStalledUploadsAreInterruptedToFreeMemory(t *testing.T) {
 		_, err = s.Write(context.Background(), bytes.NewReader(large), WriteOptions{Size: int64(len(large)), Digests: md5Only, Account: "other"})
 		require.NoError(t, err)
 		require.LessOrEqual(t, time.Since(start), stallAfter+2*sweepEvery)
-		time.Sleep(time.Minute)    // fake time
-		for _, r := range bodies { // the last have memory, and nobody waits
+		time.Sleep(time.Minute) // on synctest's fake clock
+		// The remaining uploads have their memory and no request is waiting, so the store does not
+		// interrupt them.
+		for _, r := range bodies {
 			r.interrupt()
 		}
 		crowd.Wait()
@@ -123,7 +126,8 @@ func TestStalledUploadsAreInterruptedToFreeMemory(t *testing.T) {
 	})
 }
 
-// Slow uploads are legal while nobody waits for their memory, and also then if they bring enough.
+// A slow upload is not interrupted while no other request waits for memory, or while it sends at
+// least stallBytes in every stallAfter.
 func TestSlowUploadsAreNotInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 1<<20)
@@ -135,7 +139,7 @@ func TestSlowUploadsAreNotInterrupted(t *testing.T) {
 		}
 		require.NoError(t, slow(20*time.Second), "nobody waits")
 		var wg sync.WaitGroup
-		for range 20 { // they wait for one another
+		for range 20 { // these uploads have to wait for each other's memory
 			wg.Go(func() { require.NoError(t, slow(time.Second)) })
 		}
 		wg.Wait()
@@ -143,14 +147,14 @@ func TestSlowUploadsAreNotInterrupted(t *testing.T) {
 	})
 }
 
-// slowBody pauses before each step.
+// slowBody returns n bytes in reads of at most step bytes, and sleeps before each read.
 type slowBody struct {
 	n, step int
 	pause   time.Duration
 	stop    syncFlag
 }
 
-// syncFlag is a bool for two goroutines.
+// syncFlag is a bool that is safe for concurrent use.
 type syncFlag struct {
 	mu sync.Mutex
 	on bool
@@ -166,14 +170,14 @@ func (s *slowBody) Read(p []byte) (int, error) {
 	if s.n == 0 {
 		return 0, io.EOF
 	}
-	time.Sleep(s.pause) // fake time
+	time.Sleep(s.pause) // on synctest's fake clock
 	n := min(len(p), s.n, s.step)
 	s.n -= n
 	return n, nil
 }
 
-// A process that stood still itself does not blame the clients for it: they have their time from
-// then on.
+// A pause of the gateway's own process does not count as a stall of its clients. Their stall timers
+// restart after the pause.
 func TestProcessPauseDoesNotCountAsClientStall(t *testing.T) {
 	b := NewBudget(100, 0, time.Minute)
 	var ended int

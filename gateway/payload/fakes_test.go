@@ -16,17 +16,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeVolume keeps blobs in memory and fails as it is told.
+// fakeVolume is a Volume that keeps blobs in memory. Its prepare and read hooks inject failures.
 type fakeVolume struct {
 	mu        sync.Mutex
 	blobs     map[object.BlobID][]byte
 	committed map[object.BlobID]bool
 	aborted   map[object.BlobID]bool
 	epochs    map[object.BlobID]object.Epochs
-	calls     int // of Prepare and ReadAt
+	calls     int // number of calls of Prepare and ReadAt
 
 	unsynced bool
-	prepare  func(ctx context.Context, id object.BlobID, ep object.Epochs) error // before anything is stored; nil: fine
+	prepare  func(ctx context.Context, id object.BlobID, ep object.Epochs) error // if not nil, runs before a blob is stored and can fail the call
 	read     func(ctx context.Context, id object.BlobID, dst []byte) (handled bool, n int, err error)
 }
 
@@ -100,7 +100,7 @@ func failing(kind errs.Kind) func(context.Context, object.BlobID, object.Epochs)
 	return func(context.Context, object.BlobID, object.Epochs) error { return errs.E("fake", kind, "injected") }
 }
 
-// hanging does nothing until its context ends.
+// hanging is a prepare hook that blocks until its context is done.
 func hanging(ctx context.Context, _ object.BlobID, _ object.Epochs) error {
 	<-ctx.Done()
 	return ctx.Err()
@@ -115,7 +115,8 @@ type cluster struct {
 	onRefresh func()
 }
 
-// newCluster spreads shards over volumes round robin with rf replicas each.
+// newCluster returns a cluster whose shards have rf replicas each, assigned to the volumes
+// round-robin.
 func newCluster(volumes, rf, shards int, blobSize uint32) *cluster {
 	c := &cluster{volumes: map[uint32]Volume{}, fakes: map[uint32]*fakeVolume{}}
 	for v := 1; v <= volumes; v++ {
@@ -152,7 +153,7 @@ func (c *cluster) Volume(n uint32) (Volume, bool) {
 	return v, ok
 }
 
-// forEachVolume sets up each volume.
+// forEachVolume calls f for each fake volume, with the volume's mutex held.
 func (c *cluster) forEachVolume(f func(number uint32, v *fakeVolume)) {
 	for n, v := range c.fakes {
 		v.mu.Lock()
@@ -161,7 +162,8 @@ func (c *cluster) forEachVolume(f func(number uint32, v *fakeVolume)) {
 	}
 }
 
-// body is n bytes that differ everywhere.
+// body returns n deterministic bytes in which every 8-byte word is different, so that misplaced
+// data is detected.
 func body(n int) []byte {
 	b := make([]byte, n)
 	for i := 0; i+8 <= n; i += 8 {
@@ -172,8 +174,9 @@ func body(n int) []byte {
 
 var md5Only = digest.Options{MD5: true}
 
-// newStore makes a store that is closed with the test and has then given all its memory back. On a
-// machine that stands still for a moment it gives up on no replica.
+// newStore returns a store that is closed at the end of the test, and must have released all its
+// memory by then. It waits a minute for slow replicas, so that a pause of the test machine does not
+// leave one behind.
 func newStore(t testing.TB, p Placement, opt Options) *Store {
 	s := storeAwaitingStragglers(p, opt)
 	t.Cleanup(func() {
@@ -215,7 +218,7 @@ func readAll(s *Store, run *metapb.Run, off, n uint64) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// steppedReader gives its bytes in steps of the given size.
+// steppedReader returns the bytes of b in reads of at most step bytes.
 type steppedReader struct {
 	b    []byte
 	step int
@@ -230,14 +233,14 @@ func (d *steppedReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// checkRun holds a written run to what the coordinator demands: as many blobs as the length needs,
-// counters ascending, each confirmed by a quorum of its shard.
+// checkRun checks a written run as the coordinator does: it has as many blobs as its length needs,
+// its counters ascend, and a quorum of each blob's shard has confirmed the blob.
 func checkRun(t testing.TB, l *metapb.Layout, w *metapb.Written) {
 	t.Helper()
 	pool := l.Pools[0]
 	next, blobs := uint32(0), uint64(0)
 	base := object.RunBase(w.Run.Base)
-	by := map[uint32]map[uint32]bool{} // counter: volumes
+	by := map[uint32]map[uint32]bool{} // the volumes that confirmed each counter
 	for _, s := range w.Shards {
 		for _, c := range s.Confirmations {
 			for _, n := range c.Counters {

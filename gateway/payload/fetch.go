@@ -11,12 +11,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fetch reads a piece, verified, into c or into another chunk; c belongs to fetch, and the chunk
-// given back to the caller, also with an error. Every replica is asked before it fails; if none
-// can give it, the table may be old, so it is refreshed, and the replicas are asked again, as
-// often as the shard moves meanwhile. errs.Corrupt: every replica answered, and at least one has
-// it damaged. errs.BlobMissing: every replica answered that it has no such blob. errs.Unavailable:
-// some did not answer.
+// fetch performs the read p, with verification. It takes ownership of c, and returns the chunk that
+// the caller owns afterward, even with an error. That chunk holds the data and may differ from c.
+//
+// fetch tries every replica. If all fail, the shard table may be stale, so it refreshes the table
+// and tries again, for as long as the shard keeps moving. It returns errs.Unavailable if a replica
+// did not respond. If all responded, it returns errs.Corrupt if at least one has a damaged copy,
+// and errs.BlobMissing if none has the blob.
 func (s *Store) fetch(ctx context.Context, p readOp, c *chunk) (*chunk, error) {
 	if p.frames != nil {
 		return c, s.fetchFrames(ctx, p.frames, c.buf[:p.wanted])
@@ -47,7 +48,8 @@ func (s *Store) fetch(ctx context.Context, p readOp, c *chunk) (*chunk, error) {
 	}
 }
 
-// fetchFrom asks the replicas of a shard, one after the other, and side by side when one is slow.
+// fetchFrom reads from the replicas of a shard. It tries them one after another, and concurrently
+// when one is slow.
 func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow, p readOp, c *chunk) (*chunk, error) {
 	candidates := s.orderReplicas(l, readers(make([]uint32, 0, 4), row), p)
 	if len(candidates) == 1 && len(l.Volumes) <= 1 {
@@ -59,10 +61,11 @@ func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.Sha
 	return s.hedgedRead(ctx, p, c, candidates)
 }
 
-// orderReplicas begins at the nearest replica, unless it is much busier than others. Among those
-// that are equally far it begins at one that depends on the blob and on where in it the piece is,
-// so that load spreads, a blob's pieces are read from all of its replicas at the same time, and
-// each keeps its own in memory. Suspects are last.
+// orderReplicas returns the volumes in the order in which a read tries them. The nearest comes
+// first, unless it is much busier than the others, and volumes that are slow or down come last.
+// Among equally near volumes, the order depends on the blob and on the offset within it. That
+// spreads the load, reads a large blob from all its replicas in parallel, and lets each replica
+// cache a different part.
 func (s *Store) orderReplicas(l *metapb.Layout, volumes []uint32, p readOp) []uint32 {
 	if len(volumes) < 2 {
 		return volumes
@@ -82,7 +85,7 @@ func (s *Store) orderReplicas(l *metapb.Layout, volumes []uint32, p readOp) []ui
 	return append(out, late...)
 }
 
-// readFrom reads all of a piece from one volume, and opens it.
+// readFrom performs the read p on one volume, and decrypts the result if necessary.
 func (s *Store) readFrom(ctx context.Context, number uint32, p readOp, buf []byte) error {
 	dst := buf[p.bufOffset:][:p.n]
 	v, ok := s.placement.Volume(number)
@@ -109,19 +112,19 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p readOp, buf []byt
 	return err
 }
 
-// replicaResult is one replica's in a race.
+// replicaResult is the result of one replica's read in hedgedRead.
 type replicaResult struct {
 	c   *chunk
 	err error
 }
 
-// hedgedRead asks the next replica as soon as one fails or is slow, each with a chunk of its own;
-// the first good answer wins.
+// hedgedRead reads from the first candidate, and starts a read from the next one whenever a read
+// fails or is slow. Each concurrent read has its own chunk. The first successful read wins.
 func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates []uint32) (*chunk, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // of the losers
+	defer cancel() // cancels the reads that lost
 	answers := make(chan replicaResult, len(candidates))
-	var running []*chunk // of the replicas that have not answered; they keep them (P7)
+	var running []*chunk // chunks of unfinished reads, which must not be reused (P7)
 	defer func() {
 		for _, c := range running {
 			c.abandon()
@@ -166,12 +169,14 @@ func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates [
 	}
 }
 
-// forceChunk is a chunk past the budget, for a read whose replica hangs.
+// forceChunk allocates a chunk even if that exceeds the read budget. It is for a hedged read whose
+// first replica is slow.
 func (s *Store) forceChunk(class int) *chunk {
 	return newChunk(class, s.reads.forceAcquire(int64(chunkSizes[class])))
 }
 
-// failureCounts sums up why no replica could serve a blob.
+// failureCounts counts the failed reads of a blob's replicas by cause, to choose the kind of the
+// combined error.
 type failureCounts struct {
 	corrupt, missing, unknown int
 }

@@ -11,40 +11,48 @@ import (
 	"minikv/internal/stripe"
 )
 
-// readBytesMax is how much is read at once and then hashed while it is hot.
+// readBytesMax is the size of the largest single read from a body. It is small enough that the data
+// is still in the CPU cache when it is hashed.
 const readBytesMax = 256 << 10
 
-// emptyReadsMax is how many reads in a row may give nothing.
+// emptyReadsMax is the number of consecutive reads without data after which a body fails with
+// io.ErrNoProgress.
 const emptyReadsMax = 100
 
-// blob is a piece of a body in memory. Its chunks live until the last of refs is gone.
+// blob is the in-memory data of one blob of an upload. Its chunks are released when refs drops to
+// zero.
 type blob struct {
 	holder
-	index  int // place in the body
+	index  int // position of the blob in the body
 	size   int
-	stored int      // size, with the tags of what is sealed
-	data   [][]byte // of what is to be sealed: the bytes, and behind them room for the tags
+	stored int      // size plus the authentication tags, if encrypted
+	data   [][]byte // if encrypted, each buffer ends with space for its tags
 	chunks []*chunk
 
-	shape  stripe.Shape // zero: it is not to be a stripe
+	shape  stripe.Shape // zero if the blob is not to be erasure-coded
 	parity [][]byte     // buffers for the parity
-	pieces [][][]byte   // by slot; nil: not encoded yet
-	// Stripes of it that failed, and that were refused for a stale shard epoch.
+	pieces [][][]byte   // indexed by slot; nil until the stripe is encoded
+	// stripeTries counts the failed attempts to write the blob as a stripe. staleTries counts the
+	// attempts that were refused for a stale shard epoch.
 	stripeTries, staleTries int
 
-	prevBlob *blob         // the one before it in the body; nil: none, or settled
-	settled  chan struct{} // closed when its counter is final, or the write has failed
+	// prevBlob is the preceding blob of the body. It is nil for the first blob, and once this blob's
+	// counter is final.
+	prevBlob *blob
+	settled  chan struct{} // closed when the blob's counter is final, or the write has failed
 
-	awaitHash func() // returns when its bytes are hashed; set when it is full
+	awaitHash func() // blocks until the blob is hashed; set once the blob is filled
 
-	refs int  // guarded by w.mu: the hashing, the placing, and each prepare that has not returned
-	hung bool // guarded by w.mu: a call that hangs still has its chunks
+	// refs has one reference for hashing, one for placement, and one for each prepare that has not
+	// returned. It is guarded by w.mu.
+	refs int
+	hung bool // a hung call still uses the chunks; guarded by w.mu
 
-	oneData  [1][]byte // room for small bodies
+	oneData  [1][]byte // backing arrays that save allocations for small bodies
 	oneChunk [1]*chunk
 }
 
-// unref gives the chunks back when nobody uses them.
+// unref drops a reference to the blob, and releases its chunks if that was the last one.
 func (b *blob) unref() {
 	b.w.mu.Lock()
 	b.refs--
@@ -66,25 +74,26 @@ func (b *blob) release() {
 	b.chunks, b.data, b.parity, b.pieces = nil, nil, nil, nil
 }
 
-// bodyReader reads a body and hashes it on the way.
+// bodyReader reads a request body, hashes it, and checks its length.
 type bodyReader struct {
 	r         io.Reader
 	h         *digest.Hasher
-	size      int64 // -1: unknown
+	size      int64 // declared length of the body, or -1 if unknown
 	bytesRead uint64
 	ended     bool
 
-	encrypted bool // the body is to be sealed: buffers need room for the tags of its blocks
-	skipHash  bool // somebody else hashes the body
-	hashAsync bool // what is read now is hashed beside the reading
+	encrypted bool // buffers need space for the tags that encryption adds
+	skipHash  bool // the framer hashes the body instead
+	hashAsync bool // the current chunk is hashed concurrently with reading
 
-	sizeMax uint64 // 0: none
+	sizeMax uint64 // maximum length of the body; 0 means unlimited
 
-	inlineMax int // a body of at most so many bytes goes to no volume
+	inlineMax int // a body of up to this many bytes is stored inline
 }
 
-// peek reads the beginning of a body of unknown length, into no more memory than its connection has
-// for itself, which nobody pays for. A body that ends there does not wait with the large ones.
+// peek reads the first 4 KiB of a body of unknown length. If the body ends there, its size becomes
+// known, and it does not have to wait for memory behind large bodies. The buffer is not charged to
+// a budget, because it is no larger than the connection's own buffer.
 func (f *bodyReader) peek() error {
 	if f.size >= 0 || f.small() {
 		return nil
@@ -109,9 +118,9 @@ func (f *bodyReader) peek() error {
 	return nil
 }
 
-// fill reads the next blob, taking memory as bytes come. An empty blob means that the
-// body has ended. The blob is returned with an error too, to be unref'd, and once more
-// by endHashing.
+// fill reads the next blob, and acquires memory as the data arrives. An empty blob means that the
+// body has ended. Even with an error, fill returns a blob with two references, which the caller
+// drops with unref and endHashing.
 func (w *Write) fill(ctx context.Context, f *bodyReader) (*blob, error) {
 	b := &blob{refs: 2}
 	b.w, b.budget, b.account, b.interrupt = w, w.s.writes, w.account, w.interrupt
@@ -120,7 +129,7 @@ func (w *Write) fill(ctx context.Context, f *bodyReader) (*blob, error) {
 	if w.frames != nil {
 		w.frames.progress = &b.transferred
 	}
-	// A small body is never a stripe: it must not wait for a second buffer (P6).
+	// A small body is never erasure-coded, because it must not wait for a second buffer (P6).
 	if err := w.fillData(ctx, f, b); err != nil || f.small() {
 		return b, err
 	}
@@ -137,7 +146,7 @@ func (w *Write) fillData(ctx context.Context, f *bodyReader, b *blob) error {
 		case f.size >= 0:
 			rem = int(min(int64(rem), f.size-int64(f.bytesRead)))
 		case f.small():
-			rem = min(rem, int(f.sizeMax-f.bytesRead)+1) // the buffer has room for the end, or for one byte too many
+			rem = min(rem, int(f.sizeMax-f.bytesRead)+1) // one extra byte detects a body that is too long
 		}
 		if rem == 0 {
 			return f.expectEnd(w.scratch[:])
@@ -168,7 +177,7 @@ func (w *Write) fillData(ctx context.Context, f *bodyReader, b *blob) error {
 	return nil
 }
 
-// storedLen is how much of a buffer n bytes of the body take.
+// storedLen returns the buffer space that n bytes of the body need, including any encryption tags.
 func (f *bodyReader) storedLen(n int) int {
 	if f.encrypted {
 		return int(object.SealedLen(uint64(n)))
@@ -176,7 +185,7 @@ func (f *bodyReader) storedLen(n int) int {
 	return n
 }
 
-// plainLen is how much of the body fits into a buffer.
+// plainLen returns how many bytes of the body fit into a buffer of buf bytes.
 func (f *bodyReader) plainLen(buf int) int {
 	if f.encrypted {
 		return int(object.SealableLen(uint64(buf)))
@@ -184,9 +193,9 @@ func (f *bodyReader) plainLen(buf int) int {
 	return buf
 }
 
-// hash takes what came into a chunk and was not hashed yet, or leaves it until more has
-// come. Large chunks are hashed beside the reading: MD5 takes longer than all else that one
-// core does for a body.
+// hash passes newly read data to the hasher, and returns the number of bytes consumed. It returns 0
+// if it waits for more data first. Large chunks are hashed concurrently with reading, because MD5
+// takes longer than all other work on a body.
 func (f *bodyReader) hash(data []byte, last bool) (consumed int) {
 	switch {
 	case len(data) == 0 || f.skipHash:
@@ -200,14 +209,16 @@ func (f *bodyReader) hash(data []byte, last bool) (consumed int) {
 	return len(data)
 }
 
-// From chunks of asyncHashChunkMin bytes on, hashing begins when asyncHashBytesMin have come.
+// Chunks of at least asyncHashChunkMin bytes are hashed asynchronously, in batches of at least
+// asyncHashBytesMin bytes.
 const (
 	asyncHashChunkMin = chunkMiddle
 	asyncHashBytesMin = 2 * digest.FeedBytesMin
 )
 
-// read fills p unless the body ends, hashing what came; the last of it maybe until the hasher's
-// Wait. It calls progress with the length of each read.
+// read fills p, unless the body ends first, and hashes the data. Asynchronous hashing may still use
+// p until the hasher's Wait returns. read calls progress with the length of each read from the
+// body.
 func (f *bodyReader) read(ctx context.Context, p []byte, progress func(int64)) (n int, err error) {
 	hashed := 0
 	defer func() { f.hash(p[hashed:n], true) }()
@@ -237,7 +248,7 @@ func (f *bodyReader) read(ctx context.Context, p []byte, progress func(int64)) (
 	return n, nil
 }
 
-// small says that the body is known to fit one small buffer.
+// small reports whether the body is known to fit into one buffer of chunkSmall bytes.
 func (f *bodyReader) small() bool {
 	if f.size < 0 {
 		return f.sizeMax > 0 && f.sizeMax < chunkSmall
@@ -260,8 +271,8 @@ func (f *bodyReader) end() error {
 	return nil
 }
 
-// expectEnd reads the end of a body that has given all its bytes: only then are trailers and
-// signatures known to be good.
+// expectEnd reads up to io.EOF after all declared bytes have been read. The body's trailers and
+// signatures are verified only by that final read.
 func (f *bodyReader) expectEnd(scratch []byte) error {
 	for range emptyReadsMax {
 		n, err := f.r.Read(scratch)

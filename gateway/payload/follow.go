@@ -9,25 +9,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of following shards.
+// Limits for copying the blobs of an undecided write after their shards have moved.
 const (
-	followsMax = 4 // writes that bring blobs to where their shards have moved; each holds one blob
-	// followWait is for replicas that can't be reached: a move to a volume that is down is given up
-	// after 30 s by default.
+	// followsMax is the number of writes that may copy blobs concurrently. Each holds one blob in
+	// memory.
+	followsMax = 4
+	// followWait is how long a write retries replicas that are unreachable. It is longer than the 30 s
+	// after which, by default, a move to a volume that is down is canceled.
 	followWait  = 45 * time.Second
 	followPause = 250 * time.Millisecond
 )
 
-// follower brings the blobs of a write to where their shards have moved between the prepare and the
-// decision, when the body has left the memory.
+// follower handles shards that move between the prepare and the decision of a write. The body is no
+// longer in memory by then, so the follower copies the blobs from the old volumes to the new ones.
 type follower struct {
 	w            *Write
 	stale        staleRetries
-	failingSince time.Time // of the first failure in a row; zero: none
+	failingSince time.Time // time of the first consecutive failure; zero after a success
 }
 
-// follow brings blobs to the replicas that a table names. nil says as well that there is a newer
-// table to begin anew with.
+// follow copies the moved blobs to the replicas that t names. A nil result means that the caller
+// should check the write against the current table again: either the copies succeeded, or the
+// failure is worth a retry and the layout was refreshed.
 func (f *follower) follow(ctx context.Context, t table, moved []*attempt) error {
 	a, err := f.w.follow(ctx, t, moved)
 	switch {
@@ -62,8 +65,8 @@ func (f *follower) follow(ctx context.Context, t table, moved []*attempt) error 
 	return nil
 }
 
-// staleRetries says how long to go on when replicas call a shard's epoch stale: as long as there
-// are newer ones, and a few times more.
+// staleRetries limits the retries after volumes have refused a shard epoch as stale. It allows
+// staleTriesMax retries for each epoch, so retries continue while the layout has newer epochs.
 type staleRetries struct {
 	epoch uint64
 	tries int
@@ -77,8 +80,8 @@ func (c *staleRetries) shouldRetry(row *metapb.ShardRow) bool {
 	return c.tries <= staleTriesMax
 }
 
-// follow brings blobs to the replicas of a table, one after the other; it gives the one that
-// failed.
+// follow copies the moved blobs, one at a time, to the replicas that t names. On failure, it also
+// returns the attempt that failed.
 func (w *Write) follow(ctx context.Context, t table, moved []*attempt) (*attempt, error) {
 	select {
 	case w.s.follows <- struct{}{}:
@@ -94,8 +97,8 @@ func (w *Write) follow(ctx context.Context, t table, moved []*attempt) (*attempt
 	return nil, nil
 }
 
-// followOne prepares a blob on the replicas that its shard has now. The bytes come from a replica
-// that has them, verified.
+// followOne reads a blob, verified, from a volume that has it, and prepares it on the current
+// replicas of its shard.
 func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	row := t.shard(a.id)
 	has := func(v uint32) bool { return contains(a.confirmed, v) }
@@ -133,10 +136,10 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	return nil
 }
 
-// reread reads a blob from the first volume that can give all of it.
+// reread reads a whole blob from the first of the volumes that can serve it.
 func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []uint32) (_ []byte, err error) {
 	for _, number := range from {
-		buf := make([]byte, size) // a volume that hangs keeps it
+		buf := make([]byte, size) // a new buffer each time, because a hung volume keeps it
 		ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
 		_, err = callOrAbandon(ctx, func() error { return w.s.readFrom(ctx, number, readOp{id: id, n: size}, buf) })
 		cancel()
@@ -147,7 +150,7 @@ func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []u
 	return nil, err
 }
 
-// copyToVolume prepares a blob on one volume and books its confirmation.
+// copyToVolume prepares a blob on one volume, and records the result in the attempt.
 func (w *Write) copyToVolume(ctx context.Context, a *attempt, epoch uint64, number uint32, data []byte) error {
 	v, ok := w.s.placement.Volume(number)
 	if !ok {

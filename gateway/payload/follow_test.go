@@ -14,8 +14,8 @@ import (
 	"minikv/internal/object"
 )
 
-// TestWritesFollowMoves: a write whose shards have moved away from the volumes that confirmed it is
-// brought to those of now, from volumes that have left, and is a quorum of them.
+// When a shard moves away from the volumes that confirmed a write, Written copies the blobs from
+// the old volumes to a quorum of the new ones.
 func TestWritesFollowMoves(t *testing.T) {
 	for _, rf := range []int{1, 3} {
 		c := newCluster(2*rf, rf, 1, 64<<10)
@@ -35,7 +35,7 @@ func TestWritesFollowMoves(t *testing.T) {
 		for v := range rf {
 			row.Members = append(row.Members, uint32(rf+v+1))
 		}
-		// The first look is at a table between the two, which the new volumes refuse.
+		// The write first sees an intermediate table, whose shard epoch the new volumes refuse.
 		between := proto.CloneOf(moved)
 		between.Shards[0].Epoch = 2
 		c.layout.Store(between)
@@ -73,8 +73,8 @@ func TestWritesFollowMoves(t *testing.T) {
 	}
 }
 
-// TestWritesWaitForMovesToVolumesThatAreDown: a shard of one replica is to move to a volume that
-// does not answer. The write waits until the move is given up, but not for ever.
+// A shard with one replica is moving to a volume that does not respond. The write waits for the
+// move to be canceled, but no longer than followWait.
 func TestWritesWaitForMovesToVolumesThatAreDown(t *testing.T) {
 	for _, after := range []time.Duration{30 * time.Second, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

@@ -9,16 +9,17 @@ import (
 	"minikv/internal/object"
 )
 
-// Bounds of hints. More than hintsMax waiting are dropped: a lost hint leaves a blob prepared,
-// which is kept and served.
+// Limits for commit and abort hints. While hintsMax hints are queued, further ones are dropped.
+// That is safe, because a lost hint leaves a blob prepared, and the volume still keeps and serves
+// it.
 const (
 	hintsMax    = 1 << 16
 	hintsLinger = 20 * time.Millisecond
-	hintsBatch  = 4096 // ids in one call
+	hintsBatch  = 4096 // maximum number of blob ids in one call
 )
 
-// hintSender tells volumes, lazily and in batches, what became of their blobs. One
-// goroutine, ended by close.
+// hintSender sends commit and abort hints to volumes, asynchronously and in batches. It runs one
+// goroutine, which close stops.
 type hintSender struct {
 	volume  func(uint32) (Volume, bool)
 	timeout time.Duration
@@ -31,7 +32,7 @@ type hintSender struct {
 	queues  map[uint32]*hintQueue
 }
 
-// hintQueue is what one volume is to be told.
+// hintQueue holds the unsent hints for one volume.
 type hintQueue struct {
 	commits, aborts []object.BlobID
 }
@@ -45,7 +46,7 @@ func newHintSender(volume func(uint32) (Volume, bool), timeout time.Duration) *h
 	return h
 }
 
-// add queues a hint, or drops it.
+// add queues a hint, or drops it if the queue is full.
 func (h *hintSender) add(volume uint32, id object.BlobID, abort bool) {
 	h.mu.Lock()
 	if h.waiting >= hintsMax {
@@ -90,8 +91,8 @@ func (h *hintSender) run() {
 	}
 }
 
-// flush sends all that waits, to the volumes side by side, and returns when each has
-// answered or timed out.
+// flush sends all queued hints, to all volumes concurrently, and returns when each volume has
+// responded or timed out.
 func (h *hintSender) flush() {
 	h.mu.Lock()
 	queues := h.queues
@@ -106,7 +107,7 @@ func (h *hintSender) flush() {
 	wg.Wait()
 }
 
-// send is best effort: errors are dropped like hints.
+// send delivers the hints in q to one volume. It ignores errors, because losing a hint is harmless.
 func (h *hintSender) send(v Volume, q *hintQueue) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.timeout)
 	defer cancel()
@@ -121,7 +122,7 @@ func (h *hintSender) send(v Volume, q *hintQueue) {
 	})
 }
 
-// close sends what waits and ends the goroutine.
+// close sends the queued hints and stops the goroutine.
 func (h *hintSender) close() {
 	close(h.quit)
 	<-h.done

@@ -2,16 +2,18 @@ package payload
 
 import "context"
 
-// Held is memory for something that is not cut into blobs, a document that is read as a whole. It
-// is paid from the uploads' budget, by the same rules (P6). Not for concurrent use.
+// Held is a memory reservation for a request body that is read as a whole instead of being split
+// into blobs, such as an XML document. It is charged to the upload budget, under the same fairness
+// rules (P6). It is not safe for concurrent use.
 type Held struct {
 	holder *holder
 	paid   grant
 }
 
-// Hold takes about n bytes for an account, at most half of what the budget gives without its
-// reserve, so that it can always be had. It is taken once: whoever holds some never waits for more.
-// interrupt is that of WriteOptions. errs.SlowDown: not within the budget's wait. Release it.
+// Hold reserves n bytes for an account, but at most half of the budget's common part, so that the
+// reservation can always succeed. A request must call it only once, so that it never waits for
+// memory while it holds some. interrupt has the meaning of WriteOptions.Interrupt. Hold returns
+// errs.SlowDown if it times out. The caller must call Release.
 func (s *Store) Hold(ctx context.Context, account string, interrupt func(), n int64) (*Held, error) {
 	h := &Held{holder: &holder{budget: s.writes, account: account, interrupt: interrupt}}
 	var err error
@@ -21,13 +23,14 @@ func (s *Store) Hold(ctx context.Context, account string, interrupt func(), n in
 	return h, nil
 }
 
-// Got says that n bytes of the document came, so that it does not seem to stand still.
+// Got records that n more bytes of the body have arrived, so that the client is not considered
+// stalled.
 func (h *Held) Got(n int) { h.holder.transferred.Add(int64(n)) }
 
-// Whole says that the document is there: nothing is waited for any more.
+// Whole records that the whole body has arrived, which ends the checks for a stalled client.
 func (h *Held) Whole() { h.holder.budget.unregister(h.holder) }
 
-// Release gives the memory back.
+// Release returns the memory to the budget.
 func (h *Held) Release() {
 	h.Whole()
 	h.paid.release()

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// hungCallGrace is how long a call to a volume is waited for after its context has ended.
+// hungCallGrace is how long callOrAbandon waits for a call after its context is done.
 const hungCallGrace = 250 * time.Millisecond
 
-// callOrAbandon makes a call to a volume that may hang in a system call, where it does not see its
-// context end. left reports that the call is still running: its buffers must never be used again
-// (P7).
+// callOrAbandon runs a call to a volume, and stops waiting for it shortly after ctx is done,
+// because a volume that hangs in a system call does not notice the cancellation. If hung is true,
+// the call is still running, and its buffers must never be reused (P7).
 func callOrAbandon(ctx context.Context, call func() error) (hung bool, err error) {
 	done := make(chan error, 1)
 	go func() { done <- call() }()

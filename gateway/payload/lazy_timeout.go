@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// lazyTimeoutContext is a context that ends after a while, like that of context.WithTimeout, but
-// has a timer only once somebody waits for its end. A volume of this process never does, and the
-// timer and its ties to the parent are a tenth of what a small read takes.
+// lazyTimeoutContext is like the result of context.WithTimeout, but creates its timer only when
+// Done is called. A volume in the same process never calls Done, and the timer and its registration
+// with the parent would be a noticeable part of the cost of a small read.
 type lazyTimeoutContext struct {
 	context.Context // the parent
 	until           time.Time
 
-	mu     sync.Mutex      // guards what follows
-	timed  context.Context // nil: nobody has waited yet
+	mu     sync.Mutex      // guards the fields below
+	timed  context.Context // the context with the timer; nil until Done is called
 	cancel context.CancelFunc
 	ended  bool
 }
@@ -61,8 +61,8 @@ func (l *lazyTimeoutContext) Err() error {
 	return nil
 }
 
-// Value implements context.Context. Contexts that are made of this one find the timed one by it, so
-// that they need no goroutine to hear of its end.
+// Value implements context.Context. It delegates to the timed context if that exists, so that
+// package context can link derived contexts to it without starting a goroutine.
 func (l *lazyTimeoutContext) Value(key any) any {
 	l.mu.Lock()
 	timed := l.timed
@@ -73,7 +73,7 @@ func (l *lazyTimeoutContext) Value(key any) any {
 	return l.Context.Value(key)
 }
 
-// end is for when nobody needs the context any more.
+// end cancels the context and releases its timer, like a context.CancelFunc.
 func (l *lazyTimeoutContext) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLazyTimeoutBehavesLikeWithTimeout: whether somebody waits for its end or only asks, it ends
-// as context.WithTimeout's does.
+// A lazyTimeoutContext ends like a context from context.WithTimeout, whether its user waits on Done
+// or only polls Err.
 func TestLazyTimeoutBehavesLikeWithTimeout(t *testing.T) {
 	for _, waits := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,45 +11,47 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the search for a place.
+// Limits of the search for a shard that can store a blob.
 const (
-	staleTriesMax = 3  // tries by a shard table that replicas call stale, though there is no newer one
-	skipRoundsMax = 64 // counters looked at per shard of the table
+	// staleTriesMax is the number of retries with a shard epoch that volumes refuse as stale, while
+	// the layout has no newer one.
+	staleTriesMax = 3
+	skipRoundsMax = 64 // choose tries this many counters for each shard in the table
 )
 
-// attempt is one try to get a blob written: an id on the replicas of its shard. A stripe is
-// one attempt for each piece, and that of slot 0 stands for it.
+// attempt is one try to write a blob under one id to the replicas of that id's shard. A stripe has
+// one attempt for each piece, and the attempt of slot 0 represents the whole stripe.
 type attempt struct {
 	w   *Write
 	b   *blob
 	id  object.BlobID
 	t   table
 	row *metapb.ShardRow
-	old *attempt // under the same id, by an older table; nil: none
+	old *attempt // the previous attempt with the same id and an older table, or nil
 
-	pieces []*attempt // of slot 0 of a stripe: all its pieces
+	pieces []*attempt // the attempts of all pieces of a stripe; set only for slot 0
 
-	epoch uint64 // the cluster's that it is prepared under
+	epoch uint64 // the cluster epoch with which the blob is prepared
 
-	verdict chan error // once; nil: written
+	verdict chan error // receives the attempt's outcome once; nil means written
 
-	// Guarded by w.mu.
+	// The following fields are guarded by w.mu.
 	lanes     []*lane
-	confirmed []uint32 // volumes that have it
-	doubtful  []uint32 // volumes that may have it
+	confirmed []uint32 // volumes that have stored the blob
+	doubtful  []uint32 // volumes whose call failed, but that may have stored the blob
 	pending   []uint32
-	err       error // the worst so far
+	err       error // the first error, unless a stale-epoch error replaced it
 	decided   bool
 	written   bool
-	abandoned bool // another attempt with another id took its place
+	abandoned bool // the blob is retried under another id
 
-	backing struct { // for three replicas
+	backing struct { // backing arrays that save allocations for up to three replicas
 		lanes              [3]*lane
 		confirmed, pending [3]uint32
 	}
 }
 
-// each yields the attempts that a stands for.
+// each yields the attempts of all pieces if a represents a stripe, and otherwise a itself.
 func (a *attempt) each(yield func(*attempt) bool) {
 	if a.pieces == nil {
 		yield(a)
@@ -61,9 +63,9 @@ func (a *attempt) each(yield func(*attempt) bool) {
 	}
 }
 
-// place finds a write quorum for a blob, beginning with a first attempt. Counters must ascend along
-// the body, so a blob that was placed keeps its bytes until every blob before it has settled; if
-// one of those had to move to a higher counter, it moves too.
+// place writes a blob to a quorum, starting with attempt a. Counters must ascend through the body,
+// so a written blob stays in memory until all earlier blobs have their final counters. If an
+// earlier blob was retried with a higher counter than this one, this blob is written again too.
 func (w *Write) place(ctx context.Context, a *attempt) {
 	b := a.b
 	defer b.unref()
@@ -83,15 +85,15 @@ func (w *Write) place(ctx context.Context, a *attempt) {
 		again := w.err == nil && a.id.Counter() < w.attempts[b.index-1].id.Counter()
 		w.mu.Unlock()
 		if !again {
-			b.prevBlob = nil // lets go of the chain
+			b.prevBlob = nil // lets the earlier blobs be garbage collected
 			return
 		}
 		a.abandon()
 	}
 }
 
-// settle gets the blob written, going on to other counters when a shard cannot be written. It gives
-// the attempt that succeeded.
+// settle writes the blob, and moves on to the next counter whenever a shard cannot be written. It
+// returns the attempt that succeeded.
 func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, error) {
 	for stale := (staleRetries{}); ; {
 		t, err := tableOf(w.s.placement.Layout())
@@ -123,22 +125,23 @@ func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, erro
 			if t, err = w.refreshTable(ctx); err != nil {
 				return nil, err
 			}
-			a = w.newAttempt(t, b, a.id, a) // the same bytes under the same id
-		case errs.StaleEpoch: // our layout was older than the horizon
+			a = w.newAttempt(t, b, a.id, a) // retry the same bytes under the same id
+		case errs.StaleEpoch: // the cached layout's cluster epoch is older than the horizon
 			if t, rerr := w.refreshTable(ctx); rerr == nil && w.rebase(t) {
 				a = w.newAttempt(t, b, a.id, a)
 				continue
 			}
-			return nil, errs.WrapKind("payload.place", errs.Unavailable, err) // the client's retry has a newer one
+			return nil, errs.WrapKind("payload.place", errs.Unavailable, err) // the client's retry will use a newer epoch
 		default:
 			a.abandon()
 		}
 	}
 }
 
-// rebase moves the write to a newer epoch, so that an old layout costs no request. Only before any
-// volume has or may have a blob of it: those are told apart from orphans by the first epoch. False
-// when that is not so, or nothing is newer.
+// rebase switches the write to the newer cluster epoch of t, so that a stale layout does not fail
+// the request, and reports whether it did. That is possible only while no volume has or may have a
+// blob of the write, because the epoch under which a blob was prepared determines when it may be
+// deleted as an orphan.
 func (w *Write) rebase(t table) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -163,7 +166,8 @@ func (w *Write) refreshTable(ctx context.Context) (table, error) {
 	return tableOf(w.s.placement.Layout())
 }
 
-// choose takes the next counter whose shard can be written, as far as this write knows.
+// choose returns an attempt with the next counter whose shard or group is writable, as far as this
+// write knows.
 func (w *Write) choose(t table, b *blob) (*attempt, error) {
 	if a, err := w.chooseStripe(t, b); a != nil || err != nil {
 		return a, err
@@ -194,7 +198,7 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 
 func (s *Store) claimed(volume uint32) bool { return s.opt.Claimed != nil && s.opt.Claimed(volume) }
 
-// noQuorum says why no shard can be written. The caller holds mu.
+// noQuorum returns the error that explains why no shard is writable. The caller must hold w.mu.
 func (w *Write) noQuorum() error {
 	const op = "payload.place"
 	var worst error
@@ -213,8 +217,8 @@ func (w *Write) noQuorum() error {
 	return errs.WrapKind(op, errs.Unavailable, worst)
 }
 
-// lane is the write's way to a volume; a volume that is not there is bad from the start.
-// The caller holds mu.
+// lane returns the write's lane for a volume, and creates it on first use. The lane of an
+// unreachable volume starts out with an error. The caller must hold w.mu.
 func (w *Write) lane(number uint32) *lane {
 	for _, l := range w.lanes {
 		if l.number == number {
@@ -234,7 +238,7 @@ func (w *Write) lane(number uint32) *lane {
 	return l
 }
 
-// newAttempt makes the blob's next attempt, on every usable replica of its shard.
+// newAttempt creates the blob's next attempt, for every usable replica of the shard of id.
 func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *attempt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -244,7 +248,7 @@ func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *at
 	return a
 }
 
-// setLatest makes an attempt the latest of its blob. The caller holds mu.
+// setLatest records a as the latest attempt of its blob. The caller must hold w.mu.
 func (w *Write) setLatest(a *attempt) {
 	if a.b.index == len(w.attempts) {
 		w.attempts = append(w.attempts, nil)
@@ -252,7 +256,8 @@ func (w *Write) setLatest(a *attempt) {
 	w.attempts[a.b.index] = a
 }
 
-// newAttemptLocked makes the attempt for one id. The caller holds mu, and must run it.
+// newAttemptLocked creates the attempt for one id. The caller must hold w.mu, and must later run
+// the attempt, because it holds references to the blob.
 func (w *Write) newAttemptLocked(t table, b *blob, id object.BlobID, verdict chan error) *attempt {
 	a := &attempt{w: w, b: b, id: id, t: t, row: t.shard(id), verdict: verdict, epoch: w.epoch}
 	a.lanes, a.confirmed, a.pending = a.backing.lanes[:0], a.backing.confirmed[:0], a.backing.pending[:0]
@@ -268,8 +273,8 @@ func (w *Write) newAttemptLocked(t table, b *blob, id object.BlobID, verdict cha
 	return a
 }
 
-// run prepares the blob everywhere at once and waits for the verdict; replicas that
-// are late go on alone.
+// run prepares the blob on all replicas concurrently, and waits until a quorum has confirmed it or
+// no longer can. Calls to slower replicas continue in the background.
 func (a *attempt) run(ctx context.Context) error {
 	if a.pieces != nil {
 		return a.runStripe(ctx)
@@ -294,7 +299,8 @@ func (a *attempt) run(ctx context.Context) error {
 
 func (a *attempt) prepare(l *lane) { a.prepareData(l.ctx, l, a.b.data) }
 
-// prepareData makes the call to one volume, for as long as parent lasts.
+// prepareData prepares data on the volume of one lane, and reports the result to finish. Canceling
+// parent cancels the call.
 func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	w := a.w
 	ctx, cancel := context.WithTimeout(parent, w.s.opt.VolumeTimeout)
@@ -328,11 +334,12 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	a.finish(l, err)
 }
 
-// errStripeGivenUp ends the calls for the other pieces of a stripe that has failed. It says nothing
-// about their volumes.
+// errStripeGivenUp is the result of the calls that are canceled because another piece of their
+// stripe has failed. It does not count against their volumes.
 var errStripeGivenUp = errs.E("payload.place", errs.Canceled, "the stripe was given up")
 
-// prepareOn succeeds if the volume has the data as durably as the cluster demands.
+// prepareOn calls Prepare on a volume. It also fails if the volume did not sync the data although
+// the cluster's fsync policy requires that.
 func (a *attempt) prepareOn(ctx context.Context, v Volume, number uint32, shardEpoch uint64, data [][]byte) error {
 	durable, err := v.Prepare(ctx, a.id, object.Epochs{Cluster: a.epoch, Shard: shardEpoch}, data)
 	if err == nil && a.t.durable && !durable && !a.w.s.opt.Unsynced {
@@ -341,10 +348,11 @@ func (a *attempt) prepareOn(ctx context.Context, v Volume, number uint32, shardE
 	return err
 }
 
-// storedLen is the length of what a volume gets: the blob, or one piece of it.
+// storedLen returns the number of bytes that each volume receives: the whole blob, or one piece of
+// its stripe.
 func (a *attempt) storedLen() int { return stripe.StoredLen(a.id.Code(), a.b.stored) }
 
-// finish takes one replica's answer.
+// finish handles the result of one replica's prepare, and drops that call's reference to the blob.
 func (a *attempt) finish(l *lane, err error) {
 	w, b := a.w, a.b
 	w.mu.Lock()
@@ -370,7 +378,8 @@ func (a *attempt) finish(l *lane, err error) {
 	}
 }
 
-// recordResult books an answer. The caller holds w.mu.
+// recordResult records the result of one replica's prepare in the attempt and the lane. The caller
+// must hold w.mu.
 func (a *attempt) recordResult(l *lane, err error) {
 	if err == nil {
 		a.confirmed = append(a.confirmed, l.number)
@@ -396,7 +405,8 @@ func (a *attempt) recordResult(l *lane, err error) {
 	}
 }
 
-// checkQuorum decides as soon as the answers allow it. The caller holds w.mu.
+// checkQuorum sends the attempt's verdict as soon as a quorum has confirmed the blob or has become
+// impossible. The caller must hold w.mu.
 func (a *attempt) checkQuorum() {
 	if a.t.hasQuorum(a.row, func(v uint32) bool { return contains(a.confirmed, v) }) {
 		a.decided, a.written = true, true
@@ -405,7 +415,7 @@ func (a *attempt) checkQuorum() {
 		return
 	}
 	if len(a.pending) > 0 && errs.Is(a.err, errs.StaleEpoch) {
-		return // rebase needs to know of all
+		return // rebase needs the results of all replicas
 	}
 	if !a.t.hasQuorum(a.row, func(v uint32) bool { return contains(a.confirmed, v) || contains(a.pending, v) }) {
 		if a.err == nil {
@@ -416,8 +426,8 @@ func (a *attempt) checkQuorum() {
 	}
 }
 
-// chargeLag counts the blob against the replicas that are behind, and drops those too far behind.
-// The caller holds w.mu.
+// chargeLag adds the size of a written blob to the lag of each replica that has not responded yet,
+// and drops the replicas whose lag exceeds lagBytesMax. The caller must hold w.mu.
 func (a *attempt) chargeLag() {
 	for _, l := range a.lanes {
 		if !contains(a.pending, l.number) {
@@ -429,7 +439,8 @@ func (a *attempt) chargeLag() {
 	}
 }
 
-// drop gives up a replica that is behind. The caller holds mu.
+// drop stops using a lagging replica for the rest of the write, and cancels the calls to it. The
+// caller must hold w.mu.
 func (w *Write) drop(l *lane) {
 	if l.err != nil {
 		return
@@ -440,8 +451,8 @@ func (w *Write) drop(l *lane) {
 	l.cancel()
 }
 
-// dropLagging drops the replicas that are behind at all: they hold memory that the write itself
-// waits for.
+// dropLagging drops every replica that has any lag. It is called when the write waits for memory,
+// which the unfinished calls to those replicas are holding.
 func (w *Write) dropLagging() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -452,7 +463,8 @@ func (w *Write) dropLagging() {
 	}
 }
 
-// abandon gives up the id; what has it or gets it is told to drop it, as no proposal will carry it.
+// abandon gives up the attempt's id. No proposal will reference the id, so every volume that has
+// the blob, or stores it later, is sent an abort.
 func (a *attempt) abandon() {
 	a.w.mu.Lock()
 	defer a.w.mu.Unlock()
@@ -472,14 +484,16 @@ func (a *attempt) isAbandoned() bool {
 
 func (a *attempt) aborting() bool { return a.abandoned || a.w.outcome == aborted }
 
-// hint tells a volume that has the blob what became of it, if that is known. The caller holds w.mu.
+// hint queues a commit or abort hint for a volume that has the blob, if the blob's outcome is
+// known. The caller must hold w.mu.
 func (a *attempt) hint(volume uint32) {
 	if a.aborting() || a.w.outcome == committed {
 		a.w.s.hints.add(volume, a.id, a.aborting())
 	}
 }
 
-// hintAll tells every volume that has it or, to abort, may have it. The caller holds w.mu.
+// hintAll queues a hint for every volume that has confirmed the blob. An abort is also sent to the
+// volumes that may have it. The caller must hold w.mu.
 func (a *attempt) hintAll() {
 	for ; a != nil; a = a.old {
 		for _, v := range a.confirmed {

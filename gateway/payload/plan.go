@@ -9,17 +9,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Keys finds the cipher of a sealed run.
+// Keys returns the cipher that decrypts a run, given the run's stored encryption parameters.
 type Keys func(context.Context, *metapb.Cipher) (*seal.Cipher, error)
 
-// Slices gives the slices of a body, one after the other, the first beginning at the first wanted
-// byte. nil: there are no more.
+// Slices iterates over the slices (byte ranges of runs) that make up a body. The first slice begins
+// at the first requested byte. After the last slice, it returns nil.
 type Slices func(ctx context.Context) (*metapb.Slice, error)
 
-// blockBytes is the unit that volumes verify.
+// blockBytes is the size of the blocks that volumes verify with a checksum.
 const blockBytes = 64 << 10
 
-// OneSlice is the n bytes from off on of a whole run.
+// OneSlice returns the Slices for the n bytes of a run that start at offset off.
 func OneSlice(run *metapb.Run, off, n uint64) Slices {
 	s := object.NewSlice(run, off, n)
 	return func(context.Context) (*metapb.Slice, error) {
@@ -29,28 +29,31 @@ func OneSlice(run *metapb.Run, off, n uint64) Slices {
 	}
 }
 
-// readOp is what one positional read asks for, and what of it is wanted.
+// readOp describes one read: n bytes at offset off of a blob as it is stored, and the part of the
+// result that the client has requested.
 type readOp struct {
 	id  object.BlobID
 	off int64
 	n   int
 
-	blobLen int         // of the whole blob as it is stored, which gives the shape of its stripe
-	frames  *frameRange // of a compressed run, in place of all but wanted
+	blobLen int         // stored length of the whole blob, which determines its stripe's shape
+	frames  *frameRange // set for a compressed run; then only wanted is also used
 
-	// Of sealed bytes, which are whole blocks.
+	// cipher is set if the data is encrypted. The read then covers whole encrypted blocks.
 	cipher      *seal.Cipher
-	blob, block uint32 // the numbers of the first
-	bufOffset   int    // where in the buffer they are read to
-	skip        int    // opened bytes before those that are wanted
+	blob, block uint32 // index of the blob in the run, and of the first block in the blob
+	bufOffset   int    // offset in the buffer that the stored bytes are read to
+	skip        int    // decrypted bytes that precede the requested ones
 
+	// wanted is the number of bytes that the read yields for the client.
 	wanted int
 }
 
-// bytes are those that are wanted, of the buffer that the piece was read to.
+// bytes returns the requested bytes within buf, after the read has completed.
 func (p *readOp) bytes(buf []byte) []byte { return buf[p.skip:][:p.wanted] }
 
-// decrypt decrypts what was read. errs.Corrupt.
+// decrypt decrypts the data that was read into buf, if it is encrypted. It returns errs.Corrupt if
+// the data fails authentication.
 func (p *readOp) decrypt(buf []byte) error {
 	if p.cipher == nil {
 		return nil
@@ -58,8 +61,9 @@ func (p *readOp) decrypt(buf []byte) error {
 	return p.cipher.Open(buf, buf[p.bufOffset:][:p.n], p.blob, p.block)
 }
 
-// sealedLayout says how many sealed blocks are read to a buffer, and where to: they are opened to
-// its beginning, which one block can be where it is, and others only from behind.
+// sealedLayout returns how many encrypted blocks to read into a buffer of buf bytes, and at which
+// offset. The blocks are decrypted to the start of the same buffer. A single block can be decrypted
+// in place, but several must start one block into the buffer.
 func sealedLayout(buf int) (at, blocks int) {
 	if blocks = buf/blockBytes - 1; blocks < 1 {
 		return 0, 1
@@ -67,31 +71,32 @@ func sealedLayout(buf int) (at, blocks int) {
 	return blockBytes, blocks
 }
 
-// plan cuts a body's slices into pieces. Nothing in it is larger than 64 bits: bodies reach 2^46
-// bytes.
+// plan splits the slices of a body into readOps. All its offsets fit into 64 bits, because a body
+// has at most 2^46 bytes.
 type plan struct {
 	s    *Store
 	next Slices
 	keys Keys
-	left uint64 // bytes still to be planned
+	left uint64 // requested bytes that are not planned yet
 
 	run     *metapb.Run
-	blobs   runBlobs     // of run
-	offsets frameOffsets // of run, if it is compressed
-	off     uint64       // within run
-	length  uint64       // of the slice, still to be planned
+	blobs   runBlobs     // the blobs of run
+	offsets frameOffsets // cached frame offsets, if run is compressed
+	off     uint64       // offset of the next byte within run
+	length  uint64       // bytes of the current slice that are not planned yet
 }
 
-// runBlobs locates the bytes that the blobs of a run hold: its body, or the stream of its frames.
+// runBlobs maps offsets in a run's stored data (its body, or its compressed stream) to blobs.
 type runBlobs struct {
 	base         object.RunBase
-	ranges       []*metapb.CounterRange // from that of the current blob on
-	skipped      uint64                 // blobs in the ranges before them
-	size, length uint64                 // of each blob and of all, before encryption
-	cipher       *seal.Cipher           // nil: they are not sealed
+	ranges       []*metapb.CounterRange // the remaining ranges; the first contains the current blob
+	skipped      uint64                 // number of blobs in the ranges that precede ranges[0]
+	size, length uint64                 // size of one blob, and total length, before encryption
+	cipher       *seal.Cipher           // nil if the run is not encrypted
 }
 
-// nextRead plans the next read of at most limit bytes. Only while left > 0.
+// nextRead plans the next read, for a buffer of limit bytes. It must be called only while p.left >
+// 0.
 func (p *plan) nextRead(ctx context.Context, limit int) (out readOp, err error) {
 	for p.length == 0 {
 		if err := p.nextSlice(ctx); err != nil {
@@ -108,16 +113,16 @@ func (p *plan) nextRead(ctx context.Context, limit int) (out readOp, err error) 
 	return out, err
 }
 
-// planRead plans a read of at most n bytes from off on, into limit bytes. Pieces do not cross
-// blobs, and when they hold whole blocks they end at multiples of limit within a blob, so that no
-// block is verified twice. Offsets only rise from call to call.
+// planRead plans a read of at most n bytes at offset off, for a buffer of limit bytes. A read never
+// spans two blobs. If the buffer holds at least one block, the read ends at a block boundary where
+// possible, so that no block is verified twice. off must not decrease between calls.
 func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 	index, within := off/b.size, off%b.size
 	id, err := b.id(index)
 	if err != nil {
 		return readOp{}, err
 	}
-	blob := min(b.size, b.length-index*b.size) // bytes of this one
+	blob := min(b.size, b.length-index*b.size) // length of this blob
 	out := readOp{id: id, off: int64(within), blobLen: int(blob)}
 	n = min(n, blob-within)
 	if b.cipher == nil {
@@ -138,7 +143,8 @@ func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 	return out, nil
 }
 
-// nextSlice goes on to the next slice, checking what the arithmetic relies on.
+// nextSlice advances to the next slice, and validates the fields that the offset calculations rely
+// on.
 func (p *plan) nextSlice(ctx context.Context) error {
 	const op = "payload.plan"
 	s, err := p.next(ctx)
@@ -170,7 +176,7 @@ func (p *plan) nextSlice(ctx context.Context) error {
 	return nil
 }
 
-// id is that of the run's blob number index, or of the first piece of its stripe.
+// id returns the id of the run's blob with the given index, or of the first piece of its stripe.
 func (b *runBlobs) id(index uint64) (object.BlobID, error) {
 	for ; len(b.ranges) > 0; b.ranges = b.ranges[1:] {
 		r := b.ranges[0]

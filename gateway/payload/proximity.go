@@ -8,19 +8,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// readImbalanceMax is how many reads more than another replica a nearer one may have from this
-// gateway before the other is asked first: a volume that is slow, or has more to do than its
-// disk can, gives some away.
+// readImbalanceMax is how many more of this gateway's reads a volume may have in flight than the
+// least busy replica, before it loses its preference as the nearest. A slow or overloaded volume
+// thus sheds load to farther ones.
 const readImbalanceMax = 16
 
-// proximity knows how far away volumes are, and how many reads of this gateway each has.
+// proximity tracks the distance of each volume, and the number of reads that this gateway has in
+// flight on it.
 type proximity struct {
-	distance func(*metapb.VolumeRow) int // nil: all are alike
+	distance func(*metapb.VolumeRow) int // nil if all volumes are equally near
 	table    atomic.Pointer[proximityTable]
-	unknown  atomic.Int64 // reads of volumes that are in no table
+	unknown  atomic.Int64 // counts the reads of volumes that are not in the table
 }
 
-// proximityTable is of one layout.
+// proximityTable holds the distances and read counters of the volumes in one version of the layout.
 type proximityTable struct {
 	layout  *metapb.Layout
 	volumes map[uint32]*volumeProximity
@@ -28,10 +29,10 @@ type proximityTable struct {
 
 type volumeProximity struct {
 	distance int
-	reads    *atomic.Int64 // running; the same in all tables
+	reads    *atomic.Int64 // reads in flight; the counter carries over to newer tables
 }
 
-// tableFor is the table of a layout.
+// tableFor returns the table for a layout, and builds it if the layout has changed.
 func (n *proximity) tableFor(l *metapb.Layout) *proximityTable {
 	for {
 		old := n.table.Load()
@@ -54,7 +55,8 @@ func (n *proximity) tableFor(l *metapb.Layout) *proximityTable {
 	}
 }
 
-// sort puts near volumes first and keeps the order of those that are equally far.
+// sort orders volumes from near to far, with overloaded ones last. It keeps the order of volumes
+// that are equally near.
 func (n *proximity) sort(l *metapb.Layout, volumes []uint32) {
 	if n.distance == nil || len(volumes) < 2 {
 		return
@@ -76,7 +78,7 @@ func (n *proximity) sort(l *metapb.Layout, volumes []uint32) {
 	slices.SortStableFunc(volumes, func(a, b uint32) int { return cmp.Compare(far(a), far(b)) })
 }
 
-// readCount is the count of the running reads of a volume.
+// readCount returns the counter of a volume's reads in flight.
 func (n *proximity) readCount(volume uint32) *atomic.Int64 {
 	if t := n.table.Load(); t != nil && t.volumes[volume] != nil {
 		return t.volumes[volume].reads

@@ -15,8 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestReadsBeginAtTheNearestReplica, go on at others where it fails, and leave some to
-// them where it is slow.
+// Reads use the nearest replica. They fail over to the next nearest if it fails, and shift some
+// load to the next nearest if it is slow.
 func TestReadsBeginAtTheNearestReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 8, 64<<10)

@@ -15,8 +15,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// stallingClient is a client that takes n bytes and then nothing, until it is interrupted. The
-// system holds what it was given: it seems to take rate bytes a second of that.
+// stallingClient is an io.Writer that accepts n bytes, and then blocks until it is interrupted. It
+// simulates a socket buffer that holds those bytes, and that the client drains at rate bytes per
+// second.
 type stallingClient struct {
 	n, rate   int64
 	given     atomic.Int64
@@ -55,8 +56,8 @@ func (k *stallingClient) read(t *testing.T, s *Store, w *metapb.Written, n uint6
 	return err
 }
 
-// P6: many clients that take nothing more, and what becomes of those who come then; who takes
-// slowly what the system holds is left alone.
+// While many stalled readers hold the memory, new readers are still served, and stalled ones are
+// interrupted. A client that slowly but steadily drains its socket buffer is not interrupted (P6).
 func TestStalledReadersAreInterruptedToFreeMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 4<<20)
@@ -111,7 +112,8 @@ func TestStalledReadersAreInterruptedToFreeMemory(t *testing.T) {
 	})
 }
 
-// TestReadersShrinkWhenMemoryIsShort, and grow again.
+// A reader switches to one small buffer when memory is short, and back to large buffers when memory
+// is free again.
 func TestReadersShrinkWhenMemoryIsShort(t *testing.T) {
 	c := newCluster(1, 1, 8, 4<<20)
 	s := newStore(t, c, Options{BudgetBytes: 32 << 20})

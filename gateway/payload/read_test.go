@@ -23,8 +23,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// patternVolume keeps no bytes: it counts what it is given, and reads give a function
-// of blob id and offset.
+// patternVolume is a Volume that stores no data. It counts the bytes written to it, and computes
+// the result of a read from the blob id and the offset.
 type patternVolume struct {
 	delay time.Duration
 	bytes atomic.Int64
@@ -33,7 +33,7 @@ type patternVolume struct {
 
 func (v *patternVolume) Prepare(_ context.Context, _ object.BlobID, _ object.Epochs, data [][]byte) (bool, error) {
 	if v.delay > 0 {
-		time.Sleep(v.delay) // fake time
+		time.Sleep(v.delay) // on synctest's fake clock
 	}
 	for _, d := range data {
 		v.bytes.Add(int64(len(d)))
@@ -54,9 +54,9 @@ func patternAt(id object.BlobID, off int64) byte {
 	return byte(uint64(id.Counter())*31 + uint64(off)*7 + uint64(off>>8) + uint64(id[1]))
 }
 
-// Any range of any body is exactly its bytes.
+// Reading a random range of a body returns exactly the bytes of that range.
 func TestRanges(t *testing.T) {
-	const blob = 200_000 // not a multiple of anything
+	const blob = 200_000 // not a multiple of the block or buffer sizes
 	c := newCluster(4, 3, 16, blob)
 	s := newStore(t, c, Options{})
 	want := body(7*blob + 777)
@@ -85,7 +85,8 @@ func TestReaderImplementsIOReader(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// Reads are positional, at most 1 MiB, aligned so that no 64 KiB block is read twice.
+// Planned reads are contiguous and end at multiples of 1 MiB, so that no 64 KiB block is read
+// twice.
 func TestPlannedReadsAreAligned(t *testing.T) {
 	run := &metapb.Run{Base: make([]byte, 16), BlobSize: 4 << 20, Length: 10 << 20, Ranges: []*metapb.CounterRange{{First: 2, Count: 3}}}
 	p := plan{next: OneSlice(run, 100, 9<<20), left: 9 << 20}
@@ -107,7 +108,8 @@ func TestPlannedReadsAreAligned(t *testing.T) {
 	require.Equal(t, int64(100+9<<20), end)
 }
 
-// A bad replica is replaced, whatever is wrong with it, and its badness is told.
+// A read fails over to another replica after an error, corruption or a short read, and reports the
+// bad replica through OnBadReplica.
 func TestReadFailsOverFromBadReplica(t *testing.T) {
 	for name, bad := range map[string]func(context.Context, object.BlobID, []byte) (bool, int, error){
 		"errs": func(context.Context, object.BlobID, []byte) (bool, int, error) { return true, 0, errors.New("disk") },
@@ -119,7 +121,7 @@ func TestReadFailsOverFromBadReplica(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(3, 3, 8, 64<<10) // many blobs, so that each replica is asked first for some
+			c := newCluster(3, 3, 8, 64<<10) // many small blobs, so that every replica is tried first for some
 			var told atomic.Int32
 			s := newStore(t, c, Options{OnBadReplica: func(v uint32, _ object.BlobID, err error) {
 				if v != 3 && err != nil {
@@ -163,7 +165,8 @@ func TestReadFailsOverFromHangingReplica(t *testing.T) {
 	})
 }
 
-// What a reader says when no replica can serve.
+// When all replicas fail, the error kind tells a missing blob, a corrupt blob and an unavailable
+// volume apart.
 func TestErrorKindWhenAllReplicasFail(t *testing.T) {
 	corrupt := func(context.Context, object.BlobID, []byte) (bool, int, error) {
 		return true, 0, errs.E("", errs.Corrupt, "")
@@ -200,12 +203,13 @@ func TestErrorKindWhenAllReplicasFail(t *testing.T) {
 	}
 }
 
-// A blob that moved is found after a refresh of the table, on a leaving replica too.
+// A read finds a blob whose shard has moved by refreshing the table, even if only a leaving replica
+// has the blob.
 func TestMovedBlobIsFound(t *testing.T) {
 	c := newCluster(4, 1, 1, 1<<20)
 	s := newStore(t, c, Options{})
 	want := body(100)
-	_, w := mustWrite(t, s, want) // on volume 1
+	_, w := mustWrite(t, s, want) // the blob is stored on volume 1
 	old := c.Layout()
 	moved := &metapb.Layout{Cluster: old.Cluster, Pools: old.Pools, Shards: []*metapb.ShardRow{{Members: []uint32{2}, Epoch: 2}}}
 	c.layout.Store(moved)
@@ -220,12 +224,12 @@ func TestMovedBlobIsFound(t *testing.T) {
 	require.Equal(t, int32(1), c.refreshes.Load())
 }
 
-// TestReadFollowsRepeatedMoves: a shard goes from volume to volume, each of which is removed at
-// once.
+// A read succeeds although the shard moves from volume to volume during it, and each old volume is
+// removed immediately.
 func TestReadFollowsRepeatedMoves(t *testing.T) {
 	c := newCluster(20, 1, 1, 1<<20)
 	s := newStore(t, c, Options{})
-	_, w := mustWrite(t, s, body(100)) // on volume 1
+	_, w := mustWrite(t, s, body(100)) // the blob is stored on volume 1
 	for n := uint32(1); n < 20; n++ {
 		c.fakes[n].read = func(_ context.Context, id object.BlobID, _ []byte) (bool, int, error) {
 			c.fakes[n+1].blobs[id] = body(100)
@@ -240,7 +244,8 @@ func TestReadFollowsRepeatedMoves(t *testing.T) {
 	require.Equal(t, body(100), got)
 }
 
-// P4: a failure in the middle is an error, and what was written before is a prefix.
+// A read that fails in the middle of a body returns an error, and the bytes delivered before it are
+// a correct prefix (P4).
 func TestFailureInMidBodyReturnsPrefixAndError(t *testing.T) {
 	c := newCluster(1, 1, 8, 1<<20)
 	s := newStore(t, c, Options{})
@@ -274,7 +279,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// Rows that do not fit together are refused, not read.
+// A slice that is inconsistent with its run fails with errs.Corrupt instead of being read.
 func TestInconsistentSlicesAreCorrupt(t *testing.T) {
 	s := newStore(t, newCluster(1, 1, 8, 1<<20), Options{})
 	good := func() *metapb.Run {
@@ -294,7 +299,7 @@ func TestInconsistentSlicesAreCorrupt(t *testing.T) {
 	}
 }
 
-// Many readers share the memory: pieces shrink instead of all waiting.
+// When many readers share the memory, their buffers shrink, so that none of them has to wait.
 func TestManySlowReaders(t *testing.T) {
 	c := newCluster(1, 1, 8, 4<<20)
 	s := newStore(t, c, Options{BudgetBytes: 64 << 20})
@@ -316,8 +321,8 @@ func TestManySlowReaders(t *testing.T) {
 	}
 }
 
-// The arithmetic of the largest object, 10,000 parts of 5 GiB in blobs of 4 MiB, read at offsets up
-// to 2^46 from a volume that makes its bytes up.
+// The test checks the offset calculations for the largest object: 10,000 parts of 5 GiB, in blobs
+// of 4 MiB. It reads at offsets up to 2^46 from a volume that computes its data.
 func TestLargestObject(t *testing.T) {
 	const parts, partBytes, blob = object.PartsMax, object.PartBytesMax, 4 << 20
 	c := newCluster(1, 1, 256, blob)
@@ -370,7 +375,7 @@ func TestLargestObject(t *testing.T) {
 	require.Equal(t, errs.Corrupt, errs.KindOf(err), "past the end")
 }
 
-// A part of 5 GiB is planned as whole blobs, with all of its bytes.
+// The planned reads of a 5 GiB part cover all its bytes in order, 1 MiB at a time.
 func TestFiveGiBPlan(t *testing.T) {
 	const blob = 4 << 20
 	run := &metapb.Run{Base: make([]byte, 16), BlobSize: blob, Length: object.PartBytesMax, Ranges: []*metapb.CounterRange{{Count: object.PartBytesMax / blob}}}
@@ -388,9 +393,9 @@ func TestFiveGiBPlan(t *testing.T) {
 	require.Equal(t, 5<<10, pieces)
 }
 
-// TestReadAheadUsesSeveralVolumes: while a client is given a piece of a large body, the next three
-// are on their way from different volumes; only the very first piece is not worth so much. A reader
-// that is closed in between leaves nothing behind.
+// While a client consumes one buffer of a large body, the next three are being read from different
+// volumes. During the first buffer, only one is read ahead. Closing the reader midway leaks no
+// memory.
 func TestReadAheadUsesSeveralVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 1, 8<<20)
@@ -398,10 +403,12 @@ func TestReadAheadUsesSeveralVolumes(t *testing.T) {
 			c.Layout().Volumes = append(c.Layout().Volumes, &metapb.VolumeRow{Number: v + 1})
 		}
 		s := NewStore(c, Options{})
-		want := body(8 << 20) // one blob: of several, a volume that is behind is left out, and read from last
+		// The body is a single blob. With several blobs, the write could drop a lagging volume, and reads
+		// would then try that volume last.
+		want := body(8 << 20)
 		_, w := mustWrite(t, s, want)
 		var mu sync.Mutex
-		var held chan struct{} // nil: reads go on
+		var held chan struct{} // if not nil, reads block until it is closed
 		var reading []uint32
 		c.forEachVolume(func(number uint32, v *fakeVolume) {
 			v.read = func(context.Context, object.BlobID, []byte) (bool, int, error) {

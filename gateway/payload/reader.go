@@ -11,51 +11,53 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bytes are copied into memory, verified there, and sent from there. Ways that were measured, or
-// left out for a reason:
-//   - sendfile, splice or io_uring from the page cache would send bytes that can change after they
-//     were verified: the socket's queue holds the pages, not a copy. With TLS they don't apply.
-//   - Verifying in a mapping is slower than reading: CRC-32C reads cold memory at 7 GiB/s, a copy at
-//     23 GiB/s, and a new mapping for each answer costs 184 µs.
-//   - One call for head and body, or pieces of 256 KiB to the socket, make a GET of 1 MiB slower
-//     (p50 0.44 to 0.56 ms, 0.47 to 0.71 ms): the client sleeps and has to be woken in between.
+// A read copies the data into memory, verifies it there, and sends it from there. These
+// alternatives were rejected:
+//   - sendfile, splice or io_uring from the page cache could send bytes that changed after they
+//     were verified, because the socket's queue references the pages instead of copying them. They
+//     also do not work with TLS.
+//   - Verifying the data in a memory mapping is slower than copying it first, and creating a
+//     mapping for each response is expensive.
+//   - Sending the header and body in one call, or writing 256 KiB at a time, makes a 1 MiB GET
+//     slower, because the client goes to sleep in between and has to be woken.
 
-// Reader is a range of a body, verified before it is given (P4). Not for concurrent use. Close it.
+// Reader reads a range of a body, and verifies the data before returning it (P4). It is not safe
+// for concurrent use, and must be closed.
 //
-// It reads by pieces of at most 1 MiB, and while one piece is given the next is on its way; the
-// next three, of different replicas, where there are several volumes, once the first piece is
-// given. When many readers share the memory there is one ahead again, then pieces become smaller,
-// and then there is only one; when there is room again, they grow.
+// It fetches at most 1 MiB at a time, and reads one buffer ahead. With several volumes, it reads
+// three buffers ahead, from different replicas, once the client has begun to consume data. As
+// memory gets scarce, it falls back to one buffer ahead, then to smaller buffers, and then to no
+// read-ahead. It reverses these steps when memory becomes available.
 type Reader struct {
 	holder
 	s    *Store
 	ctx  context.Context
 	plan plan
-	left uint64 // bytes still to be given
+	left uint64 // bytes not yet returned to the client
 
-	head        *pendingRead   // what is given now
-	ahead       []*pendingRead // what is on its way after it
-	off         int            // of head, given already
-	multiVolume bool           // several volumes: they can read at the same time
-	err         error          // sticky
+	head        *pendingRead   // the buffer that the client is consuming
+	ahead       []*pendingRead // the reads ahead of head, in order
+	off         int            // bytes of head already consumed
+	multiVolume bool           // the store has several volumes, which can read in parallel
+	err         error          // once set, every later read returns it
 	onClose     func()         // called by Close; may be nil
 
-	stream io.ReadCloser // where the bytes are from; nil: the plan says it
+	stream io.ReadCloser // if not nil, the source of the data instead of volumes
 }
 
-// highPressure is how full the memory of reads is, in quarters, when each reader gets one small
-// buffer only.
+// highPressure is the Budget.pressure, in quarters of the read budget, from which each reader gets
+// only one small buffer.
 const highPressure = 3
 
-// aheadMax is how many pieces are on their way at most, from several volumes.
+// aheadMax is the maximum number of reads that a Reader runs ahead when there are several volumes.
 const aheadMax = 3
 
-// pendingRead is a piece on its way or here.
+// pendingRead is a readOp that is in progress or has completed, together with its buffer.
 type pendingRead struct {
 	p    readOp
 	c    *chunk
 	err  error
-	done chan struct{} // nil: it is here
+	done chan struct{} // closed on completion; nil if there is no need to wait
 }
 
 func (f *pendingRead) wait() {
@@ -65,25 +67,28 @@ func (f *pendingRead) wait() {
 	}
 }
 
-// ReadOptions say for whom is read.
+// ReadOptions configures a Reader.
 type ReadOptions struct {
-	// Account is who pays for the memory: each may hold its share. "": nobody in particular.
+	// Account is the account whose share of the memory budget the reader uses. If it is empty, no fair
+	// share applies.
 	Account string
-	// Interrupt makes a write in WriteTo that waits, or the next one, fail soon. It is called when
-	// fewer than stallBytes were taken in stallAfter while others wait for memory. It must not block.
-	// nil: such a reader is left alone.
+	// Interrupt must make a blocked write in WriteTo, or the next write, fail soon. It is called when
+	// the client has received less than stallBytes in stallAfter while other requests wait for memory.
+	// It must not block. If it is nil, a stalled reader is not interrupted.
 	Interrupt func()
-	// Unsent tells how many bytes wait in the system's buffer for the client to take them: a write
-	// that fits there is not taken yet, and one that waits may only wait for half of megabytes to
-	// drain. It must not block. nil: nothing is known.
+	// Unsent, if not nil, returns the number of bytes in the socket's send buffer that the client has
+	// not received yet. Stall detection needs it because that buffer can hold megabytes: a completed
+	// write does not mean that the client has the data, and a blocked write does not mean that the
+	// client has stopped reading. It must not block.
 	Unsent func() int64
-	// Keys open a sealed body. nil: it is none.
+	// Keys provides the ciphers for an encrypted body. It is nil if the body is not encrypted.
 	Keys Keys
 }
 
-// NewReader makes a reader of the first n bytes that the slices give, and reads the first piece.
-// ctx bounds all of its reads. errs.BlobMissing: no replica has the first bytes, the version may be
-// gone. errs.Unavailable, errs.Corrupt, errs.SlowDown.
+// NewReader returns a reader for the first n bytes of the slices, and performs the first read. ctx
+// applies to all its reads. NewReader returns errs.BlobMissing if no replica has the first bytes,
+// which may mean that the version has been deleted. It can also return errs.Unavailable,
+// errs.Corrupt or errs.SlowDown.
 func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt ReadOptions) (*Reader, error) {
 	r := s.newReader(ctx, n, opt)
 	r.plan = plan{s: s, next: slices, left: n, keys: opt.Keys}
@@ -110,8 +115,9 @@ func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt Read
 	return r, nil
 }
 
-// readInHalves reads a large sealed piece as two, one beside the other: opening takes as long as
-// all else, and nobody else wants the processors.
+// readInHalves splits the first read of a large encrypted body into two concurrent reads.
+// Decryption takes as long as the rest of a read, so this lowers the latency. It is used only when
+// no other reader is active, so that the CPUs are likely to be idle.
 func (r *Reader) readInHalves(c *chunk) {
 	paid, ok := r.budget.tryAcquire(&r.holder, chunkLarge)
 	if !ok {
@@ -131,8 +137,8 @@ func (s *Store) newReader(ctx context.Context, n uint64, opt ReadOptions) *Reade
 	return r
 }
 
-// NewInlineReader makes a reader of n bytes from off on of a body that came with its row.
-// errs.Corrupt, errs.SlowDown.
+// NewInlineReader returns a reader for n bytes at offset off of an inline object. It returns
+// errs.Corrupt if the row is damaged, and errs.SlowDown if no memory is available.
 func (s *Store) NewInlineReader(ctx context.Context, row *metapb.InlineRow, off, n uint64, opt ReadOptions) (*Reader, error) {
 	const op = "payload.NewInlineReader"
 	stored, size := object.InlineBytes(row), uint64(len(row.GetData()))
@@ -173,8 +179,8 @@ func (s *Store) NewInlineReader(ctx context.Context, row *metapb.InlineRow, off,
 	return r, nil
 }
 
-// wantClass is the size of the next buffer: as small as what is left allows, and smaller
-// when memory is short.
+// wantClass returns the size class for the next buffer. The class is no larger than the remaining
+// bytes need, and is smaller when memory is short.
 func (r *Reader) wantClass() int {
 	class := classLarge
 	switch p := r.budget.pressure(); {
@@ -187,7 +193,7 @@ func (r *Reader) wantClass() int {
 		class = classFor(int(r.plan.left))
 	}
 	if r.plan.keys != nil {
-		class = max(class, 1) // it holds whole blocks
+		class = max(class, 1) // the buffer must hold a whole encrypted block
 		if _, blocks := sealedLayout(chunkLarge); class == classLarge && r.plan.left > uint64(blocks)*object.SealedBlockBytes {
 			class = classSealed
 		}
@@ -195,8 +201,8 @@ func (r *Reader) wantClass() int {
 	return class
 }
 
-// start plans the next piece, for which limit bytes of c are used, and reads it, here and now
-// or beside the caller.
+// start plans the next read, for limit bytes of c. If now is true, it performs the read before
+// returning, and otherwise in the background.
 func (r *Reader) start(c *chunk, limit int, now bool) *pendingRead {
 	f := &pendingRead{c: c}
 	if r.stream != nil {
@@ -218,11 +224,11 @@ func (r *Reader) start(c *chunk, limit int, now bool) *pendingRead {
 	return f
 }
 
-// Len is how many bytes are still to come.
+// Len returns the number of bytes that remain to be read.
 func (r *Reader) Len() uint64 { return r.left }
 
-// ensureHead makes head a piece with bytes to give, and sends the next on its way if there is a
-// second buffer. Only while left > 0.
+// ensureHead makes r.head a completed read with unconsumed bytes, and starts reads ahead if memory
+// is free. It must be called only while r.left > 0.
 func (r *Reader) ensureHead() error {
 	if r.err != nil {
 		return r.err
@@ -245,8 +251,8 @@ func (r *Reader) ensureHead() error {
 	return r.err
 }
 
-// readAheadDepth is how many pieces may be on their way beside the one that is given. A client that
-// hangs up after the first has cost little.
+// readAheadDepth returns how many reads may run ahead of the head. It is at most 1 until the client
+// has consumed some data, so that a client that disconnects early costs little.
 func (r *Reader) readAheadDepth() int {
 	switch p := r.budget.pressure(); {
 	case p >= highPressure || r.stream != nil:
@@ -257,8 +263,8 @@ func (r *Reader) readAheadDepth() int {
 	return aheadMax
 }
 
-// advance replaces the used-up head by what is ahead, using its buffer for the next piece if it
-// still is of the right size.
+// advance replaces the consumed head with the next read. It reuses the old head's buffer for a
+// further read if the buffer still has the right size.
 func (r *Reader) advance() {
 	c, want := r.head.c, r.wantClass()
 	r.off = 0
@@ -276,7 +282,8 @@ func (r *Reader) advance() {
 	c.release()
 }
 
-// resize makes the only buffer smaller, or larger if there is memory for it.
+// resize exchanges the reader's only buffer for one of size class want. It keeps c if a larger
+// buffer is wanted but no memory is free.
 func (r *Reader) resize(c *chunk, want int) *chunk {
 	switch {
 	case want < int(c.class):
@@ -290,8 +297,9 @@ func (r *Reader) resize(c *chunk, want int) *chunk {
 	return c
 }
 
-// wrapReadError names an error in the middle of a body: a missing blob is no news of the object any
-// more, but a failure.
+// wrapReadError wraps an error that occurs in the middle of a body. It turns errs.BlobMissing into
+// errs.Unavailable, because the response has begun and can no longer report that the object does
+// not exist.
 func (r *Reader) wrapReadError(err error) error {
 	if errs.Is(err, errs.BlobMissing) {
 		return errs.WrapKind("payload.Reader", errs.Unavailable, err)
@@ -299,9 +307,9 @@ func (r *Reader) wrapReadError(err error) error {
 	return errs.Wrap("payload.Reader", err)
 }
 
-// WriteTo writes all the bytes that are still to come, in pieces of at most 1 MiB, of 64 KiB when
-// memory is in use, or fails: fewer than Len bytes never come without an error. It implements
-// io.WriterTo and uses no buffer besides the reader's own.
+// WriteTo implements io.WriterTo, without any buffer besides the reader's own. It writes all
+// remaining bytes or returns an error. Each write has at most 1 MiB, or 64 KiB if at least a
+// quarter of the read budget is in use.
 func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 	var total int64
 	for r.left > 0 {
@@ -309,7 +317,7 @@ func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 			return total, err
 		}
 		data := r.head.p.bytes(r.head.c.buf)[r.off:]
-		if len(data) > stallBytes && r.budget.pressure() > 0 { // so that a client that takes little is seen to take it
+		if len(data) > stallBytes && r.budget.pressure() > 0 { // small writes make the progress of a slow client visible
 			data = data[:stallBytes]
 		}
 		r.busy.Store(false)
@@ -330,7 +338,8 @@ func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 	return total, nil
 }
 
-// wrapWriteError names the cause of a write that failed because its client took too little.
+// wrapWriteError turns a write error into errs.Timeout if the reader was interrupted because its
+// client stalled.
 func (r *Reader) wrapWriteError(err error) error {
 	if !r.budget.interrupted(&r.holder) {
 		return err
@@ -344,7 +353,7 @@ func (r *Reader) consume(n int) {
 	r.left -= uint64(n)
 }
 
-// Read implements io.Reader; io.EOF comes only after all the bytes.
+// Read implements io.Reader. It returns io.EOF only after all requested bytes.
 func (r *Reader) Read(p []byte) (int, error) {
 	if r.left == 0 {
 		return 0, io.EOF
@@ -357,11 +366,12 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// OnClose has f called by Close, which may be called more than once.
+// OnClose registers f to be called by Close. f runs on every call of Close, so it may run more than
+// once.
 func (r *Reader) OnClose(f func()) { r.onClose = f }
 
-// Close gives the buffers back; one that a replica still fills is given back when it has
-// answered. It does not fail.
+// Close releases the reader's buffers. A buffer that a replica is still filling is released when
+// that read returns. Close always returns nil.
 func (r *Reader) Close() error {
 	r.budget.unregister(&r.holder)
 	for _, f := range append(r.ahead, r.head) {

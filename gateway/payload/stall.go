@@ -7,41 +7,43 @@ import (
 	"time"
 )
 
-// While somebody waits for memory, the client of an upload or an answer that holds some has
-// to bring or take bytes: at least stallBytes in stallAfter. Slow clients are legal, but not
-// at the cost of others.
+// While any request waits for memory, the client of an upload or download that holds memory must
+// transfer at least stallBytes in every stallAfter, or it is interrupted. Slow clients are allowed,
+// but not at the expense of others.
 const (
 	stallAfter = 5 * time.Second
 	stallBytes = 64 << 10
 	sweepEvery = time.Second
-	sweepLate  = 3 * sweepEvery // after which nobody looked in between
+	sweepLate  = 3 * sweepEvery // a longer gap between sweeps restarts all stall timers
 )
 
-// holder is who holds memory of a Budget until a client has brought or taken bytes: a blob that is
-// being filled, or a reader.
+// holder is a user of Budget memory whose progress depends on a client: a blob that is being
+// filled, a framer, a Reader or a Held. The Budget interrupts a holder whose client stalls.
 type holder struct {
-	w           *Write // of a blob; nil: a reader
+	w           *Write // the write that a blob belongs to; nil for other holders
 	budget      *Budget
-	account     string       // who pays; "": nobody in particular
-	interrupt   func()       // ends the wait for the client; nil: it is left alone
-	transferred atomic.Int64 // bytes that the client brought or took
-	unsent      func() int64 // bytes counted in got that are on their way to the client yet; nil: none
-	busy        atomic.Bool  // it does not wait for its client now
-	watchState               // guarded by the Budget's mu
+	account     string       // the account that is charged for the memory; may be empty
+	interrupt   func()       // aborts the wait for the client; if nil, the holder is never interrupted
+	transferred atomic.Int64 // bytes received from or sent to the client
+	// unsent, if not nil, returns how many of the transferred bytes are still in the socket's send
+	// buffer.
+	unsent     func() int64
+	busy       atomic.Bool // true while the holder is not waiting for its client
+	watchState             // guarded by Budget.mu
 }
 
-// watchState is what a Budget knows of a holder.
+// watchState is the state that a Budget keeps for each holder to detect stalls.
 type watchState struct {
-	prev, next     *holder // in the Budget's list
+	prev, next     *holder // links in Budget.holders
 	in             *holderList
-	held           int64 // bytes of memory
-	awaitsMemory   bool  // for memory, so that it can't bring bytes
-	baseline       int64 // bytes brought or taken, when the clock began
+	held           int64 // bytes of memory that the holder has
+	awaitsMemory   bool  // waiting for memory, so a lack of progress is not a stall
+	baseline       int64 // bytes transferred when the stall timer started, at since
 	since          time.Time
-	wasInterrupted bool // to end
+	wasInterrupted bool // the holder's interrupt function has been called
 }
 
-// holderList is holders, oldest first.
+// holderList is a doubly linked list of holders, oldest first.
 type holderList struct{ first, last *holder }
 
 func (l *holderList) add(b *holder) {
@@ -74,13 +76,13 @@ func (l *holderList) remove(b *holder) {
 	b.in, b.prev, b.next = nil, nil, nil
 }
 
-// sweep ends as many of those that stand still as hold what is waited for, those of the accounts
-// that hold most first.
+// sweep interrupts stalled holders until their memory adds up to the amount that the waiters need.
+// It begins with the accounts that hold the most memory.
 func (b *Budget) sweep(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if now.Sub(b.lastSweep) < sweepEvery/2 {
-		return // another waiter did
+		return // another waiter has just swept
 	}
 	unwatched := now.Sub(b.lastSweep) > sweepLate
 	b.lastSweep = now
@@ -96,7 +98,8 @@ func (b *Budget) sweep(now time.Time) {
 		if wanted <= 0 {
 			return
 		}
-		// Under mu, so that it is being filled still: later its connection may serve another request.
+		// Call interrupt with b.mu held, so that the holder is still registered. Afterward, its
+		// connection may be serving another request.
 		who.interrupt()
 		if !who.wasInterrupted {
 			who.wasInterrupted = true
@@ -106,9 +109,9 @@ func (b *Budget) sweep(now time.Time) {
 	}
 }
 
-// stalled gives those whose clients brought or took too little for too long while others waited;
-// what passed unwatched counts for nobody: no one waited, or this process stood still itself.
-// The caller holds mu.
+// stalled returns the holders whose clients have transferred less than stallBytes in stallAfter. If
+// unwatched is true, no sweep has run for a while, because no request was waiting or the process
+// was paused. That time does not count, so all stall timers restart. The caller must hold b.mu.
 func (b *Budget) stalled(now time.Time, unwatched bool) (idle []*holder) {
 	for who := b.holders.first; who != nil; who = who.next {
 		got := who.transferred.Load()
@@ -125,7 +128,7 @@ func (b *Budget) stalled(now time.Time, unwatched bool) (idle []*holder) {
 	return idle
 }
 
-// interrupted says that a holder was told to end.
+// interrupted reports whether sweep has interrupted a holder.
 func (b *Budget) interrupted(who *holder) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -10,32 +10,38 @@ import (
 	"minikv/internal/object"
 )
 
-// Bounds of one upload and of reads.
+// Defaults and limits for uploads and reads.
 const (
 	budgetBytesDefault   = 256 << 20
-	reserveBytes         = 8<<20 + chunkSmall                   // the largest blob and the rounding of its last chunk
-	codingBytesMin       = (object.PiecesMax + 1) * chunkMiddle // what decoding the widest stripe takes
+	reserveBytes         = 8<<20 + chunkSmall                   // the largest blob, plus the rounding of its last chunk
+	codingBytesMin       = (object.PiecesMax + 1) * chunkMiddle // enough to decode the widest stripe
 	budgetWaitDefault    = 30 * time.Second
 	volumeTimeoutDefault = 30 * time.Second
-	smallBudgetDivisor   = 16                     // of the budget more is kept for small bodies
-	blobsInFlight        = 3                      // prepared while the next one fills
-	lagBytesMax          = 8 << 20                // of one replica behind the quorum, per upload
-	stragglerWait        = 250 * time.Millisecond // for the last replicas after the quorum; they become missing rows otherwise
-	suspectFor           = 5 * time.Second        // nobody waits for a volume that was late, and reads ask it last
-	hedgeAfter           = time.Second            // a read asks the next replica when one is this slow
+	smallBudgetDivisor   = 16      // small bodies have an extra budget of BudgetBytes divided by this
+	blobsInFlight        = 3       // blobs of one upload that are being written while the next is filled
+	lagBytesMax          = 8 << 20 // how far a replica may lag behind the quorum in one upload
+	// stragglerWait is how long a write waits for the remaining replicas after it has a quorum. A
+	// replica that takes longer is recorded in a missing row, and repaired later.
+	stragglerWait = 250 * time.Millisecond
+	// suspectFor is how long a volume that was late stays suspected. Writes do not wait for it beyond
+	// their quorum, and reads try it last.
+	suspectFor = 5 * time.Second
+	hedgeAfter = time.Second // after this long, a read also tries the next replica
 )
 
-// Store turns bodies into blobs and blobs into bodies. Safe for concurrent use.
+// Store writes request bodies to volumes as blobs, and reads them back. It is safe for concurrent
+// use.
 type Store struct {
 	placing placingTime
 
 	placement   Placement
 	opt         Options
 	writes      *Budget
-	smallWrites *Budget // for bodies of at most chunkSmall that find the other one used up
+	smallWrites *Budget // for bodies of at most chunkSmall, when writes is used up
 	reads       *Budget
-	smallReads  *Budget // for answers of at most chunkSmall that find the other one used up
-	// Of frames that are compressed, frames that are decompressed, and pieces that are decoded.
+	smallReads  *Budget // for responses of at most chunkSmall, when reads is used up
+	// These are the budgets for compressing frames, decompressing frames, and reconstructing
+	// erasure-coded pieces.
 	framing, unframing, decoding *Budget
 
 	codec *frame.Codec
@@ -43,24 +49,25 @@ type Store struct {
 
 	bases baseGenerator
 	hints *hintSender
-	// stragglers is how long a write gives the last replicas after the quorum:
-	// stragglerWait, but in tests.
+	// stragglers is how long a write waits for the remaining replicas after it has a quorum. It is
+	// stragglerWait, except in tests.
 	stragglers time.Duration
-	// hedgeAfter, stripeWait and stripeHang, but in tests.
+	// These timeouts have the values of the constants hedgeAfter, stripeWait and stripeHang, except in
+	// tests.
 	hedge, stripeWait, stripeHang time.Duration
-	// follows holds a token for each write that brings blobs elsewhere.
+	// follows is a semaphore for the writes that copy blobs because their shards have moved.
 	follows chan struct{}
 
-	wg sync.WaitGroup // calls to volumes that may outlive the write or read that made them
+	wg sync.WaitGroup // tracks calls to volumes that may outlive their write or read
 
 	proximity proximity
 
-	suspects expiringSet // volumes that were late
-	stalled  expiringSet // volumes on which a piece hung
+	suspects expiringSet // volumes that recently responded late
+	stalled  expiringSet // volumes on which the write of a piece recently hung
 	counts   counts
 }
 
-// expiringSet is a set of volumes, each of which is in it for a while.
+// expiringSet is a set of volume numbers in which each entry expires after a duration.
 type expiringSet struct {
 	mu    sync.Mutex
 	until map[uint32]time.Time
@@ -92,7 +99,7 @@ func (m *expiringSet) has(volume uint32) bool {
 	return ok
 }
 
-// NewStore makes a Store. Close it.
+// NewStore returns a Store that uses the volumes of p. The caller must close it.
 func NewStore(p Placement, opt Options) *Store {
 	if opt.BudgetBytes <= 0 {
 		opt.BudgetBytes = budgetBytesDefault
@@ -127,21 +134,22 @@ func NewStore(p Placement, opt Options) *Store {
 	return s
 }
 
-// Close sends the hints that wait, and waits for the goroutines (but see P7). Writes and reads must
-// have ended, and the volumes must still be open.
+// Close waits for the store's goroutines, except for calls that hang (P7), and sends the queued
+// hints. All writes and reads must have ended, and the volumes must still be open.
 func (s *Store) Close() {
 	s.wg.Wait()
 	s.hints.close()
 }
 
-// Memory is what bodies hold and what became of those that held it for nothing.
+// Memory reports the memory that bodies use, and how many stalled requests were interrupted to free
+// memory.
 type Memory struct {
-	Writes, Reads int64  // bytes, coming in and going out
-	Stalled       uint64 // uploads that were ended because they stood still while others waited
-	StalledReads  uint64 // answers of which the same is true
+	Writes, Reads int64  // bytes in use for uploads and for downloads
+	Stalled       uint64 // uploads interrupted for stalling while other requests waited
+	StalledReads  uint64 // downloads interrupted for stalling while other requests waited
 }
 
-// Memory is the state of now.
+// Memory returns the current memory usage and stall counts.
 func (s *Store) Memory() Memory {
 	return Memory{
 		Writes:       s.writes.Used() + s.smallWrites.Used() + s.framing.Used(),
@@ -151,15 +159,15 @@ func (s *Store) Memory() Memory {
 	}
 }
 
-// acquire takes memory for a blob that is being filled. Small bodies do not wait behind large ones:
-// they have a part of their own for when there is nothing else. They need one buffer each, so that
-// none waits for another while it holds memory.
+// acquire takes memory for a blob that is being filled. A small body does not wait behind large
+// ones, because it falls back to a separate budget. It needs only one buffer, so it never waits
+// while it holds memory.
 func (s *Store) acquire(ctx context.Context, b *holder, small bool, n int64) (grant, error) {
 	return b.acquireWithFallback(ctx, s.smallWrites, small, n)
 }
 
-// acquireWithFallback takes memory of the holder's Budget; a small one that finds none there takes
-// it of another from then on.
+// acquireWithFallback takes n bytes from the holder's budget. If small is true and the bytes are
+// not immediately available, the holder switches to the budget other for good, and waits there.
 func (h *holder) acquireWithFallback(ctx context.Context, other *Budget, small bool, n int64) (grant, error) {
 	if !small {
 		return h.budget.acquire(ctx, h, n)
@@ -171,14 +179,14 @@ func (h *holder) acquireWithFallback(ctx context.Context, other *Budget, small b
 	return h.budget.acquire(ctx, h, n)
 }
 
-// suspect makes a volume the last choice for a while.
+// suspect marks a volume as slow for suspectFor, so that reads and writes avoid waiting for it.
 func (s *Store) suspect(volume uint32) { s.suspects.add(volume, suspectFor) }
 
 func (s *Store) suspected(volume uint32) bool { return s.suspects.has(volume) }
 
 func (s *Store) isDown(volume uint32) bool { return s.opt.Away != nil && s.opt.Away(volume) }
 
-// avoided reports whether reads ask a volume last.
+// avoided reports whether reads try a volume last, because it is slow or down.
 func (s *Store) avoided(volume uint32) bool {
 	return s.suspected(volume) || s.slow(volume) || s.isDown(volume)
 }

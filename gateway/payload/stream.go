@@ -7,8 +7,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// NewStreamReader makes a reader of the n bytes that come from elsewhere, in order. It closes the
-// stream, with an error too.
+// NewStreamReader returns a Reader for n bytes from stream, such as the response of another server,
+// with buffers from the read budget. Closing the Reader closes stream. If NewStreamReader fails, it
+// closes stream itself.
 func (s *Store) NewStreamReader(ctx context.Context, stream io.ReadCloser, n uint64, opt ReadOptions) (*Reader, error) {
 	const op = "payload.NewStreamReader"
 	r := s.newReader(ctx, n, opt)
@@ -30,7 +31,7 @@ func (s *Store) NewStreamReader(ctx context.Context, stream io.ReadCloser, n uin
 	return r, nil
 }
 
-// readStream reads the next piece of a stream. There is never more than one on its way: see depth.
+// readStream fills the buffer of f from r.stream. A stream is never read ahead; see readAheadDepth.
 func (r *Reader) readStream(f *pendingRead) {
 	f.p.n = int(min(uint64(len(f.c.buf)), r.plan.left))
 	f.p.wanted = f.p.n

@@ -11,8 +11,9 @@ import (
 	"minikv/internal/object"
 )
 
-// lateCluster has the code 2+2, and a store for which a piece is late at once but never hangs. The
-// first piece that any volume gets waits for release, which is told the number of that volume.
+// lateCluster returns a store with the code 2+2, in which a piece counts as late almost immediately
+// but never as hung. The first prepare on any volume blocks in release, which is called with that
+// volume's number.
 func lateCluster(t *testing.T, volumes int, opt Options, release func(ctx context.Context, s *Store, late uint32)) *Store {
 	c := codedCluster(0x22, volumes, 256<<10)
 	s := codedStore(t, c, opt)
@@ -62,7 +63,8 @@ func TestAStripeStopsWaitingForAVolumeThatIsDown(t *testing.T) {
 	require.Equal(t, Counts{Fallbacks: 1}, s.Counts())
 }
 
-// Otherwise the pool of such a store would never be used.
+// A blob of the full blob size is erasure-coded even if it is smaller than stripe.BlobMin.
+// Otherwise, a store with a small blob size would never use its erasure-coded pool.
 func TestFullBlobsAreStripesHoweverSmallTheBlobSize(t *testing.T) {
 	const code = object.Code(0x62)
 	c, b := codedCluster(code, 8, 64<<10), text(128<<10+5000)

@@ -17,29 +17,30 @@ import (
 // stripeRead is one read of a range of an erasure-coded blob.
 type stripeRead struct {
 	s     *Store
-	id    object.BlobID // of any piece
+	id    object.BlobID // id of any piece of the stripe
 	shape stripe.Shape
 	slots []slotState
 }
 
-// slotState is what a read knows of one piece.
+// slotState is the state of one piece of the stripe during a stripeRead.
 type slotState struct {
-	volumes []uint32 // that may have it
-	avoided bool     // its volume is down or slow
-	err     error    // why it cannot be read
-	sums    []byte   // its copy of the stripe's checksums; nil: not read
+	volumes []uint32 // volumes that may have the piece
+	avoided bool     // the piece's volume is down or slow
+	err     error    // set if reading the piece has failed
+	sums    []byte   // the piece's copy of the stripe's checksums; nil until read
 }
 
-// pieceRange is the part of a range that one data piece holds.
+// pieceRange is the part of a read that lies in one data piece.
 type pieceRange struct {
 	slot    int
-	off     int // in the piece
-	at, n   int // in the buffer
+	off     int // offset in the piece
+	at, n   int // offset and length in the destination buffer
 	fetched bool
 }
 
-// fetchStripe is fetchFrom for a stripe. It reads the range from the data pieces that hold it, side
-// by side, and reconstructs what they do not give.
+// fetchStripe is the equivalent of fetchFrom for an erasure-coded blob. It reads the range
+// concurrently from the data pieces that hold it, and reconstructs the parts that it could not
+// read.
 func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *chunk) (*chunk, error) {
 	code, group := p.id.Code(), layout.Group(l, p.id.Shard(1))
 	if !code.Valid() || len(group) != code.Pieces() {
@@ -76,7 +77,7 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 	return c, p.decrypt(c.buf)
 }
 
-// readSlot fills dst from one piece, from the first of the volumes that has it.
+// readSlot fills dst from one piece, and tries the volumes in order until one succeeds.
 func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID, dst []byte, off int) error {
 	if len(volumes) == 0 {
 		return errs.E("payload.fetch", errs.Unavailable, "the slot of piece %v has no volume", id)
@@ -92,9 +93,10 @@ func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID
 	return v.error(id, err)
 }
 
-// readDirect reads segments from their own pieces, those on avoided volumes only if all is set. It
-// waits at most hedgeAfter. A read that is still running then keeps c, so another chunk is
-// returned.
+// readDirect reads each range from the data piece that holds it, and marks the successful ones as
+// fetched. It skips pieces on slow or down volumes unless all is true. It waits at most hedgeAfter.
+// A read that is still running then keeps c, so readDirect returns a new chunk with the data
+// fetched so far.
 func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *chunk, all bool) *chunk {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -134,7 +136,7 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 	return c
 }
 
-// avoid notes that a piece is slow.
+// avoid marks a piece as slow for this read, and its volume as suspected.
 func (r *stripeRead) avoid(slot *slotState) {
 	slot.avoided = true
 	if len(slot.volumes) > 0 {
@@ -142,7 +144,8 @@ func (r *stripeRead) avoid(slot *slotState) {
 	}
 }
 
-// reconstruct fills dst with the bytes of a slot's piece from off on, in steps of at most 256 KiB.
+// reconstruct fills dst with the bytes at offset off of a slot's piece, computed from the other
+// pieces in steps of at most 256 KiB.
 func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -150,7 +153,8 @@ func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte)
 	from := off - off%stripe.BlockBytes
 	to := min(r.shape.Part, (off+len(dst)+stripe.BlockBytes-1)/stripe.BlockBytes*stripe.BlockBytes)
 	class := classFor(min(to-from, chunkMiddle))
-	// All the memory at once: nobody waits for this budget while holding a part of it.
+	// Acquire all the memory in one step, so that no read waits for this budget while it holds a part
+	// of it.
 	paid, err := r.s.decoding.acquire(ctx, nil, int64((len(r.slots)+1)*chunkSizes[class]))
 	if err != nil {
 		return err
@@ -176,16 +180,17 @@ func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte)
 	return nil
 }
 
-// blocksRead is the answer of one piece in a step.
+// blocksRead is the result of reading blocks from one piece in reconstructBlocks.
 type blocksRead struct {
 	slot int
 	sums []byte
 	err  error
 }
 
-// reconstructBlocks fills dst with whole blocks of a slot's piece. It reads the same blocks of k
-// other pieces, of one more for each that fails, and of all when one is slow. That includes the
-// wanted piece, unless it has failed: a slow piece is still better than none.
+// reconstructBlocks fills dst with whole blocks of the piece in slot want. It reads the same blocks
+// from k other pieces, from one more for each read that fails, and from all pieces if a read is
+// slow. The candidates include the wanted piece itself, unless it has failed, because a slow piece
+// is better than none.
 func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -195,7 +200,7 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 		for slot, c := range chunks {
 			if answered[slot] {
 				c.release()
-			} // the others keep theirs
+			} // unfinished reads keep their chunks
 		}
 	}()
 	answers, queue := make(chan blocksRead, n), r.candidates(want)
@@ -225,7 +230,8 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 				copy(dst, chunks[want].buf)
 				return nil
 			}
-			// Only pieces with the same checksums are of one stripe (I24).
+			// Combine only pieces that have the same checksums, because only those belong to the same stripe
+			// (I24).
 			have, agree := make([][]byte, n), 0
 			for slot, state := range r.slots {
 				if answered[slot] && state.err == nil && bytes.Equal(state.sums, a.sums) {
@@ -250,8 +256,9 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 	return r.failure(false)
 }
 
-// candidates orders the pieces that have not failed: those on avoided volumes last, and of those
-// the wanted one first, since it is enough by itself.
+// candidates returns the slots that have not failed, in the order to read them: those on healthy
+// volumes, then the wanted slot, and then those on slow or down volumes. The wanted slot precedes
+// the other slow ones because it alone is enough.
 func (r *stripeRead) candidates(want int) []int {
 	var slots []int
 	for slot := range r.slots {
@@ -290,7 +297,8 @@ func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, 
 	return a
 }
 
-// failure says why fewer than k pieces could be read, with the kinds of fetch.
+// failure returns the error for a stripe of which fewer than k pieces could be read. It uses the
+// same error kinds as fetch. unanswered is true if some reads are still running.
 func (r *stripeRead) failure(unanswered bool) error {
 	var v failureCounts
 	var last error

@@ -24,7 +24,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// codedCluster has three replicas in pool 0, and a pool with the code.
+// codedCluster returns a cluster with three replicas in pool 0, and an erasure-coded pool with the
+// given code.
 func codedCluster(code object.Code, volumes int, blobSize uint32) *cluster {
 	c := newCluster(volumes, 3, 16, blobSize)
 	l := c.Layout()
@@ -40,7 +41,8 @@ func codedCluster(code object.Code, volumes int, blobSize uint32) *cluster {
 	return c
 }
 
-// codedStore gives up no stripe and hedges no read on a machine that stands still for a moment.
+// codedStore returns a store with long timeouts, so that a pause of the test machine does not
+// abandon a stripe or hedge a read.
 func codedStore(t testing.TB, c *cluster, opt Options) *Store {
 	s := newStore(t, c, opt)
 	s.stripeWait, s.stripeHang, s.hedge = time.Minute, time.Minute, time.Minute
@@ -49,7 +51,7 @@ func codedStore(t testing.TB, c *cluster, opt Options) *Store {
 
 var storageKey = &seal.Key{Secret: make([]byte, seal.KeyLen)}
 
-// text is n bytes that compress to a little more than half.
+// text returns n bytes that compress to a little more than half their size.
 func text(n int) []byte {
 	b := randomBytes(n)
 	for i := range b {
@@ -64,7 +66,7 @@ func randomBytes(n int) []byte {
 	return b
 }
 
-// put writes a body, and holds the result to what the coordinator demands (I7, I23).
+// put writes a body, and checks the result as the coordinator does (I7, I23).
 func put(t testing.TB, s *Store, b []byte, opt WriteOptions) (*Write, *metapb.Run) {
 	t.Helper()
 	opt.Digests = md5Only
@@ -151,10 +153,10 @@ func pools(run *metapb.Run) (all []object.Code) {
 	return all
 }
 
-// loss makes reads of some slots fail.
+// loss makes the reads of some slots fail. Its kind is "missing", "damaged" or "hung".
 type loss struct {
 	kind    string
-	slots   int // bit mask
+	slots   int // bit mask of the affected slots
 	release chan struct{}
 }
 
@@ -164,7 +166,7 @@ func (l *loss) read(_ context.Context, id object.BlobID, dst []byte) (bool, int,
 		return false, 0, nil
 	case l.kind == "missing":
 		return true, 0, errs.E("fake", errs.BlobMissing, "injected")
-	case l.kind == "hung": // in a system call, which does not see the context
+	case l.kind == "hung": // like a hung system call, this ignores the context
 		<-l.release
 	}
 	for i := 0; i < len(dst); i += 512 {
@@ -173,7 +175,8 @@ func (l *loss) read(_ context.Context, id object.BlobID, dst []byte) (bool, int,
 	return true, 0, errs.E("fake", errs.Corrupt, "injected")
 }
 
-// boundaries are the offsets in a body at which a block, a piece or a frame may end.
+// boundaries returns offsets in a body at which a block, a piece or a frame ends, and the offsets
+// next to the body's ends.
 func boundaries(run *metapb.Run, code object.Code) []int {
 	_, stored := object.StoredRun(run)
 	part := stripe.Of(code, int(stored)).Part
@@ -194,12 +197,13 @@ func boundaries(run *metapb.Run, code object.Code) []int {
 	return all
 }
 
-// I10, I23, I24.
+// A stripe is read correctly with up to m pieces lost. With more, the read fails and never returns
+// wrong bytes (I10, I23, I24).
 func TestEverySubsetOfLostPieces(t *testing.T) { testLostPieceSubsets(t, false) }
 
-// testLostPieceSubsets reads a stripe with each subset of up to m+1 slots lost. Unless all is set,
-// the subsets of the widest code take turns with the kinds of loss, and all subsets with the
-// borders.
+// testLostPieceSubsets reads a stripe with each subset of up to m+1 slots lost. If all is false, it
+// saves time by testing each subset at only one boundary and, for the widest codes, with only one
+// kind of loss.
 func testLostPieceSubsets(t *testing.T, all bool) {
 	forms := map[string]WriteOptions{"plain": {}, "encrypted": {Key: storageKey}, "compressed": {Compress: true}}
 	if all {
@@ -249,7 +253,7 @@ func readWithLoss(t *testing.T, c *cluster, run *metapb.Run, b []byte, l *loss, 
 	if l.kind == "hung" {
 		s.hedge = time.Millisecond
 	}
-	if tooMany { // at least one data piece is among them
+	if tooMany { // with more than m slots lost, at least one is a data piece
 		got, err := get(s, run, 0, len(b))
 		require.Error(t, err, "%s slots %b", l.kind, l.slots)
 		require.True(t, bytes.HasPrefix(b, got))
@@ -264,13 +268,14 @@ func readWithLoss(t *testing.T, c *cluster, run *metapb.Run, b []byte, l *loss, 
 	require.Zero(t, s.Memory().Reads, "the budget gets back what hung reads keep")
 }
 
-// pieceOf finds a piece of a run's first stripe.
+// pieceOf returns the volume and id of one piece of a run's first stripe.
 func pieceOf(c *cluster, run *metapb.Run, slot int) (*fakeVolume, object.BlobID) {
 	id := object.RunBase(run.Base).Piece(object.Code(run.Ranges[0].Pool), run.Ranges[0].First, slot)
 	return c.fakes[layout.Of(c.Layout(), id).Members[0]], id
 }
 
-// I24: the volume's own checksum is good, since it stored what it was given.
+// The test plants wrong parity that the volume's own checksums cannot detect, as if the volume had
+// been sent wrong data. Reads must return the correct bytes or fail (I24).
 func TestWrongParityNeverYieldsWrongBytes(t *testing.T) {
 	c, b := codedCluster(0x22, 4, 4<<20), randomBytes(300_000)
 	var reported atomic.Int32
@@ -282,7 +287,7 @@ func TestWrongParityNeverYieldsWrongBytes(t *testing.T) {
 	other := bytes.Clone(b)
 	other[70_000] ^= 1
 	foreign, own := stripe.Of(0x22, len(b)).Pieces(other), v.blobs[id]
-	v.blobs[id] = foreign[2] // it matches its own checksums
+	v.blobs[id] = foreign[2] // a piece of another blob, which matches its own checksums
 	requireRange(t, s, run, b, 0, len(b))
 	v.blobs[id] = own
 	v.blobs[id][70_000] ^= 1
@@ -332,7 +337,8 @@ func TestSmallBlobsAndTailsAreReplicated(t *testing.T) {
 	require.Equal(t, []object.Code{0}, pools(run), "the layout has no such pool")
 }
 
-// I23.
+// With a volume that is down, slow or full, a blob is written as a complete stripe or as replicas,
+// or the write is refused. It is never written as a partial stripe (I23).
 func TestWritesDuringAnOutage(t *testing.T) {
 	const code = object.Code(0x22)
 	first := func(v uint32) bool { return v == 1 }
@@ -386,7 +392,8 @@ func codeBytes(codes []object.Code) (b []byte) {
 	return b
 }
 
-// P7: the volume is in this process, and does not see its contexts end.
+// The hung volume runs in the same process and ignores the cancellation of its contexts. Writes
+// must still finish, and must not reuse the buffers that the volume holds (P7).
 func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 	t.Parallel()
 	c, release := codedCluster(0x22, 4, 256<<10), make(chan struct{})
@@ -401,7 +408,7 @@ func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 		requireRange(t, s, run, b, 0, size)
 	}
 	require.Eventually(t, func() bool { return s.Memory().Writes == 0 }, time.Minute, time.Millisecond)
-	put(t, s, text(2<<20), WriteOptions{}) // takes whatever buffers were pooled
+	put(t, s, text(2<<20), WriteOptions{}) // overwrites any buffers that were returned to the pools
 	close(release)
 	hung.calls.Wait()
 	require.False(t, hung.changed.Load(), "a buffer was used again while the volume had it")
@@ -416,7 +423,8 @@ func TestStripesResumeWhenAStalledVolumeStoresABlob(t *testing.T) {
 	}
 }
 
-// hungVolume answers no read and no write until it is released.
+// hungVolume is a Volume whose reads and writes block until release is closed. It records whether a
+// buffer changed during the call.
 type hungVolume struct {
 	fakeVolume
 	release chan struct{}
@@ -424,7 +432,7 @@ type hungVolume struct {
 	calls   callTracker
 }
 
-// callTracker is a WaitGroup to which calls may be added while it is waited for.
+// callTracker is like a sync.WaitGroup, but allows calls to start while Wait is running.
 type callTracker struct{ sync.RWMutex }
 
 func (c *callTracker) Wait() { c.Lock(); defer c.Unlock() }
@@ -450,7 +458,8 @@ func (v *hungVolume) ReadAt(_ context.Context, _ object.BlobID, dst []byte, _ in
 
 func (v *hungVolume) Abort(context.Context, ...object.BlobID) error { return nil }
 
-// P5: parity and frames are paid for, and the reserve lets everybody finish.
+// Parity and compression frames are charged to the budgets, and the reserve lets every upload
+// finish (P5).
 func TestStripesStayWithinASmallBudget(t *testing.T) {
 	const blob, limit = 256 << 10, 2 << 20
 	c, b := codedCluster(0x22, 4, blob), text(4*blob)
@@ -489,7 +498,7 @@ func TestAStripeFollowsItsSlots(t *testing.T) {
 	}
 	w, _ := put(t, s, b, WriteOptions{Code: 0x22})
 	c.layout.Store(moved)
-	run := confirmedRun(t, s, w) // the piece is copied before the decision
+	run := confirmedRun(t, s, w) // Written copies the moved piece to its new volume
 	v, id := pieceOf(c, run, 0)
 	delete(v.blobs, id)
 	requireRange(t, s, run, b, 0, len(b))
@@ -510,5 +519,5 @@ func TestAStripeFollowsItsSlots(t *testing.T) {
 	before := proto.CloneOf(stale)
 	before.Pools, before.Slots = before.Pools[:1], nil
 	c.layout.Store(before)
-	requireRange(t, s, run, b, 0, len(b)) // by a gateway that has not heard of the pool
+	requireRange(t, s, run, b, 0, len(b)) // read with a layout that does not have the pool yet
 }

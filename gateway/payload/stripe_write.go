@@ -11,21 +11,25 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the attempts to write a blob as a stripe.
+// Limits of the attempts to write a blob as a stripe.
 const (
-	stripeTriesMax = 2 // groups, before the blob is written as replicas
-	// A piece is late when it takes stripeWait, and stripeFactor times as long as half of the pieces
-	// took. Its volume hangs when the piece takes stripeHang more.
+	stripeTriesMax = 2 // groups to try before the blob is written as replicas
+	// A piece is late when it has taken at least stripeWait, and stripeFactor times as long as the
+	// faster half of the pieces. After a further stripeHang, its volume counts as hung.
 	stripeWait   = 2 * time.Second
 	stripeFactor = 4
 	stripeHang   = 8 * time.Second
-	stalledFor   = 30 * time.Second // that stripes avoid a volume that hangs, unless it stores a blob
+	// stalledFor is how long stripes avoid a volume that hung. A successful write to the volume ends
+	// that period early.
+	stalledFor = 30 * time.Second
 )
 
-// takeParity takes the memory for the parity of a blob that is full, if it is to be a stripe. The
-// blob still counts as being filled, so the argument of the package comment covers it.
+// takeParity acquires the memory for the parity of a filled blob, if the blob is to be
+// erasure-coded. The blob still counts as being filled, so the deadlock argument in the package
+// comment also covers this memory.
 func (w *Write) takeParity(ctx context.Context, b *blob) error {
-	// A full blob is a stripe even below BlobMin, or a store with small blobs would have none.
+	// A blob of the full blob size is erasure-coded even below BlobMin. Otherwise, a store with a
+	// small blob size would have no stripes.
 	if w.code == 0 || b.stored < stripe.BlobMin(w.code) && b.size < w.blobBytes {
 		return nil
 	}
@@ -42,17 +46,18 @@ func (w *Write) takeParity(ctx context.Context, b *blob) error {
 	return nil
 }
 
-// health says whether a volume or a group can take a stripe. Higher values are worse.
+// health rates how suitable a volume or a group is for a new stripe. Higher values are worse.
 type health uint8
 
 const (
 	healthy     health = iota
-	sluggish           // used only if too few groups are healthy
-	full               // has no space
-	unavailable        // down, failed in this write, or a slot that is moving
+	sluggish           // slow; used only if too few groups are healthy
+	full               // has no space, or its space is reserved for a rebuild
+	unavailable        // down, hung, failed during this write, or has a slot that is moving
 )
 
-// healthOf judges a group by the worst of its volumes. known caches those. The caller holds mu.
+// healthOf returns the health of a group, which is that of its worst volume. known caches the
+// health of volumes. The caller must hold w.mu.
 func (w *Write) healthOf(group []*metapb.ShardRow, known map[uint32]health) (worst health) {
 	if len(group) != w.code.Pieces() {
 		return unavailable
@@ -72,8 +77,8 @@ func (w *Write) healthOf(group []*metapb.ShardRow, known map[uint32]health) (wor
 	return worst
 }
 
-// volumeHealth does not rule out a volume that is merely suspected or slow: replicas would take
-// more space for good. The caller holds mu.
+// volumeHealth rates one volume. A volume that is merely suspected or slow remains usable, because
+// falling back to replicas would take more space permanently. The caller must hold w.mu.
 func (w *Write) volumeHealth(v uint32) health {
 	s, bad := w.s, w.lane(v).err
 	switch {
@@ -89,7 +94,7 @@ func (w *Write) volumeHealth(v uint32) health {
 	return healthy
 }
 
-// countGroups counts the groups of the write's pool by health. The caller holds mu.
+// countGroups counts the groups of the write's pool by health. The caller must hold w.mu.
 func (w *Write) countGroups(t table, known map[uint32]health) (groups [unavailable + 1]int) {
 	for group := range layout.GroupsOf(t.l, uint32(w.code)) {
 		groups[w.healthOf(group, known)]++
@@ -97,8 +102,9 @@ func (w *Write) countGroups(t table, known map[uint32]health) (groups [unavailab
 	return groups
 }
 
-// chooseStripe takes the next counter whose group can store all pieces of the blob. It gives nil if
-// the blob is to be written as replicas. errs.StorageFull: only full volumes are in the way.
+// chooseStripe returns an attempt with the next counter whose group can store all pieces of the
+// blob. It returns nil if the blob is to be written as replicas. It returns errs.StorageFull if
+// full volumes are the only reason that too few groups are usable.
 func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 	if b.shape.Code == 0 || b.stripeTries >= stripeTriesMax {
 		return nil, nil
@@ -137,8 +143,8 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 	return nil, nil
 }
 
-// runStripe prepares all pieces side by side. It succeeds when all are confirmed (I23), and fails
-// as soon as one fails, or is late and not worth waiting for.
+// runStripe prepares all pieces concurrently. It succeeds when all are confirmed (I23). It fails as
+// soon as one piece fails, or when checkLatePieces gives up on a late piece.
 func (a *attempt) runStripe(ctx context.Context) error {
 	w, b := a.w, a.b
 	if b.pieces == nil {
@@ -152,13 +158,15 @@ func (a *attempt) runStripe(ctx context.Context) error {
 	}
 	begin := time.Now()
 	var late <-chan time.Time
-	var overdue time.Duration // a sum of pauses, so that a process that stood still blames no volume
+	// overdue adds up timer intervals instead of measuring elapsed time, so that a pause of this
+	// process does not make a volume look hung.
+	var overdue time.Duration
 	var stale error
 	for answers := 0; answers < len(a.pieces); {
 		select {
 		case err := <-a.verdict:
 			if errs.Is(err, errs.StaleEpoch) {
-				stale = err // rebase needs the answers of all
+				stale = err // keep waiting, because rebase needs the results of all pieces
 			} else if err != nil {
 				return err
 			}
@@ -179,9 +187,10 @@ func (a *attempt) runStripe(ctx context.Context) error {
 	return stale
 }
 
-// checkLatePieces suspects the volumes that have not answered, and returns an error if the stripe
-// is to be given up: when they hang or are down, or when the blob can go to a healthy group. A
-// volume that is only slow is no reason for replicas, which would take more space for good.
+// checkLatePieces marks the volumes that have not responded as suspected. It returns an error if
+// the stripe should be abandoned: when such a volume is hung or down, or when the blob can be
+// retried on a healthy group. A volume that is only slow does not justify replicas, which would
+// take more space permanently.
 func (a *attempt) checkLatePieces(took time.Duration, hung bool) error {
 	w, s := a.w, a.w.s
 	w.mu.Lock()
@@ -212,8 +221,8 @@ func (a *attempt) checkLatePieces(took time.Duration, hung bool) error {
 	return err
 }
 
-// giveUpStripe abandons a stripe that failed with err. Unless it returns an error, the blob is
-// tried again under a new counter.
+// giveUpStripe abandons a stripe that failed with err. If it returns nil, the caller retries the
+// blob under a new counter.
 func (w *Write) giveUpStripe(ctx context.Context, a *attempt, err error) error {
 	defer a.abandon()
 	switch b := a.b; errs.KindOf(err) {
@@ -227,7 +236,7 @@ func (w *Write) giveUpStripe(ctx context.Context, a *attempt, err error) error {
 		}
 		_, err := w.refreshTable(ctx)
 		return err
-	case errs.StorageFull: // the next group is one without that volume
+	case errs.StorageFull: // not counted as a try; the next group will not have the full volume
 	default:
 		b.stripeTries++
 	}

@@ -7,17 +7,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// table is one version of the layout, read as a shard table.
+// table is a validated view of the shard table in one version of the layout.
 type table struct {
 	l       *metapb.Layout
 	pool    *metapb.PoolRow
-	durable bool // only synced blobs count
+	durable bool // the fsync policy requires blobs to be synced before they count
 }
 
-// poolNumber is the replicated pool. Every run's base names it.
+// poolNumber is the number of the replicated pool. Every run's base id has this pool.
 const poolNumber = 0
 
-// tableOf checks a layout; one without a shard table is errs.Unavailable.
+// tableOf returns the table of a layout, or errs.Unavailable if the layout has no complete shard
+// table.
 func tableOf(l *metapb.Layout) (table, error) {
 	const op = "payload.tableOf"
 	if l == nil || len(l.Pools) == 0 {
@@ -31,7 +32,8 @@ func tableOf(l *metapb.Layout) (table, error) {
 	return table{l: l, pool: p, durable: f != "interval" && f != "never"}, nil
 }
 
-// shard is the row of the blob's shard. It is nil for a piece of a pool that the table lacks.
+// shard returns the row of a blob's shard. It returns nil for a piece whose pool is not in the
+// table.
 func (t *table) shard(id object.BlobID) *metapb.ShardRow {
 	if id.Coded() {
 		return layout.Of(t.l, id)
@@ -39,7 +41,7 @@ func (t *table) shard(id object.BlobID) *metapb.ShardRow {
 	return t.l.Shards[id.Shard(t.pool.Shards)]
 }
 
-// version is a number that changes when the blob's shard, or any slot of its stripe, moves.
+// version returns a number that changes when the blob's shard, or any slot of its stripe, moves.
 func (t *table) version(id object.BlobID) (sum uint64) {
 	if !id.Coded() {
 		return t.shard(id).Epoch
@@ -52,12 +54,13 @@ func (t *table) version(id object.BlobID) (sum uint64) {
 
 func (t *table) epoch() uint64 { return t.l.GetCluster().GetEpoch() }
 
-// multiVolume says that blobs may have more than one replica, now or while the write lasts.
+// multiVolume reports whether blobs may have more than one replica, now or before the write ends.
 func (t *table) multiVolume() bool { return t.pool.Replication > 1 || len(t.l.Volumes) > 1 }
 
-// hasQuorum says whether the volumes that have a blob are a write quorum of its shard: a majority
-// of the members, and during a move of those that stay or join. The row says how many those are,
-// not the pool, whose replication shards follow one by one.
+// hasQuorum reports whether the volumes for which has returns true are a write quorum of the shard.
+// A quorum is a majority of the current members and, during a move, also a majority of the members
+// after the move. The counts come from the shard's row and not from the pool, because shards adopt
+// a new replication factor one at a time.
 func (t *table) hasQuorum(row *metapb.ShardRow, has func(volume uint32) bool) bool {
 	now, then, stay := 0, 0, 0
 	for _, v := range row.Members {
@@ -83,10 +86,11 @@ func (t *table) hasQuorum(row *metapb.ShardRow, has func(volume uint32) bool) bo
 	return now >= quorum(len(row.Members)) && then >= quorum(stay)
 }
 
-// quorum is how many of n replicas must have a blob.
+// quorum returns how many of n replicas must have a blob.
 func quorum(n int) int { return n/2 + 1 }
 
-// writers appends the volumes a blob of the shard is prepared on: members and joining ones.
+// writers appends to dst the volumes on which a blob of the shard is prepared: the members and the
+// joining volumes.
 func writers(dst []uint32, row *metapb.ShardRow) []uint32 {
 	dst = append(dst, row.Members...)
 	for _, v := range row.Joining {
@@ -97,7 +101,8 @@ func writers(dst []uint32, row *metapb.ShardRow) []uint32 {
 	return dst
 }
 
-// readers appends the volumes that may have a blob of the shard, leaving ones last.
+// readers appends to dst the volumes that may have a blob of the shard, with the leaving volumes
+// last.
 func readers(dst []uint32, row *metapb.ShardRow) []uint32 {
 	for _, v := range row.Members {
 		if !contains(row.Leaving, v) {

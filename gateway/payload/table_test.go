@@ -8,7 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestQuorumDependsOnShardMembers, whatever the pool is to have, and of those that will be members.
+// A quorum is a majority of both the current and the future members of a shard, whatever the pool's
+// replication factor is.
 func TestQuorumDependsOnShardMembers(t *testing.T) {
 	for _, c := range []struct {
 		name        string

@@ -8,7 +8,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Volume stores blobs. Its methods are those of objects.Volume, which says what they promise.
+// Volume stores blobs. See objects.Volume for the contract of its methods.
 type Volume interface {
 	Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error)
 	Commit(ctx context.Context, ids ...object.BlobID) error
@@ -16,31 +16,38 @@ type Volume interface {
 	ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error)
 }
 
-// Placement says where blobs belong and finds the volumes.
+// Placement provides the layout, which maps blobs to volumes, and access to those volumes.
 type Placement interface {
 	Layout() *metapb.Layout
 	RefreshLayout(ctx context.Context) error
 	Volume(number uint32) (Volume, bool)
 }
 
-// Options of a Store. The zero value works.
+// Options configures a Store. The zero value is valid.
 type Options struct {
-	BudgetBytes   int64         // memory for bodies that come in; half as much again for those that go out. 0: 256 MiB
-	BudgetWait    time.Duration // for memory, before errs.SlowDown. 0: 30 s
-	VolumeTimeout time.Duration // of one call to a volume. 0: 30 s
-	OnBadReplica  func(volume uint32, blob object.BlobID, err error)
-	// Distance says how far away a volume is; reads begin at the nearest. nil: all are alike.
+	// BudgetBytes is the memory for uploads. Downloads have a separate budget of half this size. The
+	// default is 256 MiB.
+	BudgetBytes int64
+	// BudgetWait is how long a request waits for memory before it gets errs.SlowDown. The default is
+	// 30 s.
+	BudgetWait    time.Duration
+	VolumeTimeout time.Duration // limit for one call to a volume; the default is 30 s
+	// OnBadReplica, if not nil, is called when a volume fails a read or write of a blob, or lags too
+	// far behind.
+	OnBadReplica func(volume uint32, blob object.BlobID, err error)
+	// Distance returns how far away a volume is. Reads try the nearest volume first. If it is nil, all
+	// volumes are equally near.
 	Distance func(*metapb.VolumeRow) int
-	// Slow reports whether the leader has found a volume to be slow. Reads ask it last, and writes do
-	// not wait for it once they have a quorum. nil: none is.
+	// Slow, if not nil, reports whether the leader has found a volume to be slow. Reads try such a
+	// volume last, and writes do not wait for it once they have a quorum.
 	Slow func(volume uint32) bool
-	// Away and Full report whether the leader has found a volume to be down, or to have no space.
-	// Stripes avoid such volumes. nil: none is.
+	// Away and Full, if not nil, report whether the leader has found a volume to be down, or out of
+	// space. Stripes avoid such volumes.
 	Away, Full func(volume uint32) bool
-	// Claimed reports whether a rebuild needs the free space of a volume. New blobs go to shards and
-	// groups without such a volume, or are refused with errs.StorageFull. nil: none is.
+	// Claimed, if not nil, reports whether a rebuild needs the free space of a volume. New blobs are
+	// written to shards and groups without such a volume, or are refused with errs.StorageFull.
 	Claimed func(volume uint32) bool
 	// Unsynced accepts blobs that are not synced yet, although the store was created with the fsync
-	// policy "always": a single process may be started with another one.
+	// policy "always". It is needed because a single process may be started with a different policy.
 	Unsynced bool
 }

@@ -15,65 +15,68 @@ import (
 	"minikv/proto/metapb"
 )
 
-// WriteOptions say what is to be written.
+// WriteOptions configures how Store.Write stores a body.
 type WriteOptions struct {
-	Size    int64  // in bytes; -1: unknown
-	SizeMax uint64 // more is errs.EntityTooLarge; 0: no bound
+	Size    int64  // in bytes, or -1 if unknown
+	SizeMax uint64 // a larger body fails with errs.EntityTooLarge; 0 means unlimited
 	Digests digest.Options
-	// InlineMax is how many bytes may stay in memory, for the decision to carry them, instead of
-	// going to volumes; 0: none.
+	// InlineMax is the size of the largest body that stays in memory, to be stored in the metadata
+	// instead of on volumes. If it is 0, no body is inline.
 	InlineMax int
-	// Key seals the body. nil: it is stored as it is.
+	// Key, if not nil, encrypts the body.
 	Key *seal.Key
-	// Code makes stripes of the blobs that are large enough, if the layout has its pool. 0: replicas.
+	// Code is the erasure code for the blobs that are large enough. If it is 0, or the layout has no
+	// pool with that code, all blobs are replicated.
 	Code object.Code
 	// Compress compresses the body, unless it is small or its beginning does not compress.
 	Compress bool
-	// Account is who pays for the memory: each may hold its share. "": nobody in particular.
+	// Account is the account whose share of the memory budget the upload uses. If it is empty, no fair
+	// share applies.
 	Account string
-	// Interrupt makes a read of the body that waits, or the next one, fail soon. It is called when
-	// the body has stood still for stallAfter while others wait for its memory. It must not block.
-	// nil: such a body is left alone.
+	// Interrupt must make a blocked read of the body, or the next read, fail soon. It is called when
+	// the client has stalled for stallAfter while other requests wait for memory. It must not block.
+	// If it is nil, a stalled upload is not interrupted.
 	Interrupt func()
 }
 
-// Write is one body on its volumes: a run. Between Store.Write and Commit or Abort its blobs are
-// prepared, and no more.
+// Write is one request body that is stored as a run on volumes, or held in memory to be stored
+// inline. When Store.Write returns, its blobs are only prepared. The caller proposes the result of
+// Written to the coordinator, and then calls Commit or Abort.
 type Write struct {
-	Sums digest.Sums // of the whole body
+	Sums digest.Sums // digests of the whole body
 
 	s            *Store
-	t            table // as the write began
+	t            table // the shard table when the write began
 	base         object.RunBase
 	blobBytes    int
-	size         uint64 // of the blobs before encryption: the body, or its frames
+	size         uint64 // length of the body, or of its compressed stream, before encryption
 	code         object.Code
-	frames       *framer // nil: the body is not compressed
-	inline       []byte  // the whole body, when it goes into no volume
+	frames       *framer // nil if the body is not compressed
+	inline       []byte  // the whole body, if it is inline
 	cipher       *seal.Cipher
-	cipherParams *metapb.Cipher // how; nil: the body is stored as it is
-	scratch      [1]byte        // to read the end of the body
+	cipherParams *metapb.Cipher // stored encryption parameters; nil if not encrypted
+	scratch      [1]byte        // buffer for reading the body's io.EOF
 	account      string
 	interrupt    func()
-	batched      bool // of WriteMany: one small blob, so no lane is ever dropped for its lag
+	batched      bool // part of a WriteMany: one small blob, so no lane is dropped for lag
 
-	ctx      context.Context // of calls to volumes
+	ctx      context.Context // parent context of the calls to volumes
 	cancel   context.CancelFunc
-	slots    chan struct{}  // blobs in flight
-	inFlight sync.WaitGroup // blobs that look for a quorum, or are being hashed
+	slots    chan struct{}  // semaphore for the blobs in flight
+	inFlight sync.WaitGroup // tracks the blobs that are being placed or hashed
 
 	mu          sync.Mutex
 	lanes       []*lane
-	attempts    []*attempt // the latest of each blob, by its place in the body
-	counter     uint32     // the next to try
-	epoch       uint64     // the cluster's as the write began: its first and lowest
-	outstanding int        // prepares that have not returned
+	attempts    []*attempt // the latest attempt of each blob, indexed by position in the body
+	counter     uint32     // the next blob counter to try
+	epoch       uint64     // cluster epoch when the write began; only rebase changes it
+	outstanding int        // number of prepares that have not returned
 	idle        chan struct{}
-	err         error // the first that ends the write
+	err         error // the first error that made the write fail
 	outcome     outcome
 }
 
-// outcome is what became of a write.
+// outcome records whether a write was committed or aborted.
 type outcome uint8
 
 const (
@@ -82,21 +85,23 @@ const (
 	aborted
 )
 
-// lane is a write's way to one volume.
+// lane is the state that one write keeps for one volume.
 type lane struct {
 	number  uint32
 	volume  Volume
 	ctx     context.Context
 	cancel  context.CancelFunc
-	err     error // dropped, and why
-	lag     int64 // bytes behind the quorum
+	err     error // if not nil, the reason why the write no longer uses the volume
+	lag     int64 // bytes that a quorum has confirmed but this volume has not
 	pending int
 }
 
-// Write cuts r into blobs and prepares each on a write quorum (P1). Errors of r come back wrapped.
-// errs.Unavailable: no quorum; errs.StorageFull: for want of space; errs.SlowDown: no memory;
-// errs.Invalid: not opt.Size bytes. On an error nothing needs to be aborted any more. Otherwise the
-// caller calls Commit, or Abort, or neither when it does not know (P3).
+// Write splits r into blobs and prepares each on a write quorum (P1).
+//
+// It wraps and returns errors from r. It returns errs.Unavailable if there is no quorum,
+// errs.StorageFull if volumes lack space, errs.SlowDown if no memory is available, and errs.Invalid
+// if r does not have opt.Size bytes. After an error, the blobs are already aborted. After success,
+// the caller must call Commit or Abort, or neither if the outcome of its proposal is unknown (P3).
 func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Write, error) {
 	const op = "payload.Write"
 	t, err := tableOf(s.placement.Layout())
@@ -115,11 +120,13 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	}
 	if opt.Code.Valid() && layout.Pool(t.l, uint32(opt.Code)) != nil {
 		w.code = opt.Code
-		s.writes.growReserve(2 * (int64(t.pool.BlobSize) + 2*chunkSmall)) // a blob and its parity, each rounded up
+		s.writes.growReserve(2 * (int64(t.pool.BlobSize) + 2*chunkSmall)) // fits a blob and its parity, each rounded up to a chunk
 	}
 	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.multiVolume() && !inline {
 		w.ctx, w.cancel = context.WithCancel(ctx)
-		defer w.cancel() // of those still late: they are not listed, and they hold memory
+		// On return, cancel the calls to replicas that are still late. Written will not list those
+		// replicas, and the calls hold memory.
+		defer w.cancel()
 	}
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
@@ -129,7 +136,8 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	if err = f.peek(); err == nil && opt.Compress {
 		z, err = w.compress(ctx, f)
 	}
-	if w.cipher == nil && w.frames == nil { // those need the digest before a buffer changes
+	// Encryption and compression overwrite the buffers, so they cannot wait for delayed hashing.
+	if w.cipher == nil && w.frames == nil {
 		h.AllowDelay(w.hashDelay(opt.Size))
 	}
 	if err == nil {
@@ -151,8 +159,8 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	return w, nil
 }
 
-// stream fills blobs one after the other and sends each on its way. What is still to be hashed of
-// one is hashed meanwhile, also while the next ones fill.
+// stream fills one blob after another, and starts to write each when it is full. The hashing of a
+// blob continues in the background while the blob is written and the next ones are filled.
 func (w *Write) stream(ctx context.Context, f *bodyReader) error {
 	var prev *blob
 	for index := 0; !f.ended; index++ {
@@ -162,7 +170,7 @@ func (w *Write) stream(ctx context.Context, f *bodyReader) error {
 		}
 		last := err != nil || b.size == 0
 		if w.cipher != nil {
-			f.h.Wait() // sealing changes the bytes
+			f.h.Wait() // hashing must finish before encryption overwrites the data
 		}
 		b.awaitHash = f.h.Mark()
 		switch {
@@ -186,7 +194,8 @@ func (w *Write) stream(ctx context.Context, f *bodyReader) error {
 	return nil
 }
 
-// keepInline makes a small body the write's own: the decision may outlive the buffers.
+// keepInline copies a small body out of the blob's pooled buffers, because the proposal that
+// carries it may outlive them.
 func (w *Write) keepInline(b *blob) {
 	w.size = uint64(b.size)
 	w.inline = make([]byte, 0, b.stored)
@@ -195,8 +204,7 @@ func (w *Write) keepInline(b *blob) {
 	}
 }
 
-// encrypt encrypts a blob where it is, if the body is sealed. Nothing reads its bytes any more but
-// volumes.
+// encrypt encrypts a blob in place, if the write has a cipher. The blob must already be hashed.
 func (w *Write) encrypt(b *blob) {
 	if w.cipher == nil {
 		return
@@ -207,8 +215,9 @@ func (w *Write) encrypt(b *blob) {
 	}
 }
 
-// send starts a blob: the only one of a body here, others beside the filling of the next,
-// when there is a slot.
+// send starts to write a blob. If it is the only blob of the body, send writes it synchronously.
+// Otherwise, send waits until fewer than blobsInFlight blobs are in flight, and writes it in the
+// background.
 func (w *Write) send(ctx context.Context, b *blob, only bool) error {
 	w.size += uint64(b.size)
 	if only {
@@ -229,10 +238,12 @@ func (w *Write) send(ctx context.Context, b *blob, only bool) error {
 	return nil
 }
 
-// start picks the blob's first counter, in the order of the body, and places it, here or beside the
-// filling of the next.
+// start chooses the blob's first counter and places the blob, in the background if async is true.
+// The counter is chosen synchronously, so that counters follow the order of the body.
 func (w *Write) start(ctx context.Context, b *blob, async bool) {
-	t, err := tableOf(w.s.placement.Layout()) // newer than w.t in a long upload; the cluster's epoch stays the first
+	// In a long upload, the shard table may be newer than w.t. The write still keeps its original
+	// cluster epoch.
+	t, err := tableOf(w.s.placement.Layout())
 	var a *attempt
 	if err == nil {
 		a, err = w.choose(t, b)
@@ -253,7 +264,7 @@ func (w *Write) start(ctx context.Context, b *blob, async bool) {
 	}
 }
 
-// failure is the error that ended the write, if one did.
+// failure returns the error that made the write fail, or nil.
 func (w *Write) failure() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -268,8 +279,9 @@ func (w *Write) fail(err error) {
 	w.mu.Unlock()
 }
 
-// awaitStragglers gives the last replicas a moment after the quorum, so that a healthy cluster
-// makes no missing rows.
+// awaitStragglers waits briefly for the remaining replicas after the quorum is reached, so that
+// writes in a healthy cluster leave nothing to repair. It marks the volumes that still have not
+// responded as suspected.
 func (w *Write) awaitStragglers(ctx context.Context) {
 	w.mu.Lock()
 	worth := false
@@ -301,13 +313,13 @@ func (w *Write) awaitStragglers(ctx context.Context) {
 	}
 }
 
-// moving reports whether a blob went to a shard that is moving. Such a move cannot finish while a
-// replica lacks blobs. The caller holds mu.
+// moving reports whether a blob of the write was sent to a shard that is moving. Such a move cannot
+// finish while a replica lacks blobs. The caller must hold w.mu.
 func (w *Write) moving() bool {
 	return slices.ContainsFunc(w.attempts, func(a *attempt) bool { return a != nil && len(a.row.Joining) > 0 })
 }
 
-// Size is the body's length in bytes.
+// Size returns the length of the body in bytes, before compression and encryption.
 func (w *Write) Size() uint64 {
 	if w.frames != nil {
 		return w.frames.body.bytesRead
@@ -315,14 +327,14 @@ func (w *Write) Size() uint64 {
 	return w.size
 }
 
-// OnVolumes reports whether the body has bytes that are not inline.
+// OnVolumes reports whether the body is stored on volumes, that is, it is neither empty nor inline.
 func (w *Write) OnVolumes() bool { return w.size > 0 && w.inline == nil }
 
-// Commit tells the volumes, lazily, that the run is referenced.
+// Commit asynchronously notifies the volumes that the metadata references the run.
 func (w *Write) Commit() { w.decide(committed) }
 
-// Abort drops the blobs, lazily. Only if no proposal carries them, or surely none took
-// or takes effect (P3).
+// Abort asynchronously deletes the write's blobs. It may be called only if no proposal references
+// them, or if it is certain that no such proposal has taken or will take effect (P3).
 func (w *Write) Abort() { w.decide(aborted) }
 
 func (w *Write) decide(e outcome) {

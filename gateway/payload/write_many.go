@@ -14,17 +14,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// individualWritesMax is how many blobs of a WriteMany are written side by side, each with calls of
-// its own.
+// individualWritesMax is the number of blobs of a WriteMany that are written concurrently when each
+// needs its own calls to volumes.
 const individualWritesMax = 64
 
-// batchVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. An error says
-// nothing about any of them.
+// batchVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. After an
+// error, any of the blobs may or may not be stored.
 type batchVolume interface {
 	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
 }
 
-// SmallMax is the size of the largest body for Small: encrypted, it is one blob of at most 64 KiB.
+// SmallMax returns the size of the largest body that Small accepts. Even when encrypted, such a
+// body is a single blob of at most 64 KiB.
 func (s *Store) SmallMax() int {
 	t, err := tableOf(s.placement.Layout())
 	if err != nil {
@@ -33,9 +34,9 @@ func (s *Store) SmallMax() int {
 	return int(object.SealableLen(uint64(min(t.pool.BlobSize, chunkSmall))))
 }
 
-// Small is Write for a body of at most SmallMax bytes that is in memory already, and stays
-// unchanged there. The body is inline until WriteMany puts it on volumes. Of opt, only Digests and
-// Key count.
+// Small is like Write for a body of at most SmallMax bytes that is already in memory. It does not
+// modify body. The body is inline until WriteMany stores it on volumes. Only the Digests and Key
+// fields of opt are used.
 func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
 	w := &Write{s: s, size: uint64(len(body)), inline: body}
 	h := digest.NewHasher(opt.Digests)
@@ -55,8 +56,8 @@ func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
 	return w, nil
 }
 
-// Stored is Small for bytes from the metadata. Encrypted bytes stay as they are, so no key is
-// needed. errs.Corrupt: they are damaged.
+// Stored is like Small for the data of an inline object from the metadata. Encrypted data is used
+// as it is, so no key is needed. Stored returns errs.Corrupt if the data fails its checksum.
 func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
 	w := &Write{s: s, inline: object.InlineBytes(row), cipherParams: row.GetCipher()}
 	if len(w.inline) == 0 || crc32c.Checksum(w.inline) != row.Crc {
@@ -69,15 +70,16 @@ func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
 	return w, nil
 }
 
-// volumeCall is the blobs of a WriteMany that go to one volume.
+// volumeCall holds the blobs of a WriteMany that are sent to one volume.
 type volumeCall struct {
 	attempts []*attempt
-	lanes    []*lane // of each attempt's write
+	lanes    []*lane // lanes[i] belongs to the write of attempts[i]
 }
 
-// WriteMany prepares the bodies of Small or Stored on a write quorum each (P1), as runs of one
-// blob, with one call to each volume. A blob that finds no quorum that way goes on alone, as in
-// Write. Errors are those of Write; then all are aborted.
+// WriteMany prepares each body from Small or Stored on a write quorum (P1), as a run of one blob,
+// with one call to each volume. A blob that does not reach a quorum that way is retried
+// individually, as in Write. WriteMany returns the same errors as Write, and aborts all the writes
+// if one fails.
 func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 	const op = "payload.WriteMany"
 	if len(writes) == 0 {
@@ -88,12 +90,12 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 		return errs.Wrap(op, err)
 	}
 	callCtx, cancel := context.WithCancel(ctx)
-	defer cancel() // of the volumes that are still late
+	defer cancel() // cancels the calls to volumes that have not responded
 	attempts, calls := make([]*attempt, 0, len(writes)), map[uint32]*volumeCall{}
 	for _, w := range writes {
 		a, err := w.firstAttempt(callCtx, t)
 		if err != nil {
-			return errs.Wrap(op, err) // nothing was sent
+			return errs.Wrap(op, err) // nothing has been sent, so there is nothing to abort
 		}
 		attempts = append(attempts, a)
 		for _, l := range a.lanes {
@@ -124,7 +126,7 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 	return nil
 }
 
-// firstAttempt turns an inline body into a blob and chooses its place.
+// firstAttempt turns an inline body into a blob, and chooses the blob's id and thus its shard.
 func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 	w.t, w.base, w.epoch, w.blobBytes = t, w.s.bases.next(poolNumber), t.epoch(), int(t.pool.BlobSize)
 	if w.cipherParams != nil {
@@ -137,7 +139,7 @@ func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 	return w.choose(t, b)
 }
 
-// prepareMany makes the call to one volume, and gives each attempt the answer.
+// prepareMany sends the blobs of c to their volume, and reports the result to each attempt.
 func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	first, l := c.attempts[0], c.lanes[0]
 	v, ok := l.volume.(batchVolume)
@@ -172,7 +174,7 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 		s.report(l.number, first.id, err)
 	}
 	for i, a := range c.attempts {
-		if err != nil { // the volume may have taken this blob, whatever it refused of another
+		if err != nil { // the volume may have stored this blob even though the call failed
 			a.w.mu.Lock()
 			a.doubtful = append(a.doubtful, l.number)
 			a.w.mu.Unlock()
@@ -181,7 +183,8 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	}
 }
 
-// settleMany waits for the verdicts. Blobs without a quorum are retried under another id.
+// settleMany waits until each attempt has reached a quorum or failed. It retries the failed blobs
+// individually, under new ids.
 func settleMany(ctx context.Context, attempts []*attempt) error {
 	retries, retryCtx := errgroup.WithContext(ctx)
 	retries.SetLimit(individualWritesMax)
@@ -209,7 +212,7 @@ func settleMany(ctx context.Context, attempts []*attempt) error {
 	return retries.Wait()
 }
 
-// awaitStragglersMany is Write.linger for the calls of a WriteMany.
+// awaitStragglersMany is Write.awaitStragglers for the calls of a WriteMany.
 func (s *Store) awaitStragglersMany(ctx context.Context, answered map[uint32]chan struct{}) {
 	wait, cancel := context.WithTimeout(ctx, s.stragglers)
 	defer cancel()

@@ -13,7 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeManyVolume counts its shared calls. Such a call stops at the first blob that fails.
+// fakeManyVolume is a fakeVolume with PrepareMany, whose calls it counts. Such a call stops at the
+// first blob that fails.
 type fakeManyVolume struct {
 	*fakeVolume
 	shared atomic.Int32
@@ -27,7 +28,9 @@ func (v *fakeManyVolume) PrepareMany(ctx context.Context, ids []object.BlobID, e
 	return durable, err
 }
 
-func TestWriteMany(t *testing.T) { // P1, P3
+// WriteMany makes one batched call to each volume, writes every blob to a quorum (P1), and aborts
+// all blobs that no run references (P3).
+func TestWriteMany(t *testing.T) {
 	type hook = func(context.Context, object.BlobID, object.Epochs) error
 	var calls atomic.Int32
 	staleOnce := func(context.Context, object.BlobID, object.Epochs) error {
@@ -39,7 +42,7 @@ func TestWriteMany(t *testing.T) { // P1, P3
 	down, full := failing(errs.Unavailable), failing(errs.StorageFull)
 	for name, c := range map[string]struct {
 		volumes, replicas int
-		hooks             []hook // of the first volumes
+		hooks             []hook // prepare hooks for volumes 1, 2, and so on
 		unsynced          bool
 		want              errs.Kind
 	}{
@@ -94,7 +97,9 @@ func TestWriteMany(t *testing.T) { // P1, P3
 	}
 }
 
-func TestDamagedInlineBytesAreNotMoved(t *testing.T) { // I10
+// Store.Stored rejects inline data that fails its checksum, so that the mover never copies it to
+// volumes (I10).
+func TestDamagedInlineBytesAreNotMoved(t *testing.T) {
 	_, err := newStore(t, newCluster(1, 1, 1, 64<<10), Options{}).Stored(&metapb.InlineRow{Data: []byte("text"), Crc: 1})
 	require.Equal(t, errs.Corrupt, errs.KindOf(err))
 }

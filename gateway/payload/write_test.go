@@ -52,13 +52,13 @@ func TestBodiesOfAnySizeRoundTrip(t *testing.T) {
 	}
 }
 
-// TestBuffersAreNotReusedBeforeHashing: a buffer is not used again before it was hashed, though
-// large ones are hashed beside the reading and the placing.
+// A buffer is not reused before it has been hashed, although large buffers are hashed concurrently
+// with reading the body and writing the blob.
 func TestBuffersAreNotReusedBeforeHashing(t *testing.T) {
 	s := newStore(t, newCluster(1, 1, 4, 1<<20), Options{})
 	stop := make(chan struct{})
 	var others sync.WaitGroup
-	for class, size := range chunkSizes { // other bodies, which take every buffer that is let go
+	for class, size := range chunkSizes { // simulate other uploads, which overwrite every released buffer
 		others.Go(func() {
 			for {
 				select {
@@ -83,11 +83,12 @@ func TestBuffersAreNotReusedBeforeHashing(t *testing.T) {
 	others.Wait()
 }
 
-// TestEachWriteGetsNewRunBase (I6).
+// Every write has a new run base, so that the blobs of an unpublished write never become part of
+// another object (I6).
 func TestEachWriteGetsNewRunBase(t *testing.T) {
 	s := newStore(t, newCluster(1, 1, 4, 1<<20), Options{})
 	seen := map[object.RunBase]bool{}
-	for range 600 { // more than one draw of random bits
+	for range 600 {
 		w, _ := mustWrite(t, s, body(10))
 		require.False(t, seen[w.Base()])
 		require.Equal(t, uint32(0), object.BlobID(w.Base()).Counter())
@@ -95,12 +96,13 @@ func TestEachWriteGetsNewRunBase(t *testing.T) {
 	}
 }
 
-// P1 with three replicas (I1).
+// With three replicas, a write succeeds if and only if two volumes have stored and synced each blob
+// (P1, I1).
 func TestQuorum(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		bad   int
-		kind  errs.Kind // of the failing volumes
+		kind  errs.Kind // the error kind that the failing volumes return
 		want  errs.Kind
 		unsyn bool
 	}{
@@ -161,7 +163,7 @@ func TestUnreachableVolumesDoNotCountTowardQuorum(t *testing.T) {
 	require.Equal(t, errs.Unavailable, errs.KindOf(err))
 }
 
-// A hanging replica delays a write by a moment once, and later ones not at all.
+// A hanging replica delays the first write by stragglerWait, and the next write not at all.
 func TestStragglerIsLeftBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 4, 1<<20)
@@ -180,7 +182,8 @@ func TestStragglerIsLeftBehind(t *testing.T) {
 	})
 }
 
-// A replica more than 8 MiB behind is dropped: the upload goes on, and its memory does not grow.
+// A replica that lags by more than 8 MiB is dropped, so that the upload continues and its memory
+// stays bounded.
 func TestLaggingReplicaIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 4, 1<<20)
@@ -204,8 +207,8 @@ func TestLaggingReplicaIsDropped(t *testing.T) {
 	})
 }
 
-// Many uploads beside a hanging replica: what it holds back fills the memory before any upload is 8
-// MiB behind, and then goes.
+// With many uploads, the calls to a hanging replica use up the memory before any single upload lags
+// by 8 MiB. The uploads must then drop the replica and continue.
 func TestHangingReplicaDoesNotStarveUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 4, 1<<20)
@@ -225,7 +228,8 @@ func TestHangingReplicaDoesNotStarveUploads(t *testing.T) {
 	})
 }
 
-// peakMemoryReader watches the memory of writes while a body is read.
+// peakMemoryReader records the highest memory usage of writes that it observes while a body is
+// read.
 type peakMemoryReader struct {
 	r    io.Reader
 	s    *Store
@@ -239,8 +243,8 @@ func (p *peakMemoryReader) Read(b []byte) (int, error) {
 	return p.r.Read(b)
 }
 
-// With one replica per shard and a dead volume, counters of its shards are skipped;
-// bytes come back in order.
+// With one replica for each shard and a failed volume, a write skips the counters that hash to that
+// volume's shards. The body still reads back in order.
 func TestCountersSkipDeadShards(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		const blob = 4096
@@ -273,8 +277,8 @@ func TestCountersSkipDeadShards(t *testing.T) {
 	})
 }
 
-// Any mix of failing prepares gives either a run the coordinator accepts, whose bytes come back, or
-// an error and only aborts (I7).
+// With any mix of failing prepares, a write either yields a valid run that reads back correctly, or
+// fails and leaves no blobs on the volumes (I7).
 func TestRandomFailures(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		const blob = 4096
@@ -283,7 +287,7 @@ func TestRandomFailures(t *testing.T) {
 		rate := rapid.IntRange(0, 12).Draw(rt, "one in")
 		kind := rapid.SampledFrom([]errs.Kind{errs.Other, errs.StorageFull, errs.StaleShardEpoch}).Draw(rt, "kind")
 		var calls atomic.Int32
-		for n := range uint32(3) { // volumes 4 and 5 are well
+		for n := range uint32(3) { // volumes 4 and 5 never fail
 			c.fakes[n+1].prepare = func(context.Context, object.BlobID, object.Epochs) error {
 				if rate > 0 && int(calls.Add(1))%(rate+1) == 0 {
 					return errs.E("fake", kind, "injected")
@@ -329,7 +333,7 @@ func TestStaleShardEpochRetriesTheSameBlob(t *testing.T) {
 		}
 		return nil
 	}
-	c.fakes[2].prepare = failing(errs.Other) // so that volume 1 is needed
+	c.fakes[2].prepare = failing(errs.Other) // with volume 2 failing, the quorum needs volume 1
 	c.onRefresh = func() {
 		l := proto.Clone(c.Layout()).(*metapb.Layout)
 		l.Shards[0].Epoch = 2
@@ -350,8 +354,8 @@ func TestPersistentStaleShardEpochIsUnavailable(t *testing.T) {
 	require.Equal(t, int32(staleTriesMax), c.refreshes.Load())
 }
 
-// A layout older than the horizon is refreshed: a write of which nothing is stored begins
-// anew in the newer epoch.
+// When volumes refuse a cluster epoch that is older than the horizon, a write that has stored
+// nothing yet refreshes the layout and restarts with the newer epoch.
 func TestStaleEpoch(t *testing.T) {
 	horizon := func(c *cluster) {
 		c.forEachVolume(func(_ uint32, v *fakeVolume) {
@@ -375,12 +379,12 @@ func TestStaleEpoch(t *testing.T) {
 		_, written := mustWrite(t, s, body(100))
 		require.Equal(t, uint64(10), written.LowestEpoch)
 	}
-	// Not once something is stored under the first epoch.
+	// A write that has already stored blobs under the old epoch fails instead.
 	c := newCluster(1, 1, 4, 4096)
 	s := newStore(t, c, Options{})
 	_, err := s.Write(context.Background(), &afterBytes{r: bytes.NewReader(body(10 * 4096)), n: 6 * 4096, f: func() { horizon(c) }}, WriteOptions{Size: -1})
 	require.Equal(t, errs.Unavailable, errs.KindOf(err))
-	// And when the refresh brings nothing newer, it ends.
+	// A write also fails if the refreshed layout has no newer epoch.
 	_, err = s.Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
 	require.Equal(t, errs.Unavailable, errs.KindOf(err))
 }
@@ -415,7 +419,8 @@ func TestMoveNeedsBothQuorums(t *testing.T) {
 	require.Equal(t, []uint32{1, 2, 4}, written.Shards[0].Confirmations[0].Volumes)
 }
 
-// After a move the confirmations are restated under the new epoch if they still are a quorum.
+// After a move, Written reports the existing confirmations under the new shard epoch if they are
+// still a quorum, and otherwise copies the blob first.
 func TestWrittenFollowsTheTable(t *testing.T) {
 	c := newCluster(4, 3, 1, 1<<20)
 	w, _ := mustWrite(t, newStore(t, c, Options{}), body(1))
@@ -434,7 +439,8 @@ func TestWrittenFollowsTheTable(t *testing.T) {
 	require.Equal(t, []uint32{3, 4}, written.Shards[0].Confirmations[0].Volumes, "it was brought to 4; there is no 5")
 }
 
-// P3: a body that fails leaves nothing behind, and its own error comes back.
+// When reading a body fails, the write leaves no blobs on the volumes (P3), and returns the body's
+// own error.
 func TestBadBodiesAreAborted(t *testing.T) {
 	broken := errors.New("signature of a chunk is wrong")
 	for _, c := range []struct {
@@ -498,9 +504,9 @@ func TestHints(t *testing.T) {
 		w2, _ := mustWrite(t, s, body(20000))
 		w3, _ := mustWrite(t, s, body(20000))
 		w1.Commit()
-		w1.Abort() // too late
+		w1.Abort() // ignored, because the write is already committed
 		w2.Abort()
-		time.Sleep(2 * hintsLinger) // fake time: the hinter runs in the bubble
+		time.Sleep(2 * hintsLinger) // on synctest's fake clock, which the hintSender also uses
 		synctest.Wait()
 		for _, v := range c.fakes {
 			require.Len(t, v.committed, 5)
@@ -514,7 +520,7 @@ func TestHints(t *testing.T) {
 			}
 		}
 		w3.Commit()
-		s.Close() // sends what waits
+		s.Close() // Close sends the queued hints
 		require.Len(t, c.fakes[1].committed, 10)
 	})
 }

@@ -11,14 +11,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Written says what was prepared and who confirmed it, in the terms of the shard table as it is
-// now; nil for an empty body. A body that went to no volume is given itself.
+// Written returns the description of the write for a proposal: the run, and the volumes that have
+// confirmed each blob, according to the current shard table. For an inline body, the result
+// contains the data itself. For an empty body, it is nil.
 //
-// After errs.StaleShardEpoch of the decision the caller refreshes the layout and asks again: a
-// confirmation stays true when its shard's epoch rises, since a member keeps what it confirmed, and
-// a move copies what members have. Only volumes that still belong to the shard are listed. Where
-// they are no write quorum of it any more, the blobs are first brought to those of now, as often as
-// it moves while ctx lasts. errs.Unavailable, errs.StorageFull: they can't be.
+// If the proposal is refused with errs.StaleShardEpoch, the caller refreshes the layout and calls
+// Written again. A confirmation stays valid when its shard's epoch increases, because a member
+// keeps the blobs that it confirmed, and a move copies the blobs that members have. Written lists
+// only volumes that still belong to the shard. If those are no longer a write quorum, it first
+// copies the blobs to the current replicas, and repeats that if the shard moves again, until ctx is
+// done. It returns errs.Unavailable or errs.StorageFull if the blobs cannot be copied.
 func (w *Write) Written(ctx context.Context) (*metapb.Written, error) {
 	if w.size == 0 {
 		return nil, nil
@@ -50,8 +52,8 @@ func (w *Write) Written(ctx context.Context) (*metapb.Written, error) {
 	}
 }
 
-// writtenBy is Written by one table, or the blobs whose shards have moved away from those that have
-// them.
+// writtenBy builds the result of Written for the table t. moved lists the blobs that lack a quorum
+// in t because their shards have moved; if there are any, out is incomplete.
 func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -87,7 +89,8 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 	return out, moved
 }
 
-// each yields the latest attempt of every replicated blob and every piece. The caller holds mu.
+// each yields the latest attempt of every replicated blob and every piece. The caller must hold
+// w.mu.
 func (w *Write) each(yield func(*attempt) bool) {
 	for _, a := range w.attempts {
 		for p := range a.each {
@@ -98,7 +101,8 @@ func (w *Write) each(yield func(*attempt) bool) {
 	}
 }
 
-// ranges are the counters in the order of the body. The caller holds mu.
+// ranges returns the counters of the blobs as ranges, in the order of the body. The caller must
+// hold w.mu.
 func (w *Write) ranges() []*metapb.CounterRange {
 	var out []*metapb.CounterRange
 	for _, a := range w.attempts {
@@ -112,8 +116,8 @@ func (w *Write) ranges() []*metapb.CounterRange {
 	return out
 }
 
-// confirmedMembers is who confirmed and still belongs to the shard, ascending. The caller holds
-// w.mu.
+// confirmedMembers returns, in ascending order, the volumes that have confirmed the blob and are
+// members of the shard or are joining it. The caller must hold w.mu.
 func (a *attempt) confirmedMembers(row *metapb.ShardRow) []uint32 {
 	out := make([]uint32, 0, len(a.confirmed))
 	for _, v := range a.confirmed {
@@ -125,7 +129,8 @@ func (a *attempt) confirmedMembers(row *metapb.ShardRow) []uint32 {
 	return slices.Compact(out)
 }
 
-// confirm adds a blob to the confirmation of exactly these volumes.
+// confirm adds a blob's counter to the Confirmation in s that has exactly these volumes, and
+// creates that Confirmation if necessary.
 func confirm(s *metapb.ShardWrite, volumes []uint32, counter uint32) {
 	for _, c := range s.Confirmations {
 		if slices.Equal(c.Volumes, volumes) {
@@ -136,5 +141,5 @@ func confirm(s *metapb.ShardWrite, volumes []uint32, counter uint32) {
 	s.Confirmations = append(s.Confirmations, &metapb.Confirmation{Volumes: volumes, Counters: []uint32{counter}})
 }
 
-// Base is the run's base id.
+// Base returns the base id of the write's run.
 func (w *Write) Base() object.RunBase { return w.base }
