@@ -40,7 +40,7 @@ const (
 	// The filter of an index table has tableFilterBits bits for each entry and tableFilterK hash
 	// functions, which gives a false positive rate of 1 in 47.
 	tableFilterBits, tableFilterK = 8, 5
-	tableFilterMax                = 1 << 34 // bytes
+	tableFilterMax                = 1 << 34 // maximum size in bytes of an index table's filter
 )
 
 // NewFilter returns an empty filter that is sized for the given number of IDs. wrong is the desired

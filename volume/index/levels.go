@@ -13,11 +13,11 @@ import (
 // Index is the blob index of a volume. It consists of a memory-mapped Base and the overlay, a small
 // Table of newer entries. Freeze and Merge.Replace merge the two. During a merge, the frozen
 // overlay is a third level between them. The newest level that has an ID takes precedence. All
-// methods may be called concurrently, and Get does not wait for a merge.
+// methods may be called concurrently, and lookups continue during a merge.
 //
 // Entries that refer to a dropped segment are invisible, and the next merge leaves them out.
 type Index struct {
-	// held shared to write to the overlay, exclusively to change levels or dead
+	// mu is held shared to write to the overlay, and exclusively to change levels or dead.
 	mu     sync.RWMutex
 	levels atomic.Pointer[levels]
 	dead   atomic.Pointer[map[uint32]struct{}] // the set of dropped segments; copy-on-write

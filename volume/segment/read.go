@@ -94,7 +94,7 @@ func (r *blockReader) readNext(dst []byte, off int, scratch []byte) (int, error)
 	first, in := off/record.BlockLen, off%record.BlockLen
 	whole := len(dst) &^ (record.BlockLen - 1)
 	if off+len(dst) == r.length {
-		whole = len(dst) // the blob's last block counts as whole
+		whole = len(dst) // the blob's last block is complete even if it is shorter
 	}
 	if in == 0 && whole > 0 {
 		return whole, r.readVerified(dst[:whole], first)

@@ -81,7 +81,7 @@ func (v *view) markCached(off int64, n int) {
 	}
 }
 
-// cool forgets which pages are in the page cache.
+// cool clears the set of pages that are known to be in the page cache.
 func (v *view) cool() {
 	if !v.anyCached.Swap(false) {
 		return

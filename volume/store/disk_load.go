@@ -29,7 +29,7 @@ type loadMeter struct {
 	Load
 }
 
-// advance charges the time since the last event to the running operations, and locks mu.
+// advance adds the time since the last event to the running operations. It returns with m.mu held.
 func (m *loadMeter) advance() {
 	now := time.Since(m.opened)
 	m.mu.Lock()

@@ -49,7 +49,7 @@ type entry struct {
 	at       int // offset of the record in batch.buf
 	sums     int // index of the record's first checksum in batch.sums
 	h        record.Header
-	isNew    bool     // copied from item.isNew
+	isNew    bool     // the blob was not in the index when it was prepared
 	indexed  bool     // the blob has been added to the index
 	borrowed [][]byte // the caller's buffers of a zero-copy record, otherwise nil
 }

@@ -38,9 +38,13 @@ type log struct {
 	spare           *segment.File // the next segment, created in advance
 	spareDone       chan struct{} // closed when the spare is created; nil if none is being created
 	pauseRequest    *pauseRequest // a request that the committer has not picked up yet
-	awaitedGroup    *group        // the group whose writers waitForWriters sleeps for, or nil
-	wantRecords     int           // number of records in filling that ends waitForWriters
-	nextWake        time.Time     // when the committer's timer fires; zero if none is set
+	// awaitedGroup is the committed group whose writers the committer is waiting for in
+	// waitForWriters. It is nil at other times.
+	awaitedGroup *group
+	// wantRecords is the number of records in the filling batch at which the committer stops waiting
+	// for more writers.
+	wantRecords int
+	nextWake    time.Time // when the committer's timer fires; zero if none is set
 
 	spareNeeded atomic.Bool // a write is waiting for the spare that is being created
 	wake        chan struct{}
@@ -351,9 +355,9 @@ func (l *log) releaseOwnership() {
 // records. Otherwise, the writers would split into two halves that alternate and wait for each
 // other.
 //
-// It first sleeps, leaving all cores to the writers, until each of them has run or has been
-// replaced by a new record. It then polls a few times while more records arrive, so a stalled
-// writer delays no one.
+// It first sleeps, leaving all cores to the writers, until all of them have run or as many new
+// records have arrived. It then polls only a few times for more records, so a stalled writer delays
+// no one.
 func (l *log) waitForWriters(b *batch) {
 	woken, g := b.writers, b.waiters
 	l.mu.Lock()

@@ -17,7 +17,7 @@ type Policy uint8
 // The fsync policies.
 const (
 	Always   Policy = iota // sync before the blob is acknowledged
-	Interval               // sync every Options.FsyncInterval, without delaying writers
+	Interval               // acknowledge without a sync, and sync every Options.FsyncInterval
 	Never                  // leave the write-back to the operating system
 )
 

@@ -252,7 +252,7 @@ func (st *Store) RepairHeaders(ids []object.BlobID) error {
 	files := st.writableSegments()
 	segments := *st.segments.Load()
 	for _, id := range ids {
-		e, ok, _ := st.lookup(id) // reading the blob reports a damaged index
+		e, ok, _ := st.lookup(id) // a later read of the blob returns any index error
 		if s := segments[e.Segment]; ok && s != nil {
 			files[s.File] = true
 		}

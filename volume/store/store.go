@@ -72,7 +72,7 @@ type Store struct {
 	horizon    atomic.Uint64
 	newest     atomic.Uint64 // highest cluster epoch of any stored blob
 	full       atomic.Bool
-	exhausted  atomic.Bool // half of the reserve is used, or the ballast is gone
+	exhausted  atomic.Bool // half of the reserve is used, or the ballast was released
 	lowSpace   atomic.Bool // the disk is full or nearly full
 	closing    atomic.Bool
 	counters   counters
@@ -98,7 +98,7 @@ type Store struct {
 
 	segments atomic.Pointer[map[uint32]*seg] // keyed by segment number; copy-on-write
 
-	mu       sync.Mutex // guards updates of segments, and damage and bad
+	mu       sync.Mutex // guards the fields damage and bad, and updates of segments
 	damage   []Damage
 	bad      map[object.BlobID]Bad
 	badCount atomic.Int64 // len(bad), readable without the lock
@@ -110,7 +110,7 @@ type seg struct {
 	liveCounts
 
 	// The following fields are guarded by janitor.tidyMu.
-	recordsCopied bool // the control records that others need have been rewritten
+	recordsCopied bool // its control records that are still needed have been rewritten
 	readyToRemove bool // prepareRemoval has succeeded, so only the file must be removed
 
 	// The following fields are guarded by Store.mu.
@@ -118,9 +118,11 @@ type seg struct {
 	damaged          bool
 	hasStaleCopies   bool  // some of its blobs have a newer copy in another segment
 	leftByCompaction int64 // number of live blobs that the last compaction could not copy
-	retryAtRemovals  int64 // value of janitor.removals at which to retry a declined removal
-	erase            bool  // Erase wants the segment removed, however little that frees
-	compacting       bool  // the segment is being compacted
+	// retryAtRemovals postpones the removal of a dead segment with too many control records that are
+	// still needed, until janitor.removals reaches this value.
+	retryAtRemovals int64
+	erase           bool // Erase wants the segment removed, however little that frees
+	compacting      bool // the segment is being compacted
 }
 
 // liveCounts counts the live blobs of a segment. The counts may be wrong after a damaged index was
