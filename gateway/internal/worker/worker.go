@@ -25,9 +25,9 @@ import (
 
 // Timing of workers, in multiples of Config.Every.
 const (
-	staleAfter = 15 // a holder with work that has not advanced for so long loses its worker
-	leaveFor   = 3  // a gateway that cannot run a worker waits so much longer than those that can
-	backoffMax = 10 // the longest pause after failures; the first is a quarter
+	staleAfter  = 15 // a holder with work that has not advanced for so long loses its worker
+	unableDelay = 3  // a gateway that cannot run a worker waits so much longer than those that can
+	backoffMax  = 10 // the longest pause after failures; the first is a quarter
 )
 
 const (
@@ -65,32 +65,32 @@ type Config struct {
 // runner is the state of Run.
 type runner struct {
 	Config
-	known   map[string]*state // by bucket id and name
+	workers map[string]*workerState // by bucket id and name
 	running sync.WaitGroup
 }
 
-// state is what this gateway knows of one worker.
-type state struct {
-	beat  uint64
-	since time.Time     // when it last advanced or had no work, by the steady clock
-	busy  chan struct{} // closed when the task has returned; nil: it was never started
+// workerState is what this gateway knows of one worker.
+type workerState struct {
+	beat     uint64
+	activeAt time.Time     // when it last advanced or had no work, by the steady clock
+	done     chan struct{} // closed when the task has returned; nil: it was never started
 
 	// While the task runs, these belong to its goroutine.
 	turn    *Turn // nil: this gateway does not hold the worker
 	backoff time.Duration
-	retry   time.Time
+	retryAt time.Time
 }
 
 // Run claims and runs workers until ctx ends. Then it releases those that it holds.
 func Run(ctx context.Context, cfg Config) {
 	cfg.Every = cmp.Or(cfg.Every, time.Second)
-	r := &runner{Config: cfg, known: map[string]*state{}}
+	r := &runner{Config: cfg, workers: map[string]*workerState{}}
 	tick := time.NewTicker(r.Every)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			r.look(ctx)
+			r.poll(ctx)
 		case <-ctx.Done():
 			r.running.Wait()
 			r.release(context.WithoutCancel(ctx))
@@ -99,9 +99,9 @@ func Run(ctx context.Context, cfg Config) {
 	}
 }
 
-// look reads the rows and starts the tasks that are due. Below the format level of workers it does
+// poll reads the rows and starts the tasks that are due. Below the format level of workers it does
 // nothing, so that it never raises the level.
-func (r *runner) look(ctx context.Context) {
+func (r *runner) poll(ctx context.Context) {
 	if r.Meta.Layout().GetCluster().GetLevel() < object.LevelWorkers {
 		return
 	}
@@ -114,47 +114,47 @@ func (r *runner) look(ctx context.Context) {
 		for _, row := range rowsOf(task, a.GetWorkers()) {
 			key := string(row.BucketId) + row.Name
 			seen[key] = true
-			if r.known[key] == nil {
-				r.known[key] = &state{since: time.Now()}
+			if r.workers[key] == nil {
+				r.workers[key] = &workerState{activeAt: time.Now()}
 			}
-			r.consider(ctx, task, row, r.known[key], task.HasWork(row, a.GetWorkers()))
+			r.startIfDue(ctx, task, row, r.workers[key], task.HasWork(row, a.GetWorkers()))
 		}
 	}
-	for key, s := range r.known {
+	for key, s := range r.workers {
 		if !seen[key] && !s.isBusy() {
-			delete(r.known, key)
+			delete(r.workers, key)
 		}
 	}
 }
 
 // rowsOf returns the workers of a task.
 func rowsOf(task Task, all *metapb.WorkersAnswer) (rows []*metapb.WorkerRow) {
-	lacksOwn := task.Store
+	needsStoreRow := task.Store
 	for _, row := range all.GetWorkers() {
 		if name, _, _ := strings.Cut(row.Name, "/"); name == task.Name {
-			rows, lacksOwn = append(rows, row), lacksOwn && len(row.BucketId) > 0
+			rows, needsStoreRow = append(rows, row), needsStoreRow && len(row.BucketId) > 0
 		}
 	}
-	if lacksOwn {
+	if needsStoreRow {
 		rows = append(rows, &metapb.WorkerRow{Name: task.Name})
 	}
 	return rows
 }
 
-func (s *state) isBusy() bool {
+func (s *workerState) isBusy() bool {
 	select {
-	case <-s.busy:
+	case <-s.done:
 		return false
 	default:
-		return s.busy != nil
+		return s.done != nil
 	}
 }
 
-// consider starts a worker's task if it has work and this gateway holds it, or may claim it.
-func (r *runner) consider(ctx context.Context, task Task, row *metapb.WorkerRow, s *state, hasWork bool) {
+// startIfDue starts a worker's task if it has work and this gateway holds it, or may claim it.
+func (r *runner) startIfDue(ctx context.Context, task Task, row *metapb.WorkerRow, s *workerState, hasWork bool) {
 	now := time.Now()
 	if row.Beat != s.beat || !hasWork {
-		s.beat, s.since = row.Beat, now
+		s.beat, s.activeAt = row.Beat, now
 	}
 	if s.isBusy() {
 		return
@@ -164,36 +164,36 @@ func (r *runner) consider(ctx context.Context, task Task, row *metapb.WorkerRow,
 	} else if s.turn != nil {
 		s.turn.row = row // it has what became of commands whose answers were lost
 	}
-	mine := row.Node == "" || row.Node == r.Node || now.Sub(s.since) >= staleAfter*r.Every
+	claimable := row.Node == "" || row.Node == r.Node || now.Sub(s.activeAt) >= staleAfter*r.Every
 	var unable error
 	if task.CanRun != nil {
 		unable = task.CanRun(row)
 	}
-	if !hasWork || !mine || now.Before(s.retry) && unable == nil || unable != nil && !r.isOrphan(row, now.Sub(s.since), unable) {
+	if !hasWork || !claimable || now.Before(s.retryAt) && unable == nil || unable != nil && !r.shouldReportUnable(row, now.Sub(s.activeAt), unable) {
 		return
 	}
-	s.busy = make(chan struct{})
+	s.done = make(chan struct{})
 	r.running.Go(func() {
-		defer close(s.busy)
-		r.work(ctx, task, row, s, unable)
+		defer close(s.done)
+		r.runTask(ctx, task, row, s, unable)
 	})
 }
 
-// isOrphan reports whether a gateway that cannot run a worker should say so in its row, because no
-// other has taken it and the row does not explain why.
-func (r *runner) isOrphan(row *metapb.WorkerRow, idle time.Duration, why error) bool {
+// shouldReportUnable reports whether a gateway that cannot run a worker should say so in its row,
+// because no other has taken it and the row does not explain why.
+func (r *runner) shouldReportUnable(row *metapb.WorkerRow, idle time.Duration, why error) bool {
 	switch row.Node {
 	case r.Node:
 		return true
 	case "":
-		return row.Error != errs.Message(why) && idle >= leaveFor*r.Every
+		return row.Error != errs.Message(why) && idle >= unableDelay*r.Every
 	}
-	return row.Error == "" && idle >= (staleAfter+leaveFor)*r.Every
+	return row.Error == "" && idle >= (staleAfter+unableDelay)*r.Every
 }
 
-// work claims a worker if necessary, runs its task once, and records a failure in its row. If this
-// gateway is unable to run it, it records that and releases the worker.
-func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *state, unable error) {
+// runTask claims a worker if necessary, runs its task once, and records a failure in its row. If
+// this gateway is unable to run it, it records that and releases the worker.
+func (r *runner) runTask(ctx context.Context, task Task, row *metapb.WorkerRow, s *workerState, unable error) {
 	if s.turn == nil {
 		res, err := r.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
 			BucketId: row.BucketId, Name: row.Name, Node: r.Node, Beat: row.Beat,
@@ -229,7 +229,7 @@ func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *
 			r.Log.Warn("a background task failed; it will be retried", zap.String("worker", row.Name), zap.Error(err))
 		}
 		s.backoff = pace.Backoff{First: r.Every / 4, Max: backoffMax * r.Every}.Next(s.backoff)
-		s.retry = time.Now().Add(pace.Jitter(s.backoff))
+		s.retryAt = time.Now().Add(pace.Jitter(s.backoff))
 		t.fail(ctx, err)
 	}
 }
@@ -238,7 +238,7 @@ func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *
 func (r *runner) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, releaseWait)
 	defer cancel()
-	for _, s := range r.known {
+	for _, s := range r.workers {
 		if t := s.turn; t != nil {
 			op := t.Progress(nil)
 			op.Release, op.Error, op.ErrorKind = true, t.row.Error, t.row.ErrorKind

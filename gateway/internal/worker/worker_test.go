@@ -57,7 +57,7 @@ func (s *store) raiseLevel() {
 	s.must(&metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelWorkers}}})
 }
 
-func inStore(t *testing.T, test func(*testing.T, *store)) {
+func withStore(t *testing.T, test func(*testing.T, *store)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
 		s.raiseLevel()
@@ -96,8 +96,8 @@ func (s *store) row() *metapb.WorkerRow {
 	return nil
 }
 
-// pass lets so many seconds of simulated time go by.
-func pass(seconds int) {
+// advanceSeconds lets so many seconds of simulated time go by.
+func advanceSeconds(seconds int) {
 	<-time.After(time.Duration(seconds) * time.Second)
 	synctest.Wait()
 }
@@ -108,12 +108,12 @@ type gateway struct {
 	stop func()
 	runs atomic.Int64
 
-	cut          atomic.Bool // its calls fail
+	cutOff       atomic.Bool // its calls fail
 	losesAnswers atomic.Bool // its commands are applied, but seem to fail
 }
 
 func (g *gateway) Do(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
-	if g.cut.Load() {
+	if g.cutOff.Load() {
 		return nil, errs.E("gateway", errs.NotProposed, "cut off")
 	}
 	r, err := g.apply(c)
@@ -124,7 +124,7 @@ func (g *gateway) Do(_ context.Context, c *metapb.Command) (*metapb.Result, erro
 }
 
 func (g *gateway) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
-	if g.cut.Load() {
+	if g.cutOff.Load() {
 		return nil, errs.E("gateway", errs.Unavailable, "cut off")
 	}
 	return g.m.Read(q)
@@ -166,22 +166,22 @@ func positionOf(row *metapb.WorkerRow) byte {
 }
 
 var (
-	steps   = Task{Run: step}
-	errDown = errs.E("test", errs.Unavailable, "the target is down")
-	fails   = Task{Run: func(context.Context, *Turn) error { return errDown }}
+	steppingTask = Task{Run: step}
+	errDown      = errs.E("test", errs.Unavailable, "the target is down")
+	failingTask  = Task{Run: func(context.Context, *Turn) error { return errDown }}
 )
 
 func TestOneOfManyGatewaysRunsAWorker(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
-		a, b, c := s.start("a", steps), s.start("b", steps), s.start("c", steps)
-		pass(4 * staleAfter)
+	withStore(t, func(t *testing.T, s *store) {
+		a, b, c := s.start("a", steppingTask), s.start("b", steppingTask), s.start("c", steppingTask)
+		advanceSeconds(4 * staleAfter)
 		assert.ElementsMatch(t, []int64{4 * staleAfter, 0, 0}, []int64{a.runs.Load(), b.runs.Load(), c.runs.Load()})
 		assert.EqualValues(t, 4*staleAfter, positionOf(s.row()))
 	})
 }
 
 func TestALongRunIsNeitherRepeatedNorTakenOver(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		a := s.start("a", Task{Run: func(ctx context.Context, turn *Turn) error {
 			assert.NoError(t, step(ctx, turn))
 			for pace.Sleep(ctx, 10*time.Second) == nil {
@@ -190,9 +190,9 @@ func TestALongRunIsNeitherRepeatedNorTakenOver(t *testing.T) {
 			}
 			return nil
 		}})
-		pass(1)
-		b := s.start("b", steps)
-		pass(4 * staleAfter)
+		advanceSeconds(1)
+		b := s.start("b", steppingTask)
+		advanceSeconds(4 * staleAfter)
 		assert.EqualValues(t, 1, a.runs.Load())
 		assert.Zero(t, b.runs.Load())
 		assert.EqualValues(t, 1, positionOf(s.row()))
@@ -200,7 +200,7 @@ func TestALongRunIsNeitherRepeatedNorTakenOver(t *testing.T) {
 }
 
 func TestAFrozenHolderLosesItsWorkerAndCannotAdvanceIt(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		thaw, late := make(chan struct{}), make(chan error, 1)
 		a := s.start("a", Task{Run: func(ctx context.Context, turn *Turn) error {
 			assert.NoError(t, turn.Advance(ctx, []byte{7}))
@@ -213,93 +213,93 @@ func TestAFrozenHolderLosesItsWorkerAndCannotAdvanceIt(t *testing.T) {
 			late <- err
 			return err
 		}})
-		pass(1)
-		s.start("b", steps)
-		pass(staleAfter)
+		advanceSeconds(1)
+		s.start("b", steppingTask)
+		advanceSeconds(staleAfter)
 		require.Equal(t, "a", s.row().Node)
-		pass(1)
+		advanceSeconds(1)
 		require.Equal(t, "b", s.row().Node)
 		require.EqualValues(t, 8, positionOf(s.row()), "the new holder continues from the position")
 
 		close(thaw)
 		require.Equal(t, errs.Conflict, errs.KindOf(<-late))
-		pass(2 * staleAfter)
+		advanceSeconds(2 * staleAfter)
 		assert.EqualValues(t, 8+2*staleAfter, positionOf(s.row()))
 		assert.EqualValues(t, 1, a.runs.Load())
 	})
 }
 
 func TestAHolderThatWasCutOffDoesNotRunInItsOldTurn(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
-		a := s.start("a", steps)
-		pass(1)
-		a.cut.Store(true)
-		s.start("b", steps)
-		pass(staleAfter + 1)
+	withStore(t, func(t *testing.T, s *store) {
+		a := s.start("a", steppingTask)
+		advanceSeconds(1)
+		a.cutOff.Store(true)
+		s.start("b", steppingTask)
+		advanceSeconds(staleAfter + 1)
 		require.Equal(t, "b", s.row().Node)
 
 		s.hasWork.Store(false)
-		a.cut.Store(false)
-		pass(2)
+		a.cutOff.Store(false)
+		advanceSeconds(2)
 		a.stop()
 		assert.Equal(t, "b", s.row().Node, "a has released the turn of b")
 		assert.EqualValues(t, 1, a.runs.Load())
 	})
 }
 
-func TestTimeWithoutWorkDoesNotCountAgainstAHolder(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
-		a := s.start("a", steps)
-		pass(1)
+func TestIdleTimeDoesNotMakeAHolderStale(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
+		a := s.start("a", steppingTask)
+		advanceSeconds(1)
 		s.hasWork.Store(false)
-		s.start("b", steps)
-		pass(2 * staleAfter)
+		s.start("b", steppingTask)
+		advanceSeconds(2 * staleAfter)
 		require.EqualValues(t, 1, a.runs.Load())
 
-		a.cut.Store(true)
+		a.cutOff.Store(true)
 		s.hasWork.Store(true)
-		pass(staleAfter - 1)
+		advanceSeconds(staleAfter - 1)
 		assert.Equal(t, "a", s.row().Node)
-		pass(1)
+		advanceSeconds(1)
 		assert.Equal(t, "b", s.row().Node)
 	})
 }
 
 func TestAGatewayThatStopsReleasesItsWorker(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		a := s.start("a", Task{Run: func(ctx context.Context, turn *Turn) error {
 			assert.NoError(t, turn.Advance(ctx, []byte{7}))
 			return errDown
 		}})
-		pass(1)
-		s.start("b", steps)
+		advanceSeconds(1)
+		s.start("b", steppingTask)
 		a.stop()
 		require.Empty(t, s.row().Node)
 		require.Equal(t, "the target is down", s.row().Error, "a release is no recovery")
-		pass(1)
+		advanceSeconds(1)
 		assert.Equal(t, "b", s.row().Node)
 		assert.EqualValues(t, 8, positionOf(s.row()))
 	})
 }
 
-func TestARestartedGatewayResumesAtOnceInANewTurn(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
-		crashed := s.start("a", steps)
-		pass(3)
-		crashed.cut.Store(true)
+func TestRestartedGatewayResumesImmediatelyInANewTurn(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
+		crashed := s.start("a", steppingTask)
+		advanceSeconds(3)
+		crashed.cutOff.Store(true)
 		crashed.stop()
 		before := s.row()
 		require.Equal(t, "a", before.Node)
 
-		s.start("a", steps)
-		pass(1)
+		s.start("a", steppingTask)
+		advanceSeconds(1)
 		assert.Greater(t, s.row().Turn, before.Turn)
 		assert.EqualValues(t, 4, positionOf(s.row()))
 	})
 }
 
 func TestAFailureShowsInTheRowUntilARetrySucceeds(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		var down atomic.Bool
 		a := s.start("a", Task{Run: func(ctx context.Context, turn *Turn) error {
 			switch {
@@ -311,7 +311,7 @@ func TestAFailureShowsInTheRowUntilARetrySucceeds(t *testing.T) {
 			return nil
 		}})
 		down.Store(true)
-		pass(20 * backoffMax)
+		advanceSeconds(20 * backoffMax)
 		require.Equal(t, "the target is down", s.row().Error)
 		require.EqualValues(t, errs.Unavailable, s.row().ErrorKind)
 		// After a few short pauses, each takes from half of the longest one to all of it.
@@ -319,73 +319,73 @@ func TestAFailureShowsInTheRowUntilARetrySucceeds(t *testing.T) {
 		require.LessOrEqual(t, a.runs.Load(), int64(40+8))
 
 		down.Store(false)
-		pass(backoffMax)
+		advanceSeconds(backoffMax)
 		require.Empty(t, s.row().Error)
 		require.EqualValues(t, 1, positionOf(s.row()))
 
 		before := a.runs.Load()
 		down.Store(true)
-		pass(3)
+		advanceSeconds(3)
 		assert.Equal(t, before+3, a.runs.Load(), "the pauses begin short again")
 	})
 }
 
 func TestAnotherInvalidSettingReplacesTheErrorInTheRow(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		var cause atomic.Value
 		s.start("a", Task{Run: func(context.Context, *Turn) error { return errs.E("", errs.InvalidRequest, "%s", cause.Load()) }})
 		for _, text := range []string{"it is paused", "its key is missing"} {
 			cause.Store(text)
-			pass(2 * backoffMax)
+			advanceSeconds(2 * backoffMax)
 			require.Equal(t, text, s.row().Error)
 		}
 	})
 }
 
 func TestAHolderThatKeepsFailingIsReplaced(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
-		s.start("a", fails)
-		pass(1)
-		s.start("b", steps)
-		pass(staleAfter + 1)
+	withStore(t, func(t *testing.T, s *store) {
+		s.start("a", failingTask)
+		advanceSeconds(1)
+		s.start("b", steppingTask)
+		advanceSeconds(staleAfter + 1)
 		assert.Equal(t, "b", s.row().Node)
 		assert.Empty(t, s.row().Error)
 	})
 }
 
 func TestAStepWhoseAnswerWasLostIsNotRepeated(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
-		a := s.start("a", steps)
-		pass(1)
+	withStore(t, func(t *testing.T, s *store) {
+		a := s.start("a", steppingTask)
+		advanceSeconds(1)
 		a.losesAnswers.Store(true)
-		pass(1)
+		advanceSeconds(1)
 		a.losesAnswers.Store(false)
-		pass(1)
+		advanceSeconds(1)
 		assert.EqualValues(t, 3, a.runs.Load())
 		assert.EqualValues(t, 3, positionOf(s.row()))
 		assert.Empty(t, s.row().Error)
 	})
 }
 
-func TestAWorkerThatNoGatewayCanRunSaysWhy(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+func TestWorkerThatNoGatewayCanRunShowsTheReason(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
 		unable := s.start("a", Task{Run: step, CanRun: func(*metapb.WorkerRow) error { return errDown }})
-		pass(leaveFor)
+		advanceSeconds(unableDelay)
 		require.Nil(t, s.row(), "other gateways get their chance first")
-		pass(1)
+		advanceSeconds(1)
 		explained := s.row()
 		require.Equal(t, "the target is down", explained.GetError())
 		require.Empty(t, explained.Node)
-		pass(2 * staleAfter)
+		advanceSeconds(2 * staleAfter)
 		require.Equal(t, explained.Beat, s.row().Beat, "the reason is written once")
 
-		able := s.start("b", steps)
-		pass(1)
+		able := s.start("b", steppingTask)
+		advanceSeconds(1)
 		require.Equal(t, "b", s.row().Node)
 		require.Empty(t, s.row().Error)
 
-		able.cut.Store(true)
-		pass(staleAfter + leaveFor + 1)
+		able.cutOff.Store(true)
+		advanceSeconds(staleAfter + unableDelay + 1)
 		assert.Equal(t, "the target is down", s.row().Error, "after the only able gateway has died")
 		assert.Zero(t, unable.runs.Load())
 	})
@@ -395,11 +395,11 @@ func TestAWorkerThatNoGatewayCanRunSaysWhy(t *testing.T) {
 func TestNothingIsClaimedBelowTheFormatLevelOfWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
-		s.start("a", steps)
-		pass(5)
+		s.start("a", steppingTask)
+		advanceSeconds(5)
 		require.Nil(t, s.row())
 		s.raiseLevel()
-		pass(1)
+		advanceSeconds(1)
 		assert.Equal(t, "a", s.row().GetNode())
 	})
 }
