@@ -39,50 +39,50 @@ const (
 	giveUpAfter = 120
 )
 
-// lastWait bounds the checkpoint at the end of a run.
-const lastWait = time.Second
+// finalCheckpointTimeout bounds the checkpoint at the end of a run.
+const finalCheckpointTimeout = time.Second
 
 // Delivery is a gateway's run of one worker. Its methods are safe for concurrent use.
 type Delivery struct {
-	hub      *Hub
-	kind     Kind
-	counts   *attempts
-	bucketID []byte
-	name     string
-	turnID   uint64
-	sender   Sender
-	bucket   atomic.Pointer[Bucket]
-	row      atomic.Pointer[metapb.WorkerRow]
-	asked    atomic.Bool   // for a checkpoint
-	room     chan struct{} // has a value after the window has shrunk
-	running  sync.WaitGroup
+	hub                 *Hub
+	kind                Kind
+	counts              *attemptCounts
+	bucketID            []byte
+	name                string
+	turnID              uint64
+	sender              Sender
+	bucket              atomic.Pointer[Bucket]
+	row                 atomic.Pointer[metapb.WorkerRow]
+	checkpointRequested atomic.Bool   // for a checkpoint
+	shrunk              chan struct{} // has a value after the window has shrunk
+	running             sync.WaitGroup
 
 	// These belong to the goroutine of run.
 	turn           *worker.Turn
-	read           uint64 // number of the last change that was read
+	lastRead       uint64 // number of the last change that was read
 	readAt, beatAt time.Time
 
-	mu        sync.Mutex
-	window    []*item // the changes after position, up to read
-	bytes     int64   // of the window
-	position  []byte
-	lanes     [Lanes]lane
-	begun     uint64        // counts the calls of Send
-	lastOK    uint64        // the highest of them that has delivered a change
-	okAt      time.Time     // when that was, or when the run began
-	recovered chan struct{} // closed when failed changes should be tried again early
-	inherited error         // of the row, until this run knows better
-	reported  error
+	mu           sync.Mutex
+	window       []*item // the changes after position, up to read
+	bytes        int64   // of the window
+	position     []byte
+	lanes        [Lanes]lane
+	sendCalls    uint64        // counts the calls of Send
+	lastOKCall   uint64        // the highest of them that has delivered a change
+	okAt         time.Time     // when that was, or when the run began
+	recovered    chan struct{} // closed when failed changes should be tried again early
+	inheritedErr error         // of the row, until this run knows better
+	reportedErr  error
 }
 
-func newDelivery(h *Hub, k Kind, counts *attempts, t *worker.Turn) *Delivery {
+func newDelivery(h *Hub, k Kind, counts *attemptCounts, t *worker.Turn) *Delivery {
 	row := t.Row()
 	d := &Delivery{
 		hub: h, kind: k, counts: counts, bucketID: row.BucketId, name: row.Name, turnID: row.Turn, turn: t,
-		room: make(chan struct{}, 1), recovered: make(chan struct{}), okAt: time.Now(),
+		shrunk: make(chan struct{}, 1), recovered: make(chan struct{}), okAt: time.Now(),
 	}
 	if row.Error != "" {
-		d.inherited = errs.E("", errs.Kind(row.ErrorKind), "%s", row.Error)
+		d.inheritedErr = errs.E("", errs.Kind(row.ErrorKind), "%s", row.Error)
 	}
 	for i := range d.lanes {
 		d.lanes[i].slot = make(chan struct{}, 1)
@@ -103,13 +103,13 @@ func (d *Delivery) Bucket() *Bucket { return d.bucket.Load() }
 func (d *Delivery) Worker() *metapb.WorkerRow { return d.row.Load() }
 
 // Checkpoint asks for a checkpoint soon, even if the position has not moved.
-func (d *Delivery) Checkpoint() { d.asked.Store(true) }
+func (d *Delivery) Checkpoint() { d.checkpointRequested.Store(true) }
 
 // Report sets the error that the worker's row shows while no Send fails. nil clears it.
 func (d *Delivery) Report(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.reported = err
+	d.reportedErr = err
 }
 
 // run serves the worker until its turn is over (errs.Conflict), its sender fails, or ctx ends.
@@ -141,8 +141,8 @@ func (d *Delivery) run(ctx context.Context) error {
 	err = d.serve(sending, changed)
 	stop(nil)
 	d.running.Wait()
-	if op := d.progress(); !errs.Is(err, errs.Conflict) && (d.moved(op) || d.asked.Load()) {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWait)
+	if op := d.progress(); !errs.Is(err, errs.Conflict) && (d.advancesPosition(op) || d.checkpointRequested.Load()) {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalCheckpointTimeout)
 		defer cancel()
 		_ = d.propose(last, op) // otherwise the next holder repeats some more
 	}
@@ -172,12 +172,12 @@ func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 					}
 				}
 				d.dispatch(ctx, a.Changes)
-				if behind = d.read < a.Feed.Head; behind && limit > 0 {
-					signal(d.room)
+				if behind = d.lastRead < a.Feed.Head; behind && limit > 0 {
+					signal(d.shrunk)
 				}
 			}
 		}
-		room := d.room
+		room := d.shrunk
 		if !behind {
 			room = nil
 		}
@@ -218,7 +218,7 @@ func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesA
 	if known != nil {
 		revision = known.Row.Revision
 	}
-	a, err := d.hub.Read(ctx, &metapb.ChangesQuery{BucketId: d.bucketID, Worker: d.name, After: d.read, Limit: limit, Revision: &revision})
+	a, err := d.hub.Read(ctx, &metapb.ChangesQuery{BucketId: d.bucketID, Worker: d.name, After: d.lastRead, Limit: limit, Revision: &revision})
 	if err != nil {
 		return nil, err
 	}
@@ -235,8 +235,8 @@ func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesA
 	if was := d.row.Swap(a.Worker); was != nil && a.Worker.LostTotal > was.LostTotal {
 		d.log().Error("changes were dropped before they could be delivered", zap.Uint64("changes", a.Worker.LostTotal-was.LostTotal))
 	}
-	d.readAt, d.read = time.Now(), max(d.read, object.PositionNumber(a.Worker.Position))
-	d.passTo(a.Worker.Position)
+	d.readAt, d.lastRead = time.Now(), max(d.lastRead, object.PositionNumber(a.Worker.Position))
+	d.skipTo(a.Worker.Position)
 	return a, nil
 }
 
@@ -256,7 +256,7 @@ func (d *Delivery) dispatch(ctx context.Context, changes []*metapb.ChangeRow) {
 	items, bytes := make([]*item, len(changes)), int64(0)
 	for i, c := range changes {
 		items[i] = &item{row: c, size: int64(changeOverhead + proto.Size(c))}
-		d.read, bytes = c.Number, bytes+items[i].size
+		d.lastRead, bytes = c.Number, bytes+items[i].size
 	}
 	d.hub.buffered.Add(bytes)
 	d.mu.Lock()
@@ -267,9 +267,9 @@ func (d *Delivery) dispatch(ctx context.Context, changes []*metapb.ChangeRow) {
 	}
 }
 
-// passTo gives up the changes up to a position, to which trimming or an operator has moved the
+// skipTo gives up the changes up to a position, to which trimming or an operator has moved the
 // worker.
-func (d *Delivery) passTo(position []byte) {
+func (d *Delivery) skipTo(position []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	through := object.PositionNumber(position)
@@ -304,24 +304,24 @@ func (d *Delivery) shrink() {
 	clear(d.window[:n])
 	d.window, d.bytes, d.position = d.window[n:], d.bytes-bytes, object.FeedPosition(last.Number, last.Stamp)
 	d.hub.buffered.Add(-bytes)
-	signal(d.room)
+	signal(d.shrunk)
 }
 
 // progress returns the position and the error that the worker's row should have.
 func (d *Delivery) progress() *metapb.AdvanceWorker {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.window) == 0 && d.read >= d.Worker().Head {
-		d.inherited = nil
+	if len(d.window) == 0 && d.lastRead >= d.Worker().Head {
+		d.inheritedErr = nil
 	}
 	op := d.turn.Progress(d.position)
-	if err := cmp.Or(d.oldestFailure(), d.reported, d.inherited); err != nil {
+	if err := cmp.Or(d.oldestFailure(), d.reportedErr, d.inheritedErr); err != nil {
 		worker.SetError(op, err)
 	}
 	return op
 }
 
-func (d *Delivery) moved(op *metapb.AdvanceWorker) bool {
+func (d *Delivery) advancesPosition(op *metapb.AdvanceWorker) bool {
 	return object.PositionNumber(op.Position) > object.PositionNumber(d.Worker().Position)
 }
 
@@ -329,26 +329,26 @@ func (d *Delivery) moved(op *metapb.AdvanceWorker) bool {
 // with work is alive.
 func (d *Delivery) checkpoint(ctx context.Context) (proposed bool, err error) {
 	op, row := d.progress(), d.Worker()
-	turned := (op.Error == "") != (row.Error == "")
-	beat := time.Since(d.beatAt) >= beatEvery*d.hub.cfg.Every && d.wantsToStay(row)
-	if !d.moved(op) && !turned && !beat && !d.asked.Load() {
+	errorToggled := (op.Error == "") != (row.Error == "")
+	beat := time.Since(d.beatAt) >= beatEvery*d.hub.cfg.Every && d.needsHeartbeat(row)
+	if !d.advancesPosition(op) && !errorToggled && !beat && !d.checkpointRequested.Load() {
 		return false, nil
 	}
 	if err := d.propose(ctx, op); err != nil {
 		return false, err
 	}
 	switch {
-	case turned && op.Error != "":
+	case errorToggled && op.Error != "":
 		d.log().Warn("changes cannot be delivered; they will be retried", zap.String("error", op.Error))
-	case turned:
+	case errorToggled:
 		d.log().Info("changes are delivered again")
 	}
 	return true, nil
 }
 
-// wantsToStay reports whether the holder has work that it should keep. It keeps what it fails at if
-// another holder would have to repeat deliveries.
-func (d *Delivery) wantsToStay(row *metapb.WorkerRow) bool {
+// needsHeartbeat reports whether the holder has work that it should keep. It keeps what it fails at
+// if another holder would have to repeat deliveries.
+func (d *Delivery) needsHeartbeat(row *metapb.WorkerRow) bool {
 	if d.kind.HasWork != nil && d.kind.HasWork(row) {
 		return true
 	}
@@ -363,14 +363,14 @@ func (d *Delivery) wantsToStay(row *metapb.WorkerRow) bool {
 }
 
 func (d *Delivery) propose(ctx context.Context, op *metapb.AdvanceWorker) (err error) {
-	asked := d.asked.Swap(false)
+	asked := d.checkpointRequested.Swap(false)
 	if d.sender.Checkpoint != nil {
 		err = d.sender.Checkpoint(ctx, op)
 	} else {
 		_, err = d.hub.cfg.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
 	}
 	if err != nil {
-		d.asked.CompareAndSwap(false, asked)
+		d.checkpointRequested.CompareAndSwap(false, asked)
 		return err
 	}
 	d.turn.Advanced(op)

@@ -37,7 +37,7 @@ type store struct {
 	advances int
 }
 
-func inStore(t *testing.T, test func(*testing.T, *store)) {
+func withStore(t *testing.T, test func(*testing.T, *store)) {
 	synctest.Test(t, func(t *testing.T) {
 		db, err := kv.Open(vfs.NewMem(), "db", kv.Options{MemTableBytes: 8 << 20})
 		require.NoError(t, err)
@@ -112,8 +112,8 @@ func (s *store) checkpoints() int {
 	return s.advances
 }
 
-// pass lets simulated time go by.
-func pass(d time.Duration) {
+// advanceTime lets simulated time go by.
+func advanceTime(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
@@ -122,13 +122,13 @@ func pass(d time.Duration) {
 // answers are lost.
 type gateway struct {
 	*store
-	hub        *Hub
-	cut, lossy atomic.Bool
-	stop       func()
+	hub           *Hub
+	cutOff, lossy atomic.Bool
+	stop          func()
 }
 
 func (g *gateway) Do(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
-	if g.cut.Load() {
+	if g.cutOff.Load() {
 		return nil, errs.E("gateway", errs.NotProposed, "cut off")
 	}
 	r, err := g.apply(c)
@@ -139,7 +139,7 @@ func (g *gateway) Do(_ context.Context, c *metapb.Command) (*metapb.Result, erro
 }
 
 func (g *gateway) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
-	if g.cut.Load() || g.lossy.Load() && rand.N(4) == 0 {
+	if g.cutOff.Load() || g.lossy.Load() && rand.N(4) == 0 {
 		return nil, errs.E("gateway", errs.Unavailable, "cut off")
 	}
 	return g.m.Read(q)
@@ -200,14 +200,14 @@ func (x *target) send(_ context.Context, c Change) error {
 
 func (x *target) open(context.Context, *Delivery) (Sender, error) { return Sender{Send: x.send}, nil }
 
-// taken returns how many changes have arrived, and how many repetitions.
-func (x *target) taken() [2]int {
+// counts returns how many changes have arrived, and how many repetitions.
+func (x *target) counts() [2]int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return [2]int{len(x.times), x.repeats}
 }
 
-func numbered(n int) (keys []string) {
+func numberedKeys(n int) (keys []string) {
 	for i := range n {
 		keys = append(keys, fmt.Sprint("key", i))
 	}
@@ -219,7 +219,7 @@ var errDown = errors.New("the target is down")
 // I18: while gateways stop, crash and are cut off, and the target fails, every change arrives, and
 // first deliveries are in order for each key.
 func TestEveryChangeArrivesInOrder(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		var down atomic.Bool
 		x := newTarget(t, func(Change) error {
 			<-time.After(rand.N(300 * time.Millisecond))
@@ -230,22 +230,22 @@ func TestEveryChangeArrivesInOrder(t *testing.T) {
 		})
 		gates, total := []*gateway{s.open("g0", x.open), s.open("g1", x.open)}, 0
 		for range 60 {
-			keys := numbered(30)[rand.N(30):]
+			keys := numberedKeys(30)[rand.N(30):]
 			s.put(keys...)
 			total += len(keys)
 			switch i := rand.N(2); rand.N(8) {
 			case 0:
-				gates[i].cut.Store(rand.N(2) == 0) // a crash, or a shutdown
+				gates[i].cutOff.Store(rand.N(2) == 0) // a crash, or a shutdown
 				gates[i].stop()
 				gates[i] = s.open(fmt.Sprint("g", i), x.open)
 			case 1, 2:
-				gates[i].cut.Store(!gates[i].cut.Load())
+				gates[i].cutOff.Store(!gates[i].cutOff.Load())
 			case 3:
 				gates[i].lossy.Store(true)
 			case 4:
 				down.Store(!down.Load())
 			}
-			pass(rand.N(4 * time.Second))
+			advanceTime(rand.N(4 * time.Second))
 			x.mu.Lock()
 			for n := range s.position() {
 				require.NotZero(t, x.times[n+1], "the position is beyond change %d", n+1)
@@ -253,41 +253,41 @@ func TestEveryChangeArrivesInOrder(t *testing.T) {
 			x.mu.Unlock()
 		}
 		down.Store(false)
-		gates[0].cut.Store(true)
-		gates[1].cut.Store(false)
+		gates[0].cutOff.Store(true)
+		gates[1].cutOff.Store(false)
 		for waited := 0; s.position() < uint64(total) || s.worker().Error != ""; waited++ {
 			require.Less(t, waited, 600)
-			pass(time.Second)
+			advanceTime(time.Second)
 		}
-		require.Equal(t, total, x.taken()[0])
+		require.Equal(t, total, x.counts()[0])
 	})
 }
 
-func TestIdleWorkersAreQuietAndQuick(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+func TestIdleWorkerWritesNoCheckpointsAndDeliversPromptly(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
 		x := newTarget(t, nil)
 		first := s.open("g0", x.open)
-		pass(time.Minute + time.Second/2)
+		advanceTime(time.Minute + time.Second/2)
 		require.Zero(t, s.checkpoints())
 		s.put("k")
-		pass(2 * pollEvery)
-		require.Equal(t, [2]int{1, 0}, x.taken())
+		advanceTime(2 * pollEvery)
+		require.Equal(t, [2]int{1, 0}, x.counts())
 
-		s.put(numbered(3000)...)
-		pass(2 * pollEvery)
-		require.Equal(t, [2]int{3001, 0}, x.taken())
+		s.put(numberedKeys(3000)...)
+		advanceTime(2 * pollEvery)
+		require.Equal(t, [2]int{3001, 0}, x.counts())
 		first.stop()
 		require.LessOrEqual(t, s.checkpoints(), 3)
 		s.open("g1", x.open)
-		pass(5 * time.Second)
-		require.Equal(t, [2]int{3001, 0}, x.taken(), "a shutdown repeats nothing")
+		advanceTime(5 * time.Second)
+		require.Equal(t, [2]int{3001, 0}, x.counts(), "a shutdown repeats nothing")
 	})
 }
 
 // A change that is always refused holds up only its lane, until the window is full. A skip repeats
 // nothing.
 func TestARefusedChangeIsVisibleUntilItIsSkipped(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		var alone atomic.Bool
 		x := newTarget(t, func(c Change) error {
 			if c.Number != 1 {
@@ -299,61 +299,61 @@ func TestARefusedChangeIsVisibleUntilItIsSkipped(t *testing.T) {
 		s.open("g0", x.open)
 		s.open("g1", x.open)
 		s.put("poison")
-		pass(10 * time.Second)
+		advanceTime(10 * time.Second)
 		require.False(t, alone.Load())
-		s.put(numbered(aheadChanges / 2)...)
-		s.put(numbered(aheadChanges / 2)...)
+		s.put(numberedKeys(aheadChanges / 2)...)
+		s.put(numberedKeys(aheadChanges / 2)...)
 		s.put("beyond")
 		turn := s.worker().Turn
-		pass(3 * time.Minute)
+		advanceTime(3 * time.Minute)
 		w := s.worker()
 		require.Equal(t, []any{"too large", turn, uint64(0), true}, []any{w.Error, w.Turn, s.position(), alone.Load()})
-		require.Greater(t, x.taken()[0], aheadChanges*3/4)
+		require.Greater(t, x.counts()[0], aheadChanges*3/4)
 		require.Zero(t, x.newest["beyond"])
 
 		s.must(&metapb.Command{Op: &metapb.Command_UpdateWorker{UpdateWorker: &metapb.UpdateWorker{BucketId: w.BucketId, Name: w.Name, Skip: 1}}})
-		pass(2 * time.Second)
-		require.Equal(t, [2]int{aheadChanges + 1, 0}, x.taken())
+		advanceTime(2 * time.Second)
+		require.Equal(t, [2]int{aheadChanges + 1, 0}, x.counts())
 		require.Equal(t, []any{"", w.Head}, []any{s.worker().Error, s.position()})
 	})
 }
 
 func TestAnotherGatewayTriesATargetThatTheHolderCannotReach(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+	withStore(t, func(t *testing.T, s *store) {
 		var attempts atomic.Int64
 		s.open("g0", newTarget(t, func(Change) error { attempts.Add(1); return errDown }).open)
 		s.put("k")
-		pass(time.Minute)
+		advanceTime(time.Minute)
 		require.InDelta(t, 9, attempts.Load(), 2, "the pauses grow")
 		x := newTarget(t, nil)
 		s.open("g1", x.open)
-		pass(2 * time.Minute)
-		require.Equal(t, [2]int{1, 0}, x.taken())
+		advanceTime(2 * time.Minute)
+		require.Equal(t, [2]int{1, 0}, x.counts())
 		require.Empty(t, s.worker().Error)
 	})
 }
 
-func TestLostChangesAreGivenUp(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+func TestTrimmedChangesAreCountedAsLostAndNotSent(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
 		var down atomic.Bool
 		down.Store(true)
 		x := newTarget(t, func(Change) error { return map[bool]error{true: errDown}[down.Load()] })
 		s.open("g0", x.open)
-		s.put(numbered(100)...)
-		pass(10 * time.Second)
+		s.put(numberedKeys(100)...)
+		advanceTime(10 * time.Second)
 		s.put("key0")
 		now := time.Now().UnixMilli()
 		s.must(&metapb.Command{Op: &metapb.Command_TrimFeed{TrimFeed: &metapb.TrimFeed{BucketId: s.bucket.Id, BeforeMs: now, UnsentBeforeMs: now}}})
-		pass(time.Second)
+		advanceTime(time.Second)
 		down.Store(false)
-		pass(5 * time.Second)
-		require.Equal(t, [2]int{1, 0}, x.taken())
+		advanceTime(5 * time.Second)
+		require.Equal(t, [2]int{1, 0}, x.counts())
 		require.Equal(t, []uint64{100, 101}, []uint64{s.worker().Lost, s.position()})
 	})
 }
 
-func TestHooksOfASender(t *testing.T) {
-	inStore(t, func(t *testing.T, s *store) {
+func TestSenderHooksAreCalledInOrder(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
 		var (
 			mu     sync.Mutex
 			log    []string
@@ -367,7 +367,7 @@ func TestHooksOfASender(t *testing.T) {
 		}
 		noted := func(want ...string) {
 			t.Helper()
-			pass(3 * time.Second)
+			advanceTime(3 * time.Second)
 			mu.Lock()
 			defer mu.Unlock()
 			require.Equal(t, want, log)
@@ -393,7 +393,7 @@ func TestHooksOfASender(t *testing.T) {
 				Close: func() { note("close") },
 			}, nil
 		})
-		pass(1500 * time.Millisecond)
+		advanceTime(1500 * time.Millisecond)
 		require.Equal(t, "not yet", s.worker().Error)
 		noted("first of target", "at 0")
 

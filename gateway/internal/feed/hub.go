@@ -34,22 +34,22 @@ type Config struct {
 
 // Hub tells the readers of one gateway when their feeds change. Safe for concurrent use.
 type Hub struct {
-	cfg      Config
-	buffered atomic.Int64  // bytes that all workers have read ahead
-	first    chan struct{} // has a value after a subscription
+	cfg        Config
+	buffered   atomic.Int64  // bytes that all workers have read ahead
+	subscribed chan struct{} // has a value after a subscription
 
 	mu      sync.Mutex
 	readers map[string]map[chan struct{}]bool // by bucket id
-	kinds   map[string]*attempts
+	kinds   map[string]*attemptCounts
 }
 
-// attempts counts the deliveries of one kind of worker.
-type attempts struct{ ok, failed atomic.Uint64 }
+// attemptCounts counts the deliveries of one kind of worker.
+type attemptCounts struct{ ok, failed atomic.Uint64 }
 
 // NewHub makes a Hub. Its readers hear of changes only while Run runs.
 func NewHub(cfg Config) *Hub {
 	cfg.Every, cfg.Log = cmp.Or(cfg.Every, time.Second), cmp.Or(cfg.Log, zap.NewNop())
-	return &Hub{cfg: cfg, first: make(chan struct{}, 1), readers: map[string]map[chan struct{}]bool{}, kinds: map[string]*attempts{}}
+	return &Hub{cfg: cfg, subscribed: make(chan struct{}, 1), readers: map[string]map[chan struct{}]bool{}, kinds: map[string]*attemptCounts{}}
 }
 
 // Run polls until ctx ends. One query serves all readers, and without readers there is none.
@@ -57,7 +57,7 @@ func (h *Hub) Run(ctx context.Context) {
 	for seen := uint64(0); ctx.Err() == nil; {
 		if !h.hasReaders() {
 			select {
-			case <-h.first:
+			case <-h.subscribed:
 			case <-ctx.Done():
 			}
 			continue
@@ -96,7 +96,7 @@ func (h *Hub) Subscribe(bucket []byte) (_ <-chan struct{}, cancel func()) {
 		h.readers[id] = map[chan struct{}]bool{}
 	}
 	h.readers[id][changed] = true
-	signal(h.first)
+	signal(h.subscribed)
 	return changed, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()

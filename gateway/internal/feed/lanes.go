@@ -40,15 +40,15 @@ type lane struct {
 
 // item is a change in the window. Delivery.mu guards all but row and size.
 type item struct {
-	row       *metapb.ChangeRow
-	size      int64
-	done      bool
-	delivered bool // done, and the target has taken it
-	cancel    func()
-	began     time.Time
-	err       error // of the last attempt
-	failures  int
-	failedAt  uint64 // Delivery.begun at the first failure
+	row              *metapb.ChangeRow
+	size             int64
+	done             bool
+	delivered        bool // done, and the target has taken it
+	cancel           func()
+	began            time.Time
+	err              error // of the last attempt
+	failures         int
+	firstFailureCall uint64 // Delivery.begun at the first failure
 }
 
 // InLane calls f while nothing else runs in the lane of a key, also between the attempts of a
@@ -115,9 +115,9 @@ func (d *Delivery) attempt(ctx context.Context, it *item) (done bool, early <-ch
 	var call uint64
 	err := d.InLane(ctx, it.row.Key, func(ctx context.Context, lane int) error {
 		d.mu.Lock()
-		d.begun++
-		c := Change{ChangeRow: it.row, Lane: lane, Failures: it.failures, Alone: it.failures > 0 && d.lastOK > it.failedAt}
-		call, early = d.begun, d.recovered
+		d.sendCalls++
+		c := Change{ChangeRow: it.row, Lane: lane, Failures: it.failures, Alone: it.failures > 0 && d.lastOKCall > it.firstFailureCall}
+		call, early = d.sendCalls, d.recovered
 		d.mu.Unlock()
 		return d.sender.Send(ctx, c)
 	})
@@ -126,7 +126,7 @@ func (d *Delivery) attempt(ctx context.Context, it *item) (done bool, early <-ch
 	switch {
 	case err == nil:
 		d.counts.ok.Add(1)
-		d.lastOK, d.okAt, d.inherited, it.delivered = max(d.lastOK, call), time.Now(), nil, true
+		d.lastOKCall, d.okAt, d.inheritedErr, it.delivered = max(d.lastOKCall, call), time.Now(), nil, true
 		if it.failures > 0 {
 			d.retryNow()
 		}
@@ -136,7 +136,7 @@ func (d *Delivery) attempt(ctx context.Context, it *item) (done bool, early <-ch
 	default:
 		d.counts.failed.Add(1)
 		if it.failures++; it.failures == 1 {
-			it.failedAt = d.begun
+			it.firstFailureCall = d.sendCalls
 		}
 		it.err = err
 		return false, early

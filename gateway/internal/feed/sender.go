@@ -73,20 +73,20 @@ func (b *Bucket) Document(name string) []byte {
 // Task returns the task that serves the workers of a kind. A holder keeps running while its worker
 // is idle, so that a change does not wait for the next reading of all workers.
 func (h *Hub) Task(k Kind) worker.Task {
-	counts := new(attempts)
+	counts := new(attemptCounts)
 	h.mu.Lock()
 	h.kinds[k.Name] = counts
 	h.mu.Unlock()
 	return worker.Task{
 		Name: k.Name, CanRun: k.CanRun,
 		HasWork: func(row *metapb.WorkerRow, _ *metapb.WorkersAnswer) bool {
-			return row.Node == "" || row.Node == h.cfg.Node || row.Head > object.PositionNumber(row.Position) || k.busy(row)
+			return row.Node == "" || row.Node == h.cfg.Node || row.Head > object.PositionNumber(row.Position) || k.needsHolder(row)
 		},
 		Run: func(ctx context.Context, t *worker.Turn) error { return newDelivery(h, k, counts, t).run(ctx) },
 	}
 }
 
-// busy reports whether a worker needs a living holder even if it has no changes to send.
-func (k *Kind) busy(row *metapb.WorkerRow) bool {
+// needsHolder reports whether a worker needs a living holder even if it has no changes to send.
+func (k *Kind) needsHolder(row *metapb.WorkerRow) bool {
 	return row.Error != "" || k.HasWork != nil && k.HasWork(row)
 }
