@@ -11,31 +11,31 @@ import (
 // names are what AWS and MinIO call a change; empty: that has no event for it.
 type names struct{ aws, minio string }
 
-func both(name string) names { return names{name, name} }
+func sameName(name string) names { return names{name, name} }
 
 var (
-	copied  = both("s3:ObjectCreated:Copy")
-	removed = both("s3:ObjectRemoved:Delete")
-	marked  = both("s3:ObjectRemoved:DeleteMarkerCreated")
+	copied        = sameName("s3:ObjectCreated:Copy")
+	removed       = sameName("s3:ObjectRemoved:Delete")
+	markerCreated = sameName("s3:ObjectRemoved:DeleteMarkerCreated")
 
-	expired       = names{"s3:LifecycleExpiration:Delete", removed.minio}
-	expiredMarked = names{"s3:LifecycleExpiration:DeleteMarkerCreated", marked.minio}
+	expired              = names{"s3:LifecycleExpiration:Delete", removed.minio}
+	expiredMarkerCreated = names{"s3:LifecycleExpiration:DeleteMarkerCreated", markerCreated.minio}
 )
 
 var byKind = map[metapb.ChangeKind]names{
-	metapb.ChangeKind_CHANGE_PUT:            both("s3:ObjectCreated:Put"),
-	metapb.ChangeKind_CHANGE_POST:           both("s3:ObjectCreated:Post"),
+	metapb.ChangeKind_CHANGE_PUT:            sameName("s3:ObjectCreated:Put"),
+	metapb.ChangeKind_CHANGE_POST:           sameName("s3:ObjectCreated:Post"),
 	metapb.ChangeKind_CHANGE_COPY:           copied,
-	metapb.ChangeKind_CHANGE_COMPLETE:       both("s3:ObjectCreated:CompleteMultipartUpload"),
+	metapb.ChangeKind_CHANGE_COMPLETE:       sameName("s3:ObjectCreated:CompleteMultipartUpload"),
 	metapb.ChangeKind_CHANGE_RENAME:         copied,
 	metapb.ChangeKind_CHANGE_RESTORE:        copied,
 	metapb.ChangeKind_CHANGE_DELETE:         removed,
-	metapb.ChangeKind_CHANGE_DELETE_MARKER:  marked,
+	metapb.ChangeKind_CHANGE_DELETE_MARKER:  markerCreated,
 	metapb.ChangeKind_CHANGE_DELETE_VERSION: removed,
 	metapb.ChangeKind_CHANGE_RENAME_SOURCE:  removed,
 	metapb.ChangeKind_CHANGE_PUT_TAGS:       {"s3:ObjectTagging:Put", "s3:ObjectCreated:PutTagging"},
 	metapb.ChangeKind_CHANGE_DELETE_TAGS:    {"s3:ObjectTagging:Delete", "s3:ObjectCreated:DeleteTagging"},
-	metapb.ChangeKind_CHANGE_ACL:            both("s3:ObjectAcl:Put"),
+	metapb.ChangeKind_CHANGE_ACL:            sameName("s3:ObjectAcl:Put"),
 	metapb.ChangeKind_CHANGE_RETENTION:      {"s3:ObjectRetention:Put", "s3:ObjectCreated:PutRetention"},
 	metapb.ChangeKind_CHANGE_LEGAL_HOLD:     {"", "s3:ObjectCreated:PutLegalHold"},
 	metapb.ChangeKind_CHANGE_TRANSITION:     {"s3:LifecycleTransition", "s3:ObjectTransition:Complete"},
@@ -48,8 +48,8 @@ func namesOf(c *metapb.ChangeRow) names {
 		return names{}
 	case c.Lifecycle && n == removed:
 		return expired
-	case c.Lifecycle && n == marked:
-		return expiredMarked
+	case c.Lifecycle && n == markerCreated:
+		return expiredMarkerCreated
 	}
 	return n
 }
@@ -78,14 +78,14 @@ func Known(pattern string) bool {
 			return true
 		}
 	}
-	return Matches(pattern, expired.aws) || Matches(pattern, expiredMarked.aws)
+	return Matches(pattern, expired.aws) || Matches(pattern, expiredMarkerCreated.aws)
 }
 
 // Reads begins the names of the events of GET and HEAD.
 const Reads = "s3:ObjectAccessed:"
 
-// absent begin the names of the events that AWS or MinIO have, and minikv has not.
-var absent = []string{
+// absentPrefixes begin the names of the events that AWS or MinIO have, and minikv has not.
+var absentPrefixes = []string{
 	Reads, "s3:ObjectRestore:", "s3:Replication:", "s3:IntelligentTiering", "s3:ReducedRedundancyLostObject", "s3:ObjectAnnotation:",
 	"s3:ObjectTransition:", "s3:Scanner:", "s3:BucketCreated", "s3:BucketRemoved", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP",
 	"s3:ObjectRemoved:DeleteAllVersions",
@@ -93,5 +93,5 @@ var absent = []string{
 
 // Absent reports whether a pattern that is not Known names events of AWS or MinIO.
 func Absent(pattern string) bool {
-	return slices.ContainsFunc(absent, func(start string) bool { return strings.HasPrefix(pattern, start) })
+	return slices.ContainsFunc(absentPrefixes, func(start string) bool { return strings.HasPrefix(pattern, start) })
 }

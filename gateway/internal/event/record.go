@@ -115,8 +115,8 @@ func ShowsAttributes(c *metapb.ChangeRow) bool {
 	return HasObject(c) && c.Attributes != nil && c.SealKind != object.SealedByCustomer
 }
 
-// record returns what both forms have in common.
-func record(c *metapb.ChangeRow, s Source) Record {
+// commonRecord returns what both forms have in common.
+func commonRecord(c *metapb.ChangeRow, s Source) Record {
 	accessKey, _, _ := strings.Cut(c.By, " ")
 	r := Record{
 		AWSRegion: s.Region, EventTime: time.UnixMilli(c.TimeMs).UTC().Format(TimeFormat), UserIdentity: Identity{accessKey},
@@ -141,7 +141,7 @@ func record(c *metapb.ChangeRow, s Source) Record {
 
 // AWS returns the record of a change as Amazon S3 sends it.
 func AWS(c *metapb.ChangeRow, s Source) Record {
-	r := record(c, s)
+	r := commonRecord(c, s)
 	r.EventVersion, r.EventSource, r.EventName = "2.3", "aws:s3", strings.TrimPrefix(Name(c), "s3:")
 	if strings.HasPrefix(r.EventName, "ObjectCreated:") || strings.HasPrefix(r.EventName, "ObjectRemoved:") {
 		r.EventVersion = "2.1"
@@ -160,7 +160,7 @@ func AWS(c *metapb.ChangeRow, s Source) Record {
 
 // MinIO returns the record of a change as MinIO sends it to a target.
 func MinIO(c *metapb.ChangeRow, s Source) Record {
-	r := record(c, s)
+	r := commonRecord(c, s)
 	r.EventVersion, r.EventSource, r.EventName = "2.0", "minio:s3", MinIOName(c)
 	r.Source = &Client{Host: c.Client.GetAddress(), UserAgent: c.Client.GetUserAgent()}
 	if _, user, ok := strings.Cut(c.By, " "); ok { // MinIO names the user to whom an access key belongs
