@@ -43,14 +43,14 @@ type Config struct {
 // Prepare, Satisfies, DeploymentID and MinIOARNs may be called on it.
 type Service struct {
 	Config
-	targets atomic.Pointer[targets] // never nil
+	targets atomic.Pointer[targetSet] // never nil
 
 	mu     sync.Mutex // orders SetTargets and Close
 	closed bool
 }
 
-// targets are those of one reading of the settings.
-type targets struct {
+// targetSet are those of one reading of the settings.
+type targetSet struct {
 	all      []*sender.Sender
 	replaced chan struct{} // closed when they are
 }
@@ -58,7 +58,7 @@ type targets struct {
 // New returns a Service without targets.
 func New(cfg Config) *Service {
 	s := &Service{Config: cfg}
-	s.targets.Store(&targets{replaced: make(chan struct{})})
+	s.targets.Store(&targetSet{replaced: make(chan struct{})})
 	return s
 }
 
@@ -105,7 +105,7 @@ func (s *Service) replace(defined []notifyconfig.Target) {
 			s.Log.Info("notification target", zap.String("arn", minioARN(&t)), zap.String("address", t.Address()))
 		}
 	}
-	close(s.targets.Swap(&targets{next, make(chan struct{})}).replaced)
+	close(s.targets.Swap(&targetSet{next, make(chan struct{})}).replaced)
 	for _, t := range old {
 		if !slices.Contains(next, t) {
 			t.Close()
@@ -148,7 +148,7 @@ func (s *Service) Targets(rootAccountID string) []ops.NotifyTarget {
 		if t.FromMinIO {
 			d.Source = notifyconfig.MinIOPrefix + "*"
 		}
-		if len(s.named(t.Name, "")) == 1 {
+		if len(s.targetsNamed(t.Name, "")) == 1 {
 			d.ARN = "arn:aws:sqs:" + s.Region + ":" + rootAccountID + ":" + t.Name
 		}
 		all = append(all, d)
@@ -156,8 +156,8 @@ func (s *Service) Targets(rootAccountID string) []ops.NotifyTarget {
 	return all
 }
 
-// named returns the targets with a name, and with a type unless that is empty.
-func (s *Service) named(name, targetType string) (found []*sender.Sender) {
+// targetsNamed returns the targets with a name, and with a type unless that is empty.
+func (s *Service) targetsNamed(name, targetType string) (found []*sender.Sender) {
 	for _, t := range s.senders() {
 		if t.Name == name && (targetType == "" || t.Type == targetType) {
 			found = append(found, t)

@@ -184,11 +184,11 @@ type record struct {
 type webhook struct {
 	notifyconfig.Target
 
-	mu      sync.Mutex
-	refuses func(key string) bool // nil: it takes everything
-	taken   []record
-	refused []record
-	tests   int
+	mu       sync.Mutex
+	refuses  func(key string) bool // nil: it takes everything
+	accepted []record
+	refused  []record
+	tests    int
 }
 
 func newWebhook(t *testing.T, name, format string) *webhook {
@@ -214,7 +214,7 @@ func newWebhook(t *testing.T, name, format string) *webhook {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
-		h.taken = append(h.taken, message.Records...)
+		h.accepted = append(h.accepted, message.Records...)
 	}))
 	t.Cleanup(server.Close)
 	h.Target = notifyconfig.Target{Name: name, Type: notifyconfig.Webhook, Format: format, URL: server.URL}
@@ -230,7 +230,7 @@ func (h *webhook) refuse(f func(key string) bool) {
 func (h *webhook) records() (taken, refused []record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Clone(h.taken), slices.Clone(h.refused)
+	return slices.Clone(h.accepted), slices.Clone(h.refused)
 }
 
 func (h *webhook) testEvents() int {
@@ -286,7 +286,7 @@ func TestChangedRulesApplyToLaterChanges(t *testing.T) {
 
 // I18: an event is repeated until the target takes it, also by the next holder, and the later
 // events of its key wait for it.
-func TestARefusedEventIsRepeatedAndKeepsItsPlace(t *testing.T) {
+func TestRefusedEventIsRetriedInOrder(t *testing.T) {
 	s, hook := newStore(t, rootID), newWebhook(t, "hook", notifyconfig.FormatAWS)
 	require.NotEqual(t, feed.LaneOf("stuck"), feed.LaneOf("free"))
 	hook.refuse(func(key string) bool { return key == "stuck" })
@@ -426,7 +426,7 @@ func TestPrepareRefusesRulesThatWouldNeverSendAnything(t *testing.T) {
 	assert.Zero(t, hook.testEvents())
 }
 
-func TestATargetMustTakeItsTestEventAndOnlyRootLearnsWhyNot(t *testing.T) {
+func TestRefusedTestEventFailsAndOnlyRootSeesTheReason(t *testing.T) {
 	s, hook := newStore(t, rootID), newWebhook(t, "hook", notifyconfig.FormatAWS)
 	hook.Accounts = []string{notifyconfig.AnyAccount}
 	hook.refuse(func(string) bool { return true })

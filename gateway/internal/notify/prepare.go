@@ -29,8 +29,8 @@ const testTimeout = 10 * time.Second
 // notValidated starts the messages about destinations, as in AWS.
 const notValidated = "Unable to validate the following destination configurations: "
 
-// onlyMinIO matches the events that have no message in the format of AWS.
-var onlyMinIO = regexp.MustCompile(`^s3:(ObjectTransition:|ObjectCreated:(PutTagging|DeleteTagging|PutRetention|PutLegalHold))`)
+// minioOnlyEvent matches the events that have no message in the format of AWS.
+var minioOnlyEvent = regexp.MustCompile(`^s3:(ObjectTransition:|ObjectCreated:(PutTagging|DeleteTagging|PutRetention|PutLegalHold))`)
 
 // Request is the request that stores a configuration.
 type Request struct {
@@ -58,7 +58,7 @@ func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Requ
 			return err
 		}
 		t, events := s.target(id), n.Rules[i].Events
-		if at := slices.IndexFunc(events, onlyMinIO.MatchString); at >= 0 && t != nil && t.Format != notifyconfig.FormatMinIO {
+		if at := slices.IndexFunc(events, minioOnlyEvent.MatchString); at >= 0 && t != nil && t.Format != notifyconfig.FormatMinIO {
 			return s3.InvalidArgument("Event", events[at], fmt.Sprintf("The event %s exists only for targets with the format minio, and %s has the format %s. "+
 				"Use the events of AWS, such as s3:ObjectTagging:*.", events[at], id, t.Format))
 		}
@@ -74,7 +74,7 @@ func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Requ
 	var tests errgroup.Group
 	for _, id := range n.Targets {
 		if t := s.target(id); t != nil && t.Format == notifyconfig.FormatAWS && s.mayUse(q.Bucket.Owner, t) {
-			tests.Go(func() error { return s.test(ctx, n, t, q) })
+			tests.Go(func() error { return s.sendTestEvent(ctx, n, t, q) })
 		}
 	}
 	return tests.Wait()
@@ -127,7 +127,7 @@ func (s *Service) checkEvents(r *documents.NotificationRule, bucket string) erro
 // resolve returns a rule's target as NAME:TYPE. A target that the bucket already uses may stay even
 // if this gateway lacks it, so that other rules can be changed without losing its pending events.
 func (s *Service) resolve(ctx context.Context, r *documents.NotificationRule, bucket *metapb.BucketRow) (string, error) {
-	found := slices.DeleteFunc(s.named(r.TargetName, r.TargetType), func(t *sender.Sender) bool { return !s.mayUse(bucket.Owner, t) })
+	found := slices.DeleteFunc(s.targetsNamed(r.TargetName, r.TargetType), func(t *sender.Sender) bool { return !s.mayUse(bucket.Owner, t) })
 	if len(found) == 1 {
 		return found[0].ID(), nil
 	}
@@ -155,7 +155,7 @@ func (s *Service) resolve(ctx context.Context, r *documents.NotificationRule, bu
 		"%s%s is not a target of this gateway that the bucket's account may use. Define it with %s; `minikv notify status` lists the targets.", notValidated, r.ARN, how))
 }
 
-func (s *Service) test(ctx context.Context, n *documents.Notification, t *sender.Sender, q Request) error {
+func (s *Service) sendTestEvent(ctx context.Context, n *documents.Notification, t *sender.Sender, q Request) error {
 	err := t.Send(ctx, testEvent(q.Bucket.Name, q.ID, q.HostID))
 	if err == nil {
 		return nil

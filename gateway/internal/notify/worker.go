@@ -25,13 +25,13 @@ func (s *Service) Kind() feed.Kind {
 		Name: documents.NotificationWorkers,
 		CanRun: func(row *metapb.WorkerRow) error {
 			if _, id, _ := strings.Cut(row.Name, "/"); s.target(id) == nil {
-				return missing(id)
+				return missingTargetError(id)
 			}
 			return nil
 		},
 		Open: func(_ context.Context, d *feed.Delivery) (feed.Sender, error) {
 			w := &worker{service: s, id: d.Target()}
-			return feed.Sender{Configure: w.configure, Send: w.send, Run: w.whileDefined}, nil
+			return feed.Sender{Configure: w.configure, Send: w.send, Run: w.watchTarget}, nil
 		},
 	}
 }
@@ -48,17 +48,17 @@ type workerConfig struct {
 	rules  []documents.NotificationRule // those that name the target
 }
 
-func missing(id string) error {
+func missingTargetError(id string) error {
 	return errs.E("notify", errs.Unsupported, "no running gateway has the target %s; define it in notify.targets or "+
 		"MINIO_NOTIFY_* variables, or remove the bucket's rule", id)
 }
 
-// whileDefined ends the run when a reload removes the target, so that another gateway takes over.
-func (w *worker) whileDefined(ctx context.Context) error {
+// watchTarget ends the run when a reload removes the target, so that another gateway takes over.
+func (w *worker) watchTarget(ctx context.Context) error {
 	for {
 		changed := w.service.targets.Load().replaced
 		if w.service.target(w.id) == nil {
-			return missing(w.id)
+			return missingTargetError(w.id)
 		}
 		select {
 		case <-changed:
@@ -88,7 +88,7 @@ func (w *worker) send(ctx context.Context, change feed.Change) error {
 	s, c, row := w.service, w.config.Load(), change.ChangeRow
 	t := s.target(w.id) // a reload may have replaced it
 	if t == nil {
-		return missing(w.id)
+		return missingTargetError(w.id)
 	}
 	awsName := event.Name(row)
 	name, encode := awsName, event.AWSMessage
