@@ -44,7 +44,7 @@ func openAMQP(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 	tlsc.ServerName = uri.ServerName
 	properties := amqp.NewConnectionProperties()
 	properties.SetClientConnectionName(clientName)
-	conn, err := amqp.DialConfig(t.URL, amqp.Config{Dial: dial.until(ctx), TLSClientConfig: tlsc, Properties: properties})
+	conn, err := amqp.DialConfig(t.URL, amqp.Config{Dial: dial.boundTo(ctx), TLSClientConfig: tlsc, Properties: properties})
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 	if err != nil {
 		return nil, err
 	}
-	d := &natsDialer{dial: dial.until(ctx)}
+	d := &natsDialer{dial: dial.boundTo(ctx)}
 	options := []nats.Option{
 		nats.Name(clientName), nats.SetCustomDialer(d), nats.SkipHostLookup(), nats.NoReconnect(), nats.Timeout(connectTimeout / 2),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default prints to standard error

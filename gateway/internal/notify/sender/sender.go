@@ -98,7 +98,7 @@ func (s *Sender) Send(ctx context.Context, m *Message) error {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = errors.New("the target did not acknowledge the message in time")
 	}
-	return errs.E("notify.Send", errs.Unavailable, "%s", s.describe(err))
+	return errs.E("notify.Send", errs.Unavailable, "%s", s.redact(err))
 }
 
 func (s *Sender) send(ctx context.Context, m *Message) error {
@@ -142,9 +142,9 @@ func (s *Sender) session() *session {
 	s.current = c
 	s.running.Go(func() {
 		defer c.end()
-		late := time.AfterFunc(connectTimeout, c.end)
+		timeout := time.AfterFunc(connectTimeout, c.end)
 		c.conn, c.err = protocols[s.Type](c.ctx, &s.Target, s.guard.Dial)
-		if !late.Stop() && c.err != nil {
+		if !timeout.Stop() && c.err != nil {
 			c.err = fmt.Errorf("the target did not answer within %v", connectTimeout)
 		}
 		close(c.ready)
@@ -167,8 +167,8 @@ func (s *Sender) Close() {
 	s.running.Wait()
 }
 
-// describe makes one line of an error, without secrets: a target may repeat what it was sent.
-func (s *Sender) describe(err error) string {
+// redact makes one line of an error, without secrets: a target may repeat what it was sent.
+func (s *Sender) redact(err error) string {
 	text := err.Error()
 	for _, secret := range s.Secrets() {
 		if len(secret) >= secretBytesMin {
@@ -183,8 +183,9 @@ func (s *Sender) describe(err error) string {
 	}, strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], ""))
 }
 
-// until returns a dial function for clients without contexts. Its connections close when ctx ends.
-func (dial dialer) until(ctx context.Context) func(network, address string) (net.Conn, error) {
+// boundTo returns a dial function for clients without contexts. Its connections close when ctx
+// ends.
+func (dial dialer) boundTo(ctx context.Context) func(network, address string) (net.Conn, error) {
 	return func(network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {
