@@ -79,7 +79,7 @@ func Sample(ports ...*Port) telemetry.Sample {
 	return telemetry.WatchStreams.Sample(float64(n))
 }
 
-func (p *Port) enter(account string) error {
+func (p *Port) acquireSlot(account string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -93,7 +93,7 @@ func (p *Port) enter(account string) error {
 	return nil
 }
 
-func (p *Port) leave(account string) {
+func (p *Port) releaseSlot(account string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open--
@@ -114,7 +114,7 @@ type Stream struct {
 	ctx         context.Context
 	changed     <-chan struct{}
 	cleanup     []func()
-	at          changestream.ID
+	position    changestream.ID
 	head        uint64
 	deleted     bool
 	rights      *objects.WatchRights
@@ -142,16 +142,16 @@ func (p *Port) Open(r *request.Request, ask objects.Ask, prefix string, after *c
 		return nil, s3.NewError(s3.CodeMethodNotAllowed, "An alias of a past moment has no changes. Watch the bucket itself.")
 	}
 	account := r.Account.CanonicalID
-	if err := p.enter(account); err != nil {
+	if err := p.acquireSlot(account); err != nil {
 		return nil, err
 	}
 	s := &Stream{port: p, request: r, ask: asListing(ask, prefix), prefix: prefix, checkedAt: time.Now()}
 	ctx, cancel := context.WithCancelCause(r.HTTP.Context())
 	unhook := context.AfterFunc(p.closing, func() { cancel(errShutdown) })
-	s.ctx, s.cleanup = ctx, []func(){r.BeginStream(ctx), func() { unhook(); cancel(nil); p.leave(account) }}
+	s.ctx, s.cleanup = ctx, []func(){r.BeginStream(ctx), func() { unhook(); cancel(nil); p.releaseSlot(account) }}
 	if err := s.begin(after); err != nil {
 		s.Close()
-		return nil, s.cause(err)
+		return nil, s.preferShutdownError(err)
 	}
 	return s, nil
 }
@@ -190,11 +190,11 @@ func (s *Stream) begin(after *changestream.ID) (err error) {
 	if err != nil {
 		return err
 	}
-	s.at = (changestream.ID{Feed: feedID(a), Number: a.Feed.Head})
+	s.position = (changestream.ID{Feed: feedID(a), Number: a.Feed.Head})
 	if after != nil {
-		s.at = *after
+		s.position = *after
 	}
-	return s.within(a)
+	return s.checkPosition(a)
 }
 
 func feedID(a *metapb.ChangesAnswer) (id [16]byte) {
@@ -202,9 +202,9 @@ func feedID(a *metapb.ChangesAnswer) (id [16]byte) {
 	return id
 }
 
-// within refuses a position from which the feed cannot continue without a gap (I17).
-func (s *Stream) within(a *metapb.ChangesAnswer) error {
-	if s.at.Feed != feedID(a) || s.at.Number < a.Feed.Floor || s.at.Number > a.Feed.Head {
+// checkPosition refuses a position from which the feed cannot continue without a gap (I17).
+func (s *Stream) checkPosition(a *metapb.ChangesAnswer) error {
+	if s.position.Feed != feedID(a) || s.position.Number < a.Feed.Floor || s.position.Number > a.Feed.Head {
 		return ErrGone
 	}
 	return nil
@@ -218,7 +218,7 @@ func (s *Stream) read(limit uint32) (*metapb.ChangesAnswer, error) {
 			return nil, s3.NewError(s3.CodeAccessDenied, "The credentials have expired or were revoked.")
 		}
 	}
-	a, err := s.port.hub.Read(s.ctx, &metapb.ChangesQuery{BucketId: s.Bucket.Id, After: s.at.Number, Limit: limit})
+	a, err := s.port.hub.Read(s.ctx, &metapb.ChangesQuery{BucketId: s.Bucket.Id, After: s.position.Number, Limit: limit})
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +239,7 @@ func (s *Stream) read(limit uint32) (*metapb.ChangesAnswer, error) {
 
 // Position returns the position after the last change that was read, whether the caller may see
 // that change or not.
-func (s *Stream) Position() changestream.ID { return s.at }
+func (s *Stream) Position() changestream.ID { return s.position }
 
 // Head returns the number of the newest change that the stream knows of.
 func (s *Stream) Head() uint64 { return s.head }
@@ -251,7 +251,7 @@ func (s *Stream) Next(deadline time.Time) ([]*metapb.ChangeRow, error) {
 	switch {
 	case s.interrupted:
 		wait = retryPause
-	case s.at.Number < s.head:
+	case s.position.Number < s.head:
 		wait = 0
 	case s.deleted:
 		return nil, errs.E("watch.Next", errs.NoSuchBucket, "%s", s.Bucket.Name)
@@ -269,15 +269,15 @@ func (s *Stream) Next(deadline time.Time) ([]*metapb.ChangeRow, error) {
 		return nil, nil
 	}
 	if err == nil {
-		err = s.within(a)
+		err = s.checkPosition(a)
 	}
 	if err != nil {
-		return nil, s.cause(err)
+		return nil, s.preferShutdownError(err)
 	}
 	visible := a.Changes[:0]
 	for _, c := range a.Changes {
-		s.at.Number = c.Number
-		if s.reduce(c) {
+		s.position.Number = c.Number
+		if s.redact(c) {
 			visible = append(visible, c)
 		}
 	}
@@ -292,16 +292,16 @@ func temporary(err error) bool {
 	return false
 }
 
-// cause prefers the reason for which the stream's context has ended.
-func (s *Stream) cause(err error) error {
+// preferShutdownError prefers the reason for which the stream's context has ended.
+func (s *Stream) preferShutdownError(err error) error {
 	if cause := context.Cause(s.ctx); errors.Is(cause, errShutdown) {
 		return cause
 	}
 	return err
 }
 
-// reduce removes from a change what the caller may not see. It returns false if that is everything.
-func (s *Stream) reduce(c *metapb.ChangeRow) bool {
+// redact removes from a change what the caller may not see. It returns false if that is everything.
+func (s *Stream) redact(c *metapb.ChangeRow) bool {
 	if !strings.HasPrefix(c.Key, s.prefix) || !c.Latest && !s.rights.Versions {
 		return false
 	}

@@ -14,6 +14,6 @@ func TestRemovedDeleteMarkerNeedsListBucketVersions(t *testing.T) {
 	for _, versions := range []bool{false, true} {
 		s := &Stream{rights: &objects.WatchRights{Versions: versions}}
 		c := &metapb.ChangeRow{Kind: metapb.ChangeKind_CHANGE_DELETE_VERSION, Key: "deleted", Latest: true, DeleteMarker: true}
-		require.Equal(t, versions, s.reduce(c))
+		require.Equal(t, versions, s.redact(c))
 	}
 }
