@@ -22,8 +22,8 @@ func token(b byte) []byte { return bytes.Repeat([]byte{b}, IDLen) }
 
 var pairID = token(0xff)
 
-// in returns the state of a site in a term, with the token that all sites have for that term.
-func in(role metapb.PairRole, term uint32) *state {
+// stateIn returns the state of a site in a term, with the token that all sites have for that term.
+func stateIn(role metapb.PairRole, term uint32) *state {
 	return &state{Id: pairID, Role: role, Term: term, Token: token(byte(term))}
 }
 
@@ -50,9 +50,9 @@ func assertProto(t *testing.T, want, got proto.Message) {
 }
 
 func TestAcceptsOnlyAWellFormedStateOfThePair(t *testing.T) {
-	own, peer := in(Standby, 2), in(Primary, 2)
+	own, peer := stateIn(Standby, 2), stateIn(Primary, 2)
 	require.True(t, Accepts(own, peer))
-	require.True(t, Accepts(own, in(Diverged, object.TermMax)))
+	require.True(t, Accepts(own, stateIn(Diverged, object.TermMax)))
 	require.False(t, Accepts(own, nil))
 	require.False(t, Accepts(nil, peer), "a bucket that is in no pair")
 	require.False(t, Accepts(own, with(peer, func(s *state) { s.Id = token(1) })), "another pair")
@@ -70,7 +70,7 @@ func TestAcceptsOnlyAWellFormedStateOfThePair(t *testing.T) {
 		assert.False(t, Accepts(newStandby(), with(peer, change)), name)
 	}
 	for role, want := range map[metapb.PairRole]bool{Primary: true, Leaving: true, Standby: false, Diverged: false} {
-		assert.Equal(t, want, Accepts(newStandby(), in(role, 2)), "a new standby meets a %s", RoleName(role))
+		assert.Equal(t, want, Accepts(newStandby(), stateIn(role, 2)), "a new standby meets a %s", RoleName(role))
 	}
 	assert.False(t, HasID(newStandby(), nil), "an empty id must not match that of a new standby")
 }
@@ -79,8 +79,8 @@ func TestAcceptsOnlyAWellFormedStateOfThePair(t *testing.T) {
 func TestNextTermIsOwnAndAboveAllKnownTerms(t *testing.T) {
 	for own := range uint32(4) {
 		for peer := range uint32(4) {
-			odd := NextTerm(&pair{State: in(Standby, own), PeerTerm: peer, Odd: true})
-			even := NextTerm(&pair{State: in(Standby, own), PeerTerm: peer})
+			odd := NextTerm(&pair{State: stateIn(Standby, own), PeerTerm: peer, Odd: true})
+			even := NextTerm(&pair{State: stateIn(Standby, own), PeerTerm: peer})
 			top := max(own, peer)
 			assert.ElementsMatch(t, []uint32{top + 1, top + 2}, []uint32{odd, even})
 			assert.EqualValues(t, 1, odd%2)
@@ -92,11 +92,11 @@ func TestMeet(t *testing.T) {
 	var (
 		ended = &metapb.WorkerRow{Replication: &metapb.ReplicationState{Walk: &metapb.ReplicationWalk{EndedMs: 1}}}
 
-		primary, standby = site(in(Primary, 2)), site(in(Standby, 2))
-		waiting          = site(with(in(Standby, 2), isBehind))
+		primary, standby = site(stateIn(Primary, 2)), site(stateIn(Standby, 2))
+		waiting          = site(with(stateIn(Standby, 2), isBehind))
 		walker           = with(primary, walking)
-		offered          = site(with(in(Standby, 3), handsOver))
-		walked           = site(with(in(Primary, 2), hasWalked))
+		offered          = site(with(stateIn(Standby, 3), handsOver))
+		walked           = site(with(stateIn(Primary, 2), hasWalked))
 	)
 	for name, c := range map[string]struct {
 		own    *pair
@@ -106,22 +106,22 @@ func TestMeet(t *testing.T) {
 	}{
 		"a primary meets its standby":    {own: primary, peer: standby.State},
 		"a standby meets its primary":    {own: standby, peer: primary.State},
-		"a message of an earlier term":   {own: primary, peer: in(Primary, 1)},
-		"a new standby, in an even term": {own: site(newStandby()), peer: in(Primary, 2), want: &pair{State: in(Standby, 2), PeerTerm: 2, Odd: true}},
-		"a new standby, in an odd term":  {own: site(newStandby()), peer: in(Primary, 3), want: site(in(Standby, 3))},
+		"a message of an earlier term":   {own: primary, peer: stateIn(Primary, 1)},
+		"a new standby, in an even term": {own: site(newStandby()), peer: stateIn(Primary, 2), want: &pair{State: stateIn(Standby, 2), PeerTerm: 2, Odd: true}},
+		"a new standby, in an odd term":  {own: site(newStandby()), peer: stateIn(Primary, 3), want: site(stateIn(Standby, 3))},
 
-		"a primary learns of a promotion": {own: primary, peer: in(Primary, 3), want: &pair{State: in(Diverged, 2), PeerTerm: 3}},
-		"a standby has missed a term":     {own: standby, peer: in(Primary, 4), want: &pair{State: in(Diverged, 2), PeerTerm: 4}},
-		"a term was begun twice":          {own: primary, peer: with(standby.State, otherToken), want: site(in(Diverged, 2))},
-		"a diverged site stays so":        {own: site(in(Diverged, 2)), peer: waiting.State},
+		"a primary learns of a promotion": {own: primary, peer: stateIn(Primary, 3), want: &pair{State: stateIn(Diverged, 2), PeerTerm: 3}},
+		"a standby has missed a term":     {own: standby, peer: stateIn(Primary, 4), want: &pair{State: stateIn(Diverged, 2), PeerTerm: 4}},
+		"a term was begun twice":          {own: primary, peer: with(standby.State, otherToken), want: site(stateIn(Diverged, 2))},
+		"a diverged site stays so":        {own: site(stateIn(Diverged, 2)), peer: waiting.State},
 
-		"a standby takes over":             {own: standby, peer: offered.State, want: site(in(Primary, 3))},
+		"a standby takes over":             {own: standby, peer: offered.State, want: site(stateIn(Primary, 3))},
 		"an incomplete one does not":       {own: waiting, peer: offered.State, want: &pair{State: waiting.State, PeerTerm: 3}},
-		"a diverged site does not":         {own: site(in(Diverged, 2)), peer: offered.State, want: &pair{State: in(Diverged, 2), PeerTerm: 3}},
-		"a handover that skips a term":     {own: standby, peer: with(in(Standby, 5), handsOver), want: &pair{State: in(Diverged, 2), PeerTerm: 5}},
+		"a diverged site does not":         {own: site(stateIn(Diverged, 2)), peer: offered.State, want: &pair{State: stateIn(Diverged, 2), PeerTerm: 3}},
+		"a handover that skips a term":     {own: standby, peer: with(stateIn(Standby, 5), handsOver), want: &pair{State: stateIn(Diverged, 2), PeerTerm: 5}},
 		"a handover is not yet taken":      {own: offered, peer: standby.State},
-		"a handover is confirmed":          {own: offered, peer: in(Primary, 3), want: site(in(Standby, 3))},
-		"a handover ends with a promotion": {own: offered, peer: with(in(Primary, 3), otherToken), want: site(in(Diverged, 3))},
+		"a handover is confirmed":          {own: offered, peer: stateIn(Primary, 3), want: site(stateIn(Standby, 3))},
+		"a handover ends with a promotion": {own: offered, peer: with(stateIn(Primary, 3), otherToken), want: site(stateIn(Diverged, 3))},
 
 		"a walk begins":                {own: primary, peer: waiting.State, worker: ended, want: walker},
 		"a walk ends":                  {own: walker, peer: waiting.State, worker: ended, want: walked},
@@ -149,7 +149,7 @@ func TestMeet(t *testing.T) {
 // one exchange of the current states leaves at most one site that accepts writes.
 func TestAnExchangeLeavesAtMostOnePrimary(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		sites := [2]*pair{site(in(Primary, 0)), {State: in(Standby, 0), Odd: true}}
+		sites := [2]*pair{site(stateIn(Primary, 0)), {State: stateIn(Standby, 0), Odd: true}}
 		var sent [2][]*state
 		for step := range rapid.IntRange(1, 20).Draw(t, "steps") {
 			sent[0], sent[1] = append(sent[0], sites[0].State), append(sent[1], sites[1].State)
@@ -193,8 +193,8 @@ func TestObstacleNamesWhatTheStandbyWillLack(t *testing.T) {
 }
 
 func TestBothSitesKnowThatAStandbyIsIncomplete(t *testing.T) {
-	assert.True(t, Incomplete(site(with(in(Standby, 2), isBehind))))
-	assert.True(t, Incomplete(with(site(in(Primary, 2)), walking)))
-	assert.False(t, Incomplete(site(with(in(Primary, 2), hasWalked))))
+	assert.True(t, Incomplete(site(with(stateIn(Standby, 2), isBehind))))
+	assert.True(t, Incomplete(with(site(stateIn(Primary, 2)), walking)))
+	assert.False(t, Incomplete(site(with(stateIn(Primary, 2), hasWalked))))
 	assert.False(t, Incomplete(nil))
 }

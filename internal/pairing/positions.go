@@ -47,12 +47,12 @@ func Checked(held []*metapb.LogPosition, now *metapb.LogPosition) bool {
 
 // Follow returns the positions that a site holds after an exchange, and whether they have changed.
 // It lets go of an earlier timeline only once the other site has looked for it in its past.
-func Follow(p *metapb.StandbyPair, held []*metapb.LogPosition, peer *metapb.PairState, told *metapb.PeerPosition) ([]*metapb.LogPosition, bool) {
-	now := told.GetNow()
+func Follow(p *metapb.StandbyPair, held []*metapb.LogPosition, peer *metapb.PairState, reported *metapb.PeerPosition) ([]*metapb.LogPosition, bool) {
+	now := reported.GetNow()
 	switch {
 	case now == nil && StartsOver(p, peer):
 		return nil, len(held) > 0
-	case now == nil, len(held) > 0 && Checked(held, now), !Checked(Beyond(held, told.Checked), now):
+	case now == nil, len(held) > 0 && Checked(held, now), !Checked(Beyond(held, reported.Checked), now):
 		return held, false
 	case p.State.Role == Standby && peer.Role == Diverged: // requests that it sent before it noticed may be on their way
 		return held, false
