@@ -30,11 +30,11 @@ func (r *Remote) Call(ctx context.Context, q *standbypb.Request) (*standbypb.Res
 	return r.Upload(ctx, q, nil, 0)
 }
 
-// A request with up to shortMax bytes of data may take requestWait. A longer one ends when its
-// connection stalls.
+// A request with up to smallDataMax bytes of data may take requestTimeout. A longer one ends when
+// its connection stalls.
 const (
-	shortMax    = 64 << 10
-	requestWait = time.Minute
+	smallDataMax   = 64 << 10
+	requestTimeout = time.Minute
 )
 
 // Upload is Call for a request that size bytes of data follow.
@@ -43,9 +43,9 @@ func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reade
 	if err != nil {
 		return nil, err
 	}
-	if size <= shortMax {
+	if size <= smallDataMax {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, requestWait)
+		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 	}
 	req := s3client.Request{

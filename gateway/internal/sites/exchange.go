@@ -35,9 +35,9 @@ func Position(ctx context.Context, meta metadata.Store) (*metapb.LogPosition, er
 
 var errOtherPair = errs.E("sites", errs.InvalidBucketState, object.ReplicaOtherPair)
 
-// worker reads the worker of the pair and the position of the store, and looks for positions in the
-// store's past.
-func (l *Local) worker(ctx context.Context, positions []*metapb.LogPosition) (*metapb.ReplicationAnswer, error) {
+// queryWorker reads the worker of the pair and the position of the store, and looks for positions
+// in the store's past.
+func (l *Local) queryWorker(ctx context.Context, positions []*metapb.LogPosition) (*metapb.ReplicationAnswer, error) {
 	a, err := l.query(ctx, &metapb.ReplicationQuery{BucketId: l.Row.Id, Worker: object.ReplicatorOf(l.Row.Pair.GetRemote()), Positions: positions})
 	if err == nil && len(a.Workers) == 0 {
 		err = errOtherPair
@@ -47,16 +47,16 @@ func (l *Local) worker(ctx context.Context, positions []*metapb.LogPosition) (*m
 
 // Report returns what this site says beside its state. met is the last message of the same
 // exchange, which Meet has taken in; nil if there is none.
-func (l *Local) Report(ctx context.Context, met Message) (*standbypb.Report, error) {
+func (l *Local) Report(ctx context.Context, received Message) (*standbypb.Report, error) {
 	now := time.Now()
-	a, err := l.worker(ctx, nil)
+	a, err := l.queryWorker(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	w := a.Workers[0]
 	r := &standbypb.Report{Position: a.Position, Held: w.Replication.GetHeld()}
-	if met != nil && a.Position != nil {
-		r.Checked, r.CheckedToken = met.GetReport().GetHeld(), met.GetState().GetToken()
+	if received != nil && a.Position != nil {
+		r.Checked, r.CheckedToken = received.GetReport().GetHeld(), received.GetState().GetToken()
 	}
 	if s := w.Pair.GetState(); pairing.Sends(s) && bytes.Equal(s.Token, l.State().GetToken()) {
 		r.Worker, r.TimeMs = proto.CloneOf(w), now.UnixMilli()
@@ -89,12 +89,12 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 	if p == nil || !pairing.Accepts(p.State, peer) || max(len(report.GetHeld()), len(report.GetChecked())) > pairing.HeldMax {
 		return errOtherPair
 	}
-	a, err := l.worker(ctx, report.GetHeld())
+	a, err := l.queryWorker(ctx, report.GetHeld())
 	if err != nil {
 		return err
 	}
 	op := &metapb.SetPair{Action: metapb.PairAction_PAIR_MEET, Peer: peer}
-	held, follows := a.Workers[0].Replication.GetHeld(), false
+	held, heldChanged := a.Workers[0].Replication.GetHeld(), false
 	if a.Position != nil {
 		op.Position = &metapb.PeerPosition{Now: Known(report.GetPosition()), RolledBack: a.Lost}
 		if bytes.Equal(report.GetCheckedToken(), p.State.Token) { // what a rollback leads to depends on the term
@@ -105,14 +105,14 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 		if a.Lost {
 			p = pairing.RolledBack(p, peer, []byte("a new token"))
 		}
-		held, follows = pairing.Follow(p, held, peer, op.Position)
+		held, heldChanged = pairing.Follow(p, held, peer, op.Position)
 	}
 	var unusable error
 	if len(held) > 0 && report.GetPosition() == nil {
 		op.Peer, unusable = proto.CloneOf(peer), errBelowTimelines
 		op.Peer.Handover = false // it cannot know what it has lost
 	}
-	if follows || !proto.Equal(pairing.Meet(p, op.Peer, w), l.Row.Pair) {
+	if heldChanged || !proto.Equal(pairing.Meet(p, op.Peer, w), l.Row.Pair) {
 		if err := l.Set(ctx, op); err != nil {
 			return err
 		}

@@ -47,14 +47,14 @@ func (l *Local) Set(ctx context.Context, op *metapb.SetPair) error {
 	}
 	before := l.Row
 	if l.Row = res.GetBucket(); l.Row.Replicates && object.TakesOver(before, l.Row) {
-		return l.walkRules(ctx)
+		return l.startRuleWalks(ctx)
 	}
 	return nil
 }
 
-// walkRules has the replication rules send what the bucket has received as a standby. From
+// startRuleWalks has the replication rules send what the bucket has received as a standby. From
 // object.LevelTimelines on, the change of the role has already started these walks.
-func (l *Local) walkRules(ctx context.Context) error {
+func (l *Local) startRuleWalks(ctx context.Context) error {
 	a, err := l.query(ctx, &metapb.ReplicationQuery{BucketId: l.Row.Id})
 	for _, w := range a.GetWorkers() {
 		if err == nil && a.Position == nil && len(w.Replication.GetRules()) > 0 && !w.Restored {
@@ -90,14 +90,14 @@ func (l *Local) List(ctx context.Context, q *standbypb.Request) (*standbypb.Resp
 			out.Truncated = size > pageBytesMax
 			break
 		}
-		entry := &metapb.VersionEntry{Key: e.Key, Row: visible(e.Row)}
+		entry := &metapb.VersionEntry{Key: e.Key, Row: comparableRow(e.Row)}
 		out.Entries, size = append(out.Entries, entry), size+proto.Size(entry)
 	}
 	return out, nil
 }
 
-// visible returns what a comparison needs of a version.
-func visible(o *metapb.ObjectRow) *metapb.ObjectRow {
+// comparableRow returns what a comparison needs of a version.
+func comparableRow(o *metapb.ObjectRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{
 		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag,
 		EtagParts: o.EtagParts, ModifiedMs: o.ModifiedMs, Checksum: o.Checksum, Attributes: o.Attributes, Tags: o.Tags,

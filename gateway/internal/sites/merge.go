@@ -73,14 +73,14 @@ type listing struct {
 
 // Sizes of pages. Most keys have few versions, and a page of one key reads beyond them.
 const (
-	pageMax      = 1000
-	firstKeyPage = 8
+	pageMax          = 1000
+	firstKeyPageSize = 8
 )
 
 func newListing(list func(context.Context, *standbypb.Request) (*standbypb.Response, error), local *Local, r Range) *listing {
 	q := &standbypb.Request{Operation: standbypb.Operation_LIST, State: local.State(), Key: r.Key, After: r.After, Limit: pageMax}
 	if r.Key != "" {
-		q.Limit = firstKeyPage
+		q.Limit = firstKeyPageSize
 	}
 	return &listing{list: list, next: q}
 }
