@@ -72,7 +72,7 @@ func (c *call) Handle() error {
 	body.Size -= int64(length)
 	answer, err := c.serve(body)
 	if err != nil {
-		return coded(err)
+		return withProtocolCode(err)
 	}
 	text, err := proto.Marshal(answer)
 	if err == nil {
@@ -89,7 +89,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	c.Operation = "Standby:" + strings.ToLower(q.Operation.String())
 	switch q.Operation {
 	case standbypb.Operation_DESCRIBE, standbypb.Operation_MEET, standbypb.Operation_LIST, standbypb.Operation_COMPARE:
-		return c.read()
+		return c.serveBucketRequest()
 	}
 	key, err := s3.CheckKey(q.Key)
 	if err != nil {
@@ -173,8 +173,8 @@ func (c *call) allow(key object.Key) (objects.Permit, error) {
 
 var errOtherPair = errs.E("standbyapi", errs.InvalidBucketState, object.ReplicaOtherPair)
 
-// read serves the requests that are about the whole bucket.
-func (c *call) read() (*standbypb.Response, error) {
+// serveBucketRequest serves the requests that are about the whole bucket.
+func (c *call) serveBucketRequest() (*standbypb.Response, error) {
 	ctx, q := c.HTTP.Context(), c.q
 	key := object.Key("*") // the right to replicate all keys
 	c.action = iam.ReplicateObject
@@ -222,8 +222,8 @@ func (c *call) meet(local *sites.Local, answer *standbypb.Response) (err error) 
 	return err
 }
 
-// coded gives the refusals that the sender tells apart their codes.
-func coded(err error) error {
+// withProtocolCode gives the refusals that the sender tells apart their codes.
+func withProtocolCode(err error) error {
 	e := &s3.Error{Message: errs.Message(err), Status: http.StatusConflict}
 	switch e.Message {
 	case object.ReplicaOtherPair:
