@@ -41,8 +41,8 @@ func (c *Client) Garbled(want string, body []byte) error {
 	return fmt.Errorf("%w: %s sent %.60q, which is not %s", ErrGarbled, c, body, want)
 }
 
-// exchange sends a request, and calls read with a successful response.
-func (b *Bucket) exchange(ctx context.Context, q Request, read func(*http.Response) error) error {
+// roundTrip sends a request, and calls read with a successful response.
+func (b *Bucket) roundTrip(ctx context.Context, q Request, read func(*http.Response) error) error {
 	q.Bucket = b.Name
 	send := func(ctx context.Context) error {
 		resp, err := b.Client.Send(ctx, q)
@@ -85,10 +85,10 @@ func rootOf(body []byte) string {
 	}
 }
 
-// document sends a request whose response is XML with a root that matches.
-func (b *Bucket) document(ctx context.Context, q Request, root *regexp.Regexp, what string, into any) error {
+// readDocument sends a request whose response is XML with a root that matches.
+func (b *Bucket) readDocument(ctx context.Context, q Request, root *regexp.Regexp, what string, into any) error {
 	var body []byte
-	err := b.exchange(ctx, q, func(resp *http.Response) (err error) {
+	err := b.roundTrip(ctx, q, func(resp *http.Response) (err error) {
 		body, err = readBody(resp)
 		return err
 	})
@@ -100,14 +100,14 @@ func (b *Bucket) document(ctx context.Context, q Request, root *regexp.Regexp, w
 
 // Change sends a request to which S3 responds without a document, and returns the headers.
 func (b *Bucket) Change(ctx context.Context, q Request) (h http.Header, err error) {
-	err = b.exchange(ctx, q, func(resp *http.Response) error {
+	err = b.roundTrip(ctx, q, func(resp *http.Response) error {
 		body, err := readBody(resp)
 		h = resp.Header
 		if err != nil {
 			return err
 		}
 		// Some servers add a document. Few respond to a DELETE with 200, and those name the request.
-		page := len(bytes.TrimSpace(body)) > 0 && !otherRoot.MatchString(rootOf(body))
+		page := len(bytes.TrimSpace(body)) > 0 && !alternativeRoot.MatchString(rootOf(body))
 		if page || q.Method == http.MethodDelete && resp.StatusCode != http.StatusNoContent && h.Get("X-Amz-Request-Id") == "" {
 			return b.Client.Garbled("a response to "+q.Method, body)
 		}
@@ -136,14 +136,14 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 		o.Modified, _ = http.ParseTime(o.Header.Get("Last-Modified")) // the zero time says that it has none
 		return nil
 	}
-	asks := !b.noChecksumMode.Load()
-	if asks {
+	withChecksums := !b.noChecksumMode.Load()
+	if withChecksums {
 		q.Header = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
 	}
-	err := b.exchange(ctx, q, read)
+	err := b.roundTrip(ctx, q, read)
 	q.Header = nil
-	if asks && Status(err) == http.StatusForbidden { // for SSE-KMS, AWS then demands kms:Decrypt
-		if err = b.exchange(ctx, q, read); err == nil {
+	if withChecksums && Status(err) == http.StatusForbidden { // for SSE-KMS, AWS then demands kms:Decrypt
+		if err = b.roundTrip(ctx, q, read); err == nil {
 			b.noChecksumMode.Store(true)
 		}
 	}
@@ -190,7 +190,7 @@ type Condition struct {
 // Ceph compare If-Match with the ETag without its quotes, so it tries that too if the object is
 // unchanged after a 412.
 func (b *Bucket) conditionally(ctx context.Context, key string, c Condition, h http.Header, send func(http.Header) error) error {
-	with := func(name, value string) error { return send(merged(h, http.Header{name: {value}})) }
+	with := func(name, value string) error { return send(mergeHeaders(h, http.Header{name: {value}})) }
 	switch {
 	case c.Absent:
 		return with("If-None-Match", "*")
@@ -216,7 +216,7 @@ func (b *Bucket) conditionally(ctx context.Context, key string, c Condition, h h
 	return err
 }
 
-func merged(headers ...http.Header) http.Header {
+func mergeHeaders(headers ...http.Header) http.Header {
 	all := http.Header{}
 	for _, h := range headers {
 		maps.Copy(all, h)

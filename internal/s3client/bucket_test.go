@@ -61,7 +61,7 @@ func TestAProxysPageIsNeverASuccess(t *testing.T) {
 	}
 }
 
-func TestIfMatchWithoutQuotes(t *testing.T) {
+func TestIfMatchFallsBackToAnUnquotedETag(t *testing.T) {
 	var conditions []string
 	current := someETag
 	b := bucketAt(t, func(w http.ResponseWriter, r *http.Request) {
@@ -84,7 +84,7 @@ func TestIfMatchWithoutQuotes(t *testing.T) {
 	require.Equal(t, []string{`"other"`, `"` + someETag + `"`, someETag, someETag}, conditions)
 }
 
-func TestStatWithoutTheRightToDecrypt(t *testing.T) {
+func TestStatStopsRequestingChecksumsAfterA403(t *testing.T) {
 	refused := 0
 	b := bucketAt(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("ETag", someETag)
@@ -101,7 +101,7 @@ func TestStatWithoutTheRightToDecrypt(t *testing.T) {
 	require.Equal(t, 1, refused)
 }
 
-func TestCompleteFailsAfterItsStatus(t *testing.T) {
+func TestCompleteReportsAnErrorDocumentAfterStatus200(t *testing.T) {
 	b := bucketAt(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `<?xml version="1.0"?>  <Error><Code>InternalError</Code></Error>`)
 	})
@@ -112,7 +112,7 @@ func TestCompleteFailsAfterItsStatus(t *testing.T) {
 	require.True(t, Temporary(err))
 }
 
-func TestAServerThatIgnoresASubresource(t *testing.T) {
+func TestIgnoredSubresourceIsReportedAsUnsupported(t *testing.T) {
 	b := bucketAt(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("ETag", `"`+someETag+`"`)
 		fmt.Fprint(w, "<Tagging><TagSet><Tag><Key>in the object</Key></Tag></TagSet></Tagging>")

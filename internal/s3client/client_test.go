@@ -42,7 +42,7 @@ func TestOpenFindsTheRegion(t *testing.T) {
 	require.Equal(t, "/b/a/../+ ü%2F x y+z", string(body))
 }
 
-func TestErrors(t *testing.T) {
+func TestErrorResponseHasCodeAndStatus(t *testing.T) {
 	for body, code := range map[string]string{
 		"<Error><Code>SlowDown</Code></Error>": "SlowDown", "<html>back soon</html>": "", "<Error><Code>a&#10;b</Code></Error>": "",
 	} {

@@ -100,7 +100,7 @@ func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
 	if l.query.Has("versions") {
 		root = versionsRoot
 	}
-	if err := l.bucket.document(ctx, Request{Method: http.MethodGet, Query: l.query, Header: l.header}, root, "a listing", doc); err != nil {
+	if err := l.bucket.readDocument(ctx, Request{Method: http.MethodGet, Query: l.query, Header: l.header}, root, "a listing", doc); err != nil {
 		return nil, err
 	}
 	entries, prefixes, flagged, err := doc.entries(l.query.Get("prefix"))
@@ -115,7 +115,7 @@ func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
 		last = entries[len(entries)-1].Key
 	}
 	if doc.IsTruncated {
-		next := l.following(doc, last)
+		next := l.nextQuery(doc, last)
 		if next.Encode() == l.query.Encode() {
 			return nil, fmt.Errorf("%w: the listing of %s is truncated, but has no new continuation token", ErrGarbled, l.bucket.Name)
 		}
@@ -125,11 +125,11 @@ func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
 	return append(entries, prefixes...), nil
 }
 
-// following returns the query for the page after doc. Markers are opaque: MinIO appends its own
+// nextQuery returns the query for the page after doc. Markers are opaque: MinIO appends its own
 // state to the key.
-func (l *Listing) following(doc *listDocument, last string) url.Values {
+func (l *Listing) nextQuery(doc *listDocument, last string) url.Values {
 	q := maps.Clone(l.query)
-	switch key, err := doc.decoded(doc.NextKeyMarker); {
+	switch key, err := doc.decodeKey(doc.NextKeyMarker); {
 	case q.Has("versions"):
 		if key != "" && err == nil {
 			q.Set("key-marker", key)
@@ -182,7 +182,7 @@ func (l *Listing) All(ctx context.Context) iter.Seq2[Entry, error] {
 // entries decodes a page. It drops what lacks the prefix that was asked for, which comes from a
 // server that cleans the prefix like a path. flagged says that the server marks the latest
 // versions.
-func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, flagged bool, err error) {
+func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, hasIsLatest bool, err error) {
 	for _, item := range doc.Items {
 		kind := item.XMLName.Local
 		if kind != "Contents" && kind != "Version" && kind != "DeleteMarker" && kind != "CommonPrefixes" {
@@ -192,7 +192,7 @@ func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, flag
 			Version: item.VersionId, Size: item.Size, ETag: PlainETag(item.ETag), StorageClass: item.StorageClass,
 			Marker: kind == "DeleteMarker", Prefix: kind == "CommonPrefixes", Latest: kind == "Contents" || item.IsLatest != nil && *item.IsLatest,
 		}
-		if e.Key, err = doc.decoded(item.Key + item.Prefix); err != nil || !utf8.ValidString(e.Key) {
+		if e.Key, err = doc.decodeKey(item.Key + item.Prefix); err != nil || !utf8.ValidString(e.Key) {
 			return nil, nil, false, fmt.Errorf("the listing has a key that is not valid: %q", item.Key+item.Prefix)
 		}
 		if item.LastModified != "" {
@@ -200,7 +200,7 @@ func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, flag
 				return nil, nil, false, err
 			}
 		}
-		switch flagged = flagged || item.IsLatest != nil; {
+		switch hasIsLatest = hasIsLatest || item.IsLatest != nil; {
 		case e.Key == "" || !strings.HasPrefix(e.Key, prefix):
 		case e.Prefix:
 			prefixes = append(prefixes, e)
@@ -208,11 +208,11 @@ func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, flag
 			entries = append(entries, e)
 		}
 	}
-	return entries, prefixes, flagged, nil
+	return entries, prefixes, hasIsLatest, nil
 }
 
-// decoded undoes the encoding of a key, which not every server applies when it is asked to.
-func (doc *listDocument) decoded(key string) (string, error) {
+// decodeKey undoes the encoding of a key, which not every server applies when it is asked to.
+func (doc *listDocument) decodeKey(key string) (string, error) {
 	if doc.EncodingType != "url" {
 		return key, nil
 	}
@@ -221,7 +221,7 @@ func (doc *listDocument) decoded(key string) (string, error) {
 
 // orderVersions puts the entries of each key together and the newest first. last is the key with
 // which the previous page ended.
-func orderVersions(all []Entry, flagged bool, last string) {
+func orderVersions(all []Entry, hasIsLatest bool, last string) {
 	switches := 0
 	for i := 1; i < len(all); i++ {
 		if all[i-1].Marker != all[i].Marker {
@@ -236,7 +236,7 @@ func orderVersions(all []Entry, flagged bool, last string) {
 			to++
 		}
 		switch group := all[from:to]; {
-		case !flagged:
+		case !hasIsLatest:
 			group[0].Latest = group[0].Key != last
 		case !group[0].Latest && slices.ContainsFunc(group, func(e Entry) bool { return e.Latest }):
 			slices.SortStableFunc(group, newestFirst)
@@ -265,7 +265,7 @@ func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
 			ContinuationToken string
 			Names             []string `xml:"Buckets>Bucket>Name"`
 		}
-		if err := service.document(ctx, Request{Method: http.MethodGet, Query: q}, bucketsRoot, "a listing", &page); err != nil {
+		if err := service.readDocument(ctx, Request{Method: http.MethodGet, Query: q}, bucketsRoot, "a listing", &page); err != nil {
 			return nil, err
 		}
 		names = append(names, page.Names...)

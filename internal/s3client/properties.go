@@ -25,15 +25,15 @@ type Properties struct {
 // unless it is the current one. The zero Entry stands for the bucket. h is sent with each change.
 func (b *Bucket) Properties(of Entry, h http.Header) Properties { return Properties{b, of, h} }
 
-// otherRoot matches the names that servers give to the root of a document instead of AWS's.
-var otherRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
+// alternativeRoot matches the names that servers give to the root of a document instead of AWS's.
+var alternativeRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
 
 // Read returns the text of a subresource, or nil if it is not set. It returns ErrUnsupported if the
 // server does not have it, also if the server ignores the parameter and sends the object or a
 // listing.
 func (p Properties) Read(ctx context.Context, name string) (text []byte, err error) {
 	q := Request{Method: http.MethodGet, Key: p.of.Key, Query: VersionQuery(name, p.of.Version)}
-	err = p.bucket.exchange(ctx, q, func(resp *http.Response) (err error) {
+	err = p.bucket.roundTrip(ctx, q, func(resp *http.Response) (err error) {
 		if etag := PlainETag(resp.Header.Get("Etag")); etag != "" && etag == p.of.ETag {
 			return ErrUnsupported
 		}
@@ -71,7 +71,7 @@ func (p Properties) Decode(ctx context.Context, name, root string, into any) err
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return err
 	}
-	if found := rootOf(text); found != root && !otherRoot.MatchString(found) || xml.Unmarshal(text, into) != nil {
+	if found := rootOf(text); found != root && !alternativeRoot.MatchString(found) || xml.Unmarshal(text, into) != nil {
 		return p.bucket.Client.Garbled("a "+root+" document", text)
 	}
 	return nil
@@ -84,7 +84,7 @@ func (p Properties) write(ctx context.Context, name, root string, document any, 
 		return err
 	}
 	_, err := p.bucket.Change(ctx, Request{
-		Method: http.MethodPut, Key: p.of.Key, Query: VersionQuery(name, p.of.Version), Header: merged(p.header, h), Body: body.String(),
+		Method: http.MethodPut, Key: p.of.Key, Query: VersionQuery(name, p.of.Version), Header: mergeHeaders(p.header, h), Body: body.String(),
 	})
 	return err
 }

@@ -44,8 +44,8 @@ func AWSHost(host string) (region string, public bool) {
 	return m[4], m[1]+m[2]+m[3]+m[5]+m[6] == ""
 }
 
-// expecting finds the region in messages of servers that do not name it elsewhere.
-var expecting = regexp.MustCompile(`(?:expecting|expected)[^'"/]*(?:['"]|/)([a-z0-9-]{2,32})(?:['"]|/s3/)`)
+// expectedRegion finds the region in messages of servers that do not name it elsewhere.
+var expectedRegion = regexp.MustCompile(`(?:expecting|expected)[^'"/]*(?:['"]|/)([a-z0-9-]{2,32})(?:['"]|/s3/)`)
 
 // probe asks for the list of buckets. A server that refuses the region names the right one, and one
 // that refuses path style says so.
@@ -83,7 +83,7 @@ func (c *Client) probe(ctx context.Context, first string) (region string, virtua
 
 // region returns the region that an error names; "" if none.
 func (r *Error) region() string {
-	if m := expecting.FindStringSubmatch(r.Message); r.Region == "" && m != nil {
+	if m := expectedRegion.FindStringSubmatch(r.Message); r.Region == "" && m != nil {
 		return m[1]
 	}
 	return r.Region

@@ -28,7 +28,7 @@ func retryer() aws.Retryer {
 	})
 }
 
-var passing = retry.IsErrorRetryables(retry.DefaultRetryables)
+var retryables = retry.IsErrorRetryables(retry.DefaultRetryables)
 
 // Final marks an error that has been retried often enough.
 type Final struct{ Err error }
@@ -41,7 +41,7 @@ func Temporary(err error) bool {
 	if f := (Final{}); errors.Is(err, context.Canceled) || errors.As(err, &f) {
 		return false
 	}
-	return errors.Is(err, io.ErrUnexpectedEOF) || passing.IsErrorRetryable(err) == aws.TrueTernary
+	return errors.Is(err, io.ErrUnexpectedEOF) || retryables.IsErrorRetryable(err) == aws.TrueTernary
 }
 
 // Retry calls do until it succeeds, fails for good, or has been called AttemptsMax times.

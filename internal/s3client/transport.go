@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// idleMax is how long a connection may stand still in the middle of a request.
-const idleMax = 5 * time.Minute
+// stallTimeout is how long a connection may stand still in the middle of a request.
+const stallTimeout = 5 * time.Minute
 
 // NewHTTP returns an HTTP client for long transfers over so many connections. It follows no
 // redirects, and ends a request whose connection stalls.
@@ -32,24 +32,24 @@ func NewDirectHTTP(config *tls.Config, connections int, dial func(ctx context.Co
 				if err != nil {
 					return nil, err
 				}
-				return moving{c}, nil
+				return stallTimeoutConn{c}, nil
 			},
 		},
 	}
 }
 
-// moving ends a connection that stands still. A write shows that both directions live.
-type moving struct{ net.Conn }
+// stallTimeoutConn ends a connection that stands still. A write shows that both directions live.
+type stallTimeoutConn struct{ net.Conn }
 
-func (m moving) Read(b []byte) (int, error) {
-	if err := m.SetReadDeadline(time.Now().Add(idleMax)); err != nil {
+func (m stallTimeoutConn) Read(b []byte) (int, error) {
+	if err := m.SetReadDeadline(time.Now().Add(stallTimeout)); err != nil {
 		return 0, err
 	}
 	return m.Conn.Read(b)
 }
 
-func (m moving) Write(b []byte) (int, error) {
-	if err := m.SetDeadline(time.Now().Add(idleMax)); err != nil {
+func (m stallTimeoutConn) Write(b []byte) (int, error) {
+	if err := m.SetDeadline(time.Now().Add(stallTimeout)); err != nil {
 		return 0, err
 	}
 	return m.Conn.Write(b)

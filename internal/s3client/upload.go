@@ -54,11 +54,11 @@ type Uploaded struct {
 }
 
 const (
-	partsAtOnce = 4 // of one object
+	partConcurrency = 4 // of one object
 	// expectAbove is the size above which a request first asks whether its data is welcome. A refusal
 	// then costs no bandwidth, and is not lost in a reset of the connection.
-	expectAbove = 64 << 10
-	abortWait   = 10 * time.Second
+	expectAbove  = 64 << 10
+	abortTimeout = 10 * time.Second
 )
 
 // Upload writes an object.
@@ -66,7 +66,7 @@ func (b *Bucket) Upload(ctx context.Context, u *Upload) (done Uploaded, err erro
 	if len(u.Parts) > 0 {
 		return b.uploadParts(ctx, u)
 	}
-	err = b.conditionally(ctx, u.Key, u.Condition, merged(u.Common, u.Header, u.Digests), func(h http.Header) (err error) {
+	err = b.conditionally(ctx, u.Key, u.Condition, mergeHeaders(u.Common, u.Header, u.Digests), func(h http.Header) (err error) {
 		done, err = b.sendData(ctx, u, nil, h, Part{Size: u.Size})
 		return err
 	})
@@ -76,15 +76,15 @@ func (b *Bucket) Upload(ctx context.Context, u *Upload) (done Uploaded, err erro
 // sendData sends PutObject or UploadPart.
 func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h http.Header, p Part) (Uploaded, error) {
 	if p.Size > expectAbove {
-		h = merged(h, http.Header{"Expect": {"100-continue"}})
+		h = mergeHeaders(h, http.Header{"Expect": {"100-continue"}})
 	}
 	for try := 1; ; try++ {
 		var answer http.Header
 		err := u.Data(ctx, p.Offset, p.Size, func(data io.Reader) (err error) {
 			if _, inMemory := data.(*bytes.Reader); !inMemory {
-				lent := &lentReader{source: data}
-				defer lent.takeBack()
-				data = lent
+				body := &detachableReader{source: data}
+				defer body.detach()
+				data = body
 			}
 			answer, err = b.Change(ctx, Request{Method: http.MethodPut, Key: u.Key, Query: query, Header: h, Stream: data, Size: p.Size})
 			return err
@@ -106,14 +106,14 @@ func uploadedOf(h http.Header) Uploaded {
 	return Uploaded{PlainETag(h.Get("Etag")), h.Get("X-Amz-Version-Id"), h.Get("X-Amz-Server-Side-Encryption") != ""}
 }
 
-// lentReader keeps the HTTP client from reading a body after its response has arrived, when the
-// caller closes the source.
-type lentReader struct {
+// detachableReader keeps the HTTP client from reading a body after its response has arrived, when
+// the caller closes the source.
+type detachableReader struct {
 	mu     sync.Mutex
 	source io.Reader // nil: it was taken back
 }
 
-func (r *lentReader) Read(p []byte) (int, error) {
+func (r *detachableReader) Read(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.source == nil {
@@ -122,7 +122,7 @@ func (r *lentReader) Read(p []byte) (int, error) {
 	return r.source.Read(p)
 }
 
-func (r *lentReader) takeBack() {
+func (r *detachableReader) detach() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.source = nil
@@ -135,14 +135,14 @@ var (
 
 // Begin creates a multipart upload, and returns its ID.
 func (b *Bucket) Begin(ctx context.Context, u *Upload) (string, error) {
-	h := merged(u.Common, u.Header)
+	h := mergeHeaders(u.Common, u.Header)
 	if u.ChecksumAlgorithm != "" {
 		h.Set("X-Amz-Checksum-Algorithm", u.ChecksumAlgorithm)
 		h.Set("X-Amz-Checksum-Type", u.ChecksumType)
 	}
 	const what = "a new multipart upload"
 	var result struct{ UploadId string }
-	err := b.document(ctx, Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploads": {""}}, Header: h}, beginRoot, what, &result)
+	err := b.readDocument(ctx, Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploads": {""}}, Header: h}, beginRoot, what, &result)
 	if err == nil && result.UploadId == "" {
 		err = b.Client.Garbled(what, nil)
 	}
@@ -151,7 +151,7 @@ func (b *Bucket) Begin(ctx context.Context, u *Upload) (string, error) {
 
 // Abort gives up a multipart upload, also if ctx has ended.
 func (b *Bucket) Abort(ctx context.Context, u *Upload, id string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	_, err := b.Change(ctx, Request{Method: http.MethodDelete, Key: u.Key, Query: url.Values{"uploadId": {id}}, Header: u.Common})
 	return err
@@ -160,7 +160,7 @@ func (b *Bucket) Abort(ctx context.Context, u *Upload, id string) error {
 // SendPart sends the part with an index to a multipart upload.
 func (b *Bucket) SendPart(ctx context.Context, u *Upload, id string, i int) (Uploaded, error) {
 	query := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
-	return b.sendData(ctx, u, query, merged(u.Common, u.Parts[i].Digests), u.Parts[i])
+	return b.sendData(ctx, u, query, mergeHeaders(u.Common, u.Parts[i].Digests), u.Parts[i])
 }
 
 func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err error) {
@@ -177,7 +177,7 @@ func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err
 	}
 	sent := make([]Uploaded, len(u.Parts))
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(partsAtOnce)
+	group.SetLimit(partConcurrency)
 	for i, p := range u.Parts {
 		sent[i].ETag = p.ETag
 		if p.ETag == "" {
@@ -224,13 +224,13 @@ func (b *Bucket) complete(ctx context.Context, u *Upload, id string, etags []str
 		body.WriteString("</Part>")
 	}
 	body.WriteString("</CompleteMultipartUpload>")
-	h := merged(u.Common, u.Digests)
+	h := mergeHeaders(u.Common, u.Digests)
 	if len(u.Digests) > 0 {
 		h.Set("X-Amz-Checksum-Type", u.ChecksumType)
 	}
 	err = b.conditionally(ctx, u.Key, u.Condition, h, func(h http.Header) error {
 		q := Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploadId": {id}}, Header: h, Body: body.String()}
-		return b.exchange(ctx, q, func(resp *http.Response) error {
+		return b.roundTrip(ctx, q, func(resp *http.Response) error {
 			var result struct{ ETag string }
 			text, err := readBody(resp)
 			if err == nil && (!completeRoot.MatchString(rootOf(text)) || xml.Unmarshal(text, &result) != nil) {
