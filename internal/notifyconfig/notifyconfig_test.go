@@ -101,7 +101,7 @@ func FuzzMinIO(f *testing.F) {
 	})
 }
 
-func TestACommandKeepsATargetThatHasItsValues(t *testing.T) {
+func TestKeepsReportsWhetherACommandLeavesATargetUnchanged(t *testing.T) {
 	targets, warnings := FromMinIO(variables(`WEBHOOK_ENABLE=on WEBHOOK_ENDPOINT=http://h/ WEBHOOK_AUTH_TOKEN=t
 		KAFKA_ENABLE=on KAFKA_BROKERS=k:9092 KAFKA_TOPIC=t KAFKA_SASL=on KAFKA_SASL_MECHANISM=sha512 KAFKA_SASL_USERNAME=u KAFKA_SASL_PASSWORD=p
 		AMQP_ENABLE=on AMQP_URL=amqp://a/ AMQP_ROUTING_KEY=r AMQP_MANDATORY=off AMQP_DELIVERY_MODE=1`))

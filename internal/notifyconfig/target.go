@@ -144,11 +144,11 @@ var (
 
 // field is a key of a target in notify.targets.
 type field struct {
-	name    string
-	types   string // that have it, separated by spaces; "": all
-	allowed string
-	secret  bool
-	set     func(t *Target, value string) bool
+	name        string
+	targetTypes string // that have it, separated by spaces; "": all
+	allowed     string
+	secret      bool
+	set         func(t *Target, value string) bool
 }
 
 const (
@@ -160,56 +160,56 @@ const (
 )
 
 var fields = []field{
-	{"name", "", allowedName, false, text(func(t *Target) *string { return &t.Name }, ValidName)},
-	{"format", "", "aws or minio", false, word(func(t *Target) *string { return &t.Format }, FormatAWS, FormatMinIO)},
-	{"accounts", "", `account IDs of 12 digits, or "*"`, false, list(func(t *Target) *[]string { return &t.Accounts }, accountPattern.MatchString)},
+	{"name", "", allowedName, false, textField(func(t *Target) *string { return &t.Name }, ValidName)},
+	{"format", "", "aws or minio", false, enumField(func(t *Target) *string { return &t.Format }, FormatAWS, FormatMinIO)},
+	{"accounts", "", `account IDs of 12 digits, or "*"`, false, listField(func(t *Target) *[]string { return &t.Accounts }, accountPattern.MatchString)},
 
-	{"url", "webhook", "an http or https URL", true, text(func(t *Target) *string { return &t.URL }, isURL("http", "https"))},
-	{"url", "sqs", "the http or https URL of the queue, without user information or a query", true, text(func(t *Target) *string { return &t.URL }, isQueueURL)},
-	{"url", "amqp", "amqp://USER:PASSWORD@HOST:PORT/VHOST, or the same with amqps", true, text(func(t *Target) *string { return &t.URL }, isURL("amqp", "amqps"))},
-	{"servers", "nats", "HOST:PORT, or URLs that start with nats://, tls://, ws:// or wss://", true, list(func(t *Target) *[]string { return &t.Servers }, isNATSServer)},
-	{"servers", "kafka", "HOST:PORT", true, list(func(t *Target) *[]string { return &t.Servers }, isHostPort)},
+	{"url", "webhook", "an http or https URL", true, textField(func(t *Target) *string { return &t.URL }, isURL("http", "https"))},
+	{"url", "sqs", "the http or https URL of the queue, without user information or a query", true, textField(func(t *Target) *string { return &t.URL }, isQueueURL)},
+	{"url", "amqp", "amqp://USER:PASSWORD@HOST:PORT/VHOST, or the same with amqps", true, textField(func(t *Target) *string { return &t.URL }, isURL("amqp", "amqps"))},
+	{"servers", "nats", "HOST:PORT, or URLs that start with nats://, tls://, ws:// or wss://", true, listField(func(t *Target) *[]string { return &t.Servers }, isNATSServer)},
+	{"servers", "kafka", "HOST:PORT", true, listField(func(t *Target) *[]string { return &t.Servers }, isHostPort)},
 
-	{"token", "webhook nats", allowedToken, true, text(func(t *Target) *string { return &t.Token }, isToken)},
-	{"username", "nats kafka", "", false, text(func(t *Target) *string { return &t.Username }, nil)},
-	{"password", "nats kafka", "", true, text(func(t *Target) *string { return &t.Password }, nil)},
+	{"token", "webhook nats", allowedToken, true, textField(func(t *Target) *string { return &t.Token }, isToken)},
+	{"username", "nats kafka", "", false, textField(func(t *Target) *string { return &t.Username }, nil)},
+	{"password", "nats kafka", "", true, textField(func(t *Target) *string { return &t.Password }, nil)},
 
-	{"access_key", "sqs", allowedToken, true, text(func(t *Target) *string { return &t.AccessKey }, isToken)},
-	{"secret_key", "sqs", "", true, text(func(t *Target) *string { return &t.SecretKey }, nil)},
-	{"session_token", "sqs", allowedToken, true, text(func(t *Target) *string { return &t.SessionToken }, isToken)},
-	{"region", "sqs", "lower-case letters, digits and hyphens", false, text(func(t *Target) *string { return &t.Region }, regionPattern.MatchString)},
+	{"access_key", "sqs", allowedToken, true, textField(func(t *Target) *string { return &t.AccessKey }, isToken)},
+	{"secret_key", "sqs", "", true, textField(func(t *Target) *string { return &t.SecretKey }, nil)},
+	{"session_token", "sqs", allowedToken, true, textField(func(t *Target) *string { return &t.SessionToken }, isToken)},
+	{"region", "sqs", "lower-case letters, digits and hyphens", false, textField(func(t *Target) *string { return &t.Region }, regionPattern.MatchString)},
 
-	{"subject", "nats", "a NATS subject without spaces and wildcards", false, text(func(t *Target) *string { return &t.Subject }, subjectPattern.MatchString)},
-	{"jetstream", "nats", allowedBool, false, flag(func(t *Target) *bool { return &t.JetStream })},
-	{"credentials_file", "nats", allowedPath, true, text(func(t *Target) *string { return &t.CredentialsFile }, isPath)},
-	{"nkey_seed_file", "nats", "", true, text(func(t *Target) *string { return &t.NKeySeedFile }, nil)},
+	{"subject", "nats", "a NATS subject without spaces and wildcards", false, textField(func(t *Target) *string { return &t.Subject }, subjectPattern.MatchString)},
+	{"jetstream", "nats", allowedBool, false, boolField(func(t *Target) *bool { return &t.JetStream })},
+	{"credentials_file", "nats", allowedPath, true, textField(func(t *Target) *string { return &t.CredentialsFile }, isPath)},
+	{"nkey_seed_file", "nats", "", true, textField(func(t *Target) *string { return &t.NKeySeedFile }, nil)},
 	{"ping_interval", "nats", "a duration such as 30s, or a number of seconds", false, setPingInterval},
-	{"tls_handshake_first", "nats", allowedBool, false, flag(func(t *Target) *bool { return &t.TLSHandshakeFirst })},
+	{"tls_handshake_first", "nats", allowedBool, false, boolField(func(t *Target) *bool { return &t.TLSHandshakeFirst })},
 
-	{"topic", "kafka", "1 to 249 letters, digits, periods, hyphens and underscores", false, text(func(t *Target) *string { return &t.Topic }, topicPattern.MatchString)},
-	{"sasl", "kafka", "plain, scram-sha-256 or scram-sha-512", false, word(func(t *Target) *string { return &t.SASL }, "plain", "scram-sha-256", "scram-sha-512")},
-	{"compression", "kafka", "none, gzip, snappy, lz4 or zstd", false, word(func(t *Target) *string { return &t.Compression }, "none", "gzip", "snappy", "lz4", "zstd")},
+	{"topic", "kafka", "1 to 249 letters, digits, periods, hyphens and underscores", false, textField(func(t *Target) *string { return &t.Topic }, topicPattern.MatchString)},
+	{"sasl", "kafka", "plain, scram-sha-256 or scram-sha-512", false, enumField(func(t *Target) *string { return &t.SASL }, "plain", "scram-sha-256", "scram-sha-512")},
+	{"compression", "kafka", "none, gzip, snappy, lz4 or zstd", false, enumField(func(t *Target) *string { return &t.Compression }, "none", "gzip", "snappy", "lz4", "zstd")},
 	{"compression_level", "kafka", "a number", false, setCompressionLevel},
-	{"version", "kafka", "a Kafka version such as 2.8.0", false, text(func(t *Target) *string { return &t.Version }, versionPattern.MatchString)},
+	{"version", "kafka", "a Kafka version such as 2.8.0", false, textField(func(t *Target) *string { return &t.Version }, versionPattern.MatchString)},
 
-	{"exchange", "amqp", allowedShort, false, text(func(t *Target) *string { return &t.Exchange }, isShort)},
-	{"routing_key", "amqp", allowedShort, false, text(func(t *Target) *string { return &t.RoutingKey }, isShort)},
-	{"exchange_type", "amqp", allowedShort, false, text(func(t *Target) *string { return &t.ExchangeType }, isShort)},
-	{"durable", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.Durable })},
-	{"auto_delete", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.AutoDelete })},
-	{"internal", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.Internal })},
-	{"transient", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.Transient })},
-	{"drop_unroutable", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.DropUnroutable })},
+	{"exchange", "amqp", allowedShort, false, textField(func(t *Target) *string { return &t.Exchange }, isShort)},
+	{"routing_key", "amqp", allowedShort, false, textField(func(t *Target) *string { return &t.RoutingKey }, isShort)},
+	{"exchange_type", "amqp", allowedShort, false, textField(func(t *Target) *string { return &t.ExchangeType }, isShort)},
+	{"durable", "amqp", allowedBool, false, boolField(func(t *Target) *bool { return &t.Durable })},
+	{"auto_delete", "amqp", allowedBool, false, boolField(func(t *Target) *bool { return &t.AutoDelete })},
+	{"internal", "amqp", allowedBool, false, boolField(func(t *Target) *bool { return &t.Internal })},
+	{"transient", "amqp", allowedBool, false, boolField(func(t *Target) *bool { return &t.Transient })},
+	{"drop_unroutable", "amqp", allowedBool, false, boolField(func(t *Target) *bool { return &t.DropUnroutable })},
 
-	{"tls", "nats kafka", allowedBool, false, flag(func(t *Target) *bool { return &t.TLS })},
-	{"tls_skip_verify", "", allowedBool, false, flag(func(t *Target) *bool { return &t.SkipVerify })},
-	{"ca_file", "", allowedPath, true, text(func(t *Target) *string { return &t.CAFile }, isPath)},
-	{"cert_file", "", allowedPath, true, text(func(t *Target) *string { return &t.CertFile }, isPath)},
-	{"key_file", "", allowedPath, true, text(func(t *Target) *string { return &t.KeyFile }, isPath)},
+	{"tls", "nats kafka", allowedBool, false, boolField(func(t *Target) *bool { return &t.TLS })},
+	{"tls_skip_verify", "", allowedBool, false, boolField(func(t *Target) *bool { return &t.SkipVerify })},
+	{"ca_file", "", allowedPath, true, textField(func(t *Target) *string { return &t.CAFile }, isPath)},
+	{"cert_file", "", allowedPath, true, textField(func(t *Target) *string { return &t.CertFile }, isPath)},
+	{"key_file", "", allowedPath, true, textField(func(t *Target) *string { return &t.KeyFile }, isPath)},
 }
 
 func (f *field) belongsTo(targetType string) bool {
-	return f.types == "" || slices.Contains(strings.Fields(f.types), targetType)
+	return f.targetTypes == "" || slices.Contains(strings.Fields(f.targetTypes), targetType)
 }
 
 // set assigns a field. Its error does not name the field, which has another name in MinIO.
@@ -232,14 +232,14 @@ func (t *Target) set(name, value string) error {
 }
 
 // check finds fields that are missing or do not fit together. called is a field's name for users.
-func (t *Target) check(called func(field string) string) error {
+func (t *Target) check(displayName func(field string) string) error {
 	var all []error
 	need := func(name string, has bool, why string) {
 		if !has {
-			all = append(all, fmt.Errorf("%s is missing%s", called(name), why))
+			all = append(all, fmt.Errorf("%s is missing%s", displayName(name), why))
 		}
 	}
-	with := func(name string) string { return "; it is required with " + called(name) }
+	with := func(name string) string { return "; it is required with " + displayName(name) }
 	switch t.Type {
 	case NATS:
 		need("servers", len(t.Servers) > 0, "")
@@ -253,7 +253,7 @@ func (t *Target) check(called func(field string) string) error {
 		need("password", t.Password != "" || t.SASL == "", with("sasl"))
 	case AMQP:
 		need("url", t.URL != "", "")
-		need("routing_key", t.RoutingKey+t.Exchange != "", "; it is required without "+called("exchange"))
+		need("routing_key", t.RoutingKey+t.Exchange != "", "; it is required without "+displayName("exchange"))
 		need("exchange", t.Exchange != "" || t.ExchangeType == "", with("exchange_type"))
 	default:
 		need("url", t.URL != "", "")
@@ -265,28 +265,28 @@ func (t *Target) check(called func(field string) string) error {
 	return errors.Join(all...)
 }
 
-func text(at func(*Target) *string, valid func(string) bool) func(*Target, string) bool {
+func textField(at func(*Target) *string, valid func(string) bool) func(*Target, string) bool {
 	return func(t *Target, s string) bool {
 		*at(t) = s
 		return valid == nil || valid(s)
 	}
 }
 
-func word(at func(*Target) *string, allowed ...string) func(*Target, string) bool {
+func enumField(at func(*Target) *string, allowed ...string) func(*Target, string) bool {
 	return func(t *Target, s string) bool {
 		*at(t) = strings.ToLower(s)
 		return slices.Contains(allowed, *at(t))
 	}
 }
 
-func list(at func(*Target) *[]string, valid func(string) bool) func(*Target, string) bool {
+func listField(at func(*Target) *[]string, valid func(string) bool) func(*Target, string) bool {
 	return func(t *Target, s string) bool {
 		*at(t) = strings.Fields(strings.ReplaceAll(s, ",", " "))
 		return !slices.ContainsFunc(*at(t), func(s string) bool { return !valid(s) })
 	}
 }
 
-func flag(at func(*Target) *bool) func(*Target, string) bool {
+func boolField(at func(*Target) *bool) func(*Target, string) bool {
 	return func(t *Target, s string) (ok bool) {
 		*at(t), ok = parseBool(s)
 		return ok
