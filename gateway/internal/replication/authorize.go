@@ -29,7 +29,7 @@ type export struct {
 }
 
 func exportOf(prefix string, rule *documents.ReplicationRule) export {
-	return export{prefix: prefix, kms: rule.KMS != documents.Disabled, deletes: rule.Deletes() || deletesVersions(rule), history: rule == everything[0]}
+	return export{prefix: prefix, kms: rule.KMS != documents.Disabled, deletes: rule.Deletes() || deletesVersions(rule), history: rule == standbyRules[0]}
 }
 
 // exports returns all that some rules send, for work that deletes nothing.
@@ -42,12 +42,12 @@ func (rules ruleSet) exports() (all []export) {
 	return all
 }
 
-// received are the effects of being a standby, which each bucket of a pair can become.
-var received = []iam.Action{iam.PutObject, iam.DeleteObject, iam.DeleteObject.OnVersion()}
+// standbyEffects are the effects of being a standby, which each bucket of a pair can become.
+var standbyEffects = []iam.Action{iam.PutObject, iam.DeleteObject, iam.DeleteObject.OnVersion()}
 
-// widens returns the parts of a bucket of which rules send or delete more than before did.
+// widenedExports returns the parts of a bucket of which rules send or delete more than before did.
 // Removing a rule can do that, too, if one with a lower priority then applies.
-func (rules ruleSet) widens(before ruleSet) (more []export) {
+func (rules ruleSet) widenedExports(before ruleSet) (more []export) {
 	var prefixes []string // keys with the same longest one have the same candidate rules
 	for _, rule := range slices.Concat(rules, before) {
 		prefixes = append(prefixes, rule.Prefix)
@@ -56,7 +56,7 @@ func (rules ruleSet) widens(before ruleSet) (more []export) {
 	for _, prefix := range slices.Compact(prefixes) {
 		now, was := rules.forKey(prefix), before.forKey(prefix)
 		for i, rule := range now {
-			if e := exportOf(prefix, rule); !slices.Contains(more, e) && !was.permit(rule, now[:i]) {
+			if e := exportOf(prefix, rule); !slices.Contains(more, e) && !was.subsume(rule, now[:i]) {
 				more = append(more, e)
 			}
 		}
@@ -64,9 +64,9 @@ func (rules ruleSet) widens(before ruleSet) (more []export) {
 	return more
 }
 
-// permit reports whether these rules of one key do at least as much as rule for every object that
+// subsume reports whether these rules of one key do at least as much as rule for every object that
 // gets to it: one that has its tags, and matches none of the higher rules.
-func (rules ruleSet) permit(rule *documents.ReplicationRule, higher ruleSet) bool {
+func (rules ruleSet) subsume(rule *documents.ReplicationRule, higher ruleSet) bool {
 	reaches := func(tags []s3.Tag) bool {
 		return !slices.ContainsFunc(higher, func(h *documents.ReplicationRule) bool { return includes(tags, h.Tags) })
 	}
@@ -101,7 +101,7 @@ func (s *Service) authorizeRules(ctx context.Context, c *config, rules *document
 	after := config{bucket: c.bucket, rules: *rules, remotes: c.remotes}
 	var more []export
 	for _, r := range c.remotes {
-		more = append(more, after.rulesOf(r).widens(c.rulesOf(r))...)
+		more = append(more, after.rulesOf(r).widenedExports(c.rulesOf(r))...)
 	}
 	if len(more) > 0 && !iam.RequesterOf(ctx).MayUse(c.bucket.Name, c.bucket.Owner) {
 		return errs.E("replication", errs.AccessDenied, "these rules would send or delete more of %q than the present ones, which needs %s on the bucket",
@@ -117,7 +117,7 @@ func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, par
 	if caller == nil || len(parts) == 0 {
 		return nil
 	}
-	bucket, set, err := s.policyOf(ctx, b)
+	bucket, set, err := s.accessRulesOf(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -143,8 +143,8 @@ func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, par
 	return s.authorizeDecryption(ctx, caller, b, set, encrypted)
 }
 
-// policyOf reads what decides about access to a bucket.
-func (s *Service) policyOf(ctx context.Context, b *metapb.BucketRow) (_ *iam.Bucket, set documents.Set, err error) {
+// accessRulesOf reads what decides about access to a bucket.
+func (s *Service) accessRulesOf(ctx context.Context, b *metapb.BucketRow) (_ *iam.Bucket, set documents.Set, err error) {
 	if b.Revision != 0 { // else it has no documents, or is about to be created
 		set, err = s.objects.Documents(object.WithCaller(ctx, nil), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(b.Name)})
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Whatever new rules do to an object that the old ones did not is in a part that widens returns.
-func TestWidensFindsEveryObjectThatGetsMore(t *testing.T) {
+func TestWidenedExportsCoverEveryNewlyAffectedObject(t *testing.T) {
 	allTags := []s3.Tag{{Key: "a", Value: "1"}, {Key: "b", Value: "1"}}
 	onOff := rapid.SampledFrom([]documents.Switch{documents.Enabled, documents.Disabled})
 	rules := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) *documents.ReplicationRule {
@@ -26,10 +26,10 @@ func TestWidensFindsEveryObjectThatGetsMore(t *testing.T) {
 	}), 0, 4)
 	rapid.Check(t, func(t *rapid.T) {
 		before, after := ruleSet(rules.Draw(t, "before")), ruleSet(rules.Draw(t, "after"))
-		if wider := after.widens(after); len(wider) > 0 {
+		if wider := after.widenedExports(after); len(wider) > 0 {
 			t.Fatalf("unchanged rules widen %v", wider)
 		}
-		wider := after.widens(before)
+		wider := after.widenedExports(before)
 		for _, key := range []string{"k", "x", "xy", "xyz", "z"} {
 			for bits := range 8 {
 				row := new(metapb.ObjectRow)

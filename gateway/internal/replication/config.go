@@ -127,7 +127,7 @@ func (c *config) uses(r *remote) bool {
 // rulesOf returns the enabled rules of a remote.
 func (c *config) rulesOf(r *remote) (rules ruleSet) {
 	if isPeer(c.bucket, r) {
-		return everything
+		return standbyRules
 	}
 	for _, rule := range c.rules.Rules {
 		if rule.Status != documents.Enabled || c.remoteOf(&rule) != r {
@@ -218,12 +218,12 @@ func inScope(w *metapb.WorkerRow, rule *documents.ReplicationRule, row *metapb.O
 	})
 }
 
-// triesMax is for others who configure the bucket at the same time.
-const triesMax = 10
+// staleTriesMax is for others who configure the bucket at the same time.
+const staleTriesMax = 10
 
-// again repeats a change of a bucket's documents if they were changed meanwhile.
-func again(do func() error) (err error) {
-	for range triesMax {
+// retryIfStale repeats a change of a bucket's documents if they were changed meanwhile.
+func retryIfStale(do func() error) (err error) {
+	for range staleTriesMax {
 		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
 			break
 		}

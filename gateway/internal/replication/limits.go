@@ -33,8 +33,8 @@ func newLimits(rate int64) *limits {
 	return &limits{rate: rate, pace: pace.New(nil, rate), streams: make(chan struct{}, streams)}
 }
 
-// enter waits until another large body may be transferred.
-func (l *limits) enter(ctx context.Context) (leave func(), err error) {
+// acquireStream waits until another large body may be transferred.
+func (l *limits) acquireStream(ctx context.Context) (leave func(), err error) {
 	select {
 	case l.streams <- struct{}{}:
 		return func() { <-l.streams }, nil

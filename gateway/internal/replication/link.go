@@ -28,13 +28,13 @@ import (
 // link is everything about one remote at one revision of its bucket.
 type link struct {
 	*Service
-	bucket *metapb.BucketRow
-	source string // see sourceID
-	remote *remote
-	rules  ruleSet
-	there  *s3client.Bucket
-	limits *limits
-	lacks  sync.Map // the features that the remote has turned out not to have
+	bucket          *metapb.BucketRow
+	source          string // see sourceID
+	remote          *remote
+	rules           ruleSet
+	remoteBucket    *s3client.Bucket
+	limits          *limits
+	missingFeatures sync.Map // the features that the remote has turned out not to have
 
 	keyNames sync.Map // of KMS keys, by ARN
 
@@ -76,8 +76,9 @@ type keyPage struct {
 // difference is how a key differs at a remote. The zero value: it does not.
 type difference struct{ kind, detail string }
 
-// kept is the kind of difference that the rules intend: the remote keeps what is deleted here.
-const kept = "kept"
+// differenceKept is the kind of difference that the rules intend: the remote keeps what is deleted
+// here.
+const differenceKept = "kept"
 
 func (l *link) destination() destination {
 	if isPeer(l.bucket, l.remote) {
@@ -107,7 +108,7 @@ func (s *Service) linkWith(c *config, r *remote, secret string) (*link, error) {
 	}
 	return &link{
 		Service: s, bucket: c.bucket, source: sourceID(c.bucket), remote: r, rules: c.rulesOf(r),
-		there: &s3client.Bucket{Client: s3client.New(cfg), Name: r.RemoteBucket, Around: withDeadline}, limits: newLimits(r.Bandwidth),
+		remoteBucket: &s3client.Bucket{Client: s3client.New(cfg), Name: r.RemoteBucket, Around: withDeadline}, limits: newLimits(r.Bandwidth),
 	}, nil
 }
 
@@ -126,8 +127,8 @@ func hostOf(endpoint string) string {
 	return u.Hostname()
 }
 
-// private reports whether nobody can read along on the way to the remote.
-func (r *remote) private() bool {
+// hasSafeTransport reports whether nobody can read along on the way to the remote.
+func (r *remote) hasSafeTransport() bool {
 	host := hostOf(r.Endpoint)
 	address, err := netip.ParseAddr(host)
 	return strings.HasPrefix(r.Endpoint, "https:") || host == "localhost" || err == nil && address.IsLoopback()
@@ -146,7 +147,7 @@ func (l *link) stat(ctx context.Context, key, version string) (*objects.Object, 
 	case errs.Is(err, errs.NoSuchBucket):
 		return nil, nil
 	case err != nil:
-		return nil, targetError{err}
+		return nil, outageError{err}
 	case obj.Row == nil || obj.Row.DeleteMarker || string(obj.Bucket.Id) != string(l.bucket.Id):
 		return nil, nil
 	}
@@ -168,8 +169,8 @@ func (l *link) open(ctx context.Context, key string, obj *objects.Object, off, n
 	return r, nil
 }
 
-// unsendable returns why an object that a rule covers is left out; "": it is not.
-func (l *link) unsendable(row *metapb.ObjectRow, rule *documents.ReplicationRule) string {
+// omitReason returns why an object that a rule covers is left out; "": it is not.
+func (l *link) omitReason(row *metapb.ObjectRow, rule *documents.ReplicationRule) string {
 	switch seal := row.GetSeal(); {
 	case seal.GetKind() == object.SealedByCustomer:
 		return "it is encrypted with a customer-provided key (SSE-C), which the store does not have"
@@ -187,15 +188,15 @@ func (l *link) ownsKey(arn string) bool {
 	return owner != nil && strings.Contains(arn, ":"+owner.AccountID+":")
 }
 
-// targetError is a failure that is never the fault of a key.
-type targetError struct{ error }
+// outageError is a failure that is never the fault of a key.
+type outageError struct{ error }
 
-func (e targetError) Unwrap() error { return e.error }
+func (e outageError) Unwrap() error { return e.error }
 
 // Times that a request may take. One with a large body ends when its connection stalls.
 const (
-	requestWait  = time.Minute
-	completeWait = 30 * time.Minute // some servers copy all parts
+	requestTimeout  = time.Minute
+	completeTimeout = 30 * time.Minute // some servers copy all parts
 )
 
 // withDeadline sends a request once, within the time that it may take.
@@ -203,9 +204,9 @@ func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Co
 	if _, limited := ctx.Deadline(); limited || q.Size > smallMax {
 		return send(ctx)
 	}
-	wait := requestWait
+	wait := requestTimeout
 	if q.Method == http.MethodPost && q.Query.Has("uploadId") {
-		wait = completeWait
+		wait = completeTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -215,8 +216,8 @@ func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Co
 // errorMax bounds the text of an error that is stored, in bytes.
 const errorMax = 512
 
-// describe returns an error as one line for users. It may have text that a remote has chosen.
-func describe(err error) string {
+// errorText returns an error as one line for users. It may have text that a remote has chosen.
+func errorText(err error) string {
 	text := strings.TrimPrefix(errs.Plain(err), "replication: ")
 	if transport := (*url.Error)(nil); errors.As(err, &transport) {
 		text = transport.Err.Error()

@@ -53,18 +53,18 @@ func parsePosition(text string) (_ *metapb.LogPosition, sentMs int64) {
 	return p, sentMs
 }
 
-func place(bucket, key string) string {
+func placeDigest(bucket, key string) string {
 	sum := sha256.Sum256([]byte(bucket + "/" + key))
 	return hex.EncodeToString(sum[:4])
 }
 
 func formatMark(source string, row *metapb.ObjectRow, bucket, key string) string {
-	return fmt.Sprintf("%s %x %x %s", source, row.Version, object.ChangedAt(row), place(bucket, key))
+	return fmt.Sprintf("%s %x %x %s", source, row.Version, object.ChangedAt(row), placeDigest(bucket, key))
 }
 
 func parseMark(text, bucket, key string) mark {
 	fields := strings.Split(text, " ")
-	if len(fields) != 4 || fields[3] != place(bucket, key) {
+	if len(fields) != 4 || fields[3] != placeDigest(bucket, key) {
 		return mark{}
 	}
 	version, _, err := object.ParseVersion(fields[1])

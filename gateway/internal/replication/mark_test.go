@@ -22,7 +22,7 @@ func FuzzMark(f *testing.F) {
 	text := formatMark("source", row, "bucket", "key")
 	require.Equal(f, mark{source: "source", version: string(row.Version), changed: string(row.Since)}, parseMark(text, "bucket", "key"))
 	f.Add(text)
-	f.Add("source null null " + place("bucket", "key"))
+	f.Add("source null null " + placeDigest("bucket", "key"))
 	f.Fuzz(func(t *testing.T, text string) {
 		m := parseMark(text, "bucket", "key")
 		if m == (mark{}) {

@@ -43,7 +43,7 @@ func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err e
 	case metapb.ChangeKind_CHANGE_DELETE_VERSION:
 		err = m.sendDeleteVersion(ctx, c)
 	case metapb.ChangeKind_CHANGE_RESTORE, metapb.ChangeKind_CHANGE_REVEAL:
-		if err = m.sendReturned(ctx, c); err == nil && c.Kind == metapb.ChangeKind_CHANGE_REVEAL {
+		if err = m.sendRestoredOrRevealed(ctx, c); err == nil && c.Kind == metapb.ChangeKind_CHANGE_REVEAL {
 			err = m.trimMarkers(ctx, c.Key)
 		}
 	case metapb.ChangeKind_CHANGE_PUT_TAGS, metapb.ChangeKind_CHANGE_DELETE_TAGS,
@@ -58,8 +58,8 @@ func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err e
 	return err
 }
 
-// covered reads a version and finds its rule. feed.Ignored: it is gone, or no rule covers it.
-func (m *mirror) covered(ctx context.Context, key, version string) (*objects.Object, *documents.ReplicationRule, error) {
+// statWithRule reads a version and finds its rule. feed.Ignored: it is gone, or no rule covers it.
+func (m *mirror) statWithRule(ctx context.Context, key, version string) (*objects.Object, *documents.ReplicationRule, error) {
 	obj, err := m.stat(ctx, key, version)
 	if err != nil {
 		return nil, nil, err
@@ -75,47 +75,50 @@ func (m *mirror) covered(ctx context.Context, key, version string) (*objects.Obj
 // sendObject sends a new version. If a null version was overwritten meanwhile, it sends the new
 // one, so that a key that is written all the time arrives too.
 func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) error {
-	obj, rule, err := m.covered(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
+	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
 	if err != nil {
 		return err
 	}
-	_, unconditional := m.lacks.Load(featureConditions)
-	if !m.repeats(c) && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" && !uncleanPath(c.Key) {
+	_, unconditional := m.missingFeatures.Load(featureConditions)
+	if !m.mayBeRepeat(c) && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" && !uncleanPath(c.Key) {
 		if err := m.put(ctx, c.Key, obj, rule, ifAbsent); s3client.Status(err) == 0 {
 			m.overwrote[lane].Store(err != nil)
 			return err
 		}
 	}
-	there, err := m.headFor(ctx, c)
+	there, err := m.headForChange(ctx, c)
 	if err != nil {
 		return err
 	}
 	m.overwrote[lane].Store(there != nil)
-	if m.wrote(there) && there.mark.version >= string(obj.Row.Version) || m.outdated(c, there) || m.isEcho(obj, there) {
+	if m.isOwnReplica(there) && there.mark.version >= string(obj.Row.Version) || m.predatesLostReplica(c, there) || m.isEcho(obj, there) {
 		return nil
 	}
 	return m.write(ctx, c.Key, obj, rule, there)
 }
 
-// wrote reports whether an object of the remote is a replica of this bucket.
-func (m *mirror) wrote(there *replica) bool { return there != nil && there.mark.source == m.source }
+// isOwnReplica reports whether an object of the remote is a replica of this bucket.
+func (m *mirror) isOwnReplica(there *remoteObject) bool {
+	return there != nil && there.mark.source == m.source
+}
 
-// outdated reports whether a change is from before a rollback of this store, and the remote has a
-// replica from the time that was lost. That may be the only copy of a later write, so only new
-// changes replace it. A change after the beginning of the turn is new, whatever the clock says.
-func (m *mirror) outdated(c *metapb.ChangeRow, there *replica) bool {
-	return there != nil && c.TimeMs <= there.mark.lostMs && m.repeats(c)
+// predatesLostReplica reports whether a change is from before a rollback of this store, and the
+// remote has a replica from the time that was lost. That may be the only copy of a later write, so
+// only new changes replace it. A change after the beginning of the turn is new, whatever the clock
+// says.
+func (m *mirror) predatesLostReplica(c *metapb.ChangeRow, there *remoteObject) bool {
+	return there != nil && c.TimeMs <= there.mark.lostMs && m.mayBeRepeat(c)
 }
 
 // isEcho reports whether another program has copied a replica back. Sending it again would start a
 // loop.
-func (m *mirror) isEcho(obj *objects.Object, there *replica) bool {
-	return m.wrote(there) && markText(obj.Row) == there.Header.Get(markHeader) && there.ETag == objects.RowETag(obj.Row).String() &&
+func (m *mirror) isEcho(obj *objects.Object, there *remoteObject) bool {
+	return m.isOwnReplica(there) && markText(obj.Row) == there.Header.Get(markHeader) && there.ETag == objects.RowETag(obj.Row).String() &&
 		metadataDifference(obj, there) == ""
 }
 
 // write uploads a version in place of what the remote has; nil: it has nothing.
-func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *replica) error {
+func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *remoteObject) error {
 	if there != nil && there.Size == 0 && obj.Size == 0 && strings.HasSuffix(key, "/") { // SeaweedFS shows a folder that no ETag matches
 		return m.put(ctx, key, obj, rule, s3client.Condition{})
 	}
@@ -135,7 +138,7 @@ var ifAbsent = s3client.Condition{Absent: true}
 
 // put uploads a version with its mark, or counts it as left out.
 func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, condition s3client.Condition) error {
-	if reason := m.unsendable(obj.Row, rule); reason != "" {
+	if reason := m.omitReason(obj.Row, rule); reason != "" {
 		m.state.omit(key, reason)
 		return nil
 	}
@@ -144,13 +147,13 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 		u.mark = text
 	}
 	if now, err := sites.Position(object.WithCaller(ctx, nil), m.meta); err != nil {
-		return targetError{err}
+		return outageError{err}
 	} else if now != nil && u.mark != "" && marksFit(obj.Row, u.mark, formatPosition(now)) {
 		u.position = formatPosition(now)
 	}
 	done, err := u.run(ctx)
 	if err == nil {
-		err = m.checkName(ctx, key, int64(obj.Size))
+		err = m.checkKeyStored(ctx, key, int64(obj.Size))
 	}
 	if err != nil || len(obj.Row.Tags) == 0 || m.keepsTags.Load() {
 		return err
@@ -158,7 +161,7 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 	// Garage ignores the tags of an upload. Credentials that may not read them leave that unknown.
 	same, err := m.sameTags(ctx, obj, s3client.Entry{Key: key, ETag: done.ETag})
 	if err == nil && !same {
-		m.state.omit(key, noTagsThere)
+		m.state.omit(key, reasonTagsNotStored)
 	}
 	m.keepsTags.Store(same || s3client.Status(err) == http.StatusForbidden)
 	return nil
@@ -166,23 +169,23 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 
 func (l *link) sourceHeader() http.Header { return http.Header{SourceHeader: {l.source}} }
 
-// sendReturned handles an older version that has become current again.
-func (m *mirror) sendReturned(ctx context.Context, c *metapb.ChangeRow) error {
+// sendRestoredOrRevealed handles an older version that has become current again.
+func (m *mirror) sendRestoredOrRevealed(ctx context.Context, c *metapb.ChangeRow) error {
 	if !c.Latest {
 		return feed.Ignored
 	}
 	if c.DeleteMarker {
 		return m.sendDelete(ctx, c, (*documents.ReplicationRule).Deletes)
 	}
-	obj, rule, err := m.covered(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
+	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
 	if err != nil {
 		return err
 	}
-	there, err := m.headFor(ctx, c)
+	there, err := m.headForChange(ctx, c)
 	switch {
 	case err != nil:
 		return err
-	case m.outdated(c, there), m.wrote(there) && (there.mark.version == string(obj.Row.Version) || there.mark.changed > string(c.Stamp) && there.mark.version > string(obj.Row.Version)):
+	case m.predatesLostReplica(c, there), m.isOwnReplica(there) && (there.mark.version == string(obj.Row.Version) || there.mark.changed > string(c.Stamp) && there.mark.version > string(obj.Row.Version)):
 		return nil
 	case there != nil && c.Kind == metapb.ChangeKind_CHANGE_REVEAL && !deletesVersions(rule):
 		return feed.Ignored // the remote keeps the version that was removed
@@ -192,7 +195,7 @@ func (m *mirror) sendReturned(ctx context.Context, c *metapb.ChangeRow) error {
 
 // sendProperties gives the replicas of a version its tags and lock as they are now.
 func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error {
-	obj, rule, err := m.covered(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
+	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
 	if err != nil {
 		return err
 	}
@@ -200,13 +203,13 @@ func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error 
 		return feed.Ignored
 	}
 	if c.Latest {
-		there, err := m.headFor(ctx, c)
+		there, err := m.headForChange(ctx, c)
 		switch {
 		case err != nil:
 			return err
-		case m.wrote(there) && there.mark.version == string(obj.Row.Version):
+		case m.isOwnReplica(there) && there.mark.version == string(obj.Row.Version):
 			return m.setProperties(ctx, c.Key, obj, there)
-		case m.outdated(c, there), m.wrote(there) && there.mark.version > string(obj.Row.Version):
+		case m.predatesLostReplica(c, there), m.isOwnReplica(there) && there.mark.version > string(obj.Row.Version):
 		case inScope(m.worker(), rule, obj.Row): // new tags may have brought it under a rule
 			return m.reconcile(ctx, c.Key, obj, rule, there, nil)
 		}
@@ -259,18 +262,18 @@ func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
 	}
 	a, err := m.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: 1}}})
 	if err != nil {
-		return targetError{err}
+		return outageError{err}
 	}
 	newest := a.GetListVersions().GetEntries()
 	asks := (*documents.ReplicationRule).Deletes
 	switch gone := len(newest) == 0 || newest[0].Key != key; {
 	case gone && !m.bucket.Expires: // nothing shows at which site its versions were removed
 		asks = deletesVersions
-	case gone, !newest[0].Row.DeleteMarker, !arrived(newest[0].Row):
+	case gone, !newest[0].Row.DeleteMarker, !isFromPeer(newest[0].Row):
 		return nil
 	}
 	there, err := m.head(ctx, key, "")
-	if err != nil || !m.wrote(there) {
+	if err != nil || !m.isOwnReplica(there) {
 		return err
 	}
 	deletes, err := m.mayDelete(ctx, there, asks)
@@ -280,36 +283,36 @@ func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
 	return err
 }
 
-// arrived reports whether a version came from the other site of a pair, so that its id has nothing
-// to do with the stamp at which it was stored here.
-func arrived(row *metapb.ObjectRow) bool {
+// isFromPeer reports whether a version came from the other site of a pair, so that its id has
+// nothing to do with the stamp at which it was stored here.
+func isFromPeer(row *metapb.ObjectRow) bool {
 	return !bytes.Equal(object.WithTerm(row.Version, 0), object.StoredAt(row))
 }
 
 // reconcile makes the remote's object equal to one that no client has just written. Unless the walk
 // overwrites, it replaces only older replicas of this bucket. w may be nil.
-func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *replica, w *metapb.ReplicationWalk) error {
-	if there == nil || m.unsendable(obj.Row, rule) != "" {
+func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *remoteObject, w *metapb.ReplicationWalk) error {
+	if there == nil || m.omitReason(obj.Row, rule) != "" {
 		return m.write(ctx, key, obj, rule, there)
 	}
 	same, err := m.sameContent(ctx, key, obj, there)
 	if err == nil && same && w.GetDeep() {
 		same, err = m.sameBytes(ctx, key, obj, there.Version)
 	}
-	if w.GetDeep() && errors.As(err, new(damagedReplica)) {
+	if w.GetDeep() && errors.As(err, new(damagedReplicaError)) {
 		same, err = false, nil
 	}
 	if err != nil {
 		return err
 	}
-	replace := w.GetOverwrite() || m.wrote(there) && there.mark.lostMs < obj.Row.ModifiedMs && there.mark.version < string(obj.Row.Version)
+	replace := w.GetOverwrite() || m.isOwnReplica(there) && there.mark.lostMs < obj.Row.ModifiedMs && there.mark.version < string(obj.Row.Version)
 	switch {
 	case replace && (!same || metadataDifference(obj, there) != "" || m.lacksEncryption(obj, there)):
 		return m.write(ctx, key, obj, rule, there)
 	case !same:
 		m.state.omit(key, "the remote has a different object that is not an older replica; minikv replicate resync overwrites it")
 		return nil
-	case !replace && !m.wrote(there) && len(obj.Row.Tags) == 0 && obj.Row.Lock == nil && len(obj.Row.Since) == 0:
+	case !replace && !m.isOwnReplica(there) && len(obj.Row.Tags) == 0 && obj.Row.Lock == nil && len(obj.Row.Since) == 0:
 		return nil // the tags that others have given their copy stay
 	}
 	return m.setProperties(ctx, key, obj, there)

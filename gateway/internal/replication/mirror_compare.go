@@ -32,7 +32,7 @@ func (m *mirror) compare(ctx context.Context, key string, deep bool) (difference
 		return difference{}, err
 	case obj == nil:
 		if deletes, err := m.mayDelete(ctx, there, (*documents.ReplicationRule).Deletes); !deletes {
-			return difference{kind: kept}, err
+			return difference{kind: differenceKept}, err
 		}
 		return difference{"extra", "only the remote has it"}, nil
 	}
@@ -40,7 +40,7 @@ func (m *mirror) compare(ctx context.Context, key string, deep bool) (difference
 	if rule == nil {
 		return difference{}, nil
 	}
-	reason := m.unsendable(obj.Row, rule)
+	reason := m.omitReason(obj.Row, rule)
 	if there == nil {
 		return difference{"missing", reason}, nil
 	} else if reason != "" {
@@ -53,7 +53,7 @@ func (m *mirror) compare(ctx context.Context, key string, deep bool) (difference
 	return d, err
 }
 
-func (m *mirror) compareObjects(ctx context.Context, key string, obj *objects.Object, there *replica, deep bool) (difference, error) {
+func (m *mirror) compareObjects(ctx context.Context, key string, obj *objects.Object, there *remoteObject, deep bool) (difference, error) {
 	if int64(obj.Size) != there.Size {
 		return difference{"content", fmt.Sprintf("%d bytes here, %d at the remote", obj.Size, there.Size)}, nil
 	}
@@ -84,13 +84,13 @@ func (m *mirror) compareObjects(ctx context.Context, key string, obj *objects.Ob
 	return difference{}, nil
 }
 
-func (m *mirror) lacksEncryption(obj *objects.Object, there *replica) bool {
+func (m *mirror) lacksEncryption(obj *objects.Object, there *remoteObject) bool {
 	return obj.Row.Seal != nil && !m.remote.AllowUnencrypted && there.Header.Get(headerEncryption) == ""
 }
 
 // sameContent compares by ETag or checksum, and else reads both objects. Different ETags prove
 // nothing: they depend on the parts and on the encryption.
-func (m *mirror) sameContent(ctx context.Context, key string, obj *objects.Object, there *replica) (bool, error) {
+func (m *mirror) sameContent(ctx context.Context, key string, obj *objects.Object, there *remoteObject) (bool, error) {
 	if int64(obj.Size) != there.Size {
 		return false, nil
 	}
@@ -107,7 +107,7 @@ func (m *mirror) sameContent(ctx context.Context, key string, obj *objects.Objec
 
 // sameBytes reads an object here, and a version of its key at the remote.
 func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, version string) (bool, error) {
-	leave, err := l.limits.enter(ctx)
+	leave, err := l.limits.acquireStream(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -116,9 +116,9 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 	if err != nil {
 		return false, err
 	}
-	resp, err := l.there.Client.Send(ctx, s3client.Request{Method: http.MethodGet, Bucket: l.there.Name, Key: key, Query: s3client.VersionQuery("", version)})
+	resp, err := l.remoteBucket.Client.Send(ctx, s3client.Request{Method: http.MethodGet, Bucket: l.remoteBucket.Name, Key: key, Query: s3client.VersionQuery("", version)})
 	if status := s3client.Status(err); status == http.StatusInternalServerError || status == http.StatusServiceUnavailable && s3client.Code(err) != "SlowDown" {
-		return false, damagedReplica{err}
+		return false, damagedReplicaError{err}
 	}
 	if err != nil {
 		return false, err
@@ -127,15 +127,15 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 	theirs := sha256.New()
 	_, err = io.Copy(theirs, &pacedBody{ctx: ctx, limits: l.limits, source: io.LimitReader(resp.Body, int64(obj.Size)+1)})
 	if errors.Is(err, io.ErrUnexpectedEOF) { // how a server ends a response whose data turns out to be damaged
-		err = damagedReplica{err}
+		err = damagedReplicaError{err}
 	}
 	return bytes.Equal(ours, theirs.Sum(nil)), err
 }
 
-// damagedReplica is the error of a remote that has an object, but does not return its data.
-type damagedReplica struct{ error }
+// damagedReplicaError is the error of a remote that has an object, but does not return its data.
+type damagedReplicaError struct{ error }
 
-func (e damagedReplica) Unwrap() error { return e.error }
+func (e damagedReplicaError) Unwrap() error { return e.error }
 
 // digestOf reads an object here, and returns its SHA-256.
 func (l *link) digestOf(ctx context.Context, key string, obj *objects.Object) ([]byte, error) {
@@ -153,7 +153,7 @@ func (l *link) digestOf(ctx context.Context, key string, obj *objects.Object) ([
 
 // metadataDifference returns the name of a header that differs. The storage class is the remote's
 // own matter.
-func metadataDifference(obj *objects.Object, there *replica) string {
+func metadataDifference(obj *objects.Object, there *remoteObject) string {
 	h := there.Header.Clone()
 	h.Del(headerClass)
 	h.Del(markHeader)
@@ -180,7 +180,7 @@ func headersOf(m s3.Metadata) http.Header {
 
 // tagsOf reads the tags of an object of the remote.
 func (m *mirror) tagsOf(ctx context.Context, there s3client.Entry) (pairs []*metapb.Pair, err error) {
-	tags, err := m.there.Properties(there, nil).Tags(ctx)
+	tags, err := m.remoteBucket.Properties(there, nil).Tags(ctx)
 	for _, t := range tags {
 		pairs = append(pairs, &metapb.Pair{Name: t.Key, Value: t.Value})
 	}
@@ -197,15 +197,15 @@ func (m *mirror) sameTags(ctx context.Context, obj *objects.Object, there s3clie
 
 // lacksRetention reports whether a replica is retained less than its source. It may be retained
 // more: shortening that would take a bypass.
-func lacksRetention(lock *metapb.Lock, there *replica) bool {
-	if !retained(lock) {
+func lacksRetention(lock *metapb.Lock, there *remoteObject) bool {
+	if !retentionActive(lock) {
 		return false
 	}
 	mode, until := retentionOf(there)
 	return mode < lock.Mode || until/1000 < lock.UntilMs/1000 // some servers keep only seconds
 }
 
-func retentionOf(there *replica) (mode uint32, untilMs int64) {
+func retentionOf(there *remoteObject) (mode uint32, untilMs int64) {
 	for _, mode = range []uint32{object.Compliance, object.Governance} {
 		until, err := time.Parse(time.RFC3339Nano, there.Header.Get(headerLockUntil))
 		if err == nil && there.Header.Get(headerLockMode) == s3.LockModeName(mode) {
@@ -216,16 +216,16 @@ func retentionOf(there *replica) (mode uint32, untilMs int64) {
 }
 
 // holdDiffers ignores a hold that was only ever set at the remote.
-func holdDiffers(lock *metapb.Lock, there *replica) bool {
+func holdDiffers(lock *metapb.Lock, there *remoteObject) bool {
 	return lock.GetHold() != 0 && (lock.Hold == object.HoldOn) != (there.Header.Get(headerLockHold) == s3.LockHoldName(object.HoldOn))
 }
 
-const noTagsThere = "the remote does not store its tags"
+const reasonTagsNotStored = "the remote does not store its tags"
 
 // setProperties gives a replica the tags and the lock of its source. S3 confirms these changes with
 // nothing but a status, so it reads them back.
-func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Object, there *replica) error {
-	properties, lock := m.there.Properties(there.Entry, m.sourceHeader()), obj.Row.Lock
+func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Object, there *remoteObject) error {
+	properties, lock := m.remoteBucket.Properties(there.Entry, m.sourceHeader()), obj.Row.Lock
 	same, err := m.sameTags(ctx, obj, there.Entry)
 	if err == nil && !same {
 		var tags []s3client.Tag
@@ -236,7 +236,7 @@ func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Obj
 			same, err = m.sameTags(ctx, obj, there.Entry)
 		}
 		if err == nil && !same || s3client.Status(err) == http.StatusNotImplemented { // later changes of the key need not wait for that
-			m.state.omit(key, noTagsThere)
+			m.state.omit(key, reasonTagsNotStored)
 			err = nil
 		}
 	}

@@ -13,15 +13,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// deletion reports whether a rule asks for a kind of deletion at the remote.
-type deletion func(*documents.ReplicationRule) bool
+// deletionPredicate reports whether a rule asks for a kind of deletion at the remote.
+type deletionPredicate func(*documents.ReplicationRule) bool
 
 func deletesVersions(rule *documents.ReplicationRule) bool {
 	return rule.DeleteVersions == documents.Enabled
 }
 
-// allAsk reports whether the rules of one key ask for a deletion whatever tags its object has.
-func (rules ruleSet) allAsk(asks deletion) bool {
+// allRequest reports whether the rules of one key ask for a deletion whatever tags its object has.
+func (rules ruleSet) allRequest(asks deletionPredicate) bool {
 	return len(rules) > 0 && len(rules[len(rules)-1].Tags) == 0 &&
 		!slices.ContainsFunc(rules, func(rule *documents.ReplicationRule) bool { return !asks(rule) })
 }
@@ -29,9 +29,9 @@ func (rules ruleSet) allAsk(asks deletion) bool {
 // mayDelete reports whether the rule that applies to an object of the remote asks for its deletion.
 // The source object is gone, so the tags of its replica choose the rule. If they are unknown, all
 // rules that could apply must agree.
-func (m *mirror) mayDelete(ctx context.Context, there *replica, asks deletion) (bool, error) {
+func (m *mirror) mayDelete(ctx context.Context, there *remoteObject, asks deletionPredicate) (bool, error) {
 	rules := m.rules.forKey(there.Key)
-	if all := rules.allAsk(asks); all || !m.wrote(there) || !slices.ContainsFunc(rules, asks) {
+	if all := rules.allRequest(asks); all || !m.isOwnReplica(there) || !slices.ContainsFunc(rules, asks) {
 		return all, nil
 	}
 	tags, err := m.tagsOf(ctx, there.Entry)
@@ -42,15 +42,15 @@ func (m *mirror) mayDelete(ctx context.Context, there *replica, asks deletion) (
 	return err == nil && rule != nil && asks(rule), err
 }
 
-func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks deletion) error {
+func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks deletionPredicate) error {
 	if !slices.ContainsFunc(m.rules.forKey(c.Key), asks) {
 		return feed.Ignored
 	}
-	there, err := m.headFor(ctx, c)
+	there, err := m.headForChange(ctx, c)
 	if err == nil && there == nil {
 		return m.confirmAbsent(ctx, c.Key)
 	}
-	if err != nil || m.outdated(c, there) || m.wrote(there) && there.mark.changed > string(c.Stamp) {
+	if err != nil || m.predatesLostReplica(c, there) || m.isOwnReplica(there) && there.mark.changed > string(c.Stamp) {
 		return err
 	}
 	return m.remove(ctx, there, asks)
@@ -59,30 +59,30 @@ func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks delet
 // confirmAbsent lists a key for which HEAD has given 404. That response has no body, so it may be
 // the error page of a proxy.
 func (m *mirror) confirmAbsent(ctx context.Context, key string) error {
-	entries, err := m.there.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
+	entries, err := m.remoteBucket.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
 	if err == nil && len(entries) > 0 && entries[0].Key == key {
-		return errListed
+		return errListedButNotFound
 	}
 	return err
 }
 
-var errListed = errors.New("the remote lists an object that HEAD does not find")
+var errListedButNotFound = errors.New("the remote lists an object that HEAD does not find")
 
 // remove deletes an object of the remote if its rule asks for that: a version by its id, and the
 // current object if that is still the one that was seen. It never bypasses a lock.
-func (m *mirror) remove(ctx context.Context, there *replica, asks deletion) error {
+func (m *mirror) remove(ctx context.Context, there *remoteObject, asks deletionPredicate) error {
 	if may, err := m.mayDelete(ctx, there, asks); !may {
 		return err
 	}
 	const feature = "conditional deletes"
 	var condition s3client.Condition
-	if _, unconditional := m.lacks.Load(feature); !unconditional && there.Version == "" {
+	if _, unconditional := m.missingFeatures.Load(feature); !unconditional && there.Version == "" {
 		condition.ETag = there.ETag
 	}
-	_, err := m.there.Delete(ctx, there.Key, there.Version, condition, m.sourceHeader())
+	_, err := m.remoteBucket.Delete(ctx, there.Key, there.Version, condition, m.sourceHeader())
 	switch {
 	case s3client.Status(err) == http.StatusNotImplemented && condition.ETag != "":
-		m.lacks.Store(feature, true)
+		m.missingFeatures.Store(feature, true)
 		return m.remove(ctx, there, asks)
 	case s3client.Code(err) == "NoSuchKey", s3client.Code(err) == "NoSuchVersion":
 		return nil
@@ -124,7 +124,7 @@ func (m *mirror) removeReplicas(ctx context.Context, c *metapb.ChangeRow) error 
 // them than this bucket. Markers have no metadata, so nothing tells which one is whose counterpart.
 // The newest one stays while it hides a version.
 func (m *mirror) trimMarkers(ctx context.Context, key string) error {
-	if !m.rules.forKey(key).allAsk(deletesVersions) {
+	if !m.rules.forKey(key).allRequest(deletesVersions) {
 		return nil
 	}
 	all, err := m.versionsOf(ctx, key)
@@ -135,25 +135,25 @@ func (m *mirror) trimMarkers(ctx context.Context, key string) error {
 	if err != nil || len(markers) == 0 {
 		return err
 	}
-	keep, err := m.markersHere(ctx, key)
+	keep, err := m.countLocalMarkers(ctx, key)
 	if all[0].Marker && len(markers) < len(all) {
 		keep = max(keep, 1)
 	}
 	for i := len(markers) - 1; i >= keep && err == nil; i-- {
-		_, err = m.there.Delete(ctx, key, markers[i].Version, s3client.Condition{}, m.sourceHeader())
+		_, err = m.remoteBucket.Delete(ctx, key, markers[i].Version, s3client.Condition{}, m.sourceHeader())
 	}
 	return err
 }
 
-// markersHere counts the delete markers that this bucket has of a key.
-func (m *mirror) markersHere(ctx context.Context, key string) (n int, err error) {
+// countLocalMarkers counts the delete markers that this bucket has of a key.
+func (m *mirror) countLocalMarkers(ctx context.Context, key string) (n int, err error) {
 	for q := (&metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: keyPageSize}); ; {
 		a, err := m.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
 		if errs.Is(err, errs.NoSuchBucket) { // it was emptied and deleted
 			return 0, nil
 		}
 		if err != nil {
-			return 0, targetError{err}
+			return 0, outageError{err}
 		}
 		for _, e := range a.GetListVersions().GetEntries() {
 			if e.Key != key {

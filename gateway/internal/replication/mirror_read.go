@@ -16,26 +16,27 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replica is an object of the remote. Its Version is "" if it was asked for as the current object.
-type replica struct {
+// remoteObject is an object of the remote. Its Version is "" if it was asked for as the current
+// object.
+type remoteObject struct {
 	*s3client.Object
 	mark mark
 }
 
 // head looks at an object of the remote; nil: there is none.
-func (m *mirror) head(ctx context.Context, key, version string) (*replica, error) {
-	o, err := m.there.Stat(ctx, key, version, 0)
+func (m *mirror) head(ctx context.Context, key, version string) (*remoteObject, error) {
+	o, err := m.remoteBucket.Stat(ctx, key, version, 0)
 	if o != nil && version == "" {
-		err = m.checkName(ctx, key, o.Size)
+		err = m.checkKeyStored(ctx, key, o.Size)
 	}
 	if o == nil || err != nil {
 		return nil, err
 	}
-	there := &replica{o, parseMark(o.Header.Get(markHeader), m.remote.RemoteBucket, key)}
-	if position, sentMs := parsePosition(o.Header.Get(positionHeader)); position != nil && m.wrote(there) {
+	there := &remoteObject{o, parseMark(o.Header.Get(markHeader), m.remote.RemoteBucket, key)}
+	if position, sentMs := parsePosition(o.Header.Get(positionHeader)); position != nil && m.isOwnReplica(there) {
 		a, err := m.query(ctx, &metapb.ReplicationQuery{Positions: []*metapb.LogPosition{position}})
 		if err != nil {
-			return nil, targetError{err}
+			return nil, outageError{err}
 		}
 		if a.Lost {
 			there.mark = mark{source: m.source, lostMs: sentMs}
@@ -44,15 +45,15 @@ func (m *mirror) head(ctx context.Context, key, version string) (*replica, error
 	return there, nil
 }
 
-// headFor is head for the key of a change. A mark without a position cannot show a rollback of this
-// store, so it counts as newer than the change only if that is possible without one: the replica is
-// the current object here, or an earlier turn has sent it after the change was made.
-func (m *mirror) headFor(ctx context.Context, c *metapb.ChangeRow) (*replica, error) {
+// headForChange is head for the key of a change. A mark without a position cannot show a rollback
+// of this store, so it counts as newer than the change only if that is possible without one: the
+// replica is the current object here, or an earlier turn has sent it after the change was made.
+func (m *mirror) headForChange(ctx context.Context, c *metapb.ChangeRow) (*remoteObject, error) {
 	there, err := m.head(ctx, c.Key, "")
-	if err != nil || !m.wrote(there) || there.Header.Get(positionHeader) != "" || there.mark.changed < string(c.Stamp) {
+	if err != nil || !m.isOwnReplica(there) || there.Header.Get(positionHeader) != "" || there.mark.changed < string(c.Stamp) {
 		return there, err
 	}
-	if m.repeats(c) && (there.Modified.IsZero() || there.Modified.Add(modifiedSlack).UnixMilli() >= c.TimeMs) {
+	if m.mayBeRepeat(c) && (there.Modified.IsZero() || there.Modified.Add(modifiedSlack).UnixMilli() >= c.TimeMs) {
 		return there, nil
 	}
 	obj, err := m.stat(ctx, c.Key, "")
@@ -69,8 +70,8 @@ func (m *mirror) headFor(ctx context.Context, c *metapb.ChangeRow) (*replica, er
 // modifiedSlack covers the whole seconds of Last-Modified.
 const modifiedSlack = time.Second
 
-// repeats reports whether an earlier holder of the worker may have sent a change.
-func (m *mirror) repeats(c *metapb.ChangeRow) bool { return object.StampIndex(c.Stamp) <= m.turn }
+// mayBeRepeat reports whether an earlier holder of the worker may have sent a change.
+func (m *mirror) mayBeRepeat(c *metapb.ChangeRow) bool { return object.StampIndex(c.Stamp) <= m.turn }
 
 // uncleanPath reports whether a server that stores files may take a key for another one, or for a
 // folder: it has a backslash, a final slash, or a segment that is empty, "." or "..".
@@ -79,14 +80,14 @@ func uncleanPath(key string) bool {
 	return strings.Contains(key, "//") || strings.Contains(key, "/./") || strings.Contains(key, "/../") || strings.Contains(key, `\`)
 }
 
-// checkName refuses a key for which the remote has answered, unless it lists that very key with the
-// size. Servers need not list an empty folder marker, which loses no data.
-func (m *mirror) checkName(ctx context.Context, key string, size int64) error {
+// checkKeyStored refuses a key for which the remote has answered, unless it lists that very key
+// with the size. Servers need not list an empty folder marker, which loses no data.
+func (m *mirror) checkKeyStored(ctx context.Context, key string, size int64) error {
 	if !uncleanPath(key) || size == 0 && !uncleanPath(strings.TrimSuffix(key, "/")) {
 		return nil
 	}
 	// With a page of one key, MinIO looks the prefix up as an object and repeats it as the key.
-	entries, err := m.there.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
+	entries, err := m.remoteBucket.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -99,7 +100,7 @@ func (m *mirror) checkName(ctx context.Context, key string, size int64) error {
 }
 
 // replicasOf finds the versions of the remote that are replicas of a version.
-func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, size uint64) (found []*replica, err error) {
+func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, size uint64) (found []*remoteObject, err error) {
 	versions, err := m.versionsOf(ctx, key)
 	if s3client.Status(err) == http.StatusNotImplemented {
 		versions, err = []s3client.Entry{{Size: int64(size)}}, nil
@@ -110,12 +111,12 @@ func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, siz
 		}
 		there, err := m.head(ctx, key, v.Version)
 		if err == nil && there == nil && v.Key != "" {
-			err = errListed
+			err = errListedButNotFound
 		}
 		if err != nil {
 			return nil, err
 		}
-		if m.wrote(there) && there.mark.version == string(version) {
+		if m.isOwnReplica(there) && there.mark.version == string(version) {
 			found = append(found, there)
 		}
 	}
@@ -124,7 +125,7 @@ func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, siz
 
 // versionsOf returns the versions and delete markers that the remote has of a key, newest first.
 func (m *mirror) versionsOf(ctx context.Context, key string) (all []s3client.Entry, err error) {
-	for e, err := range m.there.Versions(s3client.ListOptions{Prefix: key}).All(ctx) {
+	for e, err := range m.remoteBucket.Versions(s3client.ListOptions{Prefix: key}).All(ctx) {
 		if err != nil {
 			return nil, err
 		}
@@ -136,9 +137,9 @@ func (m *mirror) versionsOf(ctx context.Context, key string) (all []s3client.Ent
 	return all, nil
 }
 
-// canList returns the error of listing the objects that the rules may cover.
-func (l *link) canList(ctx context.Context, h http.Header) error {
-	_, err := l.there.List(s3client.ListOptions{Prefix: l.rules.prefix(), PageSize: 1, Header: h}).Page(ctx)
+// tryList returns the error of listing the objects that the rules may cover.
+func (l *link) tryList(ctx context.Context, h http.Header) error {
+	_, err := l.remoteBucket.List(s3client.ListOptions{Prefix: l.rules.prefix(), PageSize: 1, Header: h}).Page(ctx)
 	return err
 }
 
@@ -153,7 +154,7 @@ func (m *mirror) page(ctx context.Context, after string, quick bool) (keyPage, e
 	if err != nil {
 		return keyPage{}, err
 	}
-	listing := m.there.List(s3client.ListOptions{Prefix: m.rules.prefix(), After: after, PageSize: pageSize})
+	listing := m.remoteBucket.List(s3client.ListOptions{Prefix: m.rules.prefix(), After: after, PageSize: pageSize})
 	there, err := listing.Next(ctx)
 	if err != nil {
 		return keyPage{}, err

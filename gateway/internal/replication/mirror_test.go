@@ -20,7 +20,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-var everything ops.ReplicateAddRequest
+var standbyRules ops.ReplicateAddRequest
 
 const tagging = "<Tagging><TagSet><Tag><Key>send</Key><Value>yes</Value></Tag></TagSet></Tagging>"
 
@@ -81,7 +81,7 @@ func TestAWiderRuleLeavesANarrowerOneInForce(t *testing.T) {
 		a.put("b", "2")
 		a.replicate(b, ops.ReplicateAddRequest{Prefix: "archive/", NoDeletes: true})
 		require.Equal(t, []string{"archive/a=1"}, b.contents())
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		require.Equal(t, []string{"archive/a=1", "b=2"}, b.contents())
 		a.remove("archive/a")
 		a.remove("b")
@@ -93,9 +93,9 @@ func TestAWiderRuleLeavesANarrowerOneInForce(t *testing.T) {
 func TestAnExpirationIsNotReplicated(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("key", "1")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		a.put("?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
-		pass(4 * day)
+		advanceTime(4 * day)
 		require.Empty(t, a.contents())
 		a.sync()
 		assert.Equal(t, []string{"key=1"}, b.contents())
@@ -108,7 +108,7 @@ func TestVersionsAndDeleteMarkersAreMirrored(t *testing.T) {
 		_, err := a.Add(t.Context(), &ops.ReplicateAddRequest{RemoteAddRequest: *b.asRemote()})
 		require.ErrorContains(t, err, "has versioning and", "the remote would lose the older versions")
 		enableVersioning(b)
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 
 		first := a.put("key", "1")
 		a.put("key", "2")
@@ -128,12 +128,12 @@ func TestVersionsAndDeleteMarkersAreMirrored(t *testing.T) {
 func TestRepeatedChangesLeaveTheRemoteAsItIs(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		a.losesProgress.Store(true)
 		a.put("key", "1")
 		a.remove("key")
 		a.put("key", "2")
-		pass(3 * time.Second)
+		advanceTime(3 * time.Second)
 		want := []string{"key=2", "key deleted", "key=1"}
 		require.Equal(t, want, b.contents())
 		a.stop()
@@ -149,7 +149,7 @@ func TestRepeatedChangesLeaveTheRemoteAsItIs(t *testing.T) {
 func TestAnUploadWhoseResponseIsLostMakesOneVersion(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		b.fail(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 			if isPut("key")(r) {
 				next.ServeHTTP(httptest.NewRecorder(), r)
@@ -166,7 +166,7 @@ func TestAnUploadWhoseResponseIsLostMakesOneVersion(t *testing.T) {
 func TestALateDeleteRequestDoesNotRemoveANewerObject(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("key", "1")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		var once sync.Once
 		status := make(chan int, 1)
 		b.fail(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -191,7 +191,7 @@ func TestALateDeleteRequestDoesNotRemoveANewerObject(t *testing.T) {
 func TestChangesWaitInTheFeedWhileTheRemoteIsDown(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("deleted", "0")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		b.fail(down)
 		a.put("new", "1")
 		a.remove("deleted")
@@ -213,10 +213,10 @@ func TestChangesWaitInTheFeedWhileTheRemoteIsDown(t *testing.T) {
 }
 
 // A response to HEAD has no body, so its 404 may be that of a proxy.
-func TestADeletionIsNotDoneBecauseHEADFindsNothing(t *testing.T) {
+func TestDeletionStaysUndeliveredIfOnlyHEADReturns404(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("key", "1")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		b.fail(refuse(http.StatusNotFound, "", func(r *http.Request) bool {
 			return r.Method == http.MethodHead && strings.HasSuffix(r.URL.Path, "/key")
 		}))
@@ -231,7 +231,7 @@ func TestADeletionIsNotDoneBecauseHEADFindsNothing(t *testing.T) {
 func TestAFailingKeyIsParkedAndRetriedInOrder(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		// Only the first version is refused, so the second one could overtake it.
 		b.fail(refuse(http.StatusForbidden, "AccessDenied", func(r *http.Request) bool { return isPut("bad")(r) && r.ContentLength == 1 }))
 		a.put("bad", "1")
@@ -262,7 +262,7 @@ func TestAFailingKeyIsParkedAndRetriedInOrder(t *testing.T) {
 func TestSkipGivesUpOnlyTheChangeThatFails(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		b.fail(refuse(http.StatusBadRequest, "EntityTooSmall", func(r *http.Request) bool { return r.Method == http.MethodPut && r.ContentLength == 1 }))
 		skipped := a.put("bad", "1")
 		a.put("bad", "22")
@@ -281,10 +281,10 @@ func TestSkipGivesUpOnlyTheChangeThatFails(t *testing.T) {
 	})
 }
 
-func TestLostChangesAreReportedAndMadeUpForByAWalk(t *testing.T) {
+func TestLostChangesAreReportedAndRepairedByAWalk(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("changed", "old")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		a.stop()
 		a.put("changed", "new")
 		a.put("created", "1")
@@ -306,7 +306,7 @@ func TestLostChangesAreReportedAndMadeUpForByAWalk(t *testing.T) {
 
 func TestAnObjectWithACustomerKeyIsReportedAsLeftOut(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		const prefix = "X-Amz-Server-Side-Encryption-Customer-"
 		key := make([]byte, 32)
 		sum, encode := md5.Sum(key), base64.StdEncoding.EncodeToString
@@ -328,7 +328,7 @@ func TestOnlyAResyncReplacesOrDeletesWhatOthersHaveWritten(t *testing.T) {
 		b.put("both", "them")
 		b.put("equal", "same", "X-Amz-Tagging", "owner=them")
 		b.put("extra", "1")
-		d := a.replicate(b, everything)
+		d := a.replicate(b, standbyRules)
 		require.Equal(t, []string{"both=them", "equal=same", "extra=1"}, b.contents())
 		require.Contains(t, b.get("equal?tagging"), "owner")
 		require.Equal(t, ops.ReplicationDegraded, d.State)
@@ -341,11 +341,11 @@ func TestOnlyAResyncReplacesOrDeletesWhatOthersHaveWritten(t *testing.T) {
 	})
 }
 
-func TestRulesCannotFormACircle(t *testing.T) {
+func TestRulesCannotFormACycle(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		_, err := a.Add(t.Context(), &ops.ReplicateAddRequest{RemoteAddRequest: *a.asRemote()})
 		require.ErrorContains(t, err, "cannot be replicated to itself")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		_, err = b.Add(t.Context(), &ops.ReplicateAddRequest{RemoteAddRequest: *a.asRemote()})
 		assert.ErrorContains(t, err, "has replication rules of its own")
 	})
@@ -355,7 +355,7 @@ func TestAReplicaThatIsCopiedBackIsNotSentAgain(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
 		a.put("key", "1")
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		const mark = "X-Amz-Meta-Minikv-Replica"
 		h, body := b.do(http.MethodGet, "key", "")
 		a.put("key", body, mark, h.Get(mark))
@@ -372,7 +372,7 @@ func TestVerifyNamesEachKindOfDifference(t *testing.T) {
 		for _, key := range []string{"bytes", "equal", "gone", "headers", "size", "tagged"} {
 			a.put(key, "1")
 		}
-		a.replicate(b, everything)
+		a.replicate(b, standbyRules)
 		b.put("bytes", "2")
 		b.remove("gone")
 		b.put("headers", "1", "Cache-Control", "no-store")

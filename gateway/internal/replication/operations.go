@@ -32,8 +32,8 @@ func handle[Q, A any](op ops.Op[Q, A], f func(context.Context, *Q) (*A, error)) 
 	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) { return f(ctx, q) })
 }
 
-// authorized reads the configuration of a bucket, if the caller of an operation may use it.
-func (s *Service) authorized(ctx context.Context, bucket string) (*config, error) {
+// authorizedConfig reads the configuration of a bucket, if the caller of an operation may use it.
+func (s *Service) authorizedConfig(ctx context.Context, bucket string) (*config, error) {
 	if bucket == "" {
 		return nil, errs.E("replication", errs.Invalid, "a bucket is required")
 	}
@@ -45,10 +45,10 @@ func (s *Service) authorized(ctx context.Context, bucket string) (*config, error
 	return c, err
 }
 
-// change calls f, which stores documents, again if somebody else has done so meanwhile.
-func (s *Service) change(ctx context.Context, bucket string, f func(*config) error) error {
-	return again(func() error {
-		c, err := s.authorized(ctx, bucket)
+// updateConfig calls f, which stores documents, again if somebody else has done so meanwhile.
+func (s *Service) updateConfig(ctx context.Context, bucket string, f func(*config) error) error {
+	return retryIfStale(func() error {
+		c, err := s.authorizedConfig(ctx, bucket)
 		if err != nil {
 			return err
 		}
@@ -60,12 +60,12 @@ func (s *Service) change(ctx context.Context, bucket string, f func(*config) err
 func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f func(*config, *remote) error) (err error) {
 	all := make([]*config, 1)
 	if q.Bucket != "" || q.Remote != "" {
-		all[0], err = s.authorized(ctx, q.Bucket)
+		all[0], err = s.authorizedConfig(ctx, q.Bucket)
 	} else {
 		all, err = s.configs(ctx)
 	}
 	if err == nil && q.Remote != "" {
-		_, err = all[0].named(q.Remote)
+		_, err = all[0].requireRemote(q.Remote)
 	}
 	if err != nil {
 		return err

@@ -22,9 +22,9 @@ const (
 )
 
 const (
-	retriesAtOnce = 8
-	keyPageSize   = 100     // parked changes of one key that are read at a time
-	parkingUnits  = 1 << 30 // of worker.parking; more than are ever taken one by one
+	retryConcurrency = 8
+	keyPageSize      = 100     // parked changes of one key that are read at a time
+	parkingUnits     = 1 << 30 // of worker.parking; more than are ever taken one by one
 )
 
 // parkedOf returns the first parked changes of a key, oldest first.
@@ -48,7 +48,7 @@ func (w *worker) park(ctx context.Context, row *metapb.ParkedRow, what proto.Mes
 		return err
 	}
 	if cause != nil {
-		row.Error = describe(cause)
+		row.Error = errorText(cause)
 	}
 	if err := w.parking.Acquire(ctx, 1); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (w *worker) retryRound(ctx context.Context) error {
 			return err
 		}
 		group, running := errgroup.WithContext(ctx)
-		group.SetLimit(retriesAtOnce)
+		group.SetLimit(retryConcurrency)
 		for _, p := range a.Parked {
 			if p.Key == q.After {
 				continue
@@ -149,7 +149,7 @@ func (w *worker) retryKey(ctx context.Context, lane int, key string) error {
 			op := &metapb.ParkChange{Row: &metapb.ParkedRow{Key: key, Number: p.Number}}
 			if err := w.sendParked(ctx, lane, p); err == nil || errors.Is(err, feed.Ignored) {
 				op.Delivered, op.Held = true, w.state.snapshot().Held
-			} else if op.Retried, op.Row.Error = true, describe(err); p.Error != "" && mayPass(err) || op.Row.Error == p.Error {
+			} else if op.Retried, op.Row.Error = true, errorText(err); p.Error != "" && isTransient(err) || op.Row.Error == p.Error {
 				return ctx.Err() // the row says as much
 			}
 			if err := w.storeParked(ctx, op); err != nil || op.Retried {

@@ -41,8 +41,8 @@ func (r *remote) describe(c *config) *ops.Remote {
 	return &ops.Remote{Bucket: c.bucket.Name, ARN: r.arn(), RemoteSettings: r.RemoteSettings}
 }
 
-// purpose binds an encrypted secret to its remote.
-func purpose(b *metapb.BucketRow, r *remote) string {
+// secretPurpose binds an encrypted secret to its remote.
+func secretPurpose(b *metapb.BucketRow, r *remote) string {
 	return "remote " + r.Name + " of bucket " + string(b.Id)
 }
 
@@ -114,26 +114,26 @@ func (s *Service) newRemote(ctx context.Context, c *config, q *ops.RemoteAddRequ
 	return s.linkWith(c, r, q.SecretKey)
 }
 
-// findWait bounds the search for a region, since the client retries for minutes.
-const findWait = 10 * time.Second
+// lookupTimeout bounds the search for a region, since the client retries for minutes.
+const lookupTimeout = 10 * time.Second
 
 func (s *Service) findRegion(ctx context.Context, r *remote, secret string) (string, error) {
 	web, err := s.httpClient(r.CACert)
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, findWait)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	client, err := s3client.Open(ctx, s3client.Config{URL: r.Endpoint, Credentials: s3client.Static(r.AccessKey, secret, ""), HTTP: web.Do})
 	if err != nil {
-		return "", invalid("cannot use %s: %s", r.Endpoint, describe(err))
+		return "", invalid("cannot use %s: %s", r.Endpoint, errorText(err))
 	}
 	return client.RegionOf(ctx, r.RemoteBucket), nil
 }
 
 // storeRemote encrypts the secret of a remote of c, and stores all of them.
 func (s *Service) storeRemote(ctx context.Context, c *config, r *remote, secret string) (err error) {
-	if r.Secret, err = s.ring.SealStored(object.WithCaller(ctx, nil), purpose(c.bucket, r), []byte(secret)); err != nil {
+	if r.Secret, err = s.ring.SealStored(object.WithCaller(ctx, nil), secretPurpose(c.bucket, r), []byte(secret)); err != nil {
 		return err
 	}
 	return s.storeRemotes(ctx, c)
@@ -141,7 +141,7 @@ func (s *Service) storeRemote(ctx context.Context, c *config, r *remote, secret 
 
 // AddRemote adds a remote once it answers.
 func (s *Service) AddRemote(ctx context.Context, q *ops.RemoteAddRequest) (a *ops.Remote, err error) {
-	err = s.change(ctx, q.Bucket, func(c *config) error {
+	err = s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		l, err := s.newRemote(ctx, c, q)
 		if err == nil {
 			err = l.checkAccess(ctx)
@@ -160,8 +160,8 @@ func (s *Service) SetRemote(ctx context.Context, q *ops.RemoteSetRequest) (a *op
 	if (q.AccessKey == "") != (q.SecretKey == "") {
 		return nil, invalid("an access key and its secret key must be set together")
 	}
-	err = s.change(ctx, q.Bucket, func(c *config) error {
-		r, err := c.named(q.Remote)
+	err = s.updateConfig(ctx, q.Bucket, func(c *config) error {
+		r, err := c.requireRemote(q.Remote)
 		if err != nil {
 			return err
 		}
@@ -215,8 +215,8 @@ func (s *Service) Remotes(ctx context.Context, q *ops.ReplicationScope) (*ops.Re
 
 // RemoveRemote removes a remote that no rule names.
 func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*ops.None, error) {
-	return new(ops.None), s.change(ctx, q.Bucket, func(c *config) error {
-		r, err := c.named(q.Remote)
+	return new(ops.None), s.updateConfig(ctx, q.Bucket, func(c *config) error {
+		r, err := c.requireRemote(q.Remote)
 		if err != nil {
 			return err
 		}
@@ -232,8 +232,8 @@ func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*o
 	})
 }
 
-// named is remote for a name that a user has given.
-func (c *config) named(name string) (*remote, error) {
+// requireRemote is remote for a name that a user has given.
+func (c *config) requireRemote(name string) (*remote, error) {
 	if r := c.remote(name); r != nil {
 		return r, nil
 	}
@@ -241,15 +241,15 @@ func (c *config) named(name string) (*remote, error) {
 }
 
 func (s *Service) secretOf(ctx context.Context, c *config, r *remote) (string, error) {
-	secret, err := s.ring.Open(ctx, purpose(c.bucket, r), r.Secret)
+	secret, err := s.ring.Open(ctx, secretPurpose(c.bucket, r), r.Secret)
 	if errs.Is(err, errs.Corrupt) {
 		err = invalid("cannot decrypt the secret key of the remote %s: %s; set it again with minikv remote set", r.Name, errs.Message(err))
 	}
 	return string(secret), err
 }
 
-// reseal is a keyring.Resealer.
-func (s *Service) reseal(ctx context.Context, newest uint32, left map[uint32]int) error {
+// reencryptSecrets is a keyring.Resealer.
+func (s *Service) reencryptSecrets(ctx context.Context, newest uint32, left map[uint32]int) error {
 	all, err := s.configs(ctx)
 	for _, c := range all {
 		changed := false
@@ -257,12 +257,12 @@ func (s *Service) reseal(ctx context.Context, newest uint32, left map[uint32]int
 			if keyring.SealedBy(r.Secret) == newest {
 				continue
 			}
-			secret, err := s.ring.Open(ctx, purpose(c.bucket, r), r.Secret)
+			secret, err := s.ring.Open(ctx, secretPurpose(c.bucket, r), r.Secret)
 			if err != nil {
 				left[keyring.SealedBy(r.Secret)]++
 				continue
 			}
-			if r.Secret, err = s.ring.SealStored(ctx, purpose(c.bucket, r), secret); err != nil {
+			if r.Secret, err = s.ring.SealStored(ctx, secretPurpose(c.bucket, r), secret); err != nil {
 				return err
 			}
 			changed = true

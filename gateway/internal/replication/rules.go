@@ -17,7 +17,7 @@ import (
 // SetRules replaces the replication configuration of a bucket; nil removes it. authorize returns
 // the bucket's row as of which the caller may do that.
 func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.BucketRow, error), rules *documents.Replication) error {
-	return again(func() error {
+	return retryIfStale(func() error {
 		b, err := authorize()
 		if err != nil || rules == nil && !b.HasRemotes {
 			return err
@@ -56,14 +56,14 @@ func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Re
 	}
 	for _, r := range c.remotes {
 		was := before.rulesOf(r)
-		if len(c.rulesOf(r).widens(was)) == 0 {
+		if len(c.rulesOf(r).widenedExports(was)) == 0 {
 			continue
 		}
 		l, err := linkTo(ctx, c, r)
 		if err == nil && len(was) == 0 {
 			err = l.destination().check(ctx)
 		} else if err == nil {
-			err = (&mirror{link: l}).checkMore(ctx, was)
+			err = (&mirror{link: l}).checkWidenedRules(ctx, was)
 		}
 		if err != nil {
 			return err
@@ -92,7 +92,7 @@ func (c *config) checkDestination(arn string, before *config) error {
 // Add adds a rule that sends everything, or replaces the one with the same remote and prefix.
 func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.ReplicateAdded, error) {
 	a := new(ops.ReplicateAdded)
-	return a, s.change(ctx, q.Bucket, func(c *config) error {
+	return a, s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		if q.Endpoint != "" { // before the server calls that address
 			if err := s.authorizeExports(ctx, c.bucket, []export{{prefix: q.Prefix, kms: true, deletes: !q.NoDeletes}}); err != nil {
 				return err
@@ -139,7 +139,7 @@ func (s *Service) linkForAdd(ctx context.Context, c *config, q *ops.RemoteAddReq
 	if q.Name == "" || q.SecretKey != "" || q.RemoteSettings != (ops.RemoteSettings{Name: q.Name}) {
 		return nil, invalid("give either the endpoint of a remote with its settings, or only the name of an existing remote")
 	}
-	r, err := c.named(q.Name)
+	r, err := c.requireRemote(q.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +222,7 @@ func (s *Service) Rules(ctx context.Context, q *ops.ReplicationScope) (*ops.Repl
 // nothing at the remotes.
 func (s *Service) Remove(ctx context.Context, q *ops.ReplicateRemoveRequest) (*ops.ReplicationRules, error) {
 	a := new(ops.ReplicationRules)
-	err := s.change(ctx, q.Bucket, func(c *config) error {
+	err := s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		a.Rules = nil
 		left := c.rules
 		left.Rules = slices.DeleteFunc(slices.Clone(left.Rules), func(rule documents.ReplicationRule) bool {
@@ -244,7 +244,7 @@ func (s *Service) Remove(ctx context.Context, q *ops.ReplicateRemoveRequest) (*o
 	if err != nil {
 		return nil, err
 	}
-	return a, s.change(ctx, q.Bucket, func(c *config) error {
+	return a, s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		c.remotes = slices.DeleteFunc(slices.Clone(c.remotes), func(r *remote) bool {
 			return !c.uses(r) && slices.ContainsFunc(a.Rules, func(rule ops.ReplicationRule) bool { return rule.Remote == r.Name })
 		})

@@ -51,20 +51,20 @@ type Service struct {
 	root     string
 	region   string
 
-	silent sync.Map // by endpoint: when an exchange with the other site of a pair last timed out
+	timedOutAt sync.Map // by endpoint: when an exchange with the other site of a pair last timed out
 
-	mu      sync.Mutex
-	clients map[string]*http.Client // by the certificates that they trust
-	known   map[string]*known       // by bucket id
+	mu          sync.Mutex
+	clients     map[string]*http.Client  // by the certificates that they trust
+	statusCache map[string]*bucketStatus // by bucket id
 }
 
 // New returns a Service. Call it before the key ring is tended.
 func New(cfg Config) *Service {
 	s := &Service{
 		meta: cfg.Meta, objects: cfg.Objects, keys: cfg.Keys, ring: cfg.Ring, accounts: cfg.Accounts, reach: cfg.Reach, root: cfg.Root, region: cfg.Region,
-		clients: map[string]*http.Client{}, known: map[string]*known{},
+		clients: map[string]*http.Client{}, statusCache: map[string]*bucketStatus{},
 	}
-	s.ring.Also(s.reseal)
+	s.ring.Also(s.reencryptSecrets)
 	return s
 }
 

@@ -205,8 +205,8 @@ func (s *site) start() {
 	s.t.Cleanup(s.stop)
 }
 
-// pass lets simulated time go by.
-func pass(d time.Duration) {
+// advanceTime lets simulated time go by.
+func advanceTime(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }

@@ -25,55 +25,55 @@ type standby struct {
 	peer *sites.Remote
 }
 
-// everything is what the rules of a standby would be.
-var everything = ruleSet{{
+// standbyRules is what the rules of a standby would be.
+var standbyRules = ruleSet{{
 	Status: documents.Enabled, DeleteMarkers: documents.Enabled, DeleteVersions: documents.Enabled,
 	Existing: documents.Enabled, KMS: documents.Enabled,
 }}
 
-// requests numbers the requests to all standbys. A turn belongs to one process, so the numbers rise
-// within each of its lanes.
-var requests atomic.Uint64
+// requestCounter numbers the requests to all standbys. A turn belongs to one process, so the
+// numbers rise within each of its lanes.
+var requestCounter atomic.Uint64
 
 // isPeer reports whether a remote is the other bucket of b's pair.
 func isPeer(b *metapb.BucketRow, r *remote) bool { return b.Pair != nil && b.Pair.Remote == r.Name }
 
 func (l *link) standby() *standby {
-	peer := &sites.Remote{Client: l.there.Client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}
+	peer := &sites.Remote{Client: l.remoteBucket.Client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}
 	peer.Confirmed = func(position *metapb.LogPosition) {
-		if l.records() {
+		if l.recordsPositions() {
 			l.state.hold(position)
 		}
 	}
 	return &standby{l, peer}
 }
 
-// records reports whether the link belongs to a worker whose checkpoints may have the fields of
-// object.LevelTimelines.
-func (l *link) records() bool { return l.state != nil && sites.KeepsTimelines(l.meta) }
+// recordsPositions reports whether the link belongs to a worker whose checkpoints may have the
+// fields of object.LevelTimelines.
+func (l *link) recordsPositions() bool { return l.state != nil && sites.KeepsTimelines(l.meta) }
 
 func (s *standby) local() *sites.Local { return &sites.Local{Meta: s.meta, Row: s.bucket} }
 
-// exchangeWait bounds a request for the state of the other site.
-const exchangeWait = 5 * time.Second
+// exchangeTimeout bounds a request for the state of the other site.
+const exchangeTimeout = 5 * time.Second
 
 // exchange tells the other site the state of local, and takes in its answer, until neither changes.
 // w is the worker's row.
 func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.WorkerRow) (*standbypb.Response, error) {
-	var met sites.Message
+	var received sites.Message
 	for round := 1; ; round++ {
-		told := local.Row
-		report, err := local.Report(ctx, met)
+		before := local.Row
+		report, err := local.Report(ctx, received)
 		if err != nil {
 			return nil, err
 		}
-		call, cancel := context.WithTimeout(ctx, exchangeWait)
+		call, cancel := context.WithTimeout(ctx, exchangeTimeout)
 		a, err := s.peer.Call(call, &standbypb.Request{Operation: standbypb.Operation_MEET, State: local.State(), Report: report})
 		cancel()
 		if errors.Is(call.Err(), context.DeadlineExceeded) && ctx.Err() == nil {
-			s.silent.Store(s.remote.Endpoint, time.Now())
+			s.timedOutAt.Store(s.remote.Endpoint, time.Now())
 		} else if ctx.Err() == nil {
-			s.silent.Delete(s.remote.Endpoint)
+			s.timedOutAt.Delete(s.remote.Endpoint)
 		}
 		if s3client.Code(err) == sites.CodeOtherPair {
 			err = errLeftPair
@@ -83,8 +83,8 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		}
 		// The other site lets go of an earlier timeline once it hears that this site has checked it.
 		settled := round > 1 || pairing.Checked(a.GetReport().GetHeld(), report.Position)
-		met = a
-		if err != nil || local.Row == told && settled || round == 3 {
+		received = a
+		if err != nil || local.Row == before && settled || round == 3 {
 			return a, err
 		}
 	}
@@ -93,20 +93,21 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 var errLeftPair = errors.New("that bucket does not belong to this pair: it was unpaired, replaced, or rolled back to a time before the pair. " +
 	"Make it a standby with minikv replicate standby once it is empty, or run minikv replicate unpair here")
 
-// isSilent reports whether the last exchange of any bucket with the other site has just timed out.
-func (s *standby) isSilent() bool {
-	at, ok := s.silent.Load(s.remote.Endpoint)
-	return ok && time.Since(at.(time.Time)) < exchangeWait+meetEvery
+// recentlyTimedOut reports whether the last exchange of any bucket with the other site has just
+// timed out.
+func (s *standby) recentlyTimedOut() bool {
+	at, ok := s.timedOutAt.Load(s.remote.Endpoint)
+	return ok && time.Since(at.(time.Time)) < exchangeTimeout+meetEvery
 }
 
 // errDiverged is why the worker of a diverged bucket waits. Its position must stay where it is,
 // because a rejoin learns from it what was delivered.
-var errDiverged = targetError{errors.New("this site has diverged: run minikv replicate rejoin here, or choose the primary with minikv replicate promote")}
+var errDiverged = outageError{errors.New("this site has diverged: run minikv replicate rejoin here, or choose the primary with minikv replicate promote")}
 
 func diverged(w *metapb.WorkerRow) bool { return w.Pair.GetState().GetRole() == pairing.Diverged }
 
-// fitness returns why the two sites cannot work together as they are.
-func fitness(b *metapb.BucketRow, a *standbypb.Response) error {
+// checkRoles returns why the two sites cannot work together as they are.
+func checkRoles(b *metapb.BucketRow, a *standbypb.Response) error {
 	switch own, peer := b.Pair.GetState(), a.State; {
 	case own.GetRole() == pairing.Diverged:
 		return errDiverged
@@ -121,13 +122,13 @@ func fitness(b *metapb.BucketRow, a *standbypb.Response) error {
 }
 
 func (s *standby) probe(ctx context.Context) error {
-	_, err := s.visit(ctx)
+	_, err := s.exchangeAndRecord(ctx)
 	return err
 }
 
-// visit makes an exchange, and returns the row of the primary's worker if this site is its standby
-// and it has sent that.
-func (s *standby) visit(ctx context.Context) (*metapb.WorkerRow, error) {
+// exchangeAndRecord makes an exchange, and returns the row of the primary's worker if this site is
+// its standby and it has sent that.
+func (s *standby) exchangeAndRecord(ctx context.Context) (*metapb.WorkerRow, error) {
 	var w *metapb.WorkerRow
 	if s.worker != nil {
 		w = s.worker()
@@ -140,10 +141,10 @@ func (s *standby) visit(ctx context.Context) (*metapb.WorkerRow, error) {
 	if s.state != nil {
 		s.state.peerTimeline.Store(a.Report.GetPosition().GetTimeline())
 	}
-	if s.records() {
-		s.state.complete(completeUpTo(local.Row, a))
+	if s.recordsPositions() {
+		s.state.setCompleteTime(completeUpTo(local.Row, a))
 	}
-	return primaryWorker(local.Row, a), fitness(local.Row, a)
+	return primaryWorker(local.Row, a), checkRoles(local.Row, a)
 }
 
 // primaryWorker returns the row of the worker that sends to the standby b, as the response to an
@@ -167,8 +168,8 @@ func completeUpTo(b *metapb.BucketRow, a *standbypb.Response) int64 {
 	return a.Report.TimeMs
 }
 
-// primaryFails begins the error of a standby whose primary answers, but cannot send.
-const primaryFails = "the primary is not sending its changes: "
+// primaryErrorPrefix begins the error of a standby whose primary answers, but cannot send.
+const primaryErrorPrefix = "the primary is not sending its changes: "
 
 func (s *standby) check(context.Context) error { return errPeerInRule(s.bucket, s.remote) }
 
@@ -182,7 +183,7 @@ const meetEvery = 2 * time.Second
 // watchPeer exchanges states with the other site of a pair. A single failure is not reported.
 func (w *worker) watchPeer(ctx context.Context) error {
 	var met time.Time
-	for failures := 0; pace.Sleep(ctx, waitLookEvery) == nil; {
+	for failures := 0; pace.Sleep(ctx, pollEvery) == nil; {
 		s, paired := w.current.Load().destination.(*standby)
 		if !paired || pairing.Unbound(s.bucket.Pair.State) {
 			continue
@@ -190,12 +191,12 @@ func (w *worker) watchPeer(ctx context.Context) error {
 		if walked := failures == 0 && pairing.Walked(s.bucket.Pair, w.delivery.Worker()); !walked && time.Since(met) < meetEvery {
 			continue
 		}
-		primary, err := s.visit(ctx)
+		primary, err := s.exchangeAndRecord(ctx)
 		stopped := errors.Is(err, errDiverged)
 		if err != nil {
-			err = fmt.Errorf("%s: %s", s.remote.url(), describe(err))
+			err = fmt.Errorf("%s: %s", s.remote.url(), errorText(err))
 		} else if primary.GetError() != "" {
-			err = errors.New(primaryFails + describe(errors.New(primary.Error)))
+			err = errors.New(primaryErrorPrefix + errorText(errors.New(primary.Error)))
 		}
 		switch met = time.Now(); {
 		case err != nil && ctx.Err() == nil:

@@ -39,7 +39,7 @@ func differenceOf(v sites.Version) difference {
 // page ends with the key at which it has seen pageSize versions.
 func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, error) {
 	page, versions, walk := keyPage{last: after, done: true}, 0, s.turn != 0
-	if err := s.sends(); walk && errors.Is(err, feed.Ignored) {
+	if err := s.checkSending(); walk && errors.Is(err, feed.Ignored) {
 		return page, nil
 	} else if walk && err != nil {
 		return page, err
@@ -69,7 +69,7 @@ func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, 
 // standby's own writes. What it could not have sent stays, because it may be the only copy of a
 // write from when it was the primary.
 func (s *standby) repair(ctx context.Context, lane int, key string, walk *metapb.ReplicationWalk) error {
-	if err := s.sends(); err != nil {
+	if err := s.checkSending(); err != nil {
 		return err
 	}
 	return s.merge(ctx, sites.Range{Key: key}, func(v sites.Version) (bool, error) {
@@ -86,7 +86,7 @@ func (t *transfer) repair(ctx context.Context, v sites.Version, deep bool) error
 	switch {
 	case v.There == nil:
 		return t.run(ctx)
-	case v.Here == nil && onlyCopy(v.There):
+	case v.Here == nil && listedAsUnsendable(v.There):
 		return nil
 	case v.Here == nil:
 		return t.remove(ctx)
@@ -108,17 +108,20 @@ func (t *transfer) repair(ctx context.Context, v sites.Version, deep bool) error
 	return t.run(ctx)
 }
 
-// onlyCopy reports whether the other site has listed a version as one that it cannot send.
-func onlyCopy(there *metapb.ObjectRow) bool { return there.Seal.GetKind() == object.SealedByCustomer }
+// listedAsUnsendable reports whether the other site has listed a version as one that it cannot
+// send.
+func listedAsUnsendable(there *metapb.ObjectRow) bool {
+	return there.Seal.GetKind() == object.SealedByCustomer
+}
 
 // hasWrongData reports whether the standby has another object under the id of a version. With deep,
 // it also reports one whose bytes differ or cannot be read.
 func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool) (bool, error) {
-	if other := pairing.Differs(v.Here, v.There) == pairing.OtherContent; other || !deep || v.Here.Size == 0 || onlyCopy(v.There) {
+	if other := pairing.Differs(v.Here, v.There) == pairing.OtherContent; other || !deep || v.Here.Size == 0 || listedAsUnsendable(v.There) {
 		return other, nil
 	}
 	d, err := t.compareData(ctx, t.key, v.Here)
-	if errors.As(err, new(damagedReplica)) {
+	if errors.As(err, new(damagedReplicaError)) {
 		return true, nil
 	}
 	return d.kind != "", err
@@ -129,8 +132,8 @@ func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool)
 // all of the object was read here.
 func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bool, error) {
 	atomic := sites.KeepsTimelines(t.meta) && t.state.peerTimeline.Load() != 0 && !v.Here.DeleteMarker
-	locked := retained(v.There.Lock) || v.There.Lock.GetHold() == object.HoldOn
-	if locked || onlyCopy(v.There) || t.unsendable(v.Here, everything[0]) != "" || !atomic && !wrong {
+	locked := retentionActive(v.There.Lock) || v.There.Lock.GetHold() == object.HoldOn
+	if locked || listedAsUnsendable(v.There) || t.omitReason(v.Here, standbyRules[0]) != "" || !atomic && !wrong {
 		return false, nil
 	}
 	var err error
@@ -151,7 +154,7 @@ func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bo
 func (t *transfer) removeIfSendable(ctx context.Context) error {
 	obj, err := t.version(ctx, t.key, t.id, t.null)
 	if err == nil && obj != nil && !obj.Row.DeleteMarker {
-		if err = t.mayTravel(obj.Row); err == nil {
+		if err = t.checkTransport(obj.Row); err == nil {
 			_, err = t.digestOf(ctx, t.key, obj)
 		}
 	}

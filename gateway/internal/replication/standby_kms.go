@@ -41,7 +41,7 @@ func (s *Service) AnswerList(ctx context.Context, b *metapb.BucketRow, q *standb
 	a.KmsKeys = make([]string, len(a.Entries))
 	for i, e := range a.Entries {
 		switch seal := e.Row.Seal; {
-		case l.unsendable(e.Row, everything[0]) != "": // see onlyCopy; every release leaves objects with SSE-C alone
+		case l.omitReason(e.Row, standbyRules[0]) != "": // see listedAsUnsendable; every release leaves objects with SSE-C alone
 			e.Row.Seal = &metapb.Seal{Kind: object.SealedByCustomer}
 		case seal.GetKind() == object.SealedByMaster:
 			if a.KmsKeys[i], err = l.keyName(ctx, seal.Master); err != nil {
@@ -80,12 +80,12 @@ func (t *transfer) repairKey(ctx context.Context, v sites.Version) (replaced boo
 	}
 	if pairStatus(t.bucket, v.Here) != statusReplica {
 		var a *standbypb.Response
-		if a, err = t.askPeer(ctx, []identity{{kindKMSKey, name}}); err == nil && len(a.Lacking) == 0 {
+		if a, err = t.compareWithPeer(ctx, []identity{{kindKMSKey, name}}); err == nil && len(a.Lacking) == 0 {
 			replaced, err = t.replace(ctx, v, false)
 		}
 	}
-	if err == nil && !replaced && t.records() {
-		t.state.otherKey(name)
+	if err == nil && !replaced && t.recordsPositions() {
+		t.state.countOtherKey(name)
 	}
 	return replaced, err
 }

@@ -21,7 +21,7 @@ import (
 
 // Limits of a rejoin.
 const (
-	savedAtOnce    = 100     // versions in one command
+	saveBatchSize  = 100     // versions in one command
 	answeredMax    = 1000    // writes in the answer
 	reportBytesMax = 8 << 20 // of one object of the report
 )
@@ -43,23 +43,23 @@ type rejoin struct {
 	key        string // of the last version
 	superseded bool   // the new primary has changed that key
 
-	savedIn  *metapb.BucketRow // nil until there is something to save
-	unsaved  []*metapb.VersionRef
-	report   bytes.Buffer
-	reported int // objects of the report so far
+	savedIn       *metapb.BucketRow // nil until there is something to save
+	unsaved       []*metapb.VersionRef
+	report        bytes.Buffer
+	reportObjects int // objects of the report so far
 }
 
 // Rejoin makes a diverged bucket the standby of the other site.
 func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.Progress) (*ops.RejoinAnswer, error) {
-	t, err := s.site(ctx, q.Bucket)
+	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	effects := received
+	effects := standbyEffects
 	if q.DryRun {
 		effects = nil
 	}
-	if err := s.authorizeExports(ctx, t.Row, everything.exports(), effects...); err != nil { // it names and copies versions
+	if err := s.authorizeExports(ctx, t.Row, standbyRules.exports(), effects...); err != nil { // it names and copies versions
 		return nil, err
 	}
 	if _, err := object.ParseBucket(q.SaveIn); q.SaveIn != "" && (err != nil || q.SaveIn == q.Bucket) {
@@ -76,8 +76,8 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 	case t.State().GetRole() != pairing.Diverged && q.IfDiverged:
 	case t.State().GetRole() != pairing.Diverged:
 		return nil, invalid("the bucket %s is the primary and has not diverged; run minikv replicate rejoin at the other site", q.Bucket)
-	case t.seen.Role != pairing.Primary:
-		return nil, invalid("the role of %s is %s; first make one of the sites the primary with minikv replicate promote", t.remote.url(), pairing.RoleName(t.seen.Role))
+	case t.peerState.Role != pairing.Primary:
+		return nil, invalid("the role of %s is %s; first make one of the sites the primary with minikv replicate promote", t.remote.url(), pairing.RoleName(t.peerState.Role))
 	default:
 		if err := r.run(ctx); err != nil {
 			return nil, err
@@ -88,12 +88,12 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 }
 
 func (r *rejoin) run(ctx context.Context) error {
-	w, err := r.progress(ctx)
+	w, err := r.reloadWithWorker(ctx)
 	if err != nil {
 		return err
 	}
 	own, state := r.State(), w.GetReplication()
-	if r.hadAll() && r.seen.Term == own.Term+1 && !r.seen.Partial && !object.Walking(w) && !object.NeedsWalk(w) && state.GetParked()+state.GetSkipped() == 0 {
+	if r.wasCompletePrimary() && r.peerState.Term == own.Term+1 && !r.peerState.Partial && !object.Walking(w) && !object.NeedsWalk(w) && state.GetParked()+state.GetSkipped() == 0 {
 		r.delivered = object.PositionStamp(w.Position)
 	}
 	reported := time.Now()
@@ -108,7 +108,7 @@ func (r *rejoin) run(ctx context.Context) error {
 		return true, r.examine(ctx, v)
 	})
 	if err != nil && errs.KindOf(err) == errs.Other {
-		err = errs.E("replication.Rejoin", errs.Unavailable, "cannot compare with %s: %s", r.remote.url(), describe(err))
+		err = errs.E("replication.Rejoin", errs.Unavailable, "cannot compare with %s: %s", r.remote.url(), errorText(err))
 	}
 	if err != nil || r.request.DryRun {
 		return err
@@ -123,25 +123,28 @@ func (r *rejoin) run(ctx context.Context) error {
 	return nil
 }
 
-// hadAll reports whether this site was the primary of its term, with all that there was.
-func (r *rejoin) hadAll() bool { return pairing.Owns(r.Row.Pair, r.State().Term) && !r.State().Partial }
+// wasCompletePrimary reports whether this site was the primary of its term, with all that there
+// was.
+func (r *rejoin) wasCompletePrimary() bool {
+	return pairing.Owns(r.Row.Pair, r.State().Term) && !r.State().Partial
+}
 
-// arrived reports whether the new primary has surely had a version as it is here.
-func (r *rejoin) arrived(row *metapb.ObjectRow) bool {
+// wasDelivered reports whether the new primary has surely had a version as it is here.
+func (r *rejoin) wasDelivered(row *metapb.ObjectRow) bool {
 	last := pairing.LastChange(row)
-	return r.delivered != nil && row.Seal.GetKind() != object.SealedByCustomer && r.unsendable(row, everything[0]) == "" &&
+	return r.delivered != nil && row.Seal.GetKind() != object.SealedByCustomer && r.omitReason(row, standbyRules[0]) == "" &&
 		(object.TermOf(last) < r.State().Term || bytes.Compare(object.WithTerm(last, 0), r.delivered) <= 0)
 }
 
-// kindOf returns the kind of the write to a version that did not arrive; "": there is none.
-func (r *rejoin) kindOf(v sites.Version) string {
+// lostWriteKind returns the kind of the write to a version that did not arrive; "": there is none.
+func (r *rejoin) lostWriteKind(v sites.Version) string {
 	reused := v.Here != nil && v.There != nil && pairing.Differs(v.Here, v.There) == pairing.OtherContent // after a rollback
 	switch {
 	case v.Here == nil:
-		if r.hadAll() && object.TermOf(pairing.LastChange(v.There)) <= r.State().Term {
+		if r.wasCompletePrimary() && object.TermOf(pairing.LastChange(v.There)) <= r.State().Term {
 			return ops.LostDeleteVersion
 		}
-	case r.arrived(v.Here) && !reused:
+	case r.wasDelivered(v.Here) && !reused:
 	case (v.There == nil || reused) && v.Here.DeleteMarker:
 		return ops.LostDelete
 	case v.There == nil || reused:
@@ -160,14 +163,14 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 	if v.Key != r.key { // the newest version comes first
 		r.key, r.superseded = v.Key, v.Here == nil && object.TermOf(row.Version) > r.State().Term
 	}
-	kind := r.kindOf(v)
+	kind := r.lostWriteKind(v)
 	if kind == "" {
 		return nil
 	}
 	lost := ops.LostWrite{
 		Key: v.Key, Version: object.VersionText(row.Version, row.NullVersion), Kind: kind, Size: row.Size, ModifiedMs: row.ModifiedMs,
 		Superseded: r.superseded,
-		Stays:      (kind == ops.LostPut || kind == ops.LostDelete) && (retained(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.unsendable(row, everything[0]) != ""),
+		Stays:      (kind == ops.LostPut || kind == ops.LostDelete) && (retentionActive(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.omitReason(row, standbyRules[0]) != ""),
 	}
 	r.result.Unsure = r.result.Unsure || r.delivered == nil && v.Here != nil
 	r.result.Lost++
@@ -183,7 +186,7 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 	if v.Here != nil {
 		r.unsaved = append(r.unsaved, &metapb.VersionRef{Key: v.Key, Version: row.Version})
 	}
-	if len(r.unsaved) == savedAtOnce {
+	if len(r.unsaved) == saveBatchSize {
 		if err := r.saveVersions(ctx); err != nil {
 			return err
 		}
@@ -194,32 +197,33 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 	return nil
 }
 
-// openSaved finds or creates the bucket for the saved versions.
-func (r *rejoin) openSaved(ctx context.Context) error {
+// openSaveBucket finds or creates the bucket for the saved versions.
+func (r *rejoin) openSaveBucket(ctx context.Context) error {
 	if r.savedIn != nil {
 		return nil
 	}
 	suffix := fmt.Sprintf("-diverged-%d", r.State().Term)
 	name := cmp.Or(r.request.SaveIn, strings.TrimRight(r.Row.Name[:min(len(r.Row.Name), 63-len(suffix))], ".-")+suffix)
-	c, err := r.authorized(ctx, name)
+	c, err := r.authorizedConfig(ctx, name)
 	if errs.Is(err, errs.NoSuchBucket) {
 		if err = r.createLocal(ctx, name, r.Row.Owner, r.Row.Region); err == nil {
-			c, err = r.authorized(ctx, name)
+			c, err = r.authorizedConfig(ctx, name)
 		}
 	}
 	if err == nil {
-		err = r.claim(ctx, c)
+		err = r.claimSaveBucket(ctx, c)
 	}
 	if err != nil {
-		return r.notSaved(name, err)
+		return r.saveError(name, err)
 	}
 	r.savedIn = c.bucket
 	return nil
 }
 
-// claim makes sure that saved versions neither cover other objects in a bucket, nor become readable
-// for others or expire there. It marks the bucket, so that a repeated rejoin accepts it.
-func (r *rejoin) claim(ctx context.Context, c *config) error {
+// claimSaveBucket makes sure that saved versions neither cover other objects in a bucket, nor
+// become readable for others or expire there. It marks the bucket, so that a repeated rejoin
+// accepts it.
+func (r *rejoin) claimSaveBucket(ctx context.Context, c *config) error {
 	b := c.bucket
 	a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
 		Bucket: b.Name, Names: []string{"policy", "acl", "lifecycle"},
@@ -245,12 +249,12 @@ func (r *rejoin) claim(ctx context.Context, c *config) error {
 	if marked, err := has(mark); err != nil {
 		return err
 	} else if marked {
-		return r.enable(ctx, c, false)
+		return r.enableVersioningAndLock(ctx, c, false)
 	}
 	if used, err := has(""); err != nil || used {
 		return cmp.Or(err, invalid("it is not empty"))
 	}
-	if err := r.enable(ctx, c, false); err != nil {
+	if err := r.enableVersioningAndLock(ctx, c, false); err != nil {
 		return err
 	}
 	text := fmt.Sprintf("minikv replicate rejoin saves writes of the bucket %s here.\n", r.Row.Name)
@@ -269,25 +273,25 @@ func (r *rejoin) put(ctx context.Context, bucket, key, contentType string, data 
 	return err
 }
 
-func (r *rejoin) notSaved(bucket string, err error) error {
+func (r *rejoin) saveError(bucket string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return errs.E("replication.Rejoin", errs.KindOf(err), "cannot save the writes in the bucket %s: %s. Nothing was removed; "+
-		"run minikv replicate rejoin again, or name a new bucket with --save-in", bucket, describe(err))
+		"run minikv replicate rejoin again, or name a new bucket with --save-in", bucket, errorText(err))
 }
 
 func (r *rejoin) saveVersions(ctx context.Context) error {
 	if len(r.unsaved) == 0 {
 		return nil
 	}
-	if err := r.openSaved(ctx); err != nil {
+	if err := r.openSaveBucket(ctx); err != nil {
 		return err
 	}
 	op := &metapb.SaveVersions{From: sites.Ref(r.Row), Bucket: sites.Ref(r.savedIn), Versions: r.unsaved}
 	_, err := r.propose(ctx, &metapb.Command{Op: &metapb.Command_SaveVersions{SaveVersions: op}})
 	r.unsaved = nil
-	return r.notSaved(r.savedIn.Name, err)
+	return r.saveError(r.savedIn.Name, err)
 }
 
 // saveReport stores the list of writes beside the saved versions, so that it outlasts the command.
@@ -295,11 +299,11 @@ func (r *rejoin) saveReport(ctx context.Context) error {
 	if r.report.Len() == 0 {
 		return nil
 	}
-	if err := r.openSaved(ctx); err != nil {
+	if err := r.openSaveBucket(ctx); err != nil {
 		return err
 	}
-	r.reported++
-	err := r.put(ctx, r.savedIn.Name, fmt.Sprintf("%s%06d.jsonl", reportPrefix, r.reported), "application/jsonl", &r.report)
+	r.reportObjects++
+	err := r.put(ctx, r.savedIn.Name, fmt.Sprintf("%s%06d.jsonl", reportPrefix, r.reportObjects), "application/jsonl", &r.report)
 	r.report.Reset()
-	return r.notSaved(r.savedIn.Name, err)
+	return r.saveError(r.savedIn.Name, err)
 }

@@ -28,23 +28,23 @@ import (
 type site struct {
 	*standby
 	*sites.Local
-	was   *metapb.PairState   // when the operation began
-	seen  *metapb.PairState   // of the other site, in the last exchange; nil: it has not answered
-	heard *standbypb.Response // of that exchange
+	initial      *metapb.PairState   // when the operation began
+	peerState    *metapb.PairState   // of the other site, in the last exchange; nil: it has not answered
+	peerResponse *standbypb.Response // of that exchange
 
 	peerLeft bool // the other site has answered that its bucket is not part of this pair
 }
 
-// site reads a bucket that must be part of a pair.
-func (s *Service) site(ctx context.Context, bucket string) (*site, error) {
-	c, err := s.authorized(ctx, bucket)
+// openSite reads a bucket that must be part of a pair.
+func (s *Service) openSite(ctx context.Context, bucket string) (*site, error) {
+	c, err := s.authorizedConfig(ctx, bucket)
 	if err != nil {
 		return nil, err
 	}
 	if c.bucket.Pair == nil {
 		return nil, invalid("the bucket %s is neither a primary nor a standby; set up a pair with minikv replicate standby", bucket)
 	}
-	r, err := c.named(c.bucket.Pair.Remote)
+	r, err := c.requireRemote(c.bucket.Pair.Remote)
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +57,11 @@ func (s *Service) site(ctx context.Context, bucket string) (*site, error) {
 
 func newSite(l *link, b *metapb.BucketRow) *site {
 	l.bucket = b
-	return &site{standby: l.standby(), Local: &sites.Local{Meta: l.meta, Row: b}, was: b.Pair.GetState()}
+	return &site{standby: l.standby(), Local: &sites.Local{Meta: l.meta, Row: b}, initial: b.Pair.GetState()}
 }
 
-// progress reads the bucket again, and its worker.
-func (t *site) progress(ctx context.Context) (*metapb.WorkerRow, error) {
+// reloadWithWorker reads the bucket again, and its worker.
+func (t *site) reloadWithWorker(ctx context.Context) (*metapb.WorkerRow, error) {
 	if err := t.Refresh(object.WithCaller(ctx, nil)); err != nil {
 		return nil, err
 	}
@@ -71,15 +71,15 @@ func (t *site) progress(ctx context.Context) (*metapb.WorkerRow, error) {
 
 // meet exchanges states with the other site.
 func (t *site) meet(ctx context.Context) error {
-	w, err := t.progress(ctx)
+	w, err := t.reloadWithWorker(ctx)
 	if err != nil {
 		return err
 	}
 	a, err := t.exchange(object.WithCaller(ctx, nil), t.Local, w)
-	t.heard, t.seen, t.bucket = a, a.GetState(), t.Row
+	t.peerResponse, t.peerState, t.bucket = a, a.GetState(), t.Row
 	if err != nil {
-		t.heard, t.seen, t.peerLeft = nil, nil, errors.Is(err, errLeftPair)
-		return errs.E("replication", errs.Unavailable, "cannot use the other site, %s: %s", t.remote.url(), describe(err))
+		t.peerResponse, t.peerState, t.peerLeft = nil, nil, errors.Is(err, errLeftPair)
+		return errs.E("replication", errs.Unavailable, "cannot use the other site, %s: %s", t.remote.url(), errorText(err))
 	}
 	return nil
 }
@@ -87,11 +87,11 @@ func (t *site) meet(ctx context.Context) error {
 // set changes the role, unless the role or the term has changed since it was read.
 func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	ctx, from := object.WithCaller(ctx, nil), t.State()
-	op.Peer = t.seen
+	op.Peer = t.peerState
 	if op.Action == metapb.PairAction_PAIR_HAND_OVER && sites.KeepsTimelines(t.meta) {
-		op.Position = &metapb.PeerPosition{Now: sites.Known(t.heard.GetReport().GetPosition())}
+		op.Position = &metapb.PeerPosition{Now: sites.Known(t.peerResponse.GetReport().GetPosition())}
 	}
-	return again(func() error {
+	return retryIfStale(func() error {
 		err := t.Set(ctx, op)
 		if !errs.Is(err, errs.StaleIAM) {
 			return err
@@ -106,22 +106,22 @@ func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	})
 }
 
-func (t *site) act(ctx context.Context, action metapb.PairAction) error {
+func (t *site) applyAction(ctx context.Context, action metapb.PairAction) error {
 	return t.set(ctx, &metapb.SetPair{Action: action})
 }
 
 func (t *site) answer() *ops.PairAnswer {
 	a := &ops.PairAnswer{Pair: *ops.PairOf(t.Row.Name, t.Row.Pair), URL: t.remote.url()}
-	a.Changed = t.was.GetRole() != t.State().GetRole() || t.was.GetHandover() != t.State().GetHandover()
-	if t.seen != nil || t.peerLeft {
-		a.PeerRole = pairing.RoleName(t.seen.GetRole())
+	a.Changed = t.initial.GetRole() != t.State().GetRole() || t.initial.GetHandover() != t.State().GetHandover()
+	if t.peerState != nil || t.peerLeft {
+		a.PeerRole = pairing.RoleName(t.peerState.GetRole())
 	}
 	return a
 }
 
 // describePeer asks what the bucket at a new remote is, which also tests the credentials.
 func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, findWait)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	q := &standbypb.Request{Operation: standbypb.Operation_DESCRIBE}
 	if l.bucket.Pair == nil {
@@ -130,7 +130,7 @@ func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
 	a, err := l.standby().peer.Call(ctx, q)
 	if err != nil {
 		return nil, invalid("cannot use %s as the other site: %s. It must be an existing bucket of a minikv store, and the credentials need s3:ReplicateObject on it",
-			l.remote.url(), describe(err))
+			l.remote.url(), errorText(err))
 	}
 	return a, nil
 }
@@ -147,13 +147,13 @@ func (s *Service) AnswerDescribe(b *metapb.BucketRow, q *standbypb.Request) (*st
 // pairWith stores a remote, and gives a bucket its first role unless it has one. prepare is called
 // before anything of a new pair is stored.
 func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action metapb.PairAction, prepare func(*config, *standbypb.Response) error) (t *site, err error) {
-	err = s.change(ctx, q.Bucket, func(c *config) error {
-		effects := slices.Clone(received)
+	err = s.updateConfig(ctx, q.Bucket, func(c *config) error {
+		effects := slices.Clone(standbyEffects)
 		if c.bucket.Versioning != metapb.Versioning_ENABLED {
 			effects = append(effects, iam.PutBucketVersioning)
 		}
 		if c.bucket.Pair == nil { // after a switch, a standby sends everything too
-			if err := s.authorizeExports(ctx, c.bucket, everything.exports(), effects...); err != nil {
+			if err := s.authorizeExports(ctx, c.bucket, standbyRules.exports(), effects...); err != nil {
 				return err
 			}
 		}
@@ -186,8 +186,8 @@ func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action 
 	return t, err
 }
 
-// enable turns on versioning, and object lock if that is asked for.
-func (s *Service) enable(ctx context.Context, c *config, lock bool) error {
+// enableVersioningAndLock turns on versioning, and object lock if that is asked for.
+func (s *Service) enableVersioningAndLock(ctx context.Context, c *config, lock bool) error {
 	do := func(cmd *metapb.Command) error {
 		cmd.By = metadata.SettingActor(ctx, s.meta)
 		res, err := s.propose(ctx, cmd)
@@ -240,14 +240,14 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 		}
 		return nil
 	}
-	_, err := s.authorized(ctx, q.Bucket)
+	_, err := s.authorizedConfig(ctx, q.Bucket)
 	created := errs.Is(err, errs.NoSuchBucket)
 	owner := cmp.Or(ops.Viewer(ctx), s.root)
 	if created {
 		if err := mayCreate(ctx, q.Bucket, owner); err != nil {
 			return nil, err
 		}
-		if err := s.authorizeExports(ctx, &metapb.BucketRow{Name: q.Bucket, Owner: owner}, everything.exports(), append(slices.Clone(received), iam.PutBucketVersioning)...); err != nil {
+		if err := s.authorizeExports(ctx, &metapb.BucketRow{Name: q.Bucket, Owner: owner}, standbyRules.exports(), append(slices.Clone(standbyEffects), iam.PutBucketVersioning)...); err != nil {
 			return nil, err
 		}
 		var l *link
@@ -273,7 +273,7 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 		if err = cmp.Or(err, suits(peer)); err != nil {
 			return err
 		}
-		return s.enable(ctx, c, peer.ObjectLock)
+		return s.enableVersioningAndLock(ctx, c, peer.ObjectLock)
 	})
 	if err != nil {
 		return nil, err
@@ -297,7 +297,7 @@ func (s *Service) Primary(ctx context.Context, q *ops.PrimaryRequest) (*ops.Pair
 		case c.bucket.Versioning != metapb.Versioning_ENABLED && !q.EnableVersioning:
 			return invalid("a primary needs versioning, which the bucket %s does not have; add --enable-versioning", q.Bucket)
 		}
-		return s.enable(ctx, c, false)
+		return s.enableVersioningAndLock(ctx, c, false)
 	})
 	if err == nil {
 		err = t.meet(ctx)
@@ -318,7 +318,7 @@ func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claim
 	if err != nil {
 		return err
 	}
-	r, err := c.named(b.Pair.Remote)
+	r, err := c.requireRemote(b.Pair.Remote)
 	if err != nil {
 		return err
 	}
@@ -326,7 +326,7 @@ func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claim
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, exchangeWait-time.Second) // the primary waits for exchangeWait
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout-time.Second) // the primary waits for exchangeTimeout
 	defer cancel()
 	report, err := l.standby().local().Report(object.WithCaller(ctx, nil), nil)
 	if err != nil {
@@ -342,17 +342,17 @@ func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claim
 	return nil
 }
 
-const switchWait = time.Minute // unless the request says otherwise
+const switchTimeout = time.Minute // unless the request says otherwise
 
 // Switch lets the two sites change places.
 func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAnswer, error) {
-	t, err := s.site(ctx, q.Bucket)
+	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
 		return nil, err
 	}
 	switch own := t.State(); {
 	case q.Cancel && pairing.Sends(own):
-		err := t.act(ctx, metapb.PairAction_PAIR_STAY)
+		err := t.applyAction(ctx, metapb.PairAction_PAIR_STAY)
 		return t.answer(), err
 	case q.Cancel:
 		return nil, invalid("no switch can be canceled, because the role of the bucket %s is %s; to make it the primary, run minikv replicate switch at the other site, or minikv replicate promote here",
@@ -362,7 +362,7 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 	case own.Role == pairing.Standby && own.Term == 0:
 		return nil, invalid("the bucket %s is the standby; run minikv replicate switch at its primary, %s", q.Bucket, t.remote.Endpoint)
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(min(q.TimeoutMs, ops.JobMax.Milliseconds()))*time.Millisecond, switchWait))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(min(q.TimeoutMs, ops.JobMax.Milliseconds()))*time.Millisecond, switchTimeout))
 	defer cancel()
 	var began time.Time
 	var notes []string
@@ -371,18 +371,18 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 			notes = t.setupNotes(ctx)
 		}
 		if began, err = t.handOver(ctx); err != nil {
-			return nil, t.stay(ctx, err)
+			return nil, t.abortSwitch(ctx, err)
 		}
 	}
 	for err = t.meet(ctx); err != nil && t.State().GetHandover() && pace.Sleep(ctx, time.Second) == nil; {
 		err = t.meet(ctx)
 	}
 	if err == nil {
-		err = fitness(t.Row, &standbypb.Response{State: t.seen})
+		err = checkRoles(t.Row, &standbypb.Response{State: t.peerState})
 	}
 	if err != nil {
 		return nil, errs.E("replication.Switch", errs.Unavailable, "the bucket %s is read-only here, and the other site has not confirmed that it is the primary: %s. "+
-			"Run minikv replicate switch again, or take the bucket back with minikv replicate promote", q.Bucket, describe(err))
+			"Run minikv replicate switch again, or take the bucket back with minikv replicate promote", q.Bucket, errorText(err))
 	}
 	a := t.answer()
 	a.Notes = notes
@@ -401,7 +401,7 @@ func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 		}
 	}
 	began = time.Now()
-	if err := t.act(ctx, metapb.PairAction_PAIR_LEAVE); err != nil {
+	if err := t.applyAction(ctx, metapb.PairAction_PAIR_LEAVE); err != nil {
 		return began, err
 	}
 	for {
@@ -409,7 +409,7 @@ func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 			return began, err
 		}
 		// The standby may have elected a leader since the exchange.
-		if err := t.act(ctx, metapb.PairAction_PAIR_HAND_OVER); errs.Message(err) != object.ReplicaUnchecked || pace.Sleep(ctx, waitLookEvery) != nil {
+		if err := t.applyAction(ctx, metapb.PairAction_PAIR_HAND_OVER); errs.Message(err) != object.ReplicaUnchecked || pace.Sleep(ctx, pollEvery) != nil {
 			return began, err
 		}
 	}
@@ -417,7 +417,7 @@ func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 
 // catchUp waits until the standby is complete and has the changes up to now.
 func (t *site) catchUp(ctx context.Context) error {
-	w, err := t.progress(ctx)
+	w, err := t.reloadWithWorker(ctx)
 	for head, first := w.GetHead(), true; err == nil; first = false {
 		walking := object.Walking(w) || object.NeedsWalk(w)
 		if why := pairing.Obstacle(w); why != "" && !walking {
@@ -427,56 +427,57 @@ func (t *site) catchUp(ctx context.Context) error {
 			if err := t.meet(ctx); err != nil {
 				return err
 			}
-			if err := fitness(t.Row, &standbypb.Response{State: t.seen}); err != nil {
+			if err := checkRoles(t.Row, &standbypb.Response{State: t.peerState}); err != nil {
 				return invalid("%s", err)
 			}
-			if sent && len(t.seen.Behind) == 0 {
+			if sent && len(t.peerState.Behind) == 0 {
 				return nil
 			}
 		}
-		if pace.Sleep(ctx, waitLookEvery/2) != nil {
+		if pace.Sleep(ctx, pollEvery/2) != nil {
 			return errs.E("replication.Switch", errs.Unavailable, "the standby has not caught up in time; see minikv replicate status, or raise --timeout")
 		}
-		w, err = t.progress(ctx)
+		w, err = t.reloadWithWorker(ctx)
 	}
 	return err
 }
 
-// stay lets a primary accept writes again after a switch has failed, and explains the failure.
-func (t *site) stay(ctx context.Context, cause error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestWait)
+// abortSwitch lets a primary accept writes again after a switch has failed, and explains the
+// failure.
+func (t *site) abortSwitch(ctx context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	_, err := t.progress(ctx)
+	_, err := t.reloadWithWorker(ctx)
 	if err == nil && t.State().GetRole() == pairing.Leaving {
-		err = t.act(ctx, metapb.PairAction_PAIR_STAY)
+		err = t.applyAction(ctx, metapb.PairAction_PAIR_STAY)
 	}
 	outcome := "It is still the primary"
 	if err != nil || t.State().GetRole() != pairing.Primary {
 		outcome = "See minikv replicate status for its role"
 	}
-	return errs.E("replication.Switch", errs.KindOf(cause), "cannot switch the bucket %s: %s. %s", t.Row.Name, describe(cause), outcome)
+	return errs.E("replication.Switch", errs.KindOf(cause), "cannot switch the bucket %s: %s. %s", t.Row.Name, errorText(cause), outcome)
 }
 
 // Promote makes a bucket the primary, whatever the other site does.
 func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.PairAnswer, error) {
-	t, err := s.site(ctx, q.Bucket)
+	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
 		return nil, err
 	}
 	if pairing.Unbound(t.State()) {
 		return nil, invalid("the bucket %s has never had a primary; make it writable with minikv replicate unpair", q.Bucket)
 	}
-	if !t.isSilent() { // or the promotion of many buckets would wait for each of them
+	if !t.recentlyTimedOut() { // or the promotion of many buckets would wait for each of them
 		_ = t.meet(ctx) // the other site is expected to be down
 	}
 	switch own := t.State(); {
 	case pairing.Sends(own):
-		err := t.act(ctx, metapb.PairAction_PAIR_STAY)
+		err := t.applyAction(ctx, metapb.PairAction_PAIR_STAY)
 		return t.answer(), err
 	case q.Force:
-	case pairing.Sends(t.seen) && own.GetRole() == pairing.Diverged:
+	case pairing.Sends(t.peerState) && own.GetRole() == pairing.Diverged:
 		return nil, invalid("%s is the primary; run minikv replicate rejoin here. With --force this site takes over, and the other one must rejoin", t.remote.url())
-	case pairing.Sends(t.seen):
+	case pairing.Sends(t.peerState):
 		return nil, invalid("the primary, %s, is running; run minikv replicate switch there, which loses no write, or add --force", t.remote.url())
 	case own.GetRole() == pairing.Diverged:
 		return nil, invalid("the bucket %s has diverged or was restored from a backup, so the other site may have newer objects; promote that one, or add --force", q.Bucket)
@@ -485,16 +486,16 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 	}
 	var completeMs int64
 	if t.State().GetRole() == pairing.Standby {
-		w, err := t.progress(ctx)
+		w, err := t.reloadWithWorker(ctx)
 		if err != nil {
 			return nil, err
 		}
-		completeMs = cmp.Or(completeUpTo(t.Row, t.heard), w.Replication.GetCompleteMs())
+		completeMs = cmp.Or(completeUpTo(t.Row, t.peerResponse), w.Replication.GetCompleteMs())
 	}
-	if err := t.act(ctx, metapb.PairAction_PAIR_PROMOTE); err != nil {
+	if err := t.applyAction(ctx, metapb.PairAction_PAIR_PROMOTE); err != nil {
 		return nil, err
 	}
-	if t.seen != nil {
+	if t.peerState != nil {
 		_ = t.meet(ctx) // so that it stops accepting writes at once; else the worker tells it
 	}
 	a := t.answer()
@@ -506,7 +507,7 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 func (s *Service) Unpair(ctx context.Context, q *ops.UnpairRequest) (*ops.PairAnswer, error) {
 	a := &ops.PairAnswer{Pair: *ops.PairOf(q.Bucket, nil), Changed: true}
 	name := ""
-	err := s.change(ctx, q.Bucket, func(c *config) error {
+	err := s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		if p := c.bucket.Pair; p != nil {
 			name = p.Remote
 			local := &sites.Local{Meta: s.meta, Row: c.bucket}

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	partsAtOnce = 4               // of one object
-	abortWait   = 5 * time.Second // for the abort of a failed upload, also at shutdown
+	partConcurrency = 4               // of one object
+	abortTimeout    = 5 * time.Second // for the abort of a failed upload, also at shutdown
 )
 
 // transfer makes one version at the standby what it is here. It runs in the lane of its key.
@@ -41,8 +41,8 @@ type transfer struct {
 	replaces   bool // the standby has the version, with data that it must give up
 }
 
-// sends returns nil if this site sends, and otherwise what becomes of a change.
-func (s *standby) sends() error {
+// checkSending returns nil if this site sends, and otherwise what becomes of a change.
+func (s *standby) checkSending() error {
 	switch own := s.bucket.Pair.State; {
 	case pairing.Sends(own):
 		return nil
@@ -64,7 +64,7 @@ func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error
 	if c.Replica {
 		return feed.Ignored
 	}
-	if err := s.sends(); err != nil {
+	if err := s.checkSending(); err != nil {
 		return err
 	}
 	return t.run(ctx)
@@ -78,9 +78,9 @@ func (s *standby) version(ctx context.Context, key string, id []byte, null bool)
 	})
 	switch {
 	case err != nil:
-		return nil, targetError{err}
+		return nil, outageError{err}
 	case !bytes.Equal(obj.Bucket.Id, s.bucket.Id):
-		return nil, targetError{errors.New("the bucket was deleted")}
+		return nil, outageError{errors.New("the bucket was deleted")}
 	case !bytes.Equal(obj.Row.GetVersion(), id):
 		return nil, nil
 	}
@@ -118,28 +118,28 @@ func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *st
 func (t *transfer) apply(ctx context.Context, q *standbypb.Request, obj *objects.Object) (a *standbypb.Response, err error) {
 	for try := 1; ; try++ {
 		if q.Position, err = sites.Position(object.WithCaller(ctx, nil), t.meta); err != nil {
-			return nil, targetError{err}
+			return nil, outageError{err}
 		}
-		q.Replica.Number, q.StandbyTimeline = requests.Add(1), t.state.peerTimeline.Load()
+		q.Replica.Number, q.StandbyTimeline = requestCounter.Add(1), t.state.peerTimeline.Load()
 		if obj == nil {
 			a, err = t.peer.Call(ctx, q)
 		} else {
 			a, err = t.sendData(ctx, obj, q, 0, obj.Row.Size)
 		}
 		if s3client.Code(err) != sites.CodeUnchecked || try == 3 {
-			return a, ofPair(err)
+			return a, classifyPairError(err)
 		}
 		if err := t.state.probe(ctx, t.standby); err != nil {
-			return nil, targetError{err}
+			return nil, outageError{err}
 		}
 	}
 }
 
-// ofPair marks the refusals that are about the pair, and not about a key.
-func ofPair(err error) error {
+// classifyPairError marks the refusals that are about the pair, and not about a key.
+func classifyPairError(err error) error {
 	switch s3client.Code(err) {
 	case sites.CodeOtherPair, sites.CodeOtherTerm, sites.CodeLate, sites.CodeUnchecked:
-		return targetError{err}
+		return outageError{err}
 	}
 	return err
 }
@@ -162,7 +162,7 @@ func (t *transfer) remove(ctx context.Context) error {
 
 func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	row, v := obj.Row, pairing.VersionOf(obj.Row)
-	reason := t.unsendable(row, everything[0])
+	reason := t.omitReason(row, standbyRules[0])
 	if !t.replaces && (row.DeleteMarker || !t.isNew || row.Size > smallMax || reason != "") {
 		if _, err := t.apply(ctx, t.request(standbypb.Operation_AMEND, v), nil); s3client.Code(err) != "NoSuchKey" {
 			return err
@@ -174,7 +174,7 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 		}
 		return feed.Ignored
 	}
-	if err := t.mayTravel(row); err != nil {
+	if err := t.checkTransport(row); err != nil {
 		return err
 	}
 	q := t.request(standbypb.Operation_PUT, v)
@@ -185,7 +185,7 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	var err error
 	if master := row.Seal.GetMaster(); master != "" {
 		if q.KmsKey, err = t.keyName(ctx, master); err != nil {
-			return targetError{err}
+			return outageError{err}
 		}
 	}
 	var a *standbypb.Response
@@ -198,11 +198,11 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 		a, err = t.apply(ctx, q, obj)
 	}
 	if err != nil {
-		return ofPair(err)
+		return classifyPairError(err)
 	}
-	t.state.sent(row.Size)
-	if q.KmsKey != "" && !a.SameKey && t.records() {
-		t.state.otherKey(q.KmsKey)
+	t.state.countSent(row.Size)
+	if q.KmsKey != "" && !a.SameKey && t.recordsPositions() {
+		t.state.countOtherKey(q.KmsKey)
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 		return nil, err
 	}
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(partsAtOnce)
+	group.SetLimit(partConcurrency)
 	end := t.request(standbypb.Operation_COMPLETE, put.Replica.Version)
 	end.UploadId = a.UploadId
 	for _, p := range parts {
@@ -249,7 +249,7 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 		_, err = t.apply(ctx, end, nil)
 	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
 		abort := t.request(standbypb.Operation_ABORT, nil)
 		abort.UploadId = a.UploadId

@@ -111,8 +111,9 @@ func (s *Service) readIdentities(ctx context.Context, q *metapb.IdentitiesQuery)
 	return a.GetIdentities(), err
 }
 
-// settings returns the fingerprints of the parts of a bucket's configuration that are set.
-func (s *Service) settings(ctx context.Context, b *metapb.BucketRow) (map[string][]byte, error) {
+// settingFingerprints returns the fingerprints of the parts of a bucket's configuration that are
+// set.
+func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) (map[string][]byte, error) {
 	a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: b.Name}}})
 	if err != nil {
 		return nil, err
@@ -171,12 +172,12 @@ func (s *Service) AnswerCompare(ctx context.Context, b *metapb.BucketRow, q *sta
 		here[string(i.fingerprint(b))] = true
 	}
 	a := &standbypb.Response{Lacking: slices.DeleteFunc(q.Identities, func(f []byte) bool { return here[string(f)] })}
-	a.Settings, err = s.settings(ctx, b)
+	a.Settings, err = s.settingFingerprints(ctx, b)
 	return a, err
 }
 
-// askPeer asks the other site for its configuration, and which of the identities it lacks.
-func (s *standby) askPeer(ctx context.Context, identities []identity) (*standbypb.Response, error) {
+// compareWithPeer asks the other site for its configuration, and which of the identities it lacks.
+func (s *standby) compareWithPeer(ctx context.Context, identities []identity) (*standbypb.Response, error) {
 	q := &standbypb.Request{Operation: standbypb.Operation_COMPARE, State: s.bucket.Pair.GetState()}
 	for _, i := range identities {
 		q.Identities = append(q.Identities, i.fingerprint(s.bucket))
@@ -192,13 +193,13 @@ func (s *standby) setupNotes(ctx context.Context) []string {
 	case s3client.Status(err) == http.StatusNotImplemented:
 		return []string{"the configuration, users and keys were not compared, because the other site runs an older release"}
 	case err != nil:
-		return []string{"the configuration, users and keys were not compared: " + describe(err)}
+		return []string{"the configuration, users and keys were not compared: " + errorText(err)}
 	}
 	return notes
 }
 
 func (s *standby) compareSetup(ctx context.Context) (notes []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, findWait)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var identities []identity
 	if pairing.Sends(s.bucket.Pair.GetState()) {
@@ -209,11 +210,11 @@ func (s *standby) compareSetup(ctx context.Context) (notes []string, err error) 
 	if len(identities) > comparedMax {
 		identities, notes = identities[:comparedMax], []string{fmt.Sprintf("only the first %d users and keys were compared", comparedMax)}
 	}
-	here, err := s.settings(ctx, s.bucket)
+	here, err := s.settingFingerprints(ctx, s.bucket)
 	if err != nil {
 		return nil, err
 	}
-	a, err := s.askPeer(ctx, identities)
+	a, err := s.compareWithPeer(ctx, identities)
 	if err != nil {
 		return nil, err
 	}

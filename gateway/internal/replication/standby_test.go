@@ -70,7 +70,7 @@ const largeBytes = 10_000
 
 var large = string(make([]byte, largeBytes))
 
-func TestAStandbyThatLacksAVersionIsNotInSyncAndGetsNoSwitch(t *testing.T) {
+func TestStandbyThatLacksAVersionIsDegradedAndBlocksASwitch(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		pair(t, a, b)
 		a.sync()
@@ -119,7 +119,7 @@ func TestAPrimaryThatReturnsAfterAPromotionStopsAndKeepsItsWrites(t *testing.T) 
 
 		a.fail(nil)
 		b.fail(nil)
-		pass(10 * time.Second)
+		advanceTime(10 * time.Second)
 		assert.False(t, a.acceptsWrites())
 		assert.Equal(t, []string{"key=old primary", "key=shared"}, a.contents())
 		assert.Equal(t, []string{"key=new primary", "key=shared"}, b.contents())

@@ -58,7 +58,7 @@ type upload struct {
 // If the remote refuses an optional feature, it is sent again without that.
 func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	encrypted := u.obj.Row.Seal != nil && !u.remote.AllowUnencrypted
-	if err := u.mayTravel(u.obj.Row); err != nil {
+	if err := u.checkTransport(u.obj.Row); err != nil {
 		return done, err
 	}
 	if encrypted && !u.encrypts.Load() {
@@ -70,8 +70,8 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 		return done, err
 	}
 	for {
-		done, err = u.there.Upload(ctx, u.attempt())
-		feature := u.suspect(err)
+		done, err = u.remoteBucket.Upload(ctx, u.attempt())
+		feature := u.suspectFeature(err)
 		if feature == "" {
 			break
 		}
@@ -81,9 +81,9 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 		return done, err
 	}
 	if n := len(u.dropped); n > 0 {
-		u.lacks.Store(u.dropped[n-1], true)
+		u.missingFeatures.Store(u.dropped[n-1], true)
 	}
-	u.state.sent(u.obj.Size)
+	u.state.countSent(u.obj.Size)
 	if encrypted && !done.Encrypted {
 		u.state.omit(u.key, "the remote has stored it without encryption; accept that with minikv remote set --allow-unencrypted")
 	}
@@ -94,18 +94,18 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 // object's bytes. It sends one byte of its own in an upload that is never completed.
 func (u *upload) checkEncryption(ctx context.Context) error {
 	test := &s3client.Upload{
-		Key: u.key, Header: u.describeObject(""), Common: u.sourceHeader(), // the remote may lack the storage class
+		Key: u.key, Header: u.objectHeaders(""), Common: u.sourceHeader(), // the remote may lack the storage class
 		Parts: []s3client.Part{{Size: 1, Digests: http.Header{"Content-Md5": {md5OfTestByte}}}},
 		Data: func(_ context.Context, _, _ int64, send func(io.Reader) error) error {
 			return send(strings.NewReader("0"))
 		},
 	}
-	id, err := u.there.Begin(ctx, test)
+	id, err := u.remoteBucket.Begin(ctx, test)
 	if err != nil {
 		return err
 	}
-	part, err := u.there.SendPart(ctx, test, id, 0)
-	if err = cmp.Or(err, u.there.Abort(ctx, test, id)); err != nil {
+	part, err := u.remoteBucket.SendPart(ctx, test, id, 0)
+	if err = cmp.Or(err, u.remoteBucket.Abort(ctx, test, id)); err != nil {
 		return err
 	}
 	if !part.Encrypted {
@@ -119,9 +119,9 @@ func (u *upload) checkEncryption(ctx context.Context) error {
 // period.
 const md5OfTestByte = "z80ghJXVZe9m59/5+Ydk2g=="
 
-// mayTravel refuses to send an encrypted object where others could read it.
-func (l *link) mayTravel(row *metapb.ObjectRow) error {
-	if row.Seal != nil && !l.remote.AllowUnencrypted && !l.remote.private() {
+// checkTransport refuses to send an encrypted object where others could read it.
+func (l *link) checkTransport(row *metapb.ObjectRow) error {
+	if row.Seal != nil && !l.remote.AllowUnencrypted && !l.remote.hasSafeTransport() {
 		return errs.E("", errs.InvalidRequest, "an encrypted object is only sent over TLS: use an https endpoint, or minikv remote set --allow-unencrypted")
 	}
 	return nil
@@ -141,7 +141,7 @@ func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow
 			return nil, errGone
 		}
 		if err != nil {
-			return nil, targetError{err}
+			return nil, outageError{err}
 		}
 		if parts, more = append(parts, page.Parts...), page.More; more {
 			after = parts[len(parts)-1].Number
@@ -152,7 +152,7 @@ func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow
 
 // uses reports whether an attempt has a feature.
 func (u *upload) uses(feature string) bool {
-	_, lacks := u.lacks.Load(feature)
+	_, lacks := u.missingFeatures.Load(feature)
 	return !lacks && !slices.Contains(u.dropped, feature)
 }
 
@@ -172,8 +172,8 @@ var (
 	refusedChecksum = []string{"InvalidPart", "MalformedXML", "XAmzContentChecksumMismatch"} // of servers that lack an algorithm or a type
 )
 
-// suspect returns the feature that may have caused an error; "": none is left.
-func (u *upload) suspect(err error) string {
+// suspectFeature returns the feature that may have caused an error; "": none is left.
+func (u *upload) suspectFeature(err error) string {
 	status, code := s3client.Status(err), s3client.Code(err)
 	switch {
 	case status != http.StatusBadRequest && status != http.StatusNotImplemented:
@@ -220,7 +220,7 @@ func (u *upload) attempt() *s3client.Upload {
 		class = row.GetAttributes().GetStorageClass()
 	}
 	a := &s3client.Upload{
-		Key: u.key, Header: u.describeObject(class), Common: u.sourceHeader(), Size: int64(u.obj.Size), Tries: 1,
+		Key: u.key, Header: u.objectHeaders(class), Common: u.sourceHeader(), Size: int64(u.obj.Size), Tries: 1,
 		Data: func(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
 			return u.readRange(ctx, u.key, u.obj, uint64(offset), uint64(size), send)
 		},
@@ -260,8 +260,8 @@ func (u *upload) digests(etag []byte, sum digest.Checksum) http.Header {
 	return h
 }
 
-// describeObject returns the headers that say what the object is.
-func (u *upload) describeObject(class string) http.Header {
+// objectHeaders returns the headers that say what the object is.
+func (u *upload) objectHeaders(class string) http.Header {
 	row, h := u.obj.Row, make(http.Header, 8)
 	m := objects.MetadataOf(row.Attributes)
 	m.StorageClass = class
@@ -273,7 +273,7 @@ func (u *upload) describeObject(class string) http.Header {
 		}
 		h.Set("X-Amz-Tagging", strings.ReplaceAll(tags.Encode(), "+", "%20"))
 	}
-	if retained(row.Lock) {
+	if retentionActive(row.Lock) {
 		h.Set(headerLockMode, s3.LockModeName(row.Lock.Mode))
 		h.Set(headerLockUntil, s3.FormatLockDate(row.Lock.UntilMs))
 	}
@@ -300,15 +300,17 @@ func (u *upload) describeObject(class string) http.Header {
 	return h
 }
 
-// retained reports whether a retention period still runs.
-func retained(l *metapb.Lock) bool { return l.GetMode() != 0 && l.UntilMs > time.Now().UnixMilli() }
+// retentionActive reports whether a retention period still runs.
+func retentionActive(l *metapb.Lock) bool {
+	return l.GetMode() != 0 && l.UntilMs > time.Now().UnixMilli()
+}
 
 // readRange calls send with a range of an object, within the limits of the remote.
 func (l *link) readRange(ctx context.Context, key string, obj *objects.Object, off, n uint64, send func(io.Reader) error) error {
 	var err error
 	if n <= smallMax {
 		err = l.limits.pace.Wait(ctx, int64(n), nil)
-	} else if leave, err := l.limits.enter(ctx); err == nil {
+	} else if leave, err := l.limits.acquireStream(ctx); err == nil {
 		defer leave()
 	}
 	if err = cmp.Or(err, ctx.Err()); err != nil {

@@ -16,8 +16,8 @@ import (
 const (
 	reportedMax = 100 // differences in the answer; the events have all
 	// A key that differs is compared again once the worker has sent the changes up to then.
-	catchUpWait = 30 * time.Second
-	roundsMax   = 3
+	catchUpTimeout = 30 * time.Second
+	roundsMax      = 3
 )
 
 // verification compares a bucket with one remote.
@@ -58,7 +58,7 @@ func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, not
 				return err
 			}
 			report.Keys += uint64(page.examined)
-			if err := record(report, r, found, notify); err != nil {
+			if err := recordFindings(report, r, found, notify); err != nil {
 				return err
 			}
 			for _, name := range page.otherKeys {
@@ -72,9 +72,9 @@ func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, not
 	})
 }
 
-func record(report *ops.ReplicaReport, r *remote, found []finding, notify ops.Progress) error {
+func recordFindings(report *ops.ReplicaReport, r *remote, found []finding, notify ops.Progress) error {
 	for _, f := range found {
-		if f.kind == kept {
+		if f.kind == differenceKept {
 			report.Kept++
 			continue
 		}
@@ -91,7 +91,7 @@ func record(report *ops.ReplicaReport, r *remote, found []finding, notify ops.Pr
 }
 
 func (v *verification) failed(err error) error {
-	return errs.E("replication.Verify", errs.Unavailable, "cannot compare with %s: %s", v.remote.url(), describe(err))
+	return errs.E("replication.Verify", errs.Unavailable, "cannot compare with %s: %s", v.remote.url(), errorText(err))
 }
 
 // check returns the keys that differ, apart from those that were only on their way.
@@ -133,8 +133,8 @@ func (v *verification) catchUp(ctx context.Context) (head uint64, err error) {
 		if object.PositionNumber(w.Position) >= head && !object.Walking(w) {
 			break
 		}
-		v.stuck = w.Restored || time.Since(began) > catchUpWait
-		if err := pace.Sleep(ctx, waitLookEvery); err != nil {
+		v.stuck = w.Restored || time.Since(began) > catchUpTimeout
+		if err := pace.Sleep(ctx, pollEvery); err != nil {
 			return 0, err
 		}
 	}
@@ -144,7 +144,7 @@ func (v *verification) catchUp(ctx context.Context) (head uint64, err error) {
 func (v *verification) compareAll(ctx context.Context, keys []string) (found []finding, err error) {
 	results := make([]difference, len(keys))
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(keysAtOnce)
+	group.SetLimit(keyConcurrency)
 	for i, key := range keys {
 		group.Go(func() (err error) {
 			results[i], err = v.compareKey(running, key)
@@ -169,12 +169,12 @@ func (v *verification) compareKey(ctx context.Context, key string) (difference, 
 		if err == nil {
 			return d, nil
 		}
-		if try < patience && mayPass(err) && s3client.Pause(ctx, try) {
+		if try < transientTriesMax && isTransient(err) && s3client.Pause(ctx, try) {
 			continue
 		}
 		if down := v.probe(ctx); down != nil {
 			return d, v.failed(down)
 		}
-		return difference{"unreadable", describe(err)}, nil
+		return difference{"unreadable", errorText(err)}, nil
 	}
 }

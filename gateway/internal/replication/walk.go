@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	walkLookEvery = 250 * time.Millisecond // at the worker's row as the feed knows it, which costs no request
-	keysAtOnce    = 16                     // of a walk or a verification; fewer than the lanes, so that new changes pass
+	walkPollEvery  = 250 * time.Millisecond // at the worker's row as the feed knows it, which costs no request
+	keyConcurrency = 16                     // of a walk or a verification; fewer than the lanes, so that new changes pass
 )
 
-// walkWhenAsked carries out the walks that the worker's row asks for, and starts one after changes
+// runWalks carries out the walks that the worker's row asks for, and starts one after changes
 // were lost.
-func (w *worker) walkWhenAsked(ctx context.Context) error {
+func (w *worker) runWalks(ctx context.Context) error {
 	var done, missed uint64 // the row may be older than what this worker has done
-	for pace.Sleep(ctx, walkLookEvery) == nil {
+	for pace.Sleep(ctx, walkPollEvery) == nil {
 		row := w.delivery.Worker()
 		switch walk := row.GetReplication().GetWalk(); {
 		case object.NeedsWalk(row) && row.LostTotal+row.Skipped > missed:
@@ -59,7 +59,7 @@ func (w *worker) walk(ctx context.Context, walk *metapb.ReplicationWalk) error {
 			continue
 		}
 		failures, walk.Cursor, walk.Examined = 0, page.last, walk.Examined+uint64(page.examined)
-		w.state.walked(walk, page.done)
+		w.state.recordWalk(walk, page.done)
 		w.delivery.Report(nil)
 		w.delivery.Checkpoint()
 		if page.done {
@@ -86,28 +86,28 @@ func (w *worker) walkPage(ctx context.Context, walk *metapb.ReplicationWalk) (ke
 	quick := isPeer(c.bucket, now.link.remote) && !walk.Deep // the listings of a pair show everything but the data
 	page, err := now.page(ctx, walk.Cursor, quick)
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
-		err = w.blocking(ctx, targetError{err}, 0)
+		err = w.blockingError(ctx, outageError{err}, 0)
 	}
 	if err != nil {
 		return keyPage{}, err
 	}
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(keysAtOnce)
+	group.SetLimit(keyConcurrency)
 	for _, key := range page.keys {
-		group.Go(func() error { return w.visit(running, key, walk) })
+		group.Go(func() error { return w.repairOrPark(running, key, walk) })
 	}
 	return page, group.Wait()
 }
 
-// visit repairs a key, or parks it. It waits while the remote is down.
-func (w *worker) visit(ctx context.Context, key string, walk *metapb.ReplicationWalk) error {
+// repairOrPark repairs a key, or parks it. It waits while the remote is down.
+func (w *worker) repairOrPark(ctx context.Context, key string, walk *metapb.ReplicationWalk) error {
 	for failures := 0; ; failures++ {
 		err := w.delivery.InLane(ctx, key, func(ctx context.Context, lane int) error {
 			err := w.current.Load().repair(ctx, lane, key, walk)
 			if err == nil || errors.Is(err, feed.Ignored) {
 				return nil
 			}
-			if err := w.blocking(ctx, err, failures); err != nil {
+			if err := w.blockingError(ctx, err, failures); err != nil {
 				return err
 			}
 			return w.park(ctx, &metapb.ParkedRow{Key: key}, &metapb.ReplicationWalk{Id: walk.Id, Overwrite: walk.Overwrite, Delete: walk.Delete, Deep: walk.Deep}, err)

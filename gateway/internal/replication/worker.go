@@ -56,7 +56,7 @@ type worker struct {
 	state    progress
 
 	configuring pace.Mutex
-	current     atomic.Pointer[configured]
+	current     atomic.Pointer[activeDestination]
 
 	// parking is a read-write lock that is held across calls to the leader. Parking a change takes
 	// one unit, and clearing someParked takes all.
@@ -65,8 +65,8 @@ type worker struct {
 	retry      chan struct{}
 }
 
-// configured is a worker's destination, with the link that it was made of.
-type configured struct {
+// activeDestination is a worker's destination, with the link that it was made of.
+type activeDestination struct {
 	destination
 	link *link
 }
@@ -95,7 +95,7 @@ func (w *worker) configure(ctx context.Context, c *config) error {
 		}
 	}
 	l.state, l.turn, l.worker = &w.state, w.delivery.Turn(), w.delivery.Worker
-	w.current.Store(&configured{l.destination(), l})
+	w.current.Store(&activeDestination{l.destination(), l})
 	w.retryNow()
 	return nil
 }
@@ -115,30 +115,30 @@ func (w *worker) send(ctx context.Context, c feed.Change) error {
 	if err == nil || errors.Is(err, feed.Ignored) {
 		return err
 	}
-	if err := w.blocking(ctx, err, c.Failures); err != nil {
+	if err := w.blockingError(ctx, err, c.Failures); err != nil {
 		return err
 	}
 	return w.parkChange(ctx, c.ChangeRow, err)
 }
 
-// patience is how often a change is tried before it is parked for an error that may pass.
-const patience = 4
+// transientTriesMax is how often a change is tried before it is parked for an error that may pass.
+const transientTriesMax = 4
 
-// blocking returns nil if a failure is that of its key. Otherwise it returns what to report while
-// the key's lane waits.
-func (w *worker) blocking(ctx context.Context, err error, failures int) error {
+// blockingError returns nil if a failure is that of its key. Otherwise it returns what to report
+// while the key's lane waits.
+func (w *worker) blockingError(ctx context.Context, err error, failures int) error {
 	now := w.current.Load()
-	if ctx.Err() == nil && !errors.As(err, new(targetError)) && (failures >= patience || !mayPass(err)) {
+	if ctx.Err() == nil && !errors.As(err, new(outageError)) && (failures >= transientTriesMax || !isTransient(err)) {
 		err = w.state.probe(ctx, now)
 	}
 	if err == nil {
 		return nil
 	}
-	return errs.E("replication", errs.Unavailable, "cannot replicate to %s: %s", now.link.remote.url(), describe(err))
+	return errs.E("replication", errs.Unavailable, "cannot replicate to %s: %s", now.link.remote.url(), errorText(err))
 }
 
-// mayPass reports whether the same request may succeed a little later.
-func mayPass(err error) bool {
+// isTransient reports whether the same request may succeed a little later.
+func isTransient(err error) bool {
 	switch status := s3client.Status(err); status {
 	case 0:
 		return !errs.Is(err, errs.InvalidRequest) && !errs.Is(err, errs.AccessDenied) && !errs.Is(err, errs.Corrupt)
@@ -153,7 +153,7 @@ func mayPass(err error) bool {
 func (w *worker) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return w.retryParked(ctx) })
-	group.Go(func() error { return w.walkWhenAsked(ctx) })
+	group.Go(func() error { return w.runWalks(ctx) })
 	if _, paired := w.current.Load().destination.(*standby); paired {
 		group.Go(func() error { return w.watchPeer(ctx) })
 	}
@@ -165,7 +165,7 @@ func (w *worker) checkpoint(ctx context.Context, op *metapb.AdvanceWorker) error
 	op.Replication = w.state.snapshot()
 	_, err := w.propose(ctx, &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
 	if err == nil {
-		w.state.stored(op.Replication)
+		w.state.subtractStored(op.Replication)
 	}
 	return err
 }
@@ -193,21 +193,21 @@ func (p *progress) hold(position *metapb.LogPosition) {
 	p.p.Held = pairing.Hold(p.p.Held, position)
 }
 
-// complete notes the time up to which a standby has everything.
-func (p *progress) complete(ms int64) {
+// setCompleteTime notes the time up to which a standby has everything.
+func (p *progress) setCompleteTime(ms int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.CompleteMs = cmp.Or(ms, p.p.CompleteMs)
 }
 
-// otherKey counts a version that the standby has not encrypted with the key of this name.
-func (p *progress) otherKey(name string) {
+// countOtherKey counts a version that the standby has not encrypted with the key of this name.
+func (p *progress) countOtherKey(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.OtherKey, p.p.OtherKeyName = p.p.OtherKey+1, name
 }
 
-func (p *progress) sent(bytes uint64) {
+func (p *progress) countSent(bytes uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.SentObjects++
@@ -222,7 +222,7 @@ func (p *progress) omit(key, reason string) {
 	p.p.OmittedKey, p.p.OmittedReason = key, reason
 }
 
-func (p *progress) walked(w *metapb.ReplicationWalk, ended bool) {
+func (p *progress) recordWalk(w *metapb.ReplicationWalk, ended bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.Walk, p.p.Cursor, p.p.Examined, p.p.WalkEnded = w.Id, w.Cursor, w.Examined, ended
@@ -234,8 +234,8 @@ func (p *progress) snapshot() *metapb.ReplicationProgress {
 	return proto.CloneOf(&p.p)
 }
 
-// stored takes a snapshot out of the counts.
-func (p *progress) stored(s *metapb.ReplicationProgress) {
+// subtractStored takes a snapshot out of the counts.
+func (p *progress) subtractStored(s *metapb.ReplicationProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.SentObjects -= s.SentObjects

@@ -20,9 +20,9 @@ import (
 // and else with another error.
 
 const (
-	checkKey         = ".minikv-replication-check"
-	rulesCheckedMax  = 16 // of one request
-	checkInUseWithin = 10 * time.Second
+	checkKey          = ".minikv-replication-check"
+	rulesCheckedMax   = 16 // of one request
+	widenCheckTimeout = 10 * time.Second
 )
 
 // checkPermissions refuses a remote that denies what some rules need, and names all such actions.
@@ -34,20 +34,20 @@ func (m *mirror) checkPermissions(ctx context.Context, rules ruleSet) error {
 			case s3client.Status(err) == http.StatusForbidden && !slices.Contains(missing, p.action):
 				missing = append(missing, p.action)
 			case err != nil && s3client.Status(err) != http.StatusForbidden && p.mustWork:
-				return m.unusable("write to", err)
+				return m.unusableError("write to", err)
 			}
 		}
 	}
 	if len(missing) > 0 {
-		return lackingPermissions{invalid("cannot replicate to %s: its credentials lack %s", m.remote.url(), strings.Join(missing, ", "))}
+		return missingPermissionsError{invalid("cannot replicate to %s: its credentials lack %s", m.remote.url(), strings.Join(missing, ", "))}
 	}
 	return nil
 }
 
-// lackingPermissions is the error of a remote that has answered.
-type lackingPermissions struct{ error }
+// missingPermissionsError is the error of a remote that has answered.
+type missingPermissionsError struct{ error }
 
-func (e lackingPermissions) Unwrap() error { return e.error }
+func (e missingPermissionsError) Unwrap() error { return e.error }
 
 // permission is an action at the remote, and a request that needs it.
 type permission struct {
@@ -62,9 +62,9 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 	test, id := &s3client.Upload{Key: key, Common: m.sourceHeader()}, ""
 	all := []permission{
 		{"s3:PutObject", func() (err error) {
-			if id, err = m.there.Begin(ctx, test); s3client.Status(err) == http.StatusForbidden { // a policy may insist on encryption
+			if id, err = m.remoteBucket.Begin(ctx, test); s3client.Status(err) == http.StatusForbidden { // a policy may insist on encryption
 				test.Header = http.Header{headerEncryption: {"AES256"}}
-				id, err = m.there.Begin(ctx, test)
+				id, err = m.remoteBucket.Begin(ctx, test)
 			}
 			return err
 		}, true},
@@ -72,19 +72,19 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 			if id == "" {
 				return nil
 			}
-			return m.there.Abort(ctx, test, id)
+			return m.remoteBucket.Abort(ctx, test, id)
 		}, true},
 	}
 	add := func(action string, try func() error) { all = append(all, permission{action: action, try: try}) }
 	onObject := func(noun, version string) {
-		p := m.there.Properties(s3client.Entry{Key: key, Version: version}, m.sourceHeader())
-		add("s3:Get"+noun, func() error { return errorOf(m.there.Stat(ctx, key, version, 0)) })
+		p := m.remoteBucket.Properties(s3client.Entry{Key: key, Version: version}, m.sourceHeader())
+		add("s3:Get"+noun, func() error { return errorOf(m.remoteBucket.Stat(ctx, key, version, 0)) })
 		add("s3:Get"+noun+"Tagging", func() error { return errorOf(p.Tags(ctx)) })
 		add("s3:Put"+noun+"Tagging", func() error { return p.SetTags(ctx, []s3client.Tag{{Key: "test", Value: "test"}}) })
 		add("s3:Delete"+noun+"Tagging", func() error { return p.SetTags(ctx, nil) })
 	}
 	remove := func(version string) (string, error) {
-		return m.there.Delete(ctx, key, version, s3client.Condition{}, m.sourceHeader())
+		return m.remoteBucket.Delete(ctx, key, version, s3client.Condition{}, m.sourceHeader())
 	}
 	onObject("Object", "")
 	// A read of a missing key gives 404 to whoever may list, so it shows only a Deny. A condition
@@ -96,14 +96,14 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 		h := http.Header{"If-Match": {`"` + strings.Repeat("0", 32) + `"`}, "Content-Md5": {strings.Repeat("A", 22) + "=="}}
 		maps.Copy(h, test.Common)
 		maps.Copy(h, test.Header)
-		return errorOf(m.there.Change(ctx, s3client.Request{Method: http.MethodPut, Key: key, Header: h}))
+		return errorOf(m.remoteBucket.Change(ctx, s3client.Request{Method: http.MethodPut, Key: key, Header: h}))
 	})
 	add("s3:GetObjectTagging", func() error {
-		some, err := m.there.List(s3client.ListOptions{Prefix: rule.Prefix, PageSize: 1}).Page(ctx)
+		some, err := m.remoteBucket.List(s3client.ListOptions{Prefix: rule.Prefix, PageSize: 1}).Page(ctx)
 		if err != nil || len(some) == 0 {
 			return nil
 		}
-		return errorOf(m.there.Properties(s3client.Entry{Key: some[0].Key}, nil).Tags(ctx))
+		return errorOf(m.remoteBucket.Properties(s3client.Entry{Key: some[0].Key}, nil).Tags(ctx))
 	})
 	if m.bucket.Versioning != metapb.Versioning_UNVERSIONED && !m.remote.AllowUnversioned {
 		add("s3:ListBucketVersions", func() error { return errorOf(m.versionsOf(ctx, key)) })
@@ -115,7 +115,7 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 	if rule.Deletes() {
 		add("s3:DeleteObject", func() error {
 			// The condition keeps most servers from making a delete marker.
-			marker, err := m.there.Delete(ctx, key, "", s3client.Condition{ETag: strings.Repeat("0", 32)}, m.sourceHeader())
+			marker, err := m.remoteBucket.Delete(ctx, key, "", s3client.Condition{ETag: strings.Repeat("0", 32)}, m.sourceHeader())
 			if s3client.Status(err) == http.StatusForbidden { // the condition needs s3:GetObject too
 				marker, err = remove("")
 			}
@@ -126,7 +126,7 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 		})
 	}
 	if m.bucket.ObjectLock {
-		p := m.there.Properties(s3client.Entry{Key: key}, m.sourceHeader())
+		p := m.remoteBucket.Properties(s3client.Entry{Key: key}, m.sourceHeader())
 		add("s3:GetObjectRetention", func() error { return errorOf(p.Retention(ctx)) })
 		add("s3:PutObjectRetention", func() error {
 			return p.SetRetention(ctx, s3client.Retention{Mode: "GOVERNANCE", Until: time.Now().Add(time.Hour)}, false)
@@ -139,19 +139,19 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// checkMore tests the permissions for what the rules of a remote that is in use do beyond before.
-// That remote may be down, which must not keep anybody from changing the rules.
-func (m *mirror) checkMore(ctx context.Context, before ruleSet) error {
-	wider := m.rules.widens(before)
+// checkWidenedRules tests the permissions for what the rules of a remote that is in use do beyond
+// before. That remote may be down, which must not keep anybody from changing the rules.
+func (m *mirror) checkWidenedRules(ctx context.Context, before ruleSet) error {
+	wider := m.rules.widenedExports(before)
 	rules := slices.DeleteFunc(slices.Clone(m.rules), func(rule *documents.ReplicationRule) bool {
 		return !slices.Contains(wider, exportOf(rule.Prefix, rule))
 	})
-	ctx, cancel := context.WithTimeout(ctx, checkInUseWithin)
+	ctx, cancel := context.WithTimeout(ctx, widenCheckTimeout)
 	defer cancel()
 	if len(rules) == 0 || m.probe(ctx) != nil {
 		return nil
 	}
-	if err := m.checkPermissions(ctx, rules); errors.As(err, new(lackingPermissions)) {
+	if err := m.checkPermissions(ctx, rules); errors.As(err, new(missingPermissionsError)) {
 		return err
 	}
 	return nil

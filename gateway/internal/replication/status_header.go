@@ -20,16 +20,16 @@ const (
 )
 
 const (
-	knownMax = 1024        // buckets whose rules and workers are kept
-	knownFor = time.Second // for which workers that were read can say that an object is sent
+	statusCacheMax = 1024        // buckets whose rules and workers are kept
+	statusCacheTTL = time.Second // for which workers that were read can say that an object is sent
 )
 
-// known is what was last read of a bucket. It is not changed.
-type known struct {
+// bucketStatus is what was last read of a bucket. It is not changed.
+type bucketStatus struct {
 	revision uint64
 	links    map[string]*link // by the name of the worker; they have no client
 	workers  []*metapb.WorkerRow
-	read     time.Time
+	readAt   time.Time
 }
 
 // Header returns the x-amz-replication-status of a version; "": it has none, or that is unknown. It
@@ -47,20 +47,20 @@ func (s *Service) Header(ctx context.Context, b *metapb.BucketRow, key string, r
 
 func (s *Service) sourceStatus(ctx context.Context, b *metapb.BucketRow, key string, row *metapb.ObjectRow) string {
 	s.mu.Lock()
-	k := s.known[string(b.Id)]
+	k := s.statusCache[string(b.Id)]
 	s.mu.Unlock()
 	if k == nil || k.revision < b.Revision {
 		c, err := s.config(ctx, b.Name)
 		if err != nil || string(c.bucket.Id) != string(b.Id) {
 			return ""
 		}
-		k = &known{revision: c.bucket.Revision, links: map[string]*link{}}
+		k = &bucketStatus{revision: c.bucket.Revision, links: map[string]*link{}}
 		for _, r := range c.remotes {
 			k.links[object.ReplicatorOf(r.Name)] = &link{Service: s, bucket: c.bucket, remote: r, rules: c.rulesOf(r)}
 		}
 	}
 	troubled := func(w *metapb.WorkerRow) bool { return w.Replication.GetParked()+w.Replication.GetSkipped() > 0 }
-	if time.Since(k.read) < knownFor && !slices.ContainsFunc(k.workers, troubled) {
+	if time.Since(k.readAt) < statusCacheTTL && !slices.ContainsFunc(k.workers, troubled) {
 		if status := k.status(key, row, nil); status != statusPending {
 			return status
 		}
@@ -69,18 +69,18 @@ func (s *Service) sourceStatus(ctx context.Context, b *metapb.BucketRow, key str
 	if err != nil {
 		return ""
 	}
-	k = &known{revision: k.revision, links: k.links, workers: a.Workers, read: time.Now()}
+	k = &bucketStatus{revision: k.revision, links: k.links, workers: a.Workers, readAt: time.Now()}
 	s.mu.Lock()
-	if len(s.known) >= knownMax {
-		clear(s.known)
+	if len(s.statusCache) >= statusCacheMax {
+		clear(s.statusCache)
 	}
-	s.known[string(b.Id)] = k
+	s.statusCache[string(b.Id)] = k
 	s.mu.Unlock()
 	return k.status(key, row, a.Parked)
 }
 
 // status is the worst one over all remotes.
-func (k *known) status(key string, row *metapb.ObjectRow, parked []*metapb.ParkedRow) string {
+func (k *bucketStatus) status(key string, row *metapb.ObjectRow, parked []*metapb.ParkedRow) string {
 	order, worst := []string{"", statusCompleted, statusPending, statusFailed}, 0
 	for _, w := range k.workers {
 		if l := k.links[w.Name]; l != nil {
@@ -98,7 +98,7 @@ func (l *link) statusAt(w *metapb.WorkerRow, rule *documents.ReplicationRule, ke
 		return p.Worker == w.Name && (byWalk || string(p.Version) == string(row.Version))
 	})
 	switch {
-	case failed || l.unsendable(row, rule) != "":
+	case failed || l.omitReason(row, rule) != "":
 		return statusFailed
 	case isPeer(l.bucket, l.remote) && l.bucket.Pair.State.Role == pairing.Standby: // from when it was the primary
 	case !isPeer(l.bucket, l.remote) && row.ReplacedMs != 0 && object.StampIndex(object.StoredAt(row)) < w.Replication.GetCreated():

@@ -11,8 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-func (l *link) unusable(what string, err error) error {
-	return invalid("cannot %s %s: %s", what, l.remote.url(), describe(err))
+func (l *link) unusableError(what string, err error) error {
+	return invalid("cannot %s %s: %s", what, l.remote.url(), errorText(err))
 }
 
 // checkAccess refuses a remote whose bucket is missing, or that does not know the credentials.
@@ -22,17 +22,17 @@ func (l *link) checkAccess(ctx context.Context) error {
 		_, err := l.describePeer(ctx)
 		return err
 	}
-	if err := l.canList(ctx, nil); err != nil && (s3client.Code(err) != "AccessDenied" || len(l.rules) > 0) {
-		return l.unusable("list", err)
+	if err := l.tryList(ctx, nil); err != nil && (s3client.Code(err) != "AccessDenied" || len(l.rules) > 0) {
+		return l.unusableError("list", err)
 	}
-	return (&mirror{link: l}).checkMore(ctx, nil)
+	return (&mirror{link: l}).checkWidenedRules(ctx, nil)
 }
 
-func (m *mirror) probe(ctx context.Context) error { return m.canList(ctx, m.sourceHeader()) }
+func (m *mirror) probe(ctx context.Context) error { return m.tryList(ctx, m.sourceHeader()) }
 
 func (m *mirror) check(ctx context.Context) error {
 	if err := m.probe(ctx); err != nil {
-		return m.unusable("replicate to", err)
+		return m.unusableError("replicate to", err)
 	}
 	if err := m.checkPermissions(ctx, m.rules); err != nil {
 		return err
@@ -44,11 +44,11 @@ func (m *mirror) check(ctx context.Context) error {
 func (l *link) checkProtection(ctx context.Context) error {
 	var answer struct{ Status, ObjectLockEnabled string }
 	read := func(subresource, root string) error {
-		err := l.there.Properties(s3client.Entry{}, nil).Decode(ctx, subresource, root, &answer)
+		err := l.remoteBucket.Properties(s3client.Entry{}, nil).Decode(ctx, subresource, root, &answer)
 		if err == nil || errors.Is(err, s3client.ErrUnsupported) || s3client.Status(err) == http.StatusBadRequest {
 			return nil
 		}
-		return l.unusable("read the "+subresource+" configuration of", err)
+		return l.unusableError("read the "+subresource+" configuration of", err)
 	}
 	if l.bucket.Versioning == metapb.Versioning_ENABLED && !l.remote.AllowUnversioned {
 		if err := read("versioning", "VersioningConfiguration"); err != nil {
@@ -73,10 +73,10 @@ func (l *link) checkProtection(ctx context.Context) error {
 // createBucket creates the remote's bucket if it is missing, with versioning and object lock as
 // here.
 func (l *link) createBucket(ctx context.Context) (created bool, err error) {
-	if err := l.canList(ctx, nil); err == nil {
+	if err := l.tryList(ctx, nil); err == nil {
 		return false, nil
 	} else if s3client.Code(err) != "NoSuchBucket" {
-		return false, l.unusable("list", err)
+		return false, l.unusableError("list", err)
 	}
 	q := s3client.Request{Method: http.MethodPut, Header: http.Header{}}
 	if l.bucket.ObjectLock {
@@ -86,12 +86,12 @@ func (l *link) createBucket(ctx context.Context) (created bool, err error) {
 		body := s3.AppendElement(s3.AppendRoot(nil, "CreateBucketConfiguration"), "LocationConstraint", l.remote.Region)
 		q.Body = string(s3.AppendClose(body, "CreateBucketConfiguration"))
 	}
-	if _, err := l.there.Change(ctx, q); err != nil {
-		return false, l.unusable("create the bucket", err)
+	if _, err := l.remoteBucket.Change(ctx, q); err != nil {
+		return false, l.unusableError("create the bucket", err)
 	}
 	if l.bucket.Versioning == metapb.Versioning_ENABLED && !l.bucket.ObjectLock {
 		q = s3client.Request{Method: http.MethodPut, Query: url.Values{"versioning": {""}}, Body: string(s3.AppendVersioning(nil, s3.VersioningEnabled))}
-		_, _ = l.there.Change(ctx, q) // checkProtection reports a server without versioning
+		_, _ = l.remoteBucket.Change(ctx, q) // checkProtection reports a server without versioning
 	}
 	return true, nil
 }

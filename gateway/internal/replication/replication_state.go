@@ -22,8 +22,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// state is the replication of a bucket to one remote at one moment.
-type state struct {
+// remoteState is the replication of a bucket to one remote at one moment.
+type remoteState struct {
 	*Service
 	config *config
 	remote *remote
@@ -36,91 +36,91 @@ type state struct {
 	notes      []string
 
 	// Of a standby whose primary does not report its worker.
-	lacks       bool
-	firstLookMs int64
+	missesVersion bool
+	firstCheckMs  int64
 }
 
 // load reads the worker's row.
-func (v *state) load(ctx context.Context) (err error) {
+func (v *remoteState) load(ctx context.Context) (err error) {
 	v.row, v.parked, err = v.workerOf(ctx, v.config, v.remote, keyPageSize)
-	v.ofPrimary, v.lacks, v.completeMs, v.notes = false, false, v.row.GetReplication().GetCompleteMs(), nil
+	v.ofPrimary, v.missesVersion, v.completeMs, v.notes = false, false, v.row.GetReplication().GetCompleteMs(), nil
 	return err
 }
 
-func (v *state) isStandby() bool { return v.row.Pair.GetState().GetRole() == pairing.Standby }
+func (v *remoteState) isStandby() bool { return v.row.Pair.GetState().GetRole() == pairing.Standby }
 
-// confirmWait bounds the look at a remote that is not the other site of a pair.
-const confirmWait = 2 * time.Second
+// confirmTimeout bounds the look at a remote that is not the other site of a pair.
+const confirmTimeout = 2 * time.Second
 
 // confirm asks the remote before a replication is called in-sync. A standby always asks its
 // primary, because only that knows what has not arrived. It skips a remote that is known to fail.
-func (v *state) confirm(ctx context.Context) error {
-	if pairing.Unbound(v.row.Pair.GetState()) || v.row.Error != "" && !strings.HasPrefix(v.row.Error, primaryFails) ||
+func (v *remoteState) confirm(ctx context.Context) error {
+	if pairing.Unbound(v.row.Pair.GetState()) || v.row.Error != "" && !strings.HasPrefix(v.row.Error, primaryErrorPrefix) ||
 		!v.isStandby() && v.describe().State != ops.ReplicationInSync {
 		return nil
 	}
 	l, err := v.link(ctx, v.config, v.remote)
 	switch {
 	case err != nil:
-		v.row.Error = describe(err)
+		v.row.Error = errorText(err)
 	case v.row.Pair != nil:
 		return v.confirmPair(ctx, newSite(l, v.config.bucket))
 	default: // a remote that does not answer still has what it has confirmed
-		ctx, cancel := context.WithTimeout(ctx, confirmWait)
+		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 		defer cancel()
-		if s3client.Code(l.canList(ctx, nil)) == "NoSuchBucket" {
+		if s3client.Code(l.tryList(ctx, nil)) == "NoSuchBucket" {
 			v.row.Error = fmt.Sprintf("%s does not exist any more; create it, and run minikv replicate resync", v.remote.url())
 		}
 	}
 	return nil
 }
 
-func (v *state) confirmPair(ctx context.Context, t *site) error {
+func (v *remoteState) confirmPair(ctx context.Context, t *site) error {
 	unfit := t.meet(ctx)
 	if unfit == nil {
-		unfit = fitness(t.Row, t.heard)
+		unfit = checkRoles(t.Row, t.peerResponse)
 	}
 	if err := v.load(ctx); err != nil { // the exchange may have changed the role, or started a walk
 		return err
 	}
-	switch primary := primaryWorker(t.Row, t.heard); {
+	switch primary := primaryWorker(t.Row, t.peerResponse); {
 	case unfit != nil:
-		v.row.Error = describe(unfit)
+		v.row.Error = errorText(unfit)
 	case primary != nil:
-		v.completeMs = cmp.Or(completeUpTo(t.Row, t.heard), v.completeMs)
+		v.completeMs = cmp.Or(completeUpTo(t.Row, t.peerResponse), v.completeMs)
 		own := v.row
 		v.row, v.parked, v.ofPrimary = proto.CloneOf(primary), nil, true
 		v.row.Node, v.row.Pair, v.row.Restored = own.Node, own.Pair, false
 		if v.row.OldestMs > 0 { // by the clock of this site
-			v.row.OldestMs += time.Now().UnixMilli() - t.heard.Report.TimeMs
+			v.row.OldestMs += time.Now().UnixMilli() - t.peerResponse.Report.TimeMs
 		}
 		if v.row.Error != "" {
-			v.row.Error = primaryFails + describe(errors.New(v.row.Error))
+			v.row.Error = primaryErrorPrefix + errorText(errors.New(v.row.Error))
 		}
 		if r := v.row.Replication; r != nil {
-			r.Held, r.OmittedReason = own.Replication.GetHeld(), describe(errors.New(r.OmittedReason))
+			r.Held, r.OmittedReason = own.Replication.GetHeld(), errorText(errors.New(r.OmittedReason))
 		}
 	case v.isStandby():
 		v.notes = append(v.notes, "the primary runs an older release, which does not report its pending changes: run minikv replicate status there")
-		v.lacks = v.lacksVersion(ctx, t)
+		v.missesVersion = v.lacksVersion(ctx, t)
 	}
 	return nil
 }
 
 // lacksVersion compares listings for a limited time, and reports whether the other site has a
 // version from before the first look that this one lacks.
-func (v *state) lacksVersion(ctx context.Context, t *site) (lacks bool) {
-	v.firstLookMs = cmp.Or(v.firstLookMs, time.Now().UnixMilli())
-	ctx, cancel := context.WithTimeout(ctx, confirmWait)
+func (v *remoteState) lacksVersion(ctx context.Context, t *site) (lacks bool) {
+	v.firstCheckMs = cmp.Or(v.firstCheckMs, time.Now().UnixMilli())
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	_ = t.merge(ctx, sites.Range{}, func(x sites.Version) (bool, error) { // the note says that nothing is certain
-		lacks = x.Here == nil && !onlyCopy(x.There) && x.There.ModifiedMs <= v.firstLookMs
+		lacks = x.Here == nil && !listedAsUnsendable(x.There) && x.There.ModifiedMs <= v.firstCheckMs
 		return !lacks, nil
 	})
 	return lacks
 }
 
-func (v *state) describe() ops.Replication {
+func (v *remoteState) describe() ops.Replication {
 	w, r, b := v.row, v.remote, v.config.bucket
 	state := w.GetReplication()
 	d := ops.Replication{
@@ -158,7 +158,7 @@ func (v *state) describe() ops.Replication {
 		d.State = ops.ReplicationFailing
 	case d.Parked+d.Omitted+d.Lost > 0:
 		d.State = ops.ReplicationDegraded
-	case d.Pending > 0 || v.lacks || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
+	case d.Pending > 0 || v.missesVersion || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
 		d.State = ops.ReplicationSending
 	case w.Pair == nil && b.Pair.GetState().GetRole() == pairing.Standby:
 		d.State = ops.ReplicationStandby
@@ -169,7 +169,7 @@ func (v *state) describe() ops.Replication {
 	return d
 }
 
-func (v *state) pairNotes() (notes []string) {
+func (v *remoteState) pairNotes() (notes []string) {
 	r := v.row.Replication
 	switch {
 	case !sites.KeepsTimelines(v.meta):
@@ -200,14 +200,14 @@ func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.Rep
 	return a, err
 }
 
-// statesAtOnce bounds the remotes that are asked at the same time.
-const statesAtOnce = 64
+// statusConcurrency bounds the remotes that are asked at the same time.
+const statusConcurrency = 64
 
 func (s *Service) states(ctx context.Context, q *ops.ReplicationScope, confirmed bool) (*ops.ReplicationAnswer, error) {
-	var all []*state
+	var all []*remoteState
 	err := s.eachRemote(ctx, q, func(c *config, r *remote) error {
 		if len(c.rulesOf(r)) > 0 {
-			all = append(all, &state{Service: s, config: c, remote: r})
+			all = append(all, &remoteState{Service: s, config: c, remote: r})
 		}
 		return nil
 	})
@@ -216,7 +216,7 @@ func (s *Service) states(ctx context.Context, q *ops.ReplicationScope, confirmed
 	}
 	a := &ops.ReplicationAnswer{Replications: make([]ops.Replication, len(all))}
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(statesAtOnce)
+	group.SetLimit(statusConcurrency)
 	for i, v := range all {
 		group.Go(func() error {
 			err := v.load(ctx)
@@ -233,7 +233,7 @@ func (s *Service) states(ctx context.Context, q *ops.ReplicationScope, confirmed
 }
 
 const (
-	waitLookEvery = 100 * time.Millisecond
+	pollEvery     = 100 * time.Millisecond
 	progressEvery = time.Second
 	parkedWait    = retryMax + 2*time.Second // for parked changes to become fewer: each has had another try by then
 )
@@ -242,9 +242,9 @@ const (
 // standby, it waits for those of the primary. In its answer, later changes do not count against the
 // state in-sync.
 func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify ops.Progress) (*ops.ReplicationAnswer, error) {
-	var all []*waiting
+	var all []*waiter
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
-		w := &waiting{state: state{Service: s, config: c, remote: r}, heads: map[feedOf]uint64{}}
+		w := &waiter{remoteState: remoteState{Service: s, config: c, remote: r}, heads: map[feedKey]uint64{}}
 		all = append(all, w)
 		if err := w.load(ctx); err != nil {
 			return err
@@ -270,50 +270,50 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify 
 	return a, nil
 }
 
-// waiting is a Wait for one remote.
-type waiting struct {
-	state
-	heads map[feedOf]uint64 // the newest change when the feed was first seen
+// waiter is a Wait for one remote.
+type waiter struct {
+	remoteState
+	heads map[feedKey]uint64 // the newest change when the feed was first seen
 }
 
-// feedOf tells apart the feeds whose worker a state can show.
-type feedOf struct {
+// feedKey tells apart the feeds whose worker a state can show.
+type feedKey struct {
 	primary bool
 	term    uint32
 }
 
 // cutOff returns the number of the last change that is waited for.
-func (v *waiting) cutOff() uint64 {
-	feed := feedOf{v.ofPrimary, v.row.Pair.GetState().GetTerm()}
+func (v *waiter) cutOff() uint64 {
+	feed := feedKey{v.ofPrimary, v.row.Pair.GetState().GetTerm()}
 	if head, seen := v.heads[feed]; !seen || head > v.row.Head {
 		v.heads[feed] = v.row.Head
 	}
 	return v.heads[feed]
 }
 
-// look reads the state, and reports whether the worker has passed the changes that are waited for.
-func (v *waiting) look(ctx context.Context) (d ops.Replication, sent bool, err error) {
+// poll reads the state, and reports whether the worker has passed the changes that are waited for.
+func (v *waiter) poll(ctx context.Context) (d ops.Replication, sent bool, err error) {
 	if err := v.load(ctx); err != nil {
 		return d, false, err
 	}
-	actual, read := v.hideLater(), v.row
+	actual, read := v.hideLaterChanges(), v.row
 	if err := v.confirm(ctx); err != nil {
 		return d, false, err
 	}
 	if v.row != read {
-		actual = v.hideLater()
+		actual = v.hideLaterChanges()
 	}
 	w := v.row
 	d = v.describe()
 	d.Pending = max(d.Pending, actual)
-	sent = object.PositionNumber(w.Position) >= w.Head && !v.lacks && !object.Walking(w) && !object.NeedsWalk(w) && (!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
+	sent = object.PositionNumber(w.Position) >= w.Head && !v.missesVersion && !object.Walking(w) && !object.NeedsWalk(w) && (!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
 	return d, sent, nil
 }
 
-// hideLater takes the changes that are not waited for out of the row, and returns the number of all
-// pending ones. The error of a rule's worker is then about such a change. The other site of a pair
-// must answer in its role, also if there is nothing to send.
-func (v *waiting) hideLater() uint64 {
+// hideLaterChanges takes the changes that are not waited for out of the row, and returns the number
+// of all pending ones. The error of a rule's worker is then about such a change. The other site of
+// a pair must answer in its role, also if there is nothing to send.
+func (v *waiter) hideLaterChanges() uint64 {
 	w, at := v.row, object.PositionNumber(v.row.Position)
 	pending := w.Head - min(w.Head, at)
 	if at >= v.cutOff() {
@@ -325,9 +325,9 @@ func (v *waiting) hideLater() uint64 {
 	return pending
 }
 
-func (v *waiting) wait(ctx context.Context, deadline time.Time, notify ops.Progress) (ops.Replication, error) {
+func (v *waiter) wait(ctx context.Context, deadline time.Time, notify ops.Progress) (ops.Replication, error) {
 	for moved, reported, least := time.Now(), time.Now(), ^uint64(0); ; {
-		d, sent, err := v.look(ctx)
+		d, sent, err := v.poll(ctx)
 		if err != nil {
 			return d, err
 		}
@@ -342,7 +342,7 @@ func (v *waiting) wait(ctx context.Context, deadline time.Time, notify ops.Progr
 			reported, err = time.Now(), notify(d)
 		}
 		if err == nil {
-			err = pace.Sleep(ctx, waitLookEvery)
+			err = pace.Sleep(ctx, pollEvery)
 		}
 		if err != nil {
 			return d, err
