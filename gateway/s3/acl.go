@@ -10,7 +10,7 @@ import (
 
 const aclRoot = "AccessControlPolicy"
 
-// aclOperations are the operations to which x-amz-acl and x-amz-grant-* say something.
+// aclOperations are the operations that evaluate the x-amz-acl and x-amz-grant-* headers.
 var aclOperations = map[string]bool{
 	"PutObject": true, "PostObject": true, "CopyObject": true, "CreateMultipartUpload": true, "PutObjectAcl": true,
 	"CreateBucket": true, "PutBucketAcl": true,
@@ -22,7 +22,8 @@ var (
 	allWrite         = iam.Grant{Group: iam.AllUsers, Permission: iam.Write}
 )
 
-// cannedACLs have no grants where they say no more than private.
+// cannedACLs maps the name of each canned ACL to its grants. The private ACL has a nil list.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#canned-acl
 var cannedACLs = map[string][]iam.Grant{
 	"private":                   nil,
@@ -34,7 +35,8 @@ var cannedACLs = map[string][]iam.Grant{
 	"bucket-owner-full-control": {ownerFullControl, {Group: iam.BucketOwner, Permission: iam.FullControl}},
 }
 
-// ownersOnly says whether a canned ACL grants nothing but to the owners of object and bucket.
+// ownersOnly reports whether a canned ACL grants access only to the object owner and the bucket
+// owner.
 func ownersOnly(grants []iam.Grant) bool { return grants == nil || grants[1].Group == iam.BucketOwner }
 
 var groupURIs = map[iam.Group]string{
@@ -47,7 +49,7 @@ var permissionNames = map[iam.Permission]string{
 	iam.Read: "READ", iam.Write: "WRITE", iam.ReadACP: "READ_ACP", iam.WriteACP: "WRITE_ACP", iam.FullControl: "FULL_CONTROL",
 }
 
-// grantHeaders are in the order in which grants are kept.
+// grantHeaders lists the x-amz-grant-* headers in the order in which their grants are stored.
 var grantHeaders = []struct {
 	name       string
 	permission iam.Permission
@@ -56,8 +58,8 @@ var grantHeaders = []struct {
 	{"X-Amz-Grant-Read-Acp", iam.ReadACP}, {"X-Amz-Grant-Write-Acp", iam.WriteACP},
 }
 
-// HasACL says whether the header has an ACL, and whether that gives full control to the bucket's
-// owner and nothing else: then buckets without ACLs take it, too.
+// HasACL reports whether the headers specify an ACL, and whether that ACL only gives the bucket
+// owner full control. Buckets with ACLs disabled accept such an ACL, too.
 func HasACL(h http.Header, owner string) (given, ownerOnly bool) {
 	var a iam.ACL
 	for _, g := range grantHeaders {
@@ -75,10 +77,12 @@ func HasACL(h http.Header, owner string) (given, ownerOnly bool) {
 	return canned != "", canned == "bucket-owner-full-control"
 }
 
-// ACLOfHeader is the ACL that a header asks for, of a bucket or an object; owner has the bucket,
-// and is named by id in grants of an object, which may get another owner. nil: private, or none is
-// asked for. 400 InvalidRequest: both a canned one and grants; InvalidArgument and
-// UnresolvableGrantByEmailAddress: what nobody knows.
+// ACLOfHeader returns the ACL that the headers request for a bucket or an object. It returns nil if
+// they request a private ACL or none. owner is the canonical ID of the bucket owner. The grants of
+// an object name that owner by ID, because the object may have a different owner.
+//
+// It returns 400 InvalidRequest if the headers have both a canned ACL and grants, and
+// InvalidArgument or UnresolvableGrantByEmailAddress for an unknown ACL or grantee.
 func ACLOfHeader(h http.Header, bucket bool, owner string, accounts *iam.Directory) (*iam.ACL, error) {
 	var a iam.ACL
 	for _, g := range grantHeaders {
@@ -107,13 +111,13 @@ func ACLOfHeader(h http.Header, bucket bool, owner string, accounts *iam.Directo
 		return nil, NotImplementedHeader("x-amz-acl")
 	case !known, canned == "log-delivery-write" && !bucket:
 		return nil, InvalidArgument("x-amz-acl", canned, "")
-	case grants == nil, bucket && ownersOnly(grants): // S3 ignores the others there
+	case grants == nil, bucket && ownersOnly(grants): // S3 ignores the canned ACLs bucket-owner-read and bucket-owner-full-control on a bucket.
 		return nil, nil
 	}
 	return &iam.ACL{Grants: grants}, nil
 }
 
-// normalizeACL bounds an ACL; nil: it is the one that everything has.
+// normalizeACL refuses an ACL with too many grants, and returns nil for the default, private ACL.
 func normalizeACL(a *iam.ACL) (*iam.ACL, error) {
 	if len(a.Grants) > object.GrantsMax {
 		return nil, Errorf(CodeMalformedACLError, "An ACL has at most %d grants; this one has %d.", object.GrantsMax, len(a.Grants))
@@ -124,7 +128,8 @@ func normalizeACL(a *iam.ACL) (*iam.ACL, error) {
 	return a, nil
 }
 
-// appendGrants reads a list of grantees: id="...", uri=..., emailAddress="...".
+// appendGrants parses a list of grantees, such as id="...", uri=..., emailAddress="...", and adds a
+// grant of permission p to a for each.
 func appendGrants(a *iam.ACL, header, list string, p iam.Permission, owner string, accounts *iam.Directory) error {
 	for rest := strings.Trim(list, " \t"); rest != ""; {
 		kind, value, ok := strings.Cut(rest, "=")
@@ -152,7 +157,8 @@ func appendGrants(a *iam.ACL, header, list string, p iam.Permission, owner strin
 	return nil
 }
 
-// grantee finds who is meant. Without accounts any id is right.
+// grantee resolves an ID, a group URI or an email address to a grant without a permission. If
+// accounts is nil, it accepts any ID that is not empty.
 func grantee(kind, value, owner string, accounts *iam.Directory) (iam.Grant, error) {
 	switch strings.ToLower(kind) {
 	case "id":
@@ -181,8 +187,9 @@ func grantee(kind, value, owner string, accounts *iam.Directory) (iam.Grant, err
 	return iam.Grant{}, InvalidArgument(kind, value, "Argument format not recognized")
 }
 
-// ParseACL reads an ACL of what owner owns; nil: private. 400 MalformedACLError; 403 for another
-// owner.
+// ParseACL parses the XML ACL of a bucket or object that belongs to owner. It returns nil for a
+// private ACL. It returns 400 MalformedACLError for an invalid body, and 403 AccessDenied if the
+// body names a different owner.
 func ParseACL(body []byte, owner string, accounts *iam.Directory) (*iam.ACL, error) {
 	var a iam.ACL
 	listed := false
@@ -259,8 +266,8 @@ func (x *XMLReader) grant(owner string, accounts *iam.Directory) (g iam.Grant, e
 	return g, err
 }
 
-// AppendACL appends the answer of GetBucketAcl and GetObjectAcl; nameOf gives the
-// display name of an account.
+// AppendACL appends the response body of GetBucketAcl or GetObjectAcl. nameOf returns the display
+// name of an account.
 func AppendACL(dst []byte, a *iam.ACL, owner string, nameOf func(id string) string) []byte {
 	dst = AppendRoot(dst, aclRoot)
 	dst = appendOwner(dst, "Owner", owner, nameOf(owner))

@@ -8,7 +8,8 @@ import (
 	"minikv/gateway/iam"
 )
 
-// FuzzGrants: grants of a header are refused, or come back from the answer as they were taken.
+// FuzzGrants checks that the grants in a header are either refused with a 400 or survive a round
+// trip through the XML ACL.
 func FuzzGrants(f *testing.F) {
 	f.Add(`id="a,b", uri=http://acs.amazonaws.com/groups/global/AllUsers , emailAddress="c@example.org"`)
 	f.Add(`id=a,id="`)

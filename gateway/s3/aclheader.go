@@ -7,8 +7,9 @@ import (
 	"minikv/gateway/iam"
 )
 
-// ACLHeader returns the headers with which a request would set a stored ACL: x-amz-acl if it is a
-// canned one, else x-amz-grant-* for everybody but the owner. A private ACL (nil) needs none.
+// ACLHeader returns the request headers that set the ACL a. It uses x-amz-acl for a canned ACL, and
+// otherwise x-amz-grant-* headers for all grantees except the owner. A private (nil) ACL needs no
+// headers.
 func ACLHeader(a *iam.ACL) http.Header {
 	h := http.Header{}
 	if a == nil {

@@ -8,16 +8,17 @@ import (
 	"minikv/internal/digest"
 )
 
-// AttributesParams say what GetObjectAttributes is asked for.
+// AttributesParams are the parameters of GetObjectAttributes.
 type AttributesParams struct {
 	ETag, Checksum, Parts, StorageClass, Size bool
 
-	MaxParts int    // 0 to 1,000; 1,000 unless given
-	Marker   uint32 // parts with a greater number
+	MaxParts int    // 0 to 1,000; the default is 1,000
+	Marker   uint32 // The page starts after this part number.
 }
 
-// ParseAttributes reads x-amz-object-attributes, x-amz-max-parts and x-amz-part-number-marker.
-// Without the first: 400 InvalidRequest; an unknown attribute or a bad number: 400 InvalidArgument.
+// ParseAttributes parses the headers x-amz-object-attributes, x-amz-max-parts and
+// x-amz-part-number-marker. It returns 400 InvalidRequest if x-amz-object-attributes is missing or
+// empty, and 400 InvalidArgument for an unknown attribute or an invalid number.
 func ParseAttributes(h http.Header) (p AttributesParams, err error) {
 	const name = "x-amz-object-attributes"
 	found := false
@@ -74,19 +75,22 @@ func headerNumber(h http.Header, name string, def uint32) (uint32, error) {
 	return uint32(n), nil
 }
 
-// Attributes is the answer of GetObjectAttributes.
+// Attributes is the result of GetObjectAttributes.
 type Attributes struct {
 	Params       *AttributesParams
-	ETag         digest.ETag // bare here, without quotes
+	ETag         digest.ETag // written without quotes in this response
 	Size         uint64
-	Checksum     digest.Checksum // zero: none
-	StorageClass string          // "": STANDARD
-	Parts        []Part          // the page of parts; written only with a COMPOSITE checksum, as AWS does
-	PartCount    uint32          // of the object; 0: not multipart, no ObjectParts element
-	Truncated    bool
+	Checksum     digest.Checksum // zero if the object has no checksum
+	StorageClass string          // empty for STANDARD
+	// Parts is one page of parts. As on AWS, it is written only if the checksum is COMPOSITE.
+	Parts []Part
+	// PartCount is the object's number of parts. It is 0 for an object that is not multipart, whose
+	// response has no ObjectParts element.
+	PartCount uint32
+	Truncated bool
 }
 
-// AppendAttributes appends the answer of GetObjectAttributes.
+// AppendAttributes appends the response body of GetObjectAttributes.
 func AppendAttributes(dst []byte, a *Attributes) []byte {
 	p := a.Params
 	dst = AppendRoot(dst, "GetObjectAttributesResponse")
@@ -97,7 +101,7 @@ func AppendAttributes(dst []byte, a *Attributes) []byte {
 	if p.Checksum && !a.Checksum.IsZero() {
 		dst = append(dst, "<Checksum>"...)
 		sum := a.Checksum
-		sum.Parts = 0 // S3 gives the number of parts everywhere but here
+		sum.Parts = 0 // In this response, S3 omits the checksum's part count suffix.
 		dst = appendTypedChecksum(dst, sum)
 		dst = append(dst, "</Checksum>"...)
 	}

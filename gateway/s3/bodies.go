@@ -8,21 +8,21 @@ import (
 	"minikv/internal/digest"
 )
 
-// Caps of request bodies, in bytes.
+// Size limits of request bodies, in bytes.
 const (
-	DeleteBodyMax   = 8 << 20   // 1,000 keys of 1,024 bytes, each byte an entity
-	CompleteBodyMax = 8 << 20   // 10,000 parts with checksums
-	SmallBodyMax    = 256 << 10 // all other XML
+	DeleteBodyMax   = 8 << 20   // fits 1,000 keys of 1,024 bytes, with every byte XML-escaped
+	CompleteBodyMax = 8 << 20   // fits 10,000 parts with checksums
+	SmallBodyMax    = 256 << 10 // for all other XML bodies
 )
 
-// Bounds of request bodies.
+// Limits on the number of keys in DeleteObjects and of parts in CompleteMultipartUpload.
 const (
 	DeleteObjectsMax = 1000
 	CompletePartsMax = 10000
 )
 
-// ReadBody reads a body of at most limit bytes; a longer one is 400 MaxMessageLengthExceeded.
-// Errors of r are returned as they are.
+// ReadBody reads a body of at most limit bytes. It returns 400 MaxMessageLengthExceeded for a
+// longer body, and returns errors from r unchanged.
 func ReadBody(r io.Reader, limit int) ([]byte, error) {
 	var b bytes.Buffer
 	n, err := b.ReadFrom(io.LimitReader(r, int64(limit)+1))
@@ -37,12 +37,12 @@ func ReadBody(r io.Reader, limit int) ([]byte, error) {
 
 // NewBucket is the body of CreateBucket.
 type NewBucket struct {
-	Location string // its location constraint; "": none
+	Location string // the location constraint, or empty if there is none
 	Tags     []Tag
 }
 
-// ParseCreateBucket reads the body of CreateBucket, which may be empty. Elements of directory
-// buckets are 501 NotImplemented.
+// ParseCreateBucket parses the body of CreateBucket, which may be empty. It returns 501
+// NotImplemented for the elements that configure directory buckets.
 func ParseCreateBucket(body []byte) (NewBucket, error) {
 	var b NewBucket
 	if blank(body) {
@@ -78,12 +78,15 @@ type DeleteRequest struct {
 
 // DeleteItem is one key of DeleteObjects.
 type DeleteItem struct {
-	Key        string // not checked: an error of a key belongs to its entry of the answer
+	// Key is not validated by the parser, because an invalid key must fail only its own entry in the
+	// response.
+	Key        string
 	VersionID  string
-	Conditions WriteConditions // ETag, Size, LastModifiedTime
+	Conditions WriteConditions // from the elements ETag, Size and LastModifiedTime
 }
 
-// ParseDelete reads the body of DeleteObjects: 1 to 1,000 keys, else 400 MalformedXML.
+// ParseDelete parses the body of DeleteObjects. It returns 400 MalformedXML unless the body has 1
+// to 1,000 keys.
 func ParseDelete(body []byte) (DeleteRequest, error) {
 	var r DeleteRequest
 	err := ParseXML(body, "Delete", func(x *XMLReader) error {
@@ -136,12 +139,15 @@ func (x *XMLReader) deleteItem() (DeleteItem, error) {
 	return it, err
 }
 
-// seenElements finds elements that come twice; there are few, so a list does.
+// seenElements detects repeated XML elements. A linear search is enough, because an element has few
+// children.
 type seenElements struct {
 	names [12]string
 	n     int
 }
 
+// first records name and reports whether this is its first occurrence. It also returns false if the
+// list is full.
 func (o *seenElements) first(name string) bool {
 	for _, s := range o.names[:o.n] {
 		if s == name {
@@ -187,12 +193,15 @@ func (it *DeleteItem) set(name, s string) error {
 type CompletePart struct {
 	Number   uint32
 	ETag     digest.ETag
-	Checksum digest.Checksum // zero: none given
+	Checksum digest.Checksum // zero if the client sent none
 }
 
-// ParseComplete reads the body of CompleteMultipartUpload. 400 MalformedXML (no parts, too many, a
-// number over 10,000), InvalidArgument (one below 1), InvalidPartOrder, InvalidPart (an ETag or a
-// checksum that is none), InvalidRequest (no body, two checksums for a part).
+// ParseComplete parses the body of CompleteMultipartUpload. It returns these 400 errors:
+//   - MalformedXML for no parts, too many parts, or a part number above 10,000
+//   - InvalidArgument for a part number below 1
+//   - InvalidPartOrder if the part numbers do not ascend
+//   - InvalidPart for a malformed ETag or checksum
+//   - InvalidRequest for an empty body, or a part with two checksums
 func ParseComplete(body []byte) ([]CompletePart, error) {
 	if blank(body) {
 		return nil, NewError(CodeInvalidRequest, "You must specify at least one part")
@@ -266,14 +275,14 @@ func (x *XMLReader) completePart() (CompletePart, error) {
 	return p, nil
 }
 
-// setChecksum takes a checksum element of a part; other elements are not part of the schema.
+// setChecksum parses a checksum element of a part. It refuses any other element name.
 func (p *CompletePart) setChecksum(name, s string) error {
 	for _, a := range digest.All() {
 		if name != a.Element() {
 			continue
 		}
 		c, err := digest.Parse(a, s)
-		if err != nil || c.Type == digest.Composite { // no part has it
+		if err != nil || c.Type == digest.Composite { // A single part never has a composite checksum.
 			return NewError(CodeInvalidPart, "").With(name, s)
 		}
 		if !p.Checksum.IsZero() {

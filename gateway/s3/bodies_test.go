@@ -47,10 +47,11 @@ func TestParseCreateBucket(t *testing.T) {
 	requireCode(t, err, CodeMalformedXML, 400)
 }
 
-// utf16LE is ASCII text in UTF-16, little-endian.
+// utf16LE encodes ASCII text as little-endian UTF-16.
 func utf16LE(s string) string { return strings.Join(strings.Split(s, ""), "\x00") + "\x00" }
 
-// What no XML body may be, tried on a body that is else right.
+// TestHostileXML checks that legal variants of a valid body are accepted, and that malformed or
+// dangerous variants cause MalformedXML.
 func TestHostileXML(t *testing.T) {
 	const good = "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
 	for _, body := range []string{
@@ -58,7 +59,7 @@ func TestHostileXML(t *testing.T) {
 		"\uFEFF" + good,
 		"\xff\xfe" + utf16LE(good),
 		utf16LE(`<?xml version="1.0" encoding="UTF-16"?>` + good),
-		"<?xml version='1.0' encoding='utf8'?>\n" + good, // as Python's ElementTree writes it
+		"<?xml version='1.0' encoding='utf8'?>\n" + good, // Python's ElementTree writes this declaration.
 		"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<!-- c -->" + good + "\n<!-- c -->",
 		strings.Replace(good, "<Tagging>", "<Tagging"+ns+">", 1),
 		`<s3:Tagging xmlns:s3="http://s3.amazonaws.com/doc/2006-03-01/"><s3:TagSet><s3:Tag><s3:Key>k</s3:Key><s3:Value>v</s3:Value></s3:Tag></s3:TagSet></s3:Tagging>`,
@@ -101,7 +102,8 @@ func TestXMLDepthIsBounded(t *testing.T) {
 	requireCode(t, read(32), CodeMalformedXML, 400)
 }
 
-// A tag with very many attributes is refused before it is taken apart; quotes hide nothing.
+// An XML tag with very many attributes is refused before it is decoded, even if the attribute
+// values contain '>'.
 func TestXMLTagLengthIsBounded(t *testing.T) {
 	attrs := strings.Repeat(` a=">"`, 1<<20)
 	for _, body := range []string{

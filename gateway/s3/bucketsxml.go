@@ -9,15 +9,15 @@ type BucketEntry struct {
 	Region    string
 }
 
-// BucketsResult is the answer of ListBuckets.
+// BucketsResult is one page of the result of ListBuckets.
 type BucketsResult struct {
 	Params             *BucketsParams
 	OwnerID, OwnerName string
 	Buckets            []BucketEntry
-	Next               string // last bucket of a truncated page; "" on the last page
+	Next               string // the last bucket of a truncated page; empty on the last page
 }
 
-// AppendBuckets appends the answer of ListBuckets.
+// AppendBuckets appends the response body of ListBuckets.
 func AppendBuckets(dst []byte, r *BucketsResult) []byte {
 	dst = AppendRoot(dst, "ListAllMyBucketsResult")
 	dst = appendOwner(dst, "Owner", r.OwnerID, r.OwnerName)
@@ -45,7 +45,8 @@ func AppendBuckets(dst []byte, r *BucketsResult) []byte {
 	return append(dst, "</ListAllMyBucketsResult>"...)
 }
 
-// AppendLocation appends the answer of GetBucketLocation; us-east-1 is an empty element.
+// AppendLocation appends the response body of GetBucketLocation. It writes us-east-1 as an empty
+// element.
 func AppendLocation(dst []byte, region string) []byte {
 	if region == "us-east-1" {
 		region = ""
@@ -55,7 +56,7 @@ func AppendLocation(dst []byte, region string) []byte {
 	return append(dst, "</LocationConstraint>"...)
 }
 
-// AppendPolicyStatus appends the answer of GetBucketPolicyStatus.
+// AppendPolicyStatus appends the response body of GetBucketPolicyStatus.
 func AppendPolicyStatus(dst []byte, public bool) []byte {
 	dst = AppendRoot(dst, "PolicyStatus")
 	dst = append(dst, "<IsPublic>"...)

@@ -20,33 +20,40 @@ const (
 	checksumPrefix             = "x-amz-checksum-"
 )
 
-// Checksums is what a request says of checksums, in headers.
+// Checksums holds the parsed Content-MD5 and checksum headers of a request.
 type Checksums struct {
 	MD5    [16]byte // Content-MD5
 	HasMD5 bool
 
-	// Value is a x-amz-checksum-* header: the body's checksum (PutObject, UploadPart, DeleteObjects,
-	// ...) or, for CompleteMultipartUpload, the object's, which may be COMPOSITE. Zero: none.
+	// Value is the checksum in an x-amz-checksum-* header, or zero if there is none. It covers the
+	// request body, except in CompleteMultipartUpload, where it covers the whole object and may be
+	// COMPOSITE.
 	Value digest.Checksum
-	// Trailer is the algorithm of the checksum that x-amz-trailer announces in the body.
+	// Trailer is the algorithm of the trailing checksum that x-amz-trailer announces.
 	Trailer digest.Algorithm
-	// Algorithm is that of Value or Trailer; else what x-amz-checksum-algorithm asks for
-	// (CreateMultipartUpload, CopyObject). None: the client says nothing.
+	// Algorithm is the algorithm of Value or Trailer. Without those, it is the algorithm that
+	// x-amz-checksum-algorithm requests in CreateMultipartUpload or CopyObject. It is digest.None if
+	// the client names none.
 	Algorithm digest.Algorithm
-	// Type is x-amz-checksum-type, or for CreateMultipartUpload with an Algorithm its default.
+	// Type is the value of x-amz-checksum-type. In CreateMultipartUpload, it defaults to the default
+	// type of Algorithm.
 	Type digest.Type
-	// ObjectSize is x-amz-mp-object-size, of CompleteMultipartUpload; nil for none.
+	// ObjectSize is the x-amz-mp-object-size header of CompleteMultipartUpload, or nil if the header
+	// is absent.
 	ObjectSize *uint64
 }
 
-// ParseChecksums reads Content-MD5 and the checksum headers of an operation.
+// ParseChecksums parses Content-MD5 and the checksum headers of an operation.
 //
-// 400 InvalidDigest: Content-MD5 is not 16 bytes. 400 InvalidRequest: two checksums; a value of the
-// wrong length; an algorithm header without a checksum (operations with a body) or that names
-// another algorithm; an unknown algorithm or type; a pair that cannot be; x-amz-trailer with a
-// checksum header or naming no checksum; a malformed object size.
+// It returns 400 InvalidDigest if Content-MD5 does not encode 16 bytes, and 400 InvalidRequest for:
+//   - two checksums, or a checksum of the wrong length
+//   - an algorithm header that contradicts the checksum
+//   - x-amz-sdk-checksum-algorithm without a checksum, in an operation with a body
+//   - an unknown algorithm or type, or an algorithm that does not support the type
+//   - an x-amz-trailer that names no checksum, or that accompanies a checksum header
+//   - a malformed object size
 //
-// DeleteObjects needs a digest: see Checksums.NeedDigest.
+// It does not check that a required digest is present; see [Checksums.NeedDigest].
 func ParseChecksums(op *Operation, h http.Header) (c Checksums, err error) {
 	if err = c.parseMD5(h); err == nil {
 		err = c.parseValue(op, h)
@@ -66,8 +73,8 @@ func ParseChecksums(op *Operation, h http.Header) (c Checksums, err error) {
 	return c, err
 }
 
-// NeedDigest is the 400 InvalidRequest for an operation that must be sent with a digest
-// (DeleteObjects) and was not; else nil.
+// NeedDigest returns 400 InvalidRequest if the request has neither Content-MD5 nor a checksum.
+// DeleteObjects requires one of them.
 func (c *Checksums) NeedDigest() error {
 	if c.HasMD5 || !c.Value.IsZero() || c.Trailer != digest.None {
 		return nil
@@ -89,7 +96,7 @@ func (c *Checksums) parseMD5(h http.Header) error {
 	return nil
 }
 
-// parseValue finds the one x-amz-checksum-<algorithm> header.
+// parseValue parses the x-amz-checksum-<algorithm> header. A request may have at most one.
 func (c *Checksums) parseValue(op *Operation, h http.Header) error {
 	for name, values := range h {
 		if len(name) <= len(checksumPrefix) || !strings.EqualFold(name[:len(checksumPrefix)], checksumPrefix) {
@@ -138,11 +145,11 @@ func (c *Checksums) parseTrailer(h http.Header) error {
 	return nil
 }
 
-// bodyChecksumOperations are the operations whose SDK algorithm header promises a checksum of the
-// body.
+// bodyChecksumOperations are the operations in which x-amz-sdk-checksum-algorithm requires a
+// checksum of the request body.
 var bodyChecksumOperations = map[string]bool{"PutObject": true, "PostObject": true, "UploadPart": true, "DeleteObjects": true, "PutObjectTagging": true}
 
-// algorithmNames is "[CRC32, CRC32C, ...]".
+// algorithmNames lists the supported algorithms for error messages, as "[CRC32, CRC32C, ...]".
 var algorithmNames = strings.ReplaceAll(fmt.Sprint(digest.All()), " ", ", ")
 
 func (c *Checksums) parseAlgorithm(op *Operation, h http.Header) error {
@@ -158,7 +165,9 @@ func (c *Checksums) parseAlgorithm(op *Operation, h http.Header) error {
 		case c.Algorithm != digest.None && a != c.Algorithm:
 			return Errorf(CodeInvalidRequest, "Value for %s header is invalid.", name)
 		case c.Algorithm == digest.None && bodyChecksumOperations[op.Name] && name == HeaderChecksumAlgorithm:
-			return nil // no parameter of these operations; minio-go sends it without a checksum
+			// These operations do not define x-amz-checksum-algorithm. It is ignored because minio-go sends
+			// it without a checksum.
+			return nil
 		case c.Algorithm == digest.None && bodyChecksumOperations[op.Name]:
 			return Errorf(CodeInvalidRequest, "%s specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.", name)
 		}
@@ -182,7 +191,7 @@ func (c *Checksums) parseType(op *Operation, h http.Header) error {
 		if c.Algorithm != digest.None && c.Type != digest.NoType && !digest.Possible(c.Algorithm, c.Type) {
 			return incompatibleChecksumType(c.Algorithm, c.Type)
 		}
-	default: // the body's own checksum
+	default: // The checksum covers a single body, so it cannot be composite.
 		if c.Type == digest.Composite {
 			return Errorf(CodeInvalidRequest, "Value for %s header is invalid.", HeaderChecksumType)
 		}
@@ -221,8 +230,8 @@ func (c *Checksums) parseSize(op *Operation, h http.Header) error {
 	return nil
 }
 
-// SetChecksumHeader writes a checksum and its type (x-amz-checksum-crc32, x-amz-checksum-type); a
-// zero one writes nothing.
+// SetChecksumHeader sets the headers for a checksum and its type, such as x-amz-checksum-crc32 and
+// x-amz-checksum-type. It sets nothing for a zero checksum.
 func SetChecksumHeader(h http.Header, c digest.Checksum) {
 	if c.IsZero() {
 		return
@@ -231,7 +240,8 @@ func SetChecksumHeader(h http.Header, c digest.Checksum) {
 	h[HeaderChecksumType] = []string{c.Type.String()}
 }
 
-// ChecksumMode says whether x-amz-checksum-mode is ENABLED. Another value is 400 InvalidArgument.
+// ChecksumMode reports whether x-amz-checksum-mode is ENABLED. It returns 400 InvalidArgument if
+// the header has another value.
 func ChecksumMode(h http.Header) (bool, error) {
 	switch v := headerValue(h, HeaderChecksumMode); {
 	case v == "":

@@ -10,7 +10,7 @@ import (
 )
 
 func TestParseChecksums(t *testing.T) {
-	const md5 = "CY9rzUYh03PK3k6DJie09g==" // of "test"
+	const md5 = "CY9rzUYh03PK3k6DJie09g==" // MD5 of "test"
 	crc := digest.Of(digest.CRC32, []byte("test"))
 	crcS, sha := crc.String(), digest.Of(digest.SHA256, []byte("test"))
 	for _, c := range []struct {

@@ -98,7 +98,7 @@ type codeInfo struct {
 	message string
 }
 
-// codes gives the status and the usual message of every code.
+// codes maps every error code to its HTTP status and default message.
 var codes = map[Code]codeInfo{
 	CodeAccessControlListNotSupported:                  {400, "The bucket does not allow ACLs"},
 	CodeAccessDenied:                                   {403, "Access Denied"},

@@ -9,14 +9,16 @@ import (
 	"minikv/internal/digest"
 )
 
-// Match is a parsed If-Match or If-None-Match.
+// Match is a parsed If-Match or If-None-Match header.
 type Match struct {
-	Set   bool          // the header is there
-	Any   bool          // "*"
-	ETags []digest.ETag // tags that are no ETag of this store are left out: they match nothing
+	Set bool // whether the header is present
+	Any bool // whether the header contains "*"
+	// ETags omits entity tags that are not in this store's ETag format, since they cannot match any
+	// object.
+	ETags []digest.ETag
 }
 
-// Matches says whether an existing object with the ETag is meant.
+// Matches reports whether the header matches an existing object with the ETag e.
 func (m *Match) Matches(e digest.ETag) bool {
 	if m.Any {
 		return true
@@ -29,8 +31,8 @@ func (m *Match) Matches(e digest.ETag) bool {
 	return false
 }
 
-// parseMatch reads the lines of a header. weak says that W/"tag" is compared like "tag"
-// (If-None-Match), else it matches nothing.
+// parseMatch parses the values of an If-Match or If-None-Match header. If weak is true, as for
+// If-None-Match, W/"tag" is compared like "tag". Otherwise a weak tag matches nothing.
 func parseMatch(lines []string, weak bool) Match {
 	m := Match{Set: len(lines) > 0}
 	for _, line := range lines {
@@ -54,7 +56,8 @@ func parseMatch(lines []string, weak bool) Match {
 	return m
 }
 
-// cutTag cuts the first tag off a list; a comma inside quotes separates nothing.
+// cutTag splits the first entity tag from a comma-separated list. A comma inside quotes is not a
+// separator.
 func cutTag(s string) (tag, rest string) {
 	quoted := false
 	for i := 0; i < len(s); i++ {
@@ -68,23 +71,23 @@ func cutTag(s string) (tag, rest string) {
 	return strings.Trim(s, " \t"), ""
 }
 
-// ReadConditions are those of GET and HEAD, and with other header names those on a copy's source.
-// Times are whole seconds since 1970; nil for none.
+// ReadConditions are the conditional headers of GET and HEAD, or the equivalent conditions on the
+// source of a copy or rename. Times are in Unix seconds, and nil if the header is absent.
 type ReadConditions struct {
 	IfMatch           Match
 	IfNoneMatch       Match
 	IfModifiedSince   *int64
 	IfUnmodifiedSince *int64
-	prefix            string // of the header names
+	prefix            string // prefix of the header names, such as "x-amz-copy-source-"
 }
 
-// ParseReadConditions reads If-Match, If-None-Match, If-Modified-Since and If-Unmodified-Since. A
-// date that is none does not count (RFC 9110, sections 13.1.3 and 13.1.4); proxies and old
-// libraries send such.
+// ParseReadConditions parses If-Match, If-None-Match, If-Modified-Since and If-Unmodified-Since. It
+// ignores an invalid date (RFC 9110, sections 13.1.3 and 13.1.4), which proxies and old libraries
+// may send.
 func ParseReadConditions(h http.Header) (ReadConditions, error) { return parseReadConditions(h, "") }
 
-// ParseCopyConditions reads the x-amz-copy-source-if-* headers. A date that is none is 400
-// InvalidArgument: the copy is a write.
+// ParseCopyConditions parses the x-amz-copy-source-if-* headers. Because a copy is a write, an
+// invalid date is not ignored but causes 400 InvalidArgument.
 func ParseCopyConditions(h http.Header) (ReadConditions, error) {
 	return parseReadConditions(h, "x-amz-copy-source-")
 }
@@ -97,7 +100,9 @@ func parseReadConditions(h http.Header, prefix string) (c ReadConditions, err er
 	c.IfModifiedSince, modified = timeCondition(h, prefix+"If-Modified-Since")
 	c.IfUnmodifiedSince, unmodified = timeCondition(h, prefix+"If-Unmodified-Since")
 	if c.IfModifiedSince != nil && *c.IfModifiedSince > time.Now().Unix() {
-		c.IfModifiedSince = nil // of a client whose clock is ahead: it would never see what is new
+		// Ignore a date in the future. A client whose clock is ahead would otherwise miss new versions of
+		// the object.
+		c.IfModifiedSince = nil
 	}
 	if prefix == "" {
 		return c, nil
@@ -117,13 +122,13 @@ func timeCondition(h http.Header, name string) (*int64, error) {
 	return &sec, nil
 }
 
-// Any says whether there is a condition.
+// Any reports whether any condition is set.
 func (c *ReadConditions) Any() bool {
 	return c.IfMatch.Set || c.IfNoneMatch.Set || c.IfModifiedSince != nil || c.IfUnmodifiedSince != nil
 }
 
-// Check evaluates the conditions of GET and HEAD against an object that exists, with RFC 9110
-// precedence (section 13.2.2): nil, 412 PreconditionFailed, or 304 NotModified.
+// Check evaluates the conditions against an existing object, in the order of RFC 9110, section
+// 13.2.2. It returns nil, 412 PreconditionFailed or 304 NotModified.
 func (c *ReadConditions) Check(e digest.ETag, modifiedMS int64) error {
 	failed, notModified := c.evaluate(e, modifiedMS)
 	switch {
@@ -135,7 +140,8 @@ func (c *ReadConditions) Check(e digest.ETag, modifiedMS int64) error {
 	return nil
 }
 
-// evaluate names the condition that fails, or the one that says "you have it".
+// evaluate returns the name of the header that causes a 412 in failed, or of the header that causes
+// a 304 in notModified. Both are empty if all conditions hold.
 func (c *ReadConditions) evaluate(e digest.ETag, modifiedMS int64) (failed, notModified string) {
 	sec := floorSeconds(modifiedMS)
 	switch {

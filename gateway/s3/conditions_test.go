@@ -13,7 +13,7 @@ import (
 const (
 	tagA = "0cc175b9c0f1b6a831c399e269772661"
 	tagB = "92eb5ffee6ae2fec3ad71c777531578f"
-	// modified is 2024-02-29 12:00:05.678 UTC
+	// modified is 2024-02-29 12:00:05.678 UTC in Unix milliseconds.
 	modified = 1709208005678
 	exact    = "Thu, 29 Feb 2024 12:00:05 GMT"
 	earlier  = "Thu, 29 Feb 2024 12:00:04 GMT"
@@ -38,7 +38,7 @@ func TestReadConditions(t *testing.T) {
 	a := etag(t, tagA)
 	for _, c := range []struct {
 		h      http.Header
-		status int // 0: passes
+		status int // 0 if the conditions hold
 	}{
 		{header(), 0},
 		{header("If-Match", `"`+tagA+`"`), 0},
@@ -48,7 +48,7 @@ func TestReadConditions(t *testing.T) {
 		{header("If-Match", tagB, "If-Match", tagA), 0},
 		{header("If-Match", tagB), 412},
 		{header("If-Match", tagA+"-1"), 412},
-		{header("If-Match", "W/\""+tagA+"\""), 412}, // strong comparison
+		{header("If-Match", "W/\""+tagA+"\""), 412}, // If-Match uses strong comparison.
 		{header("If-Match", "rubbish"), 412},
 		{header("If-Match", ""), 412},
 		{header("If-None-Match", tagB), 0},
@@ -56,16 +56,16 @@ func TestReadConditions(t *testing.T) {
 		{header("If-None-Match", "W/\""+tagA+"\""), 304},
 		{header("If-None-Match", "*"), 304},
 		{header("If-Modified-Since", earlier), 0},
-		{header("If-Modified-Since", exact), 304}, // whole seconds
+		{header("If-Modified-Since", exact), 304}, // Times are compared in whole seconds.
 		{header("If-Modified-Since", later), 304},
 		{header("If-Unmodified-Since", earlier), 412},
 		{header("If-Unmodified-Since", exact), 0},
 		{header("If-Unmodified-Since", "Thursday, 29-Feb-24 12:00:04 GMT"), 412},
 		{header("If-Unmodified-Since", "Thu Feb 29 12:00:04 2024"), 412},
-		{header("If-Match", tagA, "If-Unmodified-Since", earlier), 0},  // If-Match wins
-		{header("If-None-Match", tagB, "If-Modified-Since", later), 0}, // If-None-Match wins
+		{header("If-Match", tagA, "If-Unmodified-Since", earlier), 0},  // If-Match takes precedence.
+		{header("If-None-Match", tagB, "If-Modified-Since", later), 0}, // If-None-Match takes precedence.
 		{header("If-None-Match", tagA, "If-Modified-Since", earlier), 304},
-		{header("If-Match", tagB, "If-None-Match", tagA), 412}, // 412 before 304
+		{header("If-Match", tagB, "If-None-Match", tagA), 412}, // 412 takes precedence over 304.
 	} {
 		r, err := ParseReadConditions(c.h)
 		require.NoError(t, err)
@@ -108,8 +108,8 @@ func TestWriteConditions(t *testing.T) {
 	for _, c := range []struct {
 		op              string
 		h               http.Header
-		parse           int // status of parsing
-		present, absent int // status of the check
+		parse           int // expected status from parsing; 0 for success
+		present, absent int // expected status from Check with and without an object
 	}{
 		{"PutObject", header(), 0, 0, 0},
 		{"PutObject", header("If-None-Match", "*"), 0, 412, 0},

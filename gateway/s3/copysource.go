@@ -16,16 +16,19 @@ const (
 type CopySource struct {
 	Bucket    object.Bucket
 	Key       object.Key
-	VersionID string // "": the current version
+	VersionID string // empty for the current version
 
-	// Plus is the key with a '+' that the header does not encode as it stands there, "" if it has
-	// none. It is meant where there is no Key: clients forget to encode it.
+	// Plus is the alternative reading of the key in which an unescaped '+' is a plus sign instead of a
+	// space. It is empty if the header has no '+'. Some clients fail to escape '+', so Plus is the
+	// source if no object exists at Key.
 	Plus object.Key
 }
 
-// ParseCopySource reads x-amz-copy-source: "/bucket/key?versionId=id", with or without the first
-// slash, percent-encoded, and '+' is a space. Malformed: 400 InvalidArgument, a bad bucket name
-// InvalidBucketName, a long key KeyTooLongError.
+// ParseCopySource parses x-amz-copy-source, which has the form "/bucket/key?versionId=id". The
+// first slash and the version are optional. The value is percent-encoded, and '+' is a space.
+//
+// It returns 400 InvalidArgument for a malformed value, InvalidBucketName for an invalid bucket
+// name, and KeyTooLongError for a key that is too long.
 func ParseCopySource(header string) (CopySource, error) {
 	path, version, hasVersion := cutVersion(header)
 	p, ok1 := unescape(path, true)
@@ -47,15 +50,15 @@ func ParseCopySource(header string) (CopySource, error) {
 	}
 	src := CopySource{Bucket: b, Key: k, VersionID: v}
 	if strings.IndexByte(path, '+') >= 0 {
-		p, _ = unescape(path, false) // as good as with spaces
+		p, _ = unescape(path, false) // This cannot fail, because the same path was decoded above.
 		_, key, _ = strings.Cut(strings.TrimPrefix(p, "/"), "/")
 		src.Plus = object.Key(key)
 	}
 	return src, nil
 }
 
-// cutVersion cuts "?versionId=id" off the end. Another '?' is part of the key, though clients
-// should have encoded it.
+// cutVersion cuts "?versionId=id" off the end of s. Any other '?' is part of the key, although the
+// client should have escaped it.
 func cutVersion(s string) (path, version string, found bool) {
 	const mark = "?versionId="
 	i := strings.LastIndex(s, mark)
@@ -65,8 +68,9 @@ func cutVersion(s string) (path, version string, found bool) {
 	return s[:i], s[i+len(mark):], true
 }
 
-// ParseCopySourceRange reads x-amz-copy-source-range, "bytes=a-b" with both ends, of a source of
-// size bytes. Malformed or past the source: 400 InvalidArgument; it is never clipped.
+// ParseCopySourceRange parses x-amz-copy-source-range for a source of size bytes. The value must be
+// "bytes=a-b" with both ends. A range that is malformed or extends past the source causes 400
+// InvalidArgument; it is never clipped.
 func ParseCopySourceRange(header string, size uint64) (Range, error) {
 	a, b, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
 	first, ok1 := parseUint(a)
@@ -82,11 +86,12 @@ func ParseCopySourceRange(header string, size uint64) (Range, error) {
 	return Range{first, last - first + 1}, nil
 }
 
-// Directives say what CopyObject takes from the request instead of the source.
+// Directives specify whether CopyObject takes the metadata and the tags from the request instead of
+// the source object.
 type Directives struct{ ReplaceMetadata, ReplaceTags bool }
 
-// ParseDirectives reads x-amz-metadata-directive and x-amz-tagging-directive: COPY (the default) or
-// REPLACE, else 400 InvalidArgument.
+// ParseDirectives parses x-amz-metadata-directive and x-amz-tagging-directive. It returns 400
+// InvalidArgument for a value other than COPY (the default) or REPLACE.
 func ParseDirectives(h http.Header) (d Directives, err error) {
 	if d.ReplaceMetadata, err = directive(h, "x-amz-metadata-directive"); err != nil {
 		return d, err

@@ -21,7 +21,8 @@ func SetChecksumKind(h http.Header, a digest.Algorithm, t digest.Type) {
 	}
 }
 
-// CheckCopy evaluates the conditions on the source of a copy: nil or 412, never 304.
+// CheckCopy evaluates the conditions on the source of a copy. It returns nil or a 412 error, never
+// a 304.
 //
 // Deprecated: Use [ReadConditions.Check].
 func (c *ReadConditions) CheckCopy(e digest.ETag, modifiedMS int64) error {

@@ -9,15 +9,16 @@ import (
 	"strings"
 )
 
-// Names of algorithms in headers and documents.
+// Names of the server-side encryption algorithms in headers and bucket configuration.
 const (
 	AES256 = "AES256"
 	KMS    = "aws:kms"
-	// KMSTwice seals an object twice, which is not implemented.
+	// KMSTwice is dual-layer encryption (DSSE-KMS), which is not implemented.
 	KMSTwice = "aws:kms:dsse"
 )
 
-// Headers of encryption. Those of a customer's key have another beginning for a copy's source.
+// Names of the server-side encryption headers. For the source of a copy, the SSE-C headers begin
+// with OfSource instead of "x-amz-".
 const (
 	HeaderEncryption = "x-amz-server-side-encryption"
 	HeaderMaster     = HeaderEncryption + "-aws-kms-key-id"
@@ -28,7 +29,7 @@ const (
 	headerCustomerKey       = HeaderEncryption + "-customer-key"
 	HeaderCustomerMD5       = headerCustomerKey + "-MD5"
 
-	// OfSource begins the names of the headers that are of a copy's source, in the place of x-amz-.
+	// OfSource replaces "x-amz-" in the names of headers that apply to the source of a copy.
 	OfSource = "x-amz-copy-source-"
 )
 
@@ -37,31 +38,39 @@ const (
 	contextMax     = 2 << 10
 )
 
-// Encryption is how a client wants an object to be sealed. The zero value: as the bucket has it.
+// Encryption is the server-side encryption that a client requests for an object. The zero value
+// selects the bucket's default.
 type Encryption struct {
-	Algorithm string // AES256, KMS, or "": see Customer
-	Master    string // of KMS, as the client names it; "": the store's own
-	Context   string // of KMS: JSON, its names sorted
+	Algorithm string // AES256 or KMS; empty for SSE-C or the bucket's default
+	// Master is the KMS key as the client names it. If it is empty, the store's default KMS key is
+	// used.
+	Master    string
+	Context   string // the KMS encryption context, as JSON with sorted keys
 	BucketKey bool
-	Customer  *CustomerKey // nil: the client brings none
+	Customer  *CustomerKey // the SSE-C key, or nil if the client sent none
 
-	HasBucketKey bool // the request has the header; else the bucket's default applies
+	// HasBucketKey is true if the request has the bucket key header. Otherwise the bucket's default
+	// applies.
+	HasBucketKey bool
 }
 
-// CustomerKey is one that the client brings.
+// CustomerKey is an encryption key that the client provides (SSE-C).
 type CustomerKey struct {
 	Key []byte
-	MD5 string // as it is told back
+	MD5 string // base64 MD5 of the key, which the response echoes
 }
 
-// encryptionUse says what an operation makes of the headers of encryption.
+// encryptionUse describes how an operation uses the encryption headers.
 type encryptionUse uint8
 
 const (
-	encryptionUnused encryptionUse = iota // they are not for it
-	encryptionCreate                      // it makes an object
-	encryptionRead                        // it reads one: a customer's key counts
-	encryptionUpload                      // so it does here; other headers were said when the upload began, and MinIO's clients repeat them
+	encryptionUnused encryptionUse = iota // The operation refuses all encryption headers.
+	encryptionCreate                      // The operation creates an object and accepts all encryption headers.
+	encryptionRead                        // The operation reads an object and accepts only the SSE-C headers.
+	// encryptionUpload operations continue a multipart upload. Only the SSE-C headers apply to them.
+	// The other encryption headers were fixed when the upload began, but are accepted because MinIO's
+	// clients repeat them.
+	encryptionUpload
 )
 
 var encryptionUses = map[string]encryptionUse{
@@ -70,7 +79,7 @@ var encryptionUses = map[string]encryptionUse{
 	"UploadPart": encryptionUpload, "UploadPartCopy": encryptionUpload, "CompleteMultipartUpload": encryptionUpload, "ListParts": encryptionUpload,
 }
 
-// checkEncryption refuses headers of encryption where they mean nothing.
+// checkEncryption refuses an encryption header that does not apply to the operation.
 func checkEncryption(op *Operation, name, value string) error {
 	kind := encryptionUses[op.Name]
 	name = strings.ToLower(name)
@@ -83,13 +92,14 @@ func checkEncryption(op *Operation, name, value string) error {
 	return InvalidArgument(name, value, name+" header is not supported for this operation.")
 }
 
-// isEncryption says whether a header x-amz-* is one of encryption.
+// isEncryption reports whether name is a server-side encryption header, for the object itself or
+// for the source of a copy.
 func isEncryption(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasPrefix(name, HeaderEncryption) || strings.HasPrefix(name, prefixedHeader(OfSource, HeaderEncryption))
 }
 
-// prefixedHeader is the name of a header, or of the same one of a copy's source.
+// prefixedHeader returns name with "x-amz-" replaced by prefix, or name itself if prefix is empty.
 func prefixedHeader(prefix, name string) string {
 	if prefix == "" {
 		return name
@@ -97,8 +107,9 @@ func prefixedHeader(prefix, name string) string {
 	return prefix + strings.TrimPrefix(name, "x-amz-")
 }
 
-// ParseEncryption reads how a new object is to be sealed. secure says whether the
-// request came by TLS.
+// ParseEncryption parses the encryption headers of a request that creates an object. secure reports
+// whether the connection may carry an SSE-C key, which normally requires TLS.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/serv-side-encryption.html
 func ParseEncryption(h http.Header, secure func() bool) (e Encryption, err error) {
 	e.Algorithm, e.Master = headerValue(h, HeaderEncryption), headerValue(h, HeaderMaster)
@@ -129,12 +140,13 @@ func ParseEncryption(h http.Header, secure func() bool) (e Encryption, err error
 	return e, nil
 }
 
-// contextError is text for clients.
+// contextError describes an invalid KMS encryption context. Its text is sent to the client.
 type contextError string
 
 func (e contextError) Error() string { return string(e) }
 
-// parseEncryptionContext is Base64 of an object of JSON with texts, written in one way.
+// parseEncryptionContext decodes a KMS encryption context, which is a base64-encoded JSON object of
+// strings. It returns the JSON in canonical form.
 func parseEncryptionContext(text string) (string, error) {
 	raw, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
@@ -144,19 +156,22 @@ func parseEncryptionContext(text string) (string, error) {
 	if len(raw) > contextMax || json.Unmarshal(raw, &pairs) != nil || pairs == nil {
 		return "", contextError("The encryption context must be a JSON object of strings, of at most 2 KiB.")
 	}
-	out, err := json.Marshal(pairs) // sorted
+	out, err := json.Marshal(pairs) // Marshal sorts the keys.
 	return string(out), err
 }
 
-// ParseCustomerKey reads the key that the client brings, of the object itself or (OfSource) of a
-// copy's source; nil: none.
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ServerSideEncryptionCustomerKeys.html
+// ParseCustomerKey parses the SSE-C headers, and returns nil if there are none. prefix is empty for
+// the key of the object itself, or OfSource for the key of a copy's source.
+//
+// Source:
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/ServerSideEncryptionCustomerKeys.html
 func ParseCustomerKey(h http.Header, prefix string, secure func() bool) (*CustomerKey, error) {
 	algorithm, key, sum := headerValue(h, prefixedHeader(prefix, HeaderCustomerAlgorithm)), headerValue(h, prefixedHeader(prefix, headerCustomerKey)), headerValue(h, prefixedHeader(prefix, HeaderCustomerMD5))
 	if algorithm == "" && key == "" && sum == "" {
 		return nil, nil
 	}
-	bad := func(name, message string) error { return InvalidArgument(prefixedHeader(prefix, name), "", message) } // never the key itself
+	// The error omits the header's value, so that it never contains the SSE-C key.
+	bad := func(name, message string) error { return InvalidArgument(prefixedHeader(prefix, name), "", message) }
 	raw, err := base64.StdEncoding.DecodeString(key)
 	switch {
 	case !secure():

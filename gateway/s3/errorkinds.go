@@ -7,8 +7,7 @@ import (
 	"minikv/internal/object"
 )
 
-// kindCodes is the one table from kinds of failure to S3 codes. Kinds that are missing are
-// InternalError.
+// kindCodes maps error kinds to S3 error codes. Kinds that are not listed become InternalError.
 var kindCodes = map[errs.Kind]Code{
 	errs.Invalid:             CodeInvalidArgument,
 	errs.NoSuchBucket:        CodeNoSuchBucket,
@@ -57,16 +56,16 @@ var kindCodes = map[errs.Kind]Code{
 	errs.Locked:              CodeServiceUnavailable,
 }
 
-// clientKinds are the kinds whose message is about the request and may be shown to the client; all
-// others get the usual message of their code, so that nothing internal leaks.
+// clientKinds are the error kinds whose messages describe the request and may be shown to the
+// client. Other kinds get the default message of their code, so that no internal details leak.
 var clientKinds = map[errs.Kind]bool{
 	errs.Invalid: true, errs.InvalidRequest: true, errs.InvalidTag: true, errs.MalformedBody: true, errs.LimitExceeded: true, errs.QuotaExceeded: true,
 	errs.InvalidBucketState: true, errs.EntityTooLarge: true, errs.Unsupported: true,
 	errs.Outdated: true, errs.Locked: true,
 }
 
-// ErrorOf makes the S3 error of err: an *Error in its chain as it is, else by its
-// kind. nil stays nil.
+// ErrorOf converts err to an S3 error. It returns the *Error in err's chain if there is one, and
+// otherwise derives the code from the error's kind. It returns nil if err is nil.
 func ErrorOf(err error) *Error {
 	if err == nil {
 		return nil

@@ -8,16 +8,16 @@ import (
 // Code is an S3 error code.
 type Code string
 
-// Field is a name and a value: an XML element of an error, or a header.
+// Field is a name and a value, such as an XML element of an error or a header.
 type Field struct{ Name, Value string }
 
-// Error is an S3 error answer.
+// Error is an S3 error response.
 type Error struct {
 	Code    Code
 	Message string
 	Status  int     // HTTP status
-	Fields  []Field // further XML elements, in order
-	Header  []Field // further response headers, names in exact case
+	Fields  []Field // additional XML elements, in order
+	Header  []Field // additional response headers; the case of their names is preserved
 
 	// Wrapped makes AppendError write an ErrorResponse.
 	//
@@ -33,7 +33,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s (%d): %s", e.Code, e.Status, e.Message)
 }
 
-// NewError makes an error with the status of its code and, when message is "", its usual message.
+// NewError returns an error with the HTTP status of code. If message is empty, it uses the code's
+// default message.
 func NewError(code Code, message string) *Error {
 	d, ok := codes[code]
 	if !ok {
@@ -45,7 +46,7 @@ func NewError(code Code, message string) *Error {
 	return &Error{Code: code, Message: message, Status: d.status}
 }
 
-// Errorf makes an error with a formatted message.
+// Errorf is like NewError, with a formatted message.
 func Errorf(code Code, format string, args ...any) *Error {
 	return NewError(code, fmt.Sprintf(format, args...))
 }
@@ -62,18 +63,18 @@ func (e *Error) WithHeader(name, value string) *Error {
 	return e
 }
 
-// InvalidArgument is the error of a bad argument, which it names.
+// InvalidArgument returns a 400 InvalidArgument error that names the argument and its value.
 func InvalidArgument(name, value, message string) *Error {
 	return NewError(CodeInvalidArgument, message).With("ArgumentName", name).With("ArgumentValue", value)
 }
 
-// NoSuchVersion is the 404 that names the version.
+// NoSuchVersion returns a 404 NoSuchVersion error that names the key and the version.
 func NoSuchVersion(key, version string) *Error {
 	return NewError(CodeNoSuchVersion, "").With("Key", key).With("VersionId", version)
 }
 
-// IsDeleteMarker is the 405 of a delete marker, to which only DELETE does anything. Its
-// version may be unknown, "".
+// IsDeleteMarker returns the 405 error for a request that addresses a delete marker, which supports
+// only DELETE. version is empty if it is unknown.
 func IsDeleteMarker(method, version string) *Error {
 	e := NewError(CodeMethodNotAllowed, "").With("Method", method).With("ResourceType", "DeleteMarker").
 		WithHeader("Allow", http.MethodDelete).WithHeader("x-amz-delete-marker", "true")
@@ -83,22 +84,22 @@ func IsDeleteMarker(method, version string) *Error {
 	return e
 }
 
-// NotImplementedHeader is the 501 for a header that asks for what this store does not do. It names
-// the header, in the message too, since clients show no more than that.
+// NotImplementedHeader returns the 501 error for a header that requests an unsupported feature. The
+// message includes the header's name, because clients show only the message.
 func NotImplementedHeader(name string) *Error {
 	return Errorf(CodeNotImplemented, "A header you provided implies functionality that is not implemented: %s", name).With("Header", name)
 }
 
-// PreconditionFailed is the 412 that names the condition that is false ("If-Match").
+// PreconditionFailed returns a 412 error that names the failed condition, such as "If-Match".
 func PreconditionFailed(condition string) *Error {
 	return NewError(CodePreconditionFailed, "").With("Condition", condition)
 }
 
-// NotModified is the 304, which has no body.
+// NotModified returns the error for a 304 response, which has no body.
 func NotModified() *Error { return NewError(CodeNotModified, "") }
 
-// AppendError appends the XML body of e. Empty resource, request and host ids leave their elements
-// out. An answer to HEAD and a 304 have no body: the caller sees to that.
+// AppendError appends the XML body of e. It omits the elements for resource, requestID and hostID
+// if they are empty. The caller must not send a body in response to HEAD or with a 304.
 func AppendError(dst []byte, e *Error, resource, requestID, hostID string) []byte {
 	return appendError(dst, e, resource, requestID, hostID, e.Wrapped)
 }

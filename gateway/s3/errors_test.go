@@ -13,7 +13,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// The statuses of S3's documentation, written down a second time.
+// TestEveryCodeHasItsStatus compares the table of error codes with an independent list of the
+// statuses in S3's documentation.
 func TestEveryCodeHasItsStatus(t *testing.T) {
 	want := map[int]string{
 		304: "NotModified",
@@ -74,7 +75,7 @@ func TestErrorXML(t *testing.T) {
 	require.Equal(t, "H", parsed.HostID)
 }
 
-// Every kind but "internal error" has a code of its own choosing.
+// Every error kind has an entry in kindCodes, except for those that should become InternalError.
 func TestKindsToCodes(t *testing.T) {
 	for k := errs.Kind(1); !strings.HasPrefix(k.String(), "kind "); k++ {
 		if k == errs.Corrupt {

@@ -2,10 +2,11 @@ package s3
 
 import "net/url"
 
-// HeaderExpiration tells when an object goes by itself.
+// HeaderExpiration is the response header that reports when a lifecycle rule expires an object.
 const HeaderExpiration = "x-amz-expiration"
 
-// Expiration is its value.
+// Expiration formats the value of HeaderExpiration from a time in Unix milliseconds and a rule ID.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html
 func Expiration(ms int64, rule string) string {
 	return `expiry-date="` + FormatHTTPTime(ms) + `", rule-id="` + url.PathEscape(rule) + `"`

@@ -6,22 +6,25 @@ import (
 	"strings"
 )
 
-// fileVariable stands for the name of the file in all fields.
+// fileVariable is replaced by the name of the uploaded file in all form fields.
 const fileVariable = "${filename}"
 
-// Form is a form upload (POST Object): the fields before the file, and the file as a stream. What
-// follows the file does not count, but there may be no second one.
+// Form is a browser form upload (POST Object). It holds the fields that precede the file, and the
+// file as a stream. Fields after the file are ignored, but a second file directly after it is an
+// error.
 type Form struct {
-	// Fields are by name in lower case. Repeated ones are joined by comma.
+	// Fields maps lowercase field names to values. The values of a repeated field are joined with
+	// commas.
 	Fields   map[string]string
 	Key      string
 	File     io.Reader
-	filename string // of the file, without folders
+	filename string // name of the uploaded file, without directories
 }
 
-// ReadForm reads a form up to the content of its file. 400 MalformedPOSTRequest;
-// MaxPostPreDataLengthExceededError: more than 20 KiB before the file; InvalidArgument: no field
-// key or no file. Errors of body come back as they are.
+// ReadForm reads a form up to the start of the file's content. It returns 400 MalformedPOSTRequest
+// for invalid multipart data, MaxPostPreDataLengthExceededError if more than 20 KiB precede the
+// file, and InvalidArgument if the key field or the file is missing. An *Error from body is
+// returned unchanged.
 func ReadForm(body io.Reader, contentType string) (*Form, error) {
 	parts, err := newFormParts(body, contentType)
 	if err != nil {
@@ -53,7 +56,7 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 	return f, nil
 }
 
-// add takes a part: a field, or the file, whose content stays unread.
+// add stores a part of the form as a field or as the file. It does not read the file's content.
 func (f *Form) add(part *formPart) error {
 	if part.name == fileField {
 		f.filename, f.File = part.filename, part
@@ -71,8 +74,8 @@ func (f *Form) add(part *formPart) error {
 	return nil
 }
 
-// expand puts the file's name into the fields. They may not grow beyond the limit by it. If the
-// file has no name, the variable stays as it is.
+// expand replaces ${filename} in the fields with the file's name. It fails if the fields could then
+// exceed formHeadMax. If the file has no name, the variable is left in place.
 func (f *Form) expand() error {
 	if f.filename == "" {
 		return nil
@@ -90,21 +93,23 @@ func (f *Form) expand() error {
 	return nil
 }
 
-// formHeaders are the fields that are headers of PutObject, besides x-amz-*. Conditions are among
-// them to be refused.
+// formHeaders are the form fields, besides x-amz-*, that are treated as headers of PutObject. The
+// conditional headers are included so that they are refused instead of ignored.
 var formHeaders = map[string]bool{
 	"cache-control": true, "content-type": true, "content-disposition": true, "content-encoding": true, "content-language": true,
 	"content-md5": true, "expires": true,
 	"if-match": true, "if-none-match": true, "if-modified-since": true, "if-unmodified-since": true,
 }
 
-// formCredentials are the fields x-amz-* that are no headers of the object.
+// formCredentials are the x-amz-* form fields that authenticate the request and must not become
+// headers.
 var formCredentials = map[string]bool{
 	"x-amz-algorithm": true, "x-amz-credential": true, "x-amz-date": true, "x-amz-signature": true, "x-amz-security-token": true,
 }
 
-// Header gives the fields as PutObject has them, except the tags. 400 InvalidArgument: a name
-// that no header can have.
+// Header converts the form's fields to the equivalent headers of PutObject. For the tags, use
+// [Form.Tags]. It returns 400 InvalidArgument if the name of an x-amz-* field is not a valid header
+// name.
 func (f *Form) Header() (http.Header, error) {
 	h := make(http.Header)
 	for name, value := range f.Fields {
@@ -126,11 +131,11 @@ func (f *Form) Header() (http.Header, error) {
 	return h, nil
 }
 
-// headerLetters are what names of headers consist of (RFC 9110, section 5.6.2), in lower case.
+// headerLetters are the characters of a lowercase header name (RFC 9110, section 5.6.2).
 const headerLetters = "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
 
-// Tags are those of the field tagging, which is XML as in PutObjectTagging, or of x-amz-tagging,
-// which is written as in PutObject.
+// Tags returns the tags from the form field "tagging", which holds XML as in PutObjectTagging, or
+// from "x-amz-tagging", which is URL-encoded as in PutObject.
 func (f *Form) Tags() ([]Tag, error) {
 	xml, query := f.Fields["tagging"], f.Fields["x-amz-tagging"]
 	switch {

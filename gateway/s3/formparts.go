@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// Bounds of a form upload, in bytes.
+// Size limits and the buffer size of a form upload, in bytes.
 const (
-	formHeadMax     = 20 << 10 // what precedes the file's content; AWS's limit
-	formBoundaryMax = 70       // RFC 2046, section 5.1.1
-	formReadBytes   = 32 << 10 // read at once: multipart.Reader alone would read 4 KiB
+	formHeadMax     = 20 << 10 // AWS's limit on the data before the file's content
+	formBoundaryMax = 70       // limit on the multipart boundary (RFC 2046, section 5.1.1)
+	formReadBytes   = 32 << 10 // read buffer; multipart.Reader alone reads only 4 KiB at a time
 )
 
 // fileField is the field with the object's content.
@@ -25,13 +25,14 @@ type formParts struct {
 	head  *formLimitReader
 }
 
-// formPart is a part: a field, or the file, which it reads.
+// formPart is one part of a form upload: a field or the file.
 type formPart struct {
 	*multipart.Part
 	parts    *formParts
-	name     string // in lower case
-	filename string // its name, without folders
-	err      error
+	name     string // the field name, in lowercase
+	filename string // without directories
+	// the error or io.EOF that ended Read
+	err error
 }
 
 func newFormParts(body io.Reader, contentType string) (*formParts, error) {
@@ -44,7 +45,7 @@ func newFormParts(body io.Reader, contentType string) (*formParts, error) {
 	return &formParts{multipart.NewReader(bufio.NewReaderSize(head, formReadBytes), boundary), head}, nil
 }
 
-// next gives the next part; io.EOF: there is none.
+// next returns the next part of the form, or io.EOF after the last part.
 func (p *formParts) next() (*formPart, error) {
 	part, err := p.parts.NextRawPart()
 	if err != nil {
@@ -56,17 +57,17 @@ func (p *formParts) next() (*formPart, error) {
 	}
 	switch strings.ToLower(part.Header.Get("Content-Transfer-Encoding")) {
 	case "", "7bit", "8bit", "binary":
-	default: // what was sent is not what is meant
+	default: // The part would have to be decoded, which is not implemented.
 		return nil, NotImplementedHeader("Content-Transfer-Encoding")
 	}
-	path := validUTF8(params["filename"]) // some clients send folders too
+	path := validUTF8(params["filename"]) // Some clients include directories in the file name.
 	return &formPart{
 		Part: part, parts: p, name: strings.ToLower(params["name"]), filename: path[strings.LastIndexAny(path, `/\`)+1:],
 	}, nil
 }
 
-// Read reads the file. It ends with an error when another one follows: a page that lets its user
-// choose several must send a form for each.
+// Read reads the file's content. It returns an error instead of io.EOF if the next part is another
+// file. A web page that lets its user choose several files must send one form for each.
 func (p *formPart) Read(b []byte) (int, error) {
 	if p.err != nil {
 		return 0, p.err
@@ -84,10 +85,10 @@ func (p *formPart) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// formLimitReader ends a form whose file does not begin in time.
+// formLimitReader fails a form upload that has too many bytes before the file's content.
 type formLimitReader struct {
 	r    io.Reader
-	left int // bytes that may be read; -1: any number
+	left int // bytes that may still be read, or -1 for no limit
 }
 
 func (h *formLimitReader) Read(p []byte) (int, error) {
@@ -102,8 +103,8 @@ func (h *formLimitReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// formError keeps the errors of this package, which those of the connection are too; all others are
-// the parser's.
+// formError returns the *Error in err's chain, which includes read errors of the connection. Any
+// other error comes from the multipart parser and becomes MalformedPOSTRequest.
 func formError(err error) error {
 	var e *Error
 	if errors.As(err, &e) {

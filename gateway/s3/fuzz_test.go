@@ -9,7 +9,8 @@ import (
 	"minikv/internal/object"
 )
 
-// succeeded says that err is nil or a 4xx or 501 of this package (W1).
+// succeeded reports whether err is nil. It fails the test if err is anything other than an *Error
+// with a 4xx or 501 status (W1).
 func succeeded(t *testing.T, err error) bool {
 	t.Helper()
 	if err == nil {
@@ -104,7 +105,7 @@ func FuzzCopySource(f *testing.F) {
 		if c.VersionID != "" {
 			enc += "?versionId=" + string(appendURL(nil, c.VersionID))
 		}
-		c.Plus = "" // what is encoded has none
+		c.Plus = "" // The escaped header has no literal '+'.
 		if again, err := ParseCopySource(enc); err != nil || again != c {
 			t.Fatalf("%q: %+v came back as %+v, %v", s, c, again, err)
 		}

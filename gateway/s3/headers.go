@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// headerRule says what is done with a request header: nil accepts any value, here or
-// elsewhere in the package.
+// A headerRule validates the value of a request header. A header without a rule is accepted by
+// CheckHeaders, although another function may evaluate it.
 type headerRule func(name, value string) error
 
 // reject refuses any value with 501.
@@ -23,13 +23,13 @@ func rejectExtraction(name, value string) error {
 	return nil
 }
 
-// headerConfirm says that its author knows whom a new policy closes the bucket to. Nothing is
-// decided by it: a policy binds all but the root of the owner's account, who can always
-// change it, as on AWS.
+// headerConfirm is the header with which a client confirms that a new bucket policy may lock it
+// out. The value has no effect. As on AWS, a policy binds everyone except the root of the owner's
+// account, who can always change it.
 const headerConfirm = "x-amz-confirm-remove-self-bucket-access"
 
-// headerRules has a rule for every x-amz-* request header of the supported operations that is not
-// evaluated by another function of the package. Prefix rules end in '*'.
+// headerRules has a rule for every x-amz-* request header of the supported operations that no other
+// function of the package evaluates. A name that ends in '*' is a prefix.
 var headerRules = map[string]headerRule{
 	"x-amz-acl":                         checkACL,
 	"x-amz-bucket-namespace":            acceptOnly("global"),
@@ -44,12 +44,12 @@ var headerRules = map[string]headerRule{
 	headerStorageClass:                  checkStorageClass,
 	headerRedirect:                      checkRedirect,
 	"x-amz-write-offset-bytes":          reject,
-	headerRenameSource + "*":            reject,                        // but for RenameObject
-	"x-amz-object-annotation-directive": acceptOnly("COPY", "EXCLUDE"), // there are none
+	headerRenameSource + "*":            reject,                        // CheckHeaders exempts RenameObject.
+	"x-amz-object-annotation-directive": acceptOnly("COPY", "EXCLUDE"), // Objects have no annotations to copy.
 	"x-amz-optional-object-attributes":  checkOptionalAttributes,
 }
 
-// singleValued are the headers of which only the first value is looked at, by canonical name.
+// singleValued holds the canonical names of the headers of which only the first value is evaluated.
 var singleValued = func() map[string]bool {
 	m := make(map[string]bool)
 	for _, name := range []string{
@@ -66,12 +66,15 @@ var singleValued = func() map[string]bool {
 	return m
 }()
 
-// CheckHeaders refuses headers that ask for what this store does not do: locks, redirects,
-// archives, ... 501 NotImplemented naming the header; 400 InvalidStorageClass for an unknown
-// class, InvalidArgument for an unknown ACL, or for a header that has one value and is given twice
-// with different ones. Headers with an empty value are as good as absent. Operations take no
-// notice of headers that are not theirs in AWS; here they are refused for all operations alike,
-// which is safer and simpler.
+// CheckHeaders refuses headers that are invalid or that request a feature which the operation does
+// not support. It returns:
+//   - 501 NotImplemented, with the header's name, for an unsupported feature
+//   - 400 InvalidStorageClass for an unknown storage class
+//   - 400 InvalidArgument for an unknown canned ACL, or a single-valued header that is repeated
+//     with different values
+//
+// A header with an empty value is treated as absent. AWS ignores headers that do not belong to an
+// operation. CheckHeaders applies its rules to all operations alike, which is safer and simpler.
 func CheckHeaders(op *Operation, h http.Header) error {
 	for name, values := range h {
 		if len(values) > 1 && differ(values) && singleValued[textproto.CanonicalMIMEHeaderKey(name)] {
@@ -99,7 +102,8 @@ func CheckHeaders(op *Operation, h http.Header) error {
 	return nil
 }
 
-// isACL says whether a header x-amz-* is that of an ACL.
+// isACL reports whether name, which must begin with "x-amz-", is x-amz-acl or an x-amz-grant-*
+// header.
 func isACL(name string) bool {
 	name = strings.ToLower(name[len("x-amz-"):])
 	return name == "acl" || strings.HasPrefix(name, "grant-")
@@ -114,9 +118,10 @@ func differ(values []string) bool {
 	return false
 }
 
-// ruleOf finds the rule of a header, in canonical or any other letter case.
+// ruleOf returns the rule for a header name in canonical or lowercase form, or nil if there is
+// none.
 func ruleOf(name string) headerRule {
-	if c := name[0]; 'a' <= c && c <= 'z' { // not from net/http
+	if c := name[0]; 'a' <= c && c <= 'z' { // The name was not canonicalized by net/http.
 		name = textproto.CanonicalMIMEHeaderKey(name)
 	}
 	if r, ok := exactRules[name]; ok {
@@ -135,7 +140,8 @@ type prefixRule struct {
 	rule   headerRule
 }
 
-// exactRules are by canonical name.
+// exactRules and prefixRules are headerRules, split for lookup. The keys of exactRules are
+// canonical header names.
 var exactRules, prefixRules = func() (map[string]headerRule, []prefixRule) {
 	exact := make(map[string]headerRule)
 	var prefixes []prefixRule
@@ -156,7 +162,8 @@ func checkBool(name, value string) error {
 	return InvalidArgument(name, value, "")
 }
 
-// acceptOnly accepts these values, letter case ignored.
+// acceptOnly returns a rule that accepts the given values, ignoring case, and refuses all others
+// with 501.
 func acceptOnly(accepted ...string) headerRule {
 	return func(name, value string) error {
 		if slices.ContainsFunc(accepted, func(a string) bool { return strings.EqualFold(value, a) }) {
@@ -166,8 +173,8 @@ func acceptOnly(accepted ...string) headerRule {
 	}
 }
 
-// checkACL is for operations to which an ACL says nothing: those are taken that say no
-// more than what holds.
+// checkACL validates x-amz-acl for operations that do not set an ACL. It accepts only the canned
+// ACLs that grant access to no one but the owners.
 func checkACL(name, value string) error {
 	switch grants, known := cannedACLs[value]; {
 	case known && ownersOnly(grants):
@@ -178,8 +185,8 @@ func checkACL(name, value string) error {
 	return InvalidArgument(name, value, "")
 }
 
-// checkOptionalAttributes: RestoreStatus is for archived objects, of which there are none; what
-// else may come is not listed.
+// checkOptionalAttributes accepts only RestoreStatus in x-amz-optional-object-attributes. That
+// attribute applies to archived objects, which do not exist here, so it has no effect.
 func checkOptionalAttributes(name, value string) error {
 	for _, a := range strings.Split(value, ",") {
 		if strings.Trim(a, " \t") != "RestoreStatus" {
@@ -196,7 +203,7 @@ func checkOwnership(name, value string) error {
 	return InvalidArgument(name, value, "Invalid x-amz-object-ownership header: "+value)
 }
 
-// IsOwnership says whether s is an ObjectOwnership.
+// IsOwnership reports whether s is a valid ObjectOwnership value.
 func IsOwnership(s string) bool {
 	return s == "ObjectWriter" || s == "BucketOwnerPreferred" || s == "BucketOwnerEnforced"
 }

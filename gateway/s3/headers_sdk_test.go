@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// evaluated are the x-amz-* headers that a function of this package or the handlers evaluate, or
-// that ask for nothing. A '*' ends a prefix.
+// evaluated lists the x-amz-* headers that this package or the handlers evaluate, or that are safe
+// to ignore. A name that ends in '*' is a prefix.
 var evaluated = strings.Fields(`
 	x-amz-checksum-* x-amz-sdk-checksum-algorithm x-amz-trailer x-amz-mp-object-size
 	x-amz-copy-source x-amz-copy-source-range x-amz-copy-source-if-match x-amz-copy-source-if-none-match
@@ -34,8 +34,8 @@ func isEvaluated(low string) bool {
 	return false
 }
 
-// W5: every header that the SDK can send with a supported operation is evaluated or refused; none
-// is passed over by accident.
+// Every header that the SDK can send with a supported operation is evaluated or refused, so that
+// none is ignored by accident (W5).
 func TestEverySDKHeaderIsEvaluatedOrRefused(t *testing.T) {
 	c := &capture{}
 	client := sdkClient(c)

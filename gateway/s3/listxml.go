@@ -13,23 +13,24 @@ type Entry struct {
 	ModifiedMS        int64  // milliseconds since 1970
 	ETag              digest.ETag
 	Size              uint64
-	ChecksumAlgorithm digest.Algorithm // None: the object has no checksum
+	ChecksumAlgorithm digest.Algorithm // digest.None if the object has no checksum
 	ChecksumType      digest.Type
-	StorageClass      string // "": STANDARD
-	OwnerID           string // written if the parameters ask for owners
+	StorageClass      string // empty for STANDARD
+	OwnerID           string // written only if the listing includes owners
 	OwnerName         string
 
-	Described *Described // nil: nobody asked
+	Described *Described // nil unless the client requested metadata and tags
 
-	// Of ListObjectVersions.
+	// The following fields are used only by ListObjectVersions.
 	DeleteMarker bool
-	Old          bool // it is not the latest
+	Old          bool // true if this is not the latest version
 }
 
-// Described is what MinIO's clients may ask for besides.
+// Described holds the metadata and tags of a listed object. MinIO's clients request this extension
+// of ListObjectsV2 with metadata=true.
 type Described struct {
-	Metadata []Tag  // by names that elements can have
-	Tags     string // as in x-amz-tagging
+	Metadata []Tag  // Each key must be a valid XML element name.
+	Tags     string // URL-encoded, as in x-amz-tagging
 }
 
 func (d *Described) append(dst []byte) []byte {
@@ -51,15 +52,16 @@ type ListResult struct {
 	Entries   []Entry
 	Prefixes  []string // common prefixes, in order
 	Truncated bool
-	// Next is the last key or common prefix of a truncated page; NextPrefix says that it is a prefix.
+	// Next is the last key or common prefix of a truncated page. NextPrefix is true if it is a common
+	// prefix.
 	Next       string
 	NextPrefix bool
 	// NextVersion is the last version of a truncated page of ListObjectVersions.
 	NextVersion string
 }
 
-// AppendList appends the answer of ListObjects or ListObjectsV2, as Params.V2 says. It does not
-// allocate when dst has room.
+// AppendList appends the response body of ListObjects or, if r.Params.V2 is set, ListObjectsV2. It
+// does not allocate if dst has enough capacity.
 func AppendList(dst []byte, r *ListResult) []byte {
 	p := r.Params
 	dst = AppendRoot(dst, "ListBucketResult")
@@ -96,7 +98,7 @@ func (r *ListResult) appendV1(dst []byte) []byte {
 
 func (r *ListResult) appendV2(dst []byte) []byte {
 	p := r.Params
-	if p.StartAfter != "" && p.Token == "" { // a token overrides it
+	if p.StartAfter != "" && p.Token == "" { // A continuation token overrides start-after.
 		dst = appendEncoded(dst, "StartAfter", p.StartAfter, p.EncodingURL)
 	}
 	if p.Token != "" || p.HasToken {
@@ -124,8 +126,8 @@ func (e *Entry) append(dst []byte, p *ListParams) []byte {
 	return append(dst, "</Contents>"...)
 }
 
-// appendCommonFields appends what entries of all listings have. It writes whole pieces of XML,
-// which takes two thirds of the time that the general functions need.
+// appendCommonFields appends the elements that object and version listings share. For speed, it
+// appends literal XML instead of calling the general element functions.
 func (e *Entry) appendCommonFields(dst []byte) []byte {
 	dst = appendModified(dst, e.ModifiedMS)
 	dst = appendETag(dst, e.ETag)
@@ -149,7 +151,7 @@ func appendModified(dst []byte, ms int64) []byte {
 	return append(dst, "</LastModified>"...)
 }
 
-// appendETag appends the tag in quotes, which are escaped.
+// appendETag appends an ETag element whose value is enclosed in XML-escaped quotes.
 func appendETag(dst []byte, e digest.ETag) []byte {
 	dst = append(dst, "<ETag>&quot;"...)
 	dst = e.Append(dst)

@@ -9,18 +9,19 @@ import (
 	"minikv/internal/object"
 )
 
-// ObjectLock is what a request says of a lock, or an answer.
+// ObjectLock is the retention and legal hold of an object in a request or response.
 type ObjectLock struct {
-	Mode    uint32 // 0: no retention
+	Mode uint32 // object.Governance or object.Compliance; 0 for no retention
+	// end of the retention, in Unix milliseconds
 	UntilMS int64
-	Hold    uint32 // 0: nothing is said of a legal hold
+	Hold    uint32 // object.HoldOn or object.HoldOff; 0 if no legal hold is specified
 }
 
-// LockDefault is the retention of new objects, for a number of days or of years. Mode 0: there is
-// none.
+// LockDefault is a bucket's default retention for new objects, in days or in years. Mode is 0 if
+// the bucket has none.
 type LockDefault struct{ Mode, Days, Years uint32 }
 
-// lockOperations are the operations to which x-amz-object-lock-* say something.
+// lockOperations are the operations that evaluate the x-amz-object-lock-* headers.
 var lockOperations = map[string]bool{"PutObject": true, "PostObject": true, "CopyObject": true, "CreateMultipartUpload": true}
 
 const (
@@ -35,10 +36,10 @@ var (
 	lockHolds = map[string]uint32{"ON": object.HoldOn, "OFF": object.HoldOff}
 )
 
-// LockModeName is a mode in AWS's words; "" for none.
+// LockModeName returns "GOVERNANCE" or "COMPLIANCE" for a retention mode, and "" for 0.
 func LockModeName(mode uint32) string { return nameOf(lockModes, mode) }
 
-// LockHoldName likewise.
+// LockHoldName returns "ON" or "OFF" for a legal hold status, and "" for 0.
 func LockHoldName(hold uint32) string { return nameOf(lockHolds, hold) }
 
 // LockModeOf is the inverse of LockModeName. It returns 0 for other names.
@@ -53,13 +54,15 @@ func nameOf(names map[string]uint32, n uint32) string {
 	return ""
 }
 
-// isLock says whether a header x-amz-* is that of a lock as there are here: without
-// holds that an event ends.
+// isLock reports whether name is one of the supported object lock headers. The headers for event
+// holds are not supported.
 func isLock(name string) bool {
 	return strings.EqualFold(name, headerLockMode) || strings.EqualFold(name, headerLockDate) || strings.EqualFold(name, headerLockHold)
 }
 
-// ParseLockHeaders reads what a new object is to be locked by. A mode comes with a date.
+// ParseLockHeaders parses the object lock headers of a request that creates an object. The mode and
+// the retain-until date must be given together.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock-managing.html
 func ParseLockHeaders(h http.Header) (l ObjectLock, err error) {
 	mode, date, hold := headerValue(h, headerLockMode), headerValue(h, headerLockDate), headerValue(h, headerLockHold)
@@ -85,17 +88,19 @@ func parseLockDate(s string) (int64, error) {
 	return t.UnixMilli(), err
 }
 
-// FormatLockDate is a time as headers and bodies have it.
+// FormatLockDate formats a retain-until date, given in Unix milliseconds, for headers and XML
+// bodies.
 func FormatLockDate(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// BypassesGovernance says that the client asks to remove what GOVERNANCE keeps.
+// BypassesGovernance reports whether the request asks to bypass retention in GOVERNANCE mode.
 func BypassesGovernance(h http.Header) bool {
 	return strings.EqualFold(headerValue(h, "x-amz-bypass-governance-retention"), "true")
 }
 
-// ParseRetention reads the body of PutObjectRetention; an empty one removes the retention.
+// ParseRetention parses the body of PutObjectRetention. An empty Retention element yields the zero
+// ObjectLock, which removes the retention.
 func ParseRetention(body []byte) (l ObjectLock, err error) {
 	date := false
 	var seen seenElements
@@ -129,7 +134,7 @@ func ParseRetention(body []byte) (l ObjectLock, err error) {
 	return l, err
 }
 
-// AppendRetention appends the answer of GetObjectRetention.
+// AppendRetention appends the response body of GetObjectRetention.
 func AppendRetention(dst []byte, l ObjectLock) []byte {
 	dst = AppendRoot(dst, "Retention")
 	dst = AppendElement(dst, "Mode", LockModeName(l.Mode))
@@ -137,9 +142,9 @@ func AppendRetention(dst []byte, l ObjectLock) []byte {
 	return AppendClose(dst, "Retention")
 }
 
-// ParseLegalHold reads the body of PutObjectLegalHold.
+// ParseLegalHold parses the body of PutObjectLegalHold.
 func ParseLegalHold(body []byte) (l ObjectLock, err error) {
-	if len(body) == 0 { // S3 does not answer MissingRequestBodyError here
+	if len(body) == 0 { // S3 does not return MissingRequestBodyError for this operation.
 		return l, MalformedXML()
 	}
 	err = ParseXML(body, "LegalHold", func(x *XMLReader) error {
@@ -154,13 +159,14 @@ func ParseLegalHold(body []byte) (l ObjectLock, err error) {
 	return l, err
 }
 
-// AppendLegalHold appends the answer of GetObjectLegalHold.
+// AppendLegalHold appends the response body of GetObjectLegalHold.
 func AppendLegalHold(dst []byte, l ObjectLock) []byte {
 	dst = AppendElement(AppendRoot(dst, "LegalHold"), "Status", LockHoldName(l.Hold))
 	return AppendClose(dst, "LegalHold")
 }
 
-// ParseBucketLock reads the body of PutObjectLockConfiguration.
+// ParseBucketLock parses the body of PutObjectLockConfiguration.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectLockConfiguration.html
 func ParseBucketLock(body []byte) (d LockDefault, err error) {
 	enabled := false
@@ -232,7 +238,7 @@ func (x *XMLReader) lockDefault() (d LockDefault, err error) {
 	return d, nil
 }
 
-// AppendBucketLock appends the answer of GetObjectLockConfiguration.
+// AppendBucketLock appends the response body of GetObjectLockConfiguration.
 func AppendBucketLock(dst []byte, d LockDefault) []byte {
 	dst = AppendElement(AppendRoot(dst, "ObjectLockConfiguration"), "ObjectLockEnabled", "Enabled")
 	if d.Mode != 0 {

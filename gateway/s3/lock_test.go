@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLockAndVersioningRefuseRepeatedOrMissingElements: what says two things, or nothing, is
-// refused; it must not be a matter of order how long something is locked.
+// A body with a repeated element, or without a required one, is refused. The order of elements must
+// not decide how long an object is locked.
 func TestLockAndVersioningRefuseRepeatedOrMissingElements(t *testing.T) {
 	retention, hold := func(b []byte) error { _, err := ParseRetention(b); return err }, func(b []byte) error { _, err := ParseLegalHold(b); return err }
 	bucket, versions := func(b []byte) error { _, err := ParseBucketLock(b); return err }, func(b []byte) error { _, err := ParseVersioning(b); return err }

@@ -11,30 +11,36 @@ import (
 	"minikv/internal/object"
 )
 
-// Metadata is what a client stores beside an object's bytes.
+// Metadata is the system and user metadata that a client stores with an object.
 type Metadata struct {
-	ContentType        string // DefaultContentType unless given
-	ContentEncoding    string // without aws-chunked
+	ContentType        string // DefaultContentType if the client sent none
+	ContentEncoding    string // with the aws-chunked coding removed
 	CacheControl       string
 	ContentDisposition string
 	ContentLanguage    string
 	Expires            string
-	StorageClass       string  // "": STANDARD
-	Redirect           string  // where websites send those who ask for the object; "": nowhere
-	User               []Field // names in lower case without "x-amz-meta-", sorted; values UTF-8
-	QEncoding          bool    // SetHeader uses RFC 2047's Q instead of B for printable user values
+	StorageClass       string // empty for STANDARD
+	Redirect           string // the website redirect location, or empty if there is none
+	// User is the user metadata, sorted by name. The names are lowercase and lack the prefix
+	// "x-amz-meta-". The values are UTF-8.
+	User []Field
+	// QEncoding makes SetHeader encode printable user metadata with the Q encoding of RFC 2047 instead
+	// of the B encoding.
+	QEncoding bool
 }
 
-// DefaultContentType is the type of an object whose writer named none.
+// DefaultContentType is the content type of an object that was written without one.
 const DefaultContentType = "binary/octet-stream"
 
 const metaPrefix = "x-amz-meta-"
 
 // ParseMetadata collects the system headers and user metadata of PutObject, CreateMultipartUpload
-// or CopyObject. Repeated x-amz-meta-* headers are joined by comma, RFC 2047 encoded words
-// decoded, bytes that are not UTF-8 taken as Latin-1. Over 2 KiB of names (without prefix) and
-// values: 400 MetadataTooLarge. A control character: 400 InvalidArgument. A storage class that is
-// not kept: see checkStorageClass.
+// or CopyObject. It joins repeated x-amz-meta-* headers with commas, decodes RFC 2047 encoded
+// words, and interprets values that are not UTF-8 as Latin-1.
+//
+// It returns 400 MetadataTooLarge if the user metadata's names (without the prefix) and values
+// exceed 2 KiB, and 400 InvalidArgument for a control character in a system header. For unsupported
+// storage classes, see checkStorageClass.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html
 func ParseMetadata(h http.Header) (Metadata, error) {
@@ -75,8 +81,8 @@ func (m *Metadata) system() [6]systemHeader {
 	}
 }
 
-// withoutChunked takes aws-chunked out of a Content-Encoding: it is framing of the
-// transfer, not of the object.
+// withoutChunked removes aws-chunked from a Content-Encoding value. That coding frames the transfer
+// and does not describe the object.
 func withoutChunked(v string) string {
 	if !strings.Contains(strings.ToLower(v), "aws-chunked") {
 		return v
@@ -111,7 +117,7 @@ func (m *Metadata) parseUser(h http.Header) error {
 	return nil
 }
 
-// decodeMeta decodes the value of user metadata.
+// decodeMeta converts a user metadata value to UTF-8 and decodes its RFC 2047 encoded words.
 func decodeMeta(v string) string {
 	v = validUTF8(v)
 	if strings.Contains(v, "=?") {
@@ -123,7 +129,8 @@ func decodeMeta(v string) string {
 	return v
 }
 
-// validUTF8 takes what is not UTF-8 as Latin-1, in which older HTTP clients send header values.
+// validUTF8 returns v if it is valid UTF-8. Otherwise it converts v from Latin-1, in which older
+// HTTP clients send header values.
 func validUTF8(v string) string {
 	if utf8.ValidString(v) {
 		return v
@@ -135,8 +142,8 @@ func validUTF8(v string) string {
 	return string(r)
 }
 
-// SetHeader writes the metadata into response headers, x-amz-meta-* with lower-case names. User
-// values that are not printable ASCII are RFC 2047 encoded, as AWS does.
+// SetHeader writes the metadata to response headers. The x-amz-meta-* names are lowercase. As on
+// AWS, user values that are not printable ASCII are encoded according to RFC 2047.
 func (m *Metadata) SetHeader(h http.Header) {
 	for _, s := range m.system() {
 		if *s.value != "" && !hasControl(*s.value) {
@@ -164,7 +171,8 @@ const (
 	redirectBytesMax = 2 << 10
 )
 
-// checkRedirect takes a path of the same website, or an address of another.
+// checkRedirect validates x-amz-website-redirect-location, which must be an absolute path or an
+// HTTP or HTTPS URL.
 func checkRedirect(_, value string) error {
 	for _, begin := range []string{"/", "http://", "https://"} {
 		if strings.HasPrefix(value, begin) && len(value) <= redirectBytesMax && !hasControl(value) {
@@ -174,7 +182,9 @@ func checkRedirect(_, value string) error {
 	return Errorf(CodeInvalidRedirectLocation, "The website redirect location must have a prefix of 'http://' or 'https://' or '/', and at most %d bytes.", redirectBytesMax)
 }
 
-// encodeMeta writes the encoding's letter as AWS does; readers take either.
+// encodeMeta encodes a user metadata value according to RFC 2047 if it is not printable ASCII. It
+// writes the encoding letter (B or Q) in uppercase, as AWS does, although decoders accept either
+// case.
 func encodeMeta(v string, q bool) string {
 	encoded := mime.BEncoding.Encode("UTF-8", v)
 	switch {
@@ -202,9 +212,9 @@ var overrideHeaders = map[string]string{
 	"response-content-encoding":    "Content-Encoding",
 }
 
-// ParseOverrides reads them; signed says that the request has a verified signature. Unsigned with
-// an override: 400 InvalidRequest. A header that can't be overridden, a value with a control
-// character: 400 InvalidArgument.
+// ParseOverrides parses the response-* query parameters. signed is true if the request has a
+// verified signature. It returns 400 InvalidRequest for an override in an unsigned request, and 400
+// InvalidArgument for a header that cannot be overridden or a value with a control character.
 func ParseOverrides(q Query, signed bool) (Overrides, error) {
 	var o Overrides
 	for _, p := range q {

@@ -19,7 +19,7 @@ func TestParseMetadata(t *testing.T) {
 
 	h := make(http.Header)
 	m.SetHeader(h)
-	require.Equal(t, []string{"1,2"}, rawHeader(h, "x-amz-meta-foo")) // exact case
+	require.Equal(t, []string{"1,2"}, rawHeader(h, "x-amz-meta-foo")) // The header name must be lowercase.
 	require.Equal(t, []string{"=?UTF-8?B?w7w=?="}, rawHeader(h, "x-amz-meta-bar_x"))
 	require.Equal(t, []string{"gzip"}, h["Content-Encoding"])
 	again, err := ParseMetadata(h.Clone())
@@ -27,7 +27,7 @@ func TestParseMetadata(t *testing.T) {
 	require.Equal(t, m.ContentType, again.ContentType)
 }
 
-// rawHeader looks a header up without making its name canonical.
+// rawHeader looks up a header without canonicalizing its name.
 func rawHeader(h http.Header, name string) []string { return h[name] }
 
 func TestAWSChunkedIsRemovedFromContentEncoding(t *testing.T) {
@@ -47,7 +47,7 @@ func TestAWSChunkedIsRemovedFromContentEncoding(t *testing.T) {
 
 func TestMetadataLimit(t *testing.T) {
 	_, err := ParseMetadata(header("x-amz-meta-a", strings.Repeat("v", 2046), "x-amz-meta-b", ""))
-	require.NoError(t, err) // 1 + 2046 + 1
+	require.NoError(t, err) // The names and values total 1 + 2046 + 1 bytes, exactly the limit.
 	_, err = ParseMetadata(header("x-amz-meta-a", strings.Repeat("v", 2046), "x-amz-meta-b", "1"))
 	requireCode(t, err, CodeMetadataTooLarge, 400)
 	_, err = ParseMetadata(http.Header{"X-Amz-Meta-": {"v"}})
@@ -56,7 +56,8 @@ func TestMetadataLimit(t *testing.T) {
 	requireCode(t, err, CodeInvalidArgument, 400)
 }
 
-// W2: an encoded word can hide a line break; it never comes out as one.
+// An RFC 2047 encoded word can hide a line break, which must never appear unencoded in a response
+// header (W2).
 func TestMetadataNeverBreaksLines(t *testing.T) {
 	for _, v := range []string{"=?UTF-8?Q?a=0D=0AX-Evil:_1?=", "=?UTF-8?B?DQpYLUV2aWw6IDE=?=", "a\x00b"} {
 		m, err := ParseMetadata(http.Header{"X-Amz-Meta-A": {v}})
@@ -96,6 +97,7 @@ func TestTagHeader(t *testing.T) {
 		_, err := ParseTagHeader(s)
 		requireCode(t, err, code, 400, s)
 	}
-	_, err = ParseTagHeader(strings.Repeat("ü", 128) + "=" + strings.Repeat("ü", 256)) // characters, not bytes
+	// The length limits of tags count characters, not bytes.
+	_, err = ParseTagHeader(strings.Repeat("ü", 128) + "=" + strings.Repeat("ü", 256))
 	require.NoError(t, err)
 }

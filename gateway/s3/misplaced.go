@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// listingParams are those of object listings that ListBuckets does not have.
+// listingParams are the query parameters that object listings have and ListBuckets does not.
 var listingParams = map[string]bool{
 	"list-type": true, "delimiter": true, "encoding-type": true, "max-keys": true, "marker": true, "start-after": true, "fetch-owner": true,
 }
 
-// levels are those of all operations, by name.
+// levels maps the name of each operation to its Level.
 var levels = func() map[string]Level {
 	m := make(map[string]Level, len(operations))
 	for i := range operations {
@@ -21,9 +21,10 @@ var levels = func() map[string]Level {
 
 const misplacedHelp = " If the host name begins with the bucket name, set domain on the server, or use path-style addressing in the client."
 
-// MisplacedPrefix is Misplaced for a ListBuckets whose prefix no bucket name can have. That is a
-// valid request, but also what a listing of objects looks like if its bucket is in the host name.
-// The caller answers with the error only if the host name begins with an existing bucket.
+// MisplacedPrefix is like Misplaced for a ListBuckets request whose prefix cannot occur in a bucket
+// name. Such a request is valid, but it also looks like an object listing whose bucket is in the
+// host name. The caller should return the error only if the host name begins with an existing
+// bucket.
 func MisplacedPrefix(method string, level Level, q Query) *Error {
 	if method != http.MethodGet || level != LevelService || strings.Trim(q.Get("prefix"), bucketLetters) == "" ||
 		q.Get("x-id") == "ListBuckets" || q.Has("max-buckets") || q.Has("bucket-region") {
@@ -32,9 +33,10 @@ func MisplacedPrefix(method string, level Level, q Query) *Error {
 	return NewError(CodeInvalidRequest, "The path names no bucket."+misplacedHelp)
 }
 
-// Misplaced says that a request cannot be about what its path names in path style: SDKs put the
-// bucket into the host name unless they are told otherwise. The error is the answer where the host
-// does not help either; nil when the path may be right.
+// Misplaced detects a virtual-hosted-style request that was parsed as path-style, which happens
+// because SDKs put the bucket in the host name by default. It returns an error if the request makes
+// no sense in path style, and nil otherwise. The caller sends that error if it cannot find a bucket
+// in the host name either.
 func Misplaced(method string, level Level, q Query, h http.Header) *Error {
 	id := q.Get("x-id")
 	if l, known := levels[id]; known {
@@ -62,8 +64,8 @@ func Misplaced(method string, level Level, q Query, h http.Header) *Error {
 	return e
 }
 
-// hasObjectHeaders says whether headers are there that CreateBucket does not have, though SDKs send
-// one of them with every object.
+// hasObjectHeaders reports whether h has a header that SDKs send with object uploads and copies,
+// but never with CreateBucket.
 func hasObjectHeaders(h http.Header) bool {
 	for name := range h {
 		switch low := strings.ToLower(name); {
@@ -75,7 +77,8 @@ func hasObjectHeaders(h http.Header) bool {
 	return false
 }
 
-// bucketParam is a parameter that is only given for a bucket, "" for none.
+// bucketParam returns the name of the first subresource or object listing parameter in q, or "" if
+// there is none. Such a parameter makes no sense without a bucket.
 func bucketParam(q Query) string {
 	for _, p := range q {
 		if subresources[p.Name] || listingParams[p.Name] {
@@ -85,5 +88,5 @@ func bucketParam(q Query) string {
 	return ""
 }
 
-// bucketLetters are all that names of buckets have.
+// bucketLetters are the characters that a bucket name may contain.
 const bucketLetters = "abcdefghijklmnopqrstuvwxyz0123456789.-"

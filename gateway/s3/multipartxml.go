@@ -5,28 +5,28 @@ import "minikv/internal/digest"
 // Part is one part of ListParts or GetObjectAttributes.
 type Part struct {
 	Number     uint32
-	ModifiedMS int64 // ListParts only
+	ModifiedMS int64 // used only by ListParts
 	ETag       digest.ETag
 	Size       uint64
-	Checksum   digest.Checksum // zero: none
+	Checksum   digest.Checksum // zero if the part has no checksum
 }
 
-// PartsResult is the answer of ListParts.
+// PartsResult is one page of the result of ListParts.
 type PartsResult struct {
 	Bucket, Key        string
 	Params             *PartsParams
-	OwnerID, OwnerName string // of the object
+	OwnerID, OwnerName string // the owner of the object that the upload creates
 
 	InitiatorID, InitiatorName string
 
-	ChecksumAlgorithm digest.Algorithm // of the upload
+	ChecksumAlgorithm digest.Algorithm // the algorithm chosen when the upload was created
 	ChecksumType      digest.Type
-	StorageClass      string // "": STANDARD
+	StorageClass      string // empty for STANDARD
 	Parts             []Part
 	Truncated         bool
 }
 
-// AppendParts appends the answer of ListParts.
+// AppendParts appends the response body of ListParts.
 func AppendParts(dst []byte, r *PartsResult) []byte {
 	dst = AppendRoot(dst, "ListPartsResult")
 	dst = AppendElement(dst, "Bucket", r.Bucket)
@@ -53,7 +53,8 @@ func AppendParts(dst []byte, r *PartsResult) []byte {
 	return append(dst, "</ListPartsResult>"...)
 }
 
-// lastPart is the marker of the next page.
+// lastPart returns the part number marker for the next page: the number of the last part, or marker
+// if there are no parts.
 func lastPart(parts []Part, marker uint32) uint32 {
 	if len(parts) == 0 {
 		return marker
@@ -61,7 +62,8 @@ func lastPart(parts []Part, marker uint32) uint32 {
 	return parts[len(parts)-1].Number
 }
 
-// appendChecksum appends a checksum's own element; none for a zero one.
+// appendChecksum appends the element for c, such as ChecksumCRC32. It appends nothing for a zero
+// checksum.
 func appendChecksum(dst []byte, c digest.Checksum) []byte {
 	if c.IsZero() {
 		return dst
@@ -82,28 +84,29 @@ func appendTypedChecksum(dst []byte, c digest.Checksum) []byte {
 type Upload struct {
 	Key, UploadID      string
 	InitiatedMS        int64
-	OwnerID, OwnerName string // of the object
+	OwnerID, OwnerName string // the owner of the object that the upload creates
 
 	InitiatorID, InitiatorName string
 
 	ChecksumAlgorithm digest.Algorithm
 	ChecksumType      digest.Type
-	StorageClass      string // "": STANDARD
+	StorageClass      string // empty for STANDARD
 }
 
-// UploadsResult is the answer of ListMultipartUploads.
+// UploadsResult is one page of the result of ListMultipartUploads.
 type UploadsResult struct {
 	Bucket    string
 	Params    *UploadsParams
 	Uploads   []Upload
 	Prefixes  []string
 	Truncated bool
-	// NextKey and NextUploadID are the markers of the next page: the last key or common prefix, and
-	// its upload id ("" for a prefix). On the last page they name the last upload, if there is one.
+	// NextKey and NextUploadID are the markers for the next page: the last key or common prefix, and
+	// its upload ID, which is empty for a prefix. On the last page, they identify the last upload, if
+	// there is one.
 	NextKey, NextUploadID string
 }
 
-// AppendUploads appends the answer of ListMultipartUploads.
+// AppendUploads appends the response body of ListMultipartUploads.
 func AppendUploads(dst []byte, r *UploadsResult) []byte {
 	p := r.Params
 	dst = AppendRoot(dst, "ListMultipartUploadsResult")
@@ -142,7 +145,8 @@ func (u *Upload) append(dst []byte, url bool) []byte {
 	return append(dst, "</Upload>"...)
 }
 
-// AppendInitiate appends the answer of CreateMultipartUpload. Algorithm and type go into headers.
+// AppendInitiate appends the response body of CreateMultipartUpload. The caller returns the
+// checksum algorithm and type in headers.
 func AppendInitiate(dst []byte, bucket, key, uploadID string) []byte {
 	dst = AppendRoot(dst, "InitiateMultipartUploadResult")
 	dst = AppendElement(dst, "Bucket", bucket)
@@ -151,7 +155,7 @@ func AppendInitiate(dst []byte, bucket, key, uploadID string) []byte {
 	return append(dst, "</InitiateMultipartUploadResult>"...)
 }
 
-// AppendComplete appends the answer of CompleteMultipartUpload.
+// AppendComplete appends the response body of CompleteMultipartUpload.
 func AppendComplete(dst []byte, location, bucket, key string, e digest.ETag, c digest.Checksum) []byte {
 	dst = AppendRoot(dst, "CompleteMultipartUploadResult")
 	dst = AppendElement(dst, "Location", location)

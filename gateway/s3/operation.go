@@ -2,46 +2,56 @@ package s3
 
 import "minikv/gateway/iam"
 
-// State says what this store does with an operation.
+// State describes how this store supports an S3 operation.
 type State uint8
 
-// The states.
+// The values of State.
 const (
+	// The operation has its own handler.
 	Supported      State = 1
-	NotImplemented State = 2 // 501
-	NoneAnswer     State = 3 // answers as AWS does for configuration that was never set; see Operation.None
-	Unchanged      State = 4 // takes writes that ask for what holds already, else 501; see Operation.Keeps
-	Document       State = 5 // reads, writes or deletes a document of the bucket, which Query names; see gateway/documents
+	NotImplemented State = 2 // The operation fails with 501.
+	// NoneAnswer operations respond as AWS does for a configuration that was never set. See
+	// [Operation.None].
+	NoneAnswer State = 3
+	// Unchanged operations accept only a configuration that is already in effect, and refuse any other
+	// with 501. See [Operation.Keeps].
+	Unchanged State = 4
+	// Document operations read, write or delete the bucket document that Operation.Query names. See
+	// package gateway/documents.
+	Document State = 5
 )
 
 func (s State) String() string {
 	return [...]string{"", "supported", "not implemented", "none", "unchanged", "document", "", ""}[s&7]
 }
 
-// Operation is a line of the operation table.
+// Operation is a row of the table of S3 operations. Method, Level, Query, Value, Query2 and Header
+// select the requests that belong to it.
 type Operation struct {
-	Name   string // as in the S3 API: "PutObject"
+	Name   string // the name in the S3 API, such as "PutObject"
 	Method string
 	Level  Level
-	Query  string // query key that selects it; "" for none
-	Value  string // value that Query must have; "" for any
-	Query2 string // second query key that it needs; "" for none
-	Header string // header that selects it, lower case; "" for none
+	Query  string // required query key, or empty
+	Value  string // required value of Query, or empty for any value
+	Query2 string // second required query key, or empty
+	Header string // required header, in lowercase, or empty
 	State  State
-	Action iam.Action // "" where State is NotImplemented
+	Action iam.Action // the IAM action to authorize; empty if State is NotImplemented
 }
 
-// Operations is the operation table. The caller must not change it.
+// Operations returns the table of S3 operations. The caller must not modify it.
 func Operations() []Operation { return operations }
 
-// Writes says whether the operation changes something.
+// Writes reports whether the operation's method is one that modifies data, that is, not GET, HEAD
+// or OPTIONS.
 func (o *Operation) Writes() bool {
 	return o.Method != "GET" && o.Method != "HEAD" && o.Method != "OPTIONS"
 }
 
-// None is the answer of an operation whose State is NoneAnswer, or Document without one, for a
-// bucket that exists: an XML body, none when it deletes, or an error. The caller checks first that
-// the bucket, and for LevelObject the object, exist.
+// None returns the fixed response for a configuration that was never set: an XML body, a nil body
+// for a successful delete, or an error. It applies to operations with State NoneAnswer, and to some
+// Document operations when the bucket lacks the document. The caller must first check that the
+// bucket exists and, for LevelObject, that the object exists.
 func (o *Operation) None() (body []byte, err error) {
 	n, ok := noneAnswers[o.Name]
 	if !ok {
@@ -58,17 +68,18 @@ func (o *Operation) None() (body []byte, err error) {
 	return AppendClose(body, n.root), nil
 }
 
-// noneAnswer is an error, or a 200 with a root element.
+// noneAnswer is the fixed response for a configuration that was never set. It is an error if code
+// is set, and a success otherwise.
 type noneAnswer struct {
 	code    Code
-	message string // "": the code's usual one
-	root    string // "": no body
+	message string // empty for the code's default message
+	root    string // root element of the XML body, or empty for no body
 	inner   string
 }
 
 const noneListed = "<IsTruncated>false</IsTruncated>"
 
-// noneAnswers are AWS's answers for configuration that was never set.
+// noneAnswers holds AWS's responses for configurations that were never set, by operation name.
 var noneAnswers = map[string]noneAnswer{
 	"GetBucketAbac":                      {root: "AbacStatus", inner: "<Status>Disabled</Status>"},
 	"GetBucketAccelerateConfiguration":   {root: "AccelerateConfiguration"},

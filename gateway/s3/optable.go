@@ -2,11 +2,13 @@ package s3
 
 import "minikv/gateway/iam"
 
-// operations holds every operation of the S3 model (aws-sdk-go-v2, service/s3 v1.114.8), one a
-// line: name, method, level, query key, value the key must have, second query key, header, state,
-// and the action that the caller must be allowed. A test walks the SDK and finds each of them here.
+// operations lists every operation of the S3 API model (aws-sdk-go-v2, service/s3 v1.114.8). The
+// columns are the name, method, level, query key, required value of that key, second query key,
+// header, state, and the IAM action that the caller needs. A test checks that every operation of
+// the SDK is listed.
 //
-// ListDirectoryBuckets is left out: on the wire it is ListBuckets but for x-id, which never routes.
+// ListDirectoryBuckets is omitted. Its request differs from ListBuckets only in x-id, which routing
+// ignores.
 var operations = []Operation{
 	{"AbortMultipartUpload", "DELETE", LevelObject, "uploadId", "", "", "", Supported, iam.AbortMultipartUpload},
 	{"CompleteMultipartUpload", "POST", LevelObject, "uploadId", "", "", "", Supported, iam.PutObject},
@@ -119,6 +121,6 @@ var operations = []Operation{
 	{"UploadPart", "PUT", LevelObject, "partNumber", "", "uploadId", "", Supported, iam.PutObject},
 	{"UploadPartCopy", "PUT", LevelObject, "partNumber", "", "uploadId", "x-amz-copy-source", Supported, iam.PutObject},
 	{"WriteGetObjectResponse", "POST", LevelBucket, "", "", "", "x-amz-request-route", NotImplemented, ""},
-	// Not in the model: the browser's form upload.
+	// PostObject, the browser form upload, is not part of the SDK's model.
 	{"PostObject", "POST", LevelBucket, "", "", "", "content-type", Supported, iam.PutObject},
 }

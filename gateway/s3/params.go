@@ -7,34 +7,38 @@ import (
 	"minikv/internal/object"
 )
 
-// Page sizes, as AWS has them.
+// Maximum page sizes of listings, which are the same as on AWS.
 const (
-	PageMax        = 1000  // keys, uploads, parts
-	BucketsPageMax = 10000 // buckets
+	PageMax        = 1000  // for keys, uploads and parts
+	BucketsPageMax = 10000 // for buckets
 )
 
-// ListParams are the parameters of ListObjects, ListObjectsV2 and ListObjectVersions, as sent and
-// as they are to be used.
+// ListParams are the parameters of ListObjects, ListObjectsV2 and ListObjectVersions. They include
+// the values that the client sent, which the response echoes, and the start position derived from
+// them.
 type ListParams struct {
 	V2                bool
-	Prefix, Delimiter string // delimiter of any length; "": none
+	Prefix, Delimiter string // The delimiter may be empty or of any length.
 	MaxKeys           int    // 0 to 1,000
 	EncodingURL       bool   // encoding-type=url
-	FetchOwner        bool   // owners are wanted: always in v1 and of versions
-	Marker            string // marker of v1 or key-marker of versions, as sent
-	VersionMarker     string // version-id-marker, as sent; only with Marker
-	StartAfter        string // v2, as sent
-	Token             string // v2 continuation-token, as sent
-	HasToken          bool   // it was sent; an empty one is none, but is answered with
+	FetchOwner        bool   // always true for ListObjects v1 and ListObjectVersions
+	Marker            string // marker of ListObjects v1, or key-marker of ListObjectVersions
+	VersionMarker     string // version-id-marker, which requires Marker
+	StartAfter        string // start-after of ListObjectsV2
+	Token             string // continuation-token of ListObjectsV2
+	// HasToken is true if the request has a continuation-token. An empty token is ignored, but the
+	// response echoes it.
+	HasToken bool
 
-	// After is where the page begins: at the first key greater than it, "" for the start. With
-	// AfterPrefix it is a common prefix and the page begins after all keys that have it as prefix.
+	// After is the key after which the page begins, or empty to begin at the first key. If AfterPrefix
+	// is true, After is a common prefix, and the page begins after all keys with that prefix.
 	After       string
 	AfterPrefix bool
 }
 
-// ParseList reads the parameters of ListObjects (v2 false) or ListObjectsV2. 400 InvalidArgument
-// for a bad max-keys, encoding-type or continuation-token; max-keys over 1,000 is 1,000.
+// ParseList parses the parameters of ListObjects or, if v2 is true, ListObjectsV2. It limits
+// max-keys to 1,000. It returns 400 InvalidArgument for an invalid max-keys, encoding-type or
+// continuation-token.
 func ParseList(q Query, v2 bool) (p ListParams, err error) {
 	p = ListParams{V2: v2, Prefix: q.Get("prefix"), Delimiter: q.Get("delimiter"), FetchOwner: !v2}
 	if p.MaxKeys, err = pageSize(q, "max-keys"); err != nil {
@@ -60,9 +64,9 @@ func ParseList(q Query, v2 bool) (p ListParams, err error) {
 	return p, err
 }
 
-// ParseVersions reads the parameters of ListObjectVersions. 400 InvalidArgument for a
-// bad max-keys or encoding-type, and for a version-id-marker that is empty, no version
-// id, or without key-marker.
+// ParseVersions parses the parameters of ListObjectVersions. It returns 400 InvalidArgument for an
+// invalid max-keys or encoding-type, and for a version-id-marker that is empty, malformed, or given
+// without key-marker.
 func ParseVersions(q Query) (p ListParams, err error) {
 	p = ListParams{Prefix: q.Get("prefix"), Delimiter: q.Get("delimiter"), FetchOwner: true, Marker: q.Get("key-marker")}
 	if p.MaxKeys, err = pageSize(q, "max-keys"); err != nil {
@@ -94,7 +98,8 @@ func versionMarker(q Query, keyMarker string) (string, error) {
 	return v, nil
 }
 
-// isCommonPrefix says whether s is what a listing with prefix and delimiter would roll keys up to.
+// isCommonPrefix reports whether s could be a common prefix in a listing with the given prefix and
+// delimiter.
 func isCommonPrefix(s, prefix, delimiter string) bool {
 	if delimiter == "" || !strings.HasPrefix(s, prefix) {
 		return false
@@ -103,13 +108,14 @@ func isCommonPrefix(s, prefix, delimiter string) bool {
 	return i >= 0 && len(prefix)+i+len(delimiter) == len(s)
 }
 
-// pageSize reads a page size: 0 or more, at most PageMax.
+// pageSize parses a page size parameter and limits it to PageMax, which is also the default.
 func pageSize(q Query, name string) (int, error) {
 	n, err := boundedParam(q, name, PageMax)
 	return min(n, PageMax), err
 }
 
-// boundedParam reads a number from 0 to 2^31-1; without a value it is def.
+// boundedParam parses a query parameter as a number from 0 to 2^31-1. It returns def if the
+// parameter is absent or empty.
 func boundedParam(q Query, name string, def int) (int, error) {
 	v := q.Get(name)
 	if v == "" {
@@ -120,7 +126,7 @@ func boundedParam(q Query, name string, def int) (int, error) {
 	case err != nil || v[0] == '+':
 		return 0, InvalidArgument(name, v, "Provided "+name+" not an integer or within integer range")
 	case n < 0:
-		if name == "max-keys" { // as S3 writes it here, and only here
+		if name == "max-keys" { // S3 spells the parameter "maxKeys" in this error only.
 			name = "maxKeys"
 		}
 		return 0, InvalidArgument(name, v, "Argument "+name+" must be an integer between 0 and 2147483647")
@@ -139,18 +145,19 @@ func encodingURL(q Query) (bool, error) {
 // BucketsParams are the parameters of ListBuckets.
 type BucketsParams struct {
 	Prefix     string
-	MaxBuckets int    // 1 to 10,000; 10,000 when not given
-	After      string // buckets greater than it
-	Region     string // bucket-region filter; "": all
-	Paged      bool   // max-buckets was given
+	MaxBuckets int    // 1 to 10,000; the default is 10,000
+	After      string // The page starts after this bucket name.
+	Region     string // the bucket-region filter, or empty for all regions
+	Paged      bool   // whether the request has max-buckets
 }
 
-// IsRegion says whether s can be a region's name.
+// IsRegion reports whether s is a syntactically valid region name.
 func IsRegion(s string) bool {
 	return s != "" && len(s) <= 63 && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 
-// ParseBuckets reads the parameters of ListBuckets. 400 InvalidArgument.
+// ParseBuckets parses the parameters of ListBuckets. It returns 400 InvalidArgument for an invalid
+// value.
 func ParseBuckets(q Query) (p BucketsParams, err error) {
 	p = BucketsParams{Prefix: q.Get("prefix"), Region: q.Get("bucket-region"), Paged: q.Get("max-buckets") != ""}
 	if p.MaxBuckets, err = boundedParam(q, "max-buckets", BucketsPageMax); err != nil {
@@ -172,10 +179,11 @@ func ParseBuckets(q Query) (p BucketsParams, err error) {
 type PartsParams struct {
 	UploadID string
 	MaxParts int    // 0 to 1,000
-	Marker   uint32 // parts with a greater number
+	Marker   uint32 // The page starts after this part number.
 }
 
-// ParseParts reads the parameters of ListParts. 400 InvalidArgument.
+// ParseParts parses the parameters of ListParts. It returns 400 InvalidArgument for an invalid
+// value.
 func ParseParts(q Query) (p PartsParams, err error) {
 	p.UploadID = q.Get("uploadId")
 	if p.MaxParts, err = pageSize(q, "max-parts"); err != nil {
@@ -190,14 +198,16 @@ func ParseParts(q Query) (p PartsParams, err error) {
 type UploadsParams struct {
 	Prefix, Delimiter string
 	MaxUploads        int    // 0 to 1,000
-	KeyMarker         string // as sent
-	UploadIDMarker    string // as sent; ignored without KeyMarker
+	KeyMarker         string // the key-marker parameter
+	UploadIDMarker    string // the upload-id-marker parameter; ignored without KeyMarker
 	EncodingURL       bool
-	// AfterPrefix says that KeyMarker is a common prefix: begin after all keys that have it as prefix.
+	// AfterPrefix is true if KeyMarker is a common prefix. The page then begins after all keys with
+	// that prefix.
 	AfterPrefix bool
 }
 
-// ParseUploads reads the parameters of ListMultipartUploads. 400 InvalidArgument.
+// ParseUploads parses the parameters of ListMultipartUploads. It returns 400 InvalidArgument for an
+// invalid value.
 func ParseUploads(q Query) (p UploadsParams, err error) {
 	p = UploadsParams{Prefix: q.Get("prefix"), Delimiter: q.Get("delimiter"), KeyMarker: q.Get("key-marker"),
 		UploadIDMarker: q.Get("upload-id-marker")}
@@ -209,8 +219,8 @@ func ParseUploads(q Query) (p UploadsParams, err error) {
 	return p, err
 }
 
-// ParsePartNumber reads partNumber of UploadPart, GetObject and HeadObject: 1 to 10,000, else 400
-// InvalidArgument. 0: not given.
+// ParsePartNumber parses the partNumber parameter of UploadPart, GetObject and HeadObject, and
+// returns 0 if it is absent. It returns 400 InvalidArgument unless the number is from 1 to 10,000.
 func ParsePartNumber(q Query) (uint32, error) {
 	v, ok := q.Lookup("partNumber")
 	if !ok {

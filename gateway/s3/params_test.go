@@ -31,7 +31,8 @@ func TestParseList(t *testing.T) {
 	require.Equal(t, 1000, p.MaxKeys)
 	require.NotContains(t, string(AppendList(nil, &ListResult{Params: &p})), "StartAfter", "the token overrides it")
 
-	p, err = ParseList(query(t, "start-after=a&continuation-token="), true) // an empty token is none, but is echoed
+	// An empty continuation token is ignored, but the response echoes it.
+	p, err = ParseList(query(t, "start-after=a&continuation-token="), true)
 	require.NoError(t, err)
 	require.Equal(t, "a", p.After)
 	require.Contains(t, string(AppendList(nil, &ListResult{Params: &p})), "<StartAfter>a</StartAfter><ContinuationToken></ContinuationToken>")
@@ -46,7 +47,8 @@ func TestParseList(t *testing.T) {
 	}
 }
 
-// S3 tells numbers that are too small from what is no number.
+// As in S3, a negative page size causes a different error message than a value that is not a
+// number.
 func TestNegativePageSizes(t *testing.T) {
 	for raw, want := range map[string][2]string{
 		"max-keys=-1": {"maxKeys", "Argument maxKeys must be an integer between 0 and 2147483647"},

@@ -11,28 +11,33 @@ import (
 	"time"
 )
 
-// PostPolicy is what the signer of a form upload allows.
+// PostPolicy is the signed policy of a form upload. It restricts the form's fields and the size of
+// the file.
+//
 // Source: "POST policy", Amazon S3 API Reference.
 type PostPolicy struct {
 	expiration time.Time
 	conditions []postCondition
-	min, max   uint64 // bytes of the file
+	min, max   uint64 // allowed size of the file, in bytes
 }
 
-// postCondition is one on a field.
+// postCondition is a condition of a POST policy on one form field.
 type postCondition struct {
-	prefix bool   // starts-with, else eq
-	field  string // as written, without '$'
+	prefix bool   // true for starts-with, false for eq
+	field  string // the field name as the policy spells it, without '$'
 	value  string
 }
 
-// ParsePostPolicy reads the field policy: JSON in base64. 400 InvalidPolicyDocument.
+// ParsePostPolicy parses the form field "policy", which is base64-encoded JSON. It returns 400
+// InvalidPolicyDocument if the policy is invalid.
 func ParsePostPolicy(encoded string) (*PostPolicy, error) {
 	text, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
 		return nil, invalidPolicy("invalid Base64 encoding.")
 	}
-	var doc map[string]json.RawMessage // names of members count letter case, unlike those of a struct
+	// Decode into a map, because member names are case-sensitive and encoding/json matches struct
+	// fields without regard to case.
+	var doc map[string]json.RawMessage
 	if err := json.Unmarshal(strictJSON(text), &doc); err != nil {
 		return nil, invalidPolicy("Invalid JSON.")
 	}
@@ -61,8 +66,9 @@ func invalidPolicy(what string) *Error {
 	return NewError(CodeInvalidPolicyDocument, "Invalid Policy: "+what)
 }
 
-// strictJSON makes JSON of what policies may have besides, as those in AWS's documentation do: a
-// comma behind the last element, and the escapes \$, which stays as it is written, and \v.
+// strictJSON converts a POST policy to standard JSON. Policies, including those in AWS's
+// documentation, may contain trailing commas and the escapes \v and \$. The escape \$ keeps its
+// backslash in the decoded string.
 func strictJSON(text []byte) []byte {
 	out := make([]byte, 0, len(text)+16)
 	quoted := false
@@ -98,8 +104,8 @@ func (p *PostPolicy) setExpiration(s string) bool {
 	return err == nil && strings.HasSuffix(s, "Z")
 }
 
-// add takes {"field":"value"}, ["eq","$field","value"], ["starts-with","$field","value"] or
-// ["content-length-range",min,max].
+// add parses one condition and adds it to the policy. A condition has the form {"field":"value"},
+// ["eq","$field","value"], ["starts-with","$field","value"] or ["content-length-range",min,max].
 func (p *PostPolicy) add(raw json.RawMessage) error {
 	var simple map[string]any
 	if json.Unmarshal(raw, &simple) == nil {
@@ -146,7 +152,7 @@ func (p *PostPolicy) addSimple(simple map[string]any) error {
 	return nil
 }
 
-// parseJSONSize reads a number, which may be written as a string.
+// parseJSONSize parses a size that is given as a JSON number or string.
 func parseJSONSize(v any) (uint64, bool) {
 	switch v := v.(type) {
 	case json.Number:
@@ -157,8 +163,9 @@ func parseJSONSize(v any) (uint64, bool) {
 	return 0, false
 }
 
-// Check compares the form with the policy, but for the size of its file. bucket is that of the URL.
-// 403 AccessDenied: expired, a condition that does not hold, or a field without one.
+// Check validates the form's fields against the policy. [PostPolicy.File] checks the size of the
+// file. bucket is the bucket that the request's URL addresses. Check returns 403 AccessDenied if
+// the policy has expired, a condition fails, or a field is not covered by any condition.
 func (p *PostPolicy) Check(f *Form, bucket string, now time.Time) error {
 	if !now.Before(p.expiration) {
 		return policyViolation("Policy expired.")
@@ -181,7 +188,8 @@ func (p *PostPolicy) Check(f *Form, bucket string, now time.Time) error {
 			extra = append(extra, name)
 		}
 	}
-	if _, sent := f.Fields["bucket"]; !sent && !covered["bucket"] { // it counts as a field in any case
+	// The policy needs a condition on the bucket even if the form has no bucket field.
+	if _, sent := f.Fields["bucket"]; !sent && !covered["bucket"] {
 		extra = append(extra, "bucket")
 	}
 	if len(extra) > 0 {
@@ -202,7 +210,7 @@ func (c *postCondition) holds(name, value string) bool {
 	if name != "content-type" {
 		return strings.HasPrefix(value, c.value)
 	}
-	for _, one := range strings.Split(value, ",") { // a list of types, each of which must fit
+	for _, one := range strings.Split(value, ",") { // Each media type in the list must have the prefix.
 		if !strings.HasPrefix(strings.TrimLeft(one, " "), c.value) {
 			return false
 		}
@@ -210,7 +218,7 @@ func (c *postCondition) holds(name, value string) bool {
 	return true
 }
 
-// String writes the condition as S3 does in its refusals.
+// String formats the condition as S3 does in its error messages.
 func (c *postCondition) String() string {
 	operator := "eq"
 	if c.prefix {
@@ -223,16 +231,17 @@ func quoteJSON(s string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(s) // strings can always be encoded
+	_ = e.Encode(s) // Encoding a string cannot fail.
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// File gives the form's file as long as it has a size that the policy allows: 400 EntityTooLarge,
-// EntityTooSmall.
+// File wraps the form's file in a reader that enforces the policy's content-length-range. The
+// reader fails with 400 EntityTooLarge or EntityTooSmall.
 func (p *PostPolicy) File(r io.Reader) io.Reader { return &sizedFile{r: r, min: p.min, max: p.max} }
 
-// oversizeCountedMax is how many more bytes of a refused file are read to report its size. A form
-// does not declare that, so the ProposedSize of a much larger file is a lower bound.
+// oversizeCountedMax is how many more bytes of an oversized file are read to report its size. A
+// form does not declare the file's size, so the ProposedSize in the error for a much larger file is
+// a lower bound.
 const oversizeCountedMax = 1 << 20
 
 type sizedFile struct {

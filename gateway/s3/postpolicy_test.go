@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The clock of these tests is a minute before the policies expire.
+// policyTime is the current time in these tests, one minute before the policies expire.
 var policyTime = time.Date(2007, 12, 1, 11, 59, 0, 0, time.UTC)
 
 func encodedPolicy(conditions string) string {

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// AppendPostResponse appends the answer of PostObject with success_action_status 201.
+// AppendPostResponse appends the response body of a PostObject request with success_action_status
+// 201.
 func AppendPostResponse(dst []byte, location, bucket, key, etag string) []byte {
-	dst = AppendOpen(append(dst, xmlHeader...), "PostResponse") // without a namespace, as S3
+	dst = AppendOpen(append(dst, xmlHeader...), "PostResponse") // S3 writes this element without a namespace.
 	dst = AppendElement(dst, "Location", location)
 	dst = AppendElement(dst, "Bucket", bucket)
 	dst = appendEcho(dst, "Key", key)
@@ -16,8 +17,9 @@ func AppendPostResponse(dst []byte, location, bucket, key, etag string) []byte {
 	return AppendClose(dst, "PostResponse")
 }
 
-// Redirect is where the form wants the browser to go, with bucket, key and etag in its query; ""
-// for nowhere, or what is no URL of a page.
+// Redirect returns the URL in the form's success_action_redirect or redirect field, with the
+// bucket, key and ETag added to its query. It returns "" if the form has no such field, or if the
+// value is not an absolute HTTP or HTTPS URL.
 func (f *Form) Redirect(bucket, etag string) string {
 	to := f.Fields["success_action_redirect"]
 	if to == "" {
@@ -34,11 +36,12 @@ func (f *Form) Redirect(bucket, etag string) string {
 	return u.String()
 }
 
-// queryValue writes a space as %20, which readers of queries take wherever they take '+'.
+// queryValue escapes s for a URL query. It writes a space as %20, which every parser that
+// understands '+' also accepts.
 func queryValue(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-// escapeRawQuery escapes what no URL may have, as browsers do in a query, and leaves all else as it
-// is written.
+// escapeRawQuery percent-encodes the bytes that are not allowed in a URL query, as browsers do, and
+// leaves all other bytes unchanged.
 func escapeRawQuery(query string) string {
 	var b strings.Builder
 	for _, c := range []byte(query) {

@@ -8,15 +8,16 @@ import (
 // Param is one query parameter, decoded.
 type Param struct{ Name, Value string }
 
-// Query is the parameters of a request, in order.
+// Query holds the query parameters of a request, in order.
 type Query []Param
 
-// queryParamsMax bounds the parameters of a request; no operation has nearly as many.
+// queryParamsMax limits the number of query parameters in a request. No operation needs nearly that
+// many.
 const queryParamsMax = 256
 
-// ParseQuery reads a raw query. '+' is a space and percent-encoding is decoded once, in names and
-// values; ';' is an ordinary character. A bad escape or what is not UTF-8 is 400 InvalidURI, never
-// dropped (url.ParseQuery would).
+// ParseQuery parses a raw query string. In names and values, it decodes percent-encoding once and
+// treats '+' as a space. A ';' is an ordinary character. An invalid escape or invalid UTF-8 causes
+// 400 InvalidURI. Unlike url.ParseQuery, it never drops a malformed parameter.
 func ParseQuery(raw string) (Query, error) {
 	if raw == "" {
 		return nil, nil
@@ -42,7 +43,8 @@ func ParseQuery(raw string) (Query, error) {
 	return q, nil
 }
 
-// Lookup is the first value of the parameter, and whether there is one.
+// Lookup returns the first value of the named parameter, and reports whether the parameter is
+// present.
 func (q Query) Lookup(name string) (string, bool) {
 	for _, p := range q {
 		if p.Name == name {
@@ -52,20 +54,20 @@ func (q Query) Lookup(name string) (string, bool) {
 	return "", false
 }
 
-// Get is the first value of the parameter, or "".
+// Get returns the first value of the named parameter, or "" if it is absent.
 func (q Query) Get(name string) string {
 	v, _ := q.Lookup(name)
 	return v
 }
 
-// Has says whether the parameter is there, with or without a value.
+// Has reports whether the named parameter is present, with or without a value.
 func (q Query) Has(name string) bool {
 	_, ok := q.Lookup(name)
 	return ok
 }
 
-// unescape decodes percent-encoding once; plus says whether '+' is a space. False: a bad
-// escape, or not UTF-8.
+// unescape decodes percent-encoding once. If plus is true, '+' becomes a space. It returns false
+// for an invalid escape or a result that is not UTF-8.
 func unescape(s string, plus bool) (string, bool) {
 	i := 0
 	for i < len(s) && s[i] != '%' && (!plus || s[i] != '+') {

@@ -7,15 +7,17 @@ import (
 // Range is a span of bytes.
 type Range struct{ Offset, Length uint64 }
 
-// ContentRange is the value of the Content-Range header for an object of size bytes.
+// ContentRange returns the value of the Content-Range header for an object of size bytes.
 func (r Range) ContentRange(size uint64) string {
 	return "bytes " + utoa(r.Offset) + "-" + utoa(r.Offset+r.Length-1) + "/" + utoa(size)
 }
 
-// ResolveRange applies a Range header ("" for none) to an object of size bytes. partial says that
-// the answer is 206 with Content-Range; else r is the whole object and the answer 200, as it is for
-// malformed and several ranges, "5-2", and a suffix of an empty object. Nothing to send is 416
-// InvalidRange, with Content-Range "bytes */size" among its headers.
+// ResolveRange applies a Range header, which may be empty, to an object of size bytes. If partial
+// is true, the response is a 206 with Content-Range. Otherwise r is the whole object and the
+// response is a 200. That is also the result for a malformed range, multiple ranges, a reversed
+// range such as "5-2", and a suffix range of an empty object.
+//
+// An unsatisfiable range causes 416 InvalidRange, with the header Content-Range "bytes */size".
 func ResolveRange(header string, size uint64) (r Range, partial bool, err error) {
 	whole := Range{0, size}
 	first, last, ok := parseRange(header)
@@ -23,7 +25,7 @@ func ResolveRange(header string, size uint64) (r Range, partial bool, err error)
 		return whole, false, nil
 	}
 	switch {
-	case first < 0: // the last bytes
+	case first < 0: // a suffix range, "bytes=-n"
 		if last == 0 {
 			return Range{}, false, InvalidRange(header, size)
 		}
@@ -41,21 +43,22 @@ func ResolveRange(header string, size uint64) (r Range, partial bool, err error)
 	return Range{uint64(first), end - uint64(first) + 1}, true, nil
 }
 
-// InvalidRange is the 416 for a range of an object of size bytes.
+// InvalidRange returns the 416 error for an unsatisfiable range of an object of size bytes.
 func InvalidRange(requested string, size uint64) *Error {
 	return NewError(CodeInvalidRange, "").With("RangeRequested", requested).With("ActualObjectSize", utoa(size)).
 		WithHeader("Content-Range", "bytes */"+utoa(size))
 }
 
-// InvalidPartNumber is the 416 for a part number beyond the last part, of an object of size bytes.
+// InvalidPartNumber returns the 416 error for a part number beyond the last part of an object of
+// size bytes.
 func InvalidPartNumber(requested, parts uint32, size uint64) *Error {
 	return NewError(CodeInvalidPartNumber, "").With("PartNumberRequested", utoa(uint64(requested))).
 		With("ActualPartCount", utoa(uint64(parts))).With("ActualObjectSize", utoa(size)).
 		WithHeader("Content-Range", "bytes */"+utoa(size))
 }
 
-// parseRange reads "bytes=a-b", "bytes=a-" or "bytes=-n", without spaces, as AWS; a missing number
-// is -1.
+// parseRange parses "bytes=a-b", "bytes=a-" or "bytes=-n", and returns -1 for a missing number.
+// Like AWS, it does not allow spaces.
 func parseRange(s string) (first, last int64, ok bool) {
 	if len(s) < 6 || !strings.EqualFold(s[:6], "bytes=") {
 		return 0, 0, false
@@ -81,7 +84,8 @@ func parseRange(s string) (first, last int64, ok bool) {
 	return first, last, true
 }
 
-// parseDigits reads decimal digits; more than fits saturates.
+// parseDigits parses a decimal number. A number that is too large saturates at about 2^62 instead
+// of overflowing.
 func parseDigits(s string) (int64, bool) {
 	var n int64
 	for i := 0; i < len(s); i++ {

@@ -13,21 +13,25 @@ import (
 const (
 	headerRenameSource = "x-amz-rename-source"
 	headerClientToken  = "x-amz-client-token"
-	clientTokenMax     = 64 // characters
+	clientTokenMax     = 64 // in characters
 )
 
-// Rename is what the headers of RenameObject say beside the conditions on the new key.
+// Rename holds the parsed headers of RenameObject, except for the conditions on the destination
+// key.
 type Rename struct {
-	// Sources are the keys that may be meant, the likeliest first; the first that exists is. Never
-	// empty.
+	// Sources lists the keys that the source header may denote, with the most likely first. The first
+	// key that exists is the source. The list is never empty.
 	Sources    []object.Key
-	Conditions ReadConditions // on the source
-	Token      string         // makes the request repeatable; "": it is not
-	Request    [32]byte       // a digest of what is asked for
+	Conditions ReadConditions // conditions on the source object
+	Token      string         // the idempotency token, or empty if there is none
+	// Request is a digest of the keys and conditions. It detects a token that is reused for a
+	// different request.
+	Request [32]byte
 }
 
-// ParseRename reads the headers of a request to give an object the key to. 400 InvalidArgument for
-// a missing or malformed source, a date that is none, and a token that AWS would not take.
+// ParseRename parses the headers of a RenameObject request whose destination key is to. It returns
+// 400 InvalidArgument for a missing or malformed source, an invalid date, or a client token that
+// AWS would refuse.
 func ParseRename(bucket object.Bucket, to object.Key, h http.Header) (r Rename, err error) {
 	if r.Sources, err = renameSources(string(bucket), headerValue(h, headerRenameSource)); err != nil {
 		return r, err
@@ -50,9 +54,9 @@ func ParseRename(bucket object.Bucket, to object.Key, h http.Header) (r Rename, 
 	return r, nil
 }
 
-// renameSources reads x-amz-rename-source, which is percent-encoded: a key of the bucket
-// or, as some of AWS's examples have it, the bucket and a key. '+' is a space, or a plus
-// that was not encoded.
+// renameSources returns the keys that an x-amz-rename-source header may denote. The percent-encoded
+// value is either a key or, as in some of AWS's examples, the bucket and a key. A '+' is either a
+// space or a plus sign that the client did not escape.
 func renameSources(bucket, header string) (keys []object.Key, err error) {
 	var texts []string
 	for _, plus := range []bool{true, false} {

@@ -34,7 +34,8 @@ func TestRenameSource(t *testing.T) {
 	}
 }
 
-// A token stands for one request: for its keys and conditions, not for its date.
+// The request digest for a client token depends on the keys and conditions, but not on the
+// request's date.
 func TestRenameToken(t *testing.T) {
 	parse := func(to object.Key, h ...string) Rename {
 		t.Helper()
@@ -60,7 +61,8 @@ func TestRenameToken(t *testing.T) {
 	requireStatus(t, err, 400)
 }
 
-// Other operations do not pass the header over: a rename taken for a put would empty the object.
+// Other operations refuse x-amz-rename-source, because a rename that is mistaken for a PUT would
+// store an empty object.
 func TestOnlyRenameObjectAcceptsRenameSource(t *testing.T) {
 	h := http.Header{"X-Amz-Rename-Source": {"a"}, "X-Amz-Rename-Source-If-Match": {tagA}}
 	require.NoError(t, CheckHeaders(&Operation{Name: "RenameObject"}, h))

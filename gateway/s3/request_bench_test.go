@@ -2,7 +2,8 @@ package s3
 
 import "testing"
 
-// BenchmarkParsePut is all that this package does for the head of a PutObject as an SDK sends it.
+// BenchmarkParsePut measures the parsing of the URI and headers of a typical PutObject request from
+// an SDK.
 func BenchmarkParsePut(b *testing.B) {
 	h := header("X-Amz-Date", "20240229T120005Z", "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD", "X-Amz-Checksum-Crc32", "2H9+DA==",
 		"X-Amz-Sdk-Checksum-Algorithm", "CRC32", "Content-Type", "text/plain", "Content-Length", "4", "Authorization", "AWS4-HMAC-SHA256 x",
@@ -27,7 +28,8 @@ func BenchmarkParsePut(b *testing.B) {
 	}
 }
 
-// BenchmarkParseGet is the same for a GetObject.
+// BenchmarkParseGet measures the parsing of the URI and headers of a typical GetObject request from
+// an SDK.
 func BenchmarkParseGet(b *testing.B) {
 	h := header("X-Amz-Date", "20240229T120005Z", "X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD", "X-Amz-Checksum-Mode", "ENABLED",
 		"Authorization", "AWS4-HMAC-SHA256 x", "User-Agent", "aws-sdk", "Accept-Encoding", "identity", "Range", "bytes=0-99")

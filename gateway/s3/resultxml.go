@@ -2,17 +2,19 @@ package s3
 
 import "minikv/internal/digest"
 
-// DeleteResult is the answer for one key of DeleteObjects.
+// DeleteResult is the outcome for one key of DeleteObjects.
 type DeleteResult struct {
 	Key       string
-	VersionID string // as asked for
-	Err       *Error // nil: deleted
-	// DeleteMarker says that a marker was made or removed; MarkerVersionID names it.
+	VersionID string // the version ID in the request
+	Err       *Error // nil if the key was deleted
+	// DeleteMarker is true if a delete marker was created or removed. MarkerVersionID is the marker's
+	// version ID.
 	DeleteMarker    bool
 	MarkerVersionID string
 }
 
-// AppendDeleteResults appends the answer of DeleteObjects; quiet leaves out what was deleted.
+// AppendDeleteResults appends the response body of DeleteObjects. If quiet is true, it lists only
+// the errors.
 func AppendDeleteResults(dst []byte, results []DeleteResult, quiet bool) []byte {
 	dst = AppendRoot(dst, "DeleteResult")
 	for i := range results {
@@ -51,12 +53,12 @@ func (r *DeleteResult) appendError(dst []byte) []byte {
 	return append(dst, "</Error>"...)
 }
 
-// AppendCopyObject appends the answer of CopyObject.
+// AppendCopyObject appends the response body of CopyObject.
 func AppendCopyObject(dst []byte, e digest.ETag, modifiedMS int64, c digest.Checksum) []byte {
 	return appendCopy(dst, "CopyObjectResult", e, modifiedMS, appendTypedChecksum, c)
 }
 
-// AppendCopyPart appends the answer of UploadPartCopy.
+// AppendCopyPart appends the response body of UploadPartCopy.
 func AppendCopyPart(dst []byte, e digest.ETag, modifiedMS int64, c digest.Checksum) []byte {
 	return appendCopy(dst, "CopyPartResult", e, modifiedMS, appendChecksum, c)
 }

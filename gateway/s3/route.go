@@ -5,19 +5,23 @@ import (
 	"strings"
 )
 
-// unknownOperation stands for what no line of the table matches.
+// unknownOperation returns a placeholder for a request that matches no row of the operation table.
 func unknownOperation(method string, level Level) *Operation {
 	return &Operation{Name: "Unknown", Method: method, Level: level, State: NotImplemented}
 }
 
-// Route finds the operation of a request by method, level, query keys and headers. x-id never
-// routes.
+// Route finds the operation of a request from its method, level, query keys and headers. It ignores
+// the x-id parameter.
 //
-// The operation is never nil. The error, if any, is the answer to give once the request is
-// authenticated: 501 NotImplemented for operations and subresources that are not supported, 405
-// MethodNotAllowed for methods and subresources that do not go together, 400 for query keys that do
-// not, 412 for a POST to a bucket that is no form, 403 AccessForbidden for OPTIONS. Operations with
-// State NoneAnswer come without error.
+// The operation is never nil. If the error is not nil, the caller should send it after
+// authenticating the request. It is one of:
+//   - 501 NotImplemented for an unsupported operation or subresource
+//   - 405 MethodNotAllowed for a method that the level or subresource does not support
+//   - 400 InvalidArgument for query keys that conflict or are incomplete
+//   - 412 PreconditionFailed for a POST to a bucket that is not a form upload
+//   - 403 AccessForbidden for OPTIONS
+//
+// Operations with State NoneAnswer are returned without an error.
 func Route(method string, level Level, q Query, h http.Header) (*Operation, error) {
 	if method == http.MethodOptions {
 		return &Operation{Name: "Preflight", Method: method, Level: level, State: NotImplemented}, NewError(CodeAccessForbidden, "")
@@ -43,8 +47,9 @@ func Route(method string, level Level, q Query, h http.Header) (*Operation, erro
 	return op, nil
 }
 
-// pick chooses the matching line with the most selectors. A request with a subresource matches only
-// lines that have it: DELETE /b?metrics without its id must never be DeleteBucket.
+// pick returns the most specific operation that matches the request, or nil. A request with a
+// subresource matches only operations on that subresource, so that DELETE /b?metrics without an id
+// never becomes DeleteBucket.
 func pick(rows []*Operation, sub string, q Query, h http.Header) *Operation {
 	var best *Operation
 	bestScore := -1
@@ -59,7 +64,8 @@ func pick(rows []*Operation, sub string, q Query, h http.Header) *Operation {
 	return best
 }
 
-// score is -1 if the line does not match, else how specific it is.
+// score returns -1 if the operation does not match the request, and otherwise a number that is
+// higher for a more specific match.
 func (o *Operation) score(q Query, h http.Header) int {
 	s := 0
 	if o.Query != "" {
@@ -90,8 +96,8 @@ func isForm(contentType string) bool {
 	return strings.EqualFold(strings.Trim(t, " \t"), "multipart/form-data")
 }
 
-// subresources are the query keys of the table that select an operation by themselves, with the
-// levels that know them.
+// subresources is the set of query keys that name a subresource, such as "acl" or "tagging". It is
+// derived from the operation table.
 var subresources = func() map[string]bool {
 	m := make(map[string]bool)
 	for i := range operations {
@@ -102,8 +108,8 @@ var subresources = func() map[string]bool {
 	return m
 }()
 
-// parameters are query keys that are no subresources: they accompany operations. X-Amz-*
-// (signatures, and headers of presigned requests) and response-* belong to them too.
+// parameters are the known query keys that are not subresources. isParameter also accepts
+// response-* and X-Amz-*, which carries the signature and headers of presigned requests.
 var parameters = map[string]bool{
 	"x-id": true, "versionId": true, "partNumber": true, "uploadId": true, "list-type": true, "id": true, "select-type": true,
 	"annotationName": true, "annotation-prefix": true, "max-annotation-results": true,
@@ -112,13 +118,14 @@ var parameters = map[string]bool{
 	"max-uploads": true, "max-parts": true, "part-number-marker": true, "max-buckets": true, "bucket-region": true,
 	"max-directory-buckets": true,
 	"AWSAccessKeyId":        true, "Signature": true, "Expires": true, "content-type": true, "content-md5": true, // SigV2
-	// Left in presigned URLs by the AWS SDK for JavaScript v2; what counts are the
-	// headers, as with S3.
+	// The AWS SDK for JavaScript v2 leaves these in presigned URLs. As in S3, they are ignored and the
+	// request's headers apply.
 	"Content-Type": true, "Content-MD5": true, "Cache-Control": true,
 }
 
-// isParameter says whether a query key selects no operation. Those that begin with "x-" are free
-// for what users want to find in logs.
+// isParameter reports whether a query key is an accepted parameter, as opposed to a subresource or
+// an unknown key. Any key that begins with "x-" is accepted, so that users can add their own data
+// to access logs.
 func isParameter(name string) bool {
 	if parameters[name] {
 		return true
@@ -127,16 +134,19 @@ func isParameter(name string) bool {
 	return strings.HasPrefix(low, "x-") || strings.HasPrefix(low, "response-")
 }
 
-// HasParameter says whether a query parameter is one of S3's own: it selects an operation, or
-// belongs to one.
+// HasParameter reports whether name is a query key that S3 defines, either as a subresource or as a
+// parameter of an operation.
 func HasParameter(name string) bool {
 	return subresources[name] || parameters[name] && name != "x-id" || strings.HasPrefix(name, "response-")
 }
 
-// subresourceOf finds the subresource of a request, "" for none. It refuses two at once, one that
-// the method does not have, and for methods that change things every key that is not known: it may
-// be a subresource of tomorrow, and must not be taken for the plain operation. Reads ignore unknown
-// keys, as AWS does; no subresource has a HEAD.
+// subresourceOf returns the subresource of a request, or "" if there is none. It refuses a request
+// with two subresources, or with one that the method does not support. No subresource supports
+// HEAD.
+//
+// For methods that write, it also refuses unknown query keys. Such a key may be a subresource that
+// AWS adds later, and the request must not be mistaken for the plain operation. GET and HEAD ignore
+// unknown keys, as on AWS.
 func subresourceOf(method string, level Level, q Query) (string, error) {
 	found := ""
 	for _, p := range q {
@@ -157,7 +167,8 @@ func subresourceOf(method string, level Level, q Query) (string, error) {
 	return found, nil
 }
 
-// hasSubresource says whether a line has the method, level and subresource.
+// hasSubresource reports whether the operation table has a row with the given method, level and
+// subresource.
 func hasSubresource(method string, level Level, sub string) bool {
 	for _, op := range operationsFor(method, level) {
 		if op.Query == sub {
@@ -167,8 +178,8 @@ func hasSubresource(method string, level Level, sub string) bool {
 	return false
 }
 
-// checkParams refuses parameters that would change the meaning of an operation that does not take
-// them.
+// checkParams refuses query parameters that the operation does not accept and that would change its
+// meaning, such as versionId in PutObject.
 func checkParams(op *Operation, q Query) error {
 	if len(q) == 0 {
 		return nil
@@ -187,8 +198,8 @@ func checkParams(op *Operation, q Query) error {
 	return nil
 }
 
-// checkRepeated refuses a parameter that is given twice and differently: others might
-// act on the other value.
+// checkRepeated refuses a query parameter that is repeated with different values, because other
+// software might act on a different value than this server.
 func checkRepeated(q Query) error {
 	for i, p := range q {
 		for _, o := range q[:i] {
@@ -209,10 +220,11 @@ func refuseParams(q Query, names ...string) error {
 	return nil
 }
 
-// noMatch is the answer when a level and method have lines, but none fits.
+// noMatch returns the error for a request that matches none of the operations for its method and
+// level.
 func noMatch(method string, level Level, sub string) error {
 	switch {
-	case sub != "": // a second query key is missing
+	case sub != "": // The operation's second query key is missing.
 		return InvalidArgument(sub, "", "The query parameter "+sub+" requires another query parameter.")
 	case method == http.MethodPost && level == LevelBucket:
 		return PreconditionFailed("Bucket POST must be of the enclosure-type multipart/form-data")
@@ -220,8 +232,8 @@ func noMatch(method string, level Level, sub string) error {
 	return methodNotAllowed(method, level, "")
 }
 
-// methodNotAllowed is the 405, with the methods that the level has for the subresource; with those
-// of the level if it has none.
+// methodNotAllowed returns a 405 error. Its Allow header lists the methods of the subresource at
+// this level or, if there are none, all methods of the level.
 func methodNotAllowed(method string, level Level, sub string) *Error {
 	var allow, all []string
 	for _, m := range [...]string{"GET", "HEAD", "PUT", "POST", "DELETE"} {
@@ -239,7 +251,7 @@ func methodNotAllowed(method string, level Level, sub string) *Error {
 		WithHeader("Allow", strings.Join(allow, ", "))
 }
 
-// byMethod is the table by method and level.
+// byMethod indexes the operation table by method and level.
 var byMethod = func() map[string]*[4][]*Operation {
 	m := make(map[string]*[4][]*Operation)
 	for i := range operations {

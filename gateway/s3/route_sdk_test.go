@@ -38,7 +38,8 @@ func sdkClient(doer s3.HTTPClient) *s3.Client {
 	})
 }
 
-// fill sets every settable value below v that it knows how to set.
+// fill recursively sets the exported fields of v to sample values. It skips types that it does not
+// know.
 func fill(v reflect.Value, depth int) {
 	if depth > 16 {
 		return
@@ -74,8 +75,8 @@ func fill(v reflect.Value, depth int) {
 	}
 }
 
-// requestOf runs one operation of the SDK with its required members, and gives the
-// request it would send.
+// requestOf calls an SDK operation with only its required input fields set, and returns the HTTP
+// request that the SDK builds.
 func requestOf(t *testing.T, client *s3.Client, c *capture, m reflect.Method) *http.Request {
 	in := reflect.New(m.Type.In(2).Elem())
 	for range 5 {
@@ -100,8 +101,8 @@ func requestOf(t *testing.T, client *s3.Client, c *capture, m reflect.Method) *h
 	return nil
 }
 
-// Every operation of the SDK's model routes to itself, and the table has no others but the
-// browser's form.
+// The request of every SDK operation is routed to the operation of the same name. The table has no
+// other operations except PostObject.
 func TestRouteFindsEveryOperationOfTheSDK(t *testing.T) {
 	c := &capture{}
 	client := sdkClient(c)

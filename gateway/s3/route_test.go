@@ -18,13 +18,13 @@ func TestRoute(t *testing.T) {
 		query  string
 		h      http.Header
 		op     string
-		code   Code // "": no error
+		code   Code // empty if no error is expected
 		status int
 	}{
 		{"GET", LevelService, "", nil, "ListBuckets", "", 0},
 		{"GET", LevelBucket, "", nil, "ListObjects", "", 0},
 		{"GET", LevelBucket, "list-type=2&prefix=a", nil, "ListObjectsV2", "", 0},
-		{"GET", LevelBucket, "list-type=3", nil, "ListObjects", "", 0}, // as S3: whatever is not 2
+		{"GET", LevelBucket, "list-type=3", nil, "ListObjects", "", 0}, // As in S3, any list-type other than 2 selects v1.
 		{"GET", LevelBucket, "uploads", nil, "ListMultipartUploads", "", 0},
 		{"GET", LevelBucket, "unknown-of-tomorrow", nil, "ListObjects", "", 0},
 		{"GET", LevelBucket, "acl&policy", nil, "Unknown", CodeInvalidArgument, 400},
@@ -32,7 +32,7 @@ func TestRoute(t *testing.T) {
 		{"GET", LevelBucket, "versions", nil, "ListObjectVersions", "", 0},
 		{"PUT", LevelBucket, "encryption", nil, "PutBucketEncryption", "", 0},
 		{"PUT", LevelBucket, "location", nil, "Unknown", CodeMethodNotAllowed, 405},
-		{"PUT", LevelBucket, "analytics", nil, "Unknown", CodeInvalidArgument, 400}, // without id: never CreateBucket
+		{"PUT", LevelBucket, "analytics", nil, "Unknown", CodeInvalidArgument, 400}, // Without an id, this must not become CreateBucket.
 		{"DELETE", LevelBucket, "metrics", nil, "Unknown", CodeInvalidArgument, 400},
 		{"DELETE", LevelBucket, "uploads", nil, "Unknown", CodeMethodNotAllowed, 405},
 		{"DELETE", LevelBucket, "newthing", nil, "Unknown", CodeNotImplemented, 501},
@@ -90,7 +90,8 @@ func TestRoute(t *testing.T) {
 	}
 }
 
-// A 405 lists the methods that there are for the subresource, if there are any on that level.
+// The Allow header of a 405 lists the methods of the subresource, or all methods of the level if
+// the subresource does not exist there.
 func TestAllowedMethods(t *testing.T) {
 	for _, c := range []struct {
 		method string
@@ -115,7 +116,8 @@ func TestAllowedMethods(t *testing.T) {
 	}
 }
 
-// A subresource on PUT, POST or DELETE never reaches a plain operation, whatever it is called.
+// A PUT, POST or DELETE with any subresource is never routed to a plain operation such as PutObject
+// or DeleteBucket.
 func TestSubresourcesNeverFallThrough(t *testing.T) {
 	for sub := range subresources {
 		for _, level := range []Level{LevelBucket, LevelObject} {
@@ -130,7 +132,8 @@ func TestSubresourcesNeverFallThrough(t *testing.T) {
 func TestNoneAnswers(t *testing.T) {
 	for _, op := range Operations() {
 		body, err := op.None()
-		if _, known := noneAnswers[op.Name]; op.State != NoneAnswer && !known { // documents of some kinds are never missing
+		// Some Document operations also have a fixed response, for buckets that lack the document.
+		if _, known := noneAnswers[op.Name]; op.State != NoneAnswer && !known {
 			requireCode(t, err, CodeNotImplemented, 501, op.Name)
 			continue
 		}
@@ -155,10 +158,10 @@ func TestCheckHeaders(t *testing.T) {
 		status      int
 	}{
 		{"X-Amz-Acl", "private", "", 0},
-		{"X-Amz-Acl", "bucket-owner-full-control", "", 0}, // the bucket's owner is who writes, and has it
+		{"X-Amz-Acl", "bucket-owner-full-control", "", 0}, // This ACL grants access only to the owners.
 		{"X-Amz-Acl", "bucket-owner-read", "", 0},
 		{"X-Amz-Optional-Object-Attributes", "RestoreStatus", "", 0},
-		{"X-Amz-Object-Annotation-Directive", "EXCLUDE", "", 0}, // of each copy by AWS's command line
+		{"X-Amz-Object-Annotation-Directive", "EXCLUDE", "", 0}, // The AWS CLI sends this with every copy.
 		{"X-Amz-Object-Annotation-Directive", "MERGE", CodeNotImplemented, 501},
 		{"X-Amz-Optional-Object-Attributes", "RestoreStatus,Colour", CodeInvalidArgument, 400},
 		{"X-Amz-Acl", "public-read", CodeNotImplemented, 501},
@@ -166,7 +169,7 @@ func TestCheckHeaders(t *testing.T) {
 		{"X-Amz-Storage-Class", "STANDARD", "", 0},
 		{"X-Amz-Storage-Class", "GLACIER_IR", "", 0},
 		{"X-Amz-Storage-Class", "GLACIER", CodeNotImplemented, 501},
-		{"X-Amz-Storage-Class", "EXPRESS_ONEZONE", CodeInvalidStorageClass, 400}, // of directory buckets
+		{"X-Amz-Storage-Class", "EXPRESS_ONEZONE", CodeInvalidStorageClass, 400}, // a storage class of directory buckets
 		{"X-Amz-Storage-Class", "CHEAP", CodeInvalidStorageClass, 400},
 		{"X-Amz-Server-Side-Encryption", "AES256", CodeInvalidArgument, 400},
 		{"X-Amz-Server-Side-Encryption-Customer-Key", "k", CodeInvalidArgument, 400},
@@ -181,9 +184,9 @@ func TestCheckHeaders(t *testing.T) {
 		{"X-Amz-Object-Ownership", "BucketOwnerEnforced", "", 0},
 		{"X-Amz-Object-Ownership", "Nobody", CodeInvalidArgument, 400},
 		{"X-Amz-Mfa", "1 2", CodeNotImplemented, 501},
-		{"X-Amz-Bypass-Governance-Retention", "true", "", 0}, // there is none to bypass
+		{"X-Amz-Bypass-Governance-Retention", "true", "", 0}, // accepted even where no retention applies
 		{"X-Amz-Write-Offset-Bytes", "5", CodeNotImplemented, 501},
-		{"x-amz-grant-write", "id=1", CodeNotImplemented, 501}, // not canonical
+		{"x-amz-grant-write", "id=1", CodeNotImplemented, 501}, // a header name that is not canonical
 		{"X-Amz-Grant-Read", "", "", 0},
 		{"X-Amz-Date", "x", "", 0},
 		{"X-Amz-User-Agent", "x", "", 0},
@@ -208,7 +211,8 @@ func TestCheckHeaders(t *testing.T) {
 	}
 }
 
-// What no policy can name no policy can allow, and any Deny would hit it.
+// The policy package must know the action of every operation. No policy could allow an unknown
+// action, and any Deny would match it.
 func TestPoliciesKnowEachAction(t *testing.T) {
 	for _, op := range Operations() {
 		if op.Action != "" && !policy.Known(string(op.Action)) {

@@ -7,25 +7,26 @@ import (
 
 const headerStorageClass = "x-amz-storage-class"
 
-// standardClass is the class of objects that have none. Headers leave it out, XML has it.
+// standardClass is the default storage class. Response headers omit it, but XML bodies include it.
 const standardClass = "STANDARD"
 
-// storageClasses says which classes objects can have. All objects can be read at once, so classes
-// that are only read after a restore are refused. Classes of other services and of directory
-// buckets are as wrong in a bucket here as in one of AWS.
+// storageClasses maps each known storage class to whether it is supported. All objects are
+// immediately readable, so the classes that require a restore are refused. The classes of other AWS
+// services and of directory buckets are not listed, because they are invalid in an ordinary AWS
+// bucket, too.
 var storageClasses = map[string]bool{
 	standardClass: true, "REDUCED_REDUNDANCY": true, "STANDARD_IA": true, "ONEZONE_IA": true,
 	"INTELLIGENT_TIERING": true, "GLACIER_IR": true,
 	"GLACIER": false, "DEEP_ARCHIVE": false,
 }
 
-// StorageClasses are the classes that objects can have, sorted.
+// StorageClasses returns the supported storage classes in sorted order.
 func StorageClasses() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(storageClasses)), func(class string) bool { return !storageClasses[class] })
 }
 
-// checkStorageClass is 501 NotImplemented for archives, and 400 InvalidStorageClass for what is no
-// class of an object.
+// checkStorageClass returns 501 NotImplemented for an archive storage class, and 400
+// InvalidStorageClass for an unknown one.
 func checkStorageClass(name, value string) error {
 	kept, known := storageClasses[value]
 	switch {
@@ -37,7 +38,7 @@ func checkStorageClass(name, value string) error {
 	return NewError(CodeInvalidStorageClass, "").With("StorageClassRequested", value)
 }
 
-// parseStorageClass reads the class of an object to be; "": STANDARD.
+// parseStorageClass validates the storage class of a new object. It returns "" for STANDARD.
 func parseStorageClass(value string) (string, error) {
 	if value == "" || value == standardClass {
 		return "", nil

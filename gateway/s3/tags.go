@@ -11,7 +11,8 @@ import (
 // Tag is a key and value of an object's or bucket's tag set.
 type Tag struct{ Key, Value string }
 
-// tagLimit is how many tags there may be, and how a refusal of more begins.
+// tagLimit is the maximum size of a tag set, and the words that begin the error message for a
+// larger set.
 type tagLimit struct {
 	max     int
 	subject string
@@ -22,8 +23,9 @@ var (
 	bucketTags = tagLimit{object.BucketTagsMax, "Bucket tag count"}
 )
 
-// ParseTagHeader reads x-amz-tagging ("k=v&k2=v2", URL-encoded) and checks it like ParseTagging.
-// Not well-formed, an empty key or one given twice: 400 InvalidArgument.
+// ParseTagHeader parses the URL-encoded x-amz-tagging header ("k=v&k2=v2") and validates the tags
+// like ParseTagging. It returns 400 InvalidArgument for a malformed header, an empty key or a
+// duplicate key.
 func ParseTagHeader(s string) ([]Tag, error) {
 	q, err := ParseQuery(s)
 	if err != nil {
@@ -37,7 +39,7 @@ func ParseTagHeader(s string) ([]Tag, error) {
 		tags[i] = Tag{p.Name, p.Value}
 	}
 	if err := checkTags(tags, objectTags); err != nil {
-		if strings.Contains(s, ",") { // the separator is '&'
+		if strings.Contains(s, ",") { // The client probably separated the tags with ',' instead of '&'.
 			return nil, badTagHeader(s)
 		}
 		return nil, err
@@ -50,15 +52,18 @@ func badTagHeader(s string) *Error {
 		"The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.")
 }
 
-// ParseTagging reads the body of PutObjectTagging. 400 MalformedXML; InvalidTag (key 1 to 128
-// characters, value to 256, allowed characters, no duplicates, not "aws:"); BadRequest (over 10).
-// A missing TagSet is an empty one: SDKs leave out a nil list.
+// ParseTagging parses the body of PutObjectTagging. A missing TagSet is treated as empty, because
+// SDKs omit a nil list.
+//
+// It returns 400 MalformedXML for an invalid body, BadRequest for more than 10 tags, and InvalidTag
+// for an invalid tag. A key has 1 to 128 characters, is unique, and does not begin with "aws:". A
+// value has at most 256 characters. Both may contain only the characters that validTagText accepts.
 func ParseTagging(body []byte) ([]Tag, error) { return parseTagging(body, objectTags) }
 
 // CheckObjectTags refuses tags that an object cannot have.
 func CheckObjectTags(tags []Tag) error { return checkTags(tags, objectTags) }
 
-// ParseBucketTagging is ParseTagging for PutBucketTagging: 50 tags.
+// ParseBucketTagging is like ParseTagging for PutBucketTagging, which allows 50 tags.
 func ParseBucketTagging(body []byte) ([]Tag, error) { return parseTagging(body, bucketTags) }
 
 func parseTagging(body []byte, limit tagLimit) ([]Tag, error) {
@@ -81,7 +86,7 @@ func parseTagging(body []byte, limit tagLimit) ([]Tag, error) {
 	return tags, nil
 }
 
-// tags reads and checks the tags in the open element.
+// tags parses and validates the Tag children of the current element.
 func (x *XMLReader) tags(limit tagLimit) (tags []Tag, err error) {
 	err = x.Children(func(name string) error {
 		if name != "Tag" {
@@ -100,7 +105,8 @@ func (x *XMLReader) tags(limit tagLimit) (tags []Tag, err error) {
 	return tags, err
 }
 
-// tagsParsedMax bounds what is read before the number is refused.
+// tagsParsedMax is the number of tags beyond which the parser stops and refuses the set as too
+// large.
 const tagsParsedMax = 64
 
 // Tag consumes an element with a Key and a Value.
@@ -130,7 +136,8 @@ func (l tagLimit) exceeded() *Error {
 	return Errorf(CodeBadRequest, "%s cannot be greater than %d", l.subject, l.max)
 }
 
-// checkTags checks a tag set.
+// checkTags validates the size of a tag set and each of its tags.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-tagging.html
 func checkTags(tags []Tag, limit tagLimit) error {
 	if len(tags) > limit.max {
@@ -154,8 +161,8 @@ func checkTags(tags []Tag, limit tagLimit) error {
 	return nil
 }
 
-// validTagText says whether all characters are letters, marks, numbers, spaces, or one of + - = . _
-// : / @.
+// validTagText reports whether s contains only letters, marks, numbers, spaces and the characters
+// "+-=._:/@".
 func validTagText(s string) bool {
 	for _, r := range s {
 		if !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.Z) && !strings.ContainsRune("+-=._:/@", r) {

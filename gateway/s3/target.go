@@ -9,10 +9,10 @@ import (
 	"minikv/internal/object"
 )
 
-// Level is what a request addresses.
+// Level is the kind of resource that a request addresses: the service, a bucket or an object.
 type Level uint8
 
-// The levels.
+// The values of Level, with examples of path-style URIs.
 const (
 	LevelService Level = 1 // "/"
 	LevelBucket  Level = 2 // "/b", "/b/"
@@ -23,30 +23,36 @@ func (l Level) String() string {
 	return [...]string{"", "service", "bucket", "object"}[l&3]
 }
 
-// Target is the request target, split. Bucket and Key are decoded but not checked: see Names.
+// Target is a parsed request URI. Bucket and Key are decoded but not validated; see [Target.Names].
 type Target struct {
-	RawPath     string // path as on the wire, beginning with '/'; the canonical URI of SigV4 is made of it
-	RawQuery    string // query as on the wire, without '?'
-	Host        string // the authority of an absolute-form target, which overrides the Host header; else the Host header
+	// RawPath is the path as sent, beginning with '/'. The canonical URI of SigV4 is derived from it.
+	RawPath  string
+	RawQuery string // the query as sent, without '?'
+	// Host is the authority of the request URI if that is in absolute form, and the Host header
+	// otherwise.
+	Host        string
 	Level       Level
 	Bucket      string
 	Key         string
-	VirtualHost bool // the bucket came from the host
+	VirtualHost bool // whether Bucket was taken from the host name
 
-	// LocalName is what precedes ".localhost" in a host of no domain: a bucket, or the name of the
-	// server. See InHost.
+	// LocalName is the part of the host name before ".localhost", if the host matches no configured
+	// domain. It may be a bucket or the server's own name. See [Target.InHost].
 	LocalName string
-	// OtherHost is a host of no domain that may be called like a bucket, in lower case.
+	// OtherHost is the lowercase host name if it contains a dot, matches no configured domain and is
+	// not below localhost. A bucket may have the same name.
 	OtherHost string
 }
 
-// ParseTarget splits a request's RequestURI (origin-form or absolute-form) and finds bucket and
+// ParseTarget splits a request URI in origin form or absolute form, and determines the bucket and
 // key.
 //
-// The host's port is stripped and its letters lowered; if what remains ends in "." and one of
-// domains (lower case, without dot), the rest before it is the bucket. IP addresses and all other
-// hosts are path style. The path is percent-decoded once; '+' is plus. A bad escape, what is not
-// UTF-8, or another form of target is 400 InvalidURI.
+// The host is compared in lowercase and without its port. If it ends in "." and one of domains, the
+// part before that is the bucket. The domains must be lowercase and have no leading dot. Requests
+// to IP addresses and all other hosts are path-style. The path is percent-decoded once, and '+'
+// remains a plus sign.
+//
+// ParseTarget returns 400 InvalidURI for an invalid escape, invalid UTF-8, or another form of URI.
 func ParseTarget(requestURI, host string, domains []string) (Target, error) {
 	t := Target{Host: host}
 	rest := requestURI
@@ -69,7 +75,7 @@ func ParseTarget(requestURI, host string, domains []string) (Target, error) {
 		t.Bucket, t.Key, _ = strings.Cut(path, "/")
 		name, local := strings.CutSuffix(host, ".localhost")
 		if slices.Contains(domains, host) {
-			// the server's own
+			// The host is the server's own domain, so it names no bucket.
 		} else if local {
 			t.LocalName = name
 		} else if strings.IndexByte(host, '.') > 0 {
@@ -80,9 +86,10 @@ func ParseTarget(requestURI, host string, domains []string) (Target, error) {
 	return t, nil
 }
 
-// InHost takes the bucket from the host, so that the whole path is the key.
+// InHost reinterprets the target as a virtual-hosted-style request for bucket, so that the whole
+// path is the key.
 func (t *Target) InHost(bucket string) {
-	path, _ := unescape(t.RawPath, false) // ParseTarget refused what is none
+	path, _ := unescape(t.RawPath, false) // ParseTarget has already validated the path.
 	t.VirtualHost, t.Bucket, t.Key = true, bucket, path[1:]
 	t.setLevel(t.Key)
 }
@@ -120,8 +127,8 @@ func cutAbsolute(s string) (host, rest string, ok bool) {
 	return host, rest, true
 }
 
-// bucketOfHost finds the bucket of a virtual-host style request. The host is in lower case, without
-// its port.
+// bucketOfHost returns the bucket of a virtual-hosted-style request. host must be lowercase and
+// have no port.
 func bucketOfHost(host string, domains []string) (string, bool) {
 	if len(domains) == 0 {
 		return "", false
@@ -130,7 +137,7 @@ func bucketOfHost(host string, domains []string) (string, bool) {
 		return "", false
 	}
 	best := ""
-	for _, d := range domains { // the longest domain that fits
+	for _, d := range domains { // Find the longest matching domain.
 		if len(d) > len(best) && len(host) > len(d)+1 && strings.HasSuffix(host, d) && host[len(host)-len(d)-1] == '.' {
 			best = d
 		}
@@ -138,7 +145,8 @@ func bucketOfHost(host string, domains []string) (string, bool) {
 	if best == "" {
 		return "", false
 	}
-	for _, d := range domains { // the host may itself be a domain below another one
+	// A host that is itself a configured domain names no bucket, even if it lies below another domain.
+	for _, d := range domains {
 		if host == d {
 			return "", false
 		}
@@ -154,7 +162,8 @@ func stripPort(host string) string {
 	return host[:i]
 }
 
-// Names checks bucket and key as far as the level has them: 400 InvalidBucketName, KeyTooLongError.
+// Names validates and returns the bucket and the key, as far as the target's level has them. It
+// returns the errors of CheckBucket and CheckKey.
 func (t *Target) Names() (object.Bucket, object.Key, error) {
 	if t.Level == LevelService {
 		return "", "", nil
@@ -167,7 +176,7 @@ func (t *Target) Names() (object.Bucket, object.Key, error) {
 	return b, k, err
 }
 
-// CheckBucket is object.ParseBucket with an S3 error: 400 InvalidBucketName.
+// CheckBucket is like object.ParseBucket, but returns the S3 error 400 InvalidBucketName.
 func CheckBucket(s string) (object.Bucket, error) {
 	b, err := object.ParseBucket(s)
 	if err != nil {
@@ -176,8 +185,8 @@ func CheckBucket(s string) (object.Bucket, error) {
 	return b, nil
 }
 
-// CheckKey is object.ParseKey with S3 errors: 400 KeyTooLongError, InvalidArgument (empty),
-// InvalidURI (not UTF-8).
+// CheckKey is like object.ParseKey, but returns S3 errors: 400 KeyTooLongError, InvalidArgument for
+// an empty key, or InvalidURI for invalid UTF-8.
 func CheckKey(s string) (object.Key, error) {
 	k, err := object.ParseKey(s)
 	switch {

@@ -25,7 +25,7 @@ func TestParseTarget(t *testing.T) {
 		{"/b/a/../b/./c", "localhost", LevelObject, "b", "a/../b/./c", false},
 		{"/b/%2e%2e/x", "localhost", LevelObject, "b", "../x", false},
 		{"/b/a+b%20c%25%2B%3F%23", "localhost", LevelObject, "b", "a+b c%+?#", false},
-		{"/b/%2541", "localhost", LevelObject, "b", "%41", false}, // decoded once
+		{"/b/%2541", "localhost", LevelObject, "b", "%41", false}, // The path is decoded only once.
 		{"/b/a%2Fb", "localhost", LevelObject, "b", "a/b", false},
 		{"/b/\xc3\xbc%C3%BC\"", "localhost", LevelObject, "b", "üü\"", false},
 		{"/b/k/", "localhost", LevelObject, "b", "k/", false},
@@ -37,7 +37,8 @@ func TestParseTarget(t *testing.T) {
 		{"/", "b.s3.example.com:9000", LevelBucket, "b", "", true},
 		{"/x/y", "My.Bucket.S3.Example.COM:9000", LevelObject, "my.bucket", "x/y", true},
 		{"//k", "b.s3.example.com", LevelObject, "b", "/k", true},
-		{"/b/k", "s3.example.com", LevelObject, "b", "k", false}, // a domain itself, though below another
+		// The host is itself a configured domain, although it lies below another one.
+		{"/b/k", "s3.example.com", LevelObject, "b", "k", false},
 		{"/k", "b.example.com", LevelObject, "b", "k", true},
 		{"/b/k", "xs3.example.org", LevelObject, "b", "k", false},
 		{"/b/k", "127.0.0.1:9000", LevelObject, "b", "k", false},

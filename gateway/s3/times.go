@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// ParseHTTPTime reads an HTTP date in the three formats of RFC 9110: whole seconds since 1970.
-// Dates in ISO 8601 are read too: some clients send them in S3's own condition headers.
+// ParseHTTPTime parses an HTTP date in any of the three formats of RFC 9110, and returns it in Unix
+// seconds. It also accepts ISO 8601, which some clients send in S3's own conditional headers.
 func ParseHTTPTime(s string) (seconds int64, ok bool) {
 	if t, err := http.ParseTime(s); err == nil {
 		return t.Unix(), true
@@ -17,7 +17,8 @@ func ParseHTTPTime(s string) (seconds int64, ok bool) {
 	return 0, false
 }
 
-// FormatHTTPTime is the instant in the preferred HTTP format, whole seconds, GMT.
+// FormatHTTPTime formats a time in Unix milliseconds as an HTTP date (http.TimeFormat), rounded
+// down to the second.
 func FormatHTTPTime(ms int64) string {
 	sec := floorSeconds(ms)
 	days := sec / 86400
@@ -27,30 +28,32 @@ func FormatHTTPTime(ms int64) string {
 	}
 	y, m, d := civilDate(int(days))
 	var room [len(http.TimeFormat)]byte
-	dst := append(room[:0], "ThuFriSatSunMonTueWed"[days%7*3:][:3]...) // the first was a Thursday
+	dst := append(room[:0], "ThuFriSatSunMonTueWed"[days%7*3:][:3]...) // January 1, 1970 was a Thursday.
 	dst = append(appendTwoDigits(append(dst, ", "...), d), ' ')
 	dst = append(append(dst, "JanFebMarAprMayJunJulAugSepOctNovDec"[(m-1)*3:][:3]...), ' ')
 	dst = append(appendTwoDigits(appendTwoDigits(dst, y/100), y%100), ' ')
 	return string(append(appendClock(dst, rest), " GMT"...))
 }
 
-// daysMax is the end of 9999 in days since 1970.
+// daysMax is December 31, 9999, in days since January 1, 1970.
 const daysMax = 2932896
 
-// appendClock appends the second of a day as "15:04:05".
+// appendClock appends a time of day, given in seconds since midnight, in the format "15:04:05".
 func appendClock(dst []byte, second int) []byte {
 	dst = append(appendTwoDigits(dst, second/3600), ':')
 	dst = append(appendTwoDigits(dst, second/60%60), ':')
 	return appendTwoDigits(dst, second%60)
 }
 
-// AppendTime appends the instant as S3 XML has it: "2006-01-02T15:04:05.000Z", the same whole
-// second as FormatHTTPTime.
+// AppendTime appends a time in Unix milliseconds in the format of S3's XML,
+// "2006-01-02T15:04:05.000Z". It rounds down to the second, so that the result agrees with
+// FormatHTTPTime.
 func AppendTime(dst []byte, ms int64) []byte {
 	sec := floorSeconds(ms)
 	days := sec / 86400
 	rest := int(sec - days*86400)
-	if rest < 0 || days > daysMax { // before 1970, after 9999: never in a listing
+	// Times before 1970 or after 9999 do not occur in listings, so they can take the slow path.
+	if rest < 0 || days > daysMax {
 		return time.Unix(sec, 0).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000Z")
 	}
 	y, m, d := civilDate(int(days))
@@ -61,12 +64,12 @@ func AppendTime(dst []byte, ms int64) []byte {
 	return append(appendClock(dst, rest), ".000Z"...)
 }
 
-// civilDate turns days since 1970-01-01 (not negative) into year, month and day of the Gregorian
+// civilDate converts a non-negative number of days since 1970-01-01 to a date in the Gregorian
 // calendar.
 //
 // Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms", civil_from_days.
 func civilDate(days int) (y, m, d int) {
-	days += 719468 // since 0000-03-01
+	days += 719468 // days since 0000-03-01
 	era := days / 146097
 	doe := days - era*146097
 	yoe := (doe - doe/1460 + doe/36524 - doe/146096) / 365
@@ -86,7 +89,7 @@ func appendTwoDigits(dst []byte, n int) []byte {
 	return append(dst, byte('0'+n/10%10), byte('0'+n%10))
 }
 
-// floorSeconds is the whole second that ms falls into.
+// floorSeconds converts milliseconds to seconds, rounding toward negative infinity.
 func floorSeconds(ms int64) int64 {
 	s := ms / 1000
 	if ms%1000 < 0 {

@@ -8,13 +8,13 @@ import (
 	"minikv/internal/object"
 )
 
-// A continuation token is base64 (URL alphabet, no padding) of
+// A continuation token is the base64 encoding (URL alphabet, no padding) of:
 //
-//	byte 0       1      2          2+n       6+n
-//	     | version | kind | last thing | CRC32C |
+//	byte 0       1      2                      2+n      6+n
+//	     | version | kind | last key or prefix | CRC32C |
 //
-// kind 0: a key, 1: a common prefix. The CRC finds tokens that were cut or mistyped; a
-// token grants nothing.
+// The kind is 0 for a key and 1 for a common prefix. The CRC detects truncated or mistyped tokens.
+// A token grants no access, so it needs no signature.
 const (
 	tokenVersion    = 1
 	tokenOverhead   = 6
@@ -23,9 +23,9 @@ const (
 	tokenKindPrefix = 1
 )
 
-// appendToken makes the continuation token that begins after the last thing of a page: a key, or a
-// common prefix. It builds the bytes behind dst, encodes them behind that, and moves the result
-// down: a buffer of its own would escape.
+// appendToken appends the continuation token for the page after last, which is a key or, if prefix
+// is true, a common prefix. It uses the end of dst as scratch space for the unencoded bytes,
+// because a separate buffer would escape to the heap.
 func appendToken(dst []byte, last string, prefix bool) []byte {
 	n := len(dst)
 	kind := byte(tokenKindKey)
@@ -40,7 +40,7 @@ func appendToken(dst []byte, last string, prefix bool) []byte {
 	return append(dst[:n], dst[end:]...)
 }
 
-// parseToken reads a token; a bad one is 400 InvalidArgument.
+// parseToken decodes a continuation token. It returns 400 InvalidArgument if the token is invalid.
 func parseToken(s string) (last string, prefix bool, err error) {
 	bad := InvalidArgument("continuation-token", s, "The continuation token provided is incorrect")
 	if base64.RawURLEncoding.DecodedLen(len(s)) > tokenKeyMax+tokenOverhead {

@@ -2,14 +2,15 @@ package s3
 
 import "net/http"
 
-// Keeps checks a write of configuration whose State is Unchanged: nil when it asks for what holds
-// already. 400 for what is malformed, 501 naming what the store does not do.
+// Keeps validates the body of an operation with State Unchanged. It returns nil if the body
+// requests the configuration that is already in effect, a 400 error if the body is malformed, and a
+// 501 error that names the unsupported feature otherwise.
 func (o *Operation) Keeps(body []byte) error {
 	u := unchangedWrites[o.Name]
 	return ParseXML(body, u.root, u.content)
 }
 
-// Status is that of a write that succeeds.
+// Status returns the HTTP status of a successful write or delete of a configuration.
 func (o *Operation) Status() int {
 	if o.Method == http.MethodDelete || o.Name == "PutBucketTagging" || o.Name == "PutBucketPolicy" {
 		return http.StatusNoContent
@@ -17,7 +18,8 @@ func (o *Operation) Status() int {
 	return http.StatusOK
 }
 
-// unchangedWrites have the root element of a write and a function for its content.
+// unchangedWrites holds, for each operation with State Unchanged, the root element of its body and
+// a function that validates the element's content.
 var unchangedWrites = map[string]struct {
 	root    string
 	content func(x *XMLReader) error
@@ -25,7 +27,7 @@ var unchangedWrites = map[string]struct {
 	"PutBucketAbac": {"AbacStatus", (*XMLReader).requireDisabled},
 }
 
-// requireDisabled wants a Status that says so.
+// requireDisabled consumes an element whose only child is a Status of "Disabled".
 func (x *XMLReader) requireDisabled() error {
 	return x.Only("Status", func() error {
 		status, err := x.Trimmed()
@@ -39,7 +41,8 @@ func (x *XMLReader) requireDisabled() error {
 	})
 }
 
-// Only wants a single child, which fn consumes.
+// Only consumes an element that must have exactly one child, with the given name. fn consumes the
+// child.
 func (x *XMLReader) Only(child string, fn func() error) error {
 	n := 0
 	err := x.Children(func(name string) error {

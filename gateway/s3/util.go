@@ -9,14 +9,13 @@ import (
 
 func utoa(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// parseUint reads decimal digits only: no sign, no space.
+// parseUint parses a decimal number without a sign or spaces.
 func parseUint(s string) (uint64, bool) {
 	n, err := strconv.ParseUint(s, 10, 64)
 	return n, err == nil && s[0] != '+'
 }
 
-// headerValues are the values of a header. The name is written in this package, canonical
-// or all in lower case.
+// headerValues returns the values of a header. name must be either canonical or all lowercase.
 func headerValues(h http.Header, name string) []string {
 	if c := name[0]; 'A' <= c && c <= 'Z' {
 		return h[name]
@@ -27,7 +26,8 @@ func headerValues(h http.Header, name string) []string {
 	return h[textproto.CanonicalMIMEHeaderKey(name)]
 }
 
-// canonicalNames saves the work of making names canonical for each request.
+// canonicalNames caches the canonical forms of common header names, so that they are not computed
+// for each request.
 var canonicalNames = func() map[string]string {
 	m := make(map[string]string)
 	for _, name := range []string{
@@ -41,7 +41,7 @@ var canonicalNames = func() map[string]string {
 	return m
 }()
 
-// headerValue is the first value, or "".
+// headerValue returns the first value of a header, or "" if the header is absent.
 func headerValue(h http.Header, name string) string {
 	if v := headerValues(h, name); len(v) > 0 {
 		return v[0]
@@ -58,7 +58,7 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// hasControl says whether s has a control character other than tab.
+// hasControl reports whether s contains an ASCII control character other than tab.
 func hasControl(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7F }) >= 0
 }

@@ -1,13 +1,13 @@
 package s3
 
-// Whether a bucket keeps versions.
+// The values of a bucket's versioning status.
 const (
 	VersioningEnabled   = "Enabled"
 	VersioningSuspended = "Suspended"
 )
 
-// AppendVersioning appends the answer of GetBucketVersioning; status is empty for a bucket
-// that never had versions.
+// AppendVersioning appends the response body of GetBucketVersioning. status is empty if versioning
+// was never enabled for the bucket.
 func AppendVersioning(dst []byte, status string) []byte {
 	dst = AppendRoot(dst, "VersioningConfiguration")
 	if status != "" {
@@ -16,8 +16,9 @@ func AppendVersioning(dst []byte, status string) []byte {
 	return AppendClose(dst, "VersioningConfiguration")
 }
 
-// ParseVersioning reads the body of PutBucketVersioning. Deletes that need a second factor are not
-// implemented.
+// ParseVersioning parses the body of PutBucketVersioning. It returns 501 NotImplemented if the body
+// enables MFA delete.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketVersioning.html
 func ParseVersioning(body []byte) (status string, err error) {
 	var seen seenElements

@@ -33,7 +33,7 @@ func TestVersionsReadBySDK(t *testing.T) {
 	require.Equal(t, "m>", *out.KeyMarker)
 	require.Equal(t, "null", *out.VersionIdMarker)
 	require.True(t, *out.IsTruncated)
-	require.Equal(t, awkwardKey+"/", *out.NextKeyMarker) // a common prefix, which has no version
+	require.Equal(t, awkwardKey+"/", *out.NextKeyMarker) // The page ends with a common prefix, which has no version.
 	require.Nil(t, out.NextVersionIdMarker)
 	require.Equal(t, awkwardKey+"/", *out.CommonPrefixes[0].Prefix)
 	require.Empty(t, out.DeleteMarkers)
@@ -71,7 +71,7 @@ func TestVersionsMarkers(t *testing.T) {
 	r.Truncated, r.Next, r.NextPrefix = false, "", false
 	out = readVersions(t, r)
 	require.False(t, *out.IsTruncated)
-	require.Empty(t, *out.KeyMarker) // there, and empty
+	require.Empty(t, *out.KeyMarker) // The element is present but empty.
 	require.Empty(t, *out.VersionIdMarker)
 	require.Nil(t, out.NextKeyMarker)
 	require.Nil(t, out.NextVersionIdMarker)

@@ -1,8 +1,9 @@
 package s3
 
-// AppendVersions appends the answer of ListObjectVersions: a <Version> or <DeleteMarker> per
-// entry. After a page that ends with a common prefix there is no NextVersionIdMarker. It does not
-// allocate when dst has room.
+// AppendVersions appends the response body of ListObjectVersions, with a Version or DeleteMarker
+// element for each entry. A page that ends with a common prefix has no NextVersionIdMarker.
+// AppendVersions does not allocate if dst has enough capacity.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html
 func AppendVersions(dst []byte, r *ListResult) []byte {
 	p := r.Params

@@ -6,16 +6,19 @@ import (
 	"minikv/internal/digest"
 )
 
-// WriteConditions are those of PutObject, CompleteMultipartUpload, CopyObject (on the destination)
-// and DeleteObject. They are to be evaluated where the write is decided.
+// WriteConditions are the conditions of PutObject, CompleteMultipartUpload and DeleteObject, and
+// those on the destination of CopyObject and RenameObject. They must be evaluated at the write's
+// commit point.
 type WriteConditions struct {
-	IfMatch        Match // at most one ETag; Set with neither Any nor ETags matches nothing
-	IfNoneMatchAny bool  // If-None-Match: *
-	// of DeleteObject
-	ModifiedSeconds *int64  // x-amz-if-match-last-modified-time: whole seconds since 1970
+	// IfMatch has at most one ETag. If it is set but has neither Any nor an ETag, it matches nothing.
+	IfMatch        Match
+	IfNoneMatchAny bool // If-None-Match: *
+	// ModifiedSeconds and Size apply only to DeleteObject.
+	ModifiedSeconds *int64  // x-amz-if-match-last-modified-time, in Unix seconds
 	Size            *uint64 // x-amz-if-match-size
-	// of RenameObject on the new key, in whole seconds since 1970
-	ModifiedSince   *int64 // If-Modified-Since; nothing is not modified
+	// ModifiedSince and UnmodifiedSince apply only to the destination of RenameObject. They are in
+	// Unix seconds.
+	ModifiedSince   *int64 // If-Modified-Since, which fails if no object exists
 	UnmodifiedSince *int64 // If-Unmodified-Since
 }
 
@@ -26,7 +29,7 @@ const (
 	headerMatchInitiated = "x-amz-if-match-initiated-time"
 )
 
-// writeConditionsOf lists what the writing operations can evaluate.
+// writeConditionsOf lists the conditional headers that each write operation supports.
 var writeConditionsOf = map[string][]string{
 	"PutObject":               {"If-Match", "If-None-Match"},
 	"CopyObject":              {"If-Match", "If-None-Match"},
@@ -35,13 +38,13 @@ var writeConditionsOf = map[string][]string{
 	"DeleteObject":            {"If-Match", headerMatchModified, headerMatchSize},
 }
 
-// allConditions are the conditions a write may carry.
+// allConditions lists every conditional header that a client may send with a write.
 var allConditions = []string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since",
 	headerMatchModified, headerMatchSize, headerMatchInitiated}
 
-// ParseWriteConditions reads the conditions of a writing operation. What the operation
-// cannot evaluate is 501 NotImplemented with the header named; a malformed time or size is
-// 400 InvalidArgument.
+// ParseWriteConditions parses the conditional headers of a write. It returns 501 NotImplemented,
+// with the header's name, for a condition that the operation does not support, and 400
+// InvalidArgument for a malformed time or size.
 func ParseWriteConditions(op *Operation, h http.Header) (c WriteConditions, err error) {
 	known := writeConditionsOf[op.Name]
 	for _, name := range allConditions {
@@ -70,7 +73,7 @@ func ParseWriteConditions(op *Operation, h http.Header) (c WriteConditions, err 
 	if c.UnmodifiedSince, err = timeCondition(h, "If-Unmodified-Since"); err != nil {
 		return c, err
 	}
-	if c.IfMatch.Set { // RFC 9110, section 13.2.2
+	if c.IfMatch.Set { // ETag conditions override date conditions (RFC 9110, section 13.2.2).
 		c.UnmodifiedSince = nil
 	}
 	if c.IfNoneMatchAny {
@@ -86,7 +89,7 @@ func ParseWriteConditions(op *Operation, h http.Header) (c WriteConditions, err 
 	return c, nil
 }
 
-// writeMatch reads an If-Match of a write: one tag or "*".
+// writeMatch parses the If-Match header of a write, which may hold only one ETag or "*".
 func writeMatch(h http.Header) (Match, error) {
 	v := headerValues(h, "If-Match")
 	m := parseMatch(v, false)
@@ -96,15 +99,16 @@ func writeMatch(h http.Header) (Match, error) {
 	return m, nil
 }
 
-// Any says whether there is a condition.
+// Any reports whether any condition is set.
 func (c *WriteConditions) Any() bool {
 	return c.IfMatch.Set || c.IfNoneMatchAny || c.ModifiedSeconds != nil || c.Size != nil ||
 		c.ModifiedSince != nil || c.UnmodifiedSince != nil
 }
 
-// Check evaluates the conditions: exists says that the current version is an object (a delete
-// marker is absence). nil, 412 PreconditionFailed, or 404 NoSuchKey for an If-Match against
-// nothing; the conditions of DeleteObject on size and time hold for nothing.
+// Check evaluates the conditions against the current version of a key. exists is false if the key
+// has no object or its current version is a delete marker. Check returns nil, 412
+// PreconditionFailed, or 404 NoSuchKey for If-Match on a missing object. The size and time
+// conditions of DeleteObject hold for a missing object.
 func (c *WriteConditions) Check(exists bool, e digest.ETag, modifiedMS int64, size uint64) error {
 	if !exists {
 		if c.IfMatch.Set {

@@ -19,7 +19,7 @@ import (
 	"minikv/internal/digest"
 )
 
-// canned is an HTTP client that answers every request alike.
+// canned is an HTTP client that returns the same response to every request.
 type canned struct {
 	status int
 	body   []byte
@@ -30,7 +30,8 @@ func (c canned) Do(r *http.Request) (*http.Response, error) {
 		Body: io.NopCloser(bytes.NewReader(c.body)), ContentLength: int64(len(c.body))}, nil
 }
 
-// readWithSDK runs an operation of the SDK against a canned answer.
+// readWithSDK calls an SDK operation that receives body as its response, and returns the parsed
+// output.
 func readWithSDK[I, O any](t testing.TB, op func(*s3.Client) func(context.Context, *I, ...func(*s3.Options)) (*O, error), in *I, body []byte) *O {
 	t.Helper()
 	out, err := op(sdkClient(canned{200, body}))(context.Background(), in)
@@ -96,7 +97,7 @@ func TestListV1ReadBySDK(t *testing.T) {
 	require.Equal(t, awkwardKey+"/", *out.NextMarker)
 	require.Equal(t, "id", *out.Contents[0].Owner.ID)
 	out = get(&ListParams{MaxKeys: 3})
-	require.Nil(t, out.NextMarker) // only with a delimiter
+	require.Nil(t, out.NextMarker) // NextMarker is returned only for a listing with a delimiter.
 	require.Nil(t, out.Contents[0].Owner)
 
 	out = get(&ListParams{Marker: "m n", Prefix: "a b", Delimiter: "/+", MaxKeys: 3, EncodingURL: true})
@@ -120,8 +121,8 @@ func TestControlCharactersAreEscapedDistinctly(t *testing.T) {
 	require.Equal(t, "&#x7F;\uFFFDü", string(appendText(nil, "\x7f\xffü")))
 }
 
-// Where a key only repeats the request, a parser must not fail of it: XML 1.0 has no control
-// characters, escaped or not.
+// A response that only echoes the request's key must be parseable for any key. XML 1.0 forbids most
+// control characters, even if they are escaped.
 func TestEchoedKeysAreValidXML(t *testing.T) {
 	const key = "a\x01\x00\uFFFE\r\n\t<ü"
 	for _, body := range [][]byte{
@@ -270,10 +271,11 @@ func TestAttributesReadBySDK(t *testing.T) {
 	out := get(&Attributes{Params: &AttributesParams{ETag: true, Checksum: true, Parts: true, StorageClass: true, Size: true, MaxParts: 1, Marker: 1},
 		ETag: etag(t, tagA+"-2"), Size: 12, Checksum: sum, PartCount: 2, Truncated: true,
 		Parts: []Part{{Number: 2, Size: 6, Checksum: digest.Of(digest.SHA1, nil)}}})
-	require.Equal(t, tagA+"-2", *out.ETag) // bare
+	require.Equal(t, tagA+"-2", *out.ETag) // This response has the ETag without quotes.
 	require.Equal(t, int64(12), *out.ObjectSize)
 	require.Equal(t, types.StorageClassStandard, out.StorageClass)
-	require.Equal(t, strings.TrimSuffix(sum.String(), "-2"), *out.Checksum.ChecksumSHA1) // here without the number of parts
+	// This response omits the checksum's part count suffix.
+	require.Equal(t, strings.TrimSuffix(sum.String(), "-2"), *out.Checksum.ChecksumSHA1)
 	require.Equal(t, types.ChecksumTypeComposite, out.Checksum.ChecksumType)
 	require.Equal(t, int32(2), *out.ObjectParts.TotalPartsCount)
 	require.Equal(t, "1", *out.ObjectParts.PartNumberMarker)
@@ -298,7 +300,7 @@ func TestTaggingReadBySDK(t *testing.T) {
 	require.Equal(t, []Tag{{"k", "v"}, {"e", ""}}, tags)
 }
 
-// bigList is a full page.
+// bigList returns a full page of 1,000 entries.
 func bigList(t testing.TB) *ListResult {
 	r := &ListResult{Bucket: "bkt", Params: &ListParams{V2: true, MaxKeys: 1000}, Truncated: true, Next: "dir/file-0999"}
 	for i := range 1000 {
@@ -308,7 +310,8 @@ func bigList(t testing.TB) *ListResult {
 	return r
 }
 
-// W4: nothing for each of 1,000 keys. What the standard library needs for a page may change.
+// Writing a page of 1,000 keys must not allocate for each key (W4). The test tolerates a few
+// allocations, because those of the standard library may change.
 func TestListXMLAllocatesLittle(t *testing.T) {
 	r := bigList(t)
 	r.Params.EncodingURL, r.Params.FetchOwner, r.Params.Delimiter = true, true, "/"

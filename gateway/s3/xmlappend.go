@@ -12,8 +12,9 @@ const (
 
 const hexDigits = "0123456789ABCDEF"
 
-// appendText appends s as XML text. Control characters become numeric references (a literal one
-// would be lost or refused, and two keys would merge); bytes that are not UTF-8 become U+FFFD.
+// appendText appends s as escaped XML text. Bytes that are not UTF-8 become U+FFFD. Control
+// characters become numeric references, because a parser would drop or refuse literal ones, and two
+// different keys could then look the same.
 func appendText(dst []byte, s string) []byte {
 	start := 0
 	for i := 0; i < len(s); {
@@ -39,7 +40,7 @@ func appendText(dst []byte, s string) []byte {
 	return append(dst, s[start:]...)
 }
 
-// plainText marks the ASCII characters that stand for themselves.
+// plainText marks the ASCII characters that need no escaping in XML.
 var plainText = func() (t [utf8.RuneSelf]bool) {
 	for c := byte(0x20); c < 0x7F; c++ {
 		t[c] = c != '<' && c != '>' && c != '&' && c != '"' && c != '\''
@@ -82,9 +83,9 @@ func AppendElement(dst []byte, name, text string) []byte {
 	return AppendClose(appendText(AppendOpen(dst, name), text), name)
 }
 
-// appendEcho appends an element that repeats what the client sent and knows. What XML 1.0
-// cannot hold, escaped or not, becomes U+FFFD: parsers refuse a whole answer with a
-// control character in it.
+// appendEcho appends an element whose text the client sent and already knows. Characters that XML
+// 1.0 forbids even when escaped become U+FFFD, because parsers would otherwise refuse the whole
+// response.
 func appendEcho(dst []byte, name, text string) []byte {
 	return AppendElement(dst, name, strings.Map(func(r rune) rune {
 		if r < ' ' && r != '\t' && r != '\n' && r != '\r' {
@@ -105,8 +106,8 @@ func appendEncoded(dst []byte, name, text string, url bool) []byte {
 	return AppendClose(dst, name)
 }
 
-// appendURL percent-encodes all but unreserved characters and '/': space is %20, as S3's
-// encoding-type=url has it.
+// appendURL percent-encodes all bytes of s except unreserved characters and '/'. A space becomes
+// %20, as with S3's encoding-type=url.
 func appendURL(dst []byte, s string) []byte {
 	for i := 0; i < len(s); i++ {
 		c := s[i]
@@ -119,7 +120,8 @@ func appendURL(dst []byte, s string) []byte {
 	return dst
 }
 
-// AppendRoot appends the XML declaration and the open root element with S3's namespace.
+// AppendRoot appends the XML declaration and the start tag of the root element, with S3's
+// namespace.
 func AppendRoot(dst []byte, name string) []byte {
 	dst = append(append(append(dst, xmlHeader...), '<'), name...)
 	return append(append(dst, xmlns...), '>')

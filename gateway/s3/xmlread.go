@@ -11,34 +11,39 @@ import (
 	"minikv/internal/saved"
 )
 
-// Bounds of a request body, beside its length.
+// Limits on the structure of an XML request body.
 const (
-	xmlDepthMax    = 32
-	xmlTagBytesMax = 4 << 10 // attributes are kept while a tag is read: without a bound 8 MiB of them become 200
+	xmlDepthMax = 32
+	// xmlTagBytesMax limits the length of a single XML tag. The decoder keeps all attributes of a tag
+	// in memory, where they take many times their encoded size.
+	xmlTagBytesMax = 4 << 10
 )
 
-// XMLReader walks an XML body as a recursive descent: a function that is given an element consumes
-// it with Children, Text, Trimmed or Skip. It builds no tree, so memory is bounded by the body and
-// what the caller keeps.
+// XMLReader parses an XML body by recursive descent. A function that is called for an element must
+// consume it with Children, Text, Trimmed or Skip. No tree is built, so memory use is bounded by
+// the body and the values that the caller keeps.
 type XMLReader struct {
 	d    *xml.Decoder
-	open []string // names of the elements that are, from the root on
-	last string   // name of what was closed since the last one opened; "": nothing
+	open []string // names of the open elements, starting at the root
+	last string   // the most recently closed child of the innermost open element, if any
 }
 
-// MalformedXML is the refusal of a body that is no XML, or not of its schema.
+// MalformedXML returns the error for a body that is not well-formed XML or does not match its
+// schema.
 func MalformedXML() *Error { return NewError(CodeMalformedXML, "") }
 
-// ParseXML walks a body whose root element is root, with any namespace or none. fn consumes the
-// root's content. A DTD, an unknown entity, too deep nesting, another root, or text after the root
-// is 400 MalformedXML, no body MissingRequestBodyError.
+// ParseXML parses a body whose root element has the name root, in any namespace or none. fn must
+// consume the root's content. ParseXML returns 400 MalformedXML for a DTD, an unknown entity,
+// excessive nesting, a different root or text after the root, and MissingRequestBodyError for an
+// empty body.
 func ParseXML(body []byte, root string, fn func(x *XMLReader) error) error {
 	if len(body) == 0 {
 		return NewError(CodeMissingRequestBodyError, "")
 	}
 	text := saved.Text(body)
 	known := knownCharset
-	if !bytes.HasSuffix(body, text) { // it was UTF-16, and may say so
+	// The body was converted from UTF-16, and its XML declaration may still name that encoding.
+	if !bytes.HasSuffix(body, text) {
 		known = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	}
 	body = text
@@ -61,11 +66,11 @@ func ParseXML(body []byte, root string, fn func(x *XMLReader) error) error {
 	return x.epilog()
 }
 
-// locationBytesMax bounds what an error repeats of a body, in bytes.
+// locationBytesMax is the length of the longest element path that an error message includes.
 const locationBytesMax = 200
 
-// addLocation tells in a refusal which element it is about: AWS's words alone leave the client
-// guessing.
+// addLocation adds the path of the current element to a MalformedXML error, because AWS's standard
+// message does not tell the client which element is wrong.
 func (x *XMLReader) addLocation(err error) error {
 	e, ok := err.(*Error)
 	if !ok || e.Code != CodeMalformedXML {
@@ -94,8 +99,8 @@ func (x *XMLReader) leave() {
 	x.open, x.last = x.open[:n], x.open[n]
 }
 
-// knownCharset reads bodies that are declared as ASCII, which is UTF-8 too, and UTF-8 by the name
-// that Python gives it: some XML writers declare either unasked.
+// knownCharset is the XML decoder's CharsetReader. It accepts ASCII, which is a subset of UTF-8,
+// and "utf8", which is Python's spelling. Some XML writers declare these encodings by default.
 func knownCharset(charset string, r io.Reader) (io.Reader, error) {
 	switch strings.ToLower(charset) {
 	case "us-ascii", "ascii", "utf8":
@@ -123,13 +128,14 @@ func (x *XMLReader) prolog() (xml.StartElement, error) {
 				return xml.StartElement{}, MalformedXML()
 			}
 		case xml.Comment:
-		default: // a DTD is a directive
+		default: // This includes a DTD, which the decoder returns as an xml.Directive.
 			return xml.StartElement{}, MalformedXML()
 		}
 	}
 }
 
-// epilog reads what follows the root element: nothing but space and comments.
+// epilog reads the rest of the body after the root element, where only white space and comments are
+// allowed.
 func (x *XMLReader) epilog() error {
 	for {
 		t, err := x.d.Token()
@@ -151,8 +157,8 @@ func (x *XMLReader) epilog() error {
 	}
 }
 
-// boundedTags says whether every tag is at most xmlTagBytesMax long and there is no DTD. What is
-// not well-formed otherwise is left to the decoder.
+// boundedTags reports whether b has no DTD and no XML tag longer than xmlTagBytesMax. It leaves
+// other syntax errors to the decoder.
 func boundedTags(b []byte) bool {
 	for {
 		i := bytes.IndexByte(b, '<')
@@ -171,7 +177,7 @@ func boundedTags(b []byte) bool {
 		default:
 			n := tagLength(b[:min(len(b), xmlTagBytesMax)])
 			if n < 0 {
-				return len(b) <= xmlTagBytesMax // cut off: the decoder says so
+				return len(b) <= xmlTagBytesMax // The decoder reports a short, unterminated tag.
 			}
 			b = b[n:]
 			continue
@@ -184,8 +190,8 @@ func boundedTags(b []byte) bool {
 	}
 }
 
-// tagLength is the length of the tag that b begins with, -1 if it does not end in b. A '>' in
-// quotes ends nothing.
+// tagLength returns the length of the XML tag at the start of b, or -1 if the tag does not end
+// within b. A '>' inside quotes does not end the tag.
 func tagLength(b []byte) int {
 	quote := byte(0)
 	for i, c := range b {
@@ -205,8 +211,8 @@ func tagLength(b []byte) int {
 
 func blank(b []byte) bool { return len(bytes.TrimLeft(b, " \t\r\n")) == 0 }
 
-// Children calls fn with the local name of each child of the open element, up to the element's end.
-// fn consumes the child.
+// Children consumes the current element, calling fn with the local name of each child. fn must
+// consume the child.
 func (x *XMLReader) Children(fn func(name string) error) error {
 	for {
 		t, err := x.d.Token()
@@ -235,7 +241,7 @@ func (x *XMLReader) Children(fn func(name string) error) error {
 	}
 }
 
-// Text consumes an element that holds text only.
+// Text consumes an element that contains only text, and returns the text.
 func (x *XMLReader) Text() (string, error) {
 	var b strings.Builder
 	for {
@@ -256,13 +262,14 @@ func (x *XMLReader) Text() (string, error) {
 	}
 }
 
-// Trimmed is Text without space around it, for numbers, dates and tags.
+// Trimmed is like Text but removes surrounding white space. It is meant for numbers, dates and
+// ETags.
 func (x *XMLReader) Trimmed() (string, error) {
 	s, err := x.Text()
 	return strings.Trim(s, " \t\r\n"), err
 }
 
-// OneOf is Trimmed of an element that has one of these values.
+// OneOf is like Trimmed but returns MalformedXML unless the text is one of values.
 func (x *XMLReader) OneOf(values ...string) (string, error) {
 	s, err := x.Trimmed()
 	if err == nil && !slices.Contains(values, s) {
@@ -271,7 +278,7 @@ func (x *XMLReader) OneOf(values ...string) (string, error) {
 	return s, err
 }
 
-// Skip consumes an element and all below it.
+// Skip consumes the current element and all its descendants.
 func (x *XMLReader) Skip() error {
 	for open := 1; open > 0; {
 		t, err := x.d.Token()
