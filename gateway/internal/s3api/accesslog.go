@@ -43,7 +43,7 @@ func (c *call) LogAccess() {
 	}
 }
 
-// logDeletedKeys adds a line for each key of a bulk delete.
+// logDeletedKeys adds an access log line for each key of a DeleteObjects request.
 func (c *call) logDeletedKeys(e accesslog.Entry) {
 	e.Operation, e.Sent = "BATCH.DELETE.OBJECT", 0
 	for i := range c.deleted {
@@ -62,13 +62,16 @@ func (c *call) accessLogEntry() accesslog.Entry {
 	if c.objectSizeKnown {
 		e.Size = int64(c.objectSize)
 	}
-	if c.In == 0 { // else it is not known when the last byte came
+	// The turnaround time starts at the request's last byte, and that time is known only for a request
+	// without a body.
+	if c.In == 0 {
 		e.Thought = c.FirstByte
 	}
 	return e
 }
 
-// logNames are the operations whose name in access logs is not that of their query.
+// logNames holds the resource names that access logs use for operations whose name cannot be
+// derived from their query key.
 var logNames = map[string]string{
 	"ListObjects": "BUCKET", "ListObjectsV2": "BUCKET", "ListObjectVersions": "BUCKETVERSIONS",
 	"DeleteObjects": "MULTI_OBJECT_DELETE", "UploadPart": "PART", "UploadPartCopy": "PART",
@@ -80,7 +83,8 @@ var logNames = map[string]string{
 	"GetObjectAttributes": "OBJECT_ATTRIBUTES",
 }
 
-// logName is REST.GET.OBJECT for GetObject.
+// logName returns the request's operation name for access logs, such as REST.GET.OBJECT for
+// GetObject.
 func (c *call) logName() string {
 	port, method, resource := "REST", c.HTTP.Method, "BUCKET"
 	switch {
@@ -106,7 +110,7 @@ func (c *call) logName() string {
 	return port + "." + method + "." + resource
 }
 
-// upperSnakeCase is PUBLIC_ACCESS_BLOCK for publicAccessBlock.
+// upperSnakeCase converts a query key such as publicAccessBlock to PUBLIC_ACCESS_BLOCK.
 func upperSnakeCase(query string) string {
 	var b strings.Builder
 	for _, r := range query {
@@ -118,8 +122,9 @@ func upperSnakeCase(query string) string {
 	return strings.ReplaceAll(b.String(), "-", "_")
 }
 
-// checkLoggingTarget refuses a target that can never take the source's logs. Its permissions count
-// only at delivery: tools such as Terraform may set its policy afterwards.
+// checkLoggingTarget refuses a target bucket that cannot receive the access logs of source. The
+// target's permissions are checked only at delivery, because tools such as Terraform may set its
+// policy later.
 func (c *call) checkLoggingTarget(to documents.Logging, source *metapb.BucketRow) error {
 	refuse := func(text string) error {
 		return s3.NewError(s3.CodeInvalidTargetBucketForLogging, text).With("TargetBucket", to.Bucket)

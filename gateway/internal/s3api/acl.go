@@ -9,8 +9,10 @@ import (
 	"minikv/gateway/s3"
 )
 
-// newACL is the ACL that the headers ask for, of an object that the permit lets the caller write;
-// nil: private. A bucket with BucketOwnerEnforced takes only bucket-owner-full-control.
+// newACL returns the ACL that the headers request for the object that p authorizes writing, or nil
+// for a private ACL. A bucket with BucketOwnerEnforced accepts only full control for the bucket
+// owner. Since p may rest on a cached bucket row, it is renewed before an ACL is refused for that
+// reason.
 func (c *call) newACL(p *objects.Permit) (*iam.ACL, error) {
 	given, ownerOnly := s3.HasACL(c.Headers, p.Bucket().Owner)
 	if !given {
@@ -24,8 +26,9 @@ func (c *call) newACL(p *objects.Permit) (*iam.ACL, error) {
 	return c.headerACL(false, p.Bucket().Owner, !ownerOnly && p.TakesNoACL())
 }
 
-// headerACL parses the ACL in the headers. If the bucket refuses it, an invalid ACL is reported
-// first, and any other gets the code on which clients retry without an ACL.
+// headerACL parses the ACL in the request headers. refused is true if the bucket does not accept
+// this ACL. An invalid ACL is then still reported as invalid, and any other causes
+// AccessControlListNotSupported, on which clients retry without an ACL.
 func (c *call) headerACL(ofBucket bool, owner string, refused bool) (*iam.ACL, error) {
 	acl, err := s3.ACLOfHeader(c.Headers, ofBucket, owner, c.s.directory)
 	if refused && (err == nil || s3.ErrorOf(err).Code == s3.CodeNotImplemented) {
@@ -34,8 +37,8 @@ func (c *call) headerACL(ofBucket bool, owner string, refused bool) (*iam.ACL, e
 	return acl, err
 }
 
-// readACL reads the ACL that is to be set, from headers or a body. closed: the bucket takes only
-// that which says what holds anyway.
+// readACL parses the ACL of PutBucketAcl or PutObjectAcl from the headers or the body. If
+// aclsDisabled is true, it accepts only an ACL that gives full control to the owner alone.
 func (c *call) readACL(owner string, aclsDisabled bool) (*iam.ACL, error) {
 	var body []byte
 	if c.hasBody() {

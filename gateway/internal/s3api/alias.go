@@ -10,14 +10,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// aliasOperations are those that an alias, the read-only view of a past moment, answers.
+// aliasOperations are the operations on objects and listings that an alias supports. An alias is a
+// read-only view of a bucket at a past moment.
 var aliasOperations = map[string]bool{
 	"GetObject": true, "HeadObject": true, "GetObjectAttributes": true, "GetObjectTagging": true,
 	"ListObjects": true, "ListObjectsV2": true, "HeadBucket": true, "GetBucketLocation": true,
 }
 
-// aliasSettings are the operations besides those of documents that read the configuration of an
-// alias.
+// aliasSettings are the operations that read an alias's configuration, in addition to those with
+// State s3.Document.
 var aliasSettings = map[string]bool{
 	"GetBucketAcl": true, "GetBucketPolicyStatus": true, "GetBucketVersioning": true, "GetObjectLockConfiguration": true,
 }
@@ -27,7 +28,8 @@ func isAlias(name string) bool {
 	return ok
 }
 
-// aliasNames is Target.Names for a request to an alias.
+// aliasNames is like s3.Target.Names for a request to an alias. It also refuses operations that
+// aliases do not support.
 func (c *call) aliasNames() (bucket object.Bucket, key object.Key, err error) {
 	readsDocument := c.op.State == s3.Document && c.op.Method == http.MethodGet
 	if !aliasOperations[c.op.Name] && !aliasSettings[c.op.Name] && !readsDocument {
@@ -40,12 +42,14 @@ func (c *call) aliasNames() (bucket object.Bucket, key object.Key, err error) {
 	return object.Bucket(c.target.Bucket), key, err
 }
 
-// missingAlias says why an alias does not exist, such as the oldest time that is kept.
+// missingAlias returns a NoSuchBucket error that explains why the alias does not exist, for example
+// because its moment is older than the bucket's history.
 func (c *call) missingAlias(err error) *s3.Error {
 	return s3.Errorf(s3.CodeNoSuchBucket, "The specified bucket does not exist: %s.", errs.Message(err)).With("BucketName", string(c.bucket))
 }
 
-// readDocuments returns the documents that a request reads: of an alias, those of its moment.
+// readDocuments authorizes the request and returns the bucket's documents. For an alias, it returns
+// the documents as of the alias's moment.
 func (c *call) readDocuments() (set documents.Set, err error) {
 	if isAlias(string(c.bucket)) {
 		_, set, err = c.s.objects.PastConfig(c.HTTP.Context(), c.ask())
@@ -54,7 +58,8 @@ func (c *call) readDocuments() (set documents.Set, err error) {
 	return c.s.objects.Documents(c.HTTP.Context(), c.ask())
 }
 
-// readConfigRow is readDocuments for versioning and object lock.
+// readConfigRow authorizes the request and returns the bucket row, which holds the versioning and
+// object lock settings. For an alias, it returns the row as of the alias's moment.
 func (c *call) readConfigRow() (row *metapb.BucketRow, err error) {
 	if isAlias(string(c.bucket)) {
 		row, _, err = c.s.objects.PastConfig(c.HTTP.Context(), c.ask())

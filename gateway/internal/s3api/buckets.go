@@ -19,7 +19,8 @@ func (c *call) listBuckets() error {
 	}
 	res := s3.BucketsResult{Params: &p, OwnerID: c.Account.CanonicalID, OwnerName: c.Account.DisplayName}
 	for q := (&metapb.ListBucketsQuery{Prefix: p.Prefix, After: p.After}); ; q.After = res.Next {
-		q.Limit = uint32(p.MaxBuckets - len(res.Buckets)) // more pages: those of other regions leave room
+		// The region filter may drop buckets, so filling one page can take several queries.
+		q.Limit = uint32(p.MaxBuckets - len(res.Buckets))
 		ans, err := c.s.objects.ListBucketsFor(c.HTTP.Context(), c.ask(), q)
 		if err != nil {
 			return err
@@ -41,8 +42,9 @@ func (c *call) listBuckets() error {
 	return nil
 }
 
-// regionOf is the region that a bucket was made for, as long as requests may be signed for it:
-// clients that ask for a bucket's region sign for what they hear.
+// regionOf returns the region to report for a bucket. Clients sign their requests for that region,
+// so it is the bucket's own region only if the server accepts signatures for it, and the server's
+// region otherwise.
 func (s *Server) regionOf(b *metapb.BucketRow) string {
 	if r := b.GetRegion(); r != "" && (s.anyRegion || r == "us-east-1") {
 		return r
@@ -73,7 +75,9 @@ func (c *call) createBucket() error {
 	}
 	plain := len(docs) == 0
 	if o := documents.Ownership(c.Get("X-Amz-Object-Ownership")); o != "" {
-		docs[documents.OwnershipName], plain = o, plain && o == documents.ObjectWriter // which version 1df4e69 took again and again
+		// Release 1df4e69 accepted a repeated CreateBucket with ObjectWriter, so that ownership still
+		// counts as a plain request.
+		docs[documents.OwnershipName], plain = o, plain && o == documents.ObjectWriter
 	}
 	lock := strings.EqualFold(c.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true")
 	cmd := &metapb.CreateBucket{Owner: c.Account.CanonicalID, Region: region, ObjectLock: lock}
@@ -82,7 +86,9 @@ func (c *call) createBucket() error {
 	}
 	_, err = c.s.objects.CreateBucket(c.HTTP.Context(), c.ask(), cmd, docs)
 	if errs.Is(err, errs.BucketOwned) && c.s.region == "us-east-1" && plain && !lock {
-		err = nil // as AWS does there; but nothing that the bucket would not get is passed over in silence
+		// In us-east-1, AWS lets the owner create a bucket again. A request with settings still fails,
+		// because they would not be applied to the existing bucket.
+		err = nil
 	}
 	if err != nil {
 		return err
@@ -92,12 +98,13 @@ func (c *call) createBucket() error {
 	return nil
 }
 
-// irelandAlias is the old name of eu-west-1. GetBucketLocation returns it to who created with it.
+// irelandAlias is the legacy name of eu-west-1. GetBucketLocation returns it for a bucket that was
+// created with it.
 const irelandAlias = "EU"
 
-// regionFor is the region of a bucket that is made with a location constraint. Unless a region was
-// set every constraint is taken; what is no region's name, as other stores have them, leaves the
-// bucket in the usual one.
+// regionFor returns the region of a new bucket with the given location constraint. If the server
+// has a fixed region, any other constraint is refused. Otherwise every constraint is accepted, and
+// one that is not a valid region name, as used by other S3 servers, selects the default region.
 func (s *Server) regionFor(location string) (string, error) {
 	region := location
 	if region == irelandAlias {
@@ -114,7 +121,7 @@ func (s *Server) regionFor(location string) (string, error) {
 	return region, nil
 }
 
-// readCreateBucketBody reads the body of CreateBucket, which may be missing altogether.
+// readCreateBucketBody reads and parses the optional body of CreateBucket.
 func (c *call) readCreateBucketBody() (s3.NewBucket, error) {
 	if !c.hasBody() {
 		return s3.NewBucket{}, nil
@@ -126,7 +133,7 @@ func (c *call) readCreateBucketBody() (s3.NewBucket, error) {
 	return s3.ParseCreateBucket(body)
 }
 
-// hasBody says whether the request has a body, be it empty.
+// hasBody reports whether the request declares a body, even an empty one.
 func (c *call) hasBody() bool {
 	return len(c.HTTP.Header["Content-Length"]) > 0 || len(c.HTTP.TransferEncoding) > 0 || c.Auth.Payload.Mode.Framed()
 }
@@ -143,7 +150,7 @@ func (c *call) headBucket() error {
 	return nil
 }
 
-// setRegionHeader names the bucket's region, from which clients learn what to sign for.
+// setRegionHeader sets x-amz-bucket-region, from which clients learn which region to sign for.
 func (c *call) setRegionHeader(b *metapb.BucketRow) { c.Set("x-amz-bucket-region", c.s.regionOf(b)) }
 
 func (c *call) deleteBucket() error {
@@ -151,11 +158,14 @@ func (c *call) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	if c.s.restBucket != "" && string(c.bucket) == c.s.restBucket { // also one that was there before it was bound, which its row does not know
+	// Check the name here, because a bucket that existed before it became the REST API's bucket is not
+	// marked as such in its row.
+	if c.s.restBucket != "" && string(c.bucket) == c.s.restBucket {
 		return s3.Errorf(s3.CodeInvalidRequest, "The bucket %s is used by the REST API (rest-bucket) and cannot be deleted.", c.s.restBucket)
 	}
 	if err := c.s.objects.DeleteBucket(c.HTTP.Context(), permit); err != nil {
-		if errs.Is(err, errs.BucketNotEmpty) { // listings of objects may show none
+		// A versioned bucket can look empty in ListObjects, so the message mentions versions.
+		if errs.Is(err, errs.BucketNotEmpty) {
 			if row, rowErr := c.bucketRow(); rowErr == nil && row.Versioning != metapb.Versioning_UNVERSIONED {
 				return s3.NewError(s3.CodeBucketNotEmpty, "The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
 			}

@@ -9,34 +9,40 @@ import (
 	"minikv/internal/object"
 )
 
-// call is one request on its way, and its http.ResponseWriter. Not for concurrent use.
+// call holds the state of one S3 request, and is its http.ResponseWriter. It is not safe for
+// concurrent use.
 type call struct {
 	s3port.Call
 	s *Server
 
-	// Filled in by Handle, in this order.
+	// Handle fills in the following fields as it parses the request.
 	target  s3.Target
 	query   s3.Query
 	op      *s3.Operation
-	form    *s3.Form // nil: the request is no form upload
+	form    *s3.Form // nil unless the request is a form upload
 	bucket  object.Bucket
 	key     object.Key
-	version string // versionId, as sent
-	region  string // of the bucket, once it was read
+	version string // the versionId query parameter
+	region  string // the bucket's region, set once its row has been read
 
-	locationConstraint   string   // where a new bucket is to be, as sent
-	sentTags             []s3.Tag // that came in the body
-	tagsRead, tagsNeeded bool     // asked: by a condition, before they were read
-	sentLock             *s3.ObjectLock
-	lockNeeded           bool
-	customerMD5          string // of the key that the client brought
+	// The following fields hold request values for policy conditions. Tags and locks that arrive in
+	// the body are read only after a first authorization. If that needed them, tagsNeeded or
+	// lockNeeded is set, and the request is authorized again.
+	locationConstraint   string
+	sentTags             []s3.Tag // the tags from the request body
+	tagsRead, tagsNeeded bool
+	// the retention or legal hold from the request body
+	sentLock    *s3.ObjectLock
+	lockNeeded  bool
+	customerMD5 string // MD5 of the request's SSE-C key, which the response echoes
 
-	// For access logs.
+	// The following fields are for the access log.
 	website         bool
-	objectSizeKnown bool // objectSize is known
+	objectSizeKnown bool
 	objectSize      uint64
-	deleted         []s3.DeleteResult // of a bulk delete
+	deleted         []s3.DeleteResult // the results of DeleteObjects
 
+	// whether the CORS rules have been evaluated
 	corsDecided bool
 }
 

@@ -10,15 +10,17 @@ import (
 	"minikv/gateway/s3"
 )
 
-// publishingOperations are the operations after which a key has another object.
+// publishingOperations are the operations that put a new object at a key. The condition key
+// s3:ObjectCreationOperation is true for them.
 var publishingOperations = map[string]bool{"PutObject": true, "CopyObject": true, "CompleteMultipartUpload": true, "PostObject": true, "RenameObject": true}
 
 // newObjectOperations are the operations whose headers describe a new object.
 var newObjectOperations = map[string]bool{"PutObject": true, "CopyObject": true, "CreateMultipartUpload": true, "PostObject": true}
 
 // usesConditionKey reports whether the operation acts on the parameter or header that a condition
-// key comes from. Several operations share an action, and a parameter that one of them ignores must
-// not satisfy a condition: x-amz-acl in a rename, say, or x-amz-copy-source in a form.
+// key comes from. Several operations share an IAM action, and a parameter that one of them ignores
+// must not satisfy a condition. Examples are x-amz-acl in a rename and x-amz-copy-source in a form
+// upload.
 func (c *call) usesConditionKey(key string) bool {
 	op := c.op.Name
 	switch key {
@@ -31,7 +33,8 @@ func (c *call) usesConditionKey(key string) bool {
 	case "s3:x-amz-object-ownership", "s3:x-amz-bucket-namespace":
 		return op == "CreateBucket"
 	case "s3:if-match", "s3:if-none-match":
-		return c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead // a write evaluates or refuses them
+		// Every write either evaluates or refuses If-Match and If-None-Match.
+		return c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead
 	}
 	name, _ := strings.CutPrefix(key, "s3:")
 	switch {
@@ -43,10 +46,12 @@ func (c *call) usesConditionKey(key string) bool {
 	return false
 }
 
-// continuesUpload reports whether the request is about a multipart upload that has begun.
+// continuesUpload reports whether the request addresses an existing multipart upload.
 func (c *call) continuesUpload() bool { return c.op.Query == "uploadId" || c.op.Query2 == "uploadId" }
 
-// conditionValues gives what the request has for a condition key of a policy; nil: nothing.
+// conditionValues returns the request's values for a policy condition key, or nil if it has none.
+// It returns policy.Settled for keys that are evaluated at another time, such as when a multipart
+// upload began.
 func (c *call) conditionValues(key string) []string {
 	if !c.usesConditionKey(key) {
 		return nil
@@ -59,7 +64,9 @@ func (c *call) conditionValues(key string) []string {
 		return nil
 	case "s3:max-keys":
 		return c.maxKeys()
-	case "s3:locationconstraint": // none is none, as on AWS, also for the usual region
+	// As on AWS, the key has no value if the request has no location constraint, even in the default
+	// region.
+	case "s3:locationconstraint":
 		if c.locationConstraint == "" {
 			return nil
 		}
@@ -83,8 +90,8 @@ func (c *call) conditionValues(key string) []string {
 	return c.ConditionKey(key)
 }
 
-// maxKeys is how many keys a listing asks for: it always has a value, or else who asks for
-// none would get more than a policy lets him.
+// maxKeys returns the value of the condition key s3:max-keys. The key always has a value, because a
+// client that omits max-keys could otherwise list more keys than a policy allows.
 func (c *call) maxKeys() []string {
 	v := c.query.Get("max-keys")
 	if n, err := strconv.Atoi(v); err == nil {
@@ -93,8 +100,8 @@ func (c *call) maxKeys() []string {
 	return []string{cmp.Or(v, strconv.Itoa(s3.PageMax))}
 }
 
-// describesObject are headers that describe an object. Of an upload in parts they come when it
-// begins.
+// describesObject reports whether a header sets a property of a new object. A multipart upload
+// sends these headers only in CreateMultipartUpload.
 func describesObject(header string) bool {
 	switch header {
 	case "x-amz-acl", "x-amz-storage-class", "x-amz-website-redirect-location":
@@ -103,7 +110,9 @@ func describesObject(header string) bool {
 	return strings.HasPrefix(header, "x-amz-grant-") || strings.HasPrefix(header, "x-amz-server-side-encryption")
 }
 
-// copySourceNames is bucket/key as the copy reads the header, however that is encoded.
+// copySourceNames returns the values of the condition key s3:x-amz-copy-source. They are the
+// decoded "bucket/key" names that the copy may read, so that a client cannot evade a condition by
+// encoding the header differently.
 func copySourceNames(header string) []string {
 	if header == "" {
 		return nil

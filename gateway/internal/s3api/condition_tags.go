@@ -7,7 +7,7 @@ import (
 	"minikv/gateway/s3"
 )
 
-// tagScope is what tags of a request are for.
+// tagScope says whether a condition key refers to the object tags or the bucket tags in a request.
 type tagScope uint8
 
 const (
@@ -15,8 +15,8 @@ const (
 	bucketTags
 )
 
-// parseTagConditionKey reads a condition key that is about the tags of the request: the name of
-// one, or "" for the names of all.
+// parseTagConditionKey parses a condition key that refers to the tags in a request. name is the key
+// of a single tag, or empty if the condition key refers to the list of all tag keys.
 func parseTagConditionKey(key string) (scope tagScope, name string, ok bool) {
 	switch key {
 	case "s3:requestobjecttagkeys":
@@ -31,9 +31,12 @@ func parseTagConditionKey(key string) (scope tagScope, name string, ok bool) {
 	return bucketTags, name, ok
 }
 
-// tagConditionValues answers for a tag that the request gives, or for the names of all (""). Where
-// tags come in a body, that is read once the request may be made but for them; then it is asked
-// again.
+// tagConditionValues returns the value of the request's tag with the given name, or all tag keys if
+// name is empty.
+//
+// A body is read only after authorization. Until a body with tags has been read, tagConditionValues
+// therefore returns policy.Settled, which satisfies the condition, and the handler authorizes the
+// request again afterwards.
 func (c *call) tagConditionValues(scope tagScope, name string) []string {
 	tags, settled := c.sentTags, false
 	op := c.op.Name
@@ -70,7 +73,8 @@ func (c *call) tagConditionValues(scope tagScope, name string) []string {
 	return values
 }
 
-// tagsInHeader are those that come beside an object. Bad ones are refused elsewhere.
+// tagsInHeader returns the tags in the request's headers or form fields. It returns nil if they are
+// invalid, because the handler refuses such a request.
 func (c *call) tagsInHeader() []s3.Tag {
 	pairs, err := c.headerTags()
 	if err != nil {

@@ -36,7 +36,7 @@ func tagsOf(pairs []*metapb.Pair) []s3.Tag {
 	return out
 }
 
-// pickChecksum is the checksum of an algorithm among several; zero if it is not there.
+// pickChecksum returns the checksum in sums that has algorithm a, or zero if there is none.
 func pickChecksum(sums []*metapb.Checksum, a digest.Algorithm) digest.Checksum {
 	for _, s := range sums {
 		if digest.Algorithm(s.GetAlgorithm()) == a {
@@ -46,10 +46,11 @@ func pickChecksum(sums []*metapb.Checksum, a digest.Algorithm) digest.Checksum {
 	return digest.Checksum{}
 }
 
-// uploadIDText is an upload id on the wire: 32 hexadecimal digits.
+// uploadIDText formats an upload ID for clients, as 32 hexadecimal digits.
 func uploadIDText(id []byte) string { return hex.EncodeToString(id) }
 
-// parseUploadID reads one; what is none names no upload: 404 NoSuchUpload.
+// parseUploadID parses an upload ID. A malformed ID cannot name an upload, so the error is
+// errs.NoSuchUpload.
 func parseUploadID(s string) (id objects.UploadID, err error) {
 	if n, err := hex.Decode(id[:], []byte(s[:min(len(s), 2*len(id))])); err != nil || n != len(id) || len(s) != 2*len(id) {
 		return id, errs.E("gateway.parseUploadID", errs.NoSuchUpload, "")

@@ -12,8 +12,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// copySource reads and authorizes the source of a copy. A body would be an object or a part of its
-// own, which the sender may have meant.
+// copySource parses and authorizes the source of a copy. It refuses a request with a body, because
+// the client may have meant to upload that body instead.
 func (c *call) copySource() (objects.CopySource, error) {
 	if c.HTTP.ContentLength > 0 {
 		return objects.CopySource{}, s3.NewError(s3.CodeInvalidRequest, "A copy request must not have a body.")
@@ -51,8 +51,8 @@ func (c *call) copySource() (objects.CopySource, error) {
 	return objects.CopySource{Permit: permit, Version: src.VersionID, Conditions: objects.ConditionsOf(&conditions), Customer: customer}, err
 }
 
-// firstExistingKey is the first of the keys that has an object, or the first if none has: a header
-// may be read in several ways.
+// firstExistingKey returns the first of keys that has an object, or keys[0] if none has. The keys
+// are the possible readings of an ambiguously encoded source header.
 func (c *call) firstExistingKey(ask objects.Ask, keys []object.Key, version string) (object.Key, error) {
 	if len(keys) == 1 {
 		return keys[0], nil
@@ -64,7 +64,8 @@ func (c *call) firstExistingKey(ask objects.Ask, keys []object.Key, version stri
 			return "", err
 		}
 		obj, err := c.s.objects.Stat(c.HTTP.Context(), ask, objects.GetRequest{Version: version})
-		if errs.Is(err, errs.AccessDenied) { // there is none, which the caller may not know
+		// A missing key appears as AccessDenied to a caller who may not learn that it is missing.
+		if errs.Is(err, errs.AccessDenied) {
 			continue
 		}
 		if err != nil {
@@ -77,7 +78,8 @@ func (c *call) firstExistingKey(ask objects.Ask, keys []object.Key, version stri
 	return keys[0], nil
 }
 
-// copyError names the source in the errors that are about it.
+// copyError rewrites the errors that concern the source of a copy, so that they name the source
+// instead of the destination.
 func (c *call) copyError(err error, src objects.CopySource) error {
 	switch {
 	case errs.Is(err, errs.NoSuchKey) && len(c.Headers["If-Match"]) == 0:
@@ -128,7 +130,7 @@ func (c *call) copyObject() error {
 		return c.copyError(err, req.Source)
 	}
 	c.setHeadersWithStoredTags(&req.Permit, res)
-	if res.NullVersion { // unlike other writes, a copy names the version null
+	if res.NullVersion { // Unlike other writes, a copy reports the version ID "null".
 		c.setChangedVersionHeader(res)
 	}
 	c.setEncryptionHeaders(res.Seal)
@@ -139,17 +141,18 @@ func (c *call) copyObject() error {
 	return nil
 }
 
-// setSourceVersionHeader tells which version was copied, if the source's bucket has versions.
+// setSourceVersionHeader sets x-amz-copy-source-version-id, unless the source bucket is
+// unversioned.
 func (c *call) setSourceVersionHeader(src *objects.CopySource, version []byte, null bool) {
 	if len(version) > 0 && src.Bucket().GetVersioning() != metapb.Versioning_UNVERSIONED {
 		c.Set("x-amz-copy-source-version-id", object.VersionText(version, null))
 	}
 }
 
-// parseCopyHeaders reads directives, metadata, checksum algorithm and the conditions on the
-// destination.
+// parseCopyHeaders stores the directives, metadata, checksum algorithm and destination conditions
+// of CopyObject in req.
 func (c *call) parseCopyHeaders(req *objects.CopyRequest) error {
-	if c.Get("X-Amz-Copy-Source-Range") != "" { // only parts are copied from ranges
+	if c.Get("X-Amz-Copy-Source-Range") != "" { // Only UploadPartCopy supports a source range.
 		return s3.NotImplementedHeader("x-amz-copy-source-range")
 	}
 	w, err := s3.ParseWriteConditions(c.op, c.Headers)
@@ -180,9 +183,10 @@ func (c *call) parseCopyHeaders(req *objects.CopyRequest) error {
 	return nil
 }
 
-// isNoOpCopy says that the copy would put an object in its own place as it is, encryption aside.
-// Naming a storage class makes it legal, though it be the one the object has, as with S3. An alias
-// is another bucket, although its row has the name of the one that it shows.
+// isNoOpCopy reports whether the request would copy an object onto itself without any change, apart
+// from its encryption. As in S3, naming a storage class counts as a change, even if the object
+// already has that class. An alias counts as a different bucket, although its row has the name of
+// the underlying bucket.
 func (c *call) isNoOpCopy(req *objects.CopyRequest) bool {
 	return req.Source.Bucket().GetName() == string(c.bucket) && req.Source.Bucket().GetAlias() == "" && req.Source.Key() == c.key &&
 		(req.Source.Version == "" || req.Source.Bucket().GetVersioning() == metapb.Versioning_UNVERSIONED) &&
@@ -227,8 +231,8 @@ func (c *call) uploadPartCopy() error {
 	return nil
 }
 
-// copyRange reads x-amz-copy-source-range; whether it lies within the source shows
-// when the source is read.
+// copyRange parses x-amz-copy-source-range into an offset and a length, and returns nil if the
+// header is absent. The range is checked against the source's size later, when the source is read.
 func (c *call) copyRange() (*[2]uint64, error) {
 	v := c.Get("X-Amz-Copy-Source-Range")
 	if v == "" {

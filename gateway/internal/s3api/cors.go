@@ -14,31 +14,33 @@ import (
 	"minikv/internal/object"
 )
 
-// applyBucketCORS lets the page that the request comes from read the answer, errors too, if the
-// bucket's rules do. A request without Origin costs nothing.
+// applyBucketCORS sets the CORS response headers that the bucket's rules allow. It is called for
+// error responses, too. It does nothing for a request without an Origin header.
 func (c *call) applyBucketCORS() {
 	if len(c.HTTP.Header[s3port.HeaderOrigin]) == 0 || c.corsDecided {
 		return
 	}
 	c.corsDecided = true
-	if c.target.Level == 0 { // refused before anybody knew what it is about
+	if c.target.Level == 0 { // The request was refused before its target was parsed.
 		return
 	}
-	if c.Auth == nil { // refused before the bucket was looked for in the host
-		_ = c.locateBucket(c.HTTP.Method) // the request has its error already
+	// The request was refused before locateBucket ran, so the bucket may still be in the host name.
+	if c.Auth == nil {
+		_ = c.locateBucket(c.HTTP.Method) // The request has already failed with another error.
 	}
 	rules, err := c.corsRules()
-	if err != nil { // unknown rules allow nothing
+	if err != nil { // If the rules cannot be read, no origin is allowed.
 		return
 	}
 	c.ApplyCORS(rules)
 }
 
-// corsRules are the rules of the request's bucket, or those of the setting where it has none.
-// errs.NoSuchBucket only if there is no setting.
+// corsRules returns the CORS rules of the request's bucket, or the server's default rules if the
+// bucket has none. For a missing bucket, it returns errs.NoSuchBucket only if there are no default
+// rules.
 func (c *call) corsRules() (documents.CORS, error) {
 	bucket, err := object.ParseBucket(object.BucketOf(c.target.Bucket))
-	if err != nil { // none, or a name that none can have
+	if err != nil { // The request names no bucket, or an invalid one.
 		return c.Port.CORS, nil
 	}
 	set, err := c.s.objects.Documents(c.HTTP.Context(), objects.Ask{Who: iam.Service, Action: iam.GetBucketCORS, Bucket: bucket})
@@ -54,7 +56,7 @@ func (c *call) corsRules() (documents.CORS, error) {
 	return c.Port.CORS, nil
 }
 
-// Preflight is the protocol of CORS preflight requests.
+// Preflight returns the protocol that serves CORS preflight requests.
 func (s *Server) Preflight() s3port.Protocol {
 	return s3port.Protocol{
 		Matches: func(_ *s3port.Port, r *http.Request) bool { return r.Method == http.MethodOptions },
@@ -64,14 +66,14 @@ func (s *Server) Preflight() s3port.Protocol {
 
 type preflightCall struct{ call }
 
-// Handle answers OPTIONS: whether a page may send the request that it has in mind. That one's
-// signature is not there yet, so nobody is authenticated.
+// Handle responds to an OPTIONS request, with which a browser checks whether it may send a
+// cross-origin request. A preflight request carries no credentials, so it is not authenticated.
 func (c *preflightCall) Handle() error {
 	c.corsDecided = true
 	c.Headers = c.HTTP.Header
 	var targetErr error
 	c.target, targetErr = c.Port.Target(c.HTTP)
-	c.op, _ = s3.Route(http.MethodOptions, c.target.Level, nil, nil) // for the log
+	c.op, _ = s3.Route(http.MethodOptions, c.target.Level, nil, nil) // The operation is needed only for the log.
 	origin, method := c.Get(s3port.HeaderOrigin), c.Get(s3port.HeaderRequestMethod)
 	switch {
 	case origin == "":
@@ -81,11 +83,11 @@ func (c *preflightCall) Handle() error {
 	case targetErr != nil:
 		return targetErr
 	}
-	method = cmp.Or(method, http.MethodOptions) // which no rule allows
+	method = cmp.Or(method, http.MethodOptions) // No CORS rule can allow OPTIONS.
 	c.query, _ = s3.ParseQuery(c.target.RawQuery)
-	_ = c.locateBucket(method) // what it refuses, it refuses to the request itself, too
+	_ = c.locateBucket(method) // The actual request will receive any error from locateBucket.
 	rules, err := c.corsRules()
-	refusal := "" // the usual message
+	refusal := "" // An empty message selects the default message.
 	switch {
 	case errs.Is(err, errs.NoSuchBucket):
 		refusal = "CORSResponse: Bucket not found"

@@ -62,14 +62,15 @@ func (c *call) deleteObject() error {
 	return nil
 }
 
-// deleteKey is a key to delete. An ETag must be one of something; a size or a time is wrong
-// only of what is there.
+// deleteKey builds the command's entry for one key to delete. If-Match fails if the key has no
+// object, whereas the size and time conditions can fail only for an existing object.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html
 func deleteKey(key, version string, w *s3.WriteConditions) *metapb.DeleteKey {
 	return &metapb.DeleteKey{Key: key, Version: version, Conditions: writeConditions(w), Strict: w.IfMatch.Set}
 }
 
-// deleteError is the refusal of one key; nil if it was deleted.
+// deleteError returns the error for one key of a delete, or nil if the key was deleted.
 func deleteError(r *metapb.DeleteResult) error {
 	if !r.GetFailed() && r.GetKind() == 0 {
 		return nil
@@ -114,12 +115,12 @@ func codeOf(e *s3.Error) string {
 	return string(e.Code)
 }
 
-// deletedLineMax is about how many bytes of keys a line of the log has: longer ones are cut by
-// journals.
+// deletedLineMax is the approximate limit on the bytes of keys in one log line. System journals
+// truncate longer lines.
 const deletedLineMax = 16 << 10
 
-// logDeleteResults leaves a trace of what was deleted and what was not, and by which rule, which
-// the line of the request itself has no room for.
+// logDeleteResults logs which keys DeleteObjects deleted, which it did not, and which policy
+// statement denied them. The request's own log line has no room for these details.
 func (c *call) logDeleteResults(results []s3.DeleteResult) {
 	if !c.s.log.Core().Enabled(zap.InfoLevel) {
 		return
@@ -153,7 +154,8 @@ func (c *call) logDeleteResults(results []s3.DeleteResult) {
 	}
 }
 
-// deleteItems deletes what it can; each key has its own result.
+// deleteItems deletes the items of DeleteObjects and returns a result for each. The failure of one
+// key does not affect the others.
 func (c *call) deleteItems(permit objects.Permit, items []s3.DeleteItem) ([]s3.DeleteResult, error) {
 	results := make([]s3.DeleteResult, len(items))
 	keys, at := make([]*metapb.DeleteKey, 0, len(items)), make([]int, 0, len(items))
@@ -182,7 +184,8 @@ func (c *call) deleteItems(permit objects.Permit, items []s3.DeleteItem) ([]s3.D
 	for n, r := range res.Results {
 		err := deleteError(r)
 		results[at[n]].Err = s3.ErrorOf(err)
-		if object.RefusalOf(err).Version { // unlike in DeleteObject
+		// A malformed version ID causes NoSuchVersion here, whereas DeleteObject returns InvalidArgument.
+		if object.RefusalOf(err).Version {
 			results[at[n]].Err = s3.NewError(s3.CodeNoSuchVersion, "")
 		}
 		results[at[n]].DeleteMarker = r.DeleteMarker

@@ -10,7 +10,7 @@ import (
 	"minikv/gateway/s3"
 )
 
-// serveDocument reads, writes or deletes the document that the operation names.
+// serveDocument reads, writes or deletes the bucket document that the operation names.
 func (c *call) serveDocument() error {
 	t := documents.TypeOf(c.op.Query)
 	if t == nil {
@@ -62,7 +62,8 @@ func (c *call) getDocument(t *documents.Type) error {
 	return s3.NewError(t.Missing, "").With("BucketName", string(c.bucket))
 }
 
-// setDocument stores what read gives, which is asked once the caller may do so.
+// setDocument authorizes the request, calls read, and stores the document that it returns. A nil
+// document deletes the stored one.
 func (c *call) setDocument(t *documents.Type, read func() (documents.Document, error)) error {
 	permit, err := c.allow()
 	if err != nil {
@@ -85,7 +86,7 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 			return err
 		}
 	}
-	if t.Name == "tagging" { // a condition may ask for them
+	if t.Name == "tagging" { // SetDocument authorizes again, and a policy condition may need the tags.
 		c.sentTags, _ = d.(documents.Tagging)
 		c.tagsRead = true
 	}
@@ -96,7 +97,8 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 	return nil
 }
 
-// getPolicyStatus tells whether the bucket's policy or ACL opens it to everybody.
+// getPolicyStatus implements GetBucketPolicyStatus, which reports whether the bucket's policy or
+// ACL makes it public.
 func (c *call) getPolicyStatus() error {
 	set, err := c.readDocuments()
 	if err != nil {

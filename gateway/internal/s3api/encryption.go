@@ -7,12 +7,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// acceptsCustomerKey says whether a customer's key may be sent with the request.
+// acceptsCustomerKey reports whether the request may carry an SSE-C key. That requires a secure
+// connection, unless Config.CustomerKeysPlain is set.
 func (c *call) acceptsCustomerKey() bool {
 	return c.s.customerKeysPlain || c.Secure()
 }
 
-// encryption is how the object that the request makes is to be sealed.
+// encryption returns the server-side encryption that the request specifies for a new object.
 func (c *call) encryption() (objects.Encryption, error) {
 	e, err := s3.ParseEncryption(c.Headers, c.acceptsCustomerKey)
 	switch {
@@ -28,7 +29,7 @@ func (c *call) encryption() (objects.Encryption, error) {
 	return objects.Encryption{BucketKey: e.BucketKey, HasBucketKey: e.HasBucketKey}, err
 }
 
-// customerKey is the key that came with the request; nil: none did.
+// customerKey returns the request's SSE-C key, or nil if it has none.
 func (c *call) customerKey() ([]byte, error) {
 	k, err := s3.ParseCustomerKey(c.Headers, "", c.acceptsCustomerKey)
 	if k == nil || err != nil {
@@ -38,7 +39,7 @@ func (c *call) customerKey() ([]byte, error) {
 	return k.Key, nil
 }
 
-// sourceCustomerKey is that of a copy's source.
+// sourceCustomerKey returns the SSE-C key for the source of a copy, or nil if the request has none.
 func (c *call) sourceCustomerKey() ([]byte, error) {
 	k, err := s3.ParseCustomerKey(c.Headers, s3.OfSource, c.acceptsCustomerKey)
 	if k == nil || err != nil {
@@ -47,7 +48,7 @@ func (c *call) sourceCustomerKey() ([]byte, error) {
 	return k.Key, nil
 }
 
-// setEncryptionHeaders tells how an object is sealed.
+// setEncryptionHeaders sets the response headers that describe how an object is encrypted.
 func (c *call) setEncryptionHeaders(s *metapb.Seal) {
 	switch s.GetKind() {
 	case object.SealedByStore:

@@ -12,7 +12,8 @@ import (
 	"minikv/internal/object"
 )
 
-// s3Error makes the S3 error of whatever went wrong.
+// s3Error converts err to an S3 error response, and adds the details that S3 includes, such as the
+// bucket name or the key.
 func (c *call) s3Error(err error) *s3.Error {
 	e, complete := c.ErrorOf(err)
 	if complete {
@@ -49,7 +50,7 @@ func (c *call) s3Error(err error) *s3.Error {
 	return e
 }
 
-// withPart adds what a refused complete says of the part that it is refused for.
+// withPart adds the number and size of the offending part to an error of CompleteMultipartUpload.
 func withPart(e *s3.Error, p object.RefusedPart) {
 	if p.Short {
 		e.With("ProposedSize", strconv.FormatUint(p.Size, 10)).With("MinSizeAllowed", strconv.Itoa(object.PartBytesMin))
@@ -59,8 +60,9 @@ func withPart(e *s3.Error, p object.RefusedPart) {
 	}
 }
 
-// completeError adds to the refusal of a part what the client said of it. Another type of checksum
-// than the upload's is no damage on the way, which clients would send again.
+// completeError adds the upload ID and the offending part's ETag to an error of
+// CompleteMultipartUpload. It reports a checksum type that differs from the upload's as
+// InvalidRequest, because clients treat BadDigest as corruption in transit and retry.
 func (c *call) completeError(err error, parts []s3.CompletePart) error {
 	e := c.s3Error(err)
 	switch {
@@ -82,7 +84,7 @@ func (c *call) completeError(err error, parts []s3.CompletePart) error {
 	return e
 }
 
-// conditionNames are how S3 writes the conditions that a refusal may name.
+// conditionNames maps conditions to their names in S3's PreconditionFailed errors.
 var conditionNames = map[object.Condition]string{
 	object.IfMatch: "If-Match", object.IfNoneMatch: "If-None-Match",
 	object.IfModifiedSince: "If-Modified-Since", object.IfUnmodifiedSince: "If-Unmodified-Since",
@@ -93,8 +95,8 @@ var conditionNames = map[object.Condition]string{
 	object.SourceIfUnmodifiedSince: "x-amz-copy-source-If-Unmodified-Since",
 }
 
-// failedCondition names the condition that was refused. A refusal that names none was of
-// one of the request's.
+// failedCondition returns the header name of the condition that caused err. If err does not
+// identify one, it picks a conditional header of the request.
 func (c *call) failedCondition(err error) string {
 	if name, ok := conditionNames[object.RefusalOf(err).Condition]; ok {
 		return name
@@ -113,7 +115,9 @@ func (c *call) Fail(err error) {
 	if c.Status == 0 {
 		c.applyBucketCORS()
 	}
-	if e.Code == s3.CodeAccessDenied && c.target.Level == s3.LevelBucket { // SDKs ask for it without credentials
+	// SDKs discover a bucket's region with an unsigned request, so an AccessDenied response must
+	// include the region.
+	if e.Code == s3.CodeAccessDenied && c.target.Level == s3.LevelBucket {
 		if denied := (*objects.Denied)(nil); errors.As(err, &denied) && denied.Bucket != nil {
 			c.region = c.s.regionOf(denied.Bucket)
 		}

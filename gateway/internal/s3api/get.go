@@ -15,7 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// objectRead is a GetObject or HeadObject: what is asked for, then what was decided.
+// objectRead holds the parsed parameters of a GetObject or HeadObject request, and the byte range
+// and status chosen for the response.
 type objectRead struct {
 	c           *call
 	conditions  s3.ReadConditions
@@ -23,11 +24,13 @@ type objectRead struct {
 	part        uint32
 	checksum    bool
 	rangeText   string
-	customerKey []byte // key
+	customerKey []byte // the SSE-C key, or nil
 
+	// The following fields are set by checkAndSelectRange. off and n are the offset and length of the
+	// bytes to send.
 	off, n       uint64
 	status       int
-	contentRange string // Content-Range
+	contentRange string // empty unless the status is 206
 	etag         digest.ETag
 }
 
@@ -60,7 +63,8 @@ func (r *objectRead) request(body bool) objects.GetRequest {
 	if body {
 		req.ReadOptions = payload.ReadOptions{Account: r.c.Account.ID(), Interrupt: r.c.InterruptResponse, Unsent: r.c.Unsent}
 	}
-	if body && r.rangeText != "" { // only a hint of where reading begins
+	// The object's size is not known yet, so the range is only a hint of where reading will begin.
+	if body && r.rangeText != "" {
 		if span, partial, err := s3.ResolveRange(r.rangeText, math.MaxInt64); err == nil && partial {
 			req.Offset = span.Offset
 			if strings.HasPrefix(strings.TrimPrefix(r.rangeText, "bytes="), "-") {
@@ -71,8 +75,8 @@ func (r *objectRead) request(body bool) objects.GetRequest {
 	return req
 }
 
-// checkAndSelectRange looks at the version that was found: presence, conditions, range, in this
-// order.
+// checkAndSelectRange checks that obj exists, that the SSE-C key is right, and that the conditions
+// hold, in this order. It then returns the offset and length of the bytes to send.
 func (r *objectRead) checkAndSelectRange(obj *objects.Object) (off, n uint64, err error) {
 	c := r.c
 	if err := c.requireObject(obj.Row); err != nil {
@@ -89,7 +93,7 @@ func (r *objectRead) checkAndSelectRange(obj *objects.Object) (off, n uint64, er
 	return r.off, r.n, err
 }
 
-// selectRange finds which bytes are meant.
+// selectRange determines the bytes to send from the partNumber parameter or the Range header.
 func (r *objectRead) selectRange(obj *objects.Object) error {
 	r.off, r.n, r.status, r.contentRange = 0, obj.Size, http.StatusOK, ""
 	if r.part > 0 {
@@ -115,7 +119,8 @@ func (r *objectRead) selectRange(obj *objects.Object) error {
 	return nil
 }
 
-// ifRange says whether the Range header counts. Source: RFC 9110, section 13.1.5.
+// ifRange reports whether the If-Range header, if any, allows the Range header to apply (RFC 9110,
+// section 13.1.5).
 func (r *objectRead) ifRange(row *metapb.ObjectRow) bool {
 	v := r.c.Get("If-Range")
 	if v == "" {
@@ -128,7 +133,8 @@ func (r *objectRead) ifRange(row *metapb.ObjectRow) bool {
 	return ok && seconds == row.ModifiedMs/1000
 }
 
-// withValidators adds to a 304 what the client needs to keep its copy.
+// withValidators adds the validator and caching headers to a 304, so that the client can refresh
+// its cached copy. It returns other errors unchanged.
 func (r *objectRead) withValidators(err error, row *metapb.ObjectRow) error {
 	e := s3.ErrorOf(err)
 	if e.Status != http.StatusNotModified {
@@ -144,6 +150,8 @@ func (r *objectRead) withValidators(err error, row *metapb.ObjectRow) error {
 	return e
 }
 
+// getObject implements GetObject. It parses the range and the conditions, has objects.Open
+// authorize the request and find the object, and streams the selected bytes to the client.
 func (c *call) getObject() error {
 	r, err := c.parseRead()
 	if err != nil {
@@ -157,7 +165,7 @@ func (c *call) getObject() error {
 	r.setHeaders(obj)
 	c.WriteHeader(r.status)
 	if _, err := body.WriteTo(c); err != nil {
-		return err // the header is out: fail breaks the connection (F5)
+		return err // The headers have been sent, so Fail aborts the connection (F5).
 	}
 	return nil
 }
@@ -179,7 +187,7 @@ func (c *call) headObject() error {
 	return nil
 }
 
-// setHeaders writes what describes the object and the bytes that follow.
+// setHeaders sets the response headers that describe the object and the selected range.
 func (r *objectRead) setHeaders(obj *objects.Object) {
 	c, h, row := r.c, r.c.Header(), obj.Row
 	c.objectSize, c.objectSizeKnown = obj.Size, true
@@ -215,8 +223,8 @@ func (r *objectRead) setHeaders(obj *objects.Object) {
 	}
 }
 
-// mayRead says whether the caller is told something more of an object: who may not read the tags,
-// say, does not hear how many there are.
+// mayRead reports whether the caller may also perform action on the object. It guards optional
+// response headers. For example, a caller who may not read the tags does not receive the tag count.
 func (c *call) mayRead(obj *objects.Object, action iam.Action) bool {
 	ask := c.ask()
 	ask.Action = action
@@ -225,8 +233,9 @@ func (c *call) mayRead(obj *objects.Object, action iam.Action) bool {
 
 var acceptRanges = []string{"bytes"}
 
-// setChecksumHeaders sends a checksum with the whole object, and with a part of an object whose
-// checksum is COMPOSITE. The checksum of another part would be taken for that of the FULL_OBJECT.
+// setChecksumHeaders sets the checksum headers for a read of the whole object, or of one part of an
+// object with a COMPOSITE checksum. Other partial reads get none, because a client would mistake a
+// part's checksum for the FULL_OBJECT checksum.
 func (r *objectRead) setChecksumHeaders(obj *objects.Object) {
 	whole := objects.DigestChecksum(obj.Row.Checksum)
 	switch {
@@ -285,7 +294,7 @@ func (c *call) attributeParts(obj *objects.Object, a *s3.Attributes) error {
 	if err != nil {
 		return errs.Wrap("gateway.GetObjectAttributes", err)
 	}
-	a.Truncated = page.More && a.Params.MaxParts > 0 // after no parts there is no next page, as in the listings
+	a.Truncated = page.More && a.Params.MaxParts > 0 // As in listings, a page of size 0 is never truncated.
 	for _, row := range page.Parts[:min(len(page.Parts), a.Params.MaxParts)] {
 		a.Parts = append(a.Parts, s3.Part{Number: row.Number, Size: row.Size, ETag: digest.ETagOf(row.Etag, 0),
 			Checksum: pickChecksum(row.Checksums, a.Checksum.Algorithm)})

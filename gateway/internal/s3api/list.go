@@ -22,7 +22,7 @@ func (c *call) listCurrent(v2 bool) error {
 	return c.list(&p, s3.AppendList)
 }
 
-// list answers with a page of current objects, written by render.
+// list responds with a page of current objects, which render writes as XML.
 func (c *call) list(p *s3.ListParams, render func(dst []byte, r *s3.ListResult) []byte) error {
 	res := s3.ListResult{Bucket: string(c.bucket), Params: p}
 	if p.MaxKeys == 0 {
@@ -48,7 +48,8 @@ func (c *call) list(p *s3.ListParams, render func(dst []byte, r *s3.ListResult) 
 
 func (s *Server) fillList(res *s3.ListResult, page *objects.Names) {
 	res.Entries = make([]s3.Entry, 0, len(page.Entries))
-	owner, name := "", "" // of the last entry: mostly all are the same
+	// Cache the previous entry's owner, since most entries have the same one.
+	owner, name := "", ""
 	for i := range page.Entries {
 		e := &page.Entries[i]
 		res.Next, res.NextPrefix = e.Key, e.Prefix

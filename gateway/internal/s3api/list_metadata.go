@@ -11,8 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// listWithMetadata is a page with the metadata and tags of those objects that the caller may read.
-// MinIO's clients ask for it with metadata=true, and `mc find` compares them.
+// listWithMetadata responds with a page of objects, including the metadata and tags of those that
+// the caller may read. MinIO's clients request this with metadata=true, and `mc find` uses it to
+// filter objects.
 func (c *call) listWithMetadata(p *s3.ListParams) error {
 	page, err := c.s.objects.List(c.HTTP.Context(), c.ask(), &metapb.ListObjectsQuery{
 		Prefix: p.Prefix, Delimiter: p.Delimiter, After: p.After, Limit: uint32(p.MaxKeys),
@@ -38,7 +39,7 @@ func (c *call) listWithMetadata(p *s3.ListParams) error {
 	return nil
 }
 
-// entryOf is a row as listings show it.
+// entryOf converts an object row to a listing entry.
 func (s *Server) entryOf(key string, row *metapb.ObjectRow) s3.Entry {
 	sum := objects.DigestChecksum(row.Checksum)
 	return s3.Entry{
@@ -48,7 +49,7 @@ func (s *Server) entryOf(key string, row *metapb.ObjectRow) s3.Entry {
 	}
 }
 
-// elementName is what an element of XML can be called.
+// elementName matches metadata names that can be used as XML element names.
 var elementName = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
 
 func listingMetadata(row *metapb.ObjectRow) *s3.Described {

@@ -24,14 +24,14 @@ var listenOperation = &s3.Operation{
 
 const (
 	listenPingDefault = 5 * time.Second
-	listenPingMax     = 3600 // seconds
-	listenEventsMax   = 100  // each change is compared with all of them
+	listenPingMax     = 3600 // in seconds
+	listenEventsMax   = 100  // limits the event patterns, since each change is compared with all
 )
 
 func (c *call) asksForEvents() bool { return c.HTTP.Method == http.MethodGet && c.query.Has("events") }
 
-// verifyListener is verify for clients of the event stream, which sign repeated parameters in the
-// order in which they send them.
+// verifyListener is like verify for clients of the event stream, which sign repeated query
+// parameters in the order in which they send them. It falls back to the standard, sorted order.
 func (c *call) verifyListener(r *sigv4.Request) error {
 	r.RepeatedUnsorted = true
 	if c.verify(r) == nil {
@@ -41,7 +41,8 @@ func (c *call) verifyListener(r *sigv4.Request) error {
 	return c.verify(r)
 }
 
-// routeListener replaces the listing that S3 would take a request for events for.
+// routeListener returns listenOperation for a request with the events parameter, which s3.Route
+// treats as a listing. It returns other routes unchanged.
 func (c *call) routeListener(op *s3.Operation, err error) (*s3.Operation, error) {
 	switch {
 	case !c.asksForEvents() || err != nil:
@@ -53,7 +54,7 @@ func (c *call) routeListener(op *s3.Operation, err error) (*s3.Operation, error)
 	return op, err
 }
 
-// eventPatterns returns the events that the request asks for.
+// eventPatterns returns the supported event name patterns in the request's events parameters.
 func (c *call) eventPatterns() (patterns []string, err error) {
 	unsupported := ""
 	for _, p := range c.query {
@@ -76,7 +77,7 @@ func (c *call) eventPatterns() (patterns []string, err error) {
 	return patterns, nil
 }
 
-// listen sends a line of JSON for each event until the client leaves.
+// listen sends a line of JSON for each event until the client disconnects.
 func (c *call) listen() error {
 	patterns, err := c.eventPatterns()
 	if err != nil {
@@ -111,9 +112,10 @@ func (c *call) listen() error {
 	for ping := time.Now().Add(every); control.Flush() == nil; {
 		changes, err := s.Next(ping)
 		if errors.Is(err, watch.ErrGone) {
-			return err // it breaks the connection, so the client learns that it has missed events
+			// Fail aborts the connection, so that the client learns that it has missed events.
+			return err
 		} else if err != nil {
-			break // the client reconnects, and is then told what is wrong
+			break // The client reconnects and then receives the error.
 		}
 		text := appendEvents(nil, changes, patterns, filter, source)
 		if len(text) == 0 && !time.Now().Before(ping) {
@@ -131,11 +133,12 @@ func (c *call) listen() error {
 
 func appendEvents(dst []byte, changes []*metapb.ChangeRow, patterns []string, filter documents.MinIOFilter, source event.Source) []byte {
 	for _, c := range changes {
-		c.Replica = false // a standby has no notifications, but its watchers see what arrives
+		// Replicated changes cause no notifications on a standby, but listeners do receive them.
+		c.Replica = false
 		wanted := func(p string) bool { return event.Matches(p, event.MinIOName(c)) || event.Matches(p, event.Name(c)) }
 		if filter.Matches(c.Key) && slices.ContainsFunc(patterns, wanted) {
 			r := event.MinIO(c, source)
-			r.S3.Object.Key = c.Key // unlike in messages to targets, it is not escaped
+			r.S3.Object.Key = c.Key // Unlike in messages to notification targets, the key is not escaped.
 			dst = append(append(dst, event.Message(r)...), '\n')
 		}
 	}

@@ -16,13 +16,15 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// locateBucket finds the bucket where the setting domain does not tell whether it is in the host
-// name, in which SDKs put it by default.
+// locateBucket decides whether the bucket is in the host name, for a host that matches no
+// configured domain. SDKs put the bucket there by default.
 //
-// A host below localhost begins with it when path style would make no sense, or when there is such
-// a bucket. Only the native API's does not tell: it always exists, and servers are called like it.
-// All other hosts are path style, and what makes no sense then is refused, unless a bucket is
-// called like the host.
+// A host below localhost names a bucket if the request makes no sense in path style, or if such a
+// bucket exists. The existence of the REST API's bucket is no evidence, because it always exists
+// and servers often have the same name.
+//
+// All other hosts are path-style, unless a bucket has the host's name; see bucketFromOtherHost. A
+// request that makes no sense in path style is refused.
 func (c *call) locateBucket(method string) error {
 	t := &c.target
 	if t.VirtualHost {
@@ -50,9 +52,10 @@ func (c *call) locateBucket(method string) error {
 	return nil
 }
 
-// bucketFromOtherHost takes the host for the bucket that is called like it, as S3 does, if path
-// style names no other one. CDNs and browsers read so. Whoever signs is left alone: somebody might
-// make a bucket that is called like the server.
+// bucketFromOtherHost treats the whole host name as the bucket, as S3 does, if such a bucket exists
+// and the path names no existing bucket. CDNs and browsers read objects this way. It applies only
+// to anonymous GET and HEAD requests, so that creating a bucket with the server's name cannot
+// redirect signed requests.
 func (c *call) bucketFromOtherHost(method string) (found bool, err error) {
 	t := &c.target
 	if t.OtherHost == "" || method != http.MethodGet && method != http.MethodHead || c.Account != nil && c.Account != iam.Anonymous ||
@@ -76,16 +79,17 @@ func (c *call) bucketFromOtherHost(method string) (found bool, err error) {
 	return true, nil
 }
 
-// Bounds of the hosts that are known to be called like no bucket.
+// The lifetime of an entry in the nonBucketHosts cache, and the maximum number of entries.
 const (
 	nonBucketHostTTL  = time.Second
 	nonBucketHostsMax = 1024
 )
 
-// nonBucketHosts are those that no bucket was called like a moment ago: mostly the server's own.
+// nonBucketHosts caches host names that recently matched no bucket, to avoid a lookup for each
+// request. They are mostly the server's own names.
 type nonBucketHosts struct {
 	mu sync.Mutex
-	at map[string]time.Time // when that was seen
+	at map[string]time.Time // when each host was found to match no bucket
 }
 
 func (h *nonBucketHosts) has(name string) bool {
@@ -104,8 +108,8 @@ func (h *nonBucketHosts) add(name string) {
 	h.at[name] = time.Now()
 }
 
-// bucketFromLocalName takes the bucket from a host below localhost, if it names one; certain says
-// that it must.
+// bucketFromLocalName takes the bucket from a host name below localhost, and reports whether the
+// host names one. certain is true if the request makes no sense in path style.
 func (c *call) bucketFromLocalName(method string, certain bool) (found bool, err error) {
 	t := &c.target
 	first, _, several := strings.Cut(t.LocalName, ".")
@@ -114,7 +118,9 @@ func (c *call) bucketFromLocalName(method string, certain bool) (found bool, err
 		return true, nil
 	}
 	names := []string{t.LocalName}
-	if several && (method != http.MethodPut || t.Level != s3.LevelService) { // b.s3.localhost; but no bucket is made by a guess
+	// For a host such as b.s3.localhost, also try the first label. A CreateBucket request must not be
+	// based on that guess.
+	if several && (method != http.MethodPut || t.Level != s3.LevelService) {
 		names = append(names, first)
 	}
 	for _, name := range names {
@@ -136,14 +142,16 @@ func (c *call) bucketFromLocalName(method string, certain bool) (found bool, err
 	return false, nil
 }
 
-// ambiguousHostWarning are requests that were taken for those of a bucket in the host name and may
-// be path style as well, as all are once somebody makes a bucket that is called like the server.
+// ambiguousHostWarning logs a warning about a request that was treated as virtual-hosted-style
+// although it is also valid in path style. That happens to all path-style requests once someone
+// creates a bucket with the server's name.
 type ambiguousHostWarning struct {
 	throttle telemetry.Seldom
 	logged   atomic.Bool
 }
 
-// maybeLog says so in the log, once. It looks at one request a minute.
+// maybeLog logs the warning if the request's path also names an existing bucket. It checks at most
+// one request a minute, and logs only once.
 func (g *ambiguousHostWarning) maybeLog(c *call, bucket string) {
 	other := c.target.Bucket
 	if g.logged.Load() || !validBucketName(other) {
@@ -159,7 +167,7 @@ func (g *ambiguousHostWarning) maybeLog(c *call, bucket string) {
 		zap.String("host", c.target.LocalName+".localhost"), zap.String("bucket", bucket), zap.String("path", c.target.RawPath))
 }
 
-// validBucketName reports whether a bucket, or an alias of one, can have the name.
+// validBucketName reports whether bucket is a valid name for a bucket or an alias.
 func validBucketName(bucket string) bool {
 	_, err := object.ParseBucket(object.BucketOf(bucket))
 	return err == nil

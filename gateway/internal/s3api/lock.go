@@ -99,7 +99,8 @@ func (c *call) putLock(parse func([]byte) (s3.ObjectLock, error)) error {
 		return err
 	}
 	c.sentLock = &l
-	if c.lockNeeded { // by a condition, before the body was read
+	// A policy condition needed the lock before the body was read, so authorize the request again.
+	if c.lockNeeded {
 		if permit, err = c.allow(); err != nil {
 			return err
 		}
@@ -113,7 +114,8 @@ func (c *call) putLock(parse func([]byte) (s3.ObjectLock, error)) error {
 	return nil
 }
 
-// retainUntil is the element or header that has the end of the request's retention, and its value.
+// retainUntil returns the name and value of the XML element or header that holds the request's
+// retain-until date.
 func (c *call) retainUntil() (name, value string) {
 	if c.sentLock != nil {
 		return "RetainUntilDate", s3.FormatLockDate(c.sentLock.UntilMS)
@@ -121,7 +123,8 @@ func (c *call) retainUntil() (name, value string) {
 	return "x-amz-object-lock-retain-until-date", c.Get("X-Amz-Object-Lock-Retain-Until-Date")
 }
 
-// setLockHeaders tells of the lock of an object those who may read it.
+// setLockHeaders sets the object's retention and legal hold headers, if the caller may read those
+// settings.
 func (c *call) setLockHeaders(obj *objects.Object) {
 	l := lockOf(obj.Row.Lock)
 	if l.Mode != 0 && c.mayRead(obj, iam.GetObjectRetention) {
@@ -133,14 +136,14 @@ func (c *call) setLockHeaders(obj *objects.Object) {
 	}
 }
 
-// lockConditionValues gives what the request has for a condition key s3:object-lock-NAME.
+// lockConditionValues returns the request's value for the condition key s3:object-lock-NAME.
 func (c *call) lockConditionValues(name string) []string {
 	var l s3.ObjectLock
 	switch {
 	case c.continuesUpload():
 		return policy.Settled
 	case c.op.Name != "PutObjectRetention" && c.op.Name != "PutObjectLegalHold":
-		l, _ = s3.ParseLockHeaders(c.Headers) // what is wrong is refused elsewhere
+		l, _ = s3.ParseLockHeaders(c.Headers) // The handler refuses invalid lock headers.
 	case c.sentLock == nil:
 		c.lockNeeded = true
 		return policy.Settled

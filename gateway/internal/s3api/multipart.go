@@ -41,7 +41,7 @@ func (c *call) createUpload() error {
 	return nil
 }
 
-// partTarget reads part number and upload id.
+// partTarget parses the part number and the upload ID of UploadPart or UploadPartCopy.
 func (c *call) partTarget() (number uint32, id objects.UploadID, err error) {
 	if number, err = s3.ParsePartNumber(c.query); err != nil {
 		return 0, id, err
@@ -92,8 +92,8 @@ func (c *call) uploadPart() error {
 	return nil
 }
 
-// partChecksum is a part's checksum by the upload's algorithm. It is zero if the upload named none:
-// the CRC64NVME of such parts is computed only to make the checksum of the object.
+// partChecksum returns a part's checksum for the upload's algorithm. It returns zero if the upload
+// named no algorithm. The CRC64NVME of such parts is computed only to derive the object's checksum.
 func partChecksum(sums []*metapb.Checksum, upload *metapb.UploadRow) digest.Checksum {
 	return pickChecksum(sums, digest.Algorithm(upload.GetChecksumAlgorithm()))
 }
@@ -115,7 +115,7 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	sums := body.Sums // of the object, not of this body
+	sums := body.Sums // The checksum headers cover the object, not this XML body.
 	body.Sums = s3.Checksums{MD5: sums.MD5, HasMD5: sums.HasMD5}
 	text, err := body.ReadAll(&c.Call, s3.CompleteBodyMax)
 	if err != nil {
@@ -148,10 +148,12 @@ func completeParts(parts []s3.CompletePart) []*metapb.CompletePart {
 	return out
 }
 
-// location is the URL of the request's object.
+// location returns the URL of the request's object.
 func (c *call) location() string {
 	scheme := "http"
-	if c.HTTP.TLS != nil || strings.EqualFold(c.HTTP.Header.Get("X-Forwarded-Proto"), "https") { // only who says so reads it
+	// X-Forwarded-Proto need not come from a trusted proxy, because only the sender receives the
+	// resulting URL.
+	if c.HTTP.TLS != nil || strings.EqualFold(c.HTTP.Header.Get("X-Forwarded-Proto"), "https") {
 		scheme = "https"
 	}
 	path := string(c.key)
@@ -238,7 +240,8 @@ func (c *call) listUploads() error {
 	return nil
 }
 
-// uploadIDMarker is where the uploads of the marker's key go on; it counts only beside a key.
+// uploadIDMarker returns the upload ID after which the listing of the marker key continues. It
+// returns nil unless the request has both key-marker and upload-id-marker.
 func uploadIDMarker(p *s3.UploadsParams) ([]byte, error) {
 	if p.KeyMarker == "" || p.UploadIDMarker == "" {
 		return nil, nil
@@ -258,7 +261,7 @@ func (s *Server) fillUploads(res *s3.UploadsResult, ans *metapb.ListUploadsAnswe
 		u := e.Upload
 		if u == nil {
 			res.Prefixes = append(res.Prefixes, e.CommonPrefix)
-			if ans.Truncated { // the last page names its last upload
+			if ans.Truncated { // On the last page, the markers identify the last upload instead.
 				res.NextKey, res.NextUploadID = e.CommonPrefix, ""
 			}
 			continue

@@ -11,7 +11,8 @@ import (
 
 const skipValidationHeader = "X-Amz-Skip-Destination-Validation"
 
-// prepareNotification checks the targets of a configuration that the caller may store.
+// prepareNotification validates the targets of a notification configuration. The request must
+// already be authorized.
 func (c *call) prepareNotification(n *documents.Notification, bucket *metapb.BucketRow) error {
 	skip := strings.ToLower(c.Get(skipValidationHeader))
 	if skip != "" && skip != "true" && skip != "false" {

@@ -1,7 +1,7 @@
 package s3api
 
-// operations are the handlers, by name in gateway/s3's operation table. A handler answers, or
-// returns an error before it has begun to answer.
+// operations maps operation names to their handlers. A handler either writes the response or
+// returns an error. An error after the response has begun aborts the connection (F5).
 var operations = map[string]func(c *call) error{
 	"ListBuckets":       (*call).listBuckets,
 	"CreateBucket":      (*call).createBucket,

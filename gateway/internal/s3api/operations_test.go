@@ -8,7 +8,8 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Every operation that the table calls supported has a handler, and no other.
+// An operation in the S3 table has a handler if and only if its state is Supported. The only other
+// handlers are those for MinIO's replication operations.
 func TestHandlersMatchOperationTable(t *testing.T) {
 	supported := 0
 	for _, op := range s3.Operations() {

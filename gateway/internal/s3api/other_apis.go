@@ -7,8 +7,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// This file refuses requests that reach the S3 API although they are meant for another API. Each is
-// logged under a name of its own, since it is no S3 operation.
+// This file refuses requests that reach the S3 API although they are meant for another API.
+// Requests for S3 Control and MinIO's admin API are logged under their own operation names.
 
 const (
 	controlPrefix    = "/v20180820/"
@@ -16,9 +16,9 @@ const (
 	minioAdminPrefix = "/minio/admin/"
 )
 
-// refuseControlAPI refuses requests of S3 Control, AWS's API beside S3, as AWS does where it has
-// none. Terraform asks there first for the tags of a bucket, and goes on with GetBucketTagging when
-// it hears this code in this form.
+// refuseControlAPI refuses requests for the S3 Control API with the error that AWS returns where
+// that API is unavailable. Terraform first requests a bucket's tags from S3 Control, and falls back
+// to GetBucketTagging only on this error code and format.
 func (c *call) refuseControlAPI() error {
 	if c.Get("X-Amz-Account-Id") == "" || !strings.HasPrefix(c.target.RawPath, controlPrefix) {
 		return nil
@@ -27,8 +27,9 @@ func (c *call) refuseControlAPI() error {
 	return s3.NewError(s3.CodeMethodNotAllowed, "S3 Control is not implemented. For bucket tags, use GetBucketTagging and PutBucketTagging.")
 }
 
-// refuseMisroutedMinIOAdmin tells clients of the admin API that sign for a region what is wrong,
-// unless there is a bucket that they mean.
+// refuseMisroutedMinIOAdmin returns a helpful error for a MinIO admin request that reached the S3
+// API because it was signed for a region. It returns nil if a bucket named minio exists, since the
+// request may address that bucket.
 func (c *call) refuseMisroutedMinIOAdmin() error {
 	if c.target.VirtualHost || !strings.HasPrefix(c.target.RawPath, minioAdminPrefix) {
 		return nil
@@ -44,8 +45,8 @@ func (c *call) refuseMisroutedMinIOAdmin() error {
 	return s3.Errorf(s3.CodeNotImplemented, "The bucket minio does not exist. Requests to MinIO's admin API must be signed with an empty region.")
 }
 
-// refuseMinIOReplication refuses a request of MinIO's bucket replication, which dictates the
-// version id.
+// refuseMinIOReplication refuses a request from MinIO's bucket replication, which dictates the
+// version ID of the object.
 func (c *call) refuseMinIOReplication() error {
 	const header = "X-Minio-Source-Replication-Request"
 	if !c.query.Has("versionId") || len(c.Headers[header]) == 0 {

@@ -11,30 +11,31 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ask is the question whether the caller may do what the request is: the action is that of the
-// table of operations.
+// ask returns the authorization request for this call. Its action comes from the operation table.
 func (c *call) ask() objects.Ask {
 	c.Terms.Pays = c.Get("X-Amz-Request-Payer") == "requester"
 	ask := objects.Ask{Terms: &c.Terms, Who: c.Account, Action: c.op.Action, Bucket: c.bucket, Key: c.key, Version: c.version, Expect: c.ownerCheck(expectedOwner), Facts: c.conditionValues, Accounts: c.s.directory}
-	if c.op.Level != s3.LevelObject || c.op.Action == iam.PutObject { // these ignore versionId
+	if c.op.Level != s3.LevelObject || c.op.Action == iam.PutObject { // Bucket operations and object uploads ignore versionId.
 		ask.Version = ""
 	}
-	if c.Port.Audits() || c.op.Name == "DeleteObjects" { // which tells of the keys that it refuses
+	// DeleteObjects needs the decisions even without an audit log, to log why it refused keys.
+	if c.Port.Audits() || c.op.Name == "DeleteObjects" {
 		ask.Heard = c.Trail.Object
 	}
 	return ask
 }
 
-// allow asks for a write.
+// allow authorizes a write and returns its permit. It also refuses a replication request that the
+// bucket must not accept.
 func (c *call) allow() (objects.Permit, error) {
 	permit, err := c.s.objects.Allow(c.HTTP.Context(), c.ask())
-	if err == nil && c.checkReplicationSource(permit.Bucket()) != nil { // the row may be a remembered one
+	if err == nil && c.checkReplicationSource(permit.Bucket()) != nil { // The bucket row may be cached, so reread it before refusing.
 		err = cmp.Or(c.s.objects.Renew(c.HTTP.Context(), &permit), c.checkReplicationSource(permit.Bucket()))
 	}
 	return permit, err
 }
 
-// bucketRow reads the request's bucket, if the caller may do with it what the request is.
+// bucketRow authorizes the request's action on its bucket and returns the bucket row.
 func (c *call) bucketRow() (*metapb.BucketRow, error) {
 	row, err := c.s.objects.Bucket(c.HTTP.Context(), c.ask())
 	if err == nil {
@@ -43,8 +44,9 @@ func (c *call) bucketRow() (*metapb.BucketRow, error) {
 	return row, err
 }
 
-// authorizeBeforeError gives err to who may do what the request is: others are told only that they
-// may not.
+// authorizeBeforeError returns err only if the bucket exists and the caller is authorized for the
+// request. Otherwise it returns the bucket's error, so that an unauthorized caller learns nothing
+// from err.
 func (c *call) authorizeBeforeError(err error) error {
 	if _, denied := c.bucketRow(); denied != nil {
 		return denied
@@ -52,7 +54,8 @@ func (c *call) authorizeBeforeError(err error) error {
 	return err
 }
 
-// stat reads the request's object, which must exist.
+// stat authorizes the request and returns its object. It returns an error if the object does not
+// exist or is a delete marker.
 func (c *call) stat() (*objects.Object, error) {
 	obj, err := c.s.objects.Stat(c.HTTP.Context(), c.ask(), objects.GetRequest{Version: c.version})
 	if err != nil {
@@ -61,7 +64,8 @@ func (c *call) stat() (*objects.Object, error) {
 	return obj, c.requireObject(obj.Row)
 }
 
-// requireBucket gives errs.NoSuchBucket if there is no such bucket, whoever owns it.
+// requireBucket returns errs.NoSuchBucket if the bucket does not exist. It does not depend on the
+// caller's permissions.
 func (s *Server) requireBucket(c *call, name object.Bucket) error {
 	_, err := s.objects.Bucket(c.HTTP.Context(), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: name})
 	return err
@@ -73,7 +77,8 @@ const (
 	expectedSourceOwner = "X-Amz-Source-Expected-Bucket-Owner"
 )
 
-// ownerCheck is the check that such a header asks for; nil: there is none.
+// ownerCheck returns a function that compares a bucket's owner with the account ID in the given
+// expected-owner header. It returns nil if the request lacks the header.
 func (c *call) ownerCheck(header string) func(owner string) error {
 	want := c.Headers[header]
 	if len(want) == 0 {
@@ -93,12 +98,12 @@ func (c *call) ownerCheck(header string) func(owner string) error {
 	}
 }
 
-// isAccountID says whether s is 12 digits.
+// isAccountID reports whether s consists of 12 digits.
 func isAccountID(s string) bool {
 	return len(s) == 12 && strings.Trim(s, "0123456789") == ""
 }
 
-// ownerName is the display name of an account, "" if it is not known any more.
+// ownerName returns the display name of an account, or "" if the account is unknown.
 func (s *Server) ownerName(canonicalID string) string {
 	if a := s.directory.ByID(canonicalID); a != nil {
 		return a.DisplayName

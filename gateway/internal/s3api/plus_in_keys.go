@@ -7,9 +7,10 @@ import (
 	"minikv/internal/object"
 )
 
-// resolvePlusInKey is the key that a link means. Links may write a space as '+', which S3 takes for
-// one; here it is one unless everybody may read an object with a plus there. Only for requests
-// without a signature: it would cover the other key.
+// resolvePlusInKey returns the key that an unsigned request means if its path contains '+'. Links
+// may encode a space as '+', and S3 decodes it that way. Here '+' becomes a space only if a
+// publicly readable object exists at the key with spaces and none at the literal key. Signed
+// requests must not use this, because their signature covers the literal key.
 func (c *call) resolvePlusInKey(key string) string {
 	asked, rest := c.target.Key, strings.TrimPrefix(key, c.target.Key)
 	if !strings.Contains(c.target.RawPath, "+") {
@@ -23,7 +24,8 @@ func (c *call) resolvePlusInKey(key string) string {
 	if spaced == key {
 		return key
 	}
-	savedTrail := c.Trail // what else is looked for is not what was asked for
+	// These lookups are not part of the client's request, so keep them out of the audit trail.
+	savedTrail := c.Trail
 	defer func() { c.Trail = savedTrail }()
 	if !c.isPublicObject(key) && c.isPublicObject(spaced) {
 		return spaced
@@ -31,7 +33,8 @@ func (c *call) resolvePlusInKey(key string) string {
 	return key
 }
 
-// resolvePlusInRequest is linked for a request of the API.
+// resolvePlusInRequest applies resolvePlusInKey to the key of an anonymous GetObject or HeadObject
+// request.
 func (c *call) resolvePlusInRequest() {
 	if c.op.Name == "GetObject" || c.op.Name == "HeadObject" {
 		c.key = object.Key(c.resolvePlusInKey(string(c.key)))

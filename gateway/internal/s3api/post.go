@@ -9,8 +9,8 @@ import (
 	"minikv/sigv4"
 )
 
-// readForm reads the fields of a form upload, among which are its credentials. The bucket may still
-// have to be found in the host name.
+// readForm reads the fields of a form upload, which include its credentials. It does nothing for
+// other requests. It runs before locateBucket, so the bucket may still be in the host name.
 func (c *call) readForm(signed *sigv4.Request) error {
 	if sigv4.Classify(signed) != sigv4.AuthPostForm || c.Console || c.target.Level == s3.LevelObject ||
 		c.target.Level == s3.LevelService && c.target.LocalName == "" {
@@ -18,7 +18,7 @@ func (c *call) readForm(signed *sigv4.Request) error {
 	}
 	op, err := s3.Route(c.HTTP.Method, s3.LevelBucket, c.query, c.HTTP.Header)
 	if err != nil || op.Name != "PostObject" {
-		return nil // others have no credentials in forms
+		return nil // Only PostObject has its credentials in a form.
 	}
 	c.op = op
 	wire := c.Wire()
@@ -31,7 +31,8 @@ func (c *call) readForm(signed *sigv4.Request) error {
 	return nil
 }
 
-// postObject is PutObject for pages in browsers: what are headers there are fields here.
+// postObject implements the browser form upload. It works like PutObject, with form fields in place
+// of headers.
 func (c *call) postObject() error {
 	if c.form == nil {
 		return s3.NewError(s3.CodeInvalidRequest, "A form upload has its credentials in fields of the form, not in the Authorization header or the query.")
@@ -74,7 +75,8 @@ func (c *call) postObject() error {
 	return nil
 }
 
-// sendPostResponse answers as the form wants it.
+// sendPostResponse responds to a successful form upload with the redirect or status that the form
+// requests.
 func (c *call) sendPostResponse() {
 	//lint:ignore SA1008 Set writes names as AWS does
 	etag := c.Header()["ETag"][0]

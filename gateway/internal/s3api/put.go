@@ -12,6 +12,8 @@ import (
 	"minikv/proto/metapb"
 )
 
+// putObject implements PutObject. The body is not read until storeObject has parsed the headers and
+// authorized the request.
 func (c *call) putObject() error {
 	body, err := c.OpenBody(c.op, object.PartBytesMax)
 	if err == nil {
@@ -24,8 +26,8 @@ func (c *call) putObject() error {
 	return nil
 }
 
-// storeObject puts the object that the request describes, and sets the headers that say what was
-// stored.
+// storeObject authorizes the request, stores body as the object, and sets the response headers.
+// PutObject and PostObject share it.
 func (c *call) storeObject(body *s3port.Body) error {
 	conditions, err := s3.ParseWriteConditions(c.op, c.Headers)
 	if err != nil {
@@ -52,8 +54,8 @@ func (c *call) storeObject(body *s3port.Body) error {
 	return nil
 }
 
-// newObject is what the headers say of an object that a request writes or begins to upload in
-// parts.
+// newObject holds the write permit and the requested properties of an object that PutObject,
+// PostObject or CreateMultipartUpload creates.
 type newObject struct {
 	permit     objects.Permit
 	attributes *metapb.Attributes
@@ -63,7 +65,7 @@ type newObject struct {
 	encryption objects.Encryption
 }
 
-// newObject reads it, and asks whether the caller may write it.
+// newObject parses the headers that describe a new object, and authorizes the write.
 func (c *call) newObject() (o newObject, err error) {
 	if o.attributes, o.tags, err = c.parseMetadataAndTags(); err != nil {
 		return o, err
@@ -83,7 +85,8 @@ func (c *call) newObject() (o newObject, err error) {
 	return o, err
 }
 
-// parseMetadataAndTags reads the metadata and the tags that come in headers.
+// parseMetadataAndTags parses the object's metadata and tags from the request's headers or form
+// fields.
 func (c *call) parseMetadataAndTags() (*metapb.Attributes, []*metapb.Pair, error) {
 	m, err := s3.ParseMetadata(c.Headers)
 	if err != nil {

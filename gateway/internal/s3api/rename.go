@@ -31,7 +31,9 @@ func (c *call) renameObject() error {
 	if err != nil {
 		return err
 	}
-	// The first reading may be missing because it was renamed before: another one replaces nothing.
+	// If the source is a fallback reading of the header, the intended key may be missing only because
+	// an earlier attempt renamed it. Unless the request has its own ETag condition, such a guess must
+	// not overwrite the destination.
 	guessed := source != r.Sources[0] && !conditions.IfMatch.Set && !conditions.IfNoneMatchAny
 	conditions.IfNoneMatchAny = conditions.IfNoneMatchAny || guessed
 	err = c.s.objects.Rename(c.HTTP.Context(), objects.RenameRequest{
@@ -50,8 +52,9 @@ func (c *call) renameObject() error {
 	return nil
 }
 
-// renameError says which key is missing. Of a condition it does not say which key it is on: AWS's
-// own client, Mountpoint, expects "If-Match" for either.
+// renameError converts an error of RenameObject, so that NoSuchKey names the source key. A failed
+// condition is reported without its source prefix, because AWS's own client, Mountpoint, expects
+// "If-Match" for either key.
 func (c *call) renameError(err error, source object.Key) error {
 	switch {
 	case errs.Is(err, errs.NoSuchKey) && len(c.Headers["If-Match"]) == 0:

@@ -15,12 +15,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replicationBodyMax has room for 1,000 short rules. The metadata stores no larger document.
+// replicationBodyMax limits the size of a replication configuration, and fits 1,000 short rules.
+// The metadata cannot store a larger document.
 const replicationBodyMax = 256 << 10
 
 var errNoReplication = errs.E("s3api", errs.Unsupported, "This server does not replicate buckets.")
 
-// setReplication is PutBucketReplication and DeleteBucketReplication.
+// setReplication implements PutBucketReplication and DeleteBucketReplication.
 func (c *call) setReplication() error {
 	authorize := func() (*metapb.BucketRow, error) {
 		permit, err := c.allow()
@@ -45,14 +46,15 @@ func (c *call) setReplication() error {
 		return err
 	}
 	status := c.op.Status()
-	if strings.Contains(c.HTTP.UserAgent(), " minio-go/") { // it takes the 204 of a DELETE for an error
+	if strings.Contains(c.HTTP.UserAgent(), " minio-go/") { // minio-go treats a 204 response to this DELETE as an error.
 		status = http.StatusOK
 	}
 	c.SendEmpty(status)
 	return nil
 }
 
-// checkReplicationSource refuses replicas for a bucket that must not take them.
+// checkReplicationSource refuses a request from another bucket's replication if b must not receive
+// replicas. See replication.CheckSource.
 func (c *call) checkReplicationSource(b *metapb.BucketRow) error {
 	if source := c.Headers[replication.SourceHeader]; len(source) > 0 {
 		return replication.CheckSource(b, source[0])
@@ -60,7 +62,8 @@ func (c *call) checkReplicationSource(b *metapb.BucketRow) error {
 	return nil
 }
 
-// minioReplication are the operations that MinIO adds to S3 for `mc replicate`, by their queries.
+// minioReplication lists the operations that MinIO adds to S3 for `mc replicate`. Their query keys
+// select them.
 var minioReplication = []*s3.Operation{
 	{Name: "GetBucketReplicationMetrics", Method: http.MethodGet, Level: s3.LevelBucket, State: s3.Supported, Query: "replication-metrics", Action: "s3:GetReplicationConfiguration"},
 	{Name: "GetBucketReplicationResync", Method: http.MethodGet, Level: s3.LevelBucket, State: s3.Supported, Query: "replication-reset-status", Action: "s3:GetReplicationConfiguration"},
@@ -72,7 +75,8 @@ func MinIOOperations() []*s3.Operation {
 	return append(slices.Clone(minioReplication), listenOperation)
 }
 
-// routeReplication replaces the route of a request that is one of minioReplication.
+// routeReplication returns the operation in minioReplication that matches the request. If none
+// matches, it returns op and err unchanged.
 func (c *call) routeReplication(op *s3.Operation, err error) (*s3.Operation, error) {
 	if c.target.Level == s3.LevelBucket && len(c.query) > 0 {
 		for _, own := range minioReplication {
@@ -84,7 +88,7 @@ func (c *call) routeReplication(op *s3.Operation, err error) (*s3.Operation, err
 	return op, err
 }
 
-// serveMinIOReplication answers an operation of minioReplication in JSON.
+// serveMinIOReplication implements the operations in minioReplication, which respond with JSON.
 func (c *call) serveMinIOReplication() error {
 	b, err := c.bucketRow()
 	switch {

@@ -14,12 +14,15 @@ import (
 	"minikv/sigv4"
 )
 
-// Protocol is the S3 API itself, which takes all requests.
+// Protocol returns the protocol of the S3 API. It matches every request, so it must be last in the
+// port's table.
 func (s *Server) Protocol() s3port.Protocol {
 	return s3port.Protocol{New: func() s3port.Handler { return &call{s: s} }}
 }
 
-// Handle implements request.Handler.
+// Handle implements request.Handler. It authenticates the request, finds its bucket and operation,
+// validates the names and headers, and calls the operation's handler. Each handler authorizes the
+// request itself.
 func (c *call) Handle() error {
 	if err := c.authenticate(); err != nil {
 		return err
@@ -66,11 +69,14 @@ func (c *call) Handle() error {
 		return err
 	}
 	if c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead {
-		if _, err := s3.ParseWriteConditions(op, c.Headers); err != nil { // whatever the handler does with them: none is ignored
+		// Refuse unsupported conditions here, so that no handler can ignore one.
+		if _, err := s3.ParseWriteConditions(op, c.Headers); err != nil {
 			return err
 		}
 	}
-	if c.target.Level == s3.LevelBucket && len(c.Headers[replication.SourceHeader]) > 0 { // it asks whether it may write
+	// A replication source uses a bucket request to check whether it may write. bucketRow refuses the
+	// request if it may not.
+	if c.target.Level == s3.LevelBucket && len(c.Headers[replication.SourceHeader]) > 0 {
 		if _, err := c.bucketRow(); err != nil {
 			return err
 		}
@@ -93,10 +99,11 @@ func (c *call) Handle() error {
 	return do(c)
 }
 
-// authenticate splits the target and verifies the signature over exactly those parts (F2).
+// authenticate parses the request's target and query, and verifies the signature over exactly those
+// values (F2).
 func (c *call) authenticate() (err error) {
 	host := c.Port.Host(c.HTTP)
-	if c.Console { // whose host never names a bucket
+	if c.Console { // The host name of the web console never names a bucket.
 		host = ""
 	}
 	if c.target, err = s3.ParseTarget(c.HTTP.RequestURI, host, c.Port.Domains); err != nil {
@@ -131,7 +138,8 @@ func (c *call) authenticate() (err error) {
 	return nil
 }
 
-// redirectToConsole sends a browser that opens the root of the port to the web console.
+// redirectToConsole redirects a browser that opens the root URL to the web console, and reports
+// whether it did.
 func (c *call) redirectToConsole() bool {
 	if c.s.consoleURL == nil || c.target.Level != s3.LevelService || !request.IsNavigation(c.HTTP) {
 		return false
@@ -141,8 +149,9 @@ func (c *call) redirectToConsole() bool {
 	return true
 }
 
-// authorizeAnonymous refuses a request without credentials, unless it is allowed to all. It is told
-// what is wrong with it besides, and that a bucket does not exist, as AWS does.
+// authorizeAnonymous refuses a request without credentials unless anonymous callers may perform it.
+// As on AWS, some errors take precedence over AccessDenied: a wrong method, an invalid name and a
+// missing bucket.
 func (c *call) authorizeAnonymous(routeErr error) error {
 	if e := s3.ErrorOf(routeErr); e != nil && (e.Code == s3.CodeMethodNotAllowed || e.Code == s3.CodePreconditionFailed) {
 		return routeErr
@@ -151,10 +160,12 @@ func (c *call) authorizeAnonymous(routeErr error) error {
 		return err
 	}
 	if c.op == listenOperation {
-		return nil // it refuses all of them itself
+		return nil // listen refuses all anonymous requests itself.
 	}
 	if c.op.Name == "PostObject" {
-		return nil // it asks once its fields count as headers, which policies look at
+		// postObject authorizes the request after it has converted the form's fields to headers, which
+		// policy conditions inspect.
+		return nil
 	}
 	if c.op.Name == "GetObject" || c.op.Name == "HeadObject" {
 		if _, err := s3.ParseOverrides(c.query, false); err != nil {
@@ -162,7 +173,8 @@ func (c *call) authorizeAnonymous(routeErr error) error {
 		}
 	}
 	if routeErr == nil && iam.ByObject(c.op.Action) {
-		return nil // the handler asks by the object, which may be open to all
+		// The object's ACL may allow the request, so the handler authorizes it after reading the object.
+		return nil
 	}
 	ask := c.ask()
 	if c.target.Level == s3.LevelService || c.op.Name == "CreateBucket" {
@@ -172,7 +184,7 @@ func (c *call) authorizeAnonymous(routeErr error) error {
 	return err
 }
 
-// parseNames checks bucket, key and version id.
+// parseNames validates the request's bucket, key and version ID, and stores them in c.
 func (c *call) parseNames() (err error) {
 	if isAlias(c.target.Bucket) {
 		c.bucket, c.key, err = c.aliasNames()
@@ -183,7 +195,7 @@ func (c *call) parseNames() (err error) {
 		return err
 	}
 	if c.form != nil && c.op.Name == "PostObject" {
-		c.target.Key = c.form.Key // for the log
+		c.target.Key = c.form.Key // The logs take the key from c.target.
 		if c.key, err = s3.CheckKey(c.form.Key); err != nil {
 			return err
 		}
@@ -196,11 +208,13 @@ func (c *call) parseNames() (err error) {
 	return nil
 }
 
-// versionSubresources are what versions have, by query: a delete marker refuses them also where it
-// is only the newest. So it does the writing of an ACL; who reads one finds no object.
+// versionSubresources are the subresources for which a delete marker causes 405 instead of 404,
+// even if the request names no version. PutObjectAcl behaves the same way, whereas GetObjectAcl
+// returns 404.
 var versionSubresources = map[string]bool{"tagging": true, "retention": true, "legal-hold": true}
 
-// requireObject refuses an absent object and a delete marker.
+// requireObject returns S3's error for a missing object or a delete marker, and nil if row is an
+// object.
 func (c *call) requireObject(row *metapb.ObjectRow) error {
 	switch {
 	case row == nil && c.version != "":
@@ -223,7 +237,7 @@ func (c *call) readXML(limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.op.Name == "DeleteObjects" && !c.Console { // browsers cannot compute MD5
+	if c.op.Name == "DeleteObjects" && !c.Console { // Browsers cannot compute MD5, so the web console is exempt.
 		if err := b.Sums.NeedDigest(); err != nil {
 			return nil, err
 		}

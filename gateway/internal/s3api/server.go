@@ -1,17 +1,27 @@
-// Package s3api implements the S3 API over gateway/objects.
+// Package s3api implements the handlers of the S3 API on top of gateway/objects. The wire format is
+// in gateway/s3.
 //
-// A request passes, in this order: the guard (one way to read it), the target and its query, the
-// signature, the operation table, headers that ask for what is not there, names, the length and
-// digests of the body, whether the caller may, and only then conditions and bytes.
+// [Server] holds the state that all requests share, and call holds the state of one request. Start
+// reading at call.Handle in serve.go, which leads to handlers such as putObject and getObject.
 //
-//	F1 Nothing is done for a request with a wrong signature, whatever its operation. Who sends none is
-//	   anonymous, and gets what policies and ACLs allow to everybody.
-//	F2 The path and query that are acted on are those that were signed.
-//	F3 No byte of a body is read before the request is authenticated, authorized and its headers are found good; but for the fields
-//	   of a form upload, which are its headers: at most 20 KiB.
-//	F4 Nothing is stored of a body that is not what was signed or declared.
-//	F5 An answer is whole or visibly broken: after its headers a failure ends the connection.
-//	F6 Every answer has a request id, which the log has too.
+// A request passes these steps in order. The port refuses requests with ambiguous framing. This
+// package then parses the target and query, verifies the signature, looks up the operation,
+// validates the names, and refuses headers for unsupported features. The handler checks the body's
+// declared length and digests, authorizes the caller, and only then evaluates conditions and
+// transfers data.
+//
+// Invariants:
+//
+//	F1 A request with a wrong signature has no effect, whatever its operation. A request without
+//	   a signature is anonymous, and may do only what policies and ACLs allow to everyone.
+//	F2 The path and query that are acted on are the ones that were signed.
+//	F3 No byte of a body is read before the request is authenticated and authorized and its
+//	   headers are validated. The exceptions are the fields of a form upload (at most 20 KiB),
+//	   which serve as its headers, and the body of CreateBucket, which authorization depends on.
+//	F4 Nothing is stored from a body that differs from what was signed or declared.
+//	F5 A response is either complete or visibly broken. A failure after the headers have been
+//	   sent aborts the connection.
+//	F6 Every response has a request ID, which also appears in the log.
 package s3api
 
 import (
@@ -27,21 +37,23 @@ import (
 	"minikv/sigv4"
 )
 
-// Config is what S3 needs beyond that of the port. All fields are optional.
+// Config holds the settings of the S3 API in addition to s3port.Config. All fields are optional.
 type Config struct {
-	AnyRegion         bool     // buckets may be created for any region, not only that of the port
-	Websites          []string // domains below which buckets are websites, in lower case
-	RESTBucket        string   // cannot be deleted
-	Encrypts          bool     // objects are encrypted unless the request or bucket says otherwise
-	CustomerKeysPlain bool     // accept SSE-C keys without TLS
-	DefaultMaster     string   // the ARN of the store's own KMS key
-	// ConsoleURL returns the URL of the web console for a client that uses a host.
+	AnyRegion  bool     // allows buckets in any region, not only in the port's region
+	Websites   []string // lowercase domains below which buckets are served as websites
+	RESTBucket string   // the bucket of the REST API, which cannot be deleted
+	// Encrypts is true if the store encrypts objects by default, that is, unless the request or the
+	// bucket specifies otherwise.
+	Encrypts          bool
+	CustomerKeysPlain bool   // accept SSE-C keys without TLS
+	DefaultMaster     string // the ARN of the store's default KMS key
+	// ConsoleURL returns the URL of the web console for a client that reached the server at host.
 	ConsoleURL func(host string) string
 	// Watches serves MinIO's event streams.
 	Watches *watch.Port
 }
 
-// Server has the state that S3 requests share. Safe for concurrent use.
+// Server holds the state that all S3 requests share. It is safe for concurrent use.
 type Server struct {
 	objects   *objects.Objects
 	directory *iam.Directory
@@ -49,11 +61,11 @@ type Server struct {
 	verifier  *sigv4.Verifier
 	log       *zap.Logger
 
-	region     string // of buckets that were made for none
+	region     string // the region of buckets created without a location constraint
 	anyRegion  bool
-	sites      []string // domains of websites
-	allDomains []string // those of the API and those of websites
-	restBucket string   // the bucket of the REST API
+	sites      []string // the website domains
+	allDomains []string // the API domains and the website domains
+	restBucket string
 
 	encrypts          bool
 	customerKeysPlain bool
@@ -65,7 +77,8 @@ type Server struct {
 	nonBucketHosts nonBucketHosts
 }
 
-// New returns a Server. Its methods Website, Preflight and Protocol are rows for the port's table.
+// New returns a Server. Its methods Website, Preflight and Protocol return entries for the S3
+// port's table of protocols.
 func New(port s3port.Config, cfg Config) *Server {
 	return &Server{
 		objects: port.Objects, directory: port.Directory, identity: port.Identities, verifier: port.Verifier, log: port.Log,

@@ -6,7 +6,7 @@ import (
 	"minikv/gateway/s3"
 )
 
-// sendUnsetConfiguration answers for configuration that was never set.
+// sendUnsetConfiguration sends the response that AWS gives for a configuration that was never set.
 func (c *call) sendUnsetConfiguration() error {
 	if err := c.requireTarget(); err != nil {
 		return err
@@ -26,7 +26,8 @@ func (c *call) sendUnsetConfiguration() error {
 	return nil
 }
 
-// acceptUnchangedConfiguration answers a write of configuration that asks for what holds anyway.
+// acceptUnchangedConfiguration handles a write to a configuration that cannot be changed. It
+// succeeds only if the body requests the state that is already in effect.
 func (c *call) acceptUnchangedConfiguration() error {
 	if err := c.requireTarget(); err != nil {
 		return err
@@ -45,7 +46,7 @@ func (c *call) acceptUnchangedConfiguration() error {
 	return nil
 }
 
-// requireTarget asks for the request's bucket or object.
+// requireTarget authorizes the request and checks that its bucket or object exists.
 func (c *call) requireTarget() error {
 	if c.target.Level == s3.LevelObject {
 		if _, err := c.stat(); err != nil {

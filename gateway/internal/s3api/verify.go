@@ -8,14 +8,15 @@ import (
 	"minikv/sigv4"
 )
 
-// verify authenticates the request (F1). Version 2 signs the bucket and not the host, so that below
-// localhost, where the host may name a bucket, the signature tells which one is meant.
+// verify authenticates the request (F1). A host below localhost may or may not name a bucket.
+// Signature version 2 covers the bucket but not the host, so verify tries each reading and keeps
+// the one whose signature matches.
 func (c *call) verify(r *sigv4.Request) error {
 	name := c.target.LocalName
 	if name == "" || !isV2(sigv4.Classify(r)) {
 		return c.Authenticate(c.s.verifier, r, sigv4.ServiceS3)
 	}
-	c.target.LocalName = "" // nothing is left to guess
+	c.target.LocalName = "" // The signature decides the bucket, so locateBucket must not guess.
 	first, _, _ := strings.Cut(name, ".")
 	for _, bucket := range []string{name, first} {
 		r.HostBucket = bucket
@@ -27,24 +28,27 @@ func (c *call) verify(r *sigv4.Request) error {
 	r.HostBucket = ""
 	err := c.Authenticate(c.s.verifier, r, sigv4.ServiceS3)
 	if err != nil {
-		c.target.LocalName = name // whether a page may read that is up to the bucket
+		// Restore the name, because the bucket's CORS rules decide whether a web page may read the error.
+		c.target.LocalName = name
 	}
 	return err
 }
 
 func isV2(t sigv4.AuthType) bool { return t == sigv4.AuthHeaderV2 || t == sigv4.AuthPresignedV2 }
 
-// checkV2Coverage refuses a request whose signature does not cover what selects its operation:
-// version 2 signs a fixed list of parameters, so that whoever has a URL could add any other.
+// checkV2Coverage refuses a request whose version 2 signature does not cover the query key that
+// selects its operation. Version 2 signs only a fixed list of parameters, so anyone with a signed
+// URL could add another one.
 func checkV2Coverage(auth *sigv4.Result, op *s3.Operation) error {
 	if !isV2(auth.Type) || op.Query == "" || op.Query == "list-type" || sigv4.SignedByV2(op.Query) {
-		return nil // either way of listing shows the same
+		// The unsigned list-type is harmless, because both versions of ListObjects reveal the same data.
+		return nil
 	}
 	return s3.Errorf(s3.CodeInvalidRequest, "Signature version 2 does not cover the parameter %s. Please use AWS4-HMAC-SHA256.", op.Query)
 }
 
-// mergedHeader is the request's header with those of a presigned query; the request's own stays as
-// it is.
+// mergedHeader returns the request's headers together with those in the query of a presigned URL.
+// It does not modify r.Header.
 func mergedHeader(r *http.Request, res *sigv4.Result) http.Header {
 	if len(res.QueryHeaders) == 0 {
 		return r.Header
@@ -58,7 +62,8 @@ func mergedHeader(r *http.Request, res *sigv4.Result) http.Header {
 
 const internalPrefix = "X-Minikv-"
 
-// dropInternal removes headers that only parts of minikv may send to each other.
+// dropInternal removes the X-Minikv-* headers, which only minikv's own components may send to each
+// other.
 func dropInternal(h http.Header) {
 	for name := range h {
 		if strings.HasPrefix(name, internalPrefix) {

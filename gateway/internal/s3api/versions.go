@@ -10,21 +10,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// setVersionHeader tells which version was read or written, if the bucket has versions.
+// setVersionHeader sets x-amz-version-id, unless the bucket is unversioned.
 func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) {
 	if v != metapb.Versioning_UNVERSIONED && len(version) > 0 {
 		c.Set("x-amz-version-id", object.VersionText(version, null))
 	}
 }
 
-// setChangedVersionHeader is setVersionHeader for the result of a write to a version that was
-// there.
+// setChangedVersionHeader sets x-amz-version-id after a write that modified an existing version.
 func (c *call) setChangedVersionHeader(res *metapb.PutResult) {
 	c.setVersionHeader(res.GetVersioning(), res.GetVersion(), res.GetNullVersion())
 }
 
-// setNewVersionHeader tells which version a new object is. While versions are suspended it has no
-// name of its own, and S3 says none.
+// setNewVersionHeader sets x-amz-version-id after a write that created an object. As in S3, the
+// header is omitted for the null version, which is written while versioning is suspended.
 func (c *call) setNewVersionHeader(res *metapb.PutResult) {
 	if !res.GetNullVersion() {
 		c.setChangedVersionHeader(res)

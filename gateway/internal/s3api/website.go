@@ -17,8 +17,9 @@ import (
 	"minikv/sigv4"
 )
 
-// Website is the protocol of static websites: of requests to BUCKET.DOMAIN for one of the website
-// domains. Everybody is anonymous there, whatever is sent along, and errors are HTML pages.
+// Website returns the protocol for static websites, which serves requests to BUCKET.DOMAIN for the
+// website domains. Every request is treated as anonymous, even if it has credentials, and errors
+// are HTML pages.
 func (s *Server) Website() s3port.Protocol {
 	return s3port.Protocol{Matches: s.isWebsite, New: func() s3port.Handler { return &websiteCall{call{s: s}} }}
 }
@@ -28,10 +29,10 @@ func (s *Server) isWebsite(p *s3port.Port, r *http.Request) bool {
 		return false
 	}
 	t, err := s3.ParseTarget(r.RequestURI, p.Host(r), s.sites)
-	if err != nil || !t.VirtualHost { // the API refuses a bad target with the same words
+	if err != nil || !t.VirtualHost { // The S3 API refuses an invalid target with the same error.
 		return false
 	}
-	// Of a domain below another one the longer counts.
+	// If an API domain and a website domain both match the host, the longer one wins.
 	all, _ := s3.ParseTarget(r.RequestURI, p.Host(r), s.allDomains)
 	return all.Bucket == t.Bucket && all.VirtualHost
 }
@@ -57,7 +58,8 @@ func (c *websiteCall) Handle() (err error) {
 	return c.servePage()
 }
 
-// servePage answers with the page of the request's path, or sends the browser elsewhere.
+// servePage responds with the object for the request's path, a redirect or the website's error
+// document.
 func (c *call) servePage() (err error) {
 	if c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead {
 		return s3.NewError(s3.CodeMethodNotAllowed, "").With("Method", c.HTTP.Method).WithHeader("Allow", "GET, HEAD")
@@ -69,7 +71,8 @@ func (c *call) servePage() (err error) {
 	if err != nil {
 		return err
 	}
-	if c.Terms.RequesterPays { // no visitor can, not for a redirect either
+	// Anonymous visitors cannot pay for requests, so even redirects are refused.
+	if c.Terms.RequesterPays {
 		return s3.NewError(s3.CodeAccessDenied, "")
 	}
 	site, ok := set["website"].(*documents.Website)
@@ -90,12 +93,14 @@ func (c *call) servePage() (err error) {
 		key += site.Index
 	}
 	key = c.resolvePlusInKey(key)
-	c.target.Key = key // for the logs
+	c.target.Key = key // The logs take the key from c.target.
 	err = c.sendPage(key, 0)
 	if err == nil || c.Status != 0 {
 		return err
 	}
-	savedTrail := c.Trail // what else is looked for is not what the visitor asked for
+	// The following lookups are not part of the visitor's request, so keep them out of the audit
+	// trail.
+	savedTrail := c.Trail
 	defer func() { c.Trail = savedTrail }()
 	e := c.s3Error(err)
 	if e.Status == http.StatusNotModified || e.Status == http.StatusPreconditionFailed || e.Status == http.StatusRequestedRangeNotSatisfiable {
@@ -116,8 +121,8 @@ func (c *call) servePage() (err error) {
 	return err
 }
 
-// sendPage answers with an object. With a status the answer is an error's: all of the object, and
-// no condition counts.
+// sendPage responds with the object at key. A nonzero status marks the object as an error document,
+// which is sent whole with that status, regardless of ranges and conditions.
 func (c *call) sendPage(key string, status int) (err error) {
 	if c.key, err = object.ParseKey(key); err != nil {
 		return s3.NewError(s3.CodeNoSuchKey, "").With("Key", key)
@@ -146,7 +151,9 @@ func (c *call) sendPage(key string, status int) (err error) {
 		case !strings.HasPrefix(to, "/"):
 		case obj.Bucket.ObjectWriter:
 			to = c.onThisHost(to)
-		default: // objects in buckets from before format level 10 keep their response headers
+		// Buckets created before format level 10 keep their absolute Location, so that their responses do
+		// not change.
+		default:
 			to = c.origin("", "") + to
 		}
 		c.sendRedirect(http.StatusMovedPermanently, to)
@@ -158,7 +165,8 @@ func (c *call) sendPage(key string, status int) (err error) {
 	return err
 }
 
-// isPublicObject says whether everybody may read such an object.
+// isPublicObject reports whether an object exists at key and the caller, who is anonymous, may read
+// it.
 func (c *call) isPublicObject(key string) bool {
 	ask := c.ask()
 	var err error
@@ -169,13 +177,15 @@ func (c *call) isPublicObject(key string) bool {
 	return err == nil && obj.Row != nil && !obj.Row.DeleteMarker
 }
 
-// redirect sends the browser to an escaped path, on this host or the one that the redirect names.
+// redirect redirects the browser to an already escaped path, on the host that to names or else on
+// the request's host.
 func (c *call) redirect(to *documents.SiteRedirect, path string) {
 	c.sendRedirect(cmp.Or(to.Status, http.StatusMovedPermanently), c.origin(to.Protocol, to.Host)+"/"+path)
 }
 
-// onThisHost is the Location of a path of this website. It has no host, so that it is also right
-// behind a CDN or proxy, unless browsers would take the beginning of the path for a host.
+// onThisHost returns the Location for a path on this website. It omits the host, so that the
+// redirect also works behind a CDN or proxy, unless a browser would mistake the start of the path
+// for a host.
 func (c *call) onThisHost(path string) string {
 	if strings.HasPrefix(path, "//") || strings.HasPrefix(path, `/\`) {
 		return c.origin("", "") + path
@@ -183,8 +193,8 @@ func (c *call) onThisHost(path string) string {
 	return path
 }
 
-// withQuery appends the request's query to where a rule leads. Redirects of folders and
-// objects lose it, as on AWS.
+// withQuery appends the request's query to the target path of a redirect rule. As on AWS, the
+// redirects for folders and objects do not keep the query.
 func (c *call) withQuery(path string) string {
 	switch {
 	case c.target.RawQuery == "":
@@ -195,8 +205,8 @@ func (c *call) withQuery(path string) string {
 	return path + "?" + documents.EscapeURL(c.target.RawQuery)
 }
 
-// origin begins an absolute URL: after a relative one, a key that begins with a slash
-// would name another host.
+// origin returns the scheme and host for an absolute redirect, with the request's own as defaults.
+// In a relative redirect, a key that begins with a slash would be read as another host.
 func (c *call) origin(protocol, host string) string {
 	if protocol == "" {
 		protocol = "http"
@@ -212,7 +222,7 @@ func (c *call) sendRedirect(status int, location string) {
 	c.SendEmpty(status)
 }
 
-// Fail implements request.Handler: it answers with an error as a page.
+// Fail implements request.Handler. It sends the error as an HTML page.
 func (c *websiteCall) Fail(err error) {
 	e := c.s3Error(err)
 	if e.Status == http.StatusNotModified {
