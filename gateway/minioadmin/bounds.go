@@ -10,23 +10,25 @@ import (
 	"unicode"
 )
 
-// Bounds of an archive. A small zip file may hold much text, and short JSON values take many times
-// their length once they are decoded.
+// Limits on an archive. A small zip file can expand to a lot of text, and short JSON values take
+// many times their length in memory once they are decoded.
 const (
-	archiveBytesMax = 64 << 20  // of all its files
-	archiveFilesMax = 200_000   // a bucket has up to 11
-	identitiesMax   = 100_000   // in one file
-	valuesMax       = 1_000_000 // JSON values in all files but that of the policies
-	policyBytesMax  = 256 << 10 // of one policy; the store accepts only shorter ones
-	claimsMax       = 1000      // of one access key
-	nameBytesMax    = 512       // of one identity; a name of LDAP may be that long
-	namesBytesMax   = 4 << 20   // of all identities: the answer to an import repeats them
-	mappingBytesMax = 16 << 10  // of the names of one user's or group's policies
+	archiveBytesMax = 64 << 20  // total uncompressed size of the files
+	archiveFilesMax = 200_000   // number of files; a bucket has up to 11
+	identitiesMax   = 100_000   // identities in one file
+	valuesMax       = 1_000_000 // JSON values in all files except policies.json
+	policyBytesMax  = 256 << 10 // size of one policy; the store's own limit is lower
+	claimsMax       = 1000      // claims of one access key
+	nameBytesMax    = 512       // length of an identity's name; LDAP names can be this long
+	namesBytesMax   = 4 << 20   // total length of all names, which the import response repeats
+	mappingBytesMax = 16 << 10  // length of the list of policy names of one user or group
 )
 
-// openArchive reads the directory of a zip, and refuses one that holds too much.
+// openArchive reads the directory of a zip file, and refuses an archive with too many files or
+// bytes.
 func openArchive(text []byte) (*zip.Reader, error) {
-	if bytes.Count(text, []byte("PK\x01\x02")) > archiveFilesMax { // each entry of the directory begins so
+	// Every entry of a zip's central directory begins with this signature.
+	if bytes.Count(text, []byte("PK\x01\x02")) > archiveFilesMax {
 		return nil, fmt.Errorf("it has more than %d files", archiveFilesMax)
 	}
 	z, err := zip.NewReader(bytes.NewReader(text), int64(len(text)))
@@ -43,7 +45,7 @@ func openArchive(text []byte) (*zip.Reader, error) {
 	return z, nil
 }
 
-// checkValues refuses files of identities that would take too much memory to decode.
+// checkValues refuses identity files that would take too much memory to decode.
 func checkValues(files map[string][]byte) error {
 	total := 0
 	for path, text := range files {
@@ -52,14 +54,14 @@ func checkValues(files map[string][]byte) error {
 			continue
 		}
 		depth := 1
-		if name == "minikv.json" { // its keys are in a field
+		if name == "minikv.json" { // This file nests its access keys in the field Keys.
 			depth = 2
 		}
 		identities, values := countJSON(text, depth)
 		if identities > identitiesMax {
 			return fmt.Errorf("%s has more than %d entries: split the archive", name, identitiesMax)
 		}
-		if name != "policies.json" { // they are not decoded
+		if name != "policies.json" { // Policies are kept as raw JSON, not decoded.
 			total += values
 		}
 	}
@@ -69,7 +71,8 @@ func checkValues(files map[string][]byte) error {
 	return nil
 }
 
-// countJSON counts the members of the objects at a depth, and at least all values.
+// countJSON scans JSON text without decoding it. It returns the number of object members at the
+// given nesting depth, and an upper bound on the number of values in all objects and arrays.
 func countJSON(text []byte, depth int) (members, values int) {
 	inString, at := false, 0
 	for i := 0; i < len(text); i++ {
@@ -93,7 +96,8 @@ func countJSON(text []byte, depth int) (members, values int) {
 	return members, values
 }
 
-// checkSizes refuses texts that an import would have to take apart before it could refuse them.
+// checkSizes refuses oversized names, policies and policy lists, so that an import does not have to
+// parse them first.
 func (x *Identities) checkSizes() error {
 	if err := x.checkNames(); err != nil {
 		return err
@@ -118,8 +122,8 @@ func (x *Identities) checkSizes() error {
 	return nil
 }
 
-// checkNames refuses names that would make the answer to an import large. That answer has the name
-// of each identity, and says which user, group or policy it lacks.
+// checkNames refuses names that would make the response to an import too large. The response
+// repeats the name of each identity, and of any user, group or policy that is missing for it.
 func (x *Identities) checkNames() error {
 	names := slices.Collect(maps.Keys(x.Policies))
 	names = slices.AppendSeq(names, maps.Keys(x.Users))

@@ -15,7 +15,8 @@ func archiveOf(t testing.TB, file, text string) []byte {
 	return b
 }
 
-// TestArchivesTakeBoundedMemory: text that grows when it is decoded is refused, or stays text.
+// TestArchivesTakeBoundedMemory checks that JSON which would take much memory to decode is either
+// refused or kept as raw text.
 func TestArchivesTakeBoundedMemory(t *testing.T) {
 	for _, c := range []struct{ file, text, refusal string }{
 		{"svcaccts.json", `{"k":{"claims":{"a":[` + strings.Repeat("{},", valuesMax/3) + `{}]}}}`, ""},

@@ -15,27 +15,27 @@ import (
 	"minikv/sigv4"
 )
 
-// Prefix is that of the paths of all calls.
+// Prefix is the URL path prefix of all admin calls.
 const Prefix = "/minio/admin/v3/"
 
 const responseBytesMax = 64 << 20
 
-// Client calls the admin API of a MinIO server, or of this store.
+// Client calls the admin API of a MinIO or minikv server.
 type Client struct {
-	URL                                string // http://host:port
+	URL                                string // such as http://host:port
 	AccessKey, SecretKey, SessionToken string
 	HTTP                               *http.Client
 }
 
-// Call is a request.
+// Call is a request to the admin API.
 type Call struct {
-	Method, Path string // below Prefix
+	Method, Path string // Path is relative to Prefix.
 	Query        url.Values
-	Body         any  // for JSON; []byte as it is
-	Sealed       bool // the body
+	Body         any  // encoded as JSON, except that a []byte is sent unchanged
+	Sealed       bool // whether to encrypt the body with the client's secret key
 }
 
-// Refusal is an answer that is none of success.
+// Refusal is an error response from the admin API.
 type Refusal struct {
 	Status        int
 	Code, Message string
@@ -43,14 +43,15 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Message + " (" + r.Code + ")" }
 
-// ErrorCode is the code.
+// ErrorCode returns the error code of the response.
 func (r *Refusal) ErrorCode() string { return r.Code }
 
-// HTTPStatusCode is the status.
+// HTTPStatusCode returns the HTTP status of the response.
 func (r *Refusal) HTTPStatusCode() int { return r.Status }
 
-// Do makes a request, and reads the answer into a struct, or as it is into *[]byte; nil: nothing of
-// it. An answer of another status is a *Refusal.
+// Do sends a request and decodes the JSON response into the value that into points to, decrypting
+// it if necessary. If into is a *[]byte, it receives the raw response. If into is nil, the response
+// is discarded. A status of 300 or above is returned as a *Refusal.
 func (c *Client) Do(ctx context.Context, q Call, into any) error {
 	if c.AccessKey == "" {
 		return errors.New("there are no credentials")
@@ -79,12 +80,14 @@ func (c *Client) Do(ctx context.Context, q Call, into any) error {
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", "application/octet-stream") // MinIO would look for a form
+	// Without this content type, MinIO would try to parse the body as a form.
+	req.Header.Set("Content-Type", "application/octet-stream")
 	if c.SessionToken != "" {
 		req.Header.Set("X-Amz-Security-Token", c.SessionToken)
 	}
 	sum := sha256.Sum256(body)
-	signer := sigv4.Signer{AccessKey: c.AccessKey, SecretKey: c.SecretKey, Service: sigv4.ServiceS3} // for no region
+	// Admin requests are signed with an empty region.
+	signer := sigv4.Signer{AccessKey: c.AccessKey, SecretKey: c.SecretKey, Service: sigv4.ServiceS3}
 	if _, err := signer.Sign(req, hex.EncodeToString(sum[:]), time.Now()); err != nil {
 		return err
 	}
@@ -101,7 +104,7 @@ func (c *Client) Do(ctx context.Context, q Call, into any) error {
 		return errors.New("the response is too large")
 	case a.StatusCode >= http.StatusMultipleChoices:
 		r := &Refusal{Status: a.StatusCode, Code: a.Status}
-		_ = json.Unmarshal(text, r) // else the status tells
+		_ = json.Unmarshal(text, r) // If the body is not JSON, the HTTP status serves as the code.
 		r.Status = a.StatusCode
 		return r
 	}

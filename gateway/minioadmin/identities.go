@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Identities are all users, groups, policies and access keys of a MinIO server, as
-// `mc admin cluster iam export` saves them: a zip with a file for each field.
+// Identities holds all users, groups, policies and access keys of a server. `mc admin cluster iam
+// export` saves them as a zip archive with one file for each field.
 type Identities struct {
 	Policies      map[string]json.RawMessage
 	Users         map[string]User
@@ -19,34 +19,37 @@ type Identities struct {
 	Keys          map[string]ServiceAccount
 	UserPolicies  map[string]Mapping
 	GroupPolicies map[string]Mapping
-	// OtherPolicies are those of users that only LDAP or OpenID Connect knows.
+	// OtherPolicies holds the policy mappings of users that exist only in LDAP or OpenID Connect.
 	OtherPolicies map[string]Mapping
-	Own           *Own // nil: a MinIO server wrote the archive
+	Own           *Own // nil if a MinIO server wrote the archive
 }
 
-// Own is what only this store knows. MinIO passes over it.
+// Own holds minikv's extensions to an archive of identities. MinIO ignores them.
 type Own struct {
-	Root string // what the owner of root's keys is called
-	// Written are policies that mean what AWS says, as those of all access keys do.
+	Root string // the name that appears as Parent of root's access keys
+	// Written names the policies that have AWS's semantics and need no translation from MinIO's. The
+	// policies of all access keys in the archive have AWS's semantics, too.
 	Written []string
-	// Keyless are users without a key of their name that is as theirs are at MinIO.
+	// Keyless names the users that lack a MinIO-style access key, which is an unrestricted key with
+	// the user's name. Their secret key in the archive is a random placeholder.
 	Keyless []string
-	// Keys are access keys of the users' own names that MinIO can't have: with limits, or disabled.
+	// Keys holds the access keys that have their user's name but that MinIO cannot represent, because
+	// they are disabled, expire or have a policy.
 	Keys map[string]ServiceAccount
-	// Omitted is what the store has and the archive cannot hold.
+	// Omitted lists the identities that the archive cannot represent completely.
 	Omitted []Omission `json:",omitempty"`
 }
 
 // Omission is an identity that an archive lacks, or has only in part.
 type Omission struct{ Kind, Name, Why string }
 
-// User is one whose name is its access key.
+// User is a MinIO user. The user's name is also its access key.
 type User struct {
 	SecretKey string `json:"secretKey,omitempty"`
 	Status    string `json:"status"`
 }
 
-// Group is users that have policies in common.
+// Group is a MinIO group, a set of users that share policies.
 type Group struct {
 	Version   int       `json:"version"`
 	Status    string    `json:"status"`
@@ -54,22 +57,22 @@ type Group struct {
 	UpdatedAt time.Time `json:"updatedAt,omitzero"`
 }
 
-// ServiceAccount is a further access key of a user.
+// ServiceAccount is an additional access key of a user.
 type ServiceAccount struct {
 	Parent        string          `json:"parent"`
 	AccessKey     string          `json:"accessKey"`
 	SecretKey     string          `json:"secretKey"`
 	Groups        []string        `json:"groups"`
 	Claims        map[string]any  `json:"claims"`
-	SessionPolicy json.RawMessage `json:"sessionPolicy,omitempty"` // that limits it
+	SessionPolicy json.RawMessage `json:"sessionPolicy,omitempty"` // restricts the key's permissions
 	Status        string          `json:"status"`
 	Name          string          `json:"name"`
 	Description   string          `json:"description"`
 	Expiration    *time.Time      `json:"expiration,omitempty"`
 }
 
-// UnmarshalJSON keeps claims that are lists or objects as json.RawMessage: decoded, they may take
-// 30 times as much memory.
+// UnmarshalJSON keeps claims that are arrays or objects as json.RawMessage, because decoding them
+// could take 30 times as much memory.
 func (k *ServiceAccount) UnmarshalJSON(text []byte) error {
 	if claims, _ := countJSON(text, 2); claims > claimsMax {
 		return fmt.Errorf("an access key has more than %d claims", claimsMax)
@@ -93,7 +96,8 @@ func (k *ServiceAccount) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// Mapping is the policies that somebody has: their names with commas between.
+// Mapping lists the policies that are attached to a user or group. Policy holds their names,
+// separated by commas.
 type Mapping struct {
 	Version   int       `json:"version"`
 	Policy    string    `json:"policy"`
@@ -110,7 +114,7 @@ func (x *Identities) files() map[string]any {
 	}
 }
 
-// ReadArchive reads the files of a zip by their names.
+// ReadArchive returns the contents of the files in a zip archive, by file name.
 func ReadArchive(text []byte) (map[string][]byte, error) {
 	z, err := openArchive(text)
 	if err != nil {
@@ -127,9 +131,9 @@ func ReadArchive(text []byte) (map[string][]byte, error) {
 		}
 		b := make([]byte, f.UncompressedSize64)
 		if _, err = io.ReadFull(r, b); err == nil {
-			_, err = io.Copy(io.Discard, r) // checks the size and the checksum
+			_, err = io.Copy(io.Discard, r) // Reading to EOF verifies the size and the checksum.
 		}
-		_ = r.Close() // reading has reported errors
+		_ = r.Close() // The reads have already reported any error.
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -138,7 +142,8 @@ func ReadArchive(text []byte) (map[string][]byte, error) {
 	return all, nil
 }
 
-// WriteArchive makes a zip of files, in the order that names gives.
+// WriteArchive returns a zip archive of the named files, in the order of names. file returns the
+// content of each.
 func WriteArchive(names []string, file func(name string) []byte) ([]byte, error) {
 	out := new(bytes.Buffer)
 	z := zip.NewWriter(out)
@@ -151,13 +156,13 @@ func WriteArchive(names []string, file func(name string) []byte) ([]byte, error)
 			return nil, err
 		}
 	}
-	if err := z.Close(); err != nil { // it writes the directory
+	if err := z.Close(); err != nil { // Close writes the zip's central directory.
 		return nil, err
 	}
 	return out.Bytes(), nil
 }
 
-// ReadIdentities reads such a zip.
+// ReadIdentities parses a zip archive in the format of `mc admin cluster iam export`.
 func ReadIdentities(text []byte) (*Identities, error) {
 	files, err := ReadArchive(text)
 	if err != nil {
@@ -186,10 +191,11 @@ func ReadIdentities(text []byte) (*Identities, error) {
 	return x, nil
 }
 
-// Archive writes such a zip.
+// Archive returns the identities as a zip archive in the format of `mc admin cluster iam export`.
 func (x *Identities) Archive() ([]byte, error) {
 	files := x.files()
-	names := []string{ // in the order in which a reader needs them
+	// The files are written in the order in which an importer needs them.
+	names := []string{
 		"policies.json", "users.json", "groups.json", "svcaccts.json", "user_mappings.json", "group_mappings.json", "stsuser_mappings.json",
 		"minikv.json",
 	}

@@ -1,5 +1,8 @@
-// Package minioadmin implements the wire format of MinIO's admin API: encrypted requests and
-// responses, and the archives of `mc admin cluster`. It has a client, too.
+// Package minioadmin implements the wire format of MinIO's admin API, and a client for it. The
+// server side is in gateway/internal/minioapi.
+//
+// [Key] and [Open] encrypt and decrypt request and response bodies. [Identities] is the archive of
+// `mc admin cluster iam export`. Start with [Client.Do], which shows a complete request.
 package minioadmin
 
 import (
@@ -15,8 +18,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// A sealed text is the salt of its key, the cipher, a nonce, and a stream of sealed pieces. The key
-// is made of the caller's secret.
+// An encrypted message consists of the key's salt, one byte that selects the cipher, a nonce, and
+// an sio stream of encrypted fragments. The key is derived from the caller's secret key with
+// Argon2id, using the parameters below.
 const (
 	saltBytes  = 32
 	nonceBytes = 8
@@ -28,23 +32,25 @@ const (
 	keyBytes   = 32
 )
 
-// ciphers by their number. Both have nonces of 8 bytes here.
+// ciphers is indexed by the cipher byte of an encrypted message. In sio, both ciphers use 8-byte
+// nonces.
 var ciphers = []sio.Algorithm{sio.AES_256_GCM, sio.ChaCha20Poly1305}
 
-// ErrSealed says that a text was not sealed with the secret, or is damaged.
+// ErrSealed means that a message was not encrypted with the given secret key, or is corrupt.
 var ErrSealed = errors.New("the body is not encrypted with the secret key of the caller")
 
-// deriveSemaphore bounds the memory for keys: each takes 64 MiB while it is made.
+// deriveSemaphore allows one key derivation at a time, because each takes 64 MiB of memory.
 var deriveSemaphore = make(chan struct{}, 1)
 
-// Key seals texts for who has a secret, and opens theirs.
+// Key is an encryption key that is derived from a secret key and a salt. It encrypts and decrypts
+// the messages of the admin API.
 type Key struct {
 	salt   [saltBytes]byte
 	cipher byte
 	stream *sio.Stream
 }
 
-// NewKey makes a key of a secret.
+// NewKey derives a Key from secret and a random salt.
 func NewKey(ctx context.Context, secret string) (*Key, error) {
 	var salt [saltBytes]byte
 	rand.Read(salt[:]) // never fails
@@ -65,7 +71,7 @@ func newKey(ctx context.Context, secret string, salt [saltBytes]byte, cipher byt
 	return &Key{salt, cipher, s}, err
 }
 
-// Seal encrypts a text.
+// Seal encrypts a message.
 func (k *Key) Seal(text []byte) ([]byte, error) {
 	var nonce [nonceBytes]byte
 	rand.Read(nonce[:]) // never fails
@@ -77,14 +83,17 @@ func (k *Key) Seal(text []byte) ([]byte, error) {
 	if _, err := w.Write(text); err != nil {
 		return nil, err
 	}
-	if err := w.Close(); err != nil { // it writes the last piece
+	if err := w.Close(); err != nil { // Close writes the last encrypted fragment.
 		return nil, err
 	}
 	return out.Bytes(), nil
 }
 
-// Open decrypts what was sealed with a secret. The key is that of the text, or another one of the
-// same secret that is at hand; nil: none is. The answer may be sealed with the one that it gives.
+// Open decrypts a message that was encrypted with secret. It returns the plaintext and the
+// message's Key, with which the caller may encrypt the response.
+//
+// key may be nil, or a Key for the same secret. If its salt and cipher match the message, Open uses
+// it and avoids a key derivation.
 func Open(ctx context.Context, secret string, key *Key, sealed []byte) ([]byte, *Key, error) {
 	if len(sealed) < headBytes {
 		return nil, nil, ErrSealed

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fromMC is what `mc admin user add` sent.
+// fromMC is an encrypted request body that was captured from `mc admin user add`.
 const fromMC = "GOJS9xWrV8ZPVlYtkh1D/4wmbPIvIDdL1yB51K7DVOsAlGkILB5g8tQFx3Hnec/v2NU0ZtW5c7pE/dpu0phe1LOs2qpFGHulWqsLlLiFVxRPFcyUl3JNMRQe4Ps9bMODPhMNivXL7UU="
 
 func TestOpen(t *testing.T) {
@@ -30,7 +30,7 @@ func TestOpen(t *testing.T) {
 
 func TestSeal(t *testing.T) {
 	long := bytes.Repeat([]byte("0123456789"), 10_000)
-	for cipher := range byte(len(ciphers)) { // clients without AES in hardware use the other one
+	for cipher := range byte(len(ciphers)) { // Clients without hardware support for AES use ChaCha20.
 		key, err := newKey(t.Context(), "secret", [saltBytes]byte{cipher}, cipher)
 		require.NoError(t, err)
 		for _, text := range [][]byte{{}, []byte("short"), long} {

@@ -1,5 +1,5 @@
-// Package bucketconfig converts and checks bucket configuration, for the protocols that can set it:
-// S3 and MinIO's admin API.
+// Package bucketconfig converts and validates bucket configuration for the two protocols that can
+// set it, S3 and MinIO's admin API. Both call [Prepare] before they store a document.
 package bucketconfig
 
 import (
@@ -12,7 +12,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Prepare refuses a document that the bucket cannot have, and resolves the principals of a policy.
+// Prepare validates a document against the name of its bucket and, for a bucket policy, resolves
+// the principals to their IDs.
 func Prepare(ctx context.Context, identities *identity.Directory, bucket object.Bucket, d documents.Document) (err error) {
 	if choosy, ok := d.(documents.Choosy); ok {
 		err = choosy.Suits(string(bucket))
@@ -36,10 +37,10 @@ func LockToProto(d s3.LockDefault) *metapb.LockDefault {
 	return &metapb.LockDefault{Mode: d.Mode, Days: d.Days, Years: d.Years}
 }
 
-// VersioningWords are the versioning states as S3 spells them.
+// VersioningWords maps the versioning states to their names in the S3 API.
 var VersioningWords = map[metapb.Versioning]string{metapb.Versioning_ENABLED: s3.VersioningEnabled, metapb.Versioning_SUSPENDED: s3.VersioningSuspended}
 
-// VersioningOf returns the state for a value of VersioningWords.
+// VersioningOf returns the versioning state for a name in VersioningWords.
 func VersioningOf(word string) metapb.Versioning {
 	if word == s3.VersioningSuspended {
 		return metapb.Versioning_SUSPENDED

@@ -1,5 +1,6 @@
-// Package iamapi implements the AWS query protocol of IAM and STS: forms that are posted to "/" and
-// signed for one of these services. The actions themselves are in gateway/identity.
+// Package iamapi implements the AWS query protocol of IAM and STS, in which clients post a signed
+// form to "/". The actions themselves are in gateway/identity. [Protocol] connects the package to
+// the S3 port, and call.Handle serves a request.
 package iamapi
 
 import (
@@ -17,7 +18,7 @@ import (
 	"minikv/sigv4"
 )
 
-// Protocol is the row for the S3 port's table.
+// Protocol is the entry for IAM and STS in the S3 port's table of protocols.
 var Protocol = s3port.Protocol{Matches: matches, New: func() s3port.Handler { return &call{} }}
 
 const queryFormType = "application/x-www-form-urlencoded"
@@ -58,8 +59,9 @@ func (c *call) Handle() error {
 // Fail implements request.Handler.
 func (c *call) Fail(err error) { c.FailAs(err, s3port.QueryErrors) }
 
-// setOperationName has logs and metrics name the action of a request, whether it succeeds or not.
-// An action that does not exist keeps the general name, since clients choose it freely.
+// setOperationName makes the request's action its operation name in logs and metrics, whether or
+// not the request succeeds. An unknown action keeps the generic name, because clients can send
+// arbitrary strings.
 func (c *call) setOperationName(service, action string) {
 	if service == unsigned {
 		service = identity.STS
@@ -69,7 +71,8 @@ func (c *call) setOperationName(service, action string) {
 	}
 }
 
-// runUnsignedAction does what needs no signature: a token of somebody else stands in its place.
+// runUnsignedAction handles a request without a signature. Only AssumeRoleWithWebIdentity is
+// allowed, because the identity provider's token authenticates it.
 func (c *call) runUnsignedAction(form url.Values, malformed error) error {
 	switch {
 	case malformed != nil:
@@ -81,7 +84,8 @@ func (c *call) runUnsignedAction(form url.Values, malformed error) error {
 	return c.runAction(identity.STS, form)
 }
 
-// convertUnknownKeyError has these services' code for an access key that nobody has.
+// convertUnknownKeyError replaces S3's InvalidAccessKeyId with InvalidClientTokenId, which IAM and
+// STS return for an unknown access key.
 func (c *call) convertUnknownKeyError(err error) error {
 	if e, _ := c.ErrorOf(err); e.Code == s3.CodeInvalidAccessKeyId {
 		return &s3.Error{Code: "InvalidClientTokenId", Status: http.StatusForbidden, Message: "The security token included in the request is invalid."}
@@ -89,20 +93,21 @@ func (c *call) convertUnknownKeyError(err error) error {
 	return err
 }
 
-// namespaces of the answers.
+// namespaces holds the XML namespace of each service's responses.
 var namespaces = map[string]string{
 	identity.STS: "https://sts.amazonaws.com/doc/2011-06-15/",
 	identity.IAM: "https://iam.amazonaws.com/doc/2010-05-08/",
 }
 
-// runAction does what a form asks of IAM or STS.
+// runAction executes the IAM or STS action in form and sends the response.
 func (c *call) runAction(service string, form url.Values) error {
 	action := form.Get("Action")
 	answer, err := c.Port.Identities.Do(c.HTTP.Context(), service, action, c.IdentityAsk(c.ConditionKey, func(q any) error { return identity.Fill(form, q) }))
 	if err != nil {
 		return request.IdentityError(err)
 	}
-	if c.Account == iam.Anonymous { // the token was right: the logs say whose it is
+	// The web identity token was valid, so record its issuer and subject as the caller for the logs.
+	if c.Account == iam.Anonymous {
 		if t, err := oidc.Parse(strings.TrimSpace(form.Get("WebIdentityToken")), time.Now()); err == nil {
 			c.Account = &iam.Account{Stored: iam.NewStored(&iam.Rights{ARN: t.Issuer() + ":" + t.Subject()})}
 		}
@@ -111,7 +116,7 @@ func (c *call) runAction(service string, form url.Values) error {
 	return nil
 }
 
-// sendQuery answers as AWS's query APIs do.
+// sendQuery sends result in the XML envelope of AWS's query APIs.
 func (c *call) sendQuery(namespace, action string, result any) {
 	c.SendXML(func(dst []byte) []byte {
 		dst = append(dst, "<"+action+`Response xmlns="`+namespace+`">`...)
@@ -124,10 +129,11 @@ func (c *call) sendQuery(namespace, action string, result any) {
 	})
 }
 
-// unsigned stands for the service of a request that is signed for none.
+// unsigned is the service name that queryService returns for a request without a signature.
 const unsigned = "unsigned"
 
-// queryService is the service that a request is signed for, if it is one with this kind of API.
+// queryService returns the service, IAM or STS, that a posted form is signed for. It returns
+// unsigned for a form without credentials, and "" for all other requests.
 func queryService(r *http.Request) string {
 	if r.Method != http.MethodPost {
 		return ""

@@ -1,5 +1,6 @@
-// Package kmsapi refuses requests of the AWS KMS API, which the store does not have, in the form
-// that its clients can read. The refusal reveals nothing, so it needs no signature.
+// Package kmsapi refuses requests for the AWS KMS API, which minikv does not implement, with an
+// error that KMS clients can parse. The error reveals nothing, so the request is not authenticated.
+// [Protocol] connects the package to the S3 port.
 package kmsapi
 
 import (
@@ -11,7 +12,7 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Protocol is the row for the S3 port's table.
+// Protocol is the entry for KMS requests in the S3 port's table of protocols.
 var Protocol = s3port.Protocol{Matches: matches, New: func() s3port.Handler { return &call{} }}
 
 func matches(_ *s3port.Port, r *http.Request) bool {
@@ -33,6 +34,7 @@ func (c *call) Fail(err error) { c.WriteError(err, s3.ErrorOf(err), errorFormat)
 var errorFormat = s3port.ErrorFormat{ContentType: []string{"application/x-amz-json-1.1"}, Append: appendError}
 
 func appendError(dst []byte, e *s3.Error, _, _, _ string) []byte {
-	text, _ := json.Marshal(map[string]string{"__type": string(e.Code), "message": e.Message}) // strings only
+	// Marshaling a map of strings cannot fail.
+	text, _ := json.Marshal(map[string]string{"__type": string(e.Code), "message": e.Message})
 	return append(dst, text...)
 }

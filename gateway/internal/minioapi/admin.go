@@ -1,5 +1,9 @@
-// Package minioapi implements MinIO's admin API, with which `mc admin` manages users, groups,
-// policies, access keys and bucket configuration, and MinIO's health checks.
+// Package minioapi implements MinIO's health checks and its admin API, with which `mc admin`
+// manages users, groups, policies, access keys and bucket configuration. The API's encryption and
+// archive formats are in gateway/minioadmin.
+//
+// [Admin], [Health] and [Metrics] provide the entries for the S3 port's table of protocols. Start
+// reading at call.Handle in admin.go, which dispatches the admin calls.
 package minioapi
 
 import (
@@ -23,17 +27,17 @@ import (
 const (
 	minioPrefix  = "/minio/admin/"
 	minioVersion = minioPrefix + "v3/"
-	minioKeysMax = 64 // signing keys that are kept
+	minioKeysMax = 64 // size of the verifier's cache of signing keys
 )
 
-// Admin returns the admin API's row for the S3 port's table. now may be nil.
+// Admin returns the entry for the admin API in the S3 port's table of protocols. now may be nil.
 func Admin(keys sigv4.Keys, now func() time.Time) s3port.Protocol {
 	verifier := sigv4.NewVerifier(sigv4.Options{Keys: keys, Clock: now, CachedKeysMax: minioKeysMax})
 	return s3port.Protocol{Matches: isAdmin, New: func() s3port.Handler { return &call{verifier: verifier} }}
 }
 
-// isAdmin recognizes requests of the admin API by a signature for no region. Other requests with
-// the same path are for a bucket named minio.
+// isAdmin reports whether r is a request to the admin API, which clients sign with an empty region.
+// Other requests with the same path address a bucket named minio.
 func isAdmin(p *s3port.Port, r *http.Request) bool {
 	if !strings.HasPrefix(r.RequestURI, minioPrefix) || !strings.Contains(r.Header.Get("Authorization"), "//"+sigv4.ServiceS3+"/aws4_request") {
 		return false
@@ -45,19 +49,20 @@ func isAdmin(p *s3port.Port, r *http.Request) bool {
 // call is one request to the admin API.
 type call struct {
 	s3port.Call
-	verifier *sigv4.Verifier // accepts the empty region
+	verifier *sigv4.Verifier // accepts signatures with an empty region
 
-	// While the tags of a bucket are imported:
-	tagsPending bool     // they are not parsed yet
-	tags        []s3.Tag // once they are
+	// The following fields provide a bucket's tags to policy conditions while the tags are imported.
+	tagsPending bool     // true until the tags have been parsed
+	tags        []s3.Tag // the parsed tags
 }
 
-// minioCall is how a verb of MinIO's API is written. Bodies and answers with secrets are sealed.
+// minioCall describes the wire format of an admin call that gateway/identity executes. Bodies with
+// secrets are encrypted with the caller's secret key.
 type minioCall struct {
-	encryptedRequest  bool // its body
-	encryptedResponse bool // its answer
-	noContent         bool // 204, and no answer
-	get               bool // GET
+	encryptedRequest  bool
+	encryptedResponse bool
+	noContent         bool // The response is a 204 without a body.
+	get               bool // The call uses GET.
 }
 
 var minioCalls = map[string]minioCall{
@@ -146,7 +151,7 @@ func (c *call) Handle() error {
 			return err
 		}
 	}
-	if name == "add-canned-policy" { // the policy is the body
+	if name == "add-canned-policy" { // The body is the bare policy, so wrap it in a JSON object.
 		if !json.Valid(body) {
 			return s3.NewError(s3.CodeMalformedPolicy, "The policy is not valid JSON.")
 		}
@@ -197,6 +202,7 @@ func (c *call) Fail(err error) { c.FailAs(err, errorFormat) }
 var errorFormat = s3port.ErrorFormat{ContentType: s3port.JSON, Append: appendError}
 
 func appendError(dst []byte, e *s3.Error, path, id, _ string) []byte {
-	text, _ := json.Marshal(struct{ Code, Message, Resource, RequestId string }{string(e.Code), e.Message, path, id}) // strings only
+	// Marshaling a struct of strings cannot fail.
+	text, _ := json.Marshal(struct{ Code, Message, Resource, RequestId string }{string(e.Code), e.Message, path, id})
 	return append(dst, text...)
 }

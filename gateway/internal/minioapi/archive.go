@@ -14,19 +14,22 @@ import (
 	"minikv/sigv4"
 )
 
-// archiveBytesMax is the longest zip that is taken.
+// archiveBytesMax is the size limit of an uploaded zip file.
 const archiveBytesMax = 32 << 20
 
-// archiveSemaphore lets a process work on one archive at a time. The budget for bodies covers only
-// the zip file, whose contents may take much more memory.
+// archiveSemaphore limits a process to one archive at a time. The memory budget for request bodies
+// covers only the zip file, whose contents may take much more memory.
 var archiveSemaphore = make(chan struct{}, 1)
 
-// transferCall is a call of MinIO's admin API that takes or gives a zip: `mc admin cluster`. Only
-// the store's root may do it: there are secrets in it.
+// transferCall describes an admin call that exports or imports configuration, for `mc admin
+// cluster`, `minikv import` or `minikv export`. Unless small is set, the call sends or receives a
+// zip archive, which may contain secrets, so only the store's root may make it.
 type transferCall struct {
-	method string // "": GET and PUT
+	method string // the required HTTP method; empty allows both GET and PUT
 	do     func(c *call, query url.Values, body []byte) error
-	small  bool // it has no archive and no secret, and authorizes its caller itself
+	// small marks a call that exchanges a short JSON document without secrets. Such a call is not
+	// restricted to root, so do must authorize the caller.
+	small bool
 }
 
 var transferCalls = map[string]transferCall{
@@ -41,7 +44,8 @@ var transferCalls = map[string]transferCall{
 	"minikv-storage-rules":   {"", (*call).storageRules, true},
 }
 
-// serveTransferCall does such a call. The body is read once its sender is known.
+// serveTransferCall handles a call in transferCalls. It verifies the signature before it reads the
+// body, which may be large.
 func (c *call) serveTransferCall(name, query string, a transferCall) error {
 	if err := c.RequireSignature(c.verifier, sigv4.ServiceS3); err != nil {
 		return err
@@ -115,7 +119,7 @@ func (c *call) importIAM(query url.Values, body []byte) error {
 	}
 	var text bytes.Buffer
 	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false) // which could make names six times as long
+	e.SetEscapeHTML(false) // HTML escaping could make names six times as long.
 	if err := e.Encode(importedIAM(taken)); err != nil {
 		return err
 	}

@@ -24,23 +24,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// bucketFile is a part of a bucket's configuration as `mc admin cluster bucket export` saves it: a
-// file in a folder of the bucket's name.
+// bucketFile describes one file of a bucket's configuration in the archive of `mc admin cluster
+// bucket export`. The archive has a directory for each bucket.
 type bucketFile struct {
-	name, status string // status: its name in the answer to an import
-	document     string // name of the document's type; "": it is something else
-	set          func(c *call, bucket object.Bucket, text []byte) error
-	get          func(c *call, row *metapb.BucketRow) ([]byte, error)
+	name, status string // status is the file's key in the response to an import.
+	document     string // the document type, or empty if the setting is not a document
+	// imports the file; if nil, it is stored as a document
+	set func(c *call, bucket object.Bucket, text []byte) error
+	// exports the file; if nil, the document is exported
+	get func(c *call, row *metapb.BucketRow) ([]byte, error)
 }
 
-// bucketFileMax bounds a file before it is parsed. The metadata stores no larger document.
+// bucketFileMax limits the size of a file in the archive before it is parsed. The metadata cannot
+// store a larger document.
 const bucketFileMax = 2 << 20
 
-// The lock stands first: it needs versions, and a bucket that is missing is made with it.
+// bucketFiles lists the files in the order in which they are imported. Object lock comes first. It
+// requires versioning, so a missing bucket is created with object lock already enabled.
 var bucketFiles = []bucketFile{
 	{name: "object-lock.xml", status: "olock", set: (*call).setLockFile, get: (*call).lockFile},
 	{name: "versioning.xml", status: "versioning", set: (*call).setVersioningFile, get: (*call).versioningFile},
-	{name: "public-access-block.xml", status: "publicAccessBlock", document: "publicAccessBlock"}, // before what it closes
+	// The public access block must be set before the policy that it restricts.
+	{name: "public-access-block.xml", status: "publicAccessBlock", document: "publicAccessBlock"},
 	{name: "policy.json", status: "policy", document: "policy"},
 	{name: "tagging.xml", status: "tagging", document: "tagging"},
 	{name: "bucket-encryption.xml", status: "sse", document: documents.EncryptionName},
@@ -51,10 +56,11 @@ var bucketFiles = []bucketFile{
 	{name: "replication.xml", status: "replication", document: "replication", set: (*call).setReplicationFile},
 }
 
-// expiryTime is what MinIO adds to lifecycle rules.
+// expiryTime matches an element that MinIO adds to lifecycle configurations, which is removed
+// before parsing.
 var expiryTime = regexp.MustCompile(`<ExpiryUpdatedAt>[^<]*</ExpiryUpdatedAt>`)
 
-// ask is the question whether the caller may do something with a bucket.
+// ask returns the authorization request for an action of the caller on a bucket.
 func (c *call) ask(action iam.Action, bucket object.Bucket) objects.Ask {
 	ask := objects.Ask{Who: c.Account, Action: action, Bucket: bucket, Facts: c.conditionKey, Accounts: c.Port.Directory}
 	if c.Port.Audits() {
@@ -92,7 +98,7 @@ func (c *call) exportBuckets(query url.Values, _ []byte) error {
 	for _, row := range rows {
 		set, err := c.Port.Objects.Documents(c.HTTP.Context(), c.ask(iam.GetBucketPolicy, object.Bucket(row.Name)))
 		if errs.Is(err, errs.NoSuchBucket) {
-			continue // it was deleted meanwhile
+			continue // The bucket was deleted after it was listed.
 		}
 		if err != nil {
 			return err
@@ -122,7 +128,7 @@ func (c *call) exportBuckets(query url.Values, _ []byte) error {
 }
 
 type (
-	// importedBuckets is what MinIO answers to an import.
+	// importedBuckets is MinIO's response to an import of bucket configuration.
 	importedBuckets struct {
 		Buckets map[string]map[string]any `json:"buckets"`
 	}
@@ -132,7 +138,8 @@ type (
 	}
 )
 
-// importBuckets makes the buckets that are missing, and sets what the archive has of each.
+// importBuckets creates the archive's buckets if they are missing, and applies their configuration
+// files. The response has a status for each file.
 func (c *call) importBuckets(query url.Values, body []byte) error {
 	files, err := minioadmin.ReadArchive(body)
 	if err != nil {
@@ -149,7 +156,9 @@ func (c *call) importBuckets(query url.Values, body []byte) error {
 		}
 		byBucket[bucket][file] = text
 	}
-	if to := query.Get("bucket"); to != "" { // its own settings, or those of the only bucket
+	// Import into the named bucket only. Use its own settings from the archive, or else those of the
+	// archive's only bucket.
+	if to := query.Get("bucket"); to != "" {
 		names := slices.Collect(maps.Keys(byBucket))
 		switch {
 		case byBucket[to] != nil:
@@ -198,7 +207,7 @@ func (c *call) importBuckets(query url.Values, body []byte) error {
 	return nil
 }
 
-// plainMessage is what clients are told of an error.
+// plainMessage returns the message that a client may see for err, or "" if err is nil.
 func plainMessage(c *call, err error) string {
 	if err == nil {
 		return ""
@@ -234,7 +243,7 @@ func (c *call) setDocument(bucket object.Bucket, t *documents.Type, text []byte)
 	if err != nil {
 		return err
 	}
-	c.tags, _ = d.(documents.Tagging) // SetDocument asks again
+	c.tags, _ = d.(documents.Tagging) // SetDocument authorizes again, with the parsed tags.
 	c.tagsPending = false
 	return c.Port.Objects.SetDocument(c.HTTP.Context(), permit, t, d)
 }
@@ -261,7 +270,7 @@ func (*call) lockFile(row *metapb.BucketRow) ([]byte, error) {
 func (c *call) setVersioningFile(bucket object.Bucket, text []byte) error {
 	word, err := s3.ParseVersioning(text)
 	if e := s3.ErrorOf(err); e != nil && e.Code == s3.CodeIllegalVersioningConfigurationException && !strings.Contains(string(text), "<Status>") {
-		return nil // it never had any
+		return nil // Versioning was never enabled for the exported bucket.
 	}
 	if err != nil {
 		return err

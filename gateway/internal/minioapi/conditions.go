@@ -21,8 +21,8 @@ func (c *call) conditionKey(key string) []string {
 	return c.ConditionKey(key)
 }
 
-// tagValues returns the value of an imported tag, or the names of all if name is empty. Before the
-// tags are parsed, their conditions count as met; the write is authorized again afterwards.
+// tagValues returns the value of an imported tag, or all tag keys if name is empty. Until the tags
+// are parsed, conditions on them count as met, and the write is authorized again afterwards.
 func (c *call) tagValues(name string) (values []string) {
 	if c.tagsPending {
 		return policy.Settled

@@ -10,14 +10,15 @@ import (
 	"minikv/internal/notifyconfig"
 )
 
-// setConfig answers `mc admin config set`. Settings cannot be changed through the API. For a
-// notification target, the error names the variables to set; once they are set, the call succeeds,
-// so that the script that makes it can stay.
+// setConfig handles `mc admin config set`. Settings cannot be changed through the API. For a
+// notification target, the error names the environment variables to set. Once they match the
+// command, the call succeeds, so that existing setup scripts keep working.
 func (c *call) setConfig(body []byte) error {
 	switch {
 	case c.HTTP.Method != http.MethodPut:
 		return s3.NewError(s3.CodeMethodNotAllowed, "")
-	case !c.Account.Operator(): // success confirms a secret
+	// Only root may proceed, because success would confirm that a guessed secret is correct.
+	case !c.Account.Operator():
 		return s3.NewError(s3.CodeNotImplemented, "minikv cannot change settings through MinIO's admin API. Define notification targets with "+
 			notifyconfig.MinIOPrefix+"* variables, such as MINIO_NOTIFY_WEBHOOK_ENABLE and MINIO_NOTIFY_WEBHOOK_ENDPOINT.")
 	}
@@ -37,12 +38,13 @@ func (c *call) setConfig(body []byte) error {
 			command.Type, strings.Join(notifyconfig.Types, ", "))
 	}
 	if c.Port.Notify.Satisfies(command) {
-		c.Set("x-minio-config-applied", "true") // no restart is needed
+		c.Set("x-minio-config-applied", "true") // This header tells mc that no restart is needed.
 		c.SendEmpty(http.StatusOK)
 		return nil
 	}
 	names := command.Variables
-	for i := 1; i < len(names); i++ { // the first one is ENABLE=on; the others may be secret
+	// Keep the first variable, ENABLE=on, and strip the values of the others, which may be secret.
+	for i := 1; i < len(names); i++ {
 		names[i], _, _ = strings.Cut(names[i], "=")
 	}
 	if len(names) == 1 && command.Type == notifyconfig.Webhook {

@@ -12,16 +12,16 @@ import (
 	"minikv/sigv4"
 )
 
-// healthPaths are the paths at which MinIO tells on its S3 port whether it lives and
-// serves: probes of Kubernetes and balancers made for it, and `mc ready`, ask there. An
-// anonymous request for such a path is a probe, even if a bucket named minio has that key; a
-// signed one means the object.
-var healthPaths = map[string]bool{ // true: it must serve, not only live
+// healthPaths holds the paths of MinIO's health checks on the S3 port, which Kubernetes probes,
+// load balancers and `mc ready` use. The value is true for readiness checks and false for the
+// liveness check. An anonymous request for such a path is a probe, even if a bucket named minio has
+// that key. A signed request addresses the object.
+var healthPaths = map[string]bool{
 	"/minio/health/live": false, "/minio/health/ready": true, "/minio/health/cluster": true, "/minio/health/cluster/read": true,
 }
 
-// Health returns the row of the health checks for the S3 port's table. ready returns an error while
-// the gateway cannot serve requests.
+// Health returns the entry for MinIO's health checks in the S3 port's table of protocols. ready
+// returns an error while the gateway cannot serve requests.
 func Health(ready func(context.Context) error) s3port.Protocol {
 	return s3port.Protocol{Matches: isHealth, New: func() s3port.Handler {
 		c := &healthCall{ready: ready}
@@ -55,7 +55,7 @@ func (c *healthCall) Handle() (err error) {
 	if c.target, err = c.Port.Target(c.HTTP); err != nil {
 		return err
 	}
-	query, _ := s3.ParseQuery(c.target.RawQuery) // isHealth has parsed it
+	query, _ := s3.ParseQuery(c.target.RawQuery) // isHealth has already validated the query.
 	if _, asks := query.Lookup("maintenance"); asks {
 		return s3.Errorf(s3.CodeNotImplemented, "The maintenance check is not implemented. Use minikv status to see whether a node can be stopped.")
 	}
@@ -74,13 +74,15 @@ func (c *healthCall) Fail(err error) { c.FailAs(err, s3port.S3Errors) }
 // Names implements request.Handler, so that the log shows which check it was.
 func (c *healthCall) Names() (bucket, key string) { return c.target.Bucket, c.target.Key }
 
-// Metrics is the row for the paths at which Prometheus scrapes MinIO. The metrics of minikv have
-// other names, so dashboards and alerts for MinIO would silently show nothing.
+// Metrics is the protocol that refuses requests to MinIO's Prometheus paths with an explanation.
+// The metrics of minikv have other names, so serving them there would leave dashboards and alerts
+// for MinIO silently empty.
 var Metrics = s3port.Protocol{Matches: isMetrics, New: func() s3port.Handler { return new(metricsCall) }}
 
 var metricsPaths = regexp.MustCompile(`^/minio/(v2/metrics/(cluster|node|bucket|resource)|metrics/v3(/.*)?|prometheus/metrics)$`)
 
-// isMetrics leaves a request that is signed for S3 to the bucket named minio.
+// isMetrics reports whether r scrapes one of MinIO's metrics paths. A request with an S3 signature
+// addresses the bucket named minio instead.
 func isMetrics(p *s3port.Port, r *http.Request) bool {
 	if !strings.HasPrefix(r.URL.Path, "/minio/") || r.Method != http.MethodGet || !metricsPaths.MatchString(r.URL.Path) {
 		return false

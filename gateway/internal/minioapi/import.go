@@ -1,6 +1,7 @@
 package minioapi
 
-// Calls that minikv adds to MinIO's admin API for `minikv import` and `minikv export`.
+// This file has calls that minikv adds to MinIO's admin API for `minikv import` and `minikv
+// export`.
 
 import (
 	"encoding/json"
@@ -18,15 +19,17 @@ import (
 	"minikv/internal/object"
 )
 
-// importRecord reads or writes what import has copied into a bucket. The record decides which
-// settings a later import may replace, so it takes the same permissions as the bucket's policy.
+// importRecord reads or writes the record of what `minikv import` has copied into a bucket. The
+// record decides which settings a later import may replace, so it requires the same permissions as
+// the bucket policy.
 func (c *call) importRecord(query url.Values, body []byte) error {
 	bucket, err := object.ParseBucket(query.Get("bucket"))
 	if err != nil {
 		return err
 	}
 	if c.HTTP.Method == http.MethodPut {
-		if !c.Port.Identities.HasLevel(object.LevelDocuments) { // storing it would raise the level
+		// Storing the record would raise the store's format level.
+		if !c.Port.Identities.HasLevel(object.LevelDocuments) {
 			return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low to record imports. Run `minikv format raise`.")
 		}
 		if err := c.setDocument(bucket, documents.TypeOf(documents.ImportRecordName), body); err != nil {
@@ -46,7 +49,8 @@ func (c *call) importRecord(query url.Values, body []byte) error {
 
 var importSource = regexp.MustCompile(`^[\w-]{1,32}$`)
 
-// syncIAM is importIAM for a named source, whose later changes the identities follow.
+// syncIAM is like importIAM for a named source. It also updates and removes the identities that
+// earlier imports from that source created.
 func (c *call) syncIAM(query url.Values, body []byte) error {
 	all, err := minioadmin.ReadIdentities(body)
 	if err != nil {
@@ -68,7 +72,8 @@ func (c *call) syncIAM(query url.Values, body []byte) error {
 	return nil
 }
 
-// describeKMSKey returns the name of a KMS key, of which responses about objects show only the id.
+// describeKMSKey responds with the description of a KMS key. Clients use it to find the key's name,
+// because responses about objects contain only its ID.
 func (c *call) describeKMSKey(query url.Values, _ []byte) error {
 	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(url.Values{"KeyId": {query.Get("id")}}, nil, q) })
 	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, "DescribeKey", ask)

@@ -3,8 +3,8 @@ package minioapi
 import "minikv/gateway/identity"
 
 type (
-	// importedIdentities is what MinIO answers to an import. Its clients show what was added and what
-	// failed; Taken is for ours.
+	// importedIdentities is MinIO's response to an import of identities. MinIO's clients display Added
+	// and Failed. Taken is an extension for minikv's own client.
 	importedIdentities struct {
 		Skipped identityNames    `json:"skipped"`
 		Removed identityNames    `json:"removed"`
@@ -19,7 +19,8 @@ type (
 		ServiceAccounts []string `json:"serviceAccounts,omitempty"`
 	}
 	identityFailure struct {
-		Name string `json:"name"` // and why: mc can read no more, and shows it
+		// Name includes the reason for the failure, because mc decodes and displays only this field.
+		Name string `json:"name"`
 	}
 	identityFailures struct {
 		Policies        []identityFailure `json:"policies,omitempty"`
@@ -29,7 +30,7 @@ type (
 	}
 )
 
-// listFor is the list for a kind of identity.
+// listFor returns the list that holds the names of the given kind of identity.
 func (n *identityNames) listFor(kind string) *[]string {
 	return selectByKind(kind, &n.Policies, &n.Users, &n.Groups, &n.ServiceAccounts)
 }

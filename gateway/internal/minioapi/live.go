@@ -17,12 +17,13 @@ import (
 	"minikv/internal/ops"
 )
 
-// This file serves `mc admin trace` and `mc admin logs`: streams of JSON values.
+// This file serves `mc admin trace` and `mc admin logs`, which read streams of JSON values.
 
 // keepAliveEvery is how often an idle stream writes a space, so that proxies keep it open.
 const keepAliveEvery = 5 * time.Second
 
-// traceEntry is a request as MinIO's clients decode it. It has no header, query or body.
+// traceEntry is a traced request in the format that MinIO's clients decode. It omits the request's
+// headers, query and body.
 type traceEntry struct {
 	Type     int           `json:"type"`
 	Node     string        `json:"nodename"`
@@ -37,12 +38,13 @@ type traceEntry struct {
 
 type traceHTTP struct {
 	Request struct {
-		Time    time.Time   `json:"time"`
-		Proto   string      `json:"proto"`
-		Method  string      `json:"method"`
-		Path    string      `json:"path"`
-		Client  string      `json:"client"`
-		Headers http.Header `json:"headers"` // only the gateway's name as Host, which clients print
+		Time   time.Time `json:"time"`
+		Proto  string    `json:"proto"`
+		Method string    `json:"method"`
+		Path   string    `json:"path"`
+		Client string    `json:"client"`
+		// Headers has only Host, which clients print. It holds the gateway's node name.
+		Headers http.Header `json:"headers"`
 	} `json:"request"`
 	Response struct {
 		Time    time.Time   `json:"time"`
@@ -57,7 +59,8 @@ type traceHTTP struct {
 	} `json:"stats"`
 }
 
-// The types of entries. Clients print an entry of the second type as its path and error.
+// The values of traceEntry.Type. For traceTypeNotice, clients print only the entry's path and
+// error.
 const (
 	traceTypeS3     = 1 << 2
 	traceTypeNotice = 1 << 0
@@ -107,7 +110,7 @@ func newTraceEntry(r *ops.TracedRequest) traceEntry {
 	} else if r.Bucket != "" {
 		path = "/" + r.Bucket + "/" + r.Key
 	}
-	path = (&url.URL{Path: path}).EscapedPath() // clients print it as it is
+	path = (&url.URL{Path: path}).EscapedPath() // Clients print the path without escaping it.
 	took := time.Duration(r.DurationMs * float64(time.Millisecond))
 	h := new(traceHTTP)
 	h.Request.Time, h.Request.Proto, h.Request.Method, h.Request.Path, h.Request.Client = r.Time, "HTTP/1.1", r.Method, path, r.Client
@@ -126,9 +129,9 @@ func newTraceEntry(r *ops.TracedRequest) traceEntry {
 	return e
 }
 
-// logEntry is a log line as MinIO's clients decode it. They print the message as it is.
+// logEntry is a log line in the format that MinIO's clients decode. They print Message unchanged.
 type logEntry struct {
-	Deployment string    `json:"deploymentid"` // clients skip an entry without one
+	Deployment string    `json:"deploymentid"` // Clients skip an entry in which this field is empty.
 	Node       string    `json:"node"`
 	Time       time.Time `json:"time"`
 	Level      string    `json:"level"`
@@ -145,14 +148,14 @@ func (c *call) logs(query url.Values) error {
 			entries = append(entries, logEntry{"minikv", n.Node, time.Now(), "WARN", n.Reason})
 		}
 		if l := ev.Line; l != nil {
-			_, text, _ := strings.Cut(l.Text(), " ") // without the time
+			_, text, _ := strings.Cut(l.Text(), " ") // Strip the leading timestamp.
 			entries = append(entries, logEntry{"minikv", l.Node, l.Time, strings.ToUpper(l.Level), text})
 		}
 		return entries
 	})
 }
 
-// notices describes what a stream lacks.
+// notices returns a message for each node that is missing from a stream or has dropped lines.
 func notices(nodes *ops.StreamNodes, dropped *ops.StreamDropped) (all []ops.MissingNode) {
 	if dropped != nil {
 		all = append(all, ops.MissingNode{Node: dropped.Node, Reason: fmt.Sprintf("%d lines were dropped", dropped.Count)})
@@ -165,7 +168,8 @@ func notices(nodes *ops.StreamNodes, dropped *ops.StreamDropped) (all []ops.Miss
 	return all
 }
 
-// stream runs a live operation and writes the entries that convert makes of each event.
+// stream runs a streaming admin operation. It converts each event to entries with convert, and
+// writes them to the client as lines of JSON.
 func stream[Q, E any](c *call, op ops.Op[Q, ops.None], q *Q, convert func(*E) []any) error {
 	ctx, end, err := c.AuthorizeStream(c.Port.Directory, op.Spec)
 	if err != nil {
@@ -195,7 +199,9 @@ func stream[Q, E any](c *call, op ops.Op[Q, ops.None], q *Q, convert func(*E) []
 		text := []byte(" ")
 		select {
 		case err := <-done:
-			if c.Status != 0 { // the format has no place for an error; clients reconnect and get it then
+			// Once the stream has begun, its format cannot carry an error. Clients reconnect and receive the
+			// error then.
+			if c.Status != 0 {
 				return nil
 			}
 			if errs.Is(err, errs.NoSuchKey) {
@@ -209,7 +215,7 @@ func stream[Q, E any](c *call, op ops.Op[Q, ops.None], q *Q, convert func(*E) []
 				return err
 			}
 			for _, entry := range convert(ev) {
-				b, _ := json.Marshal(entry) // only texts, numbers and times
+				b, _ := json.Marshal(entry) // Entries hold only values that can always be marshaled.
 				text = append(append(text, b...), '\n')
 			}
 		}

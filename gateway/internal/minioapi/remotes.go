@@ -20,13 +20,13 @@ import (
 
 // This file serves the calls with which `mc replicate` manages the remotes of a bucket.
 
-// remoteCalls are those calls, with their methods.
+// remoteCalls maps the admin calls for replication remotes to their HTTP methods.
 var remoteCalls = map[string]string{
 	"set-remote-target": http.MethodPut, "list-remote-targets": http.MethodGet, "remove-remote-target": http.MethodDelete,
 }
 
-// remoteTarget is a remote as MinIO's clients encode it. Their settings for health checks and for
-// proxying have no meaning here: no request is ever passed on to a remote.
+// remoteTarget is a replication remote in the format of MinIO's clients. Their settings for health
+// checks and proxying have no meaning here, because minikv never forwards a request to a remote.
 type remoteTarget struct {
 	SourceBucket string `json:"sourcebucket"`
 	Endpoint     string `json:"endpoint"`
@@ -37,7 +37,7 @@ type remoteTarget struct {
 		SecretKey    string `json:"secretKey,omitempty"`
 		SessionToken string `json:"sessionToken,omitempty"`
 	} `json:"credentials"`
-	Path         string `json:"path"` // "off": the host names the bucket
+	Path         string `json:"path"` // "off" selects virtual-hosted-style requests.
 	API          string `json:"api"`
 	ARN          string `json:"arn"`
 	Type         string `json:"type"`
@@ -179,10 +179,11 @@ func (c *call) setRemote(ctx context.Context, params url.Values, body []byte) (s
 	return r.ARN, nil
 }
 
-// setReplicationFile imports the rules of a bucket. Their remotes must exist.
+// setReplicationFile imports a bucket's replication rules. The remotes that they refer to must
+// already exist.
 func (c *call) setReplicationFile(bucket object.Bucket, text []byte) error {
 	if !strings.Contains(string(text), "<Rule>") {
-		return nil // it has none
+		return nil // The exported bucket had no replication rules.
 	}
 	rules, err := documents.ParseReplication(text)
 	if err != nil {

@@ -16,8 +16,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// storageRules reads or replaces the storage rules of a bucket for import and export, which know
-// only the S3 port. Whoever may list the bucket may read them, and only root may change them.
+// storageRules reads or replaces a bucket's storage rules for `minikv import` and `minikv export`,
+// which use only the S3 port. Any caller who may list the bucket may read the rules, but only root
+// may change them.
 func (c *call) storageRules(query url.Values, body []byte) error {
 	bucket, err := object.ParseBucket(query.Get("bucket"))
 	if err != nil {
@@ -60,7 +61,8 @@ func (c *call) setStorageRules(b *metapb.BucketRow, body []byte) error {
 		return s3.NewError(s3.CodeAccessDenied, "Changing storage rules requires root credentials.")
 	case json.Unmarshal(body, &rules) != nil:
 		return s3.NewError(s3.CodeInvalidRequest, "The body is not a JSON list of storage rules.")
-	case c.Port.Operations == nil || !c.Port.Identities.HasLevel(object.LevelPools): // a rule would raise the level
+	// Storing a rule would raise the store's format level.
+	case c.Port.Operations == nil || !c.Port.Identities.HasLevel(object.LevelPools):
 		return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low for storage rules. Run `minikv format raise`.")
 	}
 	for _, old := range b.Storage {
