@@ -32,12 +32,12 @@ func grantsOf(doc *element, bucketOwner string) string {
 	var grants []string
 	for _, g := range doc.child("AccessControlList").Children {
 		for _, kind := range []string{"URI", "ID", "EmailAddress"} {
-			who := g.child("Grantee").child(kind).Text
-			if who == "" {
+			grantee := g.child("Grantee").child(kind).Text
+			if grantee == "" {
 				continue
 			}
-			if kind != "ID" || who != doc.child("Owner").child("ID").Text && who != bucketOwner {
-				grants = append(grants, g.child("Permission").Text+" "+kind+" "+who)
+			if kind != "ID" || grantee != doc.child("Owner").child("ID").Text && grantee != bucketOwner {
+				grants = append(grants, g.child("Permission").Text+" "+kind+" "+grantee)
 			}
 			break
 		}
@@ -65,8 +65,8 @@ func (s *S3) readBucketACL(ctx context.Context, bucket string) (string, error) {
 	return grantsOf(doc, ""), nil
 }
 
-func (s *S3) writeObjectACL(ctx context.Context, bucket string, here, there *Object) error {
-	return s.writeACL(ctx, bucket, here, there.ACL)
+func (s *S3) writeObjectACL(ctx context.Context, bucket string, dst, src *Object) error {
+	return s.writeACL(ctx, bucket, dst, src.ACL)
 }
 
 func (s *S3) writeBucketACL(ctx context.Context, bucket, grants string) error {
@@ -82,9 +82,9 @@ func (s *S3) writeACL(ctx context.Context, bucket string, o *Object, grants stri
 	owner, list := doc.child("Owner").child("ID").Text, ""
 	for line := range strings.Lines("FULL_CONTROL ID " + owner + "\n" + grants) {
 		permission, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		kind, who, _ := strings.Cut(rest, " ")
+		kind, grantee, _ := strings.Cut(rest, " ")
 		list += `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="` + granteeTypes[kind] + `">` +
-			leaf(kind, who) + "</Grantee>" + leaf("Permission", permission) + "</Grant>"
+			leaf(kind, grantee) + "</Grantee>" + leaf("Permission", permission) + "</Grant>"
 	}
 	body := "<Owner>" + leaf("ID", owner) + "</Owner><AccessControlList>" + list + "</AccessControlList>"
 	return s.put(ctx, bucket, o.Key, s3client.VersionQuery("acl", o.Version), document("AccessControlPolicy", body), nil)
@@ -93,7 +93,7 @@ func (s *S3) writeACL(ctx context.Context, bucket string, o *Object, grants stri
 // aclObstacle holds grants back while the target lacks a setting that limits them at the source.
 func (r *run) aclObstacle(p *pair, _ string) string {
 	to, ok := r.to.(*S3)
-	if ok && !p.settled && !r.looks() && (p.lacksBlock || p.lacksDeny) { // the setting may follow the objects
+	if ok && !p.settled && !r.readOnly() && (p.lacksBlock || p.lacksDeny) { // the setting may follow the objects
 		p.deferred.Store(true)
 	}
 	switch {

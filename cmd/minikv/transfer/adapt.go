@@ -10,7 +10,7 @@ func versioningDocument(status string) string {
 
 // adaptVersioning keeps the status. MFA delete and MinIO's excluded prefixes exist only there.
 func (r *run) adaptVersioning(_ context.Context, _ *pair, text string) (adapted, lost string) {
-	doc := parsed(text)
+	doc := parseXML(text)
 	if rest := without("Status")(doc); canonicalXML(rest.document()) != "" {
 		lost = "only the status of the versioning configuration is copied, not " + rest.inner()
 	}
@@ -30,7 +30,7 @@ func (r *run) earlyVersioning(text string) string {
 
 // earlyAccessBlock closes the bucket, but still lets the source's policy and ACLs be written.
 func earlyAccessBlock(_ *run, text string) string {
-	doc := parsed(text)
+	doc := parseXML(text)
 	if doc.child("BlockPublicAcls").Text != "true" && doc.child("BlockPublicPolicy").Text != "true" {
 		return text
 	}
@@ -40,7 +40,7 @@ func earlyAccessBlock(_ *run, text string) string {
 
 // adaptLogging sends the logs to the copy of the source's log bucket.
 func (r *run) adaptLogging(_ context.Context, _ *pair, text string) (adapted, lost string) {
-	doc := parsed(text)
+	doc := parseXML(text)
 	bucket := doc.child("LoggingEnabled").child("TargetBucket")
 	for _, p := range r.buckets() {
 		if p.from == bucket.Text {

@@ -24,7 +24,7 @@ type Checksums struct {
 func checksumsOf(h http.Header) Checksums {
 	c := Checksums{Type: types.ChecksumType(h.Get("X-Amz-Checksum-Type"))}
 	for name, field := range c.byHeader() {
-		*field = text(h.Get(name))
+		*field = optionalString(h.Get(name))
 	}
 	return c
 }
@@ -60,12 +60,12 @@ func (c Checksums) algorithm() types.ChecksumAlgorithm {
 	return ""
 }
 
-// whole says that the checksum is that of all bytes, and not one of the parts' checksums.
-func (c Checksums) whole() bool { return c.Type == types.ChecksumTypeFullObject }
+// isFullObject says that the checksum is that of all bytes, and not one of the parts' checksums.
+func (c Checksums) isFullObject() bool { return c.Type == types.ChecksumTypeFullObject }
 
-// wholeChecksums returns the checksums that cover all bytes of the object, as headers.
-func (o *Object) wholeChecksums() http.Header {
-	if c := o.Checksums; c.whole() || c.Type == "" && o.parts() == 0 {
+// fullObjectChecksums returns the checksums that cover all bytes of the object, as headers.
+func (o *Object) fullObjectChecksums() http.Header {
+	if c := o.Checksums; c.isFullObject() || c.Type == "" && o.parts() == 0 {
 		return c.header()
 	}
 	return http.Header{}
@@ -75,7 +75,7 @@ var errChecksum = errors.New("its bytes do not match the checksum that the sourc
 
 // verifyChecksums compares data with the checksums that cover all bytes of the object.
 func (o *Object) verifyChecksums(data io.ReaderAt) error {
-	for name, values := range o.wholeChecksums() {
+	for name, values := range o.fullObjectChecksums() {
 		algorithm, _ := hashes.AlgorithmOfHeader(name) // byHeader has only such names
 		want, err := hashes.Parse(algorithm, values[0])
 		if err != nil {

@@ -15,31 +15,31 @@ func (r *run) compare(ctx context.Context, p *pair, from Entry, to *Entry) (diff
 	case to == nil:
 		return missing, nil, nil
 	}
-	is, err := r.stat(ctx, p, *to)
+	dst, err := r.statTarget(ctx, p, *to)
 	if errors.Is(err, errNotFound) {
 		return missing, nil, nil
 	}
 	if err != nil {
 		return "", nil, err
 	}
-	m, sameSize := markOf(is), is.Size == from.Size
+	m, sameSize := markOf(dst), dst.Size == from.Size
 	switch {
-	case from.same(*to), from.same(is.Entry):
-		return equal, is, nil
-	case r.through && sameSize && sameSecond(is.Modified, from.Modified):
-		return equal, is, nil
-	case is.Odd && is.file == "" && m.text == "" && sameSize && is.Modified.Equal(from.Modified.Truncate(time.Second)):
-		return equal, is, nil // read-through has copied it, with its time in whole seconds and a random ETag
-	case sameSize && (from.ETag == "" || is.ETag == "") && !from.Modified.After(is.Modified):
-		return equal, is, nil // as aws s3 sync has it
-	case sameSize && from.ETag == "" && is.written().Equal(from.Modified.Truncate(time.Millisecond)):
-		return equal, is, nil // a file that was copied in the second in which it was written
-	case sameSize && from.ETag != "" && m.etag == from.ETag && (m.source() == "" || r.intact(p, is)):
-		return equal, is, nil // its ETag could not be kept
-	case r.copied(p, is), from.Modified.After(is.Modified):
-		return older, is, nil
+	case from.sameContent(*to), from.sameContent(dst.Entry):
+		return equal, dst, nil
+	case r.readThrough && sameSize && sameSecond(dst.Modified, from.Modified):
+		return equal, dst, nil
+	case dst.Odd && dst.file == "" && m.text == "" && sameSize && dst.Modified.Equal(from.Modified.Truncate(time.Second)):
+		return equal, dst, nil // read-through has copied it, with its time in whole seconds and a random ETag
+	case sameSize && (from.ETag == "" || dst.ETag == "") && !from.Modified.After(dst.Modified):
+		return equal, dst, nil // as aws s3 sync has it
+	case sameSize && from.ETag == "" && dst.originalTime().Equal(from.Modified.Truncate(time.Millisecond)):
+		return equal, dst, nil // a file that was copied in the second in which it was written
+	case sameSize && from.ETag != "" && m.etag == from.ETag && (m.source() == "" || r.isIntactCopy(p, dst)):
+		return equal, dst, nil // its ETag could not be kept
+	case r.isReplaceableCopy(p, dst), from.Modified.After(dst.Modified):
+		return outdated, dst, nil
 	}
-	return changed, is, nil
+	return changedByClient, dst, nil
 }
 
 // settleTime is how much later than its source a copy must have been written for a quick pass to
@@ -47,13 +47,13 @@ func (r *run) compare(ctx context.Context, p *pair, from Entry, to *Entry) (diff
 const settleTime = time.Minute
 
 // unchangedListing reports that the listings give no hint of a change to a key since it was copied.
-func unchangedListing(there, here []Entry) bool {
-	if len(here) < len(there) {
+func unchangedListing(src, dst []Entry) bool {
+	if len(dst) < len(src) {
 		return false
 	}
-	for i, e := range there {
-		copied := here[i]
-		if !(e.same(copied) && !e.Modified.After(copied.Modified) || e.alike(copied) && copied.Modified.Sub(e.Modified) > settleTime) {
+	for i, e := range src {
+		copied := dst[i]
+		if !(e.sameContent(copied) && !e.Modified.After(copied.Modified) || e.sameSize(copied) && copied.Modified.Sub(e.Modified) > settleTime) {
 			return false
 		}
 	}
@@ -64,9 +64,9 @@ func unchangedListing(there, here []Entry) bool {
 type difference string
 
 const (
-	equal   difference = "equal"
-	missing difference = "missing"
-	older   difference = "differs"      // the copy of an older one, or written before
-	changed difference = "changed here" // by a client, later
-	updated difference = "updated"      // it was just copied again
+	equal           difference = "equal"
+	missing         difference = "missing"
+	outdated        difference = "differs"      // the copy of an older one, or written before
+	changedByClient difference = "changed here" // by a client, later
+	updated         difference = "updated"      // it was just copied again
 )

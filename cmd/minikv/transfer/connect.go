@@ -23,21 +23,21 @@ type S3Config struct {
 
 // S3 is an S3 server.
 type S3 struct {
-	client *s3client.Client
-	http   *http.Client
-	keys   aws.CredentialsProvider
-	url    *url.URL
+	client      *s3client.Client
+	http        *http.Client
+	credentials aws.CredentialsProvider
+	url         *url.URL
 
-	kind     atomic.Uint32 // its product
-	buckets  sync.Map      // *s3client.Bucket, by name
-	owners   sync.Map      // canonical ids, by bucket
-	keyNames sync.Map      // of KMS keys, by their ids
+	detectedProduct atomic.Uint32 // its product
+	buckets         sync.Map      // *s3client.Bucket, by name
+	owners          sync.Map      // canonical ids, by bucket
+	keyNames        sync.Map      // of KMS keys, by their ids
 
 	// What the server turned out not to take.
 	noConditions, noChecksums atomic.Bool
 	noClasses                 sync.Map // by storage class
 
-	parts chan struct{} // bounds the parts that are written at once
+	partSlots chan struct{} // bounds the parts that are written at once
 }
 
 // ErrURL is for an address that can't be one.
@@ -45,7 +45,7 @@ var ErrURL = s3client.ErrURL
 
 // OpenS3 connects to a server and finds out its region and how buckets are addressed there.
 func OpenS3(ctx context.Context, cfg S3Config) (_ *S3, err error) {
-	s := &S3{keys: cfg.Credentials, http: s3client.NewHTTP(cfg.TLS, cfg.Connections), parts: make(chan struct{}, max(cfg.Connections, 1))}
+	s := &S3{credentials: cfg.Credentials, http: s3client.NewHTTP(cfg.TLS, cfg.Connections), partSlots: make(chan struct{}, max(cfg.Connections, 1))}
 	if s.url, err = s3client.ParseURL(cfg.URL); err != nil {
 		return nil, err
 	}

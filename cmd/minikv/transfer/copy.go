@@ -9,40 +9,40 @@ import (
 	"sync/atomic"
 )
 
-// oddMax is how many objects of a bucket in a row must have unexplained ETags before the source is
-// taken to give no others.
-const oddMax = 3
+// etagMismatchMax is how many objects of a bucket in a row must have unexplained ETags before the
+// source is taken to give no others.
+const etagMismatchMax = 3
 
 // copyObject copies an object in place of an older one, and gives its ETag here. It fails with
 // errChanged if somebody else wrote the key, here or there.
-func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, of *share) (etag string, err error) {
+func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, progress *keyProgress) (etag string, err error) {
 	o, body, err := r.from.Open(ctx, p.from, e)
 	if err != nil {
 		return "", err
 	}
-	first := &reuse{body: body, length: o.First}
+	first := &onceBody{body: body, length: o.First}
 	defer first.Close()
 	o.source, o.listedETag, o.nonce = p.source, e.ETag, rand.Text()[:6]
-	if err := r.fit(ctx, p, o); err != nil {
+	if err := r.fitToTarget(ctx, p, o); err != nil {
 		return "", err
 	}
 	acl := o.ACL
 	read := func(from, length int64) (io.ReadCloser, error) {
 		if from == 0 && length == first.length {
 			if b := first.take(); b != nil {
-				return counted{b, of}, nil
+				return countingReader{b, progress}, nil
 			}
 		}
 		b, err := r.from.Read(ctx, p.from, e, from, length)
 		if err != nil {
 			return nil, err
 		}
-		return counted{b, of}, nil
+		return countingReader{b, progress}, nil
 	}
 	etag, err = r.write(ctx, p, o, old, read)
 	if errors.Is(err, errChanged) { // an attempt whose answer was lost may have done it
-		if is, serr := r.to.Stat(ctx, p.to, e.Key); serr == nil && o.mark != "" && is.Metadata[markName] == o.mark {
-			etag, err = is.ETag, nil
+		if dst, serr := r.to.Stat(ctx, p.to, e.Key); serr == nil && o.mark != "" && dst.Metadata[markName] == o.mark {
+			etag, err = dst.ETag, nil
 		}
 	}
 	if err != nil {
@@ -55,11 +55,11 @@ func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, of *
 		if o.Odd || etag != o.ETag {
 			p.record.remember(e.Key, o.mark, factETag, digest(etag))
 		}
-		if marked(o)[markName] == "" {
+		if markedMetadata(o)[markName] == "" {
 			p.record.remember(e.Key, etag, factMark, o.mark)
 		}
 	}
-	p.count(func(s *Sums) {
+	p.updateSums(func(s *Sums) {
 		s.Copied++
 		s.CopiedBytes += e.Size
 		if etag != o.ETag && o.ETag != "" {
@@ -69,10 +69,10 @@ func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, of *
 	return etag, nil
 }
 
-// fit reads all properties of an object, and leaves out those that cannot be written with it. The
-// next pass sets or reports them.
-func (r *run) fit(ctx context.Context, p *pair, o *Object) error {
-	if err := readProperties(ctx, r.from, p.from, o, p.sourceLocks, everything); err != nil {
+// fitToTarget reads all properties of an object, and leaves out those that cannot be written with
+// it. The next pass sets or reports them.
+func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
+	if err := readProperties(ctx, r.from, p.from, o, p.sourceLocks, allProperties); err != nil {
 		return err
 	}
 	if _, server := r.to.(*S3); !server {
@@ -105,25 +105,25 @@ func (r *run) fit(ctx context.Context, p *pair, o *Object) error {
 // write tries the layouts of an object until one gives its ETag. If none does, it writes the object
 // unchecked, unless it is an exported file: their ETags are always those of their bytes.
 func (r *run) write(ctx context.Context, p *pair, o *Object, old *Entry, read Reader) (etag string, err error) {
-	exported, odd := *o, &p.odd[min(o.parts(), 1)]
-	if !o.Odd && (odd.Load() < oddMax || o.file != "") {
+	exported, mismatches := *o, &p.etagMismatches[min(o.parts(), 1)]
+	if !o.Odd && (mismatches.Load() < etagMismatchMax || o.file != "") {
 		for layout := range r.layouts(ctx, p, o) {
 			o.Parts = layout
 			if etag, err = r.to.Write(ctx, p.to, o, old, read); !errors.Is(err, errLayout) {
 				if err == nil {
-					odd.Store(0)
+					mismatches.Store(0)
 				}
 				return etag, err
 			}
 		}
 		if o.Encryption.Algorithm == "" {
-			odd.Add(1)
+			mismatches.Add(1)
 		}
 	}
 	if err := verifyFile(&exported); err != nil {
 		return "", err
 	}
-	o.Odd, o.Parts = true, ownLayout(o.Size)
+	o.Odd, o.Parts = true, defaultLayout(o.Size)
 	return r.to.Write(ctx, p.to, o, old, read)
 }
 
@@ -140,21 +140,21 @@ func (r *run) layouts(ctx context.Context, p *pair, o *Object) iter.Seq[[]int64]
 	}
 }
 
-// reuse is a body that is read once, by whoever comes first.
-type reuse struct {
+// onceBody is a body that is read once, by whoever comes first.
+type onceBody struct {
 	body   io.ReadCloser
 	length int64
 	taken  atomic.Bool
 }
 
-func (u *reuse) take() io.ReadCloser {
+func (u *onceBody) take() io.ReadCloser {
 	if !u.taken.CompareAndSwap(false, true) {
 		return nil
 	}
 	return u.body
 }
 
-func (u *reuse) Close() error {
+func (u *onceBody) Close() error {
 	if b := u.take(); b != nil {
 		return b.Close()
 	}

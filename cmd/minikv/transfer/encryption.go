@@ -45,7 +45,7 @@ func (s *S3) keyName(ctx context.Context, key string) string {
 	var found struct{ KeyMetadata struct{ Name string } }
 	err := s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: kmsKeyPath, Query: url.Values{"id": {name}}}, &found)
 	id, name := name, cmp.Or(found.KeyMetadata.Name, name)
-	if err == nil || unavailable(err) { // such as a key of a Vault, whose id is its name
+	if err == nil || adminUnavailable(err) { // such as a key of a Vault, whose id is its name
 		s.keyNames.Store(id, name)
 	}
 	return name
@@ -61,23 +61,23 @@ func bareKey(key string) string {
 	return key
 }
 
-// offer is the closest that the target has to an encryption of the source.
-type offer struct {
+// encryptionChoice is the closest that the target has to an encryption of the source.
+type encryptionChoice struct {
 	Encryption       // the zero value: the target cannot encrypt
 	refusal    error // of the first choice
 }
 
 // encryptionFor finds out how the target can encrypt: with the key of the same name, else with its
 // own key. It starts and aborts an upload for that. A run that writes nothing assumes the best.
-func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (offer, error) {
+func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (encryptionChoice, error) {
 	to, ok := r.to.(*S3)
-	p.offersMu.Lock()
-	defer p.offersMu.Unlock()
-	if known, found := p.offers[want]; found {
+	p.encryptionsMu.Lock()
+	defer p.encryptionsMu.Unlock()
+	if known, found := p.encryptions[want]; found {
 		return known, nil
 	}
-	if !ok || want.Algorithm == "" || r.looks() {
-		return offer{Encryption: want}, nil
+	if !ok || want.Algorithm == "" || r.readOnly() {
+		return encryptionChoice{Encryption: want}, nil
 	}
 	choices := []Encryption{{Algorithm: algorithmS3}, {Algorithm: algorithmKMS}}
 	if want.kms() {
@@ -86,24 +86,24 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (offe
 	if want.Key != "" {
 		choices = append([]Encryption{{algorithmKMS, want.Key}}, choices...)
 	}
-	var found offer
+	var found encryptionChoice
 	for _, choice := range choices {
 		err := to.tryEncryption(ctx, p.to, p.prefix+"minikv-import-probe", choice)
 		if err == nil {
 			found.Encryption = choice
 			break
 		}
-		if !declined(err) {
-			return offer{}, err
+		if !isRefusal(err) {
+			return encryptionChoice{}, err
 		}
 		if found.refusal == nil {
 			found.refusal = err
 		}
 	}
-	if p.offers == nil {
-		p.offers = map[Encryption]offer{}
+	if p.encryptions == nil {
+		p.encryptions = map[Encryption]encryptionChoice{}
 	}
-	p.offers[want] = found
+	p.encryptions[want] = found
 	return found, nil
 }
 
@@ -112,7 +112,7 @@ func (s *S3) tryEncryption(ctx context.Context, bucket, key string, e Encryption
 		Bucket: &bucket, Key: &key, ServerSideEncryption: types.ServerSideEncryption(e.Algorithm), SSEKMSKeyId: s.keyID(e),
 	}, s.client.At(ctx, bucket))
 	if err == nil {
-		s.abandon(ctx, bucket, key, &unfinished{Upload: aws.ToString(out.UploadId)})
+		s.abandon(ctx, bucket, key, &pendingUpload{Upload: aws.ToString(out.UploadId)})
 	}
 	return err
 }
@@ -122,7 +122,7 @@ func (s *S3) keyID(e Encryption) *string {
 	if s.client.IsAWS() && e.Key != "" && strings.Count(e.Key, "-") != 4 {
 		return aws.String("alias/" + e.Key)
 	}
-	return text(e.Key)
+	return optionalString(e.Key)
 }
 
 var errCannotEncrypt = errors.New("it is encrypted at the source, and the target cannot encrypt it; --accept-loss encryption copies it unencrypted")
@@ -142,7 +142,7 @@ func (r *run) keyObstacle(ctx context.Context, p *pair, o *Object) string {
 	return r.missingKey(o.Encryption.Key, got)
 }
 
-func (r *run) missingKey(name string, got offer) string {
+func (r *run) missingKey(name string, got encryptionChoice) string {
 	reason := fmt.Sprintf("the target cannot use the KMS key %s: %s", name, Plain(got.refusal))
 	if got.Algorithm != "" {
 		reason += "; it encrypts with its own key instead"
@@ -155,7 +155,7 @@ func (r *run) missingKey(name string, got offer) string {
 
 // adaptEncryption replaces the key of a bucket's default by one that the target has.
 func (r *run) adaptEncryption(ctx context.Context, p *pair, text string) (adapted, lost string) {
-	doc := parsed(text)
+	doc := parseXML(text)
 	by := doc.child("Rule").child("ApplyServerSideEncryptionByDefault")
 	want := Encryption{Algorithm: by.child("SSEAlgorithm").Text, Key: bareKey(by.child("KMSMasterKeyID").Text)}
 	if from, ok := r.from.(*S3); ok {

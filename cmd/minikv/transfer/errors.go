@@ -16,8 +16,8 @@ import (
 // Status is the HTTP status that came with an error, else 0.
 func Status(err error) int { return s3client.Status(err) }
 
-// hopeless says that an error would meet every other object too.
-func hopeless(err error) bool {
+// isFatal says that an error would meet every other object too.
+func isFatal(err error) bool {
 	switch s3client.Code(err) {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "InvalidToken", "ExpiredToken",
 		"QuotaExceeded", "NoSuchBucket":
@@ -26,14 +26,14 @@ func hopeless(err error) bool {
 	return Status(err) == http.StatusInsufficientStorage || errors.Is(err, context.Canceled)
 }
 
-// declined reports that a server refuses this request for good, while it serves others.
-func declined(err error) bool {
+// isRefusal reports that a server refuses this request for good, while it serves others.
+func isRefusal(err error) bool {
 	if errors.Is(err, errUnsupported) || errors.Is(err, errNoCredentials) {
 		return !errors.Is(err, context.Canceled)
 	}
 	switch Status(err) {
 	case http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusConflict, http.StatusNotImplemented:
-		return !hopeless(err) && !s3client.Temporary(err)
+		return !isFatal(err) && !s3client.Temporary(err)
 	case http.StatusNotFound:
 		return strings.Contains(strings.ToLower(s3client.Code(err)), "kms")
 	}

@@ -21,14 +21,14 @@ import (
 // Folder is a folder with a folder for each bucket, as export writes it. It can also be one such
 // bucket, or any folder, whose files are then objects of the bucket that somebody names.
 type Folder struct {
-	root    string
-	alone   bool // the root is the bucket
-	plain   bool // and names are keys as they stand
-	buckets []string
+	root         string
+	singleBucket bool // the root is the bucket
+	plain        bool // and names are keys as they stand
+	buckets      []string
 }
 
-// about is the file markerName.
-type about struct {
+// manifest is the file manifestName.
+type manifest struct {
 	Format int    `json:"format"`
 	Bucket string `json:"bucket"`
 
@@ -36,10 +36,10 @@ type about struct {
 	Record   json.RawMessage   `json:"record,omitempty"`
 }
 
-const formatOfNames = 1
+const exportFormat = 1
 
-// details are a file's metaSuffix. They hold while size and time are those of the file.
-type details struct {
+// sidecar are a file's metaSuffix. They hold while size and time are those of the file.
+type sidecar struct {
 	Size     int64             `json:"size"`
 	Modified time.Time         `json:"modified"`
 	ETag     string            `json:"etag"`
@@ -54,15 +54,15 @@ type details struct {
 	Encryption Encryption `json:"encryption,omitzero"` // at the source; the file is not encrypted
 }
 
-func detailsOf(o *Object) details {
-	return details{
+func sidecarOf(o *Object) sidecar {
+	return sidecar{
 		Size: o.Size, Modified: o.Modified, ETag: o.ETag, Parts: o.Parts, Headers: o.Headers, Metadata: o.Metadata, Tags: o.Tags,
 		Checksums: o.Checksums, Lock: o.Lock, ACL: o.ACL, Encryption: o.Encryption,
 	}
 }
 
 // save writes the details of a file.
-func (d details) save(file string) error {
+func (d sidecar) save(file string) error {
 	text, err := json.Marshal(d)
 	if err != nil {
 		return err
@@ -77,13 +77,13 @@ func OpenFolder(path string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := f.about(path)
+	a, err := f.readManifest(path)
 	if a != nil || err != nil {
-		f.alone, f.buckets = true, []string{a.name()}
+		f.singleBucket, f.buckets = true, []string{a.name()}
 		return f, err
 	}
 	for _, e := range entries {
-		a, err := f.about(filepath.Join(path, e.Name()))
+		a, err := f.readManifest(filepath.Join(path, e.Name()))
 		if err != nil {
 			return nil, err
 		}
@@ -91,8 +91,8 @@ func OpenFolder(path string) (*Folder, error) {
 			f.buckets = append(f.buckets, e.Name())
 		}
 	}
-	f.alone = len(f.buckets) == 0
-	if f.plain = f.alone; f.plain {
+	f.singleBucket = len(f.buckets) == 0
+	if f.plain = f.singleBucket; f.plain {
 		if file := f.findMinIOFile(path); file != "" {
 			return nil, fmt.Errorf("%s holds the data of a MinIO server (%s), which minikv cannot read. Its files are not the objects, and some "+
 				"have the secret keys of its users. Start MinIO on it, and run minikv import --from http://THAT-SERVER:9000", path, file)
@@ -106,21 +106,21 @@ func CreateFolder(path string) (*Folder, error) {
 	return &Folder{root: path}, os.MkdirAll(path, 0o777)
 }
 
-func (a *about) name() string {
+func (a *manifest) name() string {
 	if a == nil {
 		return ""
 	}
 	return a.Bucket
 }
 
-func (*Folder) about(dir string) (*about, error) {
-	name := filepath.Join(dir, markerName)
+func (*Folder) readManifest(dir string) (*manifest, error) {
+	name := filepath.Join(dir, manifestName)
 	b, err := os.ReadFile(name)
 	if err != nil {
 		return nil, nil //nolint:nilerr // a folder of another kind
 	}
-	a := &about{}
-	if err := json.Unmarshal(saved.Text(b), a); err != nil || a.Format != formatOfNames {
+	a := &manifest{}
+	if err := json.Unmarshal(saved.Text(b), a); err != nil || a.Format != exportFormat {
 		return nil, fmt.Errorf("%s is of a format that this version does not know (%w)", name, err)
 	}
 	return a, nil
@@ -137,7 +137,7 @@ func (f *Folder) Buckets(context.Context) ([]string, error) {
 }
 
 func (f *Folder) dir(bucket string) string {
-	if f.alone {
+	if f.singleBucket {
 		return f.root
 	}
 	return filepath.Join(f.root, bucket)
@@ -149,26 +149,26 @@ func (f *Folder) Make(_ context.Context, bucket string, _ Bucket) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	if a, err := f.about(dir); a != nil || err != nil {
+	if a, err := f.readManifest(dir); a != nil || err != nil {
 		return err
 	}
 	if has, err := os.ReadDir(dir); err != nil || len(has) > 0 {
 		return errors.Join(err, fmt.Errorf("%s holds other files; name an empty folder, or one that was exported to", dir))
 	}
-	return errors.Join(f.changeAbout(bucket, func(*about) {}), syncDir(f.root))
+	return errors.Join(f.updateManifest(bucket, func(*manifest) {}), syncDir(f.root))
 }
 
 // Stat looks at the file of a key.
 func (f *Folder) Stat(_ context.Context, bucket, key string) (*Object, error) {
-	file, err := f.find(bucket, key)
+	file, err := f.pathOf(bucket, key)
 	if err != nil {
 		return nil, err
 	}
-	return f.object(file, key)
+	return f.statFile(file, key)
 }
 
-// object reads what is known of a file.
-func (f *Folder) object(file, key string) (*Object, error) {
+// statFile reads what is known of a file.
+func (f *Folder) statFile(file, key string) (*Object, error) {
 	st, err := os.Stat(file)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !st.Mode().IsRegular() {
 		return nil, errNotFound
@@ -181,7 +181,7 @@ func (f *Folder) object(file, key string) (*Object, error) {
 		o.Headers.ContentType = mime.TypeByExtension(filepath.Ext(file))
 		return o, nil
 	}
-	var d details
+	var d sidecar
 	text, err := os.ReadFile(file + metaSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		return o, nil // a file that somebody put there
@@ -190,14 +190,14 @@ func (f *Folder) object(file, key string) (*Object, error) {
 		err = json.Unmarshal(text, &d)
 	}
 	if err != nil {
-		o.damage = damaged(file, fmt.Sprintf("its %s file cannot be read (%v)", metaSuffix, err))
+		o.damage = damagedFileError(file, fmt.Sprintf("its %s file cannot be read (%v)", metaSuffix, err))
 		return o, nil
 	}
 	o.Headers, o.Metadata, o.Tags, o.Lock, o.ACL, o.Encryption, o.bare = d.Headers, d.Metadata, d.Tags, d.Lock, d.ACL, d.Encryption, false
 	switch {
 	case !d.Modified.Equal(o.Modified): // somebody has edited it
 	case d.Size != o.Size:
-		o.damage = damaged(file, fmt.Sprintf("it has %d bytes, and export wrote %d", o.Size, d.Size))
+		o.damage = damagedFileError(file, fmt.Sprintf("it has %d bytes, and export wrote %d", o.Size, d.Size))
 	default:
 		o.ETag, o.Parts, o.Checksums, o.Odd = d.ETag, d.Parts, d.Checksums, false
 	}
@@ -206,11 +206,11 @@ func (f *Folder) object(file, key string) (*Object, error) {
 
 // Open opens the file of a key.
 func (f *Folder) Open(_ context.Context, bucket string, e Entry) (*Object, io.ReadCloser, error) {
-	name, err := f.find(bucket, e.Key)
+	name, err := f.pathOf(bucket, e.Key)
 	if err != nil {
 		return nil, nil, err
 	}
-	o, err := f.object(name, e.Key)
+	o, err := f.statFile(name, e.Key)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -226,7 +226,7 @@ func (f *Folder) Open(_ context.Context, bucket string, e Entry) (*Object, io.Re
 
 // Read opens a range of a file.
 func (f *Folder) Read(_ context.Context, bucket string, e Entry, from, length int64) (io.ReadCloser, error) {
-	name, err := f.find(bucket, e.Key)
+	name, err := f.pathOf(bucket, e.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -243,13 +243,13 @@ func (f *Folder) Read(_ context.Context, bucket string, e Entry, from, length in
 // Layouts are known, or do not matter.
 func (*Folder) Layouts(_ context.Context, _ string, o *Object) iter.Seq[[]int64] {
 	if len(o.Parts) == 0 {
-		return guesses(o.Size, o.parts())
+		return guessLayouts(o.Size, o.parts())
 	}
 	return func(yield func([]int64) bool) { yield(o.Parts) }
 }
 
-// find is the path of a key's file, whether there is one or not.
-func (f *Folder) find(bucket, key string) (string, error) {
+// pathOf is the path of a key's file, whether there is one or not.
+func (f *Folder) pathOf(bucket, key string) (string, error) {
 	path := f.dir(bucket)
 	if f.plain {
 		if !filepath.IsLocal(filepath.FromSlash(key)) {
@@ -266,18 +266,18 @@ func (f *Folder) find(bucket, key string) (string, error) {
 			if last && j == len(names)-1 {
 				break
 			}
-			if isFolder(path + folderSuffix) {
-				path += folderSuffix
+			if isDir(path + dirSuffix) {
+				path += dirSuffix
 			}
 		}
 	}
-	if isFolder(path) {
+	if isDir(path) {
 		path += fileSuffix
 	}
 	return path, nil
 }
 
-func isFolder(path string) bool {
+func isDir(path string) bool {
 	st, err := os.Stat(path)
 	return err == nil && st.IsDir()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMinIODataIsNoFolderOfObjects(t *testing.T) {
+func TestOpenFolderRefusesMinIODataDirectory(t *testing.T) {
 	for file, c := range map[string]struct {
 		content string
 		refused bool

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// child is an entry of a folder: a file, or a folder with the beginning of keys.
-type child struct {
-	key    string // from the folder on; ends with a slash for a folder
-	path   string
-	folder bool
+// dirEntry is an entry of a folder: a file, or a folder with the beginning of keys.
+type dirEntry struct {
+	key   string // from the folder on; ends with a slash for a folder
+	path  string
+	isDir bool
 }
 
 // List walks through the files in the order of their keys. A folder is held in memory as a whole.
@@ -22,7 +22,7 @@ func (f *Folder) List(ctx context.Context, bucket, prefix string, _ bool) iter.S
 	return func(yield func(Entry, error) bool) { f.walk(ctx, f.dir(bucket), "", prefix, yield) }
 }
 
-func (f *Folder) walk(ctx context.Context, dir, above, prefix string, yield func(Entry, error) bool) bool {
+func (f *Folder) walk(ctx context.Context, dir, dirKey, prefix string, yield func(Entry, error) bool) bool {
 	children, err := f.children(dir)
 	if err == nil {
 		err = ctx.Err()
@@ -31,17 +31,17 @@ func (f *Folder) walk(ctx context.Context, dir, above, prefix string, yield func
 		return yield(Entry{}, err) && false
 	}
 	for _, c := range children {
-		key := above + c.key
-		if !strings.HasPrefix(key, prefix) && (!c.folder || !strings.HasPrefix(prefix, key)) {
+		key := dirKey + c.key
+		if !strings.HasPrefix(key, prefix) && (!c.isDir || !strings.HasPrefix(prefix, key)) {
 			continue
 		}
-		if c.folder {
+		if c.isDir {
 			if !f.walk(ctx, c.path, key, prefix, yield) {
 				return false
 			}
 			continue
 		}
-		o, err := f.object(c.path, key)
+		o, err := f.statFile(c.path, key)
 		if err == errNotFound { // gone since, or a device
 			continue
 		}
@@ -55,18 +55,18 @@ func (f *Folder) walk(ctx context.Context, dir, above, prefix string, yield func
 	return true
 }
 
-func (f *Folder) children(dir string) (all []child, err error) {
+func (f *Folder) children(dir string) (all []dirEntry, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
 		name, path := e.Name(), filepath.Join(dir, e.Name())
-		folder := e.IsDir() || e.Type()&os.ModeSymlink != 0 && isFolder(path)
-		c := child{key: name, path: path, folder: folder}
+		folder := e.IsDir() || e.Type()&os.ModeSymlink != 0 && isDir(path)
+		c := dirEntry{key: name, path: path, isDir: folder}
 		ends := true
 		if !f.plain {
-			if strings.HasSuffix(name, metaSuffix) || name == markerName || strings.HasPrefix(name, tempPrefix) {
+			if strings.HasSuffix(name, metaSuffix) || name == manifestName || strings.HasPrefix(name, tempPrefix) {
 				continue
 			}
 			if c.key, ends, err = unescapeName(name); err != nil {
@@ -78,7 +78,7 @@ func (f *Folder) children(dir string) (all []child, err error) {
 		}
 		all = append(all, c)
 	}
-	slices.SortFunc(all, func(a, b child) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(all, func(a, b dirEntry) int { return strings.Compare(a.key, b.key) })
 	return all, nil
 }
 
@@ -90,7 +90,7 @@ func (f *Folder) findMinIOFile(dir string) string {
 		if c.key == ".minio.sys/" || c.key == "xl.meta" && beginsWith(c.path, "XL2 ") || c.key == "xl.json" && beginsWith(c.path, `{"version":"1.0.1","format":"xl"`) {
 			return c.path
 		}
-		if c.folder {
+		if c.isDir {
 			if found := f.findMinIOFile(c.path); found != "" {
 				return found
 			}

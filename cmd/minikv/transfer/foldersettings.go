@@ -18,13 +18,13 @@ func (f *Folder) inspect(ctx context.Context, bucket string, e Entry) (*Object, 
 	return f.Stat(ctx, bucket, e.Key)
 }
 
-func (f *Folder) update(_ context.Context, _ string, prop *property, here, there *Object) error {
-	prop.object.assign(here, there)
-	return detailsOf(here).save(here.file)
+func (f *Folder) update(_ context.Context, _ string, prop *property, dst, src *Object) error {
+	prop.object.assign(dst, src)
+	return sidecarOf(dst).save(dst.file)
 }
 
 func (f *Folder) setting(_ context.Context, bucket string, prop *property) (string, error) {
-	a, err := f.about(f.dir(bucket))
+	a, err := f.readManifest(f.dir(bucket))
 	if a == nil {
 		return "", err
 	}
@@ -32,7 +32,7 @@ func (f *Folder) setting(_ context.Context, bucket string, prop *property) (stri
 }
 
 func (f *Folder) configure(_ context.Context, bucket string, prop *property, text string) error {
-	return f.changeAbout(bucket, func(a *about) {
+	return f.updateManifest(bucket, func(a *manifest) {
 		if a.Settings == nil {
 			a.Settings = map[string]string{}
 		}
@@ -44,7 +44,7 @@ func (f *Folder) configure(_ context.Context, bucket string, prop *property, tex
 }
 
 func (f *Folder) loadRecord(_ context.Context, bucket string) ([]byte, error) {
-	a, err := f.about(f.dir(bucket))
+	a, err := f.readManifest(f.dir(bucket))
 	if a == nil {
 		return nil, err
 	}
@@ -52,27 +52,27 @@ func (f *Folder) loadRecord(_ context.Context, bucket string) ([]byte, error) {
 }
 
 func (f *Folder) saveRecord(_ context.Context, bucket string, text []byte) error {
-	return f.changeAbout(bucket, func(a *about) { a.Record = text })
+	return f.updateManifest(bucket, func(a *manifest) { a.Record = text })
 }
 
-func (f *Folder) changeAbout(bucket string, change func(*about)) error {
-	a, err := f.about(f.dir(bucket))
+func (f *Folder) updateManifest(bucket string, change func(*manifest)) error {
+	a, err := f.readManifest(f.dir(bucket))
 	if err != nil {
 		return err
 	}
 	if a == nil {
-		a = &about{Format: formatOfNames, Bucket: bucket}
+		a = &manifest{Format: exportFormat, Bucket: bucket}
 	}
 	change(a)
 	text, err := json.Marshal(a)
 	if err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(f.dir(bucket), markerName), append(text, '\n'))
+	return replaceFile(filepath.Join(f.dir(bucket), manifestName), append(text, '\n'))
 }
 
-// absolute is the path of a bucket's folder, however it was named.
-func (f *Folder) absolute(bucket string) string {
+// absolutePath is the path of a bucket's folder, however it was named.
+func (f *Folder) absolutePath(bucket string) string {
 	path, err := filepath.Abs(f.dir(bucket))
 	if err != nil {
 		return f.dir(bucket)
@@ -133,15 +133,15 @@ func verifyFile(o *Object) error {
 		return err
 	}
 	defer file.Close()
-	etag, err := save(context.Background(), io.Discard, o, func(from, length int64) (io.ReadCloser, error) {
+	etag, err := copyBody(context.Background(), io.Discard, o, func(from, length int64) (io.ReadCloser, error) {
 		return io.NopCloser(io.NewSectionReader(file, from, length)), nil
 	})
 	if err == nil && etag != o.ETag {
-		err = damaged(o.file, fmt.Sprintf("its bytes have the ETag %s, and export wrote %s", etag, o.ETag))
+		err = damagedFileError(o.file, fmt.Sprintf("its bytes have the ETag %s, and export wrote %s", etag, o.ETag))
 	}
 	return err
 }
 
-func damaged(file, how string) error {
+func damagedFileError(file, how string) error {
 	return fmt.Errorf("the file %s is damaged: %s; delete it and export it again", file, how)
 }

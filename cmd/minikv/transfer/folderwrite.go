@@ -15,12 +15,12 @@ import (
 
 // Write writes a file, which appears under its name when it is whole.
 func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
-	is, err := f.Stat(ctx, bucket, o.Key)
+	current, err := f.Stat(ctx, bucket, o.Key)
 	switch {
 	case errors.Is(err, errNotFound) && old == nil:
 	case err != nil:
 		return "", err
-	case old == nil || is.ETag != old.ETag || !is.Modified.Equal(old.Modified):
+	case old == nil || current.ETag != old.ETag || !current.Modified.Equal(old.Modified):
 		return "", errChanged
 	}
 	dir, err := f.makeDir(bucket, o.Key)
@@ -32,12 +32,12 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 		return "", err
 	}
 	defer os.Remove(temp.Name()) // fails after the rename, as it should
-	etag, err := save(ctx, temp, o, read)
+	etag, err := copyBody(ctx, temp, o, read)
 	if err == nil && o.Odd { // the ETag does not vouch for the bytes
 		err = o.verifyChecksums(temp)
 	}
 	if err == nil {
-		err = os.Chtimes(temp.Name(), o.written(), o.written())
+		err = os.Chtimes(temp.Name(), o.originalTime(), o.originalTime())
 	}
 	if err = errors.Join(err, temp.Sync(), temp.Close()); err != nil {
 		return "", err
@@ -45,13 +45,13 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 	if !o.Odd && etag != o.ETag {
 		return "", errLayout
 	}
-	d := detailsOf(o)
-	d.Modified, d.ETag, d.Metadata = o.written(), etag, marked(o)
+	d := sidecarOf(o)
+	d.Modified, d.ETag, d.Metadata = o.originalTime(), etag, markedMetadata(o)
 	d.Metadata[markName] = o.mark                    // a file has room for it, however much metadata there is
 	if st, err := os.Stat(temp.Name()); err == nil { // file systems round times
 		d.Modified = st.ModTime()
 	}
-	name, err := f.find(bucket, o.Key)
+	name, err := f.pathOf(bucket, o.Key)
 	if err != nil {
 		return "", err
 	}
@@ -59,7 +59,7 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 		if err = d.save(name); err != nil {
 			return "", err
 		}
-		if err = os.Rename(temp.Name(), name); err == nil || !isFolder(name) {
+		if err = os.Rename(temp.Name(), name); err == nil || !isDir(name) {
 			break
 		}
 		_ = os.Remove(name + metaSuffix)
@@ -68,8 +68,8 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 	return etag, errors.Join(err, syncDir(dir))
 }
 
-// save writes the bytes and gives the ETag that they have in these parts.
-func save(ctx context.Context, w io.Writer, o *Object, read Reader) (string, error) {
+// copyBody writes the bytes and gives the ETag that they have in these parts.
+func copyBody(ctx context.Context, w io.Writer, o *Object, read Reader) (string, error) {
 	parts := o.Parts
 	if len(parts) == 0 {
 		parts = []int64{o.Size}
@@ -78,7 +78,7 @@ func save(ctx context.Context, w io.Writer, o *Object, read Reader) (string, err
 	from := int64(0)
 	for _, length := range parts {
 		h := md5.New()
-		body := &resuming{ctx: ctx, open: read, from: from, left: length}
+		body := &resumingReader{ctx: ctx, open: read, from: from, left: length}
 		_, err := io.Copy(io.MultiWriter(w, h), body)
 		if err = errors.Join(err, body.Close()); err != nil {
 			return "", err
@@ -89,7 +89,7 @@ func save(ctx context.Context, w io.Writer, o *Object, read Reader) (string, err
 	if len(o.Parts) == 0 {
 		return etags[0], nil
 	}
-	return etagOf(etags), nil
+	return multipartETag(etags), nil
 }
 
 // makeDir makes the folders above a key's file.
@@ -103,13 +103,13 @@ func (f *Folder) makeDir(bucket, key string) (string, error) {
 		}
 		for _, name := range names {
 			path = filepath.Join(path, name)
-			if isFolder(path + folderSuffix) {
-				path += folderSuffix
+			if isDir(path + dirSuffix) {
+				path += dirSuffix
 				continue
 			}
 			err := os.Mkdir(path, 0o777)
-			if errors.Is(err, syscall.EEXIST) && !isFolder(path) {
-				path += folderSuffix
+			if errors.Is(err, syscall.EEXIST) && !isDir(path) {
+				path += dirSuffix
 				err = os.Mkdir(path, 0o777)
 			}
 			if err == nil {
@@ -125,7 +125,7 @@ func (f *Folder) makeDir(bucket, key string) (string, error) {
 
 // Remove deletes a file and what is known of it.
 func (f *Folder) Remove(_ context.Context, bucket string, old Entry) error {
-	name, err := f.find(bucket, old.Key)
+	name, err := f.pathOf(bucket, old.Key)
 	if err != nil {
 		return err
 	}

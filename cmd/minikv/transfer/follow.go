@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	followPause = time.Second      // the shortest time between two passes
-	followTell  = 30 * time.Second // and between two that say the same
+	followPause          = time.Second      // the shortest time between two passes
+	followReportInterval = 30 * time.Second // and between two that say the same
 )
 
 // follow repeats passes until the context ends.
@@ -22,22 +22,22 @@ const (
 // listings. Only a full pass that found nothing to do shows that both sides are in step. That is
 // repeated now and then: whoever has stopped the writers waits for a later time.
 func (r *run) follow(ctx context.Context) error {
-	var told, fullDue time.Time // told is zero while the sides are not in step
+	var lastReport, fullDue time.Time // told is zero while the sides are not in step
 	for attempt := 1; ; {
 		began := time.Now()
 		full := !began.Before(fullDue)
 		err := r.findBuckets(ctx)
 		if err == nil {
-			err = r.passes(ctx, full)
+			err = r.syncOnce(ctx, full)
 		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && (hopeless(err) || !s3client.Temporary(err) && !errors.Is(err, s3client.ErrGarbled)) {
+		if err != nil && (isFatal(err) || !s3client.Temporary(err) && !errors.Is(err, s3client.ErrGarbled)) {
 			return err
 		}
 		if err != nil {
-			r.tell(Event{Kind: "note", Text: "tries again: " + Plain(err)})
+			r.emit(Event{Kind: "note", Text: "tries again: " + Plain(err)})
 			s3client.Pause(ctx, attempt+4)
 			attempt++
 			continue
@@ -46,20 +46,20 @@ func (r *run) follow(ctx context.Context) error {
 		took := time.Since(began)
 		wait := max(took, followPause) // at most half of the time goes into listings
 		if full {
-			fullDue, wait = time.Now().Add(took), min(wait, followTell)
+			fullDue, wait = time.Now().Add(took), min(wait, followReportInterval)
 		}
-		still, kept := true, int64(0)
+		idle, clientChanges := true, int64(0)
 		for _, p := range r.buckets() {
-			p.count(func(s *Sums) { still, kept = still && s.still(), kept+s.Changed })
+			p.updateSums(func(s *Sums) { idle, clientChanges = idle && s.idle(), clientChanges+s.Changed })
 		}
 		switch {
-		case !still:
-			told = time.Time{}
-		case !full && told.IsZero(): // the writers may have stopped
+		case !idle:
+			lastReport = time.Time{}
+		case !full && lastReport.IsZero(): // the writers may have stopped
 			fullDue = time.Time{}
-		case full && time.Since(told) >= followTell:
-			r.tellInStep(began, kept)
-			told = time.Now()
+		case full && time.Since(lastReport) >= followReportInterval:
+			r.reportInSync(began, clientChanges)
+			lastReport = time.Now()
 		}
 		if pace.Sleep(ctx, wait) != nil {
 			return nil
@@ -67,18 +67,18 @@ func (r *run) follow(ctx context.Context) error {
 	}
 }
 
-// tellInStep reports that a pass found nothing to do, and then what is lost nevertheless.
-func (r *run) tellInStep(began time.Time, kept int64) {
+// reportInSync reports that a pass found nothing to do, and then what is lost nevertheless.
+func (r *run) reportInSync(began time.Time, clientChanges int64) {
 	losses, text := r.losses(), "both sides are equal as of "
 	if len(losses) > 0 {
 		text = "everything but the losses below is copied as of "
 	}
 	text += began.UTC().Format(time.RFC3339)
-	if kept > 0 {
-		text += fmt.Sprintf(", but for %d keys that clients changed in the target", kept)
+	if clientChanges > 0 {
+		text += fmt.Sprintf(", but for %d keys that clients changed in the target", clientChanges)
 	}
-	r.tell(Event{Kind: "in step", Text: text})
+	r.emit(Event{Kind: "in step", Text: text})
 	for _, l := range losses {
-		r.tell(l.Event())
+		r.emit(l.Event())
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFollowSaysInStepAgain: who stops the writers must see that what they wrote last was copied,
-// too.
-func TestFollowSaysInStepAgain(t *testing.T) {
+// TestFollowRepeatsInStepEvent: who stops the writers must see that what they wrote last was
+// copied, too.
+func TestFollowRepeatsInStepEvent(t *testing.T) {
 	there, here := t.TempDir(), t.TempDir()
 	from, err := OpenFolder(there)
 	require.NoError(t, err)
 	to, err := CreateFolder(here)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*followTell)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*followReportInterval)
 		defer cancel()
 		var said []string
 		tr, err := New(ctx, from, to, Options{Buckets: []Pair{{"photos", "photos"}}, Follow: true, Tell: func(e Event) {

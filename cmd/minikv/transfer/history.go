@@ -10,29 +10,29 @@ import (
 // nullVersion is the id of a version that was written while versioning was off.
 const nullVersion = "null"
 
-// version is a version or a delete marker of the target.
-type version struct {
+// targetVersion is a version or a delete marker of the target.
+type targetVersion struct {
 	Entry
-	is        *Object // nil for a delete marker
+	object    *Object // nil for a delete marker
 	mark      provenance
 	copied    bool // a transfer wrote it, so it is no client's work
 	deletable bool // and it came from this source
 }
 
-// copyOf reports that the version is the copy of one of the source.
-func (v version) copyOf(e Entry) bool {
+// isCopyOf reports that the version is the copy of one of the source.
+func (v targetVersion) isCopyOf(e Entry) bool {
 	if id := v.mark.fields.Get(fieldVersion); v.deletable && id != "" && id != digest(e.Version) {
 		return false // another version with the same bytes
 	}
 	unknown := v.mark.text != "" && v.mark.source() == "" // whether a client has replaced the bytes
-	return v.same(e) || !e.Marker && (v.copied || unknown) && v.mark.etag == e.ETag && v.Size == e.Size
+	return v.sameContent(e) || !e.Marker && (v.copied || unknown) && v.mark.etag == e.ETag && v.Size == e.Size
 }
 
-// versionsHere finds out where the target's versions of a key came from. They are oldest first.
-func (r *run) versionsHere(ctx context.Context, p *pair, here []Entry) ([]version, error) {
-	all, seen := make([]version, len(here)), map[string]bool{}
-	_, each := r.to.(propertyStore)
-	for i, e := range here {
+// targetVersions finds out where the target's versions of a key came from. They are oldest first.
+func (r *run) targetVersions(ctx context.Context, p *pair, listed []Entry) ([]targetVersion, error) {
+	all, seen := make([]targetVersion, len(listed)), map[string]bool{}
+	_, inspectsVersions := r.to.(propertyStore)
+	for i, e := range listed {
 		v := &all[i]
 		v.Entry = e
 		if e.Marker {
@@ -40,70 +40,70 @@ func (r *run) versionsHere(ctx context.Context, p *pair, here []Entry) ([]versio
 			v.copied, v.deletable = source != "" && source == p.source, source != "" && source == p.source
 			continue
 		}
-		if !each && i < len(here)-1 {
+		if !inspectsVersions && i < len(listed)-1 {
 			continue
 		}
 		var err error
-		if v.is, err = r.stat(ctx, p, e); errors.Is(err, errNotFound) {
+		if v.object, err = r.statTarget(ctx, p, e); errors.Is(err, errNotFound) {
 			return nil, errChanged
 		} else if err != nil {
 			return nil, err
 		}
-		v.mark = markOf(v.is)
+		v.mark = markOf(v.object)
 		if !seen[v.mark.text] || v.mark.source() == "" { // else a client has restored an older version
-			v.copied, v.deletable = r.copied(p, v.is), r.deletable(p, v.is)
+			v.copied, v.deletable = r.isReplaceableCopy(p, v.object), r.isDeletableCopy(p, v.object)
 		}
 		seen[v.mark.text] = true
 	}
 	return all, nil
 }
 
-// history copies those versions and delete markers of a key that the target lacks, in their order.
-// Both lists have the newest first.
-func (r *run) history(ctx context.Context, p *pair, there, listed []Entry, of *share) error {
-	key := there[0].Key
-	slices.Reverse(there)
+// syncVersions copies those versions and delete markers of a key that the target lacks, in their
+// order. Both lists have the newest first.
+func (r *run) syncVersions(ctx context.Context, p *pair, src, listed []Entry, progress *keyProgress) error {
+	key := src[0].Key
+	slices.Reverse(src)
 	slices.Reverse(listed)
-	count := len(there)
+	count := len(src)
 	if isMinIO(r.to) {
-		there, listed = needed(there), needed(listed)
+		src, listed = withoutRedundantMarkers(src), withoutRedundantMarkers(listed)
 	}
-	here, err := r.versionsHere(ctx, p, listed)
+	dst, err := r.targetVersions(ctx, p, listed)
 	if err != nil {
 		return err
 	}
-	if len(there) == 0 {
-		r.found(p, equal, key)
+	if len(src) == 0 {
+		r.countDifference(p, equal, key)
 		return nil
 	}
-	if copies, surplus, ok := align(there, here); ok {
-		return r.aligned(ctx, p, there, copies, surplus, count, of)
+	if copies, surplus, ok := align(src, dst); ok {
+		return r.reconcileVersions(ctx, p, src, copies, surplus, count, progress)
 	}
-	n, above := prefix(there, here)
+	n, above := commonPrefix(src, dst)
 	d := missing
 	if len(above) > 0 {
-		d = older
-		top, newest := here[len(here)-1], there[len(there)-1]
-		if !top.copied && !top.copyOf(newest) && !newest.Modified.After(top.Modified) {
-			d = changed
+		d = outdated
+		top, newest := dst[len(dst)-1], src[len(src)-1]
+		if !top.copied && !top.isCopyOf(newest) && !newest.Modified.After(top.Modified) {
+			d = changedByClient
 		}
 	}
-	if d == changed && !r.Overwrite || r.looks() {
-		r.found(p, d, key)
+	if d == changedByClient && !r.Overwrite || r.readOnly() {
+		r.countDifference(p, d, key)
 		return nil
 	}
-	if len(here) > n { // the next pass may remove what the source does not have
+	if len(dst) > n { // the next pass may remove what the source does not have
 		p.deferred.Store(true)
 	}
-	if n == len(there) { // the source has removed its newest versions or delete markers
-		if !slices.ContainsFunc(above, func(v version) bool { return !v.deletable || !v.Marker && !r.prunes(p) }) {
+	if n == len(src) { // the source has removed its newest versions or delete markers
+		if !slices.ContainsFunc(above, func(v targetVersion) bool { return !v.deletable || !v.Marker && !r.prunes(p) }) {
 			if gone, err := r.removeVersions(ctx, p, above, count); gone || err != nil {
 				return err
 			}
 		}
 		n--
 	}
-	if p.targetSuspended && len(there)-n > 1 { // each would replace the one before
+	if p.targetSuspended && len(src)-n > 1 { // each would replace the one before
 		if p.ownsVersioning {
 			p.blocked.Store(true)
 			return errChanged
@@ -111,10 +111,10 @@ func (r *run) history(ctx context.Context, p *pair, there, listed []Entry, of *s
 		return errors.New("its versions cannot be copied while versioning is suspended in the target")
 	}
 	var old *Entry
-	if len(here) > 0 {
-		old = &here[len(here)-1].Entry
+	if len(dst) > 0 {
+		old = &dst[len(dst)-1].Entry
 	}
-	for _, e := range there[n:] {
+	for _, e := range src[n:] {
 		if e.Marker {
 			if old == nil || old.Marker {
 				old = &Entry{Key: e.Key, Marker: true}
@@ -122,11 +122,11 @@ func (r *run) history(ctx context.Context, p *pair, there, listed []Entry, of *s
 			if err := r.remove(ctx, p, *old); err != nil {
 				return err
 			}
-			p.count(func(s *Sums) { s.Updated++ })
+			p.updateSums(func(s *Sums) { s.Updated++ })
 			old = &e
 			continue
 		}
-		etag, err := r.copyObject(ctx, p, e, old, of)
+		etag, err := r.copyObject(ctx, p, e, old, progress)
 		if err != nil {
 			return err
 		}
@@ -142,36 +142,36 @@ func (r *run) passWithVersioning(ctx context.Context, p *pair, full bool) error 
 	if err := s.write(ctx, versioningDocument("Enabled")); err != nil {
 		return err
 	}
-	r.save(ctx, p)
+	r.flushRecord(ctx, p)
 	p.targetSuspended, p.ownsVersioning = !s.wrote, s.wrote
-	p.count(func(s *Sums) { r.done.Add(-s.Bytes) })
+	p.updateSums(func(s *Sums) { r.done.Add(-s.Bytes) })
 	if err := r.pass(ctx, p, full); err != nil || !p.settled {
 		return err
 	}
 	return r.syncSettings(ctx, p, afterObjects)
 }
 
-// aligned is for a key of which the target has all versions. It compares their properties, and
-// removes the copies of what the source has removed.
-func (r *run) aligned(ctx context.Context, p *pair, there []Entry, copies, surplus []version, count int, of *share) error {
+// reconcileVersions is for a key of which the target has all versions. It compares their
+// properties, and removes the copies of what the source has removed.
+func (r *run) reconcileVersions(ctx context.Context, p *pair, src []Entry, copies, surplus []targetVersion, count int, progress *keyProgress) error {
 	state := equal
 	for i, v := range copies {
-		if v.is == nil {
+		if v.object == nil {
 			continue
 		}
-		d, err := r.reconcile(ctx, p, there[i], v.is, i == len(copies)-1, of)
+		d, err := r.reconcile(ctx, p, src[i], v.object, i == len(copies)-1, progress)
 		if err != nil || d == updated {
 			return err
 		}
-		if d != equal && state != changed {
+		if d != equal && state != changedByClient {
 			state = d
 		}
 	}
-	r.found(p, state, there[0].Key)
-	surplus = slices.DeleteFunc(surplus, func(v version) bool {
-		return !v.deletable || !r.prunes(p) && !v.Marker && !slices.ContainsFunc(there, v.copyOf) // a duplicate may always go
+	r.countDifference(p, state, src[0].Key)
+	surplus = slices.DeleteFunc(surplus, func(v targetVersion) bool {
+		return !v.deletable || !r.prunes(p) && !v.Marker && !slices.ContainsFunc(src, v.isCopyOf) // a duplicate may always go
 	})
-	if r.looks() {
+	if r.readOnly() {
 		return nil
 	}
 	_, err := r.removeVersions(ctx, p, surplus, count)
@@ -183,25 +183,25 @@ func (r *run) prunes(p *pair) bool { return r.Versions && r.deletes() && p.sourc
 
 // removeVersions permanently deletes versions of one key, and reports whether all are gone. It
 // first confirms that the source has count versions: a listing may be out of order.
-func (r *run) removeVersions(ctx context.Context, p *pair, all []version, count int) (gone bool, err error) {
+func (r *run) removeVersions(ctx context.Context, p *pair, all []targetVersion, count int) (gone bool, err error) {
 	to, ok := r.to.(*S3)
 	if !ok || len(all) == 0 {
 		return ok, nil
 	}
 	key := all[0].Key
-	there, err := under(ctx, r.from, p.from, key, true)
+	src, err := listKey(ctx, r.from, p.from, key, true)
 	if err != nil {
 		return false, err
 	}
-	if len(there) != count {
+	if len(src) != count {
 		return false, errChanged
 	}
 	gone = true
 	for _, v := range all {
 		switch err := to.removeVersion(ctx, p.to, key, v.Version); {
 		case err == nil:
-			p.count(func(s *Sums) { s.Deleted++ })
-		case declined(err):
+			p.updateSums(func(s *Sums) { s.Deleted++ })
+		case isRefusal(err):
 			gone = false
 			r.note("%s: a version that the source does not have cannot be deleted: %s", p.to, Plain(err))
 		default:
@@ -211,8 +211,8 @@ func (r *run) removeVersions(ctx context.Context, p *pair, all []version, count 
 	return gone, nil
 }
 
-// needed leaves out delete markers that hide nothing, which MinIO does not make.
-func needed(all []Entry) (some []Entry) {
+// withoutRedundantMarkers leaves out delete markers that hide nothing, which MinIO does not make.
+func withoutRedundantMarkers(all []Entry) (some []Entry) {
 	for _, e := range all {
 		if n := len(some); !e.Marker || n > 0 && !some[n-1].Marker {
 			some = append(some, e)
@@ -223,14 +223,14 @@ func needed(all []Entry) (some []Entry) {
 
 // align finds the copy of each version of the source, in order and with the newest on top. The
 // target may have more versions.
-func align(there []Entry, here []version) (copies, surplus []version, ok bool) {
-	n := len(there)
-	if len(here) == 0 || !here[len(here)-1].copyOf(there[n-1]) {
+func align(src []Entry, dst []targetVersion) (copies, surplus []targetVersion, ok bool) {
+	n := len(src)
+	if len(dst) == 0 || !dst[len(dst)-1].isCopyOf(src[n-1]) {
 		return nil, nil, false
 	}
-	copies = make([]version, n)
-	for _, v := range slices.Backward(here) {
-		if n > 0 && v.copyOf(there[n-1]) {
+	copies = make([]targetVersion, n)
+	for _, v := range slices.Backward(dst) {
+		if n > 0 && v.isCopyOf(src[n-1]) {
 			n--
 			copies[n] = v
 		} else {
@@ -240,40 +240,40 @@ func align(there []Entry, here []version) (copies, surplus []version, ok bool) {
 	return copies, surplus, n == 0
 }
 
-// prefix returns how many of the source's oldest versions the target has in order, and what the
-// target has on top of those.
-func prefix(there []Entry, here []version) (n int, above []version) {
-	above = here
-	for i, v := range here {
-		if n < len(there) && v.copyOf(there[n]) {
-			n, above = n+1, here[i+1:]
+// commonPrefix returns how many of the source's oldest versions the target has in order, and what
+// the target has on top of those.
+func commonPrefix(src []Entry, dst []targetVersion) (n int, above []targetVersion) {
+	above = dst
+	for i, v := range dst {
+		if n < len(src) && v.isCopyOf(src[n]) {
+			n, above = n+1, dst[i+1:]
 		}
 	}
 	return n, above
 }
 
-// olderVersions reports the versions that a run without Options.Versions leaves behind.
-func (r *run) olderVersions(ctx context.Context, p *pair) error {
+// reportOlderVersions reports the versions that a run without Options.Versions leaves behind.
+func (r *run) reportOlderVersions(ctx context.Context, p *pair) error {
 	if _, server := r.from.(*S3); !server || !p.mayHaveVersions {
 		return nil
 	}
 	reason := fmt.Sprintf("%s keeps versions; older ones are not copied without --versions", p.from)
-	if _, folder := r.to.(*Folder); folder || r.through {
+	if _, folder := r.to.(*Folder); folder || r.readThrough {
 		reason = fmt.Sprintf("%s keeps versions; only a plain import or export between servers copies older ones, with --versions", p.from)
 	}
-	err := r.merge(ctx, p, true, func([]Entry) {}, func(there, here []Entry) {
-		if len(here) > 0 && !here[0].Marker {
-			here = here[1:]
+	err := r.mergeListings(ctx, p, true, func([]Entry) {}, func(src, dst []Entry) {
+		if len(dst) > 0 && !dst[0].Marker {
+			dst = dst[1:]
 		}
-		for _, e := range there[1:] {
-			if i := slices.IndexFunc(here, e.same); i >= 0 {
-				here = here[i+1:]
+		for _, e := range src[1:] {
+			if i := slices.IndexFunc(dst, e.sameContent); i >= 0 {
+				dst = dst[i+1:]
 			} else if !e.Marker {
 				p.objectLosses.add(propertyVersions, e.Key, reason)
 			}
 		}
 	})
-	if declined(err) {
+	if isRefusal(err) {
 		p.objectLosses.add(propertyVersions, "", "cannot list the older versions: "+Plain(err))
 		return nil
 	}

@@ -12,36 +12,36 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// remembered is a target that has versions of one key, oldest first, and keeps what is written.
-type remembered struct {
+// fakeTarget is a target that has versions of one key, oldest first, and keeps what is written.
+type fakeTarget struct {
 	Store
-	has []Entry
+	versions []Entry
 }
 
-func (r *remembered) Write(_ context.Context, _ string, o *Object, _ *Entry, _ Reader) (string, error) {
-	r.has = append(r.has, o.Entry)
+func (r *fakeTarget) Write(_ context.Context, _ string, o *Object, _ *Entry, _ Reader) (string, error) {
+	r.versions = append(r.versions, o.Entry)
 	return o.ETag, nil
 }
 
-func (r *remembered) Stat(context.Context, string, string) (*Object, error) {
-	last := r.has[len(r.has)-1]
-	return &Object{Entry: last, Metadata: map[string]string{markName: mark(last)}}, nil
+func (r *fakeTarget) Stat(context.Context, string, string) (*Object, error) {
+	last := r.versions[len(r.versions)-1]
+	return &Object{Entry: last, Metadata: map[string]string{markName: markPrefix(last)}}, nil
 }
 
-// given is a source of objects without bytes.
-type given struct{ Store }
+// fakeSource is a source of objects without bytes.
+type fakeSource struct{ Store }
 
-func (given) Open(_ context.Context, _ string, e Entry) (*Object, io.ReadCloser, error) {
+func (fakeSource) Open(_ context.Context, _ string, e Entry) (*Object, io.ReadCloser, error) {
 	return &Object{Entry: e}, io.NopCloser(strings.NewReader("")), nil
 }
 
-func (given) Layouts(context.Context, string, *Object) iter.Seq[[]int64] {
+func (fakeSource) Layouts(context.Context, string, *Object) iter.Seq[[]int64] {
 	return func(yield func([]int64) bool) { yield(nil) }
 }
 
 // A source may also lose versions in the middle, or replace the newest one: what is here already
 // is not copied again.
-func TestHistoryOfChangedVersions(t *testing.T) {
+func TestSyncVersionsCopiesOnlyMissingVersions(t *testing.T) {
 	for _, c := range []struct{ here, there, want string }{
 		{"", "ab", "ab"},
 		{"a", "ab", "ab"},
@@ -58,18 +58,18 @@ func TestHistoryOfChangedVersions(t *testing.T) {
 			}
 			return all
 		}
-		to := &remembered{has: entries(c.here)}
-		r := &run{Options: Options{Versions: true}, from: given{}, to: to, noted: map[string]bool{}}
+		to := &fakeTarget{versions: entries(c.here)}
+		r := &run{Options: Options{Versions: true}, from: fakeSource{}, to: to, noted: map[string]bool{}}
 		p := &pair{from: "b", to: "b"}
 		there, here := entries(c.there), entries(c.here)
 		slices.Reverse(there)
 		slices.Reverse(here)
-		require.NoError(t, r.history(t.Context(), p, there, here, r.share(there)))
+		require.NoError(t, r.syncVersions(t.Context(), p, there, here, r.newKeyProgress(there)))
 		got := ""
-		for _, e := range to.has {
+		for _, e := range to.versions {
 			got += e.ETag[:1]
 		}
 		require.Equal(t, c.want, got, "%+v", c)
-		require.True(t, p.sums.sound(), "%+v", c)
+		require.True(t, p.sums.inSync(), "%+v", c)
 	}
 }

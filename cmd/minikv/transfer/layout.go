@@ -10,15 +10,15 @@ import (
 
 const mib = 1 << 20
 
-// usual are the lengths of parts that clients use, in MiB: aws and boto3, SDKs and rclone,
-// mc, s3cmd, and others.
-var usual = []int64{8, 5, 16, 15, 64, 10, 128, 32, 100, 50, 25, 20, 12, 6, 7, 48, 256, 512, 1024}
+// commonPartSizes are the lengths of parts that clients use, in MiB: aws and boto3, SDKs and
+// rclone, mc, s3cmd, and others.
+var commonPartSizes = []int64{8, 5, 16, 15, 64, 10, 128, 32, 100, 50, 25, 20, 12, 6, 7, 48, 256, 512, 1024}
 
 // guessesMax bounds how often an object is read because nobody tells the lengths of its parts.
 const guessesMax = 4
 
-// even cuts a size into parts of one length, of which the last may be shorter.
-func even(size, length int64) []int64 {
+// evenLayout cuts a size into parts of one length, of which the last may be shorter.
+func evenLayout(size, length int64) []int64 {
 	var parts []int64
 	for ; size > length; size -= length {
 		parts = append(parts, length)
@@ -26,27 +26,27 @@ func even(size, length int64) []int64 {
 	return append(parts, size)
 }
 
-// fits says that parts of this length make so many of a size.
-func fits(size, length int64, parts int) bool {
+// givesPartCount says that parts of this length make so many of a size.
+func givesPartCount(size, length int64, parts int) bool {
 	return length > 0 && (size+length-1)/length == int64(parts)
 }
 
-// guesses are even layouts that give a number of parts.
-func guesses(size int64, parts int) iter.Seq[[]int64] {
+// guessLayouts are even layouts that give a number of parts.
+func guessLayouts(size int64, parts int) iter.Seq[[]int64] {
 	return func(yield func([]int64) bool) {
 		tried := []int64{}
 		try := func(length int64) bool {
-			if len(tried) == guessesMax || slices.Contains(tried, length) || !fits(size, length, parts) {
+			if len(tried) == guessesMax || slices.Contains(tried, length) || !givesPartCount(size, length, parts) {
 				return len(tried) < guessesMax
 			}
 			tried = append(tried, length)
-			return yield(even(size, length))
+			return yield(evenLayout(size, length))
 		}
 		if parts == 1 {
 			try(size)
 			return
 		}
-		for _, m := range usual {
+		for _, m := range commonPartSizes {
 			if !try(m * mib) {
 				return
 			}
@@ -56,8 +56,8 @@ func guesses(size int64, parts int) iter.Seq[[]int64] {
 	}
 }
 
-// etagOf gives the ETag of an object from those of its parts.
-func etagOf(parts []string) string {
+// multipartETag gives the ETag of an object from those of its parts.
+func multipartETag(parts []string) string {
 	h := md5.New()
 	for _, p := range parts {
 		sum, err := hex.DecodeString(p)
@@ -71,15 +71,15 @@ func etagOf(parts []string) string {
 
 // Limits of S3.
 const (
-	partsMax = 10_000
-	ownPart  = 64 * mib
+	partsMax        = 10_000
+	defaultPartSize = 64 * mib
 )
 
-// ownLayout is for an object whose parts nobody knows; none: it goes in one piece.
-func ownLayout(size int64) []int64 {
-	if size <= ownPart {
+// defaultLayout is for an object whose parts nobody knows; none: it goes in one piece.
+func defaultLayout(size int64) []int64 {
+	if size <= defaultPartSize {
 		return nil
 	}
-	length := max(ownPart, (size/partsMax+mib)/mib*mib)
-	return even(size, length)
+	length := max(defaultPartSize, (size/partsMax+mib)/mib*mib)
+	return evenLayout(size, length)
 }

@@ -19,8 +19,8 @@ func requireCovers(t *testing.T, size int64, parts []int64) {
 func TestGuessedPartSizes(t *testing.T) {
 	const size = 100*mib + 1
 	for _, length := range []int64{5 * mib, 8 * mib, 16 * mib, 15 * mib, 64 * mib, 9 * mib} {
-		actual := even(size, length)
-		all := slices.Collect(guesses(size, len(actual)))
+		actual := evenLayout(size, length)
+		all := slices.Collect(guessLayouts(size, len(actual)))
 		require.Contains(t, all, actual, "parts of %d bytes", length)
 		require.LessOrEqual(t, len(all), guessesMax)
 		for _, guess := range all {
@@ -30,10 +30,10 @@ func TestGuessedPartSizes(t *testing.T) {
 	}
 }
 
-func TestOwnPartSizesStayWithinTheLimitsOfS3(t *testing.T) {
-	require.Empty(t, ownLayout(ownPart), "one PutObject is enough")
-	for _, size := range []int64{ownPart + 1, ownPart * partsMax, ownPart*partsMax + 1, 5 << 40} {
-		parts := ownLayout(size)
+func TestDefaultLayoutStaysWithinS3Limits(t *testing.T) {
+	require.Empty(t, defaultLayout(defaultPartSize), "one PutObject is enough")
+	for _, size := range []int64{defaultPartSize + 1, defaultPartSize * partsMax, defaultPartSize*partsMax + 1, 5 << 40} {
+		parts := defaultLayout(size)
 		require.LessOrEqual(t, len(parts), partsMax)
 		requireCovers(t, size, parts)
 	}

@@ -93,14 +93,14 @@ func (r *run) losses() []Loss {
 
 // Reasons that objects and settings share.
 
-func unreadable(prop *property, side string, err error) string {
+func unreadableReason(prop *property, side string, err error) string {
 	return fmt.Sprintf("cannot read %s at the %s: %s", prop.title, side, Plain(err))
 }
 
-func refused(prop *property, err error) string {
+func refusedReason(prop *property, err error) string {
 	return fmt.Sprintf("the target refuses %s: %s", prop.title, Plain(err))
 }
 
-func differs(prop *property, more string) string {
+func differsReason(prop *property, more string) string {
 	return fmt.Sprintf("source and target differ in %s%s", prop.title, more)
 }

@@ -51,8 +51,8 @@ func digest(value string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }
 
-// mark returns the first two parts of a mark.
-func mark(e Entry) string {
+// markPrefix returns the first two parts of a mark.
+func markPrefix(e Entry) string {
 	sum := sha256.Sum256([]byte(e.Key))
 	return e.ETag + " " + hex.EncodeToString(sum[:8])
 }
@@ -60,7 +60,7 @@ func mark(e Entry) string {
 func markOf(o *Object) provenance {
 	text := o.Metadata[markName]
 	etag, _, _ := strings.Cut(text, " ")
-	rest, ok := strings.CutPrefix(text, mark(Entry{Key: o.Key, ETag: etag}))
+	rest, ok := strings.CutPrefix(text, markPrefix(Entry{Key: o.Key, ETag: etag}))
 	fields, err := url.ParseQuery(strings.TrimSpace(rest))
 	if !ok || err != nil {
 		return provenance{}
@@ -71,9 +71,9 @@ func markOf(o *Object) provenance {
 	return provenance{text, etag, fields}
 }
 
-// marked returns the metadata to write: the object's own, its time and its mark, as far as they
-// fit. It also stores the mark in o.mark.
-func marked(o *Object) map[string]string {
+// markedMetadata returns the metadata to write: the object's own, its time and its mark, as far as
+// they fit. It also stores the mark in o.mark.
+func markedMetadata(o *Object) map[string]string {
 	m, size := map[string]string{}, 0
 	maps.Copy(m, o.Metadata)
 	delete(m, markName)
@@ -112,7 +112,7 @@ func marked(o *Object) map[string]string {
 	if etag == "" {
 		etag = noETag
 	}
-	o.mark = mark(Entry{Key: o.Key, ETag: etag}) + " " + fields.Encode()
+	o.mark = markPrefix(Entry{Key: o.Key, ETag: etag}) + " " + fields.Encode()
 	add(markName, o.mark)
 	return m
 }
@@ -120,7 +120,7 @@ func marked(o *Object) map[string]string {
 // sourceID identifies a bucket of a store in marks and records.
 func sourceID(s Store, bucket string) string {
 	if f, ok := s.(*Folder); ok {
-		return digest(f.absolute(bucket))
+		return digest(f.absolutePath(bucket))
 	}
 	address := strings.ToLower(s.String())
 	if server, ok := s.(*S3); ok && server.client.IsAWS() { // each region's address reaches the same bucket
@@ -131,42 +131,43 @@ func sourceID(s Store, bucket string) string {
 	return digest(address + "/" + bucket)
 }
 
-// intact reports that an object of the target still has the bytes that a transfer wrote. A client
-// may have replaced them and kept the metadata.
-func (r *run) intact(p *pair, is *Object) bool {
-	m := markOf(is)
+// isIntactCopy reports that an object of the target still has the bytes that a transfer wrote. A
+// client may have replaced them and kept the metadata.
+func (r *run) isIntactCopy(p *pair, dst *Object) bool {
+	m := markOf(dst)
 	switch {
-	case m.text == "" || is.ETag == "":
+	case m.text == "" || dst.ETag == "":
 		return false
 	case m.source() == "":
-		return m.etag == is.ETag
-	case m.fields.Get(fieldSize) != strconv.FormatInt(is.Size, 10):
+		return m.etag == dst.ETag
+	case m.fields.Get(fieldSize) != strconv.FormatInt(dst.Size, 10):
 		return false
-	case m.fields.Get(fieldETag) == digest(is.ETag):
+	case m.fields.Get(fieldETag) == digest(dst.ETag):
 		return true
 	}
-	if etag, known := p.record.recall(is.Key, m.text, factETag); known {
-		return etag == digest(is.ETag)
+	if etag, known := p.record.recall(dst.Key, m.text, factETag); known {
+		return etag == digest(dst.ETag)
 	}
 	to, ok := r.to.(*S3)
-	return !m.fields.Has(fieldETag) || is.Odd || ok && to.product() != productMinikv
+	return !m.fields.Has(fieldETag) || dst.Odd || ok && to.product() != productMinikv
 }
 
-// copied reports that an object of the target is an intact copy that this run may replace.
-func (r *run) copied(p *pair, is *Object) bool {
-	source := markOf(is).source()
-	return r.intact(p, is) && (source == p.source || source == "" || is.file != "")
+// isReplaceableCopy reports that an object of the target is an intact copy that this run may
+// replace.
+func (r *run) isReplaceableCopy(p *pair, dst *Object) bool {
+	source := markOf(dst).source()
+	return r.isIntactCopy(p, dst) && (source == p.source || source == "" || dst.file != "")
 }
 
-// deletable reports that an object of the target was copied from this source, and that no client
-// has written it since.
-func (r *run) deletable(p *pair, is *Object) bool {
-	m := markOf(is)
+// isDeletableCopy reports that an object of the target was copied from this source, and that no
+// client has written it since.
+func (r *run) isDeletableCopy(p *pair, dst *Object) bool {
+	m := markOf(dst)
 	for _, prop := range properties {
 		of := prop.object
-		if of != nil && of.value != nil && of.write == nil && !of.optional && m.fields.Get(of.code) != digest(of.value(is)) {
+		if of != nil && of.value != nil && of.write == nil && !of.optional && m.fields.Get(of.code) != digest(of.value(dst)) {
 			return false
 		}
 	}
-	return m.source() != "" && m.source() == p.source && r.intact(p, is)
+	return m.source() != "" && m.source() == p.source && r.isIntactCopy(p, dst)
 }

@@ -18,11 +18,11 @@ import (
 //	%minikv.json  says that names are to be read like this
 const (
 	emptyName    = "%"
-	folderSuffix = "%+"
+	dirSuffix    = "%+"
 	fileSuffix   = "%="
 	longSuffix   = "%~"
 	metaSuffix   = "%meta"
-	markerName   = "%minikv.json"
+	manifestName = "%minikv.json"
 	tempPrefix   = "%temp-"
 )
 
@@ -58,7 +58,7 @@ func escapeName(part string) (names []string) {
 // unescapeName is the inverse for one name; ends says that its part of the key ends with it.
 func unescapeName(name string) (part string, ends bool, err error) {
 	ends = true
-	for _, suffix := range []string{folderSuffix, fileSuffix, longSuffix} {
+	for _, suffix := range []string{dirSuffix, fileSuffix, longSuffix} {
 		if n, ok := strings.CutSuffix(name, suffix); ok {
 			name, ends = n, suffix != longSuffix
 			break

@@ -10,7 +10,7 @@ import (
 // FuzzFileNames checks that each segment of a key becomes valid file names that lead back to it.
 func FuzzFileNames(f *testing.F) {
 	for _, seed := range []string{
-		"", ".", "..", "a b", "100%", "%", "%2E", "a%+", "a%meta", markerName, "tab\t\x00", "\xff", "日本",
+		"", ".", "..", "a b", "100%", "%", "%2E", "a%+", "a%meta", manifestName, "tab\t\x00", "\xff", "日本",
 		strings.Repeat("a", nameMax), strings.Repeat("ü%", 300),
 		strings.Repeat("a", nameMax) + ".", strings.Repeat("a", nameMax) + "..",
 	} {
@@ -20,9 +20,9 @@ func FuzzFileNames(f *testing.F) {
 		segment, _, _ := strings.Cut(key, "/")
 		names, restored := escapeName(segment), ""
 		for i, name := range names {
-			require.NotContains(t, []string{"", ".", "..", markerName}, name)
+			require.NotContains(t, []string{"", ".", "..", manifestName}, name)
 			require.False(t, strings.HasSuffix(name, metaSuffix) || strings.HasPrefix(name, tempPrefix) || strings.Contains(name, "\x00"), name)
-			require.LessOrEqual(t, len(name+folderSuffix+metaSuffix), 255)
+			require.LessOrEqual(t, len(name+dirSuffix+metaSuffix), 255)
 			piece, ends, err := unescapeName(name)
 			require.NoError(t, err)
 			require.Equal(t, i == len(names)-1, ends)

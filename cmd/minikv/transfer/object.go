@@ -19,16 +19,16 @@ type Entry struct {
 	Latest   bool
 }
 
-// same says that two entries surely have the same content.
-func (e Entry) same(o Entry) bool {
+// sameContent says that two entries surely have the same content.
+func (e Entry) sameContent(o Entry) bool {
 	if e.Marker || o.Marker {
 		return e.Marker == o.Marker
 	}
 	return e.Size == o.Size && e.ETag != "" && e.ETag == o.ETag
 }
 
-// alike is same for those whose ETags can't be compared.
-func (e Entry) alike(o Entry) bool { return e.Marker == o.Marker && (e.Marker || e.Size == o.Size) }
+// sameSize is same for those whose ETags can't be compared.
+func (e Entry) sameSize(o Entry) bool { return e.Marker == o.Marker && (e.Marker || e.Size == o.Size) }
 
 // parts is the number of parts that an ETag names; 0: the object was written in one piece.
 func (e Entry) parts() int {
@@ -103,7 +103,7 @@ type Lock struct {
 }
 
 // Times of objects that came from elsewhere are those that they had there.
-func (o *Object) written() time.Time {
+func (o *Object) originalTime() time.Time {
 	seconds, err := strconv.ParseFloat(o.Metadata[timeName], 64)
 	if err != nil || seconds <= 0 || seconds > 1<<35 {
 		return o.Modified

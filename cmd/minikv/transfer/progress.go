@@ -21,11 +21,11 @@ func (t *Transfer) Progress() Progress {
 	r := t.r
 	a := Progress{Comparing: r.Verify || r.DryRun || r.comparing.Load(), Done: r.done.Load(), Counted: r.counted.Load()}
 	a.Total = max(r.total.Load(), a.Done)
-	if p := r.now.Load(); p != nil {
+	if p := r.current.Load(); p != nil {
 		a.Bucket = p.to
 	}
 	for _, p := range r.buckets() {
-		p.count(func(s *Sums) { a.Listed, a.Copied = a.Listed+s.Objects, a.Copied+s.Copied })
+		p.updateSums(func(s *Sums) { a.Listed, a.Copied = a.Listed+s.Objects, a.Copied+s.Copied })
 	}
 	return a
 }
@@ -46,15 +46,15 @@ func (t *Transfer) Count(ctx context.Context) {
 	t.r.counted.Store(ctx.Err() == nil)
 }
 
-// share is what a key has of the bytes that are to be done. Bytes may be read more than once.
-type share struct {
+// keyProgress is what a key has of the bytes that are to be done. Bytes may be read more than once.
+type keyProgress struct {
 	done *atomic.Int64
 	left atomic.Int64
 }
 
-func (r *run) share(of []Entry) *share {
-	s := &share{done: &r.done}
-	for _, e := range of {
+func (r *run) newKeyProgress(entries []Entry) *keyProgress {
+	s := &keyProgress{done: &r.done}
+	for _, e := range entries {
 		if !e.Marker {
 			s.left.Add(e.Size)
 		}
@@ -62,7 +62,7 @@ func (r *run) share(of []Entry) *share {
 	return s
 }
 
-func (s *share) add(n int64) {
+func (s *keyProgress) add(n int64) {
 	for {
 		left := s.left.Load()
 		if n = min(n, left); s.left.CompareAndSwap(left, left-n) {
@@ -73,16 +73,16 @@ func (s *share) add(n int64) {
 }
 
 // end counts what did not have to be read.
-func (s *share) end() { s.done.Add(s.left.Swap(0)) }
+func (s *keyProgress) end() { s.done.Add(s.left.Swap(0)) }
 
-// counted adds up what is read.
-type counted struct {
+// countingReader adds up what is read.
+type countingReader struct {
 	io.ReadCloser
-	share *share
+	progress *keyProgress
 }
 
-func (c counted) Read(b []byte) (int, error) {
+func (c countingReader) Read(b []byte) (int, error) {
 	n, err := c.ReadCloser.Read(b)
-	c.share.add(int64(n))
+	c.progress.add(int64(n))
 	return n, err
 }

@@ -40,8 +40,8 @@ type objectProperty struct {
 	check func(there, here *Object) string
 	// optional means that the copy may have a value where the source has none, such as a default.
 	optional bool
-	// stays means that an optional value is kept when the source removes its own.
-	stays bool
+	// keepIfRemoved means that an optional value is kept when the source removes its own.
+	keepIfRemoved bool
 	// lock means that only buckets with object lock have the property.
 	lock bool
 }
@@ -67,8 +67,8 @@ type setting struct {
 	reset string
 	// rules means that the target may take some rules of the document and refuse others.
 	rules bool
-	// last means that the setting also waits for the objects with read-through.
-	last bool
+	// afterReadThrough means that the setting also waits for the objects with read-through.
+	afterReadThrough bool
 	// admin means that the setting is not part of S3, and only administrators can read it. For other
 	// credentials that gives a note and not a loss, or each of their transfers would have one.
 	admin bool
@@ -98,16 +98,16 @@ func init() { // the functions in the table use the table
 		{name: "changes", title: "objects that the source replaced after read-through had copied them"}, // the server finds these
 
 		{name: propertyMetadata, title: "the metadata", object: &objectProperty{code: "m", value: metadataOf}},
-		{name: "mtime", title: "the metadata mtime", object: &objectProperty{code: "d", value: mtimeOf, optional: true, stays: true}},
+		{name: "mtime", title: "the metadata mtime", object: &objectProperty{code: "d", value: mtimeOf, optional: true, keepIfRemoved: true}},
 		{name: "headers", title: "the metadata headers (Content-Type and others)", object: &objectProperty{code: "h", value: headersOf}},
 		{name: "storage-class", title: "the storage class", object: &objectProperty{
 			code: "c", value: classOf, obstacle: (*run).classObstacle, optional: true,
 		}},
 		{name: propertyEncryption, title: "the encryption", object: &objectProperty{
-			code: "x", value: encryptedOf, obstacle: (*run).encryptionObstacle, check: checkPlaintext, optional: true, stays: true,
+			code: "x", value: encryptedOf, obstacle: (*run).encryptionObstacle, check: checkPlaintext, optional: true, keepIfRemoved: true,
 		}},
 		{name: "kms-key", title: "the KMS key", object: &objectProperty{
-			code: "k", value: func(o *Object) string { return o.Encryption.Key }, obstacle: (*run).keyObstacle, optional: true, stays: true,
+			code: "k", value: func(o *Object) string { return o.Encryption.Key }, obstacle: (*run).keyObstacle, optional: true, keepIfRemoved: true,
 		}},
 		{name: propertyTags, title: "the tags", object: &objectProperty{
 			code: "t", value: tagsOf, read: (*S3).readTags, write: (*S3).writeTags,
@@ -124,7 +124,7 @@ func init() { // the functions in the table use the table
 			obstacle: (*run).lockObstacle, stricter: retainsLonger, optional: true, lock: true,
 		}},
 		{name: "legal-hold", title: "the object lock legal hold", object: &objectProperty{
-			code: "l", value: func(o *Object) string { return hold(o.Lock.Hold) }, read: (*S3).readHold, write: (*S3).writeHold,
+			code: "l", value: func(o *Object) string { return holdStatus(o.Lock.Hold) }, read: (*S3).readHold, write: (*S3).writeHold,
 			assign:   func(to, from *Object) { to.Lock.Hold = from.Lock.Hold },
 			obstacle: (*run).lockObstacle, lock: true,
 		}},
@@ -159,21 +159,21 @@ func init() { // the functions in the table use the table
 			query: "lifecycle", root: "LifecycleConfiguration", extract: without("ExpiryUpdatedAt"), canonical: canonicalLifecycle, rules: true,
 		}},
 		{name: "default-retention", title: "the default retention of object lock", setting: &setting{
-			query: "object-lock", root: "ObjectLockConfiguration", extract: having("Rule"), last: true,
+			query: "object-lock", root: "ObjectLockConfiguration", extract: ifHasChild("Rule"), afterReadThrough: true,
 			reset: document("ObjectLockConfiguration", "<ObjectLockEnabled>Enabled</ObjectLockEnabled>"),
 		}},
 		{name: "quota", title: "the quota", lacks: productOther, setting: &setting{
-			read: (*S3).readQuota, write: (*S3).writeQuota, canonical: strings.TrimSpace, last: true, admin: true,
+			read: (*S3).readQuota, write: (*S3).writeQuota, canonical: strings.TrimSpace, afterReadThrough: true, admin: true,
 		}},
 		{name: "logging", title: "the access logging configuration", lacks: productMinIO, setting: &setting{
 			query: "logging", root: "BucketLoggingStatus", adapt: (*run).adaptLogging, reset: document("BucketLoggingStatus", ""),
 		}},
 		{name: "accelerate", title: "transfer acceleration", lacks: productMinIO, setting: &setting{
-			query: "accelerate", root: "AccelerateConfiguration", extract: saying("Status", "Enabled"),
+			query: "accelerate", root: "AccelerateConfiguration", extract: ifChildEquals("Status", "Enabled"),
 			reset: document("AccelerateConfiguration", "<Status>Suspended</Status>"),
 		}},
 		{name: "requester-pays", title: "the requester pays setting", lacks: productMinIO, setting: &setting{
-			query: "requestPayment", root: "RequestPaymentConfiguration", extract: saying("Payer", "Requester"),
+			query: "requestPayment", root: "RequestPaymentConfiguration", extract: ifChildEquals("Payer", "Requester"),
 			reset: document("RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>"),
 		}},
 		{name: propertyPolicy, title: "the bucket policy", setting: &setting{
@@ -182,12 +182,12 @@ func init() { // the functions in the table use the table
 		{name: propertyBucketACL, title: "the bucket's ACL", lacks: productMinIO, setting: &setting{
 			read: (*S3).readBucketACL, write: (*S3).writeBucketACL, canonical: strings.TrimSpace, obstacle: (*run).aclObstacle,
 		}},
-		bound("notification", "the event notifications", "NotificationConfiguration", 0),
-		bound("replication", "the replication rules", "ReplicationConfiguration", 0),
-		bound("inventory", "the inventory configurations", "ListInventoryConfigurationsResult", productMinikv|productMinIO),
-		bound("analytics", "the analytics configurations", "ListBucketAnalyticsConfigurationResult", productMinikv|productMinIO),
-		bound("metrics", "the metrics configurations", "ListMetricsConfigurationsResult", productMinikv|productMinIO),
-		bound("intelligent-tiering", "the tiering configurations", "ListBucketIntelligentTieringConfigurationsOutput", productMinikv|productMinIO),
+		uncopyable("notification", "the event notifications", "NotificationConfiguration", 0),
+		uncopyable("replication", "the replication rules", "ReplicationConfiguration", 0),
+		uncopyable("inventory", "the inventory configurations", "ListInventoryConfigurationsResult", productMinikv|productMinIO),
+		uncopyable("analytics", "the analytics configurations", "ListBucketAnalyticsConfigurationResult", productMinikv|productMinIO),
+		uncopyable("metrics", "the metrics configurations", "ListMetricsConfigurationsResult", productMinikv|productMinIO),
+		uncopyable("intelligent-tiering", "the tiering configurations", "ListBucketIntelligentTieringConfigurationsOutput", productMinikv|productMinIO),
 
 		{name: "users", title: "users with their secret key, status, groups and attached policies", identity: "user"},
 		{name: "groups", title: "groups with their status and attached policies", identity: "group"},
@@ -197,8 +197,9 @@ func init() { // the functions in the table use the table
 	}
 }
 
-// bound returns a setting that refers to services of the source, so no other server can take it.
-func bound(name, title, root string, lacks product) *property {
+// uncopyable returns a setting that refers to services of the source, so no other server can take
+// it.
+func uncopyable(name, title, root string, lacks product) *property {
 	return &property{name: name, title: title, lacks: lacks, setting: &setting{
 		query: name, root: root,
 		obstacle: func(*run, *pair, string) string {

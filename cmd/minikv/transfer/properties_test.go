@@ -34,11 +34,11 @@ func TestMarksNameTheirSource(t *testing.T) {
 	r, p := &run{}, &pair{source: "ours"}
 	copyFrom := func(source string) *Object {
 		o := &Object{Entry: Entry{Key: "k", ETag: "abc", Size: 3}, listedETag: "abc", source: source, Metadata: map[string]string{"a": "b"}}
-		o.Metadata = marked(o)
+		o.Metadata = markedMetadata(o)
 		return o
 	}
-	require.True(t, r.deletable(p, copyFrom("ours")))
-	require.False(t, r.deletable(p, copyFrom("theirs")))
+	require.True(t, r.isDeletableCopy(p, copyFrom("ours")))
+	require.False(t, r.isDeletableCopy(p, copyFrom("theirs")))
 	for what, change := range map[string]func(*Object){
 		"another key":    func(o *Object) { o.Key = "other" },
 		"other bytes":    func(o *Object) { o.ETag = "def" },
@@ -46,13 +46,13 @@ func TestMarksNameTheirSource(t *testing.T) {
 	} {
 		o := copyFrom("ours")
 		change(o)
-		require.False(t, r.deletable(p, o), what)
+		require.False(t, r.isDeletableCopy(p, o), what)
 	}
 
 	earlier := copyFrom("")
 	earlier.Metadata[markName] = "abc 8254c329a92850f6" // as released versions wrote it
-	require.True(t, r.copied(p, earlier))
-	require.False(t, r.deletable(p, earlier), "its source is unknown")
+	require.True(t, r.isReplaceableCopy(p, earlier))
+	require.False(t, r.isDeletableCopy(p, earlier), "its source is unknown")
 }
 
 func TestRecordKeepsTheNewestFacts(t *testing.T) {
@@ -88,7 +88,7 @@ func TestQuickPassSkipsOnlyUnchangedKeys(t *testing.T) {
 	require.False(t, unchangedListing(there, nil))
 }
 
-func TestHostsOfAWS(t *testing.T) {
+func TestRegionIsDerivedFromAWSHost(t *testing.T) {
 	for host, want := range map[string]string{
 		"s3.amazonaws.com":                                      " true",
 		"s3.eu-central-1.amazonaws.com":                         "eu-central-1 true",

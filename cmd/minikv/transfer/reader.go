@@ -7,8 +7,8 @@ import (
 	"minikv/internal/s3client"
 )
 
-// resuming reads a range and goes on where it was when the connection breaks.
-type resuming struct {
+// resumingReader reads a range and goes on where it was when the connection breaks.
+type resumingReader struct {
 	ctx        context.Context
 	open       Reader
 	body       io.ReadCloser
@@ -18,14 +18,14 @@ type resuming struct {
 }
 
 // cause is why a request failed that sent the bytes: the source, or err.
-func (r *resuming) cause(err error) error {
+func (r *resumingReader) cause(err error) error {
 	if err != nil && r.err != nil {
 		return s3client.Final{Err: r.err}
 	}
 	return err
 }
 
-func (r *resuming) Read(b []byte) (int, error) {
+func (r *resumingReader) Read(b []byte) (int, error) {
 	for r.left > 0 {
 		if r.body == nil {
 			body, err := r.open(r.from, r.left)
@@ -56,7 +56,7 @@ func (r *resuming) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-func (r *resuming) Close() error {
+func (r *resumingReader) Close() error {
 	if r.body == nil {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 // need, and returns all buckets. It is the first step of read-through.
 func (t *Transfer) Prepare(ctx context.Context) (all []Pair, err error) {
 	r := t.r
-	r.through = true
+	r.readThrough = true
 	if err := r.syncUsers(ctx); err != nil {
 		return nil, err
 	}

@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// stat returns a version of the target with its mark.
-func (r *run) stat(ctx context.Context, p *pair, e Entry) (is *Object, err error) {
+// statTarget returns a version of the target with its mark.
+func (r *run) statTarget(ctx context.Context, p *pair, e Entry) (dst *Object, err error) {
 	if to, ok := r.to.(propertyStore); ok {
-		is, err = to.inspect(ctx, p.to, e)
+		dst, err = to.inspect(ctx, p.to, e)
 	} else {
-		is, err = r.to.Stat(ctx, p.to, e.Key)
+		dst, err = r.to.Stat(ctx, p.to, e.Key)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if is.ETag == e.ETag && is.Modified.Equal(e.Modified.Truncate(time.Second)) {
-		is.Modified = e.Modified // listings have fractions of seconds
+	if dst.ETag == e.ETag && dst.Modified.Equal(e.Modified.Truncate(time.Second)) {
+		dst.Modified = e.Modified // listings have fractions of seconds
 	}
-	if text, known := p.record.recall(is.Key, is.ETag, factMark); known && is.Metadata[markName] == "" && is.Metadata != nil {
-		is.Metadata[markName] = text
+	if text, known := p.record.recall(dst.Key, dst.ETag, factMark); known && dst.Metadata[markName] == "" && dst.Metadata != nil {
+		dst.Metadata[markName] = text
 	}
-	return is, nil
+	return dst, nil
 }
 
 // readProperties fetches the properties of an object that need a request of their own. Those that
@@ -42,19 +42,19 @@ func readProperties(ctx context.Context, store Store, bucket string, o *Object, 
 		}
 		switch err := of.read(s, ctx, bucket, o); {
 		case errors.Is(err, errUnsupported):
-		case Status(err) == 403 && !hopeless(err):
+		case Status(err) == 403 && !isFatal(err):
 			o.cannotRead(prop.name, err)
 		case err != nil:
-			return changedOr(err)
+			return wrapReadConflict(err)
 		}
 	}
 	return nil
 }
 
-func everything(*property) bool { return true }
+func allProperties(*property) bool { return true }
 
-// verdict is what becomes of one property of a copy.
-type verdict struct {
+// propertyDiff is what becomes of one property of a copy.
+type propertyDiff struct {
 	prop   *property
 	state  difference // older: it is to be updated; changed: a client changed it; "": neither
 	reason string
@@ -63,55 +63,55 @@ type verdict struct {
 // reconcile compares the properties of an object and its copy, which have the same bytes. It
 // updates those that the source has changed, and reports the other differences. Only the newest
 // version can be copied again.
-func (r *run) reconcile(ctx context.Context, p *pair, e Entry, is *Object, newest bool, of *share) (difference, error) {
+func (r *run) reconcile(ctx context.Context, p *pair, e Entry, dst *Object, newest bool, progress *keyProgress) (difference, error) {
 	from, ok := r.from.(propertyStore)
 	to, both := r.to.(propertyStore)
 	if !ok || !both {
 		return equal, nil
 	}
-	there, err := from.inspect(ctx, p.from, e)
-	if errors.Is(err, errNotFound) || err == nil && e.Version == "" && there.Size != e.Size {
+	src, err := from.inspect(ctx, p.from, e)
+	if errors.Is(err, errNotFound) || err == nil && e.Version == "" && src.Size != e.Size {
 		err = errChanged
 	}
 	if err == nil {
-		err = errors.Join(r.checkFile(there), r.checkFile(is))
+		err = errors.Join(r.checkFile(src), r.checkFile(dst))
 	}
-	if err == nil && !there.bare {
-		err = r.readBoth(ctx, p, there, is)
+	if err == nil && !src.bare {
+		err = r.readBoth(ctx, p, src, dst)
 	}
-	if err != nil || there.bare {
+	if err != nil || src.bare {
 		return equal, err
 	}
-	verdicts := r.judge(ctx, p, e, there, is)
-	again := func(v verdict) bool { return v.state == older && v.prop.object.write == nil }
-	keeps := func(v verdict) bool { return v.state == changed && !v.prop.object.optional }
-	if !r.looks() && newest && slices.ContainsFunc(verdicts, again) && !slices.ContainsFunc(verdicts, keeps) {
-		return updated, r.copyAgain(ctx, p, e, is, there.Encryption.Algorithm != "" && is.Encryption.Algorithm == "", of)
+	diffs := r.diffProperties(ctx, p, e, src, dst)
+	needsRecopy := func(v propertyDiff) bool { return v.state == outdated && v.prop.object.write == nil }
+	keepsClientChange := func(v propertyDiff) bool { return v.state == changedByClient && !v.prop.object.optional }
+	if !r.readOnly() && newest && slices.ContainsFunc(diffs, needsRecopy) && !slices.ContainsFunc(diffs, keepsClientChange) {
+		return updated, r.copyAgain(ctx, p, e, dst, src.Encryption.Algorithm != "" && dst.Encryption.Algorithm == "", progress)
 	}
 	state := equal
-	for _, v := range verdicts {
+	for _, v := range diffs {
 		switch {
-		case v.state != older || r.looks():
-		case again(v):
-			v.state, v.reason = "", differs(v.prop, ", and the copy cannot be replaced: it is an older version, or a client changed it")
+		case v.state != outdated || r.readOnly():
+		case needsRecopy(v):
+			v.state, v.reason = "", differsReason(v.prop, ", and the copy cannot be replaced: it is an older version, or a client changed it")
 			p.writeLosses.add(v.prop.name, e.Key, v.reason)
 		default:
-			err := to.update(ctx, p.to, v.prop, is, there)
+			err := to.update(ctx, p.to, v.prop, dst, src)
 			if err == nil {
-				if is.file == "" {
-					p.record.remember(is.Key, is.identity(), v.prop.object.code, digest(v.prop.object.value(there)))
+				if dst.file == "" {
+					p.record.remember(dst.Key, dst.identity(), v.prop.object.code, digest(v.prop.object.value(src)))
 				}
-				p.count(func(s *Sums) { s.Updated++ })
+				p.updateSums(func(s *Sums) { s.Updated++ })
 				continue
 			}
-			if !declined(err) {
-				return "", changedOr(err)
+			if !isRefusal(err) {
+				return "", wrapReadConflict(err)
 			}
-			v.state, v.reason = "", refused(v.prop, err)
+			v.state, v.reason = "", refusedReason(v.prop, err)
 			p.writeLosses.add(v.prop.name, e.Key, v.reason)
 		}
 		p.objectLosses.add(v.prop.name, e.Key, v.reason)
-		if v.state != "" && !r.accepts(v.prop.name) && state != changed {
+		if v.state != "" && !r.accepts(v.prop.name) && state != changedByClient {
 			state = v.state
 		}
 	}
@@ -119,79 +119,79 @@ func (r *run) reconcile(ctx context.Context, p *pair, e Entry, is *Object, newes
 }
 
 // readBoth reads all properties of an object and of its copy.
-func (r *run) readBoth(ctx context.Context, p *pair, there, is *Object) error {
-	if err := readProperties(ctx, r.from, p.from, there, p.sourceLocks, everything); err != nil {
+func (r *run) readBoth(ctx context.Context, p *pair, src, dst *Object) error {
+	if err := readProperties(ctx, r.from, p.from, src, p.sourceLocks, allProperties); err != nil {
 		return err
 	}
-	return readProperties(ctx, r.to, p.to, is, p.targetLocks, func(prop *property) bool {
-		if prop.name == propertyTags && is.tagCount > 0 || prop.name == propertyACL {
+	return readProperties(ctx, r.to, p.to, dst, p.targetLocks, func(prop *property) bool {
+		if prop.name == propertyTags && dst.tagCount > 0 || prop.name == propertyACL {
 			return true
 		}
-		base, _ := r.base(p, there, is, prop)
-		return base != "" || prop.object.value(there) != "" // the response headers show the others
+		base, _ := r.lastWrittenDigest(p, src, dst, prop)
+		return base != "" || prop.object.value(src) != "" // the response headers show the others
 	})
 }
 
-// judge returns the properties in which an object and its copy differ.
-func (r *run) judge(ctx context.Context, p *pair, e Entry, there, is *Object) (all []verdict) {
-	there.Modified = e.Modified
+// diffProperties returns the properties in which an object and its copy differ.
+func (r *run) diffProperties(ctx context.Context, p *pair, e Entry, src, dst *Object) (all []propertyDiff) {
+	src.Modified = e.Modified
 	for _, prop := range properties {
 		of := prop.object
 		if of == nil {
 			continue
 		}
-		if err := there.unread[prop.name]; err != nil {
-			all = append(all, verdict{prop, "", unreadable(prop, "source", err)})
+		if err := src.unread[prop.name]; err != nil {
+			all = append(all, propertyDiff{prop, "", unreadableReason(prop, "source", err)})
 			continue
 		}
-		if of.value == nil || of.value(there) == of.value(is) {
+		if of.value == nil || of.value(src) == of.value(dst) {
 			if of.check != nil {
-				if reason := of.check(there, is); reason != "" {
-					all = append(all, verdict{prop, "", reason})
+				if reason := of.check(src, dst); reason != "" {
+					all = append(all, propertyDiff{prop, "", reason})
 				}
 			}
 			continue
 		}
-		if err := is.unread[prop.name]; err != nil {
-			all = append(all, verdict{prop, "", unreadable(prop, "target", err)})
+		if err := dst.unread[prop.name]; err != nil {
+			all = append(all, propertyDiff{prop, "", unreadableReason(prop, "target", err)})
 			continue
 		}
-		base, known := r.base(p, there, is, prop)
-		untouched := known && base == digest(of.value(is))
+		base, known := r.lastWrittenDigest(p, src, dst, prop)
+		untouched := known && base == digest(of.value(dst))
 		obstacle := ""
-		if of.obstacle != nil && of.value(there) != "" {
-			obstacle = of.obstacle(r, ctx, p, there)
+		if of.obstacle != nil && of.value(src) != "" {
+			obstacle = of.obstacle(r, ctx, p, src)
 		}
 		switch {
-		case of.optional && of.value(there) == "" && (!untouched || markOf(is).source() == "" || of.stays):
+		case of.optional && of.value(src) == "" && (!untouched || markOf(dst).source() == "" || of.keepIfRemoved):
 		case obstacle != "":
-			all = append(all, verdict{prop, "", obstacle})
-		case untouched, r.Overwrite && !r.looks(), of.stricter != nil && (r.copied(p, is) || r.through && known) && of.stricter(there, is):
-			all = append(all, verdict{prop, older, differs(prop, "")})
+			all = append(all, propertyDiff{prop, "", obstacle})
+		case untouched, r.Overwrite && !r.readOnly(), of.stricter != nil && (r.isReplaceableCopy(p, dst) || r.readThrough && known) && of.stricter(src, dst):
+			all = append(all, propertyDiff{prop, outdated, differsReason(prop, "")})
 		default:
-			all = append(all, verdict{prop, changed, differs(prop, ": a client changed the copy, or the target did not store the value; --overwrite replaces it")})
+			all = append(all, propertyDiff{prop, changedByClient, differsReason(prop, ": a client changed the copy, or the target did not store the value; --overwrite replaces it")})
 		}
 	}
 	return all
 }
 
-// base returns the digest of the value that a transfer last gave a property of a copy. If the copy
-// has another value, a client has changed it.
-func (r *run) base(p *pair, there, is *Object, prop *property) (base string, known bool) {
-	of, m := prop.object, markOf(is)
-	if is.file != "" { // nobody else writes what is known of an exported file
-		return digest(of.value(is)), is.ETag != ""
+// lastWrittenDigest returns the digest of the value that a transfer last gave a property of a copy.
+// If the copy has another value, a client has changed it.
+func (r *run) lastWrittenDigest(p *pair, src, dst *Object, prop *property) (base string, known bool) {
+	of, m := prop.object, markOf(dst)
+	if dst.file != "" { // nobody else writes what is known of an exported file
+		return digest(of.value(dst)), dst.ETag != ""
 	}
-	if base, known = p.record.recall(is.Key, is.identity(), of.code); known {
+	if base, known = p.record.recall(dst.Key, dst.identity(), of.code); known {
 		return base, true
 	}
 	switch {
-	case r.through: // the server copied the object, with its time but not with all properties
-		return "", sameSecond(is.Modified, there.Modified) && prop.name != propertyTags
+	case r.readThrough: // the server copied the object, with its time but not with all properties
+		return "", sameSecond(dst.Modified, src.Modified) && prop.name != propertyTags
 	case m.source() != "":
 		return m.fields.Get(of.code), m.source() == p.source
-	case m.text != "" && of.write == nil && there.Modified.After(is.Modified):
-		return digest(of.value(is)), true // the source replaced its metadata after the copy
+	case m.text != "" && of.write == nil && src.Modified.After(dst.Modified):
+		return digest(of.value(dst)), true // the source replaced its metadata after the copy
 	}
 	return "", m.text != "" // an earlier version made the copy, and may have left the property out
 }
@@ -200,23 +200,23 @@ func sameSecond(a, b time.Time) bool { return a.Unix() == b.Unix() }
 
 // copyAgain replaces a copy whose metadata is outdated. In a bucket with versions, it removes the
 // old copy if the source has no such version, or if that copy is not encrypted as it should be.
-func (r *run) copyAgain(ctx context.Context, p *pair, e Entry, is *Object, plaintext bool, of *share) error {
-	if _, err := r.copyObject(ctx, p, e, &is.Entry, of); err != nil {
+func (r *run) copyAgain(ctx context.Context, p *pair, e Entry, dst *Object, plaintext bool, progress *keyProgress) error {
+	if _, err := r.copyObject(ctx, p, e, &dst.Entry, progress); err != nil {
 		return err
 	}
 	to, ok := r.to.(*S3)
 	if !ok || !r.Versions && !plaintext {
 		return nil
 	}
-	now, err := to.Stat(ctx, p.to, is.Key)
-	if err != nil || now.storedVersion == "" || now.storedVersion == cmp.Or(is.storedVersion, nullVersion) {
-		return changedOr(err) // the new copy has replaced the old one
+	now, err := to.Stat(ctx, p.to, dst.Key)
+	if err != nil || now.storedVersion == "" || now.storedVersion == cmp.Or(dst.storedVersion, nullVersion) {
+		return wrapReadConflict(err) // the new copy has replaced the old one
 	}
-	err = to.removeVersion(ctx, p.to, is.Key, cmp.Or(is.storedVersion, nullVersion))
-	if declined(err) && plaintext {
-		p.writeLosses.add(propertyEncryption, is.Key, fmt.Sprintf("an unencrypted copy stays as an older version: %s", Plain(err)))
+	err = to.removeVersion(ctx, p.to, dst.Key, cmp.Or(dst.storedVersion, nullVersion))
+	if isRefusal(err) && plaintext {
+		p.writeLosses.add(propertyEncryption, dst.Key, fmt.Sprintf("an unencrypted copy stays as an older version: %s", Plain(err)))
 	}
-	if declined(err) {
+	if isRefusal(err) {
 		return nil
 	}
 	return err

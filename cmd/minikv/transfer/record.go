@@ -19,14 +19,14 @@ import (
 type record struct {
 	mu       sync.Mutex
 	source   string // of the settings; "" if the bucket was in use before the first transfer
-	settings map[string]applied
+	settings map[string]appliedSetting
 	facts    map[string]fact // about objects
 	clock    int
 	dirty    bool
 }
 
-// applied is a setting that a transfer wrote, as digests of canonical documents.
-type applied struct {
+// appliedSetting is a setting that a transfer wrote, as digests of canonical documents.
+type appliedSetting struct {
 	Want    string `json:"want,omitempty"` // what the source had
 	Here    string `json:"here,omitempty"` // what the target made of it
 	Interim bool   `json:"interim,omitempty"`
@@ -51,9 +51,9 @@ const (
 
 // storedRecord is the format of a record.
 type storedRecord struct {
-	Source   string             `json:"source,omitempty"`
-	Settings map[string]applied `json:"settings,omitempty"`
-	Facts    []string           `json:"facts,omitempty"` // KEY=VALUE, newest first
+	Source   string                    `json:"source,omitempty"`
+	Settings map[string]appliedSetting `json:"settings,omitempty"`
+	Facts    []string                  `json:"facts,omitempty"` // KEY=VALUE, newest first
 }
 
 // parseRecord returns an empty record for a text that it cannot read.
@@ -62,7 +62,7 @@ func parseRecord(text []byte) *record {
 	if json.Unmarshal(text, &s) != nil {
 		s = storedRecord{}
 	}
-	rec := &record{source: s.Source, settings: map[string]applied{}, facts: map[string]fact{}, clock: len(s.Facts)}
+	rec := &record{source: s.Source, settings: map[string]appliedSetting{}, facts: map[string]fact{}, clock: len(s.Facts)}
 	maps.Copy(rec.settings, s.Settings)
 	for i, f := range s.Facts {
 		key, value, _ := strings.Cut(f, "=")
@@ -116,8 +116,8 @@ func (rec *record) remember(key, version, kind, value string) {
 // saveTimeout bounds the saving of a record, which goes on when the run is interrupted.
 const saveTimeout = 10 * time.Second
 
-// save stores the record of a bucket if it has changed. No pass may be running.
-func (r *run) save(ctx context.Context, p *pair) {
+// flushRecord stores the record of a bucket if it has changed. No pass may be running.
+func (r *run) flushRecord(ctx context.Context, p *pair) {
 	to, ok := r.to.(propertyStore)
 	if !ok || p.record == nil || !p.record.dirty {
 		return

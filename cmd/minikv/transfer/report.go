@@ -27,7 +27,7 @@ type Sums struct {
 	OnlyHere int64 `json:"only_here"`
 	Failed   int64 `json:"failed"`
 
-	moving, copied int64 // changed while they were copied; what was done when the pass began
+	changing, doneBefore int64 // changed while they were copied; what was done when the pass began
 }
 
 // Report is how a run ended.
@@ -66,47 +66,47 @@ type pair struct {
 	sourceLocks, targetLocks                           bool // the bucket may have object lock
 	lacksBlock, lacksDeny                              bool // the target lacks what limits access at the source
 
-	partial map[string]partialSetting // by name of the property
-	odd     [2]atomic.Int64           // see oddMax: of objects in one piece, and of those in parts
+	partial        map[string]partialSetting // by name of the property
+	etagMismatches [2]atomic.Int64           // see etagMismatchMax: of objects in one piece, and of those in parts
 
-	offersMu sync.Mutex
-	offers   map[Encryption]offer
+	encryptionsMu sync.Mutex
+	encryptions   map[Encryption]encryptionChoice
 }
 
 // partialSetting is a setting of which the target has stored only a part. It is not written again.
 type partialSetting struct{ want, reason string }
 
-func (p *pair) count(f func(*Sums)) {
+func (p *pair) updateSums(f func(*Sums)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f(&p.sums)
 }
 
-// begin forgets what the last pass saw.
-func (p *pair) begin() {
+// beginPass forgets what the last pass saw.
+func (p *pair) beginPass() {
 	p.objectLosses.reset()
-	p.count(func(s *Sums) {
+	p.updateSums(func(s *Sums) {
 		*s = Sums{
 			From: p.from, To: p.to, Copied: s.Copied, CopiedBytes: s.CopiedBytes, Deleted: s.Deleted, OtherETag: s.OtherETag,
-			Updated: s.Updated, copied: s.Copied + s.Deleted + s.Updated,
+			Updated: s.Updated, doneBefore: s.Copied + s.Deleted + s.Updated,
 		}
 	})
 }
 
-// still says that the pass had nothing to do.
-func (s *Sums) still() bool {
-	return s.Copied+s.Deleted+s.Updated == s.copied && s.moving+s.Failed == 0
+// idle says that the pass had nothing to do.
+func (s *Sums) idle() bool {
+	return s.Copied+s.Deleted+s.Updated == s.doneBefore && s.changing+s.Failed == 0
 }
 
-// sound says that the target has what the source has.
-func (s *Sums) sound() bool { return s.Missing+s.Differ+s.Changed+s.Failed+s.moving == 0 }
+// inSync says that the target has what the source has.
+func (s *Sums) inSync() bool { return s.Missing+s.Differ+s.Changed+s.Failed+s.changing == 0 }
 
 func (r *run) result(took time.Duration) *Report {
 	a := &Report{Seconds: took.Seconds(), Buckets: []Sums{}, Losses: r.losses()}
 	for _, p := range r.buckets() {
-		p.count(func(s *Sums) { a.Buckets = append(a.Buckets, *s) })
+		p.updateSums(func(s *Sums) { a.Buckets = append(a.Buckets, *s) })
 	}
-	a.Equal = !slices.ContainsFunc(a.Buckets, func(s Sums) bool { return !s.sound() }) &&
+	a.Equal = !slices.ContainsFunc(a.Buckets, func(s Sums) bool { return !s.inSync() }) &&
 		!slices.ContainsFunc(a.Losses, func(l Loss) bool { return !l.Accepted })
 	return a
 }

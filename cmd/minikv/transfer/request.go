@@ -44,7 +44,7 @@ func (s *S3) put(ctx context.Context, bucket, key string, query url.Values, body
 
 // Admin is a client of MinIO's admin API, which this store has, too.
 func (s *S3) Admin(ctx context.Context) (*minioadmin.Client, error) {
-	keys, err := s.keys.Retrieve(ctx)
+	keys, err := s.credentials.Retrieve(ctx)
 	if err != nil || !keys.HasKeys() {
 		return nil, errors.Join(errNoCredentials, ctx.Err())
 	}
@@ -75,9 +75,9 @@ const (
 func (s *S3) recognize(h http.Header) {
 	for _, name := range h.Values("Server") {
 		if name == "minikv" {
-			s.kind.Store(uint32(productMinikv))
+			s.detectedProduct.Store(uint32(productMinikv))
 		} else if strings.HasPrefix(name, "MinIO") {
-			s.kind.Store(uint32(productMinIO))
+			s.detectedProduct.Store(uint32(productMinIO))
 		}
 	}
 }
@@ -94,13 +94,13 @@ func (s *S3) identify(ctx context.Context) {
 	}
 	switch code := s3client.Code(err); {
 	case strings.HasPrefix(code, "XMinio"):
-		s.kind.Store(uint32(productMinIO))
+		s.detectedProduct.Store(uint32(productMinIO))
 	case code == "NoSuchEntity", code == "NotFoundException", code == "AccessDenied": // other servers answer in XML, which gives no code here
-		s.kind.Store(uint32(productMinikv))
+		s.detectedProduct.Store(uint32(productMinikv))
 	}
 }
 
-func (s *S3) product() product { return max(product(s.kind.Load()), productOther) }
+func (s *S3) product() product { return max(product(s.detectedProduct.Load()), productOther) }
 
 // lacks reports that the server is known not to have a property.
 func (s *S3) lacks(prop *property) bool {

@@ -48,23 +48,23 @@ type run struct {
 	mu    sync.Mutex
 	pairs []*pair // grows when the source gets new buckets
 
-	telling sync.Mutex
+	eventMu sync.Mutex
 	noted   map[string]bool // what was told once
 
 	userLosses  losses
 	usersSynced bool
 
-	now       atomic.Pointer[pair] // the bucket that is being gone through
-	done      atomic.Int64         // see Progress
-	total     atomic.Int64
-	counted   atomic.Bool
-	comparing atomic.Bool // only the last comparison is left
-	verifying bool
-	through   bool // the server copies the objects, and clients already use them
+	current     atomic.Pointer[pair] // the bucket that is being gone through
+	done        atomic.Int64         // see Progress
+	total       atomic.Int64
+	counted     atomic.Bool
+	comparing   atomic.Bool // only the last comparison is left
+	verifying   bool
+	readThrough bool // the server copies the objects, and clients already use them
 }
 
-// looks says that nothing is to be written.
-func (r *run) looks() bool { return r.DryRun || r.verifying }
+// readOnly says that nothing is to be written.
+func (r *run) readOnly() bool { return r.DryRun || r.verifying }
 
 // deletes says that copies go when the source has deleted them.
 func (r *run) deletes() bool { return r.Delete || r.Follow }
@@ -88,7 +88,7 @@ func New(ctx context.Context, from, to Store, o Options) (*Transfer, error) {
 // starts the final pass, which cannot be canceled.
 func (t *Transfer) Run(ctx context.Context) (*Report, error) {
 	began := time.Now()
-	err := t.r.all(ctx)
+	err := t.r.copyAndConfirm(ctx)
 	return t.r.result(time.Since(began)), err
 }
 
@@ -122,8 +122,8 @@ func (r *run) buckets() []*pair {
 	return slices.Clone(r.pairs)
 }
 
-// all goes through the buckets: once to copy, and once more to compare what has changed.
-func (r *run) all(ctx context.Context) error {
+// copyAndConfirm goes through the buckets: once to copy, and once more to compare what has changed.
+func (r *run) copyAndConfirm(ctx context.Context) error {
 	if r.Follow {
 		if err := r.follow(ctx); err != nil {
 			return err
@@ -133,7 +133,7 @@ func (r *run) all(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.passes(ctx, true); err != nil || r.looks() {
+	if err := r.syncOnce(ctx, true); err != nil || r.readOnly() {
 		return err
 	}
 	r.comparing.Store(true)
@@ -148,7 +148,7 @@ func (r *run) all(ctx context.Context) error {
 // confirm compares a bucket once more, unless its last pass had nothing to do or to report.
 func (r *run) confirm(ctx context.Context, p *pair) error {
 	compared, size := p.confirmed, int64(0)
-	p.count(func(s *Sums) { compared, size = compared || s.still() && s.sound(), s.Bytes })
+	p.updateSums(func(s *Sums) { compared, size = compared || s.idle() && s.inSync(), s.Bytes })
 	p.confirmed = true
 	if compared {
 		return nil
@@ -163,8 +163,8 @@ func (r *run) confirm(ctx context.Context, p *pair) error {
 	return nil
 }
 
-// passes brings users, settings and objects in step once. See follow for full.
-func (r *run) passes(ctx context.Context, full bool) error {
+// syncOnce brings users, settings and objects in step once. See follow for full.
+func (r *run) syncOnce(ctx context.Context, full bool) error {
 	r.done.Store(0)
 	if err := r.syncUsers(ctx); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (r *run) passes(ctx context.Context, full bool) error {
 			err = r.prepare(ctx, p)
 			p.prepared = err == nil
 		}
-		if err == nil && r.looks() {
+		if err == nil && r.readOnly() {
 			err = r.syncSettings(ctx, p, afterObjects)
 		} else if err == nil && p.settled {
 			err = r.syncSettings(ctx, p, beforeObjects)
@@ -191,7 +191,7 @@ func (r *run) passes(ctx context.Context, full bool) error {
 		}
 	}
 	for _, p := range r.buckets() { // after all buckets: access logs name another one
-		if !p.settled && !r.looks() {
+		if !p.settled && !r.readOnly() {
 			if !r.Follow && !p.deferred.Load() { // the policy may forbid the comparison
 				if err := r.confirm(ctx, p); err != nil {
 					return err
@@ -203,7 +203,7 @@ func (r *run) passes(ctx context.Context, full bool) error {
 			p.settled = true
 		}
 		if p.deferred.Load() && full {
-			p.count(func(s *Sums) { r.done.Add(-s.Bytes) })
+			p.updateSums(func(s *Sums) { r.done.Add(-s.Bytes) })
 			if err := r.pass(ctx, p, full); err != nil {
 				return fmt.Errorf("bucket %s: %w", p.from, err)
 			}
@@ -212,53 +212,53 @@ func (r *run) passes(ctx context.Context, full bool) error {
 	return nil
 }
 
-// vainMax is how many objects may fail before it is plain that none can be copied.
-const vainMax = 1000
+// failuresMax is how many objects may fail before it is plain that none can be copied.
+const failuresMax = 1000
 
-// outcome records how an object went. Only what would meet all others too ends the pass.
-func (r *run) outcome(ctx context.Context, p *pair, key string, err error) error {
+// recordOutcome records how an object went. Only what would meet all others too ends the pass.
+func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case hopeless(err):
+	case isFatal(err):
 		return fmt.Errorf("%s: %w", key, err)
 	case errors.Is(err, errChanged): // the next pass sees how it is then
-		p.count(func(s *Sums) { s.moving++ })
+		p.updateSums(func(s *Sums) { s.changing++ })
 		return nil
 	}
-	vain := false
-	p.count(func(s *Sums) { s.Failed++; vain = s.Failed >= vainMax && s.Copied == 0 })
-	if vain {
-		return fmt.Errorf("%d objects failed and none was copied; the last: %s: %w", vainMax, key, err)
+	giveUp := false
+	p.updateSums(func(s *Sums) { s.Failed++; giveUp = s.Failed >= failuresMax && s.Copied == 0 })
+	if giveUp {
+		return fmt.Errorf("%d objects failed and none was copied; the last: %s: %w", failuresMax, key, err)
 	}
-	r.tell(Event{Kind: "failed", Bucket: p.to, Key: key, Text: Plain(err)})
+	r.emit(Event{Kind: "failed", Bucket: p.to, Key: key, Text: Plain(err)})
 	return nil
 }
 
-// found counts a difference, and tells it unless it is about to be mended.
-func (r *run) found(p *pair, d difference, key string) {
-	p.count(func(s *Sums) {
+// countDifference counts a difference, and tells it unless it is about to be mended.
+func (r *run) countDifference(p *pair, d difference, key string) {
+	p.updateSums(func(s *Sums) {
 		switch d {
 		case equal:
 			s.Equal++
 		case missing:
 			s.Missing++
-		case older:
+		case outdated:
 			s.Differ++
-		case changed:
+		case changedByClient:
 			s.Changed++
 		}
 	})
-	if d != equal && r.looks() {
-		r.tell(Event{Kind: string(d), Bucket: p.to, Key: key})
+	if d != equal && r.readOnly() {
+		r.emit(Event{Kind: string(d), Bucket: p.to, Key: key})
 	}
 }
 
-func (r *run) tell(e Event) {
-	r.telling.Lock()
-	defer r.telling.Unlock()
+func (r *run) emit(e Event) {
+	r.eventMu.Lock()
+	defer r.eventMu.Unlock()
 	if r.Tell != nil {
 		r.Tell(e)
 	}
@@ -266,15 +266,15 @@ func (r *run) tell(e Event) {
 
 // note reports something once, whatever bucket it is about.
 func (r *run) note(format string, args ...any) {
-	r.tellOnce(Event{Kind: "note", Text: fmt.Sprintf(format, args...)})
+	r.emitOnce(Event{Kind: "note", Text: fmt.Sprintf(format, args...)})
 }
 
-func (r *run) tellOnce(e Event) {
-	r.telling.Lock()
+func (r *run) emitOnce(e Event) {
+	r.eventMu.Lock()
 	known := r.noted[e.Text]
 	r.noted[e.Text] = true
-	r.telling.Unlock()
+	r.eventMu.Unlock()
 	if !known {
-		r.tell(e)
+		r.emit(e)
 	}
 }

@@ -25,11 +25,11 @@ func (s *S3) inspect(ctx context.Context, bucket string, e Entry) (*Object, erro
 		return nil, errNotFound
 	}
 	found.Latest = e.Version == "" || e.Latest
-	return s.described(ctx, entryOf(found.Entry), found.Header), nil
+	return s.objectFromHeaders(ctx, entryOf(found.Entry), found.Header), nil
 }
 
-// describe takes the properties of an object from the headers of a response to GET or HEAD.
-func describe(o *Object, h http.Header) {
+// parseHeaders takes the properties of an object from the headers of a response to GET or HEAD.
+func parseHeaders(o *Object, h http.Header) {
 	o.Metadata, o.Checksums = map[string]string{}, checksumsOf(h)
 	for name, values := range h {
 		if name, ok := strings.CutPrefix(strings.ToLower(name), "x-amz-meta-"); ok {
@@ -57,8 +57,8 @@ func describe(o *Object, h http.Header) {
 	}
 }
 
-func (s *S3) update(ctx context.Context, bucket string, prop *property, here, there *Object) error {
-	return prop.object.write(s, ctx, bucket, here, there)
+func (s *S3) update(ctx context.Context, bucket string, prop *property, dst, src *Object) error {
+	return prop.object.write(s, ctx, bucket, dst, src)
 }
 
 // readTags always asks: servers leave the tag count out for callers who may not read tags.
@@ -79,9 +79,9 @@ func (s *S3) readTags(ctx context.Context, bucket string, o *Object) error {
 	return nil
 }
 
-func (s *S3) writeTags(ctx context.Context, bucket string, here, there *Object) error {
+func (s *S3) writeTags(ctx context.Context, bucket string, dst, src *Object) error {
 	var tags []s3client.Tag
-	for pair := range strings.SplitSeq(there.Tags, "&") { // in the source's order
+	for pair := range strings.SplitSeq(src.Tags, "&") { // in the source's order
 		one, err := url.ParseQuery(pair)
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ func (s *S3) writeTags(ctx context.Context, bucket string, here, there *Object) 
 			tags = append(tags, s3client.Tag{Key: key, Value: one.Get(key)})
 		}
 	}
-	return s.properties(bucket, here).SetTags(ctx, tags)
+	return s.properties(bucket, dst).SetTags(ctx, tags)
 }
 
 // readRetention asks if the headers show no retention: they also lack it if the caller may not
@@ -106,13 +106,13 @@ func (s *S3) readRetention(ctx context.Context, bucket string, o *Object) error 
 	return err
 }
 
-func (s *S3) writeRetention(ctx context.Context, bucket string, here, there *Object) error {
+func (s *S3) writeRetention(ctx context.Context, bucket string, dst, src *Object) error {
 	var r s3client.Retention
-	if retentionOf(there) != "" {
-		r = s3client.Retention{Mode: there.Lock.Mode, Until: there.Lock.Until}
+	if retentionOf(src) != "" {
+		r = s3client.Retention{Mode: src.Lock.Mode, Until: src.Lock.Until}
 	}
-	weakens := here.Lock.Mode == "GOVERNANCE" && (!retainsLonger(there, here) || there.Lock.Mode != here.Lock.Mode)
-	return s.properties(bucket, here).SetRetention(ctx, r, weakens)
+	weakens := dst.Lock.Mode == "GOVERNANCE" && (!retainsLonger(src, dst) || src.Lock.Mode != dst.Lock.Mode)
+	return s.properties(bucket, dst).SetRetention(ctx, r, weakens)
 }
 
 func (s *S3) readHold(ctx context.Context, bucket string, o *Object) (err error) {
@@ -122,6 +122,6 @@ func (s *S3) readHold(ctx context.Context, bucket string, o *Object) (err error)
 	return err
 }
 
-func (s *S3) writeHold(ctx context.Context, bucket string, here, there *Object) error {
-	return s.properties(bucket, here).SetLegalHold(ctx, there.Lock.Hold)
+func (s *S3) writeHold(ctx context.Context, bucket string, dst, src *Object) error {
+	return s.properties(bucket, dst).SetLegalHold(ctx, src.Lock.Hold)
 }

@@ -16,8 +16,8 @@ import (
 // minikv refuses the call, the record is a file in the user's cache.
 const recordPath = "minikv-import-record"
 
-// unavailable reports that a server does not have an admin call, or refuses it to this caller.
-func unavailable(err error) bool {
+// adminUnavailable reports that a server does not have an admin call, or refuses it to this caller.
+func adminUnavailable(err error) bool {
 	status := Status(err)
 	return errors.Is(err, errNoCredentials) || status == http.StatusNotImplemented || status >= 400 && status < 500
 }
@@ -25,7 +25,7 @@ func unavailable(err error) bool {
 func (s *S3) loadRecord(ctx context.Context, bucket string) (text []byte, err error) {
 	if s.product() == productMinikv {
 		err = s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: recordPath, Query: url.Values{"bucket": {bucket}}}, &text)
-		if len(text) > 0 || err != nil && !unavailable(err) {
+		if len(text) > 0 || err != nil && !adminUnavailable(err) {
 			return text, err
 		}
 	}
@@ -42,7 +42,7 @@ func (s *S3) saveRecord(ctx context.Context, bucket string, text []byte) error {
 		if err == nil {
 			_ = os.Remove(file) // there is one only if the server once refused
 		}
-		if !unavailable(err) {
+		if !adminUnavailable(err) {
 			return err
 		}
 	}

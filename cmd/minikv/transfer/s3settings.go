@@ -70,7 +70,7 @@ func (s *S3) setting(ctx context.Context, bucket string, prop *property) (text s
 		return "", err
 	case errors.Is(err, errUnsupported), Status(err) == http.StatusNotFound, code == "XMinioAdminNoSuchQuotaConfiguration":
 		return "", nil
-	case err != nil || of.canon(text) == "":
+	case err != nil || of.canonicalize(text) == "":
 		return "", err
 	}
 	return text, nil

@@ -23,10 +23,10 @@ func (s *S3) Stat(ctx context.Context, bucket, key string) (*Object, error) {
 	return s.inspect(ctx, bucket, Entry{Key: key})
 }
 
-// described returns an object with the properties that a response to GET or HEAD shows.
-func (s *S3) described(ctx context.Context, e Entry, h http.Header) *Object {
+// objectFromHeaders returns an object with the properties that a response to GET or HEAD shows.
+func (s *S3) objectFromHeaders(ctx context.Context, e Entry, h http.Header) *Object {
 	o := &Object{Entry: e}
-	describe(o, h)
+	parseHeaders(o, h)
 	o.Encryption.Key = s.keyName(ctx, o.Encryption.Key)
 	return o
 }
@@ -44,12 +44,12 @@ func (s *S3) Open(ctx context.Context, bucket string, e Entry) (*Object, io.Read
 		out, err = s.client.SDK.GetObject(ctx, in, s.client.At(ctx, bucket))
 	}
 	if err != nil {
-		return nil, nil, changedOr(err)
+		return nil, nil, wrapReadConflict(err)
 	}
 	if etag := s3client.PlainETag(aws.ToString(out.ETag)); etag != "" && e.Version != "" {
 		e.ETag = etag // SeaweedFS lists some versions with another one
 	}
-	o := s.described(ctx, e, awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response).Header)
+	o := s.objectFromHeaders(ctx, e, awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response).Header)
 	o.First = aws.ToInt64(out.ContentLength)
 	if in.PartNumber != nil { // then the checksum may be that of the part
 		o.Checksums = Checksums{} // without any, the ETag vouches for the copy
@@ -71,8 +71,8 @@ func (*S3) getInput(bucket string, e Entry) *s3.GetObjectInput {
 	return in
 }
 
-// changedOr tells that an object is not any more what a listing showed.
-func changedOr(err error) error {
+// wrapReadConflict tells that an object is not any more what a listing showed.
+func wrapReadConflict(err error) error {
 	if status := Status(err); status == 412 || status == 404 {
 		return fmt.Errorf("%w (%w)", errChanged, err)
 	}
@@ -87,7 +87,7 @@ func (s *S3) Read(ctx context.Context, bucket string, e Entry, from, length int6
 	}
 	out, err := s.client.SDK.GetObject(ctx, in, s.client.At(ctx, bucket))
 	if err != nil {
-		return nil, changedOr(err)
+		return nil, wrapReadConflict(err)
 	}
 	if aws.ToInt64(out.ContentLength) != length {
 		_ = out.Body.Close()
@@ -101,20 +101,20 @@ func (s *S3) Read(ctx context.Context, bucket string, e Entry, from, length int6
 func (s *S3) Layouts(ctx context.Context, bucket string, o *Object) iter.Seq[[]int64] {
 	parts := o.parts()
 	return func(yield func([]int64) bool) {
-		if (o.First < o.Size || parts == 1) && fits(o.Size, o.First, parts) && !yield(even(o.Size, o.First)) {
+		if (o.First < o.Size || parts == 1) && givesPartCount(o.Size, o.First, parts) && !yield(evenLayout(o.Size, o.First)) {
 			return
 		}
-		if each, err := s.eachPart(ctx, bucket, o, parts); err == nil && !yield(each) {
+		if each, err := s.partSizes(ctx, bucket, o, parts); err == nil && !yield(each) {
 			return
 		}
-		guesses(o.Size, parts)(yield)
+		guessLayouts(o.Size, parts)(yield)
 	}
 }
 
 var errNoParts = errors.New("the parts do not make the object")
 
-// eachPart asks for the length of every part.
-func (s *S3) eachPart(ctx context.Context, bucket string, o *Object, parts int) (lengths []int64, err error) {
+// partSizes asks for the length of every part.
+func (s *S3) partSizes(ctx context.Context, bucket string, o *Object, parts int) (lengths []int64, err error) {
 	var sum int64
 	for n := 1; len(lengths) < parts && sum <= o.Size; n++ {
 		part, err := s.bucket(bucket).Stat(ctx, o.Key, o.Version, n)

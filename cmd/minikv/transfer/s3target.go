@@ -17,8 +17,8 @@ import (
 	"minikv/internal/s3client"
 )
 
-// classes can be read at once, and mean nothing here but their name. Others are left out.
-var classes = []string{"STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "REDUCED_REDUNDANCY"}
+// copiedClasses can be read at once, and mean nothing here but their name. Others are left out.
+var copiedClasses = []string{"STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "REDUCED_REDUNDANCY"}
 
 // Write stores an object in one piece, or in its parts.
 func (s *S3) Write(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (etag string, err error) {
@@ -26,31 +26,31 @@ func (s *S3) Write(ctx context.Context, bucket string, o *Object, old *Entry, re
 		o.Lock.Mode, o.Lock.Until = "", time.Time{}
 	}
 	for {
-		sent := options{!s.noConditions.Load(), !s.noChecksums.Load(), s.class(o)}
+		sent := writeFeatures{!s.noConditions.Load(), !s.noChecksums.Load(), s.class(o)}
 		if len(o.Parts) > 0 {
 			etag, err = s.writeParts(ctx, bucket, o, old, read)
 		} else {
 			etag, err = s.writeWhole(ctx, bucket, o, old, read)
 		}
-		if err == nil || !s.learned(err, o, sent) {
-			return etag, refusedOr(err)
+		if err == nil || !s.dropUnsupported(err, o, sent) {
+			return etag, wrapWriteConflict(err)
 		}
 	}
 }
 
-// options are the parts of a write that it can do without.
-type options struct {
+// writeFeatures are the parts of a write that it can do without.
+type writeFeatures struct {
 	conditions, checksums bool
 	class                 string
 }
 
-// learned reports that a write is to be repeated without something that it had. Another write may
-// have found that out meanwhile.
-func (s *S3) learned(err error, o *Object, sent options) bool {
+// dropUnsupported reports that a write is to be repeated without something that it had. Another
+// write may have found that out meanwhile.
+func (s *S3) dropUnsupported(err error, o *Object, sent writeFeatures) bool {
 	switch code := s3client.Code(err); {
 	case code == "InvalidStorageClass" && sent.class != "":
 		s.noClasses.Store(sent.class, true)
-	case cannedACLs[o.ACL] != "" && declined(err):
+	case cannedACLs[o.ACL] != "" && isRefusal(err):
 		o.ACL = "" // it is tried again by itself, which gives the reason
 	case Status(err) == 501 && sent.conditions:
 		s.noConditions.Store(true)
@@ -62,8 +62,8 @@ func (s *S3) learned(err error, o *Object, sent options) bool {
 	return true
 }
 
-// refusedOr tells that a condition is false: somebody else wrote the key.
-func refusedOr(err error) error {
+// wrapWriteConflict tells that a condition is false: somebody else wrote the key.
+func wrapWriteConflict(err error) error {
 	if status := Status(err); status == 412 || status == 409 {
 		return fmt.Errorf("%w (%w)", errChanged, err)
 	}
@@ -88,13 +88,13 @@ func (s *S3) upload(o *Object, old *Entry, read Reader) *s3client.Upload {
 		Data: func(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
 			if len(o.Parts) > 0 {
 				select {
-				case s.parts <- struct{}{}:
-					defer func() { <-s.parts }()
+				case s.partSlots <- struct{}{}:
+					defer func() { <-s.partSlots }()
 				case <-ctx.Done():
 					return context.Cause(ctx)
 				}
 			}
-			body := &resuming{ctx: ctx, open: read, from: offset, left: size}
+			body := &resumingReader{ctx: ctx, open: read, from: offset, left: size}
 			defer body.Close()
 			return body.cause(send(body))
 		},
@@ -104,14 +104,14 @@ func (s *S3) upload(o *Object, old *Entry, read Reader) *s3client.Upload {
 // headerOf returns the headers that give a new object its properties.
 func (s *S3) headerOf(o *Object) http.Header {
 	h := http.Header{}
-	for name, value := range marked(o) {
+	for name, value := range markedMetadata(o) {
 		h.Set("X-Amz-Meta-"+name, value)
 	}
 	values := map[string]string{
 		"Content-Type": o.Headers.ContentType, "Content-Encoding": o.Headers.ContentEncoding, "Content-Language": o.Headers.ContentLanguage,
 		"Content-Disposition": o.Headers.ContentDisposition, "Cache-Control": o.Headers.CacheControl, "Expires": o.Headers.ExpiresText,
 		"X-Amz-Website-Redirect-Location": o.Headers.Redirect, "X-Amz-Storage-Class": s.class(o), "X-Amz-Tagging": o.Tags,
-		"X-Amz-Object-Lock-Mode": o.Lock.Mode, "X-Amz-Object-Lock-Legal-Hold": hold(o.Lock.Hold), "X-Amz-Acl": string(cannedACLs[o.ACL]),
+		"X-Amz-Object-Lock-Mode": o.Lock.Mode, "X-Amz-Object-Lock-Legal-Hold": holdStatus(o.Lock.Hold), "X-Amz-Acl": string(cannedACLs[o.ACL]),
 		"X-Amz-Server-Side-Encryption": o.Encryption.Algorithm, "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": aws.ToString(s.keyID(o.Encryption)),
 	}
 	if !o.Headers.Expires.IsZero() {
@@ -132,7 +132,7 @@ func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entr
 	u := s.upload(o, old, read)
 	u.Digests = http.Header{}
 	if !s.noChecksums.Load() && o.parts() == 0 {
-		u.Digests = o.wholeChecksums()
+		u.Digests = o.fullObjectChecksums()
 	}
 	if sum, err := hex.DecodeString(o.ETag); err == nil && len(sum) == md5.Size && !o.Odd {
 		u.Digests.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
@@ -152,7 +152,7 @@ func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entr
 func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
 	begun, have := s.resume(ctx, bucket, o) // it may give the object the mark of an earlier run
 	u := s.upload(o, old, read)
-	if sums := o.Checksums; !s.noChecksums.Load() && sums.whole() && sums.algorithm() != "" {
+	if sums := o.Checksums; !s.noChecksums.Load() && sums.isFullObject() && sums.algorithm() != "" {
 		u.ChecksumAlgorithm, u.ChecksumType, u.Digests = string(sums.algorithm()), string(sums.Type), sums.header()
 	}
 	var offset int64
@@ -160,7 +160,7 @@ func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entr
 		u.Parts, offset = append(u.Parts, s3client.Part{Offset: offset, Size: size, ETag: have[i]}), offset+size
 	}
 	u.Check = func(etags []string) error {
-		if !o.Odd && etagOf(etags) != o.ETag {
+		if !o.Odd && multipartETag(etags) != o.ETag {
 			return errLayout
 		}
 		return nil
@@ -186,14 +186,14 @@ func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entr
 	return done.ETag, err
 }
 
-func text(s string) *string {
+func optionalString(s string) *string {
 	if s == "" {
 		return nil
 	}
 	return &s
 }
 
-func hold(on bool) string {
+func holdStatus(on bool) string {
 	if on {
 		return "ON"
 	}
@@ -201,7 +201,7 @@ func hold(on bool) string {
 }
 
 func (s *S3) class(o *Object) string {
-	if _, refused := s.noClasses.Load(o.Headers.StorageClass); refused || !slices.Contains(classes, o.Headers.StorageClass) {
+	if _, refused := s.noClasses.Load(o.Headers.StorageClass); refused || !slices.Contains(copiedClasses, o.Headers.StorageClass) {
 		return ""
 	}
 	return o.Headers.StorageClass
@@ -224,7 +224,7 @@ func (s *S3) remove(ctx context.Context, bucket string, old Entry) (marker strin
 		s.noConditions.Store(true)
 		return s.remove(ctx, bucket, old)
 	}
-	return marker, refusedOr(err)
+	return marker, wrapWriteConflict(err)
 }
 
 // removeVersion permanently deletes a version or a delete marker.

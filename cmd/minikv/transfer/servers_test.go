@@ -21,13 +21,13 @@ import (
 
 // mock is a server with the bucket "b". first may answer before it, and reports whether it has.
 type mock struct {
-	mu      sync.Mutex
-	objects map[string]string
-	first   func(w http.ResponseWriter, r *http.Request) bool
+	mu        sync.Mutex
+	objects   map[string]string
+	intercept func(w http.ResponseWriter, r *http.Request) bool
 }
 
 func (m *mock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if m.first != nil && m.first(w, r) {
+	if m.intercept != nil && m.intercept(w, r) {
 		return
 	}
 	m.mu.Lock()
@@ -72,9 +72,9 @@ func (m *mock) open(t *testing.T) *S3 {
 	return s
 }
 
-// answering is a mock that answers requests with a query parameter with a text.
-func answering(parameter, text string) *mock {
-	return &mock{objects: map[string]string{}, first: func(w http.ResponseWriter, r *http.Request) bool {
+// mockWithResponse is a mock that answers requests with a query parameter with a text.
+func mockWithResponse(parameter, text string) *mock {
+	return &mock{objects: map[string]string{}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Has(parameter) {
 			fmt.Fprint(w, text)
 		}
@@ -88,21 +88,21 @@ func runOnce(t *testing.T, from, to Store) (*Report, error) {
 	return tr.Run(t.Context())
 }
 
-func TestErrorPageIsNeitherListingNorSetting(t *testing.T) {
+func TestErrorPageIsRejectedAsListingOrSetting(t *testing.T) {
 	const page = "<html><body>Back soon</body></html>"
-	_, err := firstOf(answering("versions", page).open(t).List(t.Context(), "b", "", true))
+	_, err := firstOf(mockWithResponse("versions", page).open(t).List(t.Context(), "b", "", true))
 	require.ErrorContains(t, err, "not a listing")
 	for _, parameter := range []string{"list-type", "policy", "lifecycle"} {
-		_, err = runOnce(t, answering(parameter, page).open(t), (&mock{}).open(t))
+		_, err = runOnce(t, mockWithResponse(parameter, page).open(t), (&mock{}).open(t))
 		require.ErrorContains(t, err, "Back soon", parameter)
 	}
 }
 
-func TestDeleteMarkersAfterAllVersions(t *testing.T) {
+func TestListSortsDeleteMarkersAmongVersions(t *testing.T) {
 	item := func(kind, key, id string, latest bool) string {
 		return fmt.Sprintf("<%s><Key>%s</Key><VersionId>%s</VersionId><IsLatest>%t</IsLatest><LastModified>2026-01-01T00:00:0%[3]sZ</LastModified></%[1]s>", kind, key, id, latest)
 	}
-	s := answering("versions", "<ListVersionsResult>"+item("Version", "a", "1", false)+item("Version", "b", "5", true)+item("Version", "b", "3", false)+
+	s := mockWithResponse("versions", "<ListVersionsResult>"+item("Version", "a", "1", false)+item("Version", "b", "5", true)+item("Version", "b", "3", false)+
 		item("DeleteMarker", "a", "2", true)+item("DeleteMarker", "b", "4", false)+"</ListVersionsResult>").open(t)
 	got := ""
 	for e, err := range s.List(t.Context(), "b", "", true) {
@@ -119,7 +119,7 @@ func TestTargetWithoutConditionalWrites(t *testing.T) {
 	}
 	var all sync.WaitGroup // every write is under way before the first one is refused
 	all.Add(len(from.objects))
-	to := &mock{objects: map[string]string{}, first: func(w http.ResponseWriter, r *http.Request) bool {
+	to := &mock{objects: map[string]string{}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Header.Get("If-None-Match") == "" {
 			return false
 		}
@@ -133,8 +133,8 @@ func TestTargetWithoutConditionalWrites(t *testing.T) {
 	require.Equal(t, from.objects, to.objects)
 }
 
-func TestUnsupportedSettingsAreNoLoss(t *testing.T) {
-	from := &mock{objects: map[string]string{"a": "x"}, first: func(w http.ResponseWriter, r *http.Request) bool {
+func TestSettingsUnsupportedBySourceAreNotLosses(t *testing.T) {
+	from := &mock{objects: map[string]string{"a": "x"}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		q := r.URL.Query()
 		if q.Has("notification") {
 			fmt.Fprint(w, "<NotificationConfiguration><QueueConfiguration><Queue>arn</Queue></QueueConfiguration></NotificationConfiguration>")
@@ -150,7 +150,7 @@ func TestUnsupportedSettingsAreNoLoss(t *testing.T) {
 }
 
 // SeaweedFS lists some versions with another ETag than that of GET.
-func TestETagOfGetCounts(t *testing.T) {
+func TestOpenPrefersETagOfGetToListedETag(t *testing.T) {
 	o, body, err := (&mock{objects: map[string]string{"a": "x"}}).open(t).Open(t.Context(), "b", Entry{Key: "a", Version: "1", Size: 1, ETag: "other-2"})
 	require.NoError(t, err)
 	require.NoError(t, body.Close())
@@ -158,10 +158,10 @@ func TestETagOfGetCounts(t *testing.T) {
 }
 
 // If an ETag is no MD5, only the checksum shows that the source has sent wrong bytes.
-func TestExportChecksTheChecksumOfAnObjectWithAnotherETag(t *testing.T) {
+func TestExportVerifiesChecksumIfETagIsNotMD5(t *testing.T) {
 	const etag = "0123456789abcdef0123456789abcdef"
 	for body, exported := range map[string]bool{"right": true, "wrong": false} {
-		source := &mock{objects: map[string]string{}, first: func(w http.ResponseWriter, r *http.Request) bool {
+		source := &mock{objects: map[string]string{}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 			switch {
 			case r.URL.Query().Has("list-type"):
 				fmt.Fprintf(w, "<ListBucketResult><Contents><Key>a</Key><Size>5</Size><ETag>%s</ETag></Contents></ListBucketResult>", etag)

@@ -26,7 +26,7 @@ func (r *run) prepare(ctx context.Context, p *pair) error {
 	from, ok := r.from.(propertyStore)
 	to, both := r.to.(propertyStore)
 	if !ok || !both {
-		if r.looks() {
+		if r.readOnly() {
 			return nil
 		}
 		return r.to.Make(ctx, p.to, Bucket{Versions: r.Versions})
@@ -40,7 +40,7 @@ func (r *run) prepare(ctx context.Context, p *pair) error {
 	if p.absent = s3client.Code(err) == "NoSuchBucket" || errors.Is(err, fs.ErrNotExist); err != nil && !p.absent {
 		return err
 	}
-	if p.record, err = r.recordOf(ctx, to, p); err != nil || r.looks() {
+	if p.record, err = r.recordOf(ctx, to, p); err != nil || r.readOnly() {
 		return err
 	}
 	if _, folder := r.to.(*Folder); p.absent || folder {
@@ -83,7 +83,7 @@ func (r *run) adopt(ctx context.Context, to propertyStore, p *pair) error {
 	if _, folder := r.to.(*Folder); !p.absent && !folder {
 		versioning, err := to.setting(ctx, p.to, propertyNamed(propertyVersioning))
 		first, err := firstOf(r.to.List(ctx, p.to, "", versioning != "" || err != nil))
-		if declined(err) || first.Key != "" {
+		if isRefusal(err) || first.Key != "" {
 			return nil
 		}
 		if err != nil {
@@ -97,13 +97,13 @@ func (r *run) adopt(ctx context.Context, to propertyStore, p *pair) error {
 		}
 		// What the server gives to a new bucket is nobody's choice, so it may be replaced.
 		if text, err := to.setting(ctx, p.to, prop); err == nil && text != "" {
-			p.record.settings[prop.name] = applied{Here: digest(prop.setting.canon(text))}
+			p.record.settings[prop.name] = appliedSetting{Here: digest(prop.setting.canonicalize(text))}
 		}
 	}
 	return nil
 }
 
-func (s *setting) canon(text string) string {
+func (s *setting) canonicalize(text string) string {
 	if s.canonical != nil && text != "" {
 		return s.canonical(text)
 	}
@@ -117,7 +117,7 @@ func (r *run) syncSettings(ctx context.Context, p *pair, when phase) error {
 	if f, folder := r.from.(*Folder); !ok || !both || folder && f.plain {
 		return nil
 	}
-	defer r.save(ctx, p)
+	defer r.flushRecord(ctx, p)
 	// One setting can be in the way of another. So a public access block that refuses public
 	// policies is written in a second round, and what the target has refused is tried again.
 	for round := range 2 {
@@ -129,13 +129,13 @@ func (r *run) syncSettings(ctx context.Context, p *pair, when phase) error {
 				continue
 			}
 			s := &settingSync{run: r, p: p, prop: prop, when: when, to: to}
-			if prop.name == propertyAccessBlock && round == 0 && !r.looks() {
+			if prop.name == propertyAccessBlock && round == 0 && !r.readOnly() {
 				s.when = beforeObjects
 			}
 			if err := s.sync(ctx, from); err != nil {
 				return fmt.Errorf("%s: %w", prop.title, err)
 			}
-			s.learn()
+			s.updatePair()
 			if s.interim && when == beforeObjects {
 				p.settled = false
 			}
@@ -161,16 +161,16 @@ type settingSync struct {
 	wrote, interim         bool
 }
 
-func (s *settingSync) lose(reason string) { s.p.settingLosses.add(s.prop.name, "", reason) }
+func (s *settingSync) addLoss(reason string) { s.p.settingLosses.add(s.prop.name, "", reason) }
 
 func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) {
 	p, prop, of := s.p, s.prop, s.prop.setting
-	if s.want, err = from.setting(ctx, p.from, prop); declined(err) {
+	if s.want, err = from.setting(ctx, p.from, prop); isRefusal(err) {
 		s.wantUnread = true
 		if of.admin {
 			s.note("%s of a bucket, if it has one, is not copied: only an administrator of the source can read it", prop.title)
 		} else {
-			s.lose(unreadable(prop, "source", err))
+			s.addLoss(unreadableReason(prop, "source", err))
 		}
 	} else if err != nil {
 		return err
@@ -178,12 +178,12 @@ func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) 
 	if s.want != "" && of.adapt != nil {
 		var lost string
 		if s.want, lost = of.adapt(s.run, ctx, p, s.want); lost != "" {
-			s.lose(lost)
+			s.addLoss(lost)
 		}
 	}
 	if !p.absent {
 		s.have, err = s.to.setting(ctx, p.to, prop)
-		if s.haveUnread = declined(err); err != nil && !s.haveUnread {
+		if s.haveUnread = isRefusal(err); err != nil && !s.haveUnread {
 			return err
 		}
 	}
@@ -193,17 +193,17 @@ func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) 
 		return nil
 	case s.haveUnread:
 		if s.want != "" || last.Want != "" {
-			s.lose(unreadable(prop, "target", err))
+			s.addLoss(unreadableReason(prop, "target", err))
 		}
 		return nil
 	}
 	want := s.want
-	if first := last.Want == "" || last.Interim; want != "" && first && of.canon(want) != of.canon(s.have) {
+	if first := last.Want == "" || last.Interim; want != "" && first && of.canonicalize(want) != of.canonicalize(s.have) {
 		switch {
 		case s.when == beforeObjects && of.early != nil:
 			want = of.early(s.run, want)
 			s.interim = want != s.want
-		case s.when == beforeOrigin && of.last:
+		case s.when == beforeOrigin && of.afterReadThrough:
 			p.postponed.add(prop.name, "", prop.title+" is copied after the objects: repeat minikv import --read-through")
 			return nil
 		case s.when == beforeObjects:
@@ -211,32 +211,32 @@ func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) 
 			return nil
 		}
 	}
-	wanted, has := digest(of.canon(want)), digest(of.canon(s.have))
+	wanted, has := digest(of.canonicalize(want)), digest(of.canonicalize(s.have))
 	owned := p.record.source == p.source
 	switch {
 	case wanted == has:
-		if created && owned && last.Here == has && !s.looks() {
-			s.remember(applied{wanted, has, s.interim})
+		if created && owned && last.Here == has && !s.readOnly() {
+			s.remember(appliedSetting{wanted, has, s.interim})
 		}
 	case wanted == "" && (last.Want == "" || !owned): // the source has nothing that could be lost
 		if !s.interim && (prop.name == propertyPolicy || prop.name == propertyBucketACL) {
 			s.note("%s: %s of the target stays; the source has none", p.to, strings.TrimPrefix(prop.title, "the "))
 		}
 	case p.absent:
-		s.lose(differs(prop, ""))
+		s.addLoss(differsReason(prop, ""))
 	case has != "" && (!owned || !created):
-		s.lose(differs(prop, "; the target's own setting is never overwritten"))
+		s.addLoss(differsReason(prop, "; the target's own setting is never overwritten"))
 	case !owned:
-		s.lose(differs(prop, "; the target bucket was in use before, so its settings are left alone"))
+		s.addLoss(differsReason(prop, "; the target bucket was in use before, so its settings are left alone"))
 	case created && last.Here != has:
-		s.lose(differs(prop, "; somebody changed the target's setting, so it is not overwritten"))
+		s.addLoss(differsReason(prop, "; somebody changed the target's setting, so it is not overwritten"))
 	default:
 		return s.write(ctx, want)
 	}
 	return nil
 }
 
-func (s *settingSync) remember(a applied) {
+func (s *settingSync) remember(a appliedSetting) {
 	if rec := s.p.record; rec.settings[s.prop.name] != a {
 		rec.settings[s.prop.name], rec.dirty = a, true
 	}
@@ -247,27 +247,27 @@ func (s *settingSync) write(ctx context.Context, want string) error {
 	p, prop, of := s.p, s.prop, s.prop.setting
 	if _, server := s.to.(*S3); server && want != "" && of.obstacle != nil {
 		if reason := of.obstacle(s.run, p, want); reason != "" {
-			s.lose(reason)
+			s.addLoss(reason)
 			return nil
 		}
 	}
-	wanted := digest(of.canon(want))
+	wanted := digest(of.canonicalize(want))
 	if partial, ok := p.partial[prop.name]; ok && partial.want == wanted {
-		s.lose(partial.reason)
+		s.addLoss(partial.reason)
 		return nil
 	}
-	if s.looks() {
-		s.lose(differs(prop, ""))
+	if s.readOnly() {
+		s.addLoss(differsReason(prop, ""))
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settingTimeout) // an interrupt must not separate write and record
 	defer cancel()
 	reason, err := "the target stores only a part of "+prop.title, s.to.configure(ctx, p.to, prop, want)
-	if declined(err) && of.rules && want != "" {
-		reason, err = s.writeRules(ctx, parsed(want), err)
+	if isRefusal(err) && of.rules && want != "" {
+		reason, err = s.writeRules(ctx, parseXML(want), err)
 	}
-	if declined(err) {
-		s.lose(refused(prop, err))
+	if isRefusal(err) {
+		s.addLoss(refusedReason(prop, err))
 		return nil
 	}
 	if err != nil {
@@ -277,13 +277,13 @@ func (s *settingSync) write(ctx context.Context, want string) error {
 		return err
 	}
 	s.wrote = true
-	s.remember(applied{wanted, digest(of.canon(s.have)), s.interim})
-	if want != "" && of.canon(s.have) != of.canon(want) {
+	s.remember(appliedSetting{wanted, digest(of.canonicalize(s.have)), s.interim})
+	if want != "" && of.canonicalize(s.have) != of.canonicalize(want) {
 		if p.partial == nil {
 			p.partial = map[string]partialSetting{}
 		}
 		p.partial[prop.name] = partialSetting{wanted, reason}
-		s.lose(reason)
+		s.addLoss(reason)
 	}
 	return nil
 }
@@ -293,11 +293,11 @@ func (s *settingSync) readBack(ctx context.Context, want string) (string, error)
 	of := s.prop.setting
 	for attempt := 1; ; attempt++ {
 		have, err := s.to.setting(ctx, s.p.to, s.prop)
-		if declined(err) { // by the policy that was just written
+		if isRefusal(err) { // by the policy that was just written
 			return want, nil
 		}
 		server, ok := s.to.(*S3)
-		if err != nil || !ok || !server.client.IsAWS() || attempt == 7 || of.canon(have) != of.canon(s.have) || !s3client.Pause(ctx, attempt) {
+		if err != nil || !ok || !server.client.IsAWS() || attempt == 7 || of.canonicalize(have) != of.canonicalize(s.have) || !s3client.Pause(ctx, attempt) {
 			return have, err
 		}
 	}
@@ -313,7 +313,7 @@ func (s *settingSync) writeRules(ctx context.Context, doc *element, refusal erro
 		}
 		taken.Children = append(taken.Children, rule)
 		err := s.to.configure(ctx, s.p.to, s.prop, taken.document())
-		if declined(err) {
+		if isRefusal(err) {
 			taken.Children = taken.Children[:len(taken.Children)-1]
 			left = append(left, fmt.Sprintf("rule %d, id %q: %s", i+1, rule.child("ID").Text, Plain(err)))
 		} else if err != nil {
@@ -328,15 +328,15 @@ func (s *settingSync) writeRules(ctx context.Context, doc *element, refusal erro
 	return fmt.Sprintf("the target refuses %d of %s: %s", len(left), s.prop.title, strings.Join(left, "; ")), nil
 }
 
-// learn notes what the handling of objects and of later settings depends on.
-func (s *settingSync) learn() {
+// updatePair notes what the handling of objects and of later settings depends on.
+func (s *settingSync) updatePair() {
 	_, server := s.to.(*S3)
 	switch p := s.p; s.prop.name {
 	case propertyVersioning:
 		p.sourceVersions = s.want != ""
 		p.mayHaveVersions = s.want != "" || s.wantUnread
-		p.targetUnversioned = server && !s.haveUnread && parsed(s.have).child("Status").Text != "Enabled" && canonicalXML(s.have) != canonicalXML(s.want)
-		p.targetSuspended = parsed(s.have).child("Status").Text == "Suspended"
+		p.targetUnversioned = server && !s.haveUnread && parseXML(s.have).child("Status").Text != "Enabled" && canonicalXML(s.have) != canonicalXML(s.want)
+		p.targetSuspended = parseXML(s.have).child("Status").Text == "Suspended"
 		p.ownsVersioning = p.record.source == p.source && p.record.settings[propertyVersioning].Here == digest(canonicalXML(s.have))
 	case propertyDefaultEncryption:
 		p.defaultsToKMS = strings.Contains(s.want, algorithmKMS)
@@ -345,7 +345,7 @@ func (s *settingSync) learn() {
 	case propertyAccessBlock:
 		p.lacksBlock = false
 		for _, name := range []string{"RestrictPublicBuckets", "IgnorePublicAcls"} {
-			if (s.wantUnread || parsed(s.want).child(name).Text == "true") && parsed(s.have).child(name).Text != "true" {
+			if (s.wantUnread || parseXML(s.want).child(name).Text == "true") && parseXML(s.have).child(name).Text != "true" {
 				p.lacksBlock = true
 			}
 		}

@@ -24,13 +24,13 @@ type Identity struct {
 // Users copies users with their secrets, groups, policies and access keys from a MinIO server, or
 // another store like this one.
 func Users(ctx context.Context, from, to *S3) ([]Identity, error) {
-	return users(ctx, from, to, false)
+	return transferUsers(ctx, from, to, false)
 }
 
-// users has the target compare its identities with those of the source and, unless dryRun is set,
-// update them. Only the target can compare secrets, and knows what it has imported.
-func users(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, error) {
-	there, err := from.Admin(ctx)
+// transferUsers has the target compare its identities with those of the source and, unless dryRun
+// is set, update them. Only the target can compare secrets, and knows what it has imported.
+func transferUsers(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, error) {
+	source, err := from.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func users(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, error) {
 		return nil, fmt.Errorf("%s does not give its users: %w", from, err)
 	}
 	call := minioadmin.Call{Method: http.MethodPut, Path: "minikv-sync-iam", Body: archive, Query: url.Values{
-		"root": {rootOf(all, there.AccessKey)}, "source": {sourceID(from, "")}, "dry-run": {strconv.FormatBool(dryRun)},
+		"root": {rootOf(all, source.AccessKey)}, "source": {sourceID(from, "")}, "dry-run": {strconv.FormatBool(dryRun)},
 	}}
 	var a struct{ Taken []Identity }
 	if err = to.admin(ctx, call, &a); Status(err) == http.StatusNotImplemented && !dryRun {
@@ -75,7 +75,7 @@ func (r *run) syncUsers(ctx context.Context) error {
 	if !ok || !both {
 		return errors.New("only servers have users")
 	}
-	all, err := users(ctx, from, to, r.looks())
+	all, err := transferUsers(ctx, from, to, r.readOnly())
 	if err != nil {
 		return err
 	}
@@ -87,14 +87,14 @@ func (r *run) syncUsers(ctx context.Context) error {
 		case i.Made:
 			made[i.Kind]++
 		case i.Updated:
-			r.tell(Event{Kind: "updated", Text: what})
+			r.emit(Event{Kind: "updated", Text: what})
 		case i.Removed:
-			r.tell(Event{Kind: "removed", Text: what})
+			r.emit(Event{Kind: "removed", Text: what})
 		}
 		if i.Why == "" {
 			continue
 		}
-		r.tellOnce(Event{Kind: "not taken", Text: what + ": " + i.Why})
+		r.emitOnce(Event{Kind: "not taken", Text: what + ": " + i.Why})
 		name := "users" // also for a kind that only a newer server knows
 		for _, prop := range properties {
 			if prop.identity == i.Kind {
@@ -103,8 +103,8 @@ func (r *run) syncUsers(ctx context.Context) error {
 		}
 		r.userLosses.add(name, i.Name, i.Why)
 	}
-	if !r.looks() && (!r.usersSynced || len(made) > 0) {
-		r.tell(Event{Kind: "made", Text: fmt.Sprintf("%d users, %d groups, %d policies, %d access keys", made["user"], made["group"], made["policy"], made["access key"])})
+	if !r.readOnly() && (!r.usersSynced || len(made) > 0) {
+		r.emit(Event{Kind: "made", Text: fmt.Sprintf("%d users, %d groups, %d policies, %d access keys", made["user"], made["group"], made["policy"], made["access key"])})
 	}
 	r.usersSynced = true
 	return nil

@@ -73,15 +73,15 @@ func retentionOf(o *Object) string {
 	return fmt.Sprint(o.Lock.Mode, " ", o.Lock.Until.Unix())
 }
 
-func retainsLonger(there, here *Object) bool {
-	if retentionOf(there) == "" || retentionOf(here) == "" {
-		return retentionOf(here) == ""
+func retainsLonger(src, dst *Object) bool {
+	if retentionOf(src) == "" || retentionOf(dst) == "" {
+		return retentionOf(dst) == ""
 	}
-	return !there.Lock.Until.Before(here.Lock.Until) && (there.Lock.Mode == here.Lock.Mode || there.Lock.Mode == "COMPLIANCE")
+	return !src.Lock.Until.Before(dst.Lock.Until) && (src.Lock.Mode == dst.Lock.Mode || src.Lock.Mode == "COMPLIANCE")
 }
 
-func checkPlaintext(there, here *Object) string {
-	if there.Encryption.Algorithm != "" && here.file != "" {
+func checkPlaintext(src, dst *Object) string {
+	if src.Encryption.Algorithm != "" && dst.file != "" {
 		return "the objects are encrypted at the source, but exported files are not; import encrypts them again"
 	}
 	return ""
@@ -89,12 +89,12 @@ func checkPlaintext(there, here *Object) string {
 
 // checkETag reports a new ETag unless the source's is random: that of an encrypted object, or of
 // one that was uploaded in one piece and is not the MD5 of its bytes.
-func checkETag(there, here *Object) string {
-	m := markOf(here)
+func checkETag(src, dst *Object) string {
+	m := markOf(dst)
 	switch {
-	case there.ETag == here.ETag, there.ETag == "", here.ETag == "", there.Encryption.Algorithm != "", m.source() == "":
+	case src.ETag == dst.ETag, src.ETag == "", dst.ETag == "", src.Encryption.Algorithm != "", m.source() == "":
 		return ""
-	case there.parts() > 0:
+	case src.parts() > 0:
 		return "the copy has another ETag: the source does not report the part sizes, or the target computes ETags in another way"
 	case m.fields.Has(fieldETag):
 		return "the copy has another ETag: the target computes ETags in another way, as with a default of SSE-KMS"
@@ -103,9 +103,9 @@ func checkETag(there, here *Object) string {
 }
 
 // checkChecksums compares the checksums of all bytes that both sides have.
-func checkChecksums(there, here *Object) string {
-	a, b := there.Checksums, here.Checksums
-	if !a.whole() && (a.Type != "" || there.parts() > 0) || !b.whole() && (b.Type != "" || here.parts() > 0) {
+func checkChecksums(src, dst *Object) string {
+	a, b := src.Checksums, dst.Checksums
+	if !a.isFullObject() && (a.Type != "" || src.parts() > 0) || !b.isFullObject() && (b.Type != "" || dst.parts() > 0) {
 		return ""
 	}
 	for _, sums := range [][2]*string{{a.CRC32, b.CRC32}, {a.CRC32C, b.CRC32C}, {a.CRC64NVME, b.CRC64NVME}, {a.SHA1, b.SHA1}, {a.SHA256, b.SHA256}} {

@@ -18,8 +18,8 @@ func newElement(name, text string) *element {
 	return &element{XMLName: xml.Name{Local: name}, Text: text}
 }
 
-// parsed reads a document that this package has produced. "" gives an empty element.
-func parsed(text string) *element {
+// parseXML reads a document that this package has produced. "" gives an empty element.
+func parseXML(text string) *element {
 	e := new(element)
 	if xml.Unmarshal([]byte(text), e) != nil {
 		return newElement("Malformed", text) // a damaged export: the target will refuse it
@@ -65,7 +65,7 @@ func canonicalXML(text string) string {
 	if text == "" {
 		return ""
 	}
-	doc := parsed(text)
+	doc := parseXML(text)
 	if len(doc.Children) == 0 && strings.TrimSpace(doc.Text) == "" {
 		return ""
 	}
@@ -109,7 +109,7 @@ func canonicalLifecycle(text string) string {
 	if text == "" {
 		return ""
 	}
-	doc := without("TransitionDefaultMinimumObjectSize")(parsed(text))
+	doc := without("TransitionDefaultMinimumObjectSize")(parseXML(text))
 	for _, rule := range doc.Children {
 		filter := rule.child("Filter")
 		rule.Children = slices.Concat(without("ID", "Filter")(rule).Children, without("And")(filter).Children, filter.child("And").Children)
@@ -125,8 +125,8 @@ func without(names ...string) func(*element) *element {
 	}
 }
 
-// having returns a function that passes on only elements with such a child.
-func having(name string) func(*element) *element {
+// ifHasChild returns a function that passes on only elements with such a child.
+func ifHasChild(name string) func(*element) *element {
 	return func(e *element) *element {
 		if e.child(name).canonical() == "" {
 			return nil
@@ -135,8 +135,8 @@ func having(name string) func(*element) *element {
 	}
 }
 
-// saying returns a function that passes on only elements whose child has this text.
-func saying(name, text string) func(*element) *element {
+// ifChildEquals returns a function that passes on only elements whose child has this text.
+func ifChildEquals(name, text string) func(*element) *element {
 	return func(e *element) *element {
 		if e.child(name).Text != text {
 			return nil

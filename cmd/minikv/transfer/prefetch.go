@@ -5,18 +5,19 @@ import (
 	"iter"
 )
 
-// aheadMax is how many entries of a list are read ahead: some two pages.
-const aheadMax = 2000
+// prefetchMax is how many entries of a list are read ahead: some two pages.
+const prefetchMax = 2000
 
-// ahead reads a list while its beginning is used, so that the two sides are asked at the same time.
-func ahead(ctx context.Context, list func(context.Context) iter.Seq2[Entry, error]) iter.Seq2[Entry, error] {
+// prefetch reads a list while its beginning is used, so that the two sides are asked at the same
+// time.
+func prefetch(ctx context.Context, list func(context.Context) iter.Seq2[Entry, error]) iter.Seq2[Entry, error] {
 	type item struct {
 		e   Entry
 		err error
 	}
 	return func(yield func(Entry, error) bool) {
 		ctx, stop := context.WithCancel(ctx)
-		items := make(chan item, aheadMax)
+		items := make(chan item, prefetchMax)
 		go func() {
 			defer close(items)
 			for e, err := range list(ctx) {

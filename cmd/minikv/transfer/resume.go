@@ -17,9 +17,9 @@ import (
 	"minikv/internal/s3client"
 )
 
-// unfinished is an upload that was begun. A file in the user's cache remembers each one while it
+// pendingUpload is an upload that was begun. A file in the user's cache remembers each one while it
 // lasts, so that after a kill the next run sends only the parts that are missing.
-type unfinished struct {
+type pendingUpload struct {
 	Upload   string    `json:"upload"`
 	ETag     string    `json:"etag"`
 	Modified time.Time `json:"modified"`
@@ -41,8 +41,8 @@ func (s *S3) cacheFile(kind, bucket, key string) string {
 
 // resume finds the upload of an object that an earlier run began, and the ETags of its parts by
 // their index.
-func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*unfinished, map[int]string) {
-	u := &unfinished{file: s.cacheFile("uploads", bucket, o.Key)}
+func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*pendingUpload, map[int]string) {
+	u := &pendingUpload{file: s.cacheFile("uploads", bucket, o.Key)}
 	b, err := os.ReadFile(u.file)
 	if err != nil || json.Unmarshal(b, u) != nil || u.Upload == "" {
 		return nil, nil
@@ -51,7 +51,7 @@ func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*unfinished,
 	if nonce := markOf(&Object{Entry: o.Entry, Metadata: map[string]string{markName: u.Mark}}).fields.Get(fieldNonce); nonce != "" {
 		o.nonce = nonce
 	}
-	marked(o)
+	markedMetadata(o)
 	if same := u.ETag == o.ETag && u.Modified.Equal(o.Modified) && slices.Equal(u.Parts, o.Parts) && u.Mark == o.mark; !same || o.ETag == "" {
 		s.abandon(ctx, bucket, o.Key, u)
 		return nil, nil
@@ -73,8 +73,8 @@ func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*unfinished,
 }
 
 // remember is best effort: without it a kill costs the parts that were sent.
-func (s *S3) remember(bucket string, o *Object, upload string) *unfinished {
-	u := &unfinished{Upload: upload, ETag: o.ETag, Modified: o.Modified, Parts: o.Parts, Mark: o.mark, file: s.cacheFile("uploads", bucket, o.Key)}
+func (s *S3) remember(bucket string, o *Object, upload string) *pendingUpload {
+	u := &pendingUpload{Upload: upload, ETag: o.ETag, Modified: o.Modified, Parts: o.Parts, Mark: o.mark, file: s.cacheFile("uploads", bucket, o.Key)}
 	b, err := json.Marshal(u)
 	if err == nil && u.file != "" {
 		err = os.MkdirAll(filepath.Dir(u.file), 0o700)
@@ -85,10 +85,10 @@ func (s *S3) remember(bucket string, o *Object, upload string) *unfinished {
 	return u
 }
 
-func (u *unfinished) forget() { _ = os.Remove(u.file) }
+func (u *pendingUpload) forget() { _ = os.Remove(u.file) }
 
 // abandon gives the space of an upload back.
-func (s *S3) abandon(ctx context.Context, bucket, key string, u *unfinished) {
+func (s *S3) abandon(ctx context.Context, bucket, key string, u *pendingUpload) {
 	_ = s.bucket(bucket).Abort(ctx, &s3client.Upload{Key: key}, u.Upload)
 	u.forget()
 }
