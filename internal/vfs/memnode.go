@@ -146,7 +146,7 @@ func (n *memNode) sync() {
 }
 
 func (n *memNode) info(name string) FileInfo {
-	return memInfo{name: name, size: n.size, mode: n.mode, modTime: n.modTime, dir: n.isDir}
+	return memInfo{name: name, size: n.size, mode: n.mode, modTime: n.modTime, dir: n.isDir, node: n}
 }
 
 type memInfo struct {
@@ -155,6 +155,7 @@ type memInfo struct {
 	mode    os.FileMode
 	modTime time.Time
 	dir     bool
+	node    *memNode // identifies the file for DifferentFiles
 }
 
 func (i memInfo) Name() string            { return i.name }

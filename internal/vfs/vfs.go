@@ -264,3 +264,14 @@ func WriteZeros(f File, off, end int64) error {
 
 // pathJoin is the joining of slash-separated names in memory.
 func pathJoin(elem ...string) string { return path.Join(elem...) }
+
+// DifferentFiles reports whether a and b are known to describe different files of one file system.
+func DifferentFiles(a, b FileInfo) bool {
+	if x, ok := a.(memInfo); ok {
+		y, ok := b.(memInfo)
+		return ok && x.node != y.node
+	}
+	x, xOK := a.Sys().(*syscall.Stat_t)
+	y, yOK := b.Sys().(*syscall.Stat_t)
+	return xOK && yOK && x.Ino != y.Ino
+}

@@ -313,3 +313,23 @@ func TestInjectedFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferentFiles(t *testing.T) {
+	forEachFS(t, func(t *testing.T, fs vfs.FS, root string) {
+		name := fs.PathJoin(root, "file")
+		must(t, vfs.AtomicWriteFile(fs, name, nil, 0o600))
+		f, err := fs.Open(name)
+		must(t, err)
+		defer f.Close()
+		replaced := func() bool {
+			open, err := f.Stat()
+			must(t, err)
+			named, err := fs.Stat(name)
+			must(t, err)
+			return vfs.DifferentFiles(open, named)
+		}
+		assert.False(t, replaced())
+		must(t, vfs.AtomicWriteFile(fs, name, nil, 0o600))
+		assert.True(t, replaced())
+	})
+}

@@ -424,3 +424,13 @@ func (f *File) closeFiles() {
 		v.close()
 	}
 }
+
+// Replaced reports whether the segment's path names another file than the one that is open.
+func (f *File) Replaced(fs vfs.FS) bool {
+	named, err := fs.Stat(f.path)
+	if err != nil {
+		return false
+	}
+	open, err := f.r.Stat()
+	return err == nil && vfs.DifferentFiles(open, named)
+}

@@ -170,7 +170,7 @@ func (st *Store) freeze(closed bool) *pendingCheckpoint {
 	}
 	st.mu.Lock()
 	for _, d := range st.damage {
-		if n, _, ok := segment.ParseName(d.Segment); ok && c.segments[n] != nil && d.Cause != causeUnlinked {
+		if n, _, ok := segment.ParseName(d.Segment); ok && c.segments[n] != nil && !d.unlinked() {
 			c.damage = append(c.damage, checkpointDamage{n, uint64(d.From), uint64(d.To)})
 		}
 	}

@@ -195,7 +195,7 @@ func (st *Store) tidy(ctx context.Context) error {
 		return errClosed
 	}
 	failed := j.checkSpace() // keep the first error, but still run the remaining steps
-	st.findUnlinked()
+	st.findUnlinked(false)
 	failed = cmp.Or(failed, st.small.sealIfDamaged(), st.large.sealIfDamaged())
 	for _, s := range *st.segments.Load() {
 		if err := ctx.Err(); err != nil {

@@ -394,3 +394,51 @@ func TestDamageFromTransientReadErrorCanBeAcknowledged(t *testing.T) {
 	}
 	must(t, st.Close())
 }
+
+// TestBlobsOfAReplacedSegmentAreCopied puts an older copy in the place of an open segment, as an
+// operator might after deleting it. The volume's later writes go to a file that has no name.
+func TestBlobsOfAReplacedSegmentAreCopied(t *testing.T) {
+	for name, later := range map[string]int{"active": 1, "sealed": 30} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			st, err := Open("/v", tinyOptions(mem))
+			must(t, err)
+			put(t, st, 0, 3000)
+			path := st.small.active.Path()
+			older, err := vfs.ReadFile(mem, path, 1<<30)
+			must(t, err)
+			for n := range later {
+				put(t, st, 1+n, 3000)
+			}
+			must(t, vfs.AtomicWriteFile(mem, path, older, 0o600))
+			must(t, st.RescueUnlinked(ctx))
+			must(t, st.Tidy(ctx))
+			if aside, _ := vfs.ReadFile(mem, path+checkedSuffix, 1<<30); !bytes.Equal(aside, older) {
+				t.Error("the file that replaced the segment was not moved aside")
+			}
+			st = reopen(t, st)
+			for n := range 1 + later {
+				check(t, st, n, 3000)
+			}
+			must(t, st.Close())
+		})
+	}
+}
+
+func TestDeletedDirectoryIsReported(t *testing.T) {
+	mem := vfs.NewMem()
+	st, err := Open("/v", tinyOptions(mem))
+	must(t, err)
+	put(t, st, 1, 3000)
+	must(t, mem.RemoveAll("/v"))
+	err = st.RescueUnlinked(ctx)
+	check(t, st, 1, 3000)
+	if damage := st.Damage(); len(damage) == 0 || !strings.Contains(damage[0].Cause, "directory") {
+		t.Errorf("the reported damage is %v", damage)
+	}
+	for _, err := range []error{err, st.Close()} {
+		if err == nil || !strings.Contains(err.Error(), "1 blobs are only in deleted segment files") {
+			t.Fatal(err)
+		}
+	}
+}

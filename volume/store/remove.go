@@ -60,7 +60,13 @@ func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
 		}
 		s.readyToRemove = true
 	}
-	if err := st.o.FS.Remove(s.Path()); err != nil && !vfs.IsNotExist(err) {
+	var err error
+	if s.Replaced(st.o.FS) { // the volume did not write that file, so it does not delete it
+		err = st.o.FS.Rename(s.Path(), s.Path()+checkedSuffix)
+	} else {
+		err = st.o.FS.Remove(s.Path())
+	}
+	if err != nil && !vfs.IsNotExist(err) {
 		return false, errs.WrapKind("", errs.Unavailable, err)
 	}
 	if err := vfs.SyncDir(st.o.FS, st.dir); err != nil {
