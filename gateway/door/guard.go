@@ -30,6 +30,10 @@ const HeadMax = 2 * (requestLineMax + headerSectionMax)
 // client did not send Expect.
 const lingerTime = 2 * time.Second
 
+// graceTime is how long the read of a body continues after its deadline. It only has to find bytes
+// that have already arrived.
+const graceTime = 100 * time.Millisecond
+
 // ErrChunkFraming is what the body of a request with malformed chunks reads as.
 var ErrChunkFraming = errors.New("malformed chunked transfer coding")
 
@@ -46,14 +50,15 @@ type guard struct {
 	cookiesMax int // bytes of cookies that a head may have beyond headerSectionMax
 
 	// Used by reads only, of which there is one at a time.
-	buf     []byte // from the wire, not handed up yet
-	ready   int    // bytes at the front of buf that are checked
-	scanned int    // bytes of buf without the end of a head
-	state   guardState
-	remain  int64 // bytes of a body of known length
-	chunks  chunkScanner
-	armed   bool // a deadline of ours is set
-	refusal *Refusal
+	buf      []byte // from the wire, not handed up yet
+	ready    int    // bytes at the front of buf that are checked
+	scanned  int    // bytes of buf without the end of a head
+	state    guardState
+	remain   int64 // bytes of a body of known length
+	chunks   chunkScanner
+	armed    bool      // a deadline of ours is set
+	extended time.Time // the last deadline that extendOnce has extended
+	refusal  *Refusal
 
 	unread atomic.Bool // a body, or what follows a refused head, is not read to its end
 	closed atomic.Bool
@@ -170,18 +175,25 @@ func (g *guard) fill() error {
 
 // readBody reads straight into p.
 func (g *guard) readBody(p []byte) (int, error) {
+	var deadline time.Time
 	if g.idle > 0 {
-		if err := g.Conn.SetReadDeadline(time.Now().Add(g.idle)); err != nil {
+		deadline = time.Now().Add(g.idle)
+		if err := g.Conn.SetReadDeadline(deadline); err != nil {
 			return 0, err
 		}
 		g.armed = true
 	}
 	if g.state == guardLength {
-		n, err := g.read(p[:min(int64(len(p)), g.remain)])
+		p = p[:min(int64(len(p)), g.remain)]
+	}
+	n, err := g.read(p)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && g.extendOnce(deadline) {
+		n, err = g.read(p)
+	}
+	if g.state == guardLength {
 		g.took(n)
 		return n, err
 	}
-	n, err := g.read(p)
 	used, done, scanErr := g.chunks.scan(p[:n])
 	if scanErr != nil {
 		return 0, scanErr
@@ -191,6 +203,24 @@ func (g *guard) readBody(p []byte) (int, error) {
 		g.bodyEnds()
 	}
 	return used, err
+}
+
+// extendOnce extends an expired read deadline by graceTime, and reports whether it did. If this
+// process was suspended, the deadline may have passed although the client's bytes are waiting. A
+// zero deadline stands for the one that the handler has set.
+func (g *guard) extendOnce(deadline time.Time) bool {
+	g.watch.mu.Lock()
+	defer g.watch.mu.Unlock()
+	if deadline.IsZero() {
+		deadline = g.watch.deadline
+	}
+	now := time.Now()
+	interrupted := deadline.Unix() <= 1 || now.Before(deadline) // handlers set time.Unix(1, 0) to end a read
+	if interrupted || deadline.Equal(g.extended) {
+		return false
+	}
+	g.extended = deadline
+	return g.Conn.SetReadDeadline(now.Add(graceTime)) == nil
 }
 
 // read reads from the wire, until Close: then the bytes are only thrown away.

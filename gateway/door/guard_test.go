@@ -7,8 +7,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -183,4 +185,47 @@ func untilBlank(b []byte) []byte {
 		return b[:i+4]
 	}
 	return b
+}
+
+// suspendedConn imitates a process that is suspended during its next read: the deadline has passed
+// when the read returns, whether or not bytes have arrived.
+type suspendedConn struct {
+	net.Conn
+	pause time.Duration
+}
+
+func (c *suspendedConn) Read(p []byte) (int, error) {
+	time.Sleep(c.pause)
+	c.pause = 0
+	return c.Conn.Read(p)
+}
+
+func TestSuspendedServerDoesNotBlameTheClient(t *testing.T) {
+	const head = "PUT /b/k HTTP/1.1\r\nHost: h\r\nContent-Length: 8\r\n\r\n"
+	for _, idle := range []time.Duration{time.Minute, 0} { // with 0, the handler sets the deadlines
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			defer client.Close()
+			go func() {
+				_, _ = io.WriteString(client, head)
+				_, _ = io.WriteString(client, "half")
+			}()
+			conn := &suspendedConn{Conn: server}
+			g := newGuard(conn, idle)
+			_, err := io.ReadFull(g, make([]byte, len(head)))
+			require.NoError(t, err)
+			read := func() (int, error) {
+				require.NoError(t, g.SetReadDeadline(time.Now().Add(time.Minute)))
+				return g.Read(make([]byte, 8))
+			}
+
+			conn.pause = 2 * time.Minute
+			n, err := read()
+			require.NoError(t, err)
+			require.Equal(t, 4, n)
+
+			_, err = read()
+			require.ErrorIs(t, err, os.ErrDeadlineExceeded, "a client that sends nothing times out")
+		})
+	}
 }
