@@ -102,7 +102,7 @@ func (o *Objects) authorizeTagCopy(ctx context.Context, req *CopyRequest) error 
 	if err == nil {
 		return nil
 	}
-	req.Source.rule = nil
+	req.Source.rule, req.Permit.rule = nil, nil // reauthorization checks the main actions again
 	src, missing := o.sourceOf(ctx, &req.Source, GetRequest{})
 	if missing != nil {
 		return missing

@@ -170,3 +170,38 @@ func TestWritesRevealNothingAboutRecreatedBucket(t *testing.T) {
 	}
 	require.Len(t, w.meta.commands, decided)
 }
+
+// A copy of an object without tags needs s3:PutObject, and not s3:PutObjectTagging. That must also
+// hold when the copy is authorized again, because the bucket's policy has changed.
+func TestCopyWithoutTagsIsReauthorizedForPutObject(t *testing.T) {
+	deny := func(action string) []*metapb.Document {
+		return []*metapb.Document{{Name: "policy", Document: []byte(
+			`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"` + action + `","Resource":"arn:aws:s3:::b/*"}]}`)}}
+	}
+	for deniedLater, allowed := range map[string]bool{"s3:PutObject": false, "s3:PutObjectTagging": true} {
+		t.Run(deniedLater, func(t *testing.T) {
+			w := newFixture(t, 1000, Options{})
+			w.mustPut(t, "k", pattern(10, 1))
+			w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 1}
+			w.meta.config = deny("s3:PutObjectTagging")
+			from, err := w.AllowSource(t.Context(), ownerAsk(iam.GetObject, "k"))
+			require.NoError(t, err)
+			to, err := w.Allow(t.Context(), ownerAsk(iam.PutObject, "new"))
+			require.NoError(t, err)
+			w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
+				if cmd.GetCopyObject().GetBucket().GetRevision() != 1 {
+					return nil, nil
+				}
+				w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 2}
+				w.meta.config = deny(deniedLater)
+				return nil, errs.E("fake", errs.StaleIAM, "")
+			}
+			_, err = w.Copy(t.Context(), CopyRequest{Permit: to, Source: CopySource{Permit: from}})
+			if allowed {
+				require.NoError(t, err)
+			} else {
+				require.Equal(t, errs.AccessDenied, errs.KindOf(err))
+			}
+		})
+	}
+}
