@@ -153,7 +153,7 @@ func (v *view) runsOf(o *metapb.ObjectRow, visit func(base []byte) bool) (parts 
 }
 
 // describeKeyWithBucket is like describeKey, but shows the bucket's name instead of its ID if the
-// bucket exists.
+// bucket exists, or if soft delete still keeps it.
 func (a *auditor) describeKeyWithBucket(key []byte) (string, error) {
 	if a.buckets == nil {
 		a.buckets = map[string]string{}
@@ -163,6 +163,16 @@ func (a *auditor) describeKeyWithBucket(key []byte) (string, error) {
 			a.buckets[fmt.Sprintf("%x", b.Id)] = b.Name
 			return true, err
 		})
+		if err == nil {
+			err = scanTable(a.v.s, []byte{tableHistories}, func(_, value []byte) (bool, error) {
+				h := new(metapb.HistoryRow)
+				err := decodeRow(value, h)
+				if b := h.Deleted; b != nil {
+					a.buckets[fmt.Sprintf("%x", b.Id)] = b.Name
+				}
+				return true, err
+			})
+		}
 		if err != nil {
 			return "", err
 		}

@@ -54,3 +54,17 @@ func TestAuditReportsDanglingReferences(t *testing.T) {
 	require.Contains(t, a.Dangling[0].Row, `"kc"`)
 	require.Len(t, a.Sums, 2)
 }
+
+// TestAuditNamesADeletedBucket checks that a lost object is reported under the bucket name that the
+// user needs to purge it.
+func TestAuditNamesADeletedBucket(t *testing.T) {
+	h := newHarness(t, 1)
+	b := h.bucket("photos")
+	h.do(setSoftDelete("photos", 3600))
+	w := h.newWrite(testBlobSize)
+	h.do(putCommand(b, "cat", newObject("x", testBlobSize), w, nil))
+	h.remove(b, "cat")
+	h.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
+	a := h.read(&metapb.Query{Q: &metapb.Query_Audit{Audit: &metapb.AuditQuery{LostRuns: [][]byte{w.Run.Base}}}}).GetAudit()
+	require.Equal(t, []string{`soft-deleted version of "cat" of bucket photos`}, a.Lost)
+}
