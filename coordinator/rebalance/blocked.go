@@ -37,7 +37,8 @@ const (
 const (
 	repairFirst = "replicas must be repaired first"
 	lossAdvice  = ". If this lasts, minikv verify names the objects that cannot be repaired: delete them, " +
-		"and purge the soft-deleted ones with minikv undo purge BUCKET/KEY --exact"
+		"abort the open uploads, and purge the soft-deleted ones with minikv undo purge BUCKET/KEY --exact --yes. " +
+		"The parts of an aborted upload count until queue.delay has passed twice"
 )
 
 // The causes that the planner finds.

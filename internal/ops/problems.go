@@ -139,7 +139,7 @@ var (
 	ProblemReplicasRefused = newProblem("replicas-refused", Degraded,
 		"A restored backup has objects whose data some volumes have already deleted. These volumes refuse it, so it cannot be repaired.",
 		"`minikv verify` names the objects. Download them and upload them again, or delete them. Then remove the versions and snapshots "+
-			"that it still names, and the soft-deleted ones with `minikv undo purge BUCKET/KEY --exact`.")
+			"that it still names, and the soft-deleted ones with `minikv undo purge BUCKET/KEY --exact --yes`.")
 	ProblemDataUnreadable = newProblem("data-unreadable", Unavailable,
 		"Some blobs have too few intact replicas or pieces on their reachable volumes, but other volumes may have them.",
 		"Start the volumes that are down. If none is, the remedy is `minikv repair`.")

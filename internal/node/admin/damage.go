@@ -79,7 +79,7 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	if d.Refused {
 		r.add(ops.ProblemReplicasRefused, "%d replicas are missing, and volumes refuse some of them, which they have deleted since the restored backup. "+
 			"minikv verify names the objects: download them and upload them again, or delete them. "+
-			"Then remove the versions and snapshots that it still names, and the soft-deleted ones with minikv undo purge BUCKET/KEY --exact", d.Repairable)
+			"Then remove the versions and snapshots that it still names, and the soft-deleted ones with minikv undo purge BUCKET/KEY --exact --yes", d.Repairable)
 		return
 	}
 	remedy, detail := "minikv repair", ""
