@@ -172,7 +172,7 @@ func validTagText(s string) bool {
 	return true
 }
 
-// AppendTagging appends the answer of GetObjectTagging and GetBucketTagging.
+// AppendTagging appends the response body of GetObjectTagging or GetBucketTagging.
 func AppendTagging(dst []byte, tags []Tag) []byte {
 	dst = AppendRoot(dst, "Tagging")
 	dst = append(dst, "<TagSet>"...)

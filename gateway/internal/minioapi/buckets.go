@@ -29,9 +29,9 @@ import (
 type bucketFile struct {
 	name, status string // status is the file's key in the response to an import.
 	document     string // the document type, or empty if the setting is not a document
-	// imports the file; if nil, it is stored as a document
+	// set imports the file. If it is nil, the file is stored as a document.
 	set func(c *call, bucket object.Bucket, text []byte) error
-	// exports the file; if nil, the document is exported
+	// get exports the file. If it is nil, the stored document is exported.
 	get func(c *call, row *metapb.BucketRow) ([]byte, error)
 }
 
@@ -39,8 +39,9 @@ type bucketFile struct {
 // store a larger document.
 const bucketFileMax = 2 << 20
 
-// bucketFiles lists the files in the order in which they are imported. Object lock comes first. It
-// requires versioning, so a missing bucket is created with object lock already enabled.
+// bucketFiles lists the configuration files in the order in which they are imported. Object lock
+// comes first. It requires versioning, so a missing bucket whose archive has that file is created
+// with object lock enabled.
 var bucketFiles = []bucketFile{
 	{name: "object-lock.xml", status: "olock", set: (*call).setLockFile, get: (*call).lockFile},
 	{name: "versioning.xml", status: "versioning", set: (*call).setVersioningFile, get: (*call).versioningFile},

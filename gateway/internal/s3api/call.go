@@ -31,7 +31,7 @@ type call struct {
 	locationConstraint   string
 	sentTags             []s3.Tag // the tags from the request body
 	tagsRead, tagsNeeded bool
-	// the retention or legal hold from the request body
+	// sentLock is the retention or legal hold from the request body.
 	sentLock    *s3.ObjectLock
 	lockNeeded  bool
 	customerMD5 string // MD5 of the request's SSE-C key, which the response echoes
@@ -42,7 +42,7 @@ type call struct {
 	objectSize      uint64
 	deleted         []s3.DeleteResult // the results of DeleteObjects
 
-	// whether the CORS rules have been evaluated
+	// corsDecided is true once the CORS rules have been evaluated.
 	corsDecided bool
 }
 
