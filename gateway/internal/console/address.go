@@ -11,9 +11,10 @@ import (
 	"minikv/gateway/facts"
 )
 
-// pageURL returns the URL of the page as the browser sees it, with a final slash. Only the browser
-// knows what a proxy has changed, so its Referer and Origin headers count. They are not trusted:
-// a client that lies in them affects only its own session.
+// pageURL returns the URL of the console's page as the browser sees it, with a trailing slash. It
+// prefers the Referer and Origin headers, because only the browser knows the URL before a proxy has
+// rewritten it. These headers are untrusted, but a client that forges them affects only its own
+// session.
 func (c *call) pageURL() *url.URL {
 	r := c.HTTP
 	page := &url.URL{Scheme: "http", Host: r.Host, Path: strings.TrimSuffix(r.URL.Path, c.path)}
@@ -39,7 +40,7 @@ func httpURL(text string) *url.URL {
 
 var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
 
-// originOf returns the origin of a URL as a browser writes it.
+// originOf returns the origin of a URL in the form of a browser's Origin header.
 func originOf(u *url.URL) string {
 	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPorts[u.Scheme])
 }
@@ -61,9 +62,9 @@ func isLoopbackHost(host string) bool {
 	return name == "localhost" || strings.HasSuffix(name, ".localhost") || err == nil && ip.Unmap().IsLoopback()
 }
 
-// checkOrigin refuses requests from pages of other origins. Without TLS, browsers send no
-// Sec-Fetch-Site, and Origin must match the host, which a proxy may have replaced. Another page
-// cannot set X-Forwarded-Host, because the console allows no CORS preflight.
+// checkOrigin refuses cross-origin requests. Without TLS, browsers send no Sec-Fetch-Site header,
+// so Origin must match the Host header or, behind a proxy, X-Forwarded-Host. A foreign page cannot
+// set X-Forwarded-Host, because the console allows no CORS preflight.
 func (c *call) checkOrigin() error {
 	r := *c.HTTP
 	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
@@ -79,12 +80,13 @@ func (c *call) checkOrigin() error {
 		"Behind a reverse proxy, pass the Host header with its port, or set console.url.", r.Header.Get("Origin"), c.HTTP.Host)
 }
 
-// portURL returns the URL of another port of this gateway for a client that uses the given host.
+// portURL returns the URL of one of this gateway's listeners, for a client that reached the gateway
+// under the given host name.
 func (s *Server) portURL(listener net.Addr, host string) string {
 	if listener == nil {
 		return ""
 	}
-	own, port, _ := net.SplitHostPort(listener.String()) // listeners are TCP
+	own, port, _ := net.SplitHostPort(listener.String()) // a TCP listener's address always has a port
 	name := (&url.URL{Host: host}).Hostname()
 	if isLoopbackHost(listener.String()) && name != "localhost" {
 		name = own
@@ -95,8 +97,8 @@ func (s *Server) portURL(listener net.Addr, host string) string {
 	return "http://" + net.JoinHostPort(name, port)
 }
 
-// restURL returns the URL of the REST API. If the page is on that port, its URL also has what a
-// proxy or a container's port mapping has changed.
+// restURL returns the URL of the REST API. If the console is served on the REST port, the result is
+// derived from the page's URL, so that it reflects any proxy or container port mapping.
 func (c *call) restURL(page *url.URL) string {
 	if base, ok := strings.CutSuffix(page.String(), RESTPath); ok && c.HTTP.URL.Path == RESTPath+c.path && page.Path == RESTPath {
 		return base
@@ -124,8 +126,8 @@ func sameHost(u *url.URL, host string) bool {
 	return strings.EqualFold(strings.TrimSuffix(u.Host, port), strings.TrimSuffix(host, port))
 }
 
-// checkOwnOrigin refuses a sign-in if the S3 API is known to serve stored pages in the console's
-// origin without a sandbox.
+// checkOwnOrigin refuses a sign-in if the S3 API is known to share the console's origin without
+// sandboxing its responses. An HTML object in a bucket could then act as the signed-in user.
 func (c *call) checkOwnOrigin() error {
 	cfg, origin := &c.s.cfg, originOf(c.pageURL())
 	if s3 := httpURL(cfg.S3URL); s3 == nil || originOf(s3) != origin || cfg.URL != nil && originOf(cfg.URL) == origin {

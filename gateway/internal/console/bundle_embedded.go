@@ -14,6 +14,6 @@ var embedded embed.FS
 const bundleChanges = false
 
 func bundleFiles() fs.FS {
-	files, _ := fs.Sub(embedded, "dist") // the name is valid
+	files, _ := fs.Sub(embedded, "dist") // fails only for an invalid path
 	return files
 }

@@ -18,16 +18,17 @@ import (
 	"minikv/gateway/s3"
 )
 
-// call is one request to the console, and its http.ResponseWriter. It is not safe for concurrent
-// use.
+// call holds the state of one request to the console, and is also its http.ResponseWriter. It is
+// not safe for concurrent use.
 type call struct {
 	request.Request
 	s        *Server
-	path     string // below the console, escaped
-	route    *route // nil: there is none for the path
+	path     string // escaped path, relative to the console's root
+	route    *route // nil if no route matches the path
 	exchange *timedExchange
-	binding  binding // of the proof that came with the request
-	refusal  error   // why the request was not handled or forwarded
+	binding  binding // hash of the request's proof header
+	// if not nil, the error that Handle returns instead of handling the request
+	refusal error
 }
 
 // failure is an error response, in the format of the REST API.
@@ -54,7 +55,8 @@ var (
 	errNotFound    = fail(http.StatusNotFound, "NotFound", "The console has nothing at this path.")
 )
 
-// check refuses the requests that no route may see.
+// check applies the checks that precede every route, such as the connection limit, the origin and
+// the proof header.
 func (c *call) check() error {
 	r := c.HTTP
 	if refused := door.Refused(r); refused != nil {
@@ -64,7 +66,7 @@ func (c *call) check() error {
 	case door.Spare(r.Context()):
 		c.exchange.Header().Set("Connection", "close")
 		return fail(http.StatusServiceUnavailable, "SlowDown", "The port has reached its connection limit.")
-	case c.s.cfg.Dev && !isLoopbackHost(r.Host): // DNS rebinding
+	case c.s.cfg.Dev && !isLoopbackHost(r.Host): // protects against DNS rebinding
 		return fail(http.StatusForbidden, "AccessDenied", "A server without authentication answers only to localhost and loopback addresses.")
 	case c.route == nil:
 		return errNotFound
@@ -102,8 +104,8 @@ func (c *call) methodNotAllowed(allowed ...string) error {
 	return fail(http.StatusMethodNotAllowed, "MethodNotAllowed", "This path takes %s.", list)
 }
 
-// setSecurityHeaders sets the headers that keep a browser from running, caching or sharing a
-// response.
+// setSecurityHeaders sets the headers that prevent a browser from executing or caching a response,
+// or loading it from another origin.
 func setSecurityHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "sandbox; default-src 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -111,7 +113,8 @@ func setSecurityHeaders(h http.Header) {
 	h.Set("Cache-Control", "private, no-store")
 }
 
-// Describe implements request.Handler. A failed single sign-on is a redirect, but not a success.
+// Describe implements request.Handler. It records the status of the error, if any, because a failed
+// single sign-on responds with a redirect that would look like a success.
 func (c *call) Describe(r audit.Record) audit.Record {
 	if c.Cause != nil {
 		r.Status = failureOf(c.Cause).status
@@ -137,7 +140,7 @@ func (c *call) Fail(err error) {
 	if f.status == http.StatusServiceUnavailable {
 		c.Header().Set("Retry-After", "1")
 	}
-	_ = c.sendJSON(f.status, f) // a failure can always be encoded
+	_ = c.sendJSON(f.status, f) // encoding a failure cannot fail
 }
 
 func (c *call) sendJSON(status int, v any) error {
@@ -153,11 +156,12 @@ func (c *call) send(status int, contentType string, body []byte) {
 	c.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	c.WriteHeader(status)
 	if c.HTTP.Method != http.MethodHead {
-		_, _ = c.Write(body) // only fails if the client has left
+		_, _ = c.Write(body) // fails only if the client has disconnected
 	}
 }
 
-// shortBodyMax limits a body that is read before its sender is known, in bytes.
+// shortBodyMax is the maximum size in bytes of a body that is read before the client is
+// authenticated.
 const shortBodyMax = 16 << 10
 
 // readBody reads a whole body of at most limit bytes.

@@ -1,16 +1,20 @@
 // Package console serves the web console: the embedded page, sign-in, and the user's access to the
 // S3 and admin APIs.
 //
-// The console has no rights of its own. It authenticates a request by its session cookie and passes
-// it to the handlers of the S3 or REST port, which authorize, limit and log it like any other.
-// Gateways keep no session state, so any gateway of a cluster can serve any request.
+// The console has no permissions of its own. It authenticates a request by its session cookie and
+// passes it to the handlers of the S3 or REST port, which authorize, limit and log it like any
+// other. Gateways keep no session state, so any gateway of a cluster can serve any request. These
+// rules apply:
 //
-//  1. A session needs the cookie, which scripts cannot read, and the proof, a random value that
-//     only the page's origin has. Browsers send cookies to every port of a host, including the S3
-//     port, which serves users' own pages.
-//  2. Stored objects never run in the page's origin: their stored headers take no effect, and the
+//  1. A session needs both the cookie, which scripts cannot read, and the proof, a random value
+//     that only the page's origin has. The cookie is not enough, because browsers send cookies to
+//     every port of a host, including the S3 port, which serves users' own pages.
+//  2. Stored objects never run in the page's origin. Their stored headers have no effect, and the
 //     server chooses the content type from a fixed list.
 //  3. All URLs are relative, so a reverse proxy can serve the console under any path.
+//
+// [Server] is the main type. Begin with Server.serve and the table of routes in console.go, then
+// read session.go.
 package console
 
 import (
@@ -41,24 +45,24 @@ import (
 // RESTPath is the path of the console on the REST port.
 const RESTPath = "/console/"
 
-// Config configures a Server. Fields that may be left out say so.
+// Config configures a Server. Optional fields are marked as such.
 type Config struct {
 	Callers *callers.Callers
 	Root    func() *iam.Account
 	Admin   http.Handler // the handler of the REST port
 	Region  string
 
-	URL       *url.URL // the public URL of the page, with a final slash; optional
+	URL       *url.URL // public URL of the page, with a trailing slash; optional
 	S3URL     string   // the public URL of the S3 API; optional
-	S3, REST  net.Addr // the listen addresses, from which default URLs are made; optional
+	S3, REST  net.Addr // listen addresses, from which default URLs are derived; optional
 	TLS       *tls.Config
 	Proxies   []netip.Prefix
 	Dev       bool // requests without a session act as root
-	Plaintext bool // allow sign-in by access key without TLS
+	Plaintext bool // allows sign-in with an access key without TLS
 	OIDC      OIDC // optional
 
 	SessionDuration time.Duration // 12 hours if zero
-	IdleTimeout     time.Duration // ends a body or response that makes no progress; 1 minute if zero
+	IdleTimeout     time.Duration // aborts a transfer that makes no progress; 1 minute if zero
 
 	Log     *zap.Logger
 	Audit   *audit.Log // optional
@@ -66,22 +70,24 @@ type Config struct {
 	Monitor *monitor.Requests // optional
 }
 
-// OIDC configures sign-in by OpenID Connect, which is off without an Issuer.
+// OIDC configures single sign-on with OpenID Connect. It is disabled if Issuer is empty.
 type OIDC struct {
 	Issuer string
 	Label  string   // the provider's name on the sign-in page
 	Scopes []string // requested in addition to openid
-	Roles  []string // names or ARNs to try in order; empty: all roles of root's account
+	// Roles lists the names or ARNs of the roles to try, in order. If it is empty, all roles of root's
+	// account are tried.
+	Roles []string
 }
 
-// Backend is what the console needs from a store that has finished opening.
+// Backend holds the dependencies that are available only after the store has finished opening.
 type Backend struct {
 	S3         http.Handler // the S3 API alone, without the other protocols of its port
 	Identities *identity.Directory
-	OIDC       *oidc.Client // for the issuer of Config.OIDC
+	OIDC       *oidc.Client // client of the issuer in Config.OIDC
 }
 
-// Server is the console. Safe for concurrent use.
+// Server serves the web console. It is safe for concurrent use.
 type Server struct {
 	cfg      Config
 	port     *door.Port
@@ -92,8 +98,8 @@ type Server struct {
 	files    bundle
 }
 
-// New returns a Server. Until Open, only configured users can sign in, and only the admin API
-// responds: that is enough to find out why a cluster does not start.
+// New returns a Server. Until Open is called, only the users from the settings can sign in, and
+// only the admin API responds. That is enough to find out why a cluster does not start.
 func New(cfg Config) *Server {
 	cfg.SessionDuration = cmp.Or(cfg.SessionDuration, 12*time.Hour)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, time.Minute)
@@ -110,7 +116,7 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Open makes the whole console available.
+// Open provides the backend once the store is open, which enables the S3 API and single sign-on.
 func (s *Server) Open(b Backend) { s.backend.Store(&b) }
 
 // Serve serves the console at the root of a port of its own, until Shutdown.
@@ -129,7 +135,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.serve(w, r, strings.TrimPrefix(r.URL.EscapedPath(), RESTPath))
 }
 
-// serveOwnPort also accepts the path of Config.URL as a prefix, for proxies that do not remove it.
+// serveOwnPort handles a request to the console's own port. It also accepts the path of Config.URL
+// as a prefix, for proxies that do not strip it.
 func (s *Server) serveOwnPort(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.EscapedPath()
 	if health := minioHealth[path]; health != "" {
@@ -143,23 +150,22 @@ func (s *Server) serveOwnPort(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, path+"/", http.StatusFound)
 			return
 		}
-		// The prefix may be /s3/ or /api/. Requests for those routes carry the proof, and the
-		// request for the page does not.
+		// The prefix may itself be /s3/ or /api/, which makes the path ambiguous. The proof header tells
+		// the cases apart: API requests carry it, and requests for the page do not.
 		rest, ok := strings.CutPrefix(path, s.cfg.URL.EscapedPath())
 		if route := findRoute(rest); ok && route != nil && route.needsProof == (r.Header.Get(proofHeader) != "") {
 			path = "/" + rest
 		}
 	}
 	if minioPages.MatchString(path) && r.Method == http.MethodGet {
-		w.Header().Set("Location", "./"+strings.Repeat("../", strings.Count(path, "/")-1)) // relative, for proxies
+		w.Header().Set("Location", "./"+strings.Repeat("../", strings.Count(path, "/")-1)) // a relative URL works behind proxies
 		w.WriteHeader(http.StatusFound)
 		return
 	}
 	s.serve(w, r, strings.TrimPrefix(path, "/"))
 }
 
-// minioHealth maps the paths that health checks ask on the port of MinIO's console to those of the
-// REST port.
+// minioHealth maps the health check paths of MinIO's console port to the paths of the REST port.
 var minioHealth = map[string]string{
 	"/minio/health/live": "/health/live", "/minio/health/ready": "/health/ready",
 	"/minio/health/cluster": "/health/ready", "/minio/health/cluster/read": "/health/ready",
@@ -168,13 +174,14 @@ var minioHealth = map[string]string{
 // minioPages matches the pages of MinIO's console, to which READMEs and bookmarks link.
 var minioPages = regexp.MustCompile(`^/(minio|login|browser|buckets|access-keys|identity|policies|tools|settings|dashboard)(/|$)`)
 
-// route is a row of the table of routes.
+// route is an entry of the console's routing table.
 type route struct {
-	path       string // with a final slash, a prefix
+	path       string // a prefix if it ends with a slash
 	needsProof bool
-	// methods has the handlers of requests that the console answers itself.
+	// methods holds the handlers, by HTTP method, of a route that the console serves itself.
 	methods map[string]func(*call) error
-	// forward passes a request to the S3 or admin API. It returns an error only before it has done so.
+	// forward passes a request to the S3 or admin API. It returns an error only if it has not
+	// forwarded the request.
 	forward func(*call) error
 }
 
@@ -195,8 +202,8 @@ var routes = []route{
 	{path: "s3/", needsProof: true, forward: (*call).forwardS3},
 }
 
-// Routes returns the console's routes: the path of one that forwards requests, and else each method
-// with the path.
+// Routes lists the console's routes. A forwarding route is listed as "/PATH", and any other as
+// "METHOD /PATH" for each of its methods.
 func Routes() (names []string) {
 	for _, r := range routes {
 		if r.forward != nil {

@@ -10,15 +10,15 @@ import (
 	"minikv/gateway/rates"
 )
 
-// An address may fail to sign in failuresMax times within failureWindow.
+// A client address may have at most failuresMax failed sign-ins within failureWindow.
 const (
 	failuresMax   = 10
 	failureWindow = time.Minute
-	addressesMax  = 1 << 16 // limits the memory of the counts to a few MiB
+	addressesMax  = 1 << 16 // limits the memory of the counters to a few MiB
 )
 
-// reserveAttempt refuses a client that has failed too often. The attempt counts as a failure unless
-// release is called.
+// reserveAttempt returns an error if the client's address has had too many failed sign-ins.
+// Otherwise it counts this attempt as a failure until release is called.
 func (c *call) reserveAttempt() (release func(), err error) {
 	address := c.client().Address()
 	if wait := c.s.failures.reserve(address, time.Now()); wait > 0 {
@@ -29,8 +29,8 @@ func (c *call) reserveAttempt() (release func(), err error) {
 	return func() { c.s.failures.release(address) }, nil
 }
 
-// failures counts failed sign-ins by client address. The zero value is ready. Safe for concurrent
-// use.
+// failures counts failed sign-ins by client address. The zero value is ready to use, and it is safe
+// for concurrent use.
 type failures struct {
 	mu     sync.Mutex
 	counts map[string]failureCount
@@ -67,7 +67,7 @@ func (f *failures) reserve(address string, now time.Time) (wait time.Duration) {
 	return 0
 }
 
-// release takes back the reservation of an attempt that has not failed.
+// release undoes reserve for an attempt that did not fail.
 func (f *failures) release(address string) {
 	address = limitKey(address)
 	f.mu.Lock()
@@ -78,7 +78,8 @@ func (f *failures) release(address string) {
 	}
 }
 
-// limitKey returns the /64 of an IPv6 address, all of which belongs to one client.
+// limitKey returns the key under which an address is counted. For IPv6 this is the /64 network,
+// because one client usually controls all of it.
 func limitKey(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if err != nil || ip.Unmap().Is4() {

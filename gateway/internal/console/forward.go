@@ -23,7 +23,7 @@ func (c *call) forwardAdmin() error {
 	if err != nil {
 		return err
 	}
-	if op, _ := ops.Find(strings.TrimPrefix(c.path, "api/")); op.Stream && !u.dev { // it ends with the sign-in
+	if op, _ := ops.Find(strings.TrimPrefix(c.path, "api/")); op.Stream && !u.dev { // a streaming response must end when the session expires
 		ctx, cancel := context.WithDeadline(r.Context(), time.UnixMilli(u.Expires))
 		defer cancel()
 		r = r.WithContext(ctx)
@@ -32,8 +32,8 @@ func (c *call) forwardAdmin() error {
 	return nil
 }
 
-// forwardS3 passes s3/BUCKET?x-key=KEY to the S3 API. The key is not in the path, from which
-// browsers and proxies remove segments such as "..".
+// forwardS3 passes s3/BUCKET?x-key=KEY to the S3 API. The key is a query parameter, because
+// browsers and proxies remove segments such as ".." from a path.
 func (c *call) forwardS3() error {
 	u, err := c.authenticate(c.HTTP.Context())
 	if err != nil {
@@ -99,11 +99,11 @@ func objectPath(bucket, key string) string {
 	return path + "/" + strings.NewReplacer("%2F", "/", "+", "%2B").Replace(url.PathEscape(key))
 }
 
-// droppedHeaders are not forwarded: credentials, and those that make an API apply CORS rules or
-// its own origin check.
+// droppedHeaders are removed from forwarded requests. They carry credentials, or would make the API
+// apply CORS rules or its own origin check.
 var droppedHeaders = []string{"Authorization", "Cookie", proofHeader, "X-Amz-Security-Token", "X-Amz-Content-Sha256", "Origin", "Sec-Fetch-Site"}
 
-// apiRequest returns a copy of the request for another target, authenticated as the user.
+// apiRequest returns a copy of the request with the given path and query, authenticated as u.
 func (c *call) apiRequest(u *user, path, query string) (*http.Request, error) {
 	r := c.HTTP.Clone(request.WithConsoleUser(c.HTTP.Context(), u.found))
 	r.RequestURI, r.Body = path, io.NopCloser(c.exchange)
@@ -120,10 +120,11 @@ func (c *call) apiRequest(u *user, path, query string) (*http.Request, error) {
 	return r, nil
 }
 
-// apiResponse is the response of an API on its way to the browser.
+// apiResponse is the http.ResponseWriter for a forwarded request. It adds the console's security
+// headers, and renames an object's stored headers so that the browser ignores them.
 type apiResponse struct {
 	*timedExchange
-	adjust func(http.Header) // called for a successful response; may be nil
+	adjust func(http.Header) // edits the headers of a successful response; may be nil
 	begun  bool
 }
 
@@ -156,7 +157,7 @@ func (w *apiResponse) WriteHeader(status int) {
 			}
 		}
 		setSecurityHeaders(h)
-		h.Set("X-Accel-Buffering", "no") // nginx would hold back the lines of a stream
+		h.Set("X-Accel-Buffering", "no") // otherwise nginx would buffer streaming responses
 		if w.adjust != nil && status < http.StatusMultipleChoices {
 			w.adjust(h)
 		}

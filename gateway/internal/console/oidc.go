@@ -13,21 +13,22 @@ import (
 
 const (
 	callbackPath = "oidc/callback"
-	loginTimeout = 10 * time.Minute // how long a person may take at the provider
-	returnToMax  = 2 << 10          // bytes; leaves room in the cookie for the rest
-	messageMax   = 1 << 10          // bytes of an error that is passed in a URL
+	loginTimeout = 10 * time.Minute // how long a user may take to sign in at the provider
+	returnToMax  = 2 << 10          // in bytes; leaves room for the cookie's other fields
+	messageMax   = 1 << 10          // maximum length in bytes of an error message in a URL
 )
 
-// pendingLogin is the content of the cookie that lasts while the person is at the provider. It is
-// not signed: changing it only breaks the client's own sign-in.
+// pendingLogin is the content of the cookie that holds a sign-in's state while the user is at the
+// provider. It is not signed, because a client that changes it breaks only its own sign-in.
 type pendingLogin struct {
 	oidc.Login
 	Binding  string
 	ReturnTo string
 }
 
-// loginCookie is named after the state, so that several tabs can sign in at once. It is Lax because
-// the browser returns from another site.
+// loginCookie returns the cookie for a pendingLogin. Its name includes the OAuth state, so that
+// several tabs can sign in at the same time. SameSite is Lax because the browser returns from
+// another site.
 func loginCookie(state string) *http.Cookie {
 	return &http.Cookie{Name: "minikv-oidc-" + state, HttpOnly: true, SameSite: http.SameSiteLaxMode}
 }
@@ -74,8 +75,8 @@ func (c *call) startOIDC() error {
 	return c.sendJSON(http.StatusOK, map[string]string{"url": location})
 }
 
-// pageRoute returns the fragment if it is a route of the page that fits into the cookie, and else
-// the start page.
+// pageRoute returns fragment if it is a valid route of the console's page that fits into the
+// cookie. Otherwise it returns the route of the start page.
 func pageRoute(fragment string) string {
 	unescaped := strings.ContainsFunc(fragment, func(r rune) bool { return r <= ' ' || r > '~' })
 	if !strings.HasPrefix(fragment, "#/") || len(fragment) > returnToMax || unescaped {
@@ -88,7 +89,8 @@ func providerFailure(err error) error {
 	return fail(http.StatusBadGateway, "IDPCommunicationError", "Single sign-on failed: %v.", err)
 }
 
-// finishOIDC sends the browser back to the page, which also shows a failure.
+// finishOIDC handles the provider's callback and redirects the browser to the console's page. It
+// passes any error in the URL fragment, for the page to display.
 func (c *call) finishOIDC() error {
 	c.Operation = "console-sign-in"
 	fragment, err := c.completeLogin()
@@ -99,7 +101,7 @@ func (c *call) finishOIDC() error {
 		fragment = "#/sign-in?error=" + strings.ReplaceAll(url.QueryEscape(message), "+", "%20")
 	}
 	c.Header().Set("Location", "../"+fragment)
-	c.Header().Set("Referrer-Policy", "no-referrer") // the URL has the code
+	c.Header().Set("Referrer-Policy", "no-referrer") // this request's URL contains the authorization code
 	c.WriteHeader(http.StatusSeeOther)
 	return nil
 }
@@ -120,7 +122,8 @@ func (c *call) completeLogin() (returnTo string, err error) {
 		reason := strings.TrimSpace(query.Get("error") + " " + query.Get("error_description"))
 		return "", fail(http.StatusForbidden, "AccessDenied", "The provider refused the sign-in: %s", reason)
 	}
-	release, err := c.reserveAttempt() // invented codes must not become a flood of requests to the provider
+	// Limit failures, so that made-up authorization codes cannot flood the provider with requests.
+	release, err := c.reserveAttempt()
 	if err != nil {
 		return "", err
 	}
@@ -133,7 +136,8 @@ func (c *call) completeLogin() (returnTo string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// The cookie gets the path that a browser derives from the URL of session.
+	// Give the cookie the path that a browser would choose by default for a response from /session, as
+	// after a sign-in with an access key.
 	path := page.EscapedPath()
 	if path != "/" {
 		path = strings.TrimSuffix(path, "/")
@@ -160,8 +164,8 @@ func (c *call) assumeRole(identities *identity.Directory, claims *oidc.Claims) (
 	return u, err
 }
 
-// takeLogin reads and removes the cookie of the sign-in with a state, and sets the binding. It also
-// returns the URL of the page that began the sign-in.
+// takeLogin reads and deletes the cookie of the pending sign-in with the given OAuth state, and
+// sets c.binding from it. It also returns the URL of the page that began the sign-in.
 func (c *call) takeLogin(state string) (login pendingLogin, page *url.URL, ok bool) {
 	removed := loginCookie(state)
 	cookie, err := c.HTTP.Cookie(removed.Name)

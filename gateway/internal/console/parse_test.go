@@ -30,7 +30,8 @@ func FuzzS3Target(f *testing.F) {
 	})
 }
 
-// FuzzTicket checks that no ticket, whoever has signed it, selects a type that is not listed.
+// FuzzTicket checks that no ticket, even one with a valid signature, can select a content type
+// outside previewTypes.
 func FuzzTicket(f *testing.F) {
 	for _, showAs := range []string{"", pdfType, "text/html", ".png"} {
 		f.Add((&signedTicket{ticket{Bucket: "bucket", Key: "k", Mode: "show"}, showAs}).encode())

@@ -11,8 +11,8 @@ const (
 	pdfType = "application/pdf"
 )
 
-// previewTypes are the only types under which the console sends an object for display. Each has
-// the stored types and the file extensions that select it.
+// previewTypes lists the only content types with which the console sends an object for display.
+// also holds further stored types, and file extensions, that select the content type.
 var previewTypes = []struct {
 	contentType string
 	also        []string
@@ -35,8 +35,9 @@ var previewTypes = []struct {
 	{pdfType, []string{".pdf"}},
 }
 
-// previewType chooses the content type of an object by its stored type, or else by the extension of
-// its key. kind is image, video, audio or pdf. Both are empty if the object cannot be shown.
+// previewType chooses the content type for displaying an object, by its stored type or else by the
+// extension of its key. kind is image, video, audio or pdf. Both results are empty if the object
+// cannot be displayed.
 func previewType(storedType, key string) (contentType, kind string) {
 	storedType, _, _ = strings.Cut(storedType, ";")
 	for _, name := range []string{strings.TrimSpace(storedType), path.Ext(key)} {

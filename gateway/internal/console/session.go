@@ -17,7 +17,8 @@ import (
 	"minikv/sigv4"
 )
 
-// The proof is a random value that the page keeps in its local storage and sends as a header.
+// The proof is a random value that the console's page keeps in local storage and sends in a header.
+// A session cookie is valid only together with its proof.
 const (
 	proofHeader              = "X-Minikv-Proof"
 	proofLenMin, proofLenMax = 43, 256 // 43 characters hold 256 bits
@@ -25,7 +26,8 @@ const (
 
 var base64URL = base64.RawURLEncoding.Strict()
 
-// binding is the hash of a proof. It may appear in URLs, since the proof cannot be derived from it.
+// A binding is the SHA-256 hash of a proof, which ties a session to the page's origin. It may
+// appear in URLs, because the proof cannot be derived from it.
 type binding [sha256.Size]byte
 
 func bindingOf(proof string) (b binding, ok bool) {
@@ -46,14 +48,16 @@ func parseBinding(text string) (b binding, ok bool) {
 
 func (b binding) String() string { return base64URL.EncodeToString(b[:]) }
 
-// cookieName differs for each origin, because the proof does. Stores on different ports of one host
-// therefore do not replace each other's cookies.
+// cookieName returns the name of the session cookie. It differs for each origin, because the proof
+// does, so stores on different ports of one host do not overwrite each other's cookies.
 func (b binding) cookieName() string { return "minikv-" + hex.EncodeToString(b[:6]) }
 
-// session is the content of the session cookie. It is signed with the secret of its access key, so
-// it ends when that secret changes, and root can sign in while the metadata is unavailable. The
-// signature also covers the binding, which the cookie does not contain: a program on another port
-// that receives the cookie can neither use it nor test guesses of the secret against it.
+// session is the content of the session cookie. The cookie is signed with the secret of the
+// session's access key. The session therefore ends when that secret changes, and root can sign in
+// while the metadata is unavailable.
+//
+// The signature also covers the binding, which the cookie does not contain. A server on another
+// port that receives the cookie can thus neither use it nor test guesses of the secret against it.
 type session struct {
 	ID        string `json:"i"`
 	AccessKey string `json:"k"`
@@ -61,15 +65,15 @@ type session struct {
 	Expires   int64  `json:"e"`           // Unix time in milliseconds
 }
 
-// user is a session that has been verified.
+// user is a verified session together with its credentials.
 type user struct {
 	session
 	found   *callers.Found
 	binding binding
-	dev     bool // there is no cookie
+	dev     bool // acts as root without a cookie, because Config.Dev is set
 }
 
-// sign returns the signature of a text that belongs to the session.
+// sign returns an HMAC of text that is valid only for this session and purpose.
 func (u *user) sign(purpose, text string) string {
 	mac := hmac.New(sha256.New, []byte(u.found.Secret))
 	mac.Write([]byte(strings.Join([]string{"minikv console " + purpose, u.binding.String(), u.ID, text}, "\n")))
@@ -83,8 +87,8 @@ func (u *user) verifySignature(purpose, text, signature string) bool {
 // cookieMax is the size of the largest cookie that browsers keep, in bytes.
 const cookieMax = 4096
 
-// startSession sets the cookie. With an empty path, it applies to the directory of the request's
-// URL, whatever a proxy has made of that.
+// startSession sets the session cookie for u. If path is empty, the browser applies the cookie to
+// the directory of the URL that it requested, which also works behind a proxy.
 func (c *call) startSession(u *user, path string, secure bool) error {
 	u.ID = rand.Text()
 	content, err := json.Marshal(u.session)
@@ -141,7 +145,8 @@ func (c *call) verifyCookie(ctx context.Context) (*user, error) {
 		return nil, errNotSignedIn
 	case err != nil:
 		return nil, err
-	case u.found == nil && !opened: // the key may be in the metadata
+	// The store is still opening, and the key may be in the metadata that cannot be read yet.
+	case u.found == nil && !opened:
 		return nil, errStarting
 	case !u.verifySignature("session", text, signature):
 		return nil, errNotSignedIn
@@ -149,7 +154,7 @@ func (c *call) verifyCookie(ctx context.Context) (*user, error) {
 	return u, nil
 }
 
-// lookupWait limits how long a request that can do without its user waits for the metadata.
+// lookupWait limits how long currentUser waits for the metadata.
 const lookupWait = 5 * time.Second
 
 // currentUser returns the user of the request's session, or nil if there is none or the metadata

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/buildinfo"
 )
 
-// sessionInfo is what the page needs to start.
+// sessionInfo is the response to GET /session, which the console's page reads when it starts.
 type sessionInfo struct {
 	User             *userInfo `json:"user"`
 	KeySignIn        bool      `json:"key_sign_in"`
@@ -31,8 +31,8 @@ type userInfo struct {
 	ARN         string    `json:"arn"`
 	Account     string    `json:"account"`
 	Kind        string    `json:"kind"`
-	Root        bool      `json:"root"`         // of the store
-	AccountRoot bool      `json:"account_root"` // of its account
+	Root        bool      `json:"root"`         // the user is the store's root
+	AccountRoot bool      `json:"account_root"` // the user is the root of its account
 	AccessKey   string    `json:"access_key,omitempty"`
 	Expires     time.Time `json:"expires"`
 }
@@ -57,7 +57,7 @@ func (u *user) info() *userInfo {
 	return info
 }
 
-// sendSession describes the server and the user, who may be nil.
+// sendSession responds with a sessionInfo. u is nil if no user is signed in.
 func (c *call) sendSession(u *user) error {
 	cfg, page := &c.s.cfg, c.pageURL()
 	info := sessionInfo{
@@ -75,6 +75,8 @@ func (c *call) sendSession(u *user) error {
 	return c.sendJSON(http.StatusOK, info)
 }
 
+// keySignInRefusal returns the reason why sign-in with an access key is not allowed for this
+// request, or "" if it is allowed.
 func (c *call) keySignInRefusal() string {
 	if err := c.checkOwnOrigin(); err != nil {
 		return failureOf(err).Message
@@ -86,8 +88,8 @@ func (c *call) keySignInRefusal() string {
 		"Set tls-cert and tls-key, use a proxy with HTTPS, or open the console at localhost. On a trusted network, set console.plaintext."
 }
 
-// getSession also responds if the session cannot be verified, as without a quorum: the page then
-// offers the form with which root can sign in.
+// getSession responds even if the session cannot be verified, for example without a quorum. The
+// page then shows the sign-in form, which root can still use.
 func (c *call) getSession() error {
 	c.Quiet = true
 	return c.sendSession(c.currentUser())
@@ -134,7 +136,7 @@ func (c *call) signIn() error {
 
 func (c *call) signOut() error {
 	c.Operation = "console-sign-out"
-	if u := c.currentUser(); u != nil { // for the audit log
+	if u := c.currentUser(); u != nil { // identify the user in the audit log
 		c.Account = u.found.Account
 	}
 	http.SetCookie(c, &http.Cookie{Name: c.binding.cookieName(), MaxAge: -1, HttpOnly: true, SameSite: http.SameSiteStrictMode})

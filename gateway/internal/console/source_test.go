@@ -12,8 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The bundle records a hash of its source, which src/build.mjs computes in the same way. This test
-// needs no Node.js; CI also bundles the source again and compares the result.
+// TestBundleMatchesSource checks that the committed bundle was built from the current source, by
+// comparing the hash that src/build.mjs has recorded. It needs no Node.js. CI also rebuilds the
+// bundle and compares the result.
 func TestBundleMatchesSource(t *testing.T) {
 	source := os.DirFS("src")
 	var files []string

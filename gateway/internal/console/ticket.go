@@ -20,20 +20,21 @@ import (
 
 const (
 	downloadPath = "download"
-	// selectionMax is the largest request of objects/zip, in bytes.
+	// selectionMax is the maximum size in bytes of a request for the objects/zip operation.
 	selectionMax = 4 << 20
-	// ticketURLMax keeps a URL within the 8 KiB that proxies allow for a request line.
+	// ticketURLMax is the length of the longest ticket that is put into a URL. It keeps the request
+	// line within the 8 KiB that proxies allow.
 	ticketURLMax = 6 << 10
 )
 
-// ticket describes one download. Images, players and links cannot send the proof, so the page
-// exchanges it for a URL that contains a signed ticket. That URL works only together with the
-// cookie of the same session, and the API authorizes each request for it.
+// A ticket describes one download. Images, media players and links cannot send the proof header, so
+// the page first requests a URL that contains a signed ticket. That URL works only together with
+// the cookie of the same session, and the API still authorizes each request for it.
 type ticket struct {
 	Bucket    string `json:"bucket,omitempty"`
 	Key       string `json:"key,omitempty"`
 	VersionID string `json:"version_id,omitempty"`
-	Mode      string `json:"mode,omitempty"` // of an object: show or save
+	Mode      string `json:"mode,omitempty"` // "show" or "save"; only for a single object
 
 	Zip *struct {
 		Keys     []string `json:"keys,omitempty"`
@@ -46,16 +47,16 @@ type ticket struct {
 	} `json:"backup,omitempty"`
 }
 
-// signedTicket adds what the server has decided.
+// signedTicket is a ticket together with the content type that the server has chosen for it.
 type signedTicket struct {
 	ticket
-	ShowAs string `json:"show_as,omitempty"` // one of previewTypes
+	ShowAs string `json:"show_as,omitempty"` // a content type from previewTypes, or empty
 }
 
 type ticketResponse struct {
 	URL  string `json:"url"`
 	Type string `json:"type,omitempty"` // image, video, audio or pdf
-	// Form has the fields to post to URL, if the ticket is too long to be a part of it.
+	// Form holds the fields to POST to URL, if the ticket is too long to be part of the URL.
 	Form map[string]string `json:"form,omitempty"`
 }
 
@@ -122,19 +123,20 @@ func marshal(v any) []byte {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // it gets only strings
+	_ = e.Encode(v) // cannot fail, because callers pass only strings and lists of strings
 	return out.Bytes()
 }
 
 func (t *signedTicket) encode() string {
 	var out bytes.Buffer
-	w, _ := flate.NewWriter(&out, flate.DefaultCompression) // the level is valid
-	_, _ = w.Write(marshal(t))                              // a buffer takes everything
+	w, _ := flate.NewWriter(&out, flate.DefaultCompression) // fails only for an invalid level
+	_, _ = w.Write(marshal(t))                              // writes to a bytes.Buffer cannot fail
 	_ = w.Close()
 	return base64URL.EncodeToString(out.Bytes())
 }
 
-// decodeTicket checks even a ticket with a valid signature, because users can sign their own.
+// decodeTicket decodes and validates a ticket. A valid signature does not make a ticket
+// trustworthy, because users know their secret keys and can sign their own tickets.
 func decodeTicket(text string) (*signedTicket, error) {
 	t := new(signedTicket)
 	compressed, err := base64URL.DecodeString(text)
@@ -166,8 +168,8 @@ func setBody(r *http.Request, body []byte) {
 	r.Header.Del("Content-Type")
 }
 
-// headObject returns the stored type of a ticket's object. It also lets the page show an error,
-// which it would not see once the browser has begun the download.
+// headObject returns the stored content type of a ticket's object. Checking the object in advance
+// also lets the page show an error, which it could not see once the browser has begun the download.
 func (c *call) headObject(u *user, t *ticket) (storedType string, err error) {
 	r, err := c.objectRequest(u, t)
 	if err != nil {
@@ -182,7 +184,7 @@ func (c *call) headObject(u *user, t *ticket) (storedType string, err error) {
 		return head.header.Get("Content-Type"), nil
 	}
 	f := failure{status: head.status}
-	for name, values := range head.header { // their names are not canonical
+	for name, values := range head.header { // Header.Get would miss these lower-case names
 		switch name {
 		case "x-minio-error-code":
 			f.Code = values[0]
@@ -203,7 +205,7 @@ func (h *headResponse) Header() http.Header         { return h.header }
 func (h *headResponse) WriteHeader(status int)      { h.status = status }
 func (h *headResponse) Write(p []byte) (int, error) { return len(p), nil }
 
-// download serves what a ticket describes.
+// download verifies a ticket and serves the object, ZIP archive or backup that it describes.
 func (c *call) download() error {
 	method, query := c.HTTP.Method, c.HTTP.URL.Query()
 	if method != http.MethodGet && method != http.MethodHead && method != http.MethodPost {
@@ -223,7 +225,7 @@ func (c *call) download() error {
 		if err != nil {
 			return err
 		}
-		text, method = strings.TrimPrefix(string(body), "ticket="), http.MethodGet // base64url needs no escapes
+		text, method = strings.TrimPrefix(string(body), "ticket="), http.MethodGet // base64url text needs no form decoding
 	}
 	if !u.verifySignature("ticket", text, query.Get("signature")) {
 		return fail(http.StatusForbidden, "AccessDenied", "The download link is damaged or belongs to another session. Start the download again in the console.")
@@ -251,10 +253,11 @@ func (c *call) downloadObject(u *user, t *signedTicket, method string) error {
 	}
 	r.Method = method
 	return c.serveS3(c.apiResponse(func(h http.Header) {
-		// An <img> shows an attachment too, and never runs the scripts of an SVG.
+		// Send an SVG as an attachment, so that opening its URL cannot run its scripts. An <img> element
+		// still displays it.
 		inline := t.ShowAs != "" && t.ShowAs != svgType
 		setPresentation(h, cmp.Or(t.ShowAs, "application/octet-stream"), disposition(inline, path.Base(t.Key)))
-		if t.ShowAs == pdfType { // browsers do not start their viewer in a sandbox
+		if t.ShowAs == pdfType { // browsers do not start their PDF viewer in a sandbox
 			h.Set("Content-Security-Policy", "frame-ancestors 'self'")
 		}
 	}), r)

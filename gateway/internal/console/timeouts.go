@@ -7,19 +7,20 @@ import (
 )
 
 const (
-	writePieceMax  = 256 << 10       // how many bytes one write deadline covers
-	discardTimeout = 5 * time.Second // how long net/http may read a body that the handler has left
+	writePieceMax  = 256 << 10       // maximum number of bytes written under one deadline
+	discardTimeout = 5 * time.Second // how long net/http may spend discarding an unread body
 )
 
-// timedExchange is the body of a request and its response. It ends a read or write that makes no
-// progress: the console's connections do not, unlike those of the S3 port. Errors of deadlines are
-// ignored, since they mean that the connection is closed, which the read or write reports.
+// timedExchange wraps a request's body and its http.ResponseWriter, and aborts a read or write that
+// makes no progress. Unlike those of the S3 port, the console's connections have no such timeout
+// themselves. Errors from setting a deadline are ignored, because they mean that the connection is
+// closed, which the read or write then reports.
 type timedExchange struct {
 	http.ResponseWriter
 	body    io.Reader
 	control *http.ResponseController
 	idle    time.Duration
-	ended   bool // the body has been read, or has failed
+	ended   bool // the body has been read completely, or reading it has failed
 }
 
 func newTimedExchange(w http.ResponseWriter, r *http.Request, idle time.Duration) *timedExchange {
@@ -32,7 +33,8 @@ func (t *timedExchange) Read(p []byte) (int, error) {
 	}
 	_ = t.control.SetReadDeadline(time.Now().Add(t.idle))
 	n, err := t.body.Read(p)
-	if err == io.EOF { // the deadline would cancel the request while it is being handled
+	// Clear the deadline, which would otherwise cancel the request while it is still being handled.
+	if err == io.EOF {
 		_ = t.control.SetReadDeadline(time.Time{})
 	}
 	t.ended = err != nil
@@ -49,10 +51,11 @@ func (t *timedExchange) Write(p []byte) (n int, err error) {
 	}
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap lets http.ResponseController reach the underlying writer.
 func (t *timedExchange) Unwrap() http.ResponseWriter { return t.ResponseWriter }
 
-// finish is called after the handler.
+// finish limits the time that net/http spends discarding the rest of an unread body. Call it after
+// the handler has returned.
 func (t *timedExchange) finish() {
 	if !t.ended {
 		_ = t.control.SetReadDeadline(time.Now().Add(min(t.idle, discardTimeout)))
