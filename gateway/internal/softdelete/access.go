@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// This file decides what the caller of a soft delete operation may do.
+// This file has the authorization checks of the soft delete operations.
 
 func (u undo) caller() *iam.Requester { return iam.RequesterOf(u.ctx) }
 
@@ -21,7 +21,8 @@ func (u undo) errDenied(bucket string) error {
 	return u.fail(errs.AccessDenied, "this request needs a policy that allows %s on the bucket %s of your own account", u.spec.Right, bucket)
 }
 
-// may reports whether the caller has the operation's right on a bucket, or on the request's keys.
+// may reports whether the caller is allowed the operation's undo: action on a bucket or, if u.keys
+// is set, on those keys.
 func (u undo) may(b *metapb.BucketRow) bool {
 	if u.keys != nil {
 		return u.caller().MayUseKeys(b.Name, b.Owner, *u.keys)
@@ -29,12 +30,14 @@ func (u undo) may(b *metapb.BucketRow) bool {
 	return u.caller().MayUse(b.Name, b.Owner)
 }
 
-// mayName is may for a bucket of the caller's account that has not been read yet.
+// mayName is like may for a bucket that has not been read yet. It assumes that the caller's account
+// owns the bucket.
 func (u undo) mayName(bucket string) bool {
 	return u.may(&metapb.BucketRow{Name: bucket, Owner: ops.Viewer(u.ctx)})
 }
 
-// requireRoot guards what changes the whole store.
+// requireRoot returns an error unless the caller is root. It guards operations that affect the
+// whole store.
 func (u undo) requireRoot() error {
 	if ops.Viewer(u.ctx) != "" {
 		return u.fail(errs.AccessDenied, "only root may do this for the whole store: name a bucket")
@@ -56,7 +59,8 @@ func withRules(b *metapb.BucketRow, set documents.Set) *iam.Bucket {
 	return &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: documents.RulesOf(set)}
 }
 
-// findToList is find for a request that names the keys below a prefix.
+// findToList is like findMoment for a request that reveals the names of the keys below prefix. It
+// also checks that no policy denies the caller listing them.
 func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, error) {
 	u.keys = &iam.Keys{Prefix: prefix}
 	m, err := u.findMoment(bucket, moment)
@@ -70,8 +74,9 @@ func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, e
 	return m, u.authorizeListing(u.effectiveRules(withRules(m.Bucket, set), m.Deleted))
 }
 
-// effectiveRules returns a bucket with the rules that bind the caller. The root of an account can
-// remove any bucket policy, so that of a deleted bucket, which nobody can change, does not bind it.
+// effectiveRules returns b with the policy and ACL that apply to the caller. For a deleted bucket,
+// none apply to an unrestricted account root: it could normally remove any bucket policy, but the
+// policy of a deleted bucket cannot be changed.
 func (u undo) effectiveRules(b *iam.Bucket, deleted bool) *iam.Bucket {
 	if caller := u.caller(); deleted && caller != nil && caller.Who.Unlimited() {
 		return &iam.Bucket{Name: b.Name, Owner: b.Owner}
@@ -79,12 +84,13 @@ func (u undo) effectiveRules(b *iam.Bucket, deleted bool) *iam.Bucket {
 	return b
 }
 
-// authorizeListing refuses unless the caller may learn the names of the request's keys.
+// authorizeListing returns an error if the caller must not see the names of the request's keys.
 func (u undo) authorizeListing(b *iam.Bucket) error {
 	return u.caller().Authorize(iam.Work{Bucket: b, Keys: *u.keys, Effects: []iam.Action{iam.ListBucket}})
 }
 
-// authorizeRestore refuses a restore that could write or delete what a policy denies the caller.
+// authorizeRestore returns an error if the restore could write or delete something that a policy
+// denies the caller.
 func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 	caller, b := u.caller(), t.bucket
 	if caller != nil && caller.Who.CanonicalID != b.Owner && !q.AllAccounts {
@@ -95,7 +101,7 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 		effects = append(effects, iam.DeleteObject)
 	}
 	if t.Deleted {
-		if !caller.MayUse(b.Name, b.Owner) { // the right on some keys does not bring back the bucket
+		if !caller.MayUse(b.Name, b.Owner) { // permission on some keys is not enough to recreate the bucket
 			return u.errDenied(b.Name)
 		}
 		effects = append(effects, iam.CreateBucket)
@@ -103,35 +109,37 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 	return caller.Authorize(iam.Work{Bucket: u.effectiveRules(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
 }
 
-// authorizeErasure refuses a change that can erase the history of a bucket or of the request's
-// keys, if a policy denies the operation's right on any of them. Root manages the space of all
-// accounts.
+// authorizeErasure authorizes a change that can erase the history of a bucket or of the request's
+// keys. It fails if a policy denies the operation's action on any of those keys. The store's root
+// may erase history in all accounts, because it manages their disk space.
 func (u undo) authorizeErasure(b *metapb.BucketRow) error {
 	keys := cmp.Or(u.keys, new(iam.Keys))
 	return u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *keys, OtherAccounts: true})
 }
 
-// mayUseJob reports whether a restore job is on keys of the caller. b is nil if the bucket is gone.
+// mayUseJob reports whether the caller may perform the operation on all keys of a restore job. b is
+// nil if the job's bucket no longer exists.
 func (u undo) mayUseJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
 	return b != nil && u.may(b) && u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *u.keys}) == nil
 }
 
-// mayListJob reports whether the caller may learn the names of a job's keys.
+// mayListJob reports whether the caller may see the names of a restore job's keys.
 func (u undo) mayListJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
 	return u.authorizeListing(&iam.Bucket{Name: b.Name, Owner: b.Owner}) == nil
 }
 
-// mayRestorePublicACLs reports whether a restore may bring back public ACLs: no policy denies the
-// caller to set them.
+// mayRestorePublicACLs reports whether a restore may bring back public object ACLs, which is the
+// case unless a policy denies the caller s3:PutObjectAcl.
 func (u undo) mayRestorePublicACLs(b *iam.Bucket, deleted bool) bool {
 	return u.caller().Authorize(iam.Work{Bucket: u.effectiveRules(b, deleted), Keys: *u.keys, Effects: []iam.Action{iam.PutObjectACL}, OtherAccounts: true}) == nil
 }
 
-// mayConfigure reports whether the caller may change a bucket's configuration by a restore: it
-// needs the right to restore the whole bucket, and the action of the change itself. The store's
-// root has no actions in other accounts, and needs none with allAccounts.
+// mayConfigure reports whether the caller may change a bucket's configuration through a restore.
+// That requires undo:Restore on the whole bucket, and the S3 action that makes the same change. The
+// store's root has no S3 permissions in other accounts, so with allAccounts it is enough that no
+// policy denies the action.
 func (u undo) mayConfigure(b *iam.Bucket, action iam.Action, allAccounts bool) bool {
 	if u.caller() == nil {
 		return true
@@ -147,7 +155,8 @@ func (u undo) mayConfigure(b *iam.Bucket, action iam.Action, allAccounts bool) b
 	return caller.MayUse(b.Name, b.Owner) && caller.Authorize(work) == nil
 }
 
-// maySetQuota is mayConfigure for the quota, for which either of two actions is enough.
+// maySetQuota is like mayConfigure for the bucket's quota. Either usage:PutQuota or
+// admin:SetBucketQuota must be allowed, and neither may be denied.
 func (u undo) maySetQuota(b *iam.Bucket, allAccounts bool) (allowed bool) {
 	if u.caller() == nil {
 		return true

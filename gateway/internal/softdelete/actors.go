@@ -10,19 +10,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// callersMax bounds the callers that an answer names.
+// callersMax is the maximum number of callers that a response lists.
 const callersMax = 20
 
-// actors collects who has made the changes that a restore looks at.
+// actors counts by caller the changes that a restore has examined. If the restore's filter matches
+// no change, the response lists these callers as a hint.
 type actors struct {
-	matched bool // the restore selects one of them
+	matched bool // the restore's filter has matched at least one change
 	changes map[string]uint64
 }
 
 func (a *actors) add(page *metapb.RestorePlanAnswer) {
-	a.merge(&actors{page.Matched || len(page.Changes) > 0, page.Actors}, true) // an older leader sets only Changes
+	a.merge(&actors{page.Matched || len(page.Changes) > 0, page.Actors}, true) // a leader of an older release does not set Matched
 }
 
+// merge adds other to a. It includes the counts by caller only if withNames is true, and limits the
+// number of distinct callers.
 func (a *actors) merge(other *actors, withNames bool) {
 	a.matched = a.matched || other.matched
 	if a.changes == nil {
@@ -35,7 +38,7 @@ func (a *actors) merge(other *actors, withNames bool) {
 	}
 }
 
-// callers returns those who have made the most changes.
+// callers returns up to callersMax callers, starting with the one that made the most changes.
 func (a *actors) callers() (all []ops.ChangingCaller) {
 	for by, n := range a.changes {
 		c := ops.ChangingCaller{Lifecycle: by == object.LifecycleActor, Changes: n}

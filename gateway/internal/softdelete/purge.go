@@ -16,7 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// This file has the operations that can erase what soft delete keeps.
+// This file has the operations that can permanently erase soft delete history: setting the period,
+// and purging.
 
 func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	op := &metapb.SetSoftDelete{Bucket: q.Bucket}
@@ -60,7 +61,8 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	return a, err
 }
 
-// erasedBy counts what a period would erase at once. It returns nil if no period gets shorter.
+// erasedBy counts the history that the new soft delete period in op would erase immediately. It
+// returns nil if no bucket's period gets shorter.
 func (u undo) erasedBy(op *metapb.SetSoftDelete) (*ops.UndoErased, error) {
 	h, err := u.history(op.Bucket)
 	if err != nil {
@@ -82,7 +84,8 @@ func (u undo) erasedBy(op *metapb.SetSoftDelete) (*ops.UndoErased, error) {
 			if err != nil {
 				return nil, err
 			}
-			// A leader of an older version does not count. All that is kept is the upper bound.
+			// A leader of an older release does not return these counts, so use the bucket's whole history
+			// as an upper bound.
 			page := cmp.Or(a.GetHistory().GetOlder(), &metapb.OlderAnswer{Objects: b.Kept.KeptRows, Bytes: b.Kept.KeptBytes + b.Kept.KeptMetadataBytes})
 			erased.Objects, erased.Bytes, q.After = erased.Objects+page.Objects, erased.Bytes+page.Bytes, page.Next
 		}
@@ -131,7 +134,8 @@ func (u undo) doPurge(op *metapb.PurgeHistory) (*metapb.TrimResult, error) {
 	return r.GetTrimmed(), err
 }
 
-// purgeBuckets ends the histories at once, and then drops their rows.
+// purgeBuckets erases the whole history of buckets. One command makes a history inaccessible, and
+// further commands then delete its rows in batches.
 func (u undo) purgeBuckets(all bool, buckets []*metapb.BucketHistory, a *ops.UndoPurgeAnswer) (err error) {
 	if all {
 		_, err = u.doPurge(new(metapb.PurgeHistory))
@@ -151,7 +155,8 @@ func (u undo) purgeBuckets(all bool, buckets []*metapb.BucketHistory, a *ops.Und
 	return err
 }
 
-// purgeKeys drops the history of some keys, in each bucket that has had the name.
+// purgeKeys erases the history of a key or prefix in each of buckets, which are the current and the
+// deleted buckets with the requested name.
 func (u undo) purgeKeys(q *ops.UndoPurgeRequest, buckets []*metapb.BucketHistory, a *ops.UndoPurgeAnswer) error {
 	for _, b := range buckets {
 		var inSnapshots, ofExisting uint64
@@ -181,7 +186,8 @@ func (u undo) purgeKeys(q *ops.UndoPurgeRequest, buckets []*metapb.BucketHistory
 	return nil
 }
 
-// copiesElsewhere names the other stores that a purge of a bucket does not reach.
+// copiesElsewhere returns notes about the standby site and the remote buckets that may still hold
+// the objects after a purge.
 func copiesElsewhere(b *metapb.BucketRow) (notes []string) {
 	if b.Pair != nil {
 		notes = append(notes, fmt.Sprintf("the other site of %s has a history of its own: purge it there too", b.Name))

@@ -16,29 +16,30 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the changes that a plan names.
+// These constants limit the number of changes that a restore plan lists.
 const (
-	planChangesMax = 1000 // of a bucket
+	planChangesMax = 1000 // for each bucket
 	planTotalMax   = 5000
 )
 
-// target is the restore of one bucket.
+// target describes the restore of one bucket.
 type target struct {
 	*metapb.MomentAnswer
 	spec     *metapb.RestoreSpec
 	settings settings
-	bucket   *iam.Bucket // with the rules of those settings
-	actors   *actors     // whom the pages of its plan have named so far
+	bucket   *iam.Bucket // the bucket with the policy and ACL from settings
+	actors   *actors     // the callers seen in the pages of the plan that were read so far
 }
 
-// restoreReport is what the answer to a restore says besides its plans or jobs.
+// restoreReport collects the parts of the response that a plan and a restore have in common, such
+// as notes and skipped buckets.
 type restoreReport struct {
 	ops.RestoreReport
 	actors actors
 }
 
-// eachTarget calls f for the bucket of a request, or for all buckets. In that case it returns the
-// buckets that can't be restored, instead of failing.
+// eachTarget calls f for the bucket that q names or, if it names none, for every bucket. In the
+// latter case, a bucket that cannot be restored is reported as skipped instead of causing an error.
 func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out restoreReport, err error) {
 	to, err := u.parseMoment(q.To)
 	until, badUntil := u.parseMoment(q.Until)
@@ -55,7 +56,7 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out resto
 	}
 	h, err := u.history(q.Bucket)
 	if err == nil {
-		err = u.meta.RefreshLayout(u.ctx) // for the format level
+		err = u.meta.RefreshLayout(u.ctx) // planSettings needs the current format level
 	}
 	if err != nil {
 		return out, err
@@ -79,7 +80,8 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out resto
 	return out, nil
 }
 
-// restoreName calls f for one of the buckets that have had a name, and reports what that leaves
+// restoreName chooses the bucket to restore among sameName, the current and deleted buckets that
+// share a name. It authorizes the restore, calls f, and adds to out whatever the restore leaves
 // out.
 func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistory, to, until string, out *restoreReport, f func(target) error) error {
 	name := sameName[0].Bucket.Name
@@ -93,7 +95,9 @@ func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistor
 			out.Notes = append(out.Notes, fmt.Sprintf("lack of space has pushed out what was deleted in %s before %s", name, timeText(b.Floor.TimeMs)))
 		case order < 0 && b.DeletedMs > t.At.TimeMs && b.Kept.GetKeptRows() > 0 && (q.Undelete || q.Filtered()):
 			earlier := *q
-			earlier.Bucket = "" // so that it has no spec without objects that return
+			// Resolve it as part of a restore of all buckets, so that spec is nil unless there are objects
+			// to restore.
+			earlier.Bucket = ""
 			e, err := u.resolveTarget(&earlier, sameName, oldest, until)
 			if err != nil {
 				return err
@@ -110,7 +114,8 @@ func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistor
 			"deleted objects: repeat the command with --lifecycle instead of the caller to bring them back"})
 	}
 	if t.actors != nil && q.Filtered() && q.To != "" && t.Complete && t.NotKept != "" && !t.Deleted && t.bucket.Rules.Public() {
-		// The history does not say who has created a bucket, and with which ACL.
+		// The history does not record who created a bucket or with which ACL, so the restore can only
+		// report that the bucket stays public.
 		what := "was created after the moment, and stays public"
 		if t.actors.matched {
 			out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "it " + what})
@@ -123,7 +128,7 @@ func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistor
 	}
 	switch {
 	case t.spec == nil:
-		if !t.Deleted { // no object changes, but a setting may remain
+		if !t.Deleted { // no object changes, but report the settings that cannot be reverted
 			out.Settings = append(out.Settings, t.settings.changes...)
 		}
 		return nil
@@ -150,7 +155,8 @@ func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistor
 	return nil
 }
 
-// checkOwner refuses to bring back a deleted bucket whose account was removed: nobody could use it.
+// checkOwner refuses to restore a deleted bucket whose account has been removed, because no account
+// could use it.
 func (u undo) checkOwner(t target) error {
 	if !t.Deleted || !iam.IsStored(t.Bucket.Owner) {
 		return nil
@@ -164,8 +170,8 @@ func (u undo) checkOwner(t target) error {
 
 func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// resolveTarget resolves the moments of a request for a bucket. It has no spec if a restore of all
-// buckets does not concern this one.
+// resolveTarget resolves the request's moments for one bucket name and builds the restore's spec.
+// The spec is nil if there is nothing to restore in this bucket.
 func (u undo) resolveTarget(q *ops.RestoreRequest, sameName []*metapb.BucketHistory, to, until string) (t target, err error) {
 	bucket := sameName[0].Bucket.Name
 	if t.MomentAnswer, err = u.findMoment(bucket, to); err != nil {
@@ -182,7 +188,7 @@ func (u undo) resolveTarget(q *ops.RestoreRequest, sameName []*metapb.BucketHist
 	case t.Off && !t.Snapshot:
 		return t, u.errOff(bucket)
 	case t.NotKept == "", q.Undelete && to == "", (q.Undelete || filtered) && t.Complete && !alreadyDeleted:
-	case q.Bucket == "" && (t.Complete || alreadyDeleted): // it did not exist then
+	case q.Bucket == "" && (t.Complete || alreadyDeleted): // the bucket did not exist at that moment
 		return t, nil
 	case alreadyDeleted:
 		return t, u.fail(errs.Conflict, "%s: give an earlier moment", t.NotKept)
@@ -218,7 +224,9 @@ func (u undo) resolveTarget(q *ops.RestoreRequest, sameName []*metapb.BucketHist
 			return t, err
 		}
 	}
-	// A deleted bucket that a caller's rules have emptied returns without them, for the next restore.
+	// Run the restore even if it changes no object. It either reverts settings, or recreates a deleted
+	// bucket without the lifecycle rules that emptied it, so that a later restore with --lifecycle can
+	// bring back the objects.
 	if t.Deleted && t.settings.expiredByCallerRules || !t.Deleted && len(t.settings.reverted) > 0 {
 		return t, nil
 	}
@@ -231,17 +239,17 @@ func (u undo) resolveTarget(q *ops.RestoreRequest, sameName []*metapb.BucketHist
 	return t, nil
 }
 
-// deletedBefore is for a deleted bucket that can't be shown as of its moment. It reports whether
-// the moment is too late for that, instead of too early.
+// deletedBefore reports whether a deleted bucket is unavailable at t's moment because it had
+// already been deleted, and not because its history starts later.
 func deletedBefore(sameName []*metapb.BucketHistory, t target) bool {
 	return slices.ContainsFunc(sameName, func(b *metapb.BucketHistory) bool {
 		return bytes.Equal(b.Bucket.Id, t.Bucket.Id) && bytes.Compare(b.Floor.GetStamp(), t.At.Stamp) <= 0 && b.Floor.GetTimeMs() <= cmp.Or(t.At.TimeMs, math.MaxInt64)
 	})
 }
 
-// isNoOp reports whether a restore is known to change nothing, and so needs no job. Of a bucket
-// that exists it reads one page. Only objects that return are a reason to create a deleted one
-// again.
+// isNoOp reports whether a restore is known to change no object, and so needs no job. For an
+// existing bucket, it reads only the first page of the plan. For a deleted bucket, it reads on
+// until it finds a change, because the bucket is recreated only if objects return.
 func (u undo) isNoOp(t target) (idle bool, err error) {
 	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 		idle = len(page.Changes) == 0 && page.Step.Done && (t.Deleted || !t.spec.Partial)
@@ -250,7 +258,7 @@ func (u undo) isNoOp(t target) (idle bool, err error) {
 	return idle, err
 }
 
-// eachPage reads what a restore would do, until f returns false.
+// eachPage calls f with each page of a restore's plan, until f returns false.
 func (u undo) eachPage(t target, f func(*metapb.RestorePlanAnswer) bool) error {
 	q := &metapb.RestorePlanQuery{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec}
 	for {
@@ -271,7 +279,8 @@ func (u undo) readPlan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, e
 	return page, err
 }
 
-// planOf goes through all that the restore of a bucket would do, and names the first changes.
+// planOf reads the whole plan for one bucket. It counts all changes, and lists at most the given
+// number of them.
 func (u undo) planOf(t target, changes int) (*ops.BucketPlan, error) {
 	p := &ops.BucketPlan{
 		Bucket: t.Bucket.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: t.settings.lock != nil, Lifecycle: t.settings.hasExpiryRules,
@@ -300,7 +309,7 @@ func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 	u.keys = &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
 	out, err := u.eachTarget(q, func(t target) error {
 		changesMax := min(left, planChangesMax)
-		if u.authorizeListing(u.effectiveRules(t.bucket, t.Deleted)) != nil { // the plan then has only counts
+		if u.authorizeListing(u.effectiveRules(t.bucket, t.Deleted)) != nil { // without permission to list the keys, return only counts
 			changesMax = 0
 		}
 		p, err := u.planOf(t, changesMax)
@@ -351,8 +360,8 @@ func jobOf(row *metapb.RestoreRow) ops.RestoreJob {
 	return job
 }
 
-// jobs lists the jobs on the keys that the caller may use. Root also sees those of buckets that are
-// gone, and those of other accounts without their keys.
+// jobs lists the restore jobs on keys for which the caller is authorized. Root also sees the jobs
+// of other accounts and of buckets that no longer exist, but without the names of conflicting keys.
 func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{NowMs: u.now.UnixMilli()})
 	if err != nil {
@@ -364,7 +373,7 @@ func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 	}
 	asked := new(metapb.RestoresQuery)
 	for _, text := range q.IDs {
-		id, _ := hex.DecodeString(text) // a malformed one is reported below
+		id, _ := hex.DecodeString(text) // a malformed ID is reported below as an unknown job
 		asked.Ids = append(asked.Ids, id)
 	}
 	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: asked}})
@@ -408,7 +417,7 @@ func (u undo) cancel(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 			return nil, err
 		}
 		a.Jobs[i] = jobOf(r.GetRestore())
-		a.Jobs[i].Conflicts = job.Conflicts // as far as the caller may see them
+		a.Jobs[i].Conflicts = job.Conflicts // jobs has already hidden the keys that the caller may not see
 	}
 	return a, nil
 }

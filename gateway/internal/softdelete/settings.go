@@ -18,27 +18,32 @@ import (
 
 // settings is the configuration of a bucket as a restore will leave it.
 type settings struct {
-	documents            documents.Set
-	lock                 *metapb.LockDefault
-	hasExpiryRules       bool
-	reverted             []*metapb.PastSettingRef
-	changes              []ops.SettingChange // all that the restore selects, reverted or not
-	expiredByCallerRules bool                // the caller changed the lifecycle rules, and rules have deleted objects
+	documents      documents.Set
+	lock           *metapb.LockDefault
+	hasExpiryRules bool
+	// the settings that the restore reverts
+	reverted []*metapb.PastSettingRef
+	changes  []ops.SettingChange // all selected changes, including those that are not reverted
+	// expiredByCallerRules is true if the caller whose changes are reverted has changed the lifecycle
+	// rules, and lifecycle rules have deleted objects.
+	expiredByCallerRules bool
 }
 
-// revertsSettings reports whether a restore concerns the configuration: it reverts what one caller
-// did, or it returns a deleted bucket to a moment.
+// revertsSettings reports whether a restore also reverts the bucket's configuration. It does so if
+// it reverts the changes of one caller, or returns a deleted bucket to a moment.
 func revertsSettings(q *ops.RestoreRequest, t target) bool {
 	return q.AccessKey != "" || q.User != "" || t.Deleted && !q.Undelete
 }
 
-// policyFirst orders the changes. The policy decides who may make the others.
+// policyFirst sorts setting changes by name, with the bucket policy first, because the restored
+// policy decides whether the caller may revert the other settings.
 func policyFirst(a, b *metapb.SettingChange) int {
 	name := func(c *metapb.SettingChange) string { return strings.TrimPrefix(c.Was.Name, "policy") }
 	return strings.Compare(name(a), name(b))
 }
 
-// planSettings finds the configuration that the objects of a restore return to.
+// planSettings determines which setting changes the restore reverts, and the configuration that the
+// bucket will then have.
 func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err error) {
 	s.lock, s.hasExpiryRules = t.Bucket.Lock, t.Bucket.Expires
 	if s.documents, err = documentsOf(t.MomentAnswer); err != nil || !revertsSettings(q, t) {
@@ -88,8 +93,8 @@ func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err err
 
 const lifecycleName = "lifecycle"
 
-// lifecycleHasDeleted reports whether a restore like t would bring back objects if it selected the
-// changes of lifecycle rules.
+// lifecycleHasDeleted reports whether lifecycle rules have deleted objects within the keys and the
+// time range of t.
 func (u undo) lifecycleHasDeleted(t target) (some bool, err error) {
 	t.spec = proto.CloneOf(t.spec)
 	t.spec.AccessKey, t.spec.User = "", object.LifecycleUser
@@ -100,14 +105,15 @@ func (u undo) lifecycleHasDeleted(t target) (some bool, err error) {
 	return some, err
 }
 
-// manualSettingCommands name the commands for the settings that a restore leaves to a person.
-// Setting them checks other stores and pools, or erases history.
+// manualSettingCommands lists the settings that a restore never reverts, each with the command that
+// changes it. Changing them requires checks of other stores or pools, or erases history.
 var manualSettingCommands = map[string]string{
 	object.ReplicationDocument: "minikv replicate", object.RemotesDocument: "minikv remote", object.OriginDocument: "minikv origin",
 	object.SettingStorage: "minikv storage", object.SettingSoftDelete: "minikv undo set",
 }
 
-// whyItRemains explains why nobody's restore reverts a change. It is empty if one can.
+// whyItRemains returns the reason why a setting change cannot be reverted, regardless of the
+// caller's permissions. It returns "" if the change can be reverted.
 func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) string {
 	b, was := t.Bucket, c.Was
 	switch {
@@ -115,7 +121,7 @@ func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) stri
 		return "somebody else has changed it later"
 	case manualSettingCommands[was.Name] != "":
 		return "a restore does not revert it: correct it with " + manualSettingCommands[was.Name]
-	case q.Undelete && q.To == "" && !t.Deleted: // that would reach back through the whole period
+	case q.Undelete && q.To == "" && !t.Deleted: // without --since, it would revert the whole period's changes
 		return "an undelete reverts it only with --since"
 	case was.Name != object.SettingVersioning:
 	case was.Versioning == metapb.Versioning_UNVERSIONED:
@@ -126,8 +132,8 @@ func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) stri
 	return ""
 }
 
-// whyNotAllowed explains why the caller may not bring back a setting, under the documents that the
-// bucket will have by then. It is empty if the caller may.
+// whyNotAllowed returns the reason why the caller may not restore the setting was, or "" if the
+// caller may. set holds the bucket's documents as restored so far.
 func (u undo) whyNotAllowed(q *ops.RestoreRequest, t target, set documents.Set, was *metapb.Setting) string {
 	b := u.effectiveRules(withRules(t.Bucket, set), t.Deleted)
 	var action iam.Action
@@ -153,7 +159,8 @@ func (u undo) whyNotAllowed(q *ops.RestoreRequest, t target, set documents.Set, 
 	return ""
 }
 
-// revert adds a change to those that the restore reverts, and returns what remains of it.
+// revert adds c to the changes that the restore reverts, and applies it to s. If c can be reverted
+// only partly or not at all, remains explains why.
 func (s *settings) revert(b *metapb.BucketRow, c *metapb.SettingChange, all []*metapb.SettingChange) (remains string, err error) {
 	if c.Buried {
 		remains = "only the last changes are reverted: somebody else has changed it after an earlier one"
@@ -175,7 +182,8 @@ func (s *settings) revert(b *metapb.BucketRow, c *metapb.SettingChange, all []*m
 		if c.Buried && documents.RulesOf(old).Public() {
 			return "somebody else has changed it after an earlier change, and left it public", nil
 		}
-		// A block of public access binds the earlier document, unless it is reverted too.
+		// The earlier document must satisfy the current public access block, unless the restore reverts
+		// that block too.
 		blockReverted := slices.ContainsFunc(all, func(c *metapb.SettingChange) bool { return c.Was.Name == "publicAccessBlock" && !c.Conflict })
 		if !blockReverted && documents.Allowed(old[was.Name], withRules(b, s.documents).Rules) != nil {
 			return "the bucket's public access block or ownership controls do not allow the earlier one", nil

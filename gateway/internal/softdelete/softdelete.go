@@ -1,5 +1,8 @@
-// Package softdelete implements the admin operations of soft delete: periods, snapshots,
-// differences, point-in-time restores and purges. It authorizes each bucket and key itself.
+// Package softdelete implements the admin operations of soft delete: retention periods, snapshots,
+// diffs, point-in-time restores and purges. It authorizes access to each bucket and key itself.
+//
+// Begin with [Operations], which maps each operation to a method of the per-request type undo.
+// restore.go plans and starts restores, and access.go has the authorization checks.
 package softdelete
 
 import (
@@ -20,13 +23,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// undo does the operations of soft delete for one request.
+// undo holds the state of one request to a soft delete operation. It is named after the `minikv
+// undo` command.
 type undo struct {
 	ctx  context.Context
 	meta metadata.Store
 	now  time.Time
 	spec ops.Spec
-	keys *iam.Keys // that the request concerns; nil: whole buckets
+	keys *iam.Keys // the keys that the request affects, or nil for whole buckets
 }
 
 func handle[Q, A any](s store, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) ops.Handler {
@@ -35,13 +39,13 @@ func handle[Q, A any](s store, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) op
 	})
 }
 
-// store is what all requests share.
+// store holds the dependencies that all requests share.
 type store struct {
 	meta metadata.Store
 	now  func() time.Time
 }
 
-// Operations returns the handlers of this package.
+// Operations returns the handlers of all soft delete operations.
 func Operations(meta metadata.Store, now func() time.Time) []ops.Handler {
 	s := store{meta, now}
 	return []ops.Handler{
@@ -56,15 +60,15 @@ func (u undo) fail(kind errs.Kind, format string, args ...any) error {
 	return errs.E(u.spec.Name, kind, format, args...)
 }
 
-// inUse reports whether the store has the format level of soft delete. A command of that level
-// would raise it, even if the command is refused.
+// inUse reports whether the store has reached the format level of soft delete. Callers check this
+// before they propose a soft delete command, which would raise the level even if it is refused.
 func (u undo) inUse() (bool, error) {
 	err := u.meta.RefreshLayout(u.ctx)
 	return u.meta.Layout().GetCluster().GetLevel() >= object.LevelSoftDelete, err
 }
 
-// checkMayRaiseLevel refuses the first use of soft delete in an upgraded store to everybody but
-// root: it raises the format level for good.
+// checkMayRaiseLevel allows only root to be the first to use soft delete in an upgraded store,
+// because that raises the format level irreversibly.
 func (u undo) checkMayRaiseLevel() error {
 	if inUse, err := u.inUse(); err != nil || inUse || ops.Viewer(u.ctx) == "" {
 		return err
@@ -72,7 +76,7 @@ func (u undo) checkMayRaiseLevel() error {
 	return u.fail(errs.AccessDenied, "the store's format level has no soft delete: root must run minikv format raise or minikv undo set first")
 }
 
-// readHistory reads all pages of a query.
+// readHistory reads all pages of a history query and merges them.
 func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
 	all := new(metapb.HistoryAnswer)
 	for {
@@ -89,8 +93,9 @@ func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuer
 	}
 }
 
-// parseMoment translates what a person may write into what object.ParseMoment reads: a time in RFC
-// 3339, or how long ago it was, as in "90m". Empty and "now" give the empty string.
+// parseMoment converts a moment as a user writes it to the form that object.ParseMoment reads. It
+// additionally accepts an RFC 3339 time, and a duration such as "90m" for that long ago. For "" and
+// "now" it returns "".
 func (u undo) parseMoment(text string) (string, error) {
 	t, err := time.Parse(time.RFC3339, strings.ToUpper(text))
 	if m, notMoment := object.ParseMoment(strings.ToLower(text)); notMoment == nil {
@@ -111,7 +116,9 @@ func (u undo) parseMoment(text string) (string, error) {
 	return t.UTC().Format(object.MomentLayout), nil
 }
 
-// history reads what the buckets keep that the caller may use: those that have had a name, or all.
+// history returns the history records of the current and deleted buckets with the given name, or of
+// all buckets if the name is empty. It leaves out the buckets for which the caller is not
+// authorized.
 func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 	if bucket != "" && !u.mayName(bucket) {
 		return nil, u.errDenied(bucket)
@@ -127,7 +134,8 @@ func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 	return h, nil
 }
 
-// existingBucket returns a bucket that is not deleted, if the caller may use it.
+// existingBucket returns the history record of the named bucket. It fails if the bucket is deleted
+// or the caller is not authorized.
 func (u undo) existingBucket(bucket string) (*metapb.BucketHistory, error) {
 	if bucket == "" {
 		return nil, u.fail(errs.Invalid, "the request names no bucket")
@@ -143,7 +151,8 @@ func (u undo) existingBucket(bucket string) (*metapb.BucketHistory, error) {
 	return b, nil
 }
 
-// findMoment resolves a moment of a bucket that the caller may use.
+// findMoment looks up a bucket as it was at a moment, and checks that the caller is authorized for
+// the bucket.
 func (u undo) findMoment(bucket, moment string) (*metapb.MomentAnswer, error) {
 	if !u.mayName(bucket) {
 		return nil, u.errDenied(bucket)
@@ -154,7 +163,8 @@ func (u undo) findMoment(bucket, moment string) (*metapb.MomentAnswer, error) {
 	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Moment{Moment: &metapb.MomentQuery{Bucket: bucket, Moment: moment}}})
 	if err == nil && !u.may(a.GetMoment().GetBucket()) {
 		err = u.errDenied(bucket)
-	} else if errs.Is(err, errs.NoSuchBucket) { // another account must not learn which snapshots there are
+		// The error must not reveal to another account which snapshots exist.
+	} else if errs.Is(err, errs.NoSuchBucket) {
 		if _, notOwn := u.history(bucket); notOwn != nil {
 			err = notOwn
 		}
@@ -162,13 +172,15 @@ func (u undo) findMoment(bucket, moment string) (*metapb.MomentAnswer, error) {
 	return a.GetMoment(), err
 }
 
-// shortened reports whether a bucket has lost to lack of space what its period still covers.
+// shortened reports whether lack of space has evicted history that the bucket's soft delete period
+// still covers.
 func shortened(b *metapb.BucketHistory, now time.Time) bool {
 	begin := now.UnixMilli() - int64(b.KeepS)*1000
 	return b.KeepS > 0 && b.CutMs > begin && b.Floor.GetTimeMs() > begin
 }
 
-// statusPage is the number of buckets from which on a status ends with the next name.
+// statusPage is the number of entries after which a status response is truncated. Buckets with the
+// same name are never split across pages.
 const statusPage = 1000
 
 func (u undo) status(q *ops.UndoStatusRequest) (*ops.UndoStatusAnswer, error) {
@@ -223,7 +235,8 @@ func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
 	if err = cmp.Or(err, object.CheckSnapshotName(q.Name), u.checkMayRaiseLevel()); err != nil {
 		return nil, err
 	}
-	switch { // the command would be refused, but still raise the format level
+	// Check these cases here, because a command that is refused would still raise the format level.
+	switch {
 	case b.Bucket.Origin != 0:
 		return nil, u.fail(errs.Conflict, "bucket %q can have no snapshot while it has an origin", q.Bucket)
 	case at != "" && b.KeepS == 0 && len(b.Snapshots) == 0:
@@ -256,7 +269,8 @@ func (u undo) setSnapshot(op *metapb.SetSnapshot) (*ops.Snapshot, error) {
 	return snapshotOf(op.Bucket, r.GetSnapshot()), nil
 }
 
-// conflictOfState gives a refusal because of a bucket's state the kind that the admin API knows.
+// conflictOfState converts errs.InvalidBucketState, which the admin API does not know, to
+// errs.Conflict. It returns other errors unchanged.
 func conflictOfState(err error) error {
 	if errs.Is(err, errs.InvalidBucketState) {
 		return errs.E("undo", errs.Conflict, "%s", errs.Message(err))
@@ -338,10 +352,11 @@ func appendChanges(dst []ops.Change, changes []*metapb.Change) []ops.Change {
 	return dst
 }
 
-// shortenedWait bounds what NoteShortened adds to the time of a status.
+// shortenedWait limits how long NoteShortened may delay a status response.
 const shortenedWait = 2 * time.Second
 
-// NoteShortened adds to a status that lack of space has cut soft delete periods short.
+// NoteShortened adds a note to st if lack of space has shortened the soft delete history of any
+// bucket.
 func NoteShortened(ctx context.Context, meta metadata.Store, now time.Time, st *ops.StatusAnswer) {
 	if st.SoftDelete == nil || st.SoftDelete.Evicted == 0 {
 		return
@@ -351,7 +366,7 @@ func NoteShortened(ctx context.Context, meta metadata.Store, now time.Time, st *
 	newest := int64(0)
 	h, err := readHistory(ctx, meta, &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()})
 	if err != nil {
-		return // the status says why the metadata cannot be read
+		return // the status already reports why the metadata cannot be read
 	}
 	for _, b := range h.Buckets {
 		if shortened(b, now) {
