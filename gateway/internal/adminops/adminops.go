@@ -1,5 +1,7 @@
-// Package adminops implements the admin operations that work through a gateway's object layer:
-// storage rules, origins, the workers of buckets, and the verification of contents.
+// Package adminops implements the admin operations that need a gateway's object layer: storage
+// rules, origins, the workers of buckets, and the verification of object contents.
+//
+// Begin with [Operations.Handlers], which collects the handlers of each file.
 package adminops
 
 import (
@@ -13,12 +15,12 @@ import (
 	"minikv/internal/ops"
 )
 
-// Operations has the parts of a gateway that its admin operations use.
+// Operations holds the parts of a gateway that its admin operations use.
 type Operations struct {
 	Objects *objects.Objects
-	Origins *origin.Store    // also the metadata
-	Root    string           // the canonical ID that owns the buckets which are created for origins
-	Region  string           // of those buckets
+	Origins *origin.Store    // also serves as the client of the metadata
+	Root    string           // canonical ID of root's account, which owns buckets created for origins
+	Region  string           // region of the buckets that are created for origins
 	Now     func() time.Time // the node's clock
 }
 
@@ -28,7 +30,8 @@ func (g *Operations) Handlers() []ops.Handler {
 		softdelete.Operations(g.Origins, g.Now))
 }
 
-// AddNotes adds to a status what those features have to report.
+// AddNotes adds notes about shortened soft delete periods and unfinished read-through migrations to
+// a status response.
 func (g *Operations) AddNotes(ctx context.Context, st *ops.StatusAnswer) {
 	softdelete.NoteShortened(ctx, g.Origins, g.Now(), st)
 	g.noteOrigins(ctx, st)

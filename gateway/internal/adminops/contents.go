@@ -12,6 +12,8 @@ import (
 	"minikv/internal/pace"
 )
 
+// verifyContents reads objects and compares their data with their ETags and checksums. It stores
+// the mismatches as findings, and clears the earlier findings of buckets that passed.
 func (g *Operations) verifyContents(ctx context.Context, q *ops.ContentsRequest, progress ops.Progress) (*ops.ContentsAnswer, error) {
 	p := pace.New(nil, q.BytesPerSecond)
 	totals := progress.Throttled()
@@ -19,7 +21,9 @@ func (g *Operations) verifyContents(ctx context.Context, q *ops.ContentsRequest,
 	result, err := g.Objects.VerifyContents(ctx, objects.ContentsOptions{Bucket: q.Bucket, Pace: func(ctx context.Context, n int64) error { return p.Wait(ctx, n, nil) }},
 		func(w objects.WrongContent) error {
 			name := findings.Contents + w.Bucket
-			if w.Kind == "unread" { // the read has reported the replicas
+			// An unreadable object is not a finding here, because the failed read has already reported its
+			// replicas. It only keeps the bucket's earlier findings from being cleared.
+			if w.Kind == "unread" {
 				unread[name] = true
 			} else {
 				found.Add(name, fmt.Sprintf("%s/%s: %s", w.Bucket, w.Key, w.Text))

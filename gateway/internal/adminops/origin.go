@@ -64,7 +64,8 @@ func originLosses(lost []origin.Loss) (all []ops.OriginLoss) {
 	return all
 }
 
-// errUnacceptedLosses is the refusal to end an origin because of losses.
+// errUnacceptedLosses returns the error for ending an origin whose losses have not all been
+// accepted. The message lists them and names the flag that accepts them.
 func errUnacceptedLosses(bucket string, lost []origin.Loss) error {
 	var names, reasons []string
 	for _, l := range lost {
@@ -76,7 +77,7 @@ func errUnacceptedLosses(bucket string, lost []origin.Loss) error {
 		bucket, ops.OriginLacks, strings.Join(reasons, "; "), strings.Join(names, ","))
 }
 
-// setOrigin makes the bucket if it is missing.
+// setOrigin gives a bucket an origin, and creates the bucket if it does not exist.
 func (g *Operations) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.Progress) (*ops.None, error) {
 	bucket, err := object.ParseBucket(q.Bucket)
 	if err != nil {
@@ -86,7 +87,9 @@ func (g *Operations) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 		return nil, err
 	}
-	if b := a.GetBucket(); err == nil && b.Owner != g.Root && b.Origin == 0 { // it would fill the bucket, and end its history
+	// Root must not give another account's bucket an origin, which would add objects to the bucket and
+	// end its soft delete history.
+	if b := a.GetBucket(); err == nil && b.Owner != g.Root && b.Origin == 0 {
 		return nil, errs.E(ops.OriginSet.Name, errs.AccessDenied, "the bucket %s belongs to another account, so root cannot give it an origin", q.Bucket)
 	}
 	from := origin.Origin{Endpoint: q.Endpoint, Bucket: q.From, Region: q.Region, AccessKey: q.AccessKey}
@@ -101,16 +104,17 @@ func (g *Operations) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.
 	return new(ops.None), err
 }
 
-// noteOriginsTimeout bounds what noteOrigins adds to the time of a status.
+// noteOriginsTimeout limits how long noteOrigins may delay a status response.
 const noteOriginsTimeout = time.Second
 
-// noteOrigins adds to a status which buckets show another store, if that is known in time.
+// noteOrigins adds a note to st for each bucket that has an origin. It adds none if the buckets
+// cannot be listed within noteOriginsTimeout.
 func (g *Operations) noteOrigins(ctx context.Context, st *ops.StatusAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, noteOriginsTimeout)
 	defer cancel()
 	all, err := g.Origins.Buckets(ctx)
 	if err != nil {
-		return // the status says why the metadata cannot be read
+		return // the status already reports why the metadata cannot be read
 	}
 	for _, b := range all {
 		st.Notes = append(st.Notes, fmt.Sprintf("bucket %s reads through to %s/%s: run minikv origin copy, then minikv origin end", b.Name, b.Endpoint, b.Bucket))

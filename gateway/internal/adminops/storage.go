@@ -15,7 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// storage does the operations on erasure coding and compression for one request.
+// storage holds the state of one request to an operation on erasure coding and compression
+// settings.
 type storage struct {
 	ctx      context.Context
 	meta     metadata.Store
@@ -58,7 +59,8 @@ func (s storage) bucket(name string) (*metapb.BucketRow, error) {
 	return nil, errs.E(s.name, errs.NoSuchBucket, "there is no bucket %q", name)
 }
 
-// requireBucket refuses a name that is not a bucket's, such as the alias of a snapshot.
+// requireBucket returns an error unless name is an existing bucket. It rejects aliases, such as
+// that of a snapshot.
 func (s storage) requireBucket(name string) error {
 	b, err := s.bucket(name)
 	if err == nil && b.Alias != "" {
@@ -103,8 +105,8 @@ func (s storage) show(q *ops.StorageShowRequest) (*ops.StorageAnswer, error) {
 	return a, err
 }
 
-// settings gives the settings of a bucket, or with nil of the store: for all classes, and for each
-// class that a rule names.
+// settings returns the effective storage settings of bucket b, or of the store if b is nil. There
+// is one entry for the default, and one for each storage class that a rule names.
 func (s storage) settings(b *metapb.BucketRow) (all []ops.StorageSetting) {
 	l := s.meta.Layout()
 	own := map[string]*metapb.StorageRule{"": nil}
@@ -120,7 +122,7 @@ func (s storage) settings(b *metapb.BucketRow) (all []ops.StorageSetting) {
 	for _, class := range slices.Sorted(maps.Keys(own)) {
 		effective, rule := s.objects.StorageOf(b, class), own[class]
 		if class == "" {
-			effective = s.objects.StorageOf(b, "*") // a class that no rule names
+			effective = s.objects.StorageOf(b, "*") // "*" stands for a class that no rule names
 		}
 		x := ops.StorageSetting{
 			Bucket: b.GetName(), Class: class, Code: effective.Code.String(), Compress: effective.Compression.String(),
@@ -144,7 +146,8 @@ func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
 			return nil, err
 		}
 	}
-	// The command raises the format level, which is not worth it for what an older store does anyway.
+	// Below object.LevelPools, skip a rule that only restates the default behavior, because the
+	// command would needlessly raise the format level.
 	isDefault := rule.Pool == nil && rule.Compression == 0 ||
 		q.Bucket == "" && q.Class == "" && rule.GetPool() == 0 && rule.Compression <= uint32(object.CompressOff)
 	if !isDefault || s.meta.Layout().GetCluster().GetLevel() >= object.LevelPools {
@@ -156,7 +159,7 @@ func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
 	return s.show(&ops.StorageShowRequest{Bucket: q.Bucket})
 }
 
-// parseRule checks a request and gives the rule that it asks for.
+// parseRule validates a request and converts it to a storage rule.
 func (s storage) parseRule(q *ops.StorageSetRequest) (*metapb.StorageRule, error) {
 	rule := &metapb.StorageRule{StorageClass: strings.ToUpper(q.Class)}
 	if q.Code == "" && q.Compress == "" {

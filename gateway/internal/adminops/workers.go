@@ -11,13 +11,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// workerCall is one request about the workers of buckets.
+// workerCall holds the state of one request to list, skip or acknowledge the workers of buckets.
 type workerCall struct {
 	*ops.WorkerRequest
 	ctx    context.Context
 	meta   metadata.Store
 	op     string
-	root   string // the owner of root's buckets
+	root   string // canonical ID of root's account
 	answer *ops.WorkersAnswer
 }
 
@@ -42,7 +42,7 @@ func (g *Operations) workerOps() []ops.Handler {
 	}
 }
 
-// selectedWorkers reads the workers that the request names, including those of deleted buckets.
+// selectedWorkers reads the workers that match the request, including those of deleted buckets.
 func (c workerCall) selectedWorkers() ([]*metapb.WorkerRow, error) {
 	if err := c.meta.RefreshLayout(c.ctx); err != nil {
 		return nil, err
@@ -87,8 +87,9 @@ func (c workerCall) addOldestChangesOfFailing(rows []*metapb.WorkerRow) (err err
 	return err
 }
 
-// addOldestChange adds the oldest change that a worker has not delivered to the answer. Only root
-// learns it, for its own buckets, because the rights to manage workers do not include listing.
+// addOldestChange adds the oldest change that a worker has not delivered to the response. It does
+// so only for root and root's own buckets, because the change reveals a key, and the permission to
+// manage workers does not include listing keys.
 func (c workerCall) addOldestChange(w *metapb.WorkerRow) error {
 	a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: &metapb.ChangesQuery{BucketId: w.BucketId, Worker: w.Name, Limit: 1}}})
 	for _, change := range a.GetChanges().GetChanges() {
@@ -104,12 +105,16 @@ func (c workerCall) skip() (skipped uint64, err error) {
 		return 0, errs.E(c.op, errs.Invalid, "name the bucket and the worker; minikv worker ls shows them")
 	}
 	rows, err := c.selectedWorkers()
-	for _, w := range rows { // a deleted bucket comes before a new one with its name
+	// There can be several rows if the bucket was deleted and recreated. The deleted bucket's worker
+	// comes first.
+	for _, w := range rows {
 		at := object.PositionNumber(w.Position)
 		if at == w.Head || skipped > 0 && !c.All {
 			continue
 		}
-		if !c.All && w.Error == "" { // its position may only not be recorded yet
+		// A healthy worker may already have delivered the change without having recorded its position
+		// yet.
+		if !c.All && w.Error == "" {
 			return 0, errs.E(c.op, errs.Conflict, "the worker %s does not fail, so nothing was skipped; --all skips its changes anyway", w.Name)
 		}
 		if err := c.addOldestChange(w); err != nil {
