@@ -13,11 +13,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ambiguous reports whether a store, or a proxy in front of it, may take the path of a key for that
-// of another object. They drop empty and dot segments, read a backslash as a slash, decode twice,
-// read a plus as a space, cut parameters off at a semicolon, trim names, or normalize Unicode.
-// MinIO reads the suffix __XLDIR__ as a slash. Policies are evaluated for the key as it is written,
-// so such a key is requested only if the origin lists exactly that key.
+// ambiguous reports whether the origin, or a proxy in front of it, might resolve the key's URL path
+// to a different object. Servers may drop empty and dot segments, read a backslash as a slash,
+// decode twice, read a plus as a space, cut off parameters at a semicolon, trim names, or normalize
+// Unicode. MinIO reads the suffix __XLDIR__ as a slash. Policies are evaluated for the key as
+// written, so an ambiguous key is requested only if the origin lists exactly that key.
 func ambiguous(key string) bool {
 	for segment := range strings.SplitSeq(key, "/") {
 		if isUnsafeSegment(segment) || strings.HasSuffix(segment, "__XLDIR__") {
@@ -27,15 +27,16 @@ func ambiguous(key string) bool {
 	return strings.ContainsAny(key, "%+;?#") || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r >= unicode.MaxASCII })
 }
 
-// isUnsafeSegment reports whether a file system may not have this part of a path as the name of a
-// folder.
+// isUnsafeSegment reports whether a path segment might not be a valid directory name at an origin
+// that stores objects as files.
 func isUnsafeSegment(s string) bool {
 	return s == "" || s[0] == ' ' || strings.TrimRight(s, ". ") != s || strings.Contains(s, `\`)
 }
 
-// hasPrefix reports false if a prefix has an odd folder and no key of the origin begins with it.
-// A listing with such a prefix proves nothing: for "/private/", MinIO lists the folder private,
-// and puts the slash before each key. So this lists the folder above, from just before the prefix.
+// hasPrefix returns false if prefix has an unsafe segment and no key at the origin begins with it.
+// Otherwise it returns true. Listing such a prefix directly proves nothing: for "/private/", MinIO
+// lists the directory private and prepends the slash to each key. hasPrefix therefore lists the
+// enclosing safe prefix, starting just before prefix.
 func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 	rest := prefix
 	for {
@@ -65,7 +66,7 @@ func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 	return false, nil
 }
 
-// probePage is the size of a page of which mostly only the first key is needed.
+// probePage is the page size for listings of which usually only the first key is needed.
 const probePage = 100
 
 // listed returns the entry of exactly this key in the origin's listing, or nil.
@@ -73,7 +74,7 @@ func (s *source) listed(ctx context.Context, key string) (*listEntry, error) {
 	if some, err := s.hasPrefix(ctx, key); !some {
 		return nil, err
 	}
-	page, err := s.cursor(key, "", "", 1).next(ctx) // a key comes before all that begin with it
+	page, err := s.cursor(key, "", "", 1).next(ctx) // a key sorts before all longer keys that begin with it
 	for i := range page {
 		if page[i].Key == key {
 			return &page[i], nil
@@ -82,7 +83,8 @@ func (s *source) listed(ctx context.Context, key string) (*listEntry, error) {
 	return nil, ignoreInvalidName(err)
 }
 
-// ignoreInvalidName drops the error with which MinIO refuses to list what none of its keys can be.
+// ignoreInvalidName returns nil for the error with which MinIO rejects a prefix that cannot be a
+// valid object name there. It returns other errors unchanged.
 func ignoreInvalidName(err error) error {
 	if strings.HasPrefix(s3client.Code(err), "XMinioInvalid") {
 		return nil
@@ -90,8 +92,8 @@ func ignoreInvalidName(err error) error {
 	return err
 }
 
-// checkMatches refuses an answer to HEAD that does not describe the listed object. row is nil for
-// 404.
+// checkMatches returns an error unless row, which comes from a HEAD response, describes the listed
+// object. row is nil if the response was 404.
 func (f *listEntry) checkMatches(row *metapb.ObjectRow) error {
 	if row != nil && row.Size == f.Size && (f.Size == 0 || bytes.Equal(row.Etag, newRow(f.ETag, f.Size, f.LastModified).Etag)) {
 		return nil

@@ -14,8 +14,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// originBody is bytes on their way from the origin. The last of them come only if all are those
-// that the origin has.
+// originBody reads an object's data from the origin. If it has a checksum to verify, it withholds
+// the last bytes until the checksum matches, so that a reader never gets a complete but corrupt
+// object.
 type originBody struct {
 	io.ReadCloser
 	ctx  context.Context
@@ -25,17 +26,19 @@ type originBody struct {
 	key string
 	row *metapb.ObjectRow
 
-	hasher *digest.Hasher // nil: nothing is known of the bytes
+	hasher *digest.Hasher // nil if there is no checksum to verify
 	want   digest.Checksum
-	byETag bool // want is the ETag, which only looks like an MD5 at some stores
+	byETag bool // want comes from the ETag, which is not a real MD5 at some stores
 }
 
-// otherETagsMax is how many objects are read twice before the ETags of an origin are taken not to
-// be MD5s, if none has been one.
+// otherETagsMax is the number of ETags that must turn out not to be MD5s before an origin's ETags
+// are no longer verified, unless one of its ETags has matched. Each such ETag costs a second read
+// of the object.
 const otherETagsMax = 3
 
-// chooseChecksum finds a checksum of the whole. An ETag is one if the object came in one piece, and
-// was not encrypted with a key of its own.
+// chooseChecksum selects the checksum against which the whole object is verified. Without a
+// full-object checksum it uses the ETag, which is an MD5 unless the object is multipart or
+// encrypted with SSE-KMS or SSE-C.
 func (b *originBody) chooseChecksum(h http.Header) {
 	b.want = objects.DigestChecksum(b.row.Checksum)
 	if b.want.Type != digest.FullObject {
@@ -73,8 +76,9 @@ func (b *originBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// verify compares the checksum of the bytes that were read. If they do not match the ETag, the
-// object is read again: the same bytes twice were not damaged on their way, and the ETag is no MD5.
+// verify compares the checksum of the data that was read with the expected one. If the data does
+// not match the ETag, verify downloads the object again. Getting the same bytes twice means that
+// they were not damaged in transit, and that the ETag is not an MD5.
 func (b *originBody) verify(got digest.Checksum) error {
 	if got == b.want {
 		if b.byETag {

@@ -15,27 +15,29 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Copied counts what came from an origin.
+// Copied reports the progress of copying a bucket from its origin.
 type Copied struct {
 	Objects, Bytes uint64
 	Failed         uint64
-	Key, Cause     string // of the last failure
-	// OtherETags counts the copies whose ETag differs from the origin's, which was not an MD5.
+	Key, Cause     string // key and error message of the last failure
+	// OtherETags counts the copies whose ETag differs from the origin's, for example because the
+	// origin's ETag is not an MD5.
 	OtherETags uint64
 }
 
-// copiersMax is how many objects Copy brings at once.
+// copiersMax is the number of objects that CopyReporting copies in parallel.
 const copiersMax = 16
 
-// Copy is CopyReporting without the losses.
+// Copy is like CopyReporting, but does not return the losses.
 func (s *Store) Copy(ctx context.Context, bucket string, progress func(Copied) error) (total Copied, err error) {
 	total, _, err = s.CopyReporting(ctx, bucket, progress)
 	return total, err
 }
 
-// CopyReporting brings all that is still at the origin of a bucket, and reports its progress; an
-// error of tell ends it. Broken off, it goes on where it was: what is here is not copied again. It
-// returns the losses of the bucket, also those of earlier copies.
+// CopyReporting copies all objects that are still only at the bucket's origin. It calls progress
+// after each object, and stops if progress returns an error. An interrupted copy can be resumed,
+// because keys that are known locally are skipped. It returns all losses of the bucket, including
+// those of earlier copies.
 func (s *Store) CopyReporting(ctx context.Context, bucket string, progress func(Copied) error) (total Copied, lost []Loss, err error) {
 	d, b, err := s.document(ctx, bucket)
 	if err == nil && d == nil {
@@ -75,14 +77,15 @@ func (s *Store) CopyReporting(ctx context.Context, bucket string, progress func(
 		})
 		return gctx.Err() == nil
 	})
-	if err = errors.Join(g.Wait(), err); err != nil { // before did is read
+	if err = errors.Join(g.Wait(), err); err != nil { // wait for the goroutines before total is read
 		return total, nil, err
 	}
 	lost, err = s.allLosses(ctx, b, s.retryWhileUnavailable(ctx, b), lost)
 	return total, lost, err
 }
 
-// confirmDeleted makes sure that a listed key which the origin does not serve was deleted there.
+// confirmDeleted handles a key that the origin has listed but then not found. It returns nil if the
+// key has since been deleted there, and an error if the origin still lists it.
 func (s *Store) confirmDeleted(ctx context.Context, b *metapb.BucketRow, key string) error {
 	src, err := s.source(ctx, b)
 	if err != nil {
@@ -95,25 +98,28 @@ func (s *Store) confirmDeleted(ctx context.Context, b *metapb.BucketRow, key str
 	return err
 }
 
-// retryFunc does something, perhaps more than once.
+// A retryFunc calls do, and may call it again if it fails.
 type retryFunc func(do func() error) error
 
 func noRetry(do func() error) error { return do() }
 
-// An origin that restarts or is busy is asked again for some two minutes.
+// retryTriesMax and retryBackoff retry an origin that is restarting or busy for about two minutes.
 const retryTriesMax = 14
 
 var retryBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 20 * time.Second}
 
-// retryWhileUnavailable does again what fails because the origin of a bucket does not answer. What
-// it can't give though it answers fails soon.
+// retryWhileUnavailable returns a retryFunc that retries with backoff while the bucket's origin is
+// unavailable. If the origin is reachable and only this request fails, it gives up after a few
+// attempts.
 func (s *Store) retryWhileUnavailable(ctx context.Context, b *metapb.BucketRow) retryFunc {
 	return func(do func() error) error {
 		refusals := map[string]bool{}
 		for try := 1; ; try++ {
 			err := do()
 			if s3client.Status(err) != 0 && !refusals[err.Error()] && len(refusals) < retryTriesMax {
-				refusals[err.Error()], try = true, 1 // a copy takes several requests, and got to another one
+				// A new error response may mean that the copy, which takes several requests, has made progress,
+				// so restart the count.
+				refusals[err.Error()], try = true, 1
 			}
 			if !errs.Is(err, errs.Unavailable) || try == retryTriesMax {
 				return err
@@ -128,7 +134,7 @@ func (s *Store) retryWhileUnavailable(ctx context.Context, b *metapb.BucketRow) 
 	}
 }
 
-// pingOrigin asks the origin for its bucket.
+// pingOrigin checks that the origin responds to a HEAD request for its bucket.
 func (s *Store) pingOrigin(ctx context.Context, b *metapb.BucketRow) error {
 	src, err := s.source(ctx, b)
 	if err != nil {

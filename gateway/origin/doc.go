@@ -1,28 +1,33 @@
-// Package origin implements read-through migration: a bucket serves the objects of another S3
-// server until all are copied, so that clients can switch before the data.
+// Package origin implements read-through migration. A bucket serves the objects of a bucket on
+// another S3 server, its origin, until all of them have been copied, so that clients can switch to
+// minikv before the data has moved.
 //
-// Store lies between gateway/objects and the coordinators, so no handler knows of origins. A key is
-// known here if it has an object or had one since the bucket has its origin
-// (coordinator/meta/origin.go). Of all other keys the origin decides:
+// [Store] wraps the metadata client that gateway/objects uses, so no request handler needs to know
+// about origins. Begin with [Store.Read] and [Store.Do]. A key is "known locally" if it has an
+// object here, or has had one since the bucket got its origin (see coordinator/meta/origin.go). For
+// all other keys, the origin is authoritative:
 //
-//   - GET and HEAD pass its answer on, with a row made of its headers.
-//   - Listings show both stores, in order. If the origin does not answer they fail: no page is short. One
-//     that takes several reads here is not of one moment.
-//   - Every command that asks what a key has, or changes it, brings the object first. The command then
-//     decides here, as always.
+//   - GET and HEAD return the origin's object, with a row that is built from its response headers.
+//   - Listings merge both stores in key order. They fail if the origin does not respond, so a page
+//     is never silently incomplete. A page that takes several local reads does not show a single
+//     moment.
+//   - A command that reads or depends on a key's current object first copies that object. The
+//     coordinator then decides the command as usual.
 //
-// What happens at once, of a key that is still at the origin:
+// Concurrent operations on a key that is still only at the origin have these outcomes:
 //
-//	             beside a copy of the key                beside a GET of it
-//	PUT          stays: a copy comes only to a key       the GET answers the old object or the new one
-//	             that is not known
-//	DELETE       stays: the key is known then            the GET answers the old object or none
-//	copy         one of them comes                       the same object, from here or from there
-//	end          the copy is refused                     the GET is as old as its beginning
+//	operation     during a copy of the key             during a GET of the key
+//	PUT           the PUT wins, because a copy is      the GET returns the old or the new object
+//	              published only for an unknown key
+//	DELETE        the DELETE wins, because it makes    the GET returns the old object or none
+//	              the key known locally
+//	another copy  one of the copies is published       the GET returns the same object either way
+//	Store.End     the copy is refused                  the GET shows the state at its start
 //
-// A copy keeps the metadata, tags, encryption and locks of its original. What it lacks is a Loss,
-// and End refuses a bucket with losses that were not accepted.
+// A copy keeps the metadata, tags, encryption and locks of its original. A property that it cannot
+// keep is recorded as a [Loss], and [Store.End] refuses a bucket with losses that were not
+// accepted.
 //
-// The origin is only read. It is taken to stand still: who writes there after the switch
-// is not seen, or late.
+// The origin is never written to, and is assumed not to change. A write to the origin after the
+// switch may be seen late or not at all.
 package origin

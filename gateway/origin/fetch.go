@@ -18,22 +18,23 @@ import (
 )
 
 const (
-	fetchTriesMax   = 4 // of an object that changes at the origin
+	fetchTriesMax = 4 // attempts to copy an object that keeps changing at the origin
+	// parts of one object that are copied in parallel
 	partConcurrency = 4
 )
 
-// outcome says what became of a key that was to be copied.
+// outcome is the result of an attempt to copy a key from the origin.
 type outcome uint8
 
 const (
-	notAtOrigin         outcome = iota // the origin does not have it
-	knownLocally                       // it is known here
-	copiedWithOtherETag                // it was copied, and has another ETag here
+	notAtOrigin         outcome = iota // the origin does not have the key
+	knownLocally                       // the key was copied, or was already known locally
+	copiedWithOtherETag                // the key was copied, but the copy has a different ETag
 )
 
-// fetch copies the object of a key here, if it is not known here yet. Who asks for the
-// same key waits for the same copy, which goes on when its clients leave: a large one is
-// there for their next try.
+// fetch copies a key's object from the origin, unless the key is already known locally. Concurrent
+// calls for the same key share one copy. The copy continues if ctx is canceled, so that a large
+// object is there when the client retries.
 func (s *Store) fetch(ctx context.Context, b *metapb.BucketRow, key string) (outcome, error) {
 	done := make(chan singleflight.Result, 1)
 	s.wg.Go(func() {
@@ -54,6 +55,8 @@ func (s *Store) fetch(ctx context.Context, b *metapb.BucketRow, key string) (out
 	}
 }
 
+// copyObject makes one attempt to copy a key's object from the origin, and records the properties
+// that the copy lacks.
 func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, error) {
 	q := &metapb.GetObjectQuery{Bucket: bucket, Key: key}
 	answer, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}})
@@ -76,7 +79,7 @@ func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, er
 	}
 	lost, err := c.inspect(ctx)
 	if err == nil {
-		err = s.Record(ctx, bucket, lost) // first, so that no crash leaves a loss unrecorded
+		err = s.Record(ctx, bucket, lost) // record losses before copying, so that a crash cannot hide them
 	}
 	if err != nil {
 		return notAtOrigin, err
@@ -87,7 +90,7 @@ func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, er
 	}
 	res, err := write(ctx)
 	switch {
-	case errs.Is(err, errs.Precondition): // it is known by now
+	case errs.Is(err, errs.Precondition): // the key became known locally during the copy
 		return knownLocally, nil
 	case err == nil && !bytes.Equal(res.Etag, c.row.Etag):
 		return copiedWithOtherETag, nil
@@ -95,24 +98,25 @@ func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, er
 	return knownLocally, err
 }
 
-// objectCopy is one object on its way.
+// objectCopy holds the state of copying one object from the origin.
 type objectCopy struct {
 	s       *Store
 	src     *source
 	key     string
 	row     *metapb.ObjectRow
-	header  http.Header  // of the origin's answer to HEAD
-	lock    *metapb.Lock // that the copy gets
+	header  http.Header  // the origin's response to HEAD
+	lock    *metapb.Lock // the object lock that the copy gets, or nil
 	permit  objects.Permit
 	brought *metapb.Brought
 }
 
-// encryption is that of the copy: the bucket's default, but none only if the original has none.
+// encryption returns the encryption for the copy. The bucket's or store's default applies if there
+// is one. Otherwise the copy is encrypted in the same way as the original.
 func (c *objectCopy) encryption() objects.Encryption {
 	return objects.Encryption{WithoutDefault: c.row.Seal.GetKind()}
 }
 
-// body opens a part of the bytes; of none there is nothing to ask for.
+// body opens n bytes of the origin's object, starting at off. It sends no request if n is zero.
 func (c *objectCopy) body(ctx context.Context, off, n uint64) (objects.Body, io.Closer, error) {
 	if n == 0 {
 		return objects.Body{}, io.NopCloser(nil), nil
@@ -137,7 +141,7 @@ func (c *objectCopy) putWhole(ctx context.Context) (*metapb.PutResult, error) {
 	})
 }
 
-// putParts copies an object part by part, so that it keeps its ETag.
+// putParts copies a multipart object with the same part boundaries, so that it keeps its ETag.
 func (c *objectCopy) putParts(ctx context.Context) (_ *metapb.PutResult, err error) {
 	sizes, err := c.partSizes(ctx)
 	if err != nil {
@@ -185,7 +189,8 @@ func (c *objectCopy) putParts(ctx context.Context) (_ *metapb.PutResult, err err
 	return c.s.objects.CompleteUpload(ctx, objects.CompleteRequest{UploadTarget: to, Parts: done, Brought: c.brought})
 }
 
-// abort gives the parts up. If it fails, they go with other forgotten uploads.
+// abort aborts the copy's multipart upload. If that fails, the upload is cleaned up later like any
+// other abandoned upload.
 func (c *objectCopy) abort(ctx context.Context, to objects.UploadTarget) {
 	p, err := c.s.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.AbortMultipartUpload, Bucket: object.Bucket(c.permit.Bucket().Name), Key: object.Key(c.key)})
 	if err == nil {
@@ -193,8 +198,9 @@ func (c *objectCopy) abort(ctx context.Context, to objects.UploadTarget) {
 	}
 }
 
-// partSizes of the parts. Most objects have equal ones, but for the last; of others each is asked
-// for.
+// partSizes returns the sizes of the object's parts at the origin. If the size of the first part is
+// consistent with all parts but the last being equal, it assumes that they are. Otherwise it
+// requests the size of each part.
 func (c *objectCopy) partSizes(ctx context.Context) ([]uint64, error) {
 	sizes := make([]uint64, c.row.EtagParts)
 	left := c.row.Size
@@ -206,7 +212,7 @@ func (c *objectCopy) partSizes(ctx context.Context) ([]uint64, error) {
 				return nil, err
 			}
 			n = d.part.GetSize()
-			if d.part == nil { // a store that does not tell: the ETag will be another
+			if d.part == nil { // the origin does not report part sizes, so the ETag may change
 				return splitEvenly(c.row.Size, len(sizes)), nil
 			}
 		}
@@ -219,7 +225,8 @@ func (c *objectCopy) partSizes(ctx context.Context) ([]uint64, error) {
 	return sizes, nil
 }
 
-// splitEvenly cuts a size into parts that an upload may have.
+// splitEvenly splits size into about the given number of parts, each of a size that a multipart
+// upload accepts.
 func splitEvenly(size uint64, parts int) (sizes []uint64) {
 	const mebibyte = 1 << 20
 	n := max((size/uint64(parts)+mebibyte-1)/mebibyte*mebibyte, object.PartBytesMin)

@@ -11,22 +11,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// keyRange says which keys a page is to have.
+// keyRange selects the keys of a listing.
 type keyRange struct {
 	prefix, delimiter string
-	after             string // exclusive, or a common prefix that was shown
-	start, end        string // of a range: inclusive, exclusive; "": no bound
+	after             string // the key or common prefix after which the listing starts
+	start, end        string // inclusive start and exclusive end of a range; empty if unbounded
 }
 
-// localPage is a part of a page as this store has it, at one moment.
+// localPage is the result of one listing query to the local metadata.
 type localPage[E any] struct {
 	entries []E
-	more    bool // entries follow the last one
-	gone    *metapb.Gone
+	more    bool // more entries follow the last one
+	// keys that were deleted locally since the bucket got its origin
+	gone *metapb.Gone
 }
 
-// completeUpTo is the last key up to which the part is complete, but at most limit. "" stands for
-// no bound.
+// completeUpTo returns the last key up to which the page has all entries and all deleted keys, but
+// at most limit. For both limit and the result, "" means no bound.
 func (h *localPage[E]) completeUpTo(key func(E) string, limit string) string {
 	bound := func(last string) {
 		if limit == "" || last < limit {
@@ -42,19 +43,20 @@ func (h *localPage[E]) completeUpTo(key func(E) string, limit string) string {
 	return limit
 }
 
-// lister merges pages of this store with those of the origin.
+// A lister merges local listings with those of the origin. E is the type of an entry.
 type lister[E any] struct {
 	s     *Store
 	b     *metapb.BucketRow
 	want  keyRange
 	limit int
-	// readLocal gives entries of this store after those that it gave last, or after a key beyond them.
+	// readLocal reads up to limit local entries that follow the key after.
 	readLocal func(ctx context.Context, after string, limit int) (localPage[E], error)
 	key       func(E) string
-	convert   func(listEntry) (E, error)
+	// converts an entry of the origin's listing to an E
+	convert func(listEntry) (E, error)
 }
 
-// page gives at most limit entries; more: there are others.
+// page returns up to l.limit merged entries. more reports whether further entries follow.
 func (l *lister[E]) page(ctx context.Context) (all []E, more bool, err error) {
 	src, err := l.s.source(ctx, l.b)
 	if err != nil {
@@ -73,7 +75,8 @@ func (l *lister[E]) page(ctx context.Context) (all []E, more bool, err error) {
 		if moreRemote {
 			end = remote[len(remote)-1].Key
 		}
-		end = local.completeUpTo(l.key, end) // up to end both stores are known, and what is gone here
+		// Up to end, the entries of both stores and the locally deleted keys are all known.
+		end = local.completeUpTo(l.key, end)
 		both, err := l.merge(ctx, local, remote, end)
 		if err != nil {
 			return nil, false, err
@@ -88,12 +91,12 @@ func (l *lister[E]) page(ctx context.Context) (all []E, more bool, err error) {
 	}
 }
 
-// readOrigin is a page of the origin, within the bounds of a range.
+// readOrigin returns the next page of the origin's listing, limited to the range in l.want.
 func (l *lister[E]) readOrigin(ctx context.Context, src *source, after string) (page []listEntry, more bool, err error) {
 	var first []listEntry
 	if l.want.start > after {
 		after = l.want.start
-		d, err := src.lookup(ctx, after, 0) // pages begin behind a key
+		d, err := src.lookup(ctx, after, 0) // a listing excludes its start key, so look it up separately
 		if err != nil {
 			return nil, false, err
 		}
@@ -113,8 +116,8 @@ func (l *lister[E]) readOrigin(ctx context.Context, src *source, after string) (
 	return page, more, nil
 }
 
-// merge puts entries up to end in order. Those of this store hide the origin's, and so
-// does what is gone here.
+// merge returns the entries of both stores up to the key end, in order. An entry of the origin is
+// hidden if its key exists locally or was deleted locally.
 func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []listEntry, end string) (all []E, err error) {
 	known := make(map[string]bool, len(local.entries))
 	for _, e := range local.entries {
@@ -125,7 +128,7 @@ func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []list
 		gone[key] = true
 	}
 	rest := local.entries
-	upTo := func(key string) { // takes those of this store before a key
+	upTo := func(key string) { // appends the local entries that precede key
 		for len(rest) > 0 && (key == "" || l.key(rest[0]) < key) && (end == "" || l.key(rest[0]) <= end) {
 			all, rest = append(all, rest[0]), rest[1:]
 		}
@@ -143,7 +146,7 @@ func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []list
 			}
 			if _, some, err := l.s.objectLister(l.b, &metapb.ListObjectsQuery{Bucket: l.b.Name, Prefix: f.Key}, 0).page(ctx); err != nil {
 				return nil, err
-			} else if !some { // all below the prefix are
+			} else if !some { // all keys below this common prefix were deleted locally
 				continue
 			}
 		}
@@ -158,10 +161,10 @@ func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []list
 	return all, nil
 }
 
-// goneMax is how many keys that are gone come with a page.
+// goneMax is the maximum number of locally deleted keys that one query returns.
 const goneMax = 1000
 
-// objectLister lists current objects.
+// objectLister returns a lister for the current objects that q selects.
 func (s *Store) objectLister(b *metapb.BucketRow, q *metapb.ListObjectsQuery, limit int) *lister[*metapb.ListEntry] {
 	return &lister[*metapb.ListEntry]{
 		s: s, b: b, limit: limit,
@@ -186,8 +189,8 @@ func (s *Store) objectLister(b *metapb.BucketRow, q *metapb.ListObjectsQuery, li
 	}
 }
 
-// checkSameOrigin refuses to go on with a bucket whose origin is another one by now: pages of two
-// would be one.
+// checkSameOrigin returns an error if the bucket's origin has changed or been removed since b was
+// read, because the listing would otherwise mix two states.
 func (s *Store) checkSameOrigin(b, now *metapb.BucketRow) error {
 	if string(now.GetId()) == string(b.Id) && now.Origin == b.Origin {
 		return nil
@@ -196,7 +199,7 @@ func (s *Store) checkSameOrigin(b, now *metapb.BucketRow) error {
 	return errs.E("origin.list", errs.Unavailable, "the origin of the bucket %s was changed or removed during the listing", b.Name)
 }
 
-// rowIn is the row that a key of the list has here.
+// rowIn returns the object row that represents the origin's entry in bucket b.
 func (f *listEntry) rowIn(b *metapb.BucketRow) *metapb.ObjectRow {
 	row := f.row
 	if row == nil {
@@ -221,16 +224,17 @@ func (s *Store) listObjects(ctx context.Context, b *metapb.BucketRow, q *metapb.
 	return &metapb.Answer{A: &metapb.Answer_ListObjects{ListObjects: a}}, err
 }
 
-// listVersions shows what is at the origin as the null version of its key.
+// listVersions lists versions from both stores. An object that is only at the origin appears as the
+// null version of its key.
 func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb.ListVersionsQuery) (*metapb.Answer, error) {
 	a := &metapb.ListVersionsAnswer{Bucket: b}
-	at, version := q.After, q.AfterVersion // where the last entry of this store was
+	at, version := q.After, q.AfterVersion // position of the last local entry that was read
 	l := &lister[*metapb.VersionEntry]{
 		s: s, b: b, limit: int(q.Limit), want: keyRange{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After},
 		readLocal: func(ctx context.Context, after string, limit int) (h localPage[*metapb.VersionEntry], err error) {
 			part := proto.CloneOf(q)
 			part.After, part.AfterVersion, part.Limit, part.WantGone = after, nil, uint32(limit), goneMax
-			if after == at { // else all of its versions were shown
+			if after == at { // continue within the key only if the last read stopped there
 				part.AfterVersion = version
 			}
 			r, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: part}})
@@ -258,7 +262,7 @@ func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb
 	return &metapb.Answer{A: &metapb.Answer_ListVersions{ListVersions: a}}, err
 }
 
-// decodeRow is the row of an entry; nil: it is a common prefix.
+// decodeRow returns the object row of a list entry, or nil if the entry is a common prefix.
 func decodeRow(e *metapb.ListEntry) (*metapb.ObjectRow, error) {
 	if len(e.Row) == 0 {
 		return nil, nil

@@ -10,15 +10,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Loss is a property that the origin has, or may have, and that the bucket here lacks.
+// Loss describes a property, such as tags or ACLs, that the origin has or may have, and that was
+// not copied to the local bucket.
 type Loss struct {
 	Property string `json:"property"`
-	Reason   string `json:"reason"` // names the first key that it affects, if any
-	// Accepted is true if the operator has accepted the loss when it was recorded.
+	Reason   string `json:"reason"` // names the first affected key, if any
+	// Accepted is true if the operator had already accepted the loss when it was recorded.
 	Accepted bool `json:"accepted,omitempty"`
 }
 
-// The properties of objects that can be lost.
+// These are the values of Loss.Property for the properties of objects.
 const (
 	LostTags      = "tags"
 	LostRetention = "retention"
@@ -33,19 +34,19 @@ func lossOf(property, key, reason string) Loss {
 	return Loss{Property: property, Reason: fmt.Sprintf("%s (%q, and perhaps other keys)", reason, key)}
 }
 
-// lossDocument is the document in which a bucket keeps the losses of its copies, one for each
-// property. Any gateway may copy an object, and another one may end the origin much later. It is
-// separate from the origin's document, since a change of that one cancels the running copies.
+// lossDocument names the bucket document that stores the losses, one for each property. They must
+// be stored because any gateway may copy an object, and another may end the origin much later. They
+// are not part of the origin's document, because changing that one cancels the running copies.
 const lossDocument = "origin-losses"
 
-// recordedLosses reads the losses that a bucket has recorded.
+// recordedLosses reads the losses that are stored for a bucket.
 func (s *Store) recordedLosses(ctx context.Context, bucket string) (lost []Loss, b *metapb.BucketRow, err error) {
 	b, err = s.readDocument(ctx, bucket, lossDocument, &lost)
 	return lost, b, err
 }
 
-// Record notes losses of a bucket until its origin ends, and keeps the first of each property.
-// Before that it removes the losses of the repaired properties.
+// Record stores losses of a bucket until its origin ends. It keeps only the first loss of each
+// property. Before adding them, it removes the stored losses of the repaired properties.
 func (s *Store) Record(ctx context.Context, bucket string, lost []Loss, repaired ...string) error {
 	if len(lost)+len(repaired) == 0 {
 		return nil
@@ -66,7 +67,7 @@ func (s *Store) Record(ctx context.Context, bucket string, lost []Loss, repaired
 	})
 }
 
-// mergeLosses appends the losses of properties that the list does not have yet.
+// mergeLosses appends to all those losses in more whose property it does not have yet.
 func mergeLosses(all, more []Loss) []Loss {
 	for _, l := range more {
 		if !slices.ContainsFunc(all, func(known Loss) bool { return known.Property == l.Property }) {
@@ -76,8 +77,8 @@ func mergeLosses(all, more []Loss) []Loss {
 	return all
 }
 
-// allLosses returns all losses of a bucket: those that a walk has seen, those that its copies have
-// recorded, and older versions.
+// allLosses returns all losses of a bucket: the recorded ones, those in seen, and the loss of older
+// versions if the origin has any.
 func (s *Store) allLosses(ctx context.Context, b *metapb.BucketRow, try retryFunc, seen []Loss) ([]Loss, error) {
 	var versions []Loss
 	err := try(func() error {

@@ -17,25 +17,27 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Origin says which bucket of which store the objects of a bucket come from.
+// Origin identifies the bucket on another S3 server from which a local bucket reads its objects.
 type Origin struct {
 	Endpoint  string `json:"endpoint"` // https://HOST:PORT
 	Bucket    string `json:"bucket"`
 	Region    string `json:"region"`
-	AccessKey string `json:"access_key,omitempty"` // empty: the origin is open to all
-	SinceMs   int64  `json:"since_ms"`
+	AccessKey string `json:"access_key,omitempty"` // empty for anonymous access
+	// when the origin was set, in Unix milliseconds
+	SinceMs int64 `json:"since_ms"`
 }
 
-// document is what a bucket keeps of it.
+// document is the stored form of a bucket's origin.
 type document struct {
 	Origin
-	Secret []byte `json:"secret,omitempty"` // sealed by the key ring
+	Secret []byte `json:"secret,omitempty"` // the secret key, encrypted by the key ring
 }
 
-// secretPurpose is for what the secret is sealed.
+// secretPurpose returns the key ring's purpose string for an origin's secret key, which binds the
+// ciphertext to the bucket.
 func secretPurpose(b *metapb.BucketRow) string { return "origin of bucket " + string(b.Id) }
 
-// document reads that of a bucket; nil: it has none.
+// document reads a bucket's row and its origin document. d is nil if the bucket has no origin.
 func (s *Store) document(ctx context.Context, bucket string) (d *document, b *metapb.BucketRow, err error) {
 	b, err = s.readDocument(ctx, bucket, object.OriginDocument, &d)
 	return d, b, err
@@ -71,7 +73,8 @@ func (s *Store) decryptSecret(ctx context.Context, b *metapb.BucketRow, d *docum
 	return string(secret), err
 }
 
-// reseal is a keyring.Resealer.
+// reseal re-encrypts the secret keys of all origins with the key ring's newest key. It is a
+// keyring.Resealer.
 func (s *Store) reseal(ctx context.Context, newest uint32, left map[uint32]int) error {
 	all, err := s.Buckets(ctx)
 	for _, b := range all {
@@ -97,7 +100,7 @@ func (s *Store) reseal(ctx context.Context, newest uint32, left map[uint32]int) 
 	return err
 }
 
-// storeDocument replaces the document of a bucket; nil removes it.
+// storeDocument replaces a bucket's origin document, or removes it if d is nil.
 func (s *Store) storeDocument(ctx context.Context, b *metapb.BucketRow, d *document) error {
 	cmd := &metapb.SetBucketConfig{Name: object.OriginDocument}
 	if d != nil {
@@ -110,18 +113,19 @@ func (s *Store) storeDocument(ctx context.Context, b *metapb.BucketRow, d *docum
 	return s.setDocument(ctx, b, cmd)
 }
 
-// setDocument proposes a change of a bucket's documents. It is refused if the bucket has another
-// revision by then.
+// setDocument proposes a change to one of a bucket's documents. The change is refused if the
+// bucket's revision has changed since b was read.
 func (s *Store) setDocument(ctx context.Context, b *metapb.BucketRow, cmd *metapb.SetBucketConfig) error {
 	cmd.Bucket = &metapb.BucketRef{Name: b.Name, Id: b.Id, Revision: b.Revision}
 	_, err := s.Do(object.WithCaller(ctx, nil), &metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: cmd}})
 	return err
 }
 
-// triesMax is for others who configure the bucket at the same time.
+// triesMax is the maximum number of attempts of retryIfStale.
 const triesMax = 10
 
-// retryIfStale does what changes a bucket once more when the bucket was changed meanwhile.
+// retryIfStale calls do, and calls it again if it fails because the bucket was reconfigured
+// concurrently.
 func retryIfStale(do func() error) (err error) {
 	for range triesMax {
 		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
@@ -131,8 +135,9 @@ func retryIfStale(do func() error) (err error) {
 	return err
 }
 
-// Set gives a bucket an origin, once that answers. errs.InvalidRequest: it can't be
-// one; errs.NoSuchBucket.
+// Set gives a bucket an origin, after checking that the origin can be listed. It returns
+// errs.Invalid for malformed arguments, errs.InvalidRequest if the origin cannot be used, and
+// errs.NoSuchBucket if the local bucket does not exist.
 func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string) error {
 	const op = "origin.Set"
 	if u, err := url.Parse(o.Endpoint); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
@@ -168,15 +173,15 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 	})
 }
 
-// End takes the origin from a bucket. errs.Conflict: some objects are only there, or the copies
-// lack properties, unless these are given up.
+// End removes a bucket's origin. Unless force is true, it returns errs.Conflict if some objects are
+// still only at the origin, or if the copies have losses that were not accepted.
 func (s *Store) End(ctx context.Context, bucket string, force bool) error {
 	_, err := s.EndAccepting(ctx, bucket, force, nil)
 	return err
 }
 
-// EndAccepting is End that accepts the loss of some properties. It returns all losses, also with
-// the errs.Conflict that they cause.
+// EndAccepting is like End, but tolerates the loss of the accepted properties. It returns all
+// losses, even when they cause errs.Conflict.
 func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, accepted []string) (lost []Loss, err error) {
 	const op = "origin.End"
 	err = retryIfStale(func() error {
@@ -186,7 +191,7 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, acc
 			return err
 		case d == nil:
 			return errs.E(op, errs.InvalidRequest, "the bucket %s has no origin", bucket)
-		case force: // the origin may be gone
+		case force: // do not contact the origin, which may no longer exist
 			lost, _, err = s.recordedLosses(ctx, bucket)
 		default:
 			lost, err = s.checkComplete(ctx, row)
@@ -208,11 +213,11 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, acc
 	for _, l := range lost {
 		properties = append(properties, l.Property)
 	}
-	return lost, s.Record(ctx, bucket, nil, properties...) // a later origin starts without them
+	return lost, s.Record(ctx, bucket, nil, properties...) // clear the losses, so that a later origin starts without them
 }
 
-// checkComplete refuses a bucket of which some objects are only at the origin, and returns its
-// losses.
+// checkComplete returns errs.Conflict if some of the bucket's objects are still only at the origin.
+// Otherwise it returns the bucket's losses.
 func (s *Store) checkComplete(ctx context.Context, b *metapb.BucketRow) ([]Loss, error) {
 	left := ""
 	seen, err := s.eachUncopied(ctx, b, noRetry, func(f listEntry) bool {
@@ -228,16 +233,16 @@ func (s *Store) checkComplete(ctx context.Context, b *metapb.BucketRow) ([]Loss,
 	return s.allLosses(ctx, b, noRetry, seen)
 }
 
-// Named is a bucket with its origin.
+// Named is the name of a local bucket together with its origin.
 type Named struct {
 	Name string `json:"name"`
 	Origin
 }
 
-// Buckets are those that have an origin.
+// Buckets lists the buckets that have an origin.
 func (s *Store) Buckets(ctx context.Context) ([]Named, error) {
 	all := []Named{}
-	if s.Layout().GetCluster().GetLevel() < object.LevelOrigin { // none ever had one
+	if s.Layout().GetCluster().GetLevel() < object.LevelOrigin { // below this format level, no bucket can have an origin
 		return all, nil
 	}
 	for q := (&metapb.ListBucketsQuery{Limit: pageMax}); ; {

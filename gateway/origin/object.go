@@ -18,15 +18,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// objectInfo is what the origin says of an object.
+// objectInfo is the origin's description of an object, from a HEAD request.
 type objectInfo struct {
-	row    *metapb.ObjectRow // nil: there is none
-	part   *metapb.PartRow   // that was asked for; nil: there is none
+	row    *metapb.ObjectRow // nil if the object does not exist
+	part   *metapb.PartRow   // the requested part, or nil if the origin reported none
 	header http.Header
 }
 
-// lookup reads what the origin says of a key, and of a part if number is not 0. Every row of an
-// object at the origin comes from here or from a listing, and never describes another key's object.
+// lookup reads the metadata of a key from the origin, and that of a part if number is not 0. It
+// never returns the object of a different key, even if the key's path is ambiguous. Every row for
+// an object at the origin comes from lookup or from a listing.
 func (s *source) lookup(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
 	var entry *listEntry
 	if ambiguous(key) {
@@ -40,14 +41,16 @@ func (s *source) lookup(ctx context.Context, key string, number uint32) (d objec
 	switch _, usual := digest.ParseETag(d.header.Get("ETag")); {
 	case entry != nil:
 		err = entry.checkMatches(d.row)
-	case d.row != nil && !usual: // perhaps the maintenance page of a web server in front of the store
+	// An unusual ETag may belong to the maintenance page of a proxy, so confirm that the origin lists
+	// the key.
+	case d.row != nil && !usual:
 		if entry, err = s.listed(ctx, key); entry == nil {
 			return objectInfo{}, err
 		}
 	}
 	if err == nil && d.row != nil && hasTags(d.header) {
 		if d.row.Tags, err = s.tags(ctx, key, d.header.Get("ETag")); isDenied(err) {
-			err = nil // whatever depends on the tags asks again
+			err = nil // operations that need the tags request them again and fail then
 		}
 	}
 	if err != nil {
@@ -56,7 +59,8 @@ func (s *source) lookup(ctx context.Context, key string, number uint32) (d objec
 	return d, nil
 }
 
-// head asks the origin for a path.
+// head sends a HEAD request for a key, or for one of its parts. Unlike lookup, it does not guard
+// against ambiguous keys.
 func (s *source) head(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
 	a, err := s.bucket.Stat(ctx, key, "", int(number))
 	switch {
@@ -79,13 +83,14 @@ func (s *source) head(ctx context.Context, key string, number uint32) (d objectI
 	return d, nil
 }
 
-// contentRange reads "bytes 0-4/10"; false: there is none.
+// contentRange parses a Content-Range header such as "bytes 0-4/10". ok is false if it is missing
+// or invalid.
 func contentRange(h http.Header) (first, last, size uint64, ok bool) {
 	n, _ := fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size)
 	return first, last, size, n == 3 && first <= last && last < size
 }
 
-// rowOfHeader makes the row that an object would have here.
+// rowOfHeader builds an object row from the headers of the origin's response.
 func rowOfHeader(h http.Header, size int64) (*metapb.ObjectRow, error) {
 	modified, err := http.ParseTime(h.Get("Last-Modified"))
 	if err != nil || h.Get("Content-Length") == "" {
@@ -93,7 +98,8 @@ func rowOfHeader(h http.Header, size int64) (*metapb.ObjectRow, error) {
 	}
 	row := newRow(h.Get("ETag"), uint64(size), modified)
 	row.Seal = sealOf(h)
-	if l, err := s3.ParseLockHeaders(h); err == nil && l != (s3.ObjectLock{}) { // else a copy asks for the lock
+	// If the lock headers are missing or invalid, a copy requests the lock separately.
+	if l, err := s3.ParseLockHeaders(h); err == nil && l != (s3.ObjectLock{}) {
 		row.Lock = &metapb.Lock{Mode: l.Mode, UntilMs: l.UntilMS, Hold: l.Hold}
 	}
 	class := classOf(h.Get("X-Amz-Storage-Class"))
@@ -115,8 +121,8 @@ func rowOfHeader(h http.Header, size int64) (*metapb.ObjectRow, error) {
 	return row, nil
 }
 
-// classOf is the storage class that an object gets here: the origin's if objects can have it, else
-// the standard one ("").
+// classOf returns the local storage class for an object with the given class at the origin. It
+// returns "", the standard class, if that class is not supported here.
 func classOf(class string) string {
 	if class == "" || class == "STANDARD" {
 		return ""
@@ -131,7 +137,7 @@ func classOf(class string) string {
 func newRow(etag string, size uint64, modified time.Time) *metapb.ObjectRow {
 	etag = `"` + s3client.PlainETag(etag) + `"`
 	tag, ok := digest.ParseETag(etag)
-	if !ok { // of a store with tags of its own
+	if !ok { // the origin has its own ETag format, so derive an MD5 from the text
 		tag.Sum = md5.Sum([]byte(etag))
 	}
 	return &metapb.ObjectRow{
@@ -141,8 +147,9 @@ func newRow(etag string, size uint64, modified time.Time) *metapb.ObjectRow {
 
 func versionOf(etag string) []byte { return object.OriginVersion(s3client.PlainETag(etag)) }
 
-// open reads n bytes from off on of the object that look has found, and verifies them if they are
-// the whole object. errs.SourceChanged: the origin has another one by now.
+// open returns a reader for n bytes at offset off of the object that row describes. If that is the
+// whole object, the reader verifies its checksum. open returns errs.SourceChanged if the object has
+// since been replaced or deleted at the origin.
 func (s *source) open(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (io.ReadCloser, error) {
 	a, err := s.get(ctx, key, row, off, n)
 	if err != nil {
@@ -155,7 +162,8 @@ func (s *source) open(ctx context.Context, key string, row *metapb.ObjectRow, of
 	return b, nil
 }
 
-// get requests bytes of an object, and checks that the answer is for those bytes of that object.
+// get requests a range of an object, and checks that the response has exactly that range of the
+// version in row.
 func (s *source) get(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (*http.Response, error) {
 	const op = "origin.open"
 	h := http.Header{}

@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// listEntry is a key of a page of the origin, or a common prefix.
+// listEntry is an object or a common prefix in a listing of the origin.
 type listEntry struct {
 	Key          string
 	Size         uint64
@@ -20,13 +20,14 @@ type listEntry struct {
 	StorageClass string
 
 	isPrefix bool
-	row      *metapb.ObjectRow // nil: it is made of the fields above
+	row      *metapb.ObjectRow // if nil, rowIn builds the row from the fields above
 }
 
-// pageMax is how many keys every store gives at once.
+// pageMax is the page size of listings. Every S3 server supports it.
 const pageMax = 1000
 
-// afterAll follows a prefix in place of all the rest of its keys: U+10FFFF is no character.
+// afterAll is appended to a prefix to get a position after all keys with that prefix. U+10FFFF is
+// the highest code point, and is not a character.
 const afterAll = "\U0010FFFF"
 
 // cursor reads a listing of the origin page by page.
@@ -39,8 +40,8 @@ func (s *source) cursor(prefix, delimiter, after string, limit int) cursor {
 	return cursor{s.bucket.List(s3client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, PageSize: limit}), s}
 }
 
-// next returns the keys and then the common prefixes of a page, in the origin's order. Only the
-// last page is empty. After an error it may be called again.
+// next returns the next page: its keys and then its common prefixes, each in the origin's order.
+// Only the last page can be empty. next may be called again after an error.
 func (c cursor) next(ctx context.Context) ([]listEntry, error) {
 	entries, err := c.Next(ctx)
 	page := make([]listEntry, len(entries))
@@ -50,8 +51,9 @@ func (c cursor) next(ctx context.Context) ([]listEntry, error) {
 	return page, c.src.convertError(ctx, "a listing", err)
 }
 
-// list is a page of keys after one, in order. more: others follow, and the page is not empty. A
-// list that is out of order would hide keys, so it is an error.
+// list returns a sorted page of the origin's entries that follow after. If more is true, further
+// entries follow and the page is not empty. A listing that is not in byte order is an error,
+// because it would hide keys.
 func (s *source) list(ctx context.Context, prefix, delimiter, after string) (page []listEntry, more bool, err error) {
 	if some, err := s.hasPrefix(ctx, prefix); !some {
 		return nil, false, err
@@ -60,7 +62,7 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 		after = after[:len(prefix)+strings.Index(rest, delimiter)+len(delimiter)] + afterAll
 	}
 	c := s.cursor(prefix, delimiter, after, pageMax)
-	last := map[bool]string{} // by kind
+	last := map[bool]string{} // the last key and the last common prefix, indexed by isPrefix
 	for n := 0; c.More() && len(page) == 0; n++ {
 		all, err := c.next(ctx)
 		if err == nil && n == 0 {
@@ -83,9 +85,9 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 	return page, c.More(), nil
 }
 
-// beginsAfter checks the first page of a list that is to begin after a key. It may repeat that key
-// or its common prefix. Earlier keys are harmless only if the store ignores start-after: else it
-// has another order, and has not listed them before.
+// beginsAfter checks the first page of a listing that should start after the key after. The page
+// may repeat that key or its common prefix. Earlier keys are harmless only if the origin ignores
+// start-after. Otherwise the origin sorts differently, and previous pages have missed those keys.
 func (s *source) beginsAfter(ctx context.Context, page []listEntry, prefix, delimiter, after string) error {
 	i := slices.IndexFunc(page, func(f listEntry) bool { return f.Key < after && !(f.isPrefix && strings.HasPrefix(after, f.Key)) })
 	if i < 0 {

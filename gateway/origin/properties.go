@@ -15,8 +15,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ignoreAbsent converts the error of reading a subresource. One that the origin does not have, or
-// whose object is gone, is not set. See denied for the errors that remain.
+// ignoreAbsent converts the error from reading a subresource, such as tags or an ACL. It returns
+// nil if the origin does not support the subresource or does not find it, so that it counts as not
+// set. Use isDenied to test the remaining errors for missing permissions.
 func (s *source) ignoreAbsent(ctx context.Context, name string, err error) error {
 	switch status := s3client.Status(err); {
 	case errors.Is(err, s3client.ErrUnsupported), status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented,
@@ -26,12 +27,13 @@ func (s *source) ignoreAbsent(ctx context.Context, name string, err error) error
 	return s.convertError(ctx, "GET ?"+name, err)
 }
 
-// properties returns the subresources of an object, or of the bucket if key is empty.
+// properties returns an accessor for the subresources of an object, or of the bucket if key is
+// empty.
 func (s *source) properties(key, etag string) s3client.Properties {
 	return s.bucket.Properties(s3client.Entry{Key: key, ETag: s3client.PlainETag(etag)}, nil)
 }
 
-// isDenied reports whether the origin has refused a request to the credentials.
+// isDenied reports whether the origin rejected a request with 401 or 403.
 func isDenied(err error) bool {
 	return s3client.Status(err) == http.StatusForbidden || s3client.Status(err) == http.StatusUnauthorized
 }
@@ -41,7 +43,8 @@ func hasTags(h http.Header) bool {
 	return n != "" && n != "0"
 }
 
-// tags reads the tags of an object. Not every store announces them in its answer to HEAD.
+// tags requests the tags of an object. Not every origin reports in its HEAD response that an object
+// has tags.
 func (s *source) tags(ctx context.Context, key, etag string) ([]*metapb.Pair, error) {
 	read, err := s.properties(key, etag).Tags(ctx)
 	if err != nil {
@@ -70,7 +73,8 @@ func (s *Store) Tags(ctx context.Context, b *metapb.BucketRow, key string, row *
 	return src.tags(ctx, key, objects.RowETag(row).String())
 }
 
-// sealOf is the kind of encryption that an object has at the origin, and needs here; nil: none.
+// sealOf returns the kind of server-side encryption that an object has at the origin, or nil if it
+// is not encrypted.
 func sealOf(h http.Header) *metapb.Seal {
 	switch encryption := h.Get(s3.HeaderEncryption); {
 	case strings.HasPrefix(encryption, s3.KMS):
@@ -81,8 +85,8 @@ func sealOf(h http.Header) *metapb.Seal {
 	return nil
 }
 
-// mayLock reports whether objects of the origin's bucket may have locks: it does, unless the origin
-// says that the bucket has none.
+// mayLock reports whether objects at the origin may have object locks. If the credentials may not
+// read the bucket's lock configuration, it assumes that they may. The result is cached.
 func (s *source) mayLock(ctx context.Context) (bool, error) {
 	if known := s.locks.Load(); known != nil {
 		return *known, nil
@@ -97,9 +101,9 @@ func (s *source) mayLock(ctx context.Context) (bool, error) {
 	return may, nil
 }
 
-// inspect completes the row of an object before it is copied, and returns the properties that the
-// copy will lack. A store leaves a header out if the credentials may not read its property, so a
-// missing header proves nothing.
+// inspect reads the tags, locks and other properties of an object before it is copied, and returns
+// those that the copy will lack. It requests them explicitly, because an origin omits the headers
+// of properties that the credentials may not read.
 func (c *objectCopy) inspect(ctx context.Context) (lost []Loss, err error) {
 	for _, p := range []struct {
 		name string
@@ -126,7 +130,7 @@ func (c *objectCopy) inspect(ctx context.Context) (lost []Loss, err error) {
 	return lost, nil
 }
 
-// notCopied is the reason why an object is copied without one of its properties.
+// notCopied is an error that explains why an object is copied without one of its properties.
 type notCopied string
 
 func (n notCopied) Error() string { return string(n) }
@@ -144,7 +148,7 @@ func (c *objectCopy) properties() s3client.Properties {
 	return c.src.properties(c.key, c.header.Get("ETag"))
 }
 
-// readLock calls read if the origin's objects may have locks.
+// readLock calls read, unless the origin's bucket is known to have no object lock.
 func (c *objectCopy) readLock(ctx context.Context, name string, read func() error) error {
 	if may, err := c.src.mayLock(ctx); !may {
 		return err
@@ -189,10 +193,10 @@ func (c *objectCopy) readLegalHold(ctx context.Context) (err error) {
 	return nil
 }
 
-// readACL finds out whether the object grants anything to others than its owner. Accounts differ
-// between stores, so ACLs are not copied.
+// readACL returns a notCopied error if the object's ACL grants access to anyone but its owner. ACLs
+// are never copied, because accounts differ between stores.
 func (c *objectCopy) readACL(ctx context.Context) error {
-	if strings.HasPrefix(c.header.Get("Server"), "MinIO") { // it has no ACLs, and refuses the question to most users
+	if strings.HasPrefix(c.header.Get("Server"), "MinIO") { // MinIO has no ACLs, and denies this request to most users
 		return nil
 	}
 	var acl struct {
@@ -217,7 +221,8 @@ func (c *objectCopy) readMetadata(context.Context) error {
 	return nil
 }
 
-// olderVersions returns a loss if the origin has versions that are not current, or may have some.
+// olderVersions returns a Loss if the origin has noncurrent versions, or if the credentials may not
+// list them.
 func (s *source) olderVersions(ctx context.Context) ([]Loss, error) {
 	key, err := s.firstOlderVersion(ctx)
 	switch {

@@ -16,24 +16,25 @@ import (
 	"minikv/sigv4"
 )
 
-// source speaks S3 to the other store of a bucket.
+// A source is the S3 client for one bucket's origin.
 type source struct {
-	base     string // URL of its bucket, for messages
+	base     string // URL of the origin's bucket, for error messages
 	bucket   *s3client.Bucket
-	revision uint64 // of the document
+	revision uint64 // the local bucket's revision when its origin document was read
 
-	bucketSeenAt atomic.Int64         // when its bucket was last seen, in nanoseconds since 1970
-	locks        atomic.Pointer[bool] // the answer of mayLock; nil: not asked yet
+	bucketSeenAt atomic.Int64         // when the origin's bucket was last seen, in Unix nanoseconds
+	locks        atomic.Pointer[bool] // cached result of mayLock, or nil
 
-	// How many ETags that look like an MD5 were the MD5 of their object, and how many were not.
+	// Of the ETags that look like an MD5, md5ETags counts those that were the MD5 of their object, and
+	// otherETags those that were not.
 	md5ETags, otherETags atomic.Int64
 }
 
-// bucketCheckInterval is how long it is believed that the bucket of an origin is still there.
+// bucketCheckInterval is how long checkBucketExists relies on its last successful check.
 const bucketCheckInterval = 10 * time.Second
 
-// checkBucketExists makes sure that a key is missing, and not its whole bucket: HEAD has no words
-// to tell.
+// checkBucketExists returns an error if the origin's bucket does not exist. It is needed because a
+// 404 response to HEAD has no body that would distinguish a missing key from a missing bucket.
 func (s *source) checkBucketExists(ctx context.Context) error {
 	if now := time.Now().UnixNano(); now-s.bucketSeenAt.Load() < int64(bucketCheckInterval) {
 		return nil
@@ -60,7 +61,7 @@ func traced(ctx context.Context, q *s3client.Request, send func(context.Context)
 	ctx, span := tracing.Start(ctx, "origin.request")
 	span.Text("http.request.method", q.Method)
 	err := send(ctx)
-	if s3client.Status(err) == http.StatusNotFound { // which is an answer
+	if s3client.Status(err) == http.StatusNotFound { // a 404 is a normal result, so do not mark the span as failed
 		span.End(nil)
 	} else {
 		span.End(err)
@@ -68,7 +69,8 @@ func traced(ctx context.Context, q *s3client.Request, send func(context.Context)
 	return err
 }
 
-// do makes a request whose response the caller reads. It returns nil if a key is missing.
+// do sends a request to the origin. The caller must close the response's body. do returns nil and
+// no error if the key does not exist.
 func (s *source) do(ctx context.Context, method, key string, header http.Header) (a *http.Response, err error) {
 	q := s3client.Request{Method: method, Bucket: s.bucket.Name, Key: key, Header: header}
 	err = traced(ctx, &q, func(ctx context.Context) (err error) {
@@ -85,7 +87,8 @@ func (s *source) do(ctx context.Context, method, key string, header http.Header)
 	return a, s.convertError(ctx, method, err)
 }
 
-// convertError turns an error of a request to the origin into one of this store.
+// convertError converts the error of a request to the origin into an error of package errs, usually
+// errs.Unavailable.
 func (s *source) convertError(ctx context.Context, request string, err error) error {
 	const op = "origin"
 	refused, answered := errors.AsType[*s3client.Error](err)
@@ -103,7 +106,8 @@ func (s *source) convertError(ctx context.Context, request string, err error) er
 	return &responseError{err, refused}
 }
 
-// unavailable keeps what the client itself has ended.
+// unavailable wraps err as errs.Unavailable. If ctx is done, it returns ctx's error instead,
+// because the origin is then not at fault.
 func unavailable(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -111,8 +115,8 @@ func unavailable(ctx context.Context, err error) error {
 	return errs.WrapKind("origin", errs.Unavailable, fmt.Errorf("cannot reach the origin: %w", err))
 }
 
-// responseError is an error of this store that keeps the origin's, for s3client.Code and
-// s3client.Status.
+// responseError is an errs error that also carries the origin's error response, so that
+// s3client.Code and s3client.Status work on it.
 type responseError struct {
 	error
 	origin *s3client.Error

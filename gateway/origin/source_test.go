@@ -21,7 +21,7 @@ import (
 	"minikv/internal/reach"
 )
 
-// serve returns a source whose origin is the handler. Its bucket is called old.
+// serve returns a source for the bucket "old" on a test server that runs h.
 func serve(t *testing.T, h http.HandlerFunc) *source {
 	server := httptest.NewServer(h)
 	client := reach.New(reach.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
@@ -31,7 +31,7 @@ func serve(t *testing.T, h http.HandlerFunc) *source {
 
 func etagOf(content string) string { return fmt.Sprintf(`"%x"`, md5.Sum([]byte(content))) }
 
-// writePage lists objects whose content is their key.
+// writePage writes a ListObjectsV2 response for objects whose content equals their key.
 func writePage(w io.Writer, token string, keys ...string) {
 	fmt.Fprintf(w, "<ListBucketResult><EncodingType>url</EncodingType><IsTruncated>%t</IsTruncated><NextContinuationToken>%s</NextContinuationToken>", token != "", token)
 	for _, key := range keys {
@@ -47,7 +47,8 @@ func writeObject(w http.ResponseWriter, etag, content string) {
 	fmt.Fprint(w, content)
 }
 
-// The origin does to paths whatever some store or proxy does.
+// TestLookupFindsOnlyTheExactKey checks that lookup never returns another key's object. The fake
+// origin applies every path normalization that is known from real servers and proxies.
 func TestLookupFindsOnlyTheExactKey(t *testing.T) {
 	listed := []string{"100%", "a b", "dir/", "private//a", "private/a", "ü"}
 	src := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -105,7 +106,7 @@ func TestLookupFindsOnlyTheExactKey(t *testing.T) {
 func TestListIsNeverSilentlyShort(t *testing.T) {
 	type page struct{ token, keys string }
 	for name, c := range map[string]struct {
-		pages       map[string]page // by token, else by start-after
+		pages       map[string]page // keyed by continuation token or, without one, by start-after
 		after, want string
 	}{
 		"empty pages":         {pages: map[string]page{"": {"1", ""}, "1": {"2", ""}, "2": {"", "a b"}}, want: "a b"},
@@ -140,7 +141,8 @@ func TestListIsNeverSilentlyShort(t *testing.T) {
 	}
 }
 
-// An ETag that is no MD5 is accepted, but bytes that are damaged on their way are not (I10).
+// TestNonMD5ETagIsAcceptedButCorruptionIsNot checks that an ETag that is not an MD5 is accepted,
+// while data that is damaged in transit is rejected (I10).
 func TestNonMD5ETagIsAcceptedButCorruptionIsNot(t *testing.T) {
 	var gets atomic.Int64
 	src := serve(t, func(w http.ResponseWriter, r *http.Request) {

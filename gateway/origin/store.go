@@ -16,27 +16,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Store is the coordinators as gateway/objects sees them, and the origins of buckets behind them.
-// Buckets without an origin pay a look at a field of their row. Safe for concurrent use.
+// Store wraps the metadata client of gateway/objects, and adds the objects of origins to its
+// queries and commands. For a bucket without an origin, the only overhead is a check of the
+// bucket's row. Store is safe for concurrent use.
 type Store struct {
 	objects.Metadata
 	ring    *keyring.Ring
 	http    *reach.Client
-	objects *objects.Objects // over this Store
+	objects *objects.Objects // the object layer that uses this Store; set by Serve
 
-	anyOrigin atomic.Bool // a bucket has an origin
+	anyOrigin atomic.Bool // true if buckets is not empty
 	mu        sync.Mutex
-	buckets   map[string]*metapb.BucketRow // with an origin, by id, as seen last
-	sources   map[string]*source           // by id
+	buckets   map[string]*metapb.BucketRow // the latest known rows of buckets with an origin, by ID
+	sources   map[string]*source           // by bucket ID
 
-	ctx    context.Context // of copies, which go on when their client leaves
+	ctx    context.Context // the context of copies, which outlive the requests that start them
 	cancel context.CancelFunc
 	copies singleflight.Group
 	wg     sync.WaitGroup
 }
 
-// Over makes a Store. The ring opens the keys of origins, which are called by the
-// client. Serve, then Close.
+// Over returns a Store that wraps meta. ring decrypts the secret keys of origins, and client sends
+// the requests to them. The caller must call Serve before using the Store, and Close afterwards.
 func Over(meta objects.Metadata, ring *keyring.Ring, client *reach.Client) *Store {
 	s := &Store{Metadata: meta, ring: ring, http: client, buckets: make(map[string]*metapb.BucketRow), sources: make(map[string]*source)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -44,17 +45,20 @@ func Over(meta objects.Metadata, ring *keyring.Ring, client *reach.Client) *Stor
 	return s
 }
 
-// Serve names the objects over this Store, by which it writes what it brings.
+// Serve sets the object layer through which the Store writes the objects that it copies. o must use
+// this Store as its metadata.
 func (s *Store) Serve(o *objects.Objects) { s.objects = o }
 
-// Close ends the copies on their way. The objects must still be open.
+// Close cancels the running copies and waits for them. Call it before closing the object layer that
+// was passed to Serve.
 func (s *Store) Close() {
 	s.cancel()
 	s.wg.Wait()
 	s.http.Close()
 }
 
-// rememberBucket remembers a bucket with an origin: commands name only its id and revision.
+// rememberBucket updates the cache of buckets with an origin from a bucket row that was just read.
+// Do needs this cache, because commands contain only a reference to their bucket.
 func (s *Store) rememberBucket(b *metapb.BucketRow) {
 	if b.GetOrigin() == 0 && !s.anyOrigin.Load() {
 		return
@@ -72,8 +76,9 @@ func (s *Store) rememberBucket(b *metapb.BucketRow) {
 	s.anyOrigin.Store(len(s.buckets) > 0)
 }
 
-// bucketOf is the bucket that a command names, if it has an origin; else nil. If the row is another
-// one by now, the command is refused, and its bucket read again.
+// bucketOf returns the cached row of the bucket that a command refers to, or nil if it has no
+// origin. It also returns nil if the revisions differ. The coordinator then refuses the outdated
+// command, and the caller reads the bucket again.
 func (s *Store) bucketOf(ref *metapb.BucketRef) *metapb.BucketRow {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +88,8 @@ func (s *Store) bucketOf(ref *metapb.BucketRef) *metapb.BucketRow {
 	return nil
 }
 
-// source is the other store of a bucket, as its document says.
+// source returns the client for a bucket's origin. It is cached until the bucket's revision
+// changes.
 func (s *Store) source(ctx context.Context, b *metapb.BucketRow) (*source, error) {
 	s.mu.Lock()
 	src := s.sources[string(b.Id)]
@@ -110,7 +116,8 @@ func (s *Store) source(ctx context.Context, b *metapb.BucketRow) (*source, error
 	return src, nil
 }
 
-// Read answers a query of both stores.
+// Read runs a metadata query. If the bucket has an origin, object lookups and listings include the
+// origin's objects.
 func (s *Store) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	a, err := s.Metadata.Read(ctx, q)
 	if err != nil {
@@ -133,7 +140,8 @@ func (s *Store) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, erro
 	return a, nil
 }
 
-// bucketOfAnswer is the bucket that an answer is about; nil: none, or many.
+// bucketOfAnswer returns the bucket row in a query's answer, or nil if the answer is not about a
+// single bucket.
 func bucketOfAnswer(a *metapb.Answer) *metapb.BucketRow {
 	switch a := a.GetA().(type) {
 	case *metapb.Answer_Bucket:
@@ -152,8 +160,9 @@ func bucketOfAnswer(a *metapb.Answer) *metapb.BucketRow {
 	return nil
 }
 
-// lookupAtOrigin finds an object that is not known here at the origin, which knows none of its
-// other versions. It returns the header of the origin's answer, if there was one.
+// lookupAtOrigin fills in a with the origin's object if the key is not known locally. It does so
+// only for the current or the null version, because the origin's other versions are not served. It
+// returns the headers of the origin's response if the object was found there.
 func (s *Store) lookupAtOrigin(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.GetObjectAnswer) (http.Header, error) {
 	if a.GetBucket().GetOrigin() == 0 || a.Row != nil || a.Known || q.Version != "" && q.Version != object.NullVersion {
 		return nil, nil

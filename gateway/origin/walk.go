@@ -8,9 +8,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// eachUncopied calls f with the keys that are still at the origin, until it says no. It follows the
-// origin's continuation tokens and looks each key up here, so it misses none, whatever the order of
-// the origin's list. Each page is read by try. It returns a loss if it saw a copy that is outdated.
+// eachUncopied calls f for each key that is still only at the origin, until f returns false. It
+// follows the origin's continuation tokens and looks up each key locally, so it misses no key even
+// if the origin's listing is not sorted. try retries the reads of each page. The result has a Loss
+// if an object was replaced at the origin after it was copied.
 func (s *Store) eachUncopied(ctx context.Context, b *metapb.BucketRow, try retryFunc, f func(listEntry) bool) (lost []Loss, err error) {
 	src, err := s.source(ctx, b)
 	if err != nil {
@@ -38,21 +39,22 @@ func (s *Store) eachUncopied(ctx context.Context, b *metapb.BucketRow, try retry
 	return lost, nil
 }
 
-// replaces reports whether the object at the origin is a newer one than its copy here. A copy has
-// the origin's time, in whole seconds. What a client has written here counts anyway.
+// replaces reports whether the origin's object was replaced after the local row was copied from it.
+// A copy keeps the origin's modification time, in whole seconds. A row with a fractional second was
+// written by a local client, and always takes precedence.
 func (f *listEntry) replaces(row *metapb.ObjectRow) bool {
 	there := newRow(f.ETag, f.Size, f.LastModified)
 	switch seconds := f.LastModified.Unix(); {
 	case row.ModifiedMs%1000 != 0 || seconds < row.ModifiedMs/1000:
 		return false
-	case seconds == row.ModifiedMs/1000: // the copy may have another ETag than its original
+	case seconds == row.ModifiedMs/1000: // compare sizes, because a copy can have a different ETag
 		return row.Size != there.Size
 	}
 	return !bytes.Equal(row.Etag, there.Etag)
 }
 
-// knownKeys returns those keys of a page that are known here: with their rows, or with nil if they
-// were deleted.
+// knownKeys returns the keys of an origin's page that are known locally. Each maps to its row, or
+// to nil if it was deleted.
 func (s *Store) knownKeys(ctx context.Context, b *metapb.BucketRow, page []listEntry) (map[string]*metapb.ObjectRow, error) {
 	keys := make([]string, len(page))
 	for i := range page {

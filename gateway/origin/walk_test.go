@@ -12,7 +12,7 @@ func TestReplacementsAtTheOriginAreDetected(t *testing.T) {
 	later := copied.Add(time.Minute)
 	for name, c := range map[string]struct {
 		here, there time.Time
-		content     string // at the origin; the copy has "old"
+		content     string // content at the origin; the local copy contains "old"
 		replaced    bool
 	}{
 		"unchanged":                     {copied, copied, "old", false},

@@ -11,10 +11,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fetchConcurrency is how many objects one command brings at once.
+// fetchConcurrency is the number of objects that are copied in parallel for one command.
 const fetchConcurrency = 8
 
-// Do proposes a command. What it needs of keys that are still at the origin is brought first.
+// Do proposes a command. It first copies the objects that the command depends on, if they are still
+// only at the origin.
 func (s *Store) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	if s.anyOrigin.Load() {
 		if err := s.fetchNeeded(ctx, cmd); err != nil {
@@ -34,7 +35,7 @@ func (s *Store) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, er
 	return res, nil
 }
 
-// neededKeys collects the keys that a command needs here.
+// neededKeys collects the keys whose objects must be copied from the origin before a command runs.
 type neededKeys struct {
 	s    *Store
 	keys []neededKey
@@ -45,21 +46,22 @@ type neededKey struct {
 	key string
 }
 
-// addRead: the command asks what the key has.
+// addRead adds a key whose existing object the command reads or modifies.
 func (n *neededKeys) addRead(ref *metapb.BucketRef, key, version string) {
 	if b := n.s.bucketOf(ref); b != nil && (version == "" || version == object.NullVersion) {
 		n.keys = append(n.keys, neededKey{b, key})
 	}
 }
 
-// addWrite: the command replaces what the key has, under conditions. Where versions are kept, the
-// old one is to be among them.
+// addWrite adds a key that the command overwrites or deletes, if its old object matters. That is
+// the case if the write is conditional, or if versioning must keep the old object.
 func (n *neededKeys) addWrite(ref *metapb.BucketRef, key string, c *metapb.Conditions) {
 	if b := n.s.bucketOf(ref); c != nil || b.GetVersioning() == metapb.Versioning_ENABLED {
 		n.addRead(ref, key, "")
 	}
 }
 
+// fetchNeeded copies from the origin the objects that cmd depends on.
 func (s *Store) fetchNeeded(ctx context.Context, cmd *metapb.Command) error {
 	n := neededKeys{s: s}
 	switch op := cmd.Op.(type) {
@@ -115,8 +117,8 @@ func (s *Store) fetchNeeded(ctx context.Context, cmd *metapb.Command) error {
 	return g.Wait()
 }
 
-// checkAbsent refuses a write to a key that must be free, and has an object at the origin. That
-// need not come here for it.
+// checkAbsent fails a write with If-None-Match: * if the key has an object at the origin. This
+// avoids copying the object only to refuse the write.
 func (s *Store) checkAbsent(ctx context.Context, ref *metapb.BucketRef, key string, c *metapb.Conditions) error {
 	b := s.bucketOf(ref)
 	if b == nil || !c.GetIfNoneMatchAny() {
@@ -129,7 +131,8 @@ func (s *Store) checkAbsent(ctx context.Context, ref *metapb.BucketRef, key stri
 	return err
 }
 
-// addBatch answers for each key whether it was found, and all or nothing is done.
+// addBatch adds the keys of a batch. Every operation other than a put needs the key's object,
+// because the batch reports whether each key was found, and is atomic.
 func (n *neededKeys) addBatch(op *metapb.Batch) {
 	for _, o := range op.Ops {
 		switch {
@@ -144,7 +147,7 @@ func (n *neededKeys) addBatch(op *metapb.Batch) {
 	}
 }
 
-// checkEmpty refuses to delete a bucket of which something is still at the origin.
+// checkEmpty refuses to delete a bucket while some of its objects are still only at the origin.
 func (s *Store) checkEmpty(ctx context.Context, ref *metapb.BucketRef) error {
 	b := s.bucketOf(ref)
 	if b == nil {
