@@ -27,13 +27,13 @@ func newAssume(e *env) *cobra.Command {
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*identity.Credentials, error) {
 		arn := args[0]
 		if !strings.HasPrefix(arn, "arn:") {
-			who, err := askSTS[struct{ Account string }](ctx, cl, "GetCallerIdentity", request{})
+			who, err := callSTS[struct{ Account string }](ctx, cl, "GetCallerIdentity", request{})
 			if err != nil {
 				return nil, err
 			}
 			arn = "arn:aws:iam::" + who.Account + ":role/" + arn
 		}
-		a, err := askSTS[struct{ Credentials *identity.Credentials }](ctx, cl, "AssumeRole", request{
+		a, err := callSTS[struct{ Credentials *identity.Credentials }](ctx, cl, "AssumeRole", request{
 			"RoleArn": arn, "RoleSessionName": cmp.Or(*session, userName()), "DurationSeconds": int(length.Seconds()),
 		})
 		return a.Credentials, err
@@ -55,8 +55,8 @@ func userName() string {
 	return u.Username
 }
 
-// askSTS has the server do a verb of STS.
-func askSTS[A any](ctx context.Context, cl *client.Client, verb string, q request) (A, error) {
+// callSTS has the server do a verb of STS.
+func callSTS[A any](ctx context.Context, cl *client.Client, verb string, q request) (A, error) {
 	var a A
 	text, err := json.Marshal(q)
 	if err == nil {

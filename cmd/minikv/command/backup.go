@@ -180,7 +180,7 @@ func newRestore(e *env) *cobra.Command {
 		if e.fs == nil {
 			to.mounts = disks.ReadMounts
 		}
-		keys := &outerKeys{data: data, flags: cmd.Flags()}
+		keys := &keyCheck{data: data, flags: cmd.Flags()}
 		for _, path := range to.paths {
 			defer giveToOwner(e, path)
 		}
@@ -195,8 +195,8 @@ func newRestore(e *env) *cobra.Command {
 		e.interrupted = data + " must not be served until a restore succeeds"
 		line := e.progress()
 		defer line.End()
-		h, whole := headed(until{cmd.Context(), line.Reader(in, "restoring", size)})
-		if err := keys.tell(cmd.Context(), e, line, h); err != nil {
+		h, whole := peekHeader(contextReader{cmd.Context(), line.Reader(in, "restoring", size)})
+		if err := keys.reportMissing(cmd.Context(), e, line, h); err != nil {
 			return err
 		}
 		r, err := restoreInto(to, whole, volumeNumbers(lost))
@@ -204,19 +204,19 @@ func newRestore(e *env) *cobra.Command {
 			return err
 		}
 		line.End()
-		return printRestored(e, r, data, keys.lacks)
+		return printRestored(e, r, data, keys.missing)
 	}
 	return c
 }
 
-// until reads as long as ctx lives.
-type until struct {
+// contextReader reads as long as ctx lives.
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
 // Read implements io.Reader.
-func (u until) Read(p []byte) (int, error) {
+func (u contextReader) Read(p []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -224,14 +224,14 @@ func (u until) Read(p []byte) (int, error) {
 }
 
 // printRestored tells what was restored. lacks are keys that are missing, as was said before.
-func printRestored(e *env, r *coordinator.Restored, data, lacks string) error {
+func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) error {
 	r.Outer = nil // for restore alone
 	if e.json {
 		return printJSON(e.out, struct {
 			*coordinator.Restored
 			Locked string `json:",omitempty"`
 			Paused string
-		}{r, lacks, pausedAfterRestore})
+		}{r, missingKeys, pausedAfterRestore})
 	}
 	made := "an unknown time"
 	if !r.Made.IsZero() {

@@ -104,7 +104,7 @@ func newBench(e *env) *cobra.Command {
 	f.IntVar(&b.cfg.Shrinks, "compressible", 1, "compression ratio of the generated data; 1 is incompressible")
 	f.DurationVar(&b.timeout, "timeout", time.Minute, "timeout of one request")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := b.understand(cmd.Context(), args); err != nil {
+		if err := b.parse(cmd.Context(), args); err != nil {
 			return err
 		}
 		e.interrupted = "nothing was measured, and the test objects were removed"
@@ -112,7 +112,7 @@ func newBench(e *env) *cobra.Command {
 		b.cfg.Progress = func(p bench.Progress) { line.Show(benchState(p)) }
 		report, err := bench.Run(cmd.Context(), b.cfg)
 		line.End()
-		return benchEnd(e, report, err)
+		return finishBench(e, report, err)
 	}
 	return c
 }
@@ -124,8 +124,8 @@ func operationNames() (names []string) {
 	return names
 }
 
-// understand checks the flags and completes the configuration.
-func (b *benchFlags) understand(ctx context.Context, args []string) error {
+// parse checks the flags and completes the configuration.
+func (b *benchFlags) parse(ctx context.Context, args []string) error {
 	cfg := &b.cfg
 	for _, a := range args {
 		if !strings.Contains(" "+strings.Join(operationNames(), " ")+" ", " "+a+" ") {
@@ -177,7 +177,7 @@ func (b *benchFlags) understand(ctx context.Context, args []string) error {
 		rand.Read(random) // never fails
 		cfg.Bucket = "minikv-bench-" + hex.EncodeToString(random)
 	}
-	return b.servers(ctx)
+	return b.addServers(ctx)
 }
 
 // checkBatches checks the flags of batch-put and batch-get.
@@ -202,21 +202,21 @@ func (b *benchFlags) checkBatches() error {
 	return nil
 }
 
-// servers finds the endpoints, and who to be there.
-func (b *benchFlags) servers(ctx context.Context) error {
-	file, err := b.conn.file()
+// addServers finds the endpoints, and who to be there.
+func (b *benchFlags) addServers(ctx context.Context) error {
+	file, err := b.conn.readConfig()
 	if err != nil {
 		return usageError{err}
 	}
 	endpoint := cmp.Or(b.conn.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
-		besideREST(cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
+		defaultS3Endpoint(cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
 	own, err := b.conn.resolve(endpoint, file)
 	if err != nil {
 		return err
 	}
 	keys := transfer.Keys{AccessKey: own.AccessKey, SecretKey: own.SecretKey, SessionToken: own.SessionToken}
 	if b.profile != "" || cmp.Or(b.conn.accessKey, os.Getenv("MINIKV_ACCESS_KEY"), file["access_key"]) == "" { // what else there may be is root's
-		if keys, err = keysOfAWS(ctx, b.profile, keys); err != nil {
+		if keys, err = awsCredentials(ctx, b.profile, keys); err != nil {
 			return err
 		}
 	}
@@ -231,22 +231,22 @@ func (b *benchFlags) servers(ctx context.Context) error {
 	}
 	if b.againstAccess != "" {
 		keys = transfer.Keys{AccessKey: b.againstAccess, SecretKey: b.againstKey}
-	} else if keys, err = keysOfAWS(ctx, b.againstProfile, keys); err != nil {
+	} else if keys, err = awsCredentials(ctx, b.againstProfile, keys); err != nil {
 		return err
 	}
 	return b.addServer("--against", b.against, cmp.Or(own.CACert, os.Getenv("AWS_CA_BUNDLE")), keys)
 }
 
-// keysOfAWS are those that the AWS CLI would take; if it has none, others.
-func keysOfAWS(ctx context.Context, profile string, others transfer.Keys) (transfer.Keys, error) {
+// awsCredentials are those that the AWS CLI would take; if it has none, others.
+func awsCredentials(ctx context.Context, profile string, fallback transfer.Keys) (transfer.Keys, error) {
 	provider, err := transfer.FromAWS(ctx, profile)
 	if err != nil {
-		return others, usageError{err}
+		return fallback, usageError{err}
 	}
 	if c, err := provider.Retrieve(ctx); err == nil && c.AccessKeyID != "" {
 		return transfer.Keys{AccessKey: c.AccessKeyID, SecretKey: c.SecretAccessKey, SessionToken: c.SessionToken}, nil
 	}
-	return others, nil
+	return fallback, nil
 }
 
 func (b *benchFlags) addServer(flag, endpoint, caCert string, keys transfer.Keys) error {
@@ -280,8 +280,8 @@ func benchState(p bench.Progress) progress.State {
 	return progress.State{What: what, Done: p.Requests, Unit: "requests", Left: p.Left}
 }
 
-// benchEnd shows what was measured, and says how it went.
-func benchEnd(e *env, report bench.Report, err error) error {
+// finishBench shows what was measured, and says how it went.
+func finishBench(e *env, report bench.Report, err error) error {
 	if len(report.Results) > 0 {
 		show := func() error { return report.Print(e.out) }
 		if e.json {

@@ -13,13 +13,13 @@ import (
 
 func newBuckets(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "buckets [PREFIX]", Short: "List the buckets and prefixes that you can use", Args: optional("prefix"),
+		Use: "buckets [PREFIX]", Short: "List the buckets and prefixes that you can use", Args: optionalArg("prefix"),
 		Long: "List the buckets that you can use, including those that other accounts share with you. " +
 			"This needs no permission. A bucket of which you can use only a part is followed by its " +
 			"prefixes. Usage and settings are shown if you are allowed to read them.",
 	}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) ([]identity.AccessibleBucket, error) {
-		return askAll[identity.AccessibleBucket](ctx, cl, "ListAccessibleBuckets", "Buckets", request{"Prefix": firstOf(args), "MaxItems": 1000})
+		return listIAM[identity.AccessibleBucket](ctx, cl, "ListAccessibleBuckets", "Buckets", request{"Prefix": firstOf(args), "MaxItems": 1000})
 	}, func(all []identity.AccessibleBucket) error {
 		var rows [][]string
 		for _, b := range all {

@@ -19,7 +19,7 @@ type evaluations struct{ EvaluationResults []identity.Evaluation }
 func newUserCan(e *env) *cobra.Command {
 	return newCan(e, "user", "its policies and those of its groups", "bob", func(ctx context.Context, cl *client.Client, name string) (string, error) {
 		type got struct{ User identity.User }
-		a, err := ask[got](ctx, cl, "GetUser", request{"UserName": name})
+		a, err := callIAM[got](ctx, cl, "GetUser", request{"UserName": name})
 		if err == nil && a.User.Status != "" {
 			err = errs.E("", errs.AccessDenied, "no: the user %s is disabled", a.User.UserName)
 		}
@@ -30,7 +30,7 @@ func newUserCan(e *env) *cobra.Command {
 func newRoleCan(e *env) *cobra.Command {
 	return newCan(e, "role", "its policies", "reader", func(ctx context.Context, cl *client.Client, name string) (string, error) {
 		type got struct{ Role identity.Role }
-		a, err := ask[got](ctx, cl, "GetRole", request{"RoleName": name})
+		a, err := callIAM[got](ctx, cl, "GetRole", request{"RoleName": name})
 		return a.Role.Arn, err
 	})
 }
@@ -38,17 +38,17 @@ func newRoleCan(e *env) *cobra.Command {
 func newGroupCan(e *env) *cobra.Command {
 	return newCan(e, "group", "its policies", "editors", func(ctx context.Context, cl *client.Client, name string) (string, error) {
 		type got struct{ Group identity.Group }
-		a, err := ask[got](ctx, cl, "GetGroup", request{"GroupName": name, "MaxItems": 1})
+		a, err := callIAM[got](ctx, cl, "GetGroup", request{"GroupName": name, "MaxItems": 1})
 		return a.Group.Arn, err
 	})
 }
 
 // newCan asks about a user, a group or a role, whose ARN find finds.
-func newCan(e *env, noun, by, sample string, find func(ctx context.Context, cl *client.Client, name string) (string, error)) *cobra.Command {
+func newCan(e *env, noun, policiesHelp, sample string, findARN func(ctx context.Context, cl *client.Client, name string) (string, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use: "can NAME ACTION RESOURCE", Short: "Check whether a " + noun + " is allowed an action, and by which policy",
 		Long: "Check whether a " + noun + " is allowed an action on a resource, and show the policy that " +
-			"decides it. The check evaluates " + by + ", and the bucket's policy, ACL and owner. Use it to " +
+			"decides it. The check evaluates " + policiesHelp + ", and the bucket's policy, ACL and owner. Use it to " +
 			"find out why a request gets 403 AccessDenied.\n\n" +
 			"RESOURCE is BUCKET, BUCKET/KEY or an ARN. Conditions are evaluated at the current time. " +
 			"The output lists condition keys that had no value; set them with --with.\n\n" +
@@ -63,7 +63,7 @@ func newCan(e *env, noun, by, sample string, find func(ctx context.Context, cl *
 	}
 	with := c.Flags().StringArray("with", nil, "value of a condition key, as KEY=VALUE; may be repeated")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*identity.Evaluation, error) {
-		arn, err := find(ctx, cl, args[0])
+		arn, err := findARN(ctx, cl, args[0])
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func newCan(e *env, noun, by, sample string, find func(ctx context.Context, cl *
 			}
 			entries = append(entries, map[string]any{"ContextKeyName": name, "ContextKeyValues": []string{value}})
 		}
-		a, err := ask[evaluations](ctx, cl, "SimulatePrincipalPolicy", request{
+		a, err := callIAM[evaluations](ctx, cl, "SimulatePrincipalPolicy", request{
 			"PolicySourceArn": arn, "ActionNames": []string{args[1]}, "ResourceArns": []string{resource}, "ContextEntries": entries,
 		})
 		if err != nil {
@@ -91,14 +91,14 @@ func newCan(e *env, noun, by, sample string, find func(ctx context.Context, cl *
 		x := &a.EvaluationResults[0]
 		warnOfMissing(e, args[1], x.MissingContextValues)
 		if e.json && x.EvalDecision != "allowed" { // the exit code is that of the words
-			return nil, errors.Join(printJSON(e.out, x), tellEvaluation(e, x))
+			return nil, errors.Join(printJSON(e.out, x), printEvaluation(e, x))
 		}
 		return x, nil
-	}, func(x *identity.Evaluation) error { return tellEvaluation(e, x) })
+	}, func(x *identity.Evaluation) error { return printEvaluation(e, x) })
 	return c
 }
 
-func tellEvaluation(e *env, x *identity.Evaluation) error {
+func printEvaluation(e *env, x *identity.Evaluation) error {
 	by := "nothing allows it"
 	for _, m := range x.MatchedStatements {
 		by = "by the " + map[string]string{

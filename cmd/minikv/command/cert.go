@@ -27,8 +27,8 @@ func newCert(e *env) *cobra.Command {
 	return c
 }
 
-// madeCert are the files of a new certificate.
-type madeCert struct {
+// certFiles are the files of a new certificate.
+type certFiles struct {
 	Certificate string `json:"certificate"`
 	Key         string `json:"key"`
 }
@@ -51,7 +51,7 @@ func newCertCA(e *env) *cobra.Command {
 			return err
 		}
 		if e.json {
-			return printJSON(e.out, madeCert{filepath.Join(*dir, certs.CACertFile), filepath.Join(*dir, certs.CAKeyFile)})
+			return printJSON(e.out, certFiles{filepath.Join(*dir, certs.CACertFile), filepath.Join(*dir, certs.CAKeyFile)})
 		}
 		_, err = fmt.Fprintf(e.out, "%s and %s in %s\n", certs.CACertFile, certs.CAKeyFile, *dir)
 		return err
@@ -89,7 +89,7 @@ func newCertNode(e *env) *cobra.Command {
 		r := certs.Request{Identity: certs.Identity{Node: args[0], Roles: roles}, Hosts: *hosts, Validity: *valid}
 		save := certs.SaveNode
 		if *renew {
-			if err := likeBefore(&r, *dir, cmd.Flags().Changed("roles"), cmd.Flags().Changed("host")); err != nil {
+			if err := inheritFromExisting(&r, *dir, cmd.Flags().Changed("roles"), cmd.Flags().Changed("host")); err != nil {
 				return err
 			}
 			save = certs.RenewNode
@@ -105,7 +105,7 @@ func newCertNode(e *env) *cobra.Command {
 		}
 		cert, key := certs.NodeFiles(*dir, args[0])
 		if e.json {
-			return printJSON(e.out, madeCert{cert, key})
+			return printJSON(e.out, certFiles{cert, key})
 		}
 		_, err = fmt.Fprintf(e.out, "%s\n%s\n", cert, key)
 		return err
@@ -113,8 +113,9 @@ func newCertNode(e *env) *cobra.Command {
 	return c
 }
 
-// likeBefore takes roles and hosts, unless they were given, from the certificate that is there.
-func likeBefore(r *certs.Request, dir string, roles, hosts bool) error {
+// inheritFromExisting takes roles and hosts, unless they were given, from the certificate that is
+// there.
+func inheritFromExisting(r *certs.Request, dir string, roles, hosts bool) error {
 	old, err := certs.LoadNode(dir, r.Node)
 	if err != nil {
 		return err

@@ -29,8 +29,8 @@ func newCheck(action, resource string, with []string) (identity.Check, error) {
 	return c, nil
 }
 
-// tellCheck prints a decision that allows, and returns one that does not as an error.
-func tellCheck(w io.Writer, r *identity.CheckResult) error {
+// printCheck prints a decision that allows, and returns one that does not as an error.
+func printCheck(w io.Writer, r *identity.CheckResult) error {
 	reason := r.Reason
 	if r.Line > 0 {
 		reason = fmt.Sprintf("%s (line %d).", strings.TrimSuffix(reason, "."), r.Line)
@@ -63,13 +63,13 @@ func newSelfCan(e *env) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		a, err := ask[struct{ Results [1]identity.CheckResult }](ctx, cl, "CheckPermissions", request{"Checks": []identity.Check{check}})
+		a, err := callIAM[struct{ Results [1]identity.CheckResult }](ctx, cl, "CheckPermissions", request{"Checks": []identity.Check{check}})
 		r := &a.Results[0]
 		if err == nil && e.json && !r.Allowed {
-			err = errors.Join(printJSON(e.out, r), tellCheck(io.Discard, r))
+			err = errors.Join(printJSON(e.out, r), printCheck(io.Discard, r))
 		}
 		return r, err
-	}, func(r *identity.CheckResult) error { return tellCheck(e.out, r) })
+	}, func(r *identity.CheckResult) error { return printCheck(e.out, r) })
 	return c
 }
 
@@ -109,7 +109,7 @@ func newPolicyCheck(e *env) *cobra.Command {
 			return err
 		}
 		warnOfMissing(e, *action, a.Results[0].MissingContextValues)
-		return tellCheck(out, &a.Results[0])
+		return printCheck(out, &a.Results[0])
 	}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*identity.PolicyReport, error) {
 		if *action == "" && (*on != "" || *as != "" || len(*with) > 0) {
@@ -128,7 +128,7 @@ func newPolicyCheck(e *env) *cobra.Command {
 			}
 			q["Checks"] = []identity.Check{check}
 		}
-		a, err := ask[*identity.PolicyReport](ctx, cl, "CheckPolicy", q)
+		a, err := callIAM[*identity.PolicyReport](ctx, cl, "CheckPolicy", q)
 		if err == nil && e.json {
 			if failed := report(io.Discard, a); failed != nil {
 				err = errors.Join(printJSON(e.out, a), failed)
@@ -146,7 +146,7 @@ func newPolicyActions(e *env) *cobra.Command {
 	}
 	type vocabulary struct{ Actions, ConditionKeys, ConditionOperators []string }
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (vocabulary, error) {
-		return ask[vocabulary](ctx, cl, "CheckPolicy", request{"Vocabulary": true})
+		return callIAM[vocabulary](ctx, cl, "CheckPolicy", request{"Vocabulary": true})
 	}, func(v vocabulary) error {
 		_, err := fmt.Fprintln(e.out, strings.Join(v.Actions, "\n"))
 		return err

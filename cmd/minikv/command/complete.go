@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	completeWithin = time.Second // or whoever pressed Tab believes that the shell hangs
-	completeMax    = 100
+	completionTimeout = time.Second // or whoever pressed Tab believes that the shell hangs
+	completionsMax    = 100
 )
 
 // lister gives names that the server knows; those that do not begin with prefix are left out later.
@@ -54,7 +54,7 @@ func completeNames(c *cobra.Command) {
 		if name == "FILE" {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return completions(cmd, listerOf(cmd, name), begun)
+		return completions(cmd, listerFor(cmd, name), begun)
 	}
 	for _, name := range []string{"bucket", "user", "group", "role", "policy", "account"} {
 		if f := c.Flags().Lookup(name); f != nil && describeFlag(f).Type != "path" {
@@ -65,8 +65,8 @@ func completeNames(c *cobra.Command) {
 	}
 }
 
-// listerOf knows that the name of a new thing is nobody's, and that a key may be an access key.
-func listerOf(c *cobra.Command, argument string) lister {
+// listerFor knows that the name of a new thing is nobody's, and that a key may be an access key.
+func listerFor(c *cobra.Command, argument string) lister {
 	of := strings.ToUpper(c.Parent().Name())
 	switch {
 	case argument == "NAME" && c.Name() != "add":
@@ -77,7 +77,7 @@ func listerOf(c *cobra.Command, argument string) lister {
 	return listers[argument]
 }
 
-func completions(c *cobra.Command, list lister, begun string) ([]string, cobra.ShellCompDirective) {
+func completions(c *cobra.Command, list lister, prefix string) ([]string, cobra.ShellCompDirective) {
 	const none = cobra.ShellCompDirectiveNoFileComp
 	if list == nil {
 		return nil, none
@@ -92,15 +92,15 @@ func completions(c *cobra.Command, list lister, begun string) ([]string, cobra.S
 	if err != nil {
 		return nil, none
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), completeWithin)
+	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 	defer cancel()
-	all, err := list(ctx, cl, begun)
+	all, err := list(ctx, cl, prefix)
 	if err != nil {
 		return nil, none
 	}
 	var fit []string
 	for _, name := range all {
-		if strings.HasPrefix(name, begun) && printable(name) == name && len(fit) < completeMax {
+		if strings.HasPrefix(name, prefix) && printable(name) == name && len(fit) < completionsMax {
 			fit = append(fit, name)
 		}
 	}
@@ -109,7 +109,7 @@ func completions(c *cobra.Command, list lister, begun string) ([]string, cobra.S
 
 func listNames[T any](verb, list string, name func(T) string) lister {
 	return func(ctx context.Context, cl *client.Client, _ string) ([]string, error) {
-		all, err := askAll[T](ctx, cl, verb, list, request{})
+		all, err := listIAM[T](ctx, cl, verb, list, request{})
 		return namesOf(all, name), err
 	}
 }
@@ -126,7 +126,7 @@ func listKeys(ctx context.Context, cl *client.Client, prefix string) (keys []str
 	if prefix != "" {
 		q.Set("prefix", prefix)
 	}
-	err = pages(ctx, cl, q, completeMax, func(it *item) error {
+	err = forEachItem(ctx, cl, q, completionsMax, func(it *item) error {
 		keys = append(keys, it.Key)
 		return nil
 	})
@@ -134,8 +134,8 @@ func listKeys(ctx context.Context, cl *client.Client, prefix string) (keys []str
 }
 
 func listBuckets(ctx context.Context, cl *client.Client, prefix string) ([]string, error) {
-	var a usageShown
-	err := askOf(ctx, cl, "usage/ListUsage", request{"Prefix": prefix, "MaxItems": completeMax}, &a)
+	var a usageOutput
+	err := callAdmin(ctx, cl, "usage/ListUsage", request{"Prefix": prefix, "MaxItems": completionsMax}, &a)
 	return namesOf(a.Buckets, func(b identity.BucketUsage) string { return b.BucketName }), err
 }
 

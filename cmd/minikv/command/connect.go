@@ -20,15 +20,15 @@ import (
 const (
 	endpointDefault = "http://127.0.0.1:5000"
 	dataDefault     = "./data"
-	dataOfService   = "/var/lib/minikv" // see deploy/minikv.service; only root and its user can read it
+	serviceDataDir  = "/var/lib/minikv" // see deploy/minikv.service; only root and its user can read it
 )
 
 // connection is how a command finds the server and who it is there.
 type connection struct {
 	endpoint, accessKey, secretKey, caCert, config, data string
 
-	env  *env   // for warnings and hints
-	read string // name of the configuration file that was read
+	env        *env   // for warnings and hints
+	configPath string // name of the configuration file that was read
 }
 
 // add adds the flags that all client commands have.
@@ -52,7 +52,7 @@ func (c *connection) add(cmd *cobra.Command, e *env) {
 // Credentials may at last be root's, from the environment or the data directory, but those are only
 // shown to this machine.
 func (c *connection) open() (*client.Client, error) {
-	file, err := c.file()
+	file, err := c.readConfig()
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -83,14 +83,14 @@ func (c *connection) resolve(endpoint string, file map[string]string) (client.Co
 	pairs := []keyPair{
 		{c.accessKey, c.secretKey, "--access-key and --secret-key"},
 		{os.Getenv("MINIKV_ACCESS_KEY"), os.Getenv("MINIKV_SECRET_KEY"), "MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY"},
-		{file["access_key"], file["secret_key"], "access_key and secret_key in " + c.read},
+		{file["access_key"], file["secret_key"], "access_key and secret_key in " + c.configPath},
 	}
 	var damaged error
 	if client.Loopback(cfg.Endpoint) {
 		pairs = append(pairs, keyPair{os.Getenv("MINIKV_ROOT_USER"), os.Getenv("MINIKV_ROOT_PASSWORD"), "MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD"})
 		stored, err := datadir.StoredCredentials(c.data)
 		if errors.Is(err, os.ErrNotExist) && c.data == dataDefault {
-			stored, err = datadir.StoredCredentials(dataOfService)
+			stored, err = datadir.StoredCredentials(serviceDataDir)
 		}
 		if err == nil {
 			pairs = append(pairs, keyPair{stored.AccessKey, stored.SecretKey, "credentials.json in the data directory"})
@@ -124,8 +124,8 @@ func (c *connection) resolve(endpoint string, file map[string]string) (client.Co
 	return cfg, nil
 }
 
-// file reads the client's configuration file.
-func (c *connection) file() (map[string]string, error) {
+// readConfig reads the client's configuration file.
+func (c *connection) readConfig() (map[string]string, error) {
 	name := c.config
 	if name == "" {
 		dir, err := os.UserConfigDir()
@@ -141,7 +141,7 @@ func (c *connection) file() (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
 	}
-	c.read = name
+	c.configPath = name
 	values, err := config.Texts(b)
 	if err != nil {
 		return nil, fmt.Errorf("config: %s is not YAML: %w", name, err)

@@ -11,36 +11,36 @@ import (
 	"minikv/internal/ops"
 )
 
-// contentsRead is what became of reading the objects; nil: nobody asked for it.
-type contentsRead struct {
+// contentsResult is what became of reading the objects; nil: nobody asked for it.
+type contentsResult struct {
 	answer *ops.ContentsAnswer // nil: the node has no gateway
 }
 
 // readContents has the node that is asked read objects, and prints what is wrong and the sums.
-func (j *job) readContents(ctx context.Context, cl *client.Client, q *ops.ContentsRequest) (*contentsRead, error) {
+func (j *jobPrinter) readContents(ctx context.Context, cl *client.Client, q *ops.ContentsRequest) (*contentsResult, error) {
 	if q.Bucket == "" {
-		j.bytes = int64(j.all.Bytes)
+		j.totalBytes = int64(j.counts.Bytes)
 	}
-	j.line.Show(progress.State{What: "reading objects", Total: j.bytes})
+	j.line.Show(progress.State{What: "reading objects", Total: j.totalBytes})
 	a, err := ops.Call(ctx, cl, ops.VerifyContents, q, func(line json.RawMessage) error { return j.contentsEvent(line) })
 	switch {
 	case errs.Is(err, errs.Unsupported):
-		return &contentsRead{}, j.line.Print(j.e.err, "object contents were not read: %s\n", errs.Message(err))
+		return &contentsResult{}, j.line.Print(j.e.err, "object contents were not read: %s\n", errs.Message(err))
 	case err != nil:
 		return nil, err
 	}
 	if j.e.json && q.Bucket == "" { // it is part of the answer
-		return &contentsRead{a}, nil
+		return &contentsResult{a}, nil
 	}
 	sealed := ""
 	if a.Sealed > 0 {
 		sealed = fmt.Sprintf("; %d skipped (encrypted with SSE-C)", a.Sealed)
 	}
-	return &contentsRead{a}, j.print(a, "contents    %d objects in %d buckets, %s read; %d wrong, %d could not be read, %d changed meanwhile%s",
+	return &contentsResult{a}, j.print(a, "contents    %d objects in %d buckets, %s read; %d wrong, %d could not be read, %d changed meanwhile%s",
 		a.Objects, a.Buckets, bytesText(uint64(a.Bytes)), a.Wrong, a.Unread, a.Changed, sealed)
 }
 
-func (j *job) contentsEvent(line json.RawMessage) error {
+func (j *jobPrinter) contentsEvent(line json.RawMessage) error {
 	var ev ops.ContentsEvent
 	if err := json.Unmarshal(line, &ev); err != nil {
 		return err
@@ -49,24 +49,24 @@ func (j *job) contentsEvent(line json.RawMessage) error {
 		return j.print(ev, "%s: object %q of bucket %s, version %s: %s", w.Kind, w.Key, w.Bucket, w.Version, w.Text)
 	}
 	if p := ev.Progress; p != nil {
-		j.line.Show(progress.State{What: "reading objects", Done: p.Bytes, Total: j.bytes, More: fmt.Sprintf("%d objects, %d wrong", p.Objects, p.Wrong)})
+		j.line.Show(progress.State{What: "reading objects", Done: p.Bytes, Total: j.totalBytes, More: fmt.Sprintf("%d objects, %d wrong", p.Objects, p.Wrong)})
 	}
 	return nil
 }
 
-func (c *contentsRead) verdict() error {
+func (c *contentsResult) verdict() error {
 	switch {
 	case c == nil:
 		return nil
 	case c.answer == nil:
 		return healthError{ops.Degraded}
-	case c.wrong():
+	case c.hasErrors():
 		return healthError{ops.Unavailable}
 	}
 	return nil
 }
 
-// wrong says that bytes of objects are, or could not be had.
-func (c *contentsRead) wrong() bool {
+// hasErrors says that bytes of objects are, or could not be had.
+func (c *contentsResult) hasErrors() bool {
 	return c != nil && c.answer != nil && c.answer.Wrong+c.answer.Unread > 0
 }

@@ -80,7 +80,7 @@ func newDiskDrain(e *env) *cobra.Command {
 	diskCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.DiskListAnswer, error) {
 		a, err := ops.Call(ctx, cl, ops.DiskDrain, &ops.DiskRequest{Disk: args[0]}, nil)
 		if err == nil && wait {
-			return afterMoves(ctx, e, cl, "draining disk "+args[0], ops.DiskList)
+			return callAfterMoves(ctx, e, cl, "draining disk "+args[0], ops.DiskList)
 		}
 		return a, err
 	})

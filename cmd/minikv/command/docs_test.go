@@ -11,7 +11,7 @@ import (
 )
 
 // Every command and flag that the docs name exists.
-func TestDocsNameTheCommands(t *testing.T) {
+func TestDocumentedCommandsAndFlagsExist(t *testing.T) {
 	root := newRoot(&env{})
 	pages, err := filepath.Glob("../../../docs/*.md")
 	require.NoError(t, err)

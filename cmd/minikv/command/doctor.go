@@ -127,5 +127,5 @@ func printCAS(e *env, r doctor.Report) error {
 	return err
 }
 
-// checkFailed says that the doctor could not look.
-func checkFailed(err error) bool { return errors.Is(err, doctor.ErrUnavailable) }
+// doctorUnavailable says that the doctor could not look.
+func doctorUnavailable(err error) bool { return errors.Is(err, doctor.ErrUnavailable) }

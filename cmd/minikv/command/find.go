@@ -99,7 +99,7 @@ func runFind(ctx context.Context, e *env, cl *client.Client, q bulk.FindRequest,
 	var count, size uint64
 	for left := limit; ; {
 		var step bulk.FindResponse
-		if err := askOf(ctx, cl, "objects/find", q, &step); err != nil {
+		if err := callAdmin(ctx, cl, "objects/find", q, &step); err != nil {
 			return err
 		}
 		count, size, q.Cursor = count+step.Matched, size+step.MatchedBytes, step.Cursor

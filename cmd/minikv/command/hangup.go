@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// terminalGone is how long a terminal that hangs up may still seem to be there.
-const terminalGone = 100 * time.Millisecond
+// hangupGrace is how long a terminal that hangs up may still seem to be there.
+const hangupGrace = 100 * time.Millisecond
 
-// hangups makes of SIGHUP what a server needs: a wish to read its settings again. Only when the
-// terminal that it was started in has gone, and the signal was not ignored at the start (nohup),
-// does it end the context.
-func hangups(ctx context.Context) (context.Context, <-chan struct{}) {
-	stays := signal.Ignored(syscall.SIGHUP) || !hasTerminal()
+// handleSIGHUP makes of SIGHUP what a server needs: a wish to read its settings again. Only when
+// the terminal that it was started in has gone, and the signal was not ignored at the start
+// (nohup), does it end the context.
+func handleSIGHUP(ctx context.Context) (context.Context, <-chan struct{}) {
+	keepRunning := signal.Ignored(syscall.SIGHUP) || !hasTerminal()
 	signals, reloads := make(chan os.Signal, 1), make(chan struct{}, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	signal.Ignore(syscall.SIGPIPE) // who read the log may be gone as well
@@ -28,8 +28,8 @@ func hangups(ctx context.Context) (context.Context, <-chan struct{}) {
 			case <-ctx.Done():
 				return
 			}
-			if !stays {
-				time.Sleep(terminalGone)
+			if !keepRunning {
+				time.Sleep(hangupGrace)
 				if !hasTerminal() {
 					return
 				}

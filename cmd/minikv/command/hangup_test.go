@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSIGHUPAsksForAReload(t *testing.T) {
-	ctx, reloads := hangups(t.Context())
+func TestSIGHUPRequestsReload(t *testing.T) {
+	ctx, reloads := handleSIGHUP(t.Context())
 	for range 2 {
 		require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGHUP))
 		select {

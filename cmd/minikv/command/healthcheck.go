@@ -47,14 +47,14 @@ func newHealthcheck(e *env) *cobra.Command {
 		if *live {
 			path = "/health/live"
 		}
-		if first := servingFlags("/proc/1/cmdline"); first != nil && !changedAny(flags, "live", "json") {
+		if first := servingFlags("/proc/1/cmdline"); first != nil && !anyChangedExcept(flags, "live", "json") {
 			flags = first
 		}
 		cfg, err := config.Load(flags, os.Environ())
 		if cfg == nil { // one that is only not valid as a whole may have been changed since the node started
 			return usageError{err}
 		}
-		status, err := askHealth(cmd.Context(), cfg, path)
+		status, err := probeHealth(cmd.Context(), cfg, path)
 		if err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func newHealthcheck(e *env) *cobra.Command {
 	return c
 }
 
-func changedAny(flags *pflag.FlagSet, but ...string) (any bool) {
+func anyChangedExcept(flags *pflag.FlagSet, but ...string) (any bool) {
 	flags.Visit(func(f *pflag.Flag) { any = any || !slices.Contains(but, f.Name) })
 	return any
 }
@@ -96,8 +96,8 @@ func servingFlags(cmdline string) *pflag.FlagSet {
 	return flags
 }
 
-// askHealth gives the status in a word, or an error that says why there is none.
-func askHealth(ctx context.Context, cfg *config.Config, path string) (string, error) {
+// probeHealth gives the status in a word, or an error that says why there is none.
+func probeHealth(ctx context.Context, cfg *config.Config, path string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	url := "http://"

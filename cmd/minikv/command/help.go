@@ -13,16 +13,16 @@ import (
 // helpWidth is that of a terminal which nobody has made wider.
 const helpWidth = 80
 
-// fitHelp sets the help function of root and all its subcommands. The help is wrapped to the width
-// of a terminal, except for lines that start with a space.
-func fitHelp(root *cobra.Command) {
+// setWrappedHelp sets the help function of root and all its subcommands. The help is wrapped to the
+// width of a terminal, except for lines that start with a space.
+func setWrappedHelp(root *cobra.Command) {
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
-		fmt.Fprint(c.OutOrStdout(), hang(fill(cmp.Or(c.Long, c.Short))+"\n\n"+usageText(c))) // nothing can be done about an error
+		fmt.Fprint(c.OutOrStdout(), wrapDescriptions(wrapParagraphs(cmp.Or(c.Long, c.Short))+"\n\n"+usageText(c))) // nothing can be done about an error
 	})
 }
 
-// fill puts the words of each paragraph into lines.
-func fill(text string) string {
+// wrapParagraphs puts the words of each paragraph into lines.
+func wrapParagraphs(text string) string {
 	var out []string
 	paragraph := false
 	for line := range strings.Lines(strings.TrimSpace(text)) {
@@ -42,14 +42,14 @@ func fill(text string) string {
 	return strings.Join(out, "\n")
 }
 
-// described is a flag or a command with its description.
-var described = regexp.MustCompile(`^( +\S.*? {2,})(\S.*)$`)
+// descriptionLine is a flag or a command with its description.
+var descriptionLine = regexp.MustCompile(`^( +\S.*? {2,})(\S.*)$`)
 
-// hang goes on with descriptions that are too long below their begin.
-func hang(text string) string {
+// wrapDescriptions goes on with descriptions that are too long below their begin.
+func wrapDescriptions(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		m := described.FindStringSubmatch(strings.TrimRight(line, "\n"))
+		m := descriptionLine.FindStringSubmatch(strings.TrimRight(line, "\n"))
 		if m == nil || utf8.RuneCountInString(line) <= helpWidth+1 {
 			b.WriteString(line)
 			continue

@@ -14,8 +14,8 @@ import (
 	"minikv/gateway/identity"
 )
 
-// parent is a command that only has others.
-func parent(use, short, long string, children ...*cobra.Command) *cobra.Command {
+// parentCommand is a command that only has others.
+func parentCommand(use, short, long string, children ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(children...)
 	return c
@@ -24,8 +24,8 @@ func parent(use, short, long string, children ...*cobra.Command) *cobra.Command 
 // request is one of a verb of IAM, as its JSON has it.
 type request map[string]any
 
-// ask has the server do a verb; see gateway/identity.
-func ask[A any](ctx context.Context, cl *client.Client, verb string, q request) (A, error) {
+// callIAM has the server do a verb; see gateway/identity.
+func callIAM[A any](ctx context.Context, cl *client.Client, verb string, q request) (A, error) {
 	var a A
 	text, err := json.Marshal(q)
 	if err == nil {
@@ -34,38 +34,38 @@ func ask[A any](ctx context.Context, cl *client.Client, verb string, q request) 
 	return a, err
 }
 
-// create makes a user, group or role with managed policies and what more gives it, or leaves
-// nothing: a second try would find the first one in its way.
-func create(ctx context.Context, cl *client.Client, noun string, q request, policies []string, more func() error) error {
+// createIdentity makes a user, group or role with managed policies and what more gives it, or
+// leaves nothing: a second try would find the first one in its way.
+func createIdentity(ctx context.Context, cl *client.Client, noun string, q request, policies []string, finish func() error) error {
 	name := noun + "Name"
-	if _, err := ask[done](ctx, cl, "Create"+noun, q); err != nil {
+	if _, err := callIAM[noResult](ctx, cl, "Create"+noun, q); err != nil {
 		return err
 	}
 	var err error
 	for _, p := range policies {
 		if err == nil {
-			_, err = ask[done](ctx, cl, "Attach"+noun+"Policy", request{name: q[name], "PolicyArn": p})
+			_, err = callIAM[noResult](ctx, cl, "Attach"+noun+"Policy", request{name: q[name], "PolicyArn": p})
 		}
 	}
-	if err == nil && more != nil {
-		err = more()
+	if err == nil && finish != nil {
+		err = finish()
 	}
 	if err != nil {
-		_, _ = ask[done](context.WithoutCancel(ctx), cl, "Delete"+noun, request{name: q[name], "Force": true})
+		_, _ = callIAM[noResult](context.WithoutCancel(ctx), cl, "Delete"+noun, request{name: q[name], "Force": true})
 	}
 	return err
 }
 
-// done is the answer of verbs that give none.
-type done struct{}
+// noResult is the answer of verbs that give none.
+type noResult struct{}
 
-func nothing(done) error { return nil }
+func printNothing(noResult) error { return nil }
 
-// askAll reads all pages of a list.
-func askAll[T any](ctx context.Context, cl *client.Client, verb, list string, q request) ([]T, error) {
+// listIAM reads all pages of a list.
+func listIAM[T any](ctx context.Context, cl *client.Client, verb, list string, q request) ([]T, error) {
 	all := []T{}
 	for {
-		a, err := ask[map[string]json.RawMessage](ctx, cl, verb, q)
+		a, err := callIAM[map[string]json.RawMessage](ctx, cl, verb, q)
 		if err != nil {
 			return nil, err
 		}
@@ -84,8 +84,8 @@ func askAll[T any](ctx context.Context, cl *client.Client, verb, list string, q 
 	}
 }
 
-// optional takes at most one argument.
-func optional(kind string) cobra.PositionalArgs {
+// optionalArg takes at most one argument.
+func optionalArg(kind string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
 			return usagef("%s takes one %s or none; see %s --help", cmd.CommandPath(), kind, cmd.CommandPath())

@@ -48,7 +48,7 @@ func newImport(e *env) *cobra.Command {
 			"Exits with 8 if something differs or was not copied.",
 	}
 	conn.add(c, e)
-	conn.meansS3(c)
+	conn.describeS3Endpoint(c)
 	other.add(c, "from", "the source")
 	addTransfer(c, &o, &names, &other)
 	f := c.Flags()
@@ -58,7 +58,7 @@ func newImport(e *env) *cobra.Command {
 	f.BoolVar(&o.Users, "users", false, "also copy users, access keys, groups and policies from a MinIO or minikv server; requires admin "+
 		"credentials there and root credentials here")
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if o.Buckets, err = pairs(names); err != nil {
+		if o.Buckets, err = parseBucketPairs(names); err != nil {
 			return err
 		}
 		if o.Users && other.folder() {
@@ -112,11 +112,11 @@ func newExport(e *env) *cobra.Command {
 			"Exits with 8 if something differs or was not copied.",
 	}
 	conn.add(c, e)
-	conn.meansS3(c)
+	conn.describeS3Endpoint(c)
 	other.add(c, "to", "the target")
 	addTransfer(c, &o, &names, &other)
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if o.Buckets, err = pairs(names); err != nil {
+		if o.Buckets, err = parseBucketPairs(names); err != nil {
 			return err
 		}
 		if other.folder() && o.Versions {
@@ -170,8 +170,8 @@ func addTransfer(c *cobra.Command, o *transfer.Options, names *[]string, other *
 	}
 }
 
-// pairs reads NAME and NAME=OTHER.
-func pairs(names []string) (all []transfer.Pair, err error) {
+// parseBucketPairs reads NAME and NAME=OTHER.
+func parseBucketPairs(names []string) (all []transfer.Pair, err error) {
 	for _, n := range names {
 		from, to, other := strings.Cut(n, "=")
 		if !other {
@@ -222,9 +222,9 @@ func differences(report *transfer.Report) error {
 	return differ
 }
 
-// signalEcho is the time in which repeated signals count as one: timeout(1) and wrappers such as
-// sudo signal both the process and its group.
-const signalEcho = 50 * time.Millisecond
+// signalDebounce is the time in which repeated signals count as one: timeout(1) and wrappers such
+// as sudo signal both the process and its group.
+const signalDebounce = 50 * time.Millisecond
 
 // exitOnSecondSignal ends the process during the final pass of --follow. The default action of the
 // signal would not: a shell starts background jobs with SIGINT ignored.
@@ -239,7 +239,7 @@ func exitOnSecondSignal(e *env) (stop func()) {
 				return
 			}
 			if i == 0 {
-				<-time.After(signalEcho)
+				<-time.After(signalDebounce)
 				for len(signals) > 0 {
 					<-signals
 				}
@@ -256,7 +256,7 @@ func exitOnSecondSignal(e *env) (stop func()) {
 }
 
 func runTransfer(ctx context.Context, e *env, from, to transfer.Store, o transfer.Options) error {
-	j := newJob(e)
+	j := newJobPrinter(e)
 	defer j.end()
 	if o.Follow {
 		defer exitOnSecondSignal(e)()
@@ -267,7 +267,7 @@ func runTransfer(ctx context.Context, e *env, from, to transfer.Store, o transfe
 		return storeError{err}
 	}
 	e.interrupted = "the copied objects are kept; run the same command again to resume"
-	stop := j.watch(context.WithoutCancel(ctx), t)
+	stop := j.showTransferProgress(context.WithoutCancel(ctx), t)
 	report, err := t.Run(ctx)
 	stop()
 	switch {
@@ -276,7 +276,7 @@ func runTransfer(ctx context.Context, e *env, from, to transfer.Store, o transfe
 	case err != nil:
 		return storeError{err}
 	}
-	if err := j.transferred(report); err != nil || o.DryRun {
+	if err := j.printTransferReport(report); err != nil || o.DryRun {
 		return err
 	}
 	return differences(report)

@@ -15,8 +15,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// restoresWithin bounds the wait for the restore jobs. They need a leader, and the others do not.
-const restoresWithin = 5 * time.Second
+// restoreListTimeout bounds the wait for the restore jobs. They need a leader, and the others do
+// not.
+const restoreListTimeout = 5 * time.Second
 
 // jobList is the output of minikv job list.
 type jobList struct {
@@ -44,16 +45,16 @@ func newJobList(e *env) *cobra.Command {
 			fmt.Fprintf(e.err, "minikv: warning: restore jobs are not listed: %s\n", printable(err.Error()))
 		}
 		if e.json {
-			return cmp.Or(printJSON(e.out, list), lackingNodes(a.Missing))
+			return cmp.Or(printJSON(e.out, list), missingNodesError(a.Missing))
 		}
-		return cmp.Or(table(e.out, "ID OPERATION NODE STATE STARTED PROGRESS", list.rows()), lackingNodes(a.Missing))
+		return cmp.Or(table(e.out, "ID OPERATION NODE STATE STARTED PROGRESS", list.rows()), missingNodesError(a.Missing))
 	})
 	return c
 }
 
 // readRestoreJobs returns the restore jobs with these IDs, or all, newest first.
 func readRestoreJobs(ctx context.Context, cl *client.Client, ids ...string) ([]ops.RestoreJob, error) {
-	ctx, cancel := context.WithTimeout(ctx, restoresWithin)
+	ctx, cancel := context.WithTimeout(ctx, restoreListTimeout)
 	defer cancel()
 	a, err := ops.Call(ctx, cl, ops.UndoJobs, &ops.RestoreJobsRequest{IDs: ids}, nil)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 )
 
 func newKeys(e *env) *cobra.Command {
-	list := &cobra.Command{Use: "list [USER]", Short: "List the access keys of a user, or your own", Args: optional("user")}
+	list := &cobra.Command{Use: "list [USER]", Short: "List the access keys of a user, or your own", Args: optionalArg("user")}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) ([]identity.AccessKey, error) {
-		return askAll[identity.AccessKey](ctx, cl, "ListAccessKeys", "AccessKeyMetadata", request{"UserName": firstOf(args)})
+		return listIAM[identity.AccessKey](ctx, cl, "ListAccessKeys", "AccessKeyMetadata", request{"UserName": firstOf(args)})
 	}, func(all []identity.AccessKey) error {
 		var rows [][]string
 		for _, k := range all {
@@ -25,11 +25,11 @@ func newKeys(e *env) *cobra.Command {
 		}
 		return table(e.out, "KEY STATUS CREATED ENDS LIMITED DESCRIPTION", rows)
 	})
-	return parent("key", "Manage access keys",
+	return parentCommand("key", "Manage access keys",
 		"Manage the access keys of a user, or your own. To rotate a key without failed requests, "+
 			"create a second key, switch the clients to it, and remove the first one.",
-		newKeyAdd(e), list, keyChange(e, "remove", "Remove an access key", "DeleteAccessKey", ""),
-		keyChange(e, "disable", "Disable an access key", "UpdateAccessKey", "Inactive"), keyChange(e, "enable", "Enable a disabled access key", "UpdateAccessKey", "Active"))
+		newKeyAdd(e), list, newKeyChange(e, "remove", "Remove an access key", "DeleteAccessKey", ""),
+		newKeyChange(e, "disable", "Disable an access key", "UpdateAccessKey", "Inactive"), newKeyChange(e, "enable", "Enable a disabled access key", "UpdateAccessKey", "Active"))
 }
 
 // keyStatusText is the status of a key in the words of the commands that change it.
@@ -45,17 +45,17 @@ func keyStatusText(k *identity.AccessKey) string {
 
 func newKeyAdd(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "add [USER]", Short: "Create an access key for a user, or for yourself", Args: optional("user"),
+		Use: "add [USER]", Short: "Create an access key for a user, or for yourself", Args: optionalArg("user"),
 		Example: "  minikv key add\n  minikv key add bob --expires 24h --policy read-photos.json",
 	}
 	limit := c.Flags().String("policy", "", "policy file that restricts the key to a subset of its user's permissions; - is standard input")
 	typeFlags(c, "path", "policy")
 	expires := c.Flags().Duration("expires", 0, "lifetime of the key; 0 means that it never expires")
 	description := c.Flags().String("description", "", "description of the key")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (newAccount, error) {
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (accessKeyResult, error) {
 		q := request{"UserName": firstOf(args), "Description": *description}
 		if *expires < 0 || *expires > 0 && *expires < time.Second {
-			return newAccount{}, usagef("--expires is %s; allowed: 1s or more", *expires)
+			return accessKeyResult{}, usagef("--expires is %s; allowed: 1s or more", *expires)
 		}
 		if *expires > 0 {
 			q["DurationSeconds"] = int(*expires / time.Second)
@@ -63,25 +63,25 @@ func newKeyAdd(e *env) *cobra.Command {
 		if *limit != "" {
 			text, err := policyFile(e, *limit)
 			if err != nil {
-				return newAccount{}, err
+				return accessKeyResult{}, err
 			}
 			q["PolicyDocument"] = text
 		}
-		return ask[newAccount](ctx, cl, "CreateAccessKey", q)
-	}, func(a newAccount) error { return showKey(e, a.AccessKey) })
+		return callIAM[accessKeyResult](ctx, cl, "CreateAccessKey", q)
+	}, func(a accessKeyResult) error { return showKey(e, a.AccessKey) })
 	return c
 }
 
-// keyChange is a command on one key, whosever it is.
-func keyChange(e *env, use, short, verb, status string) *cobra.Command {
+// newKeyChange is a command on one key, whosever it is.
+func newKeyChange(e *env, use, short, verb, status string) *cobra.Command {
 	c := &cobra.Command{Use: use + " KEY", Short: short, Args: oneArg("access key")}
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
 		type owner struct{ UserName string }
-		of, err := ask[owner](ctx, cl, "GetAccessKeyLastUsed", request{"AccessKeyId": args[0]})
+		of, err := callIAM[owner](ctx, cl, "GetAccessKeyLastUsed", request{"AccessKeyId": args[0]})
 		if err != nil {
-			return done{}, err
+			return noResult{}, err
 		}
-		return ask[done](ctx, cl, verb, request{"UserName": of.UserName, "AccessKeyId": args[0], "Status": status})
-	}, nothing)
+		return callIAM[noResult](ctx, cl, verb, request{"UserName": of.UserName, "AccessKeyId": args[0], "Status": status})
+	}, printNothing)
 	return c
 }

@@ -19,7 +19,7 @@ func newKeyring(e *env) *cobra.Command {
 	status := &cobra.Command{Use: "status", Short: "Show whether the key ring is unlocked and what each key encrypts", Args: noArgs}
 	runCall(e, status, func(ctx context.Context, cl *client.Client, _ []string) (*keyring.Status, error) {
 		st := new(keyring.Status)
-		return st, askOf(ctx, cl, "keyring/GetKeyring", request{}, st)
+		return st, callAdmin(ctx, cl, "keyring/GetKeyring", request{}, st)
 	}, func(st *keyring.Status) error { return showKeyring(e, st) })
 
 	rotate := &cobra.Command{Use: "rotate", Short: "Rotate the key ring: create a new encryption key", Args: noArgs,
@@ -30,9 +30,9 @@ func newKeyring(e *env) *cobra.Command {
 			"The command fails if one of them cannot be."}
 	lost := rotate.Flags().Bool("lost", false, "rotate even if the key ring can never be unlocked again; existing access keys remain "+
 		"unusable, and new ones can be created")
-	runCall(e, rotate, func(ctx context.Context, cl *client.Client, _ []string) (done, error) {
-		return done{}, askOf(ctx, cl, "keyring/RotateKeyring", request{"Lost": *lost}, &done{})
-	}, nothing)
+	runCall(e, rotate, func(ctx context.Context, cl *client.Client, _ []string) (noResult, error) {
+		return noResult{}, callAdmin(ctx, cl, "keyring/RotateKeyring", request{"Lost": *lost}, &noResult{})
+	}, printNothing)
 
 	unlock := &cobra.Command{Use: "unlock FILE", Short: "Unlock the key ring with a previous secret", Args: oneArg("file"),
 		Example: "  minikv keyring unlock /backup/ring.key\n  pass show old-cluster-secret | minikv keyring unlock -",
@@ -47,7 +47,7 @@ func newKeyring(e *env) *cobra.Command {
 		if err != nil {
 			return a, err
 		}
-		return a, askOf(ctx, cl, "keyring/UnlockKeyring", request{"Secret": text}, &a)
+		return a, callAdmin(ctx, cl, "keyring/UnlockKeyring", request{"Secret": text}, &a)
 	}, func(a unlocked) error {
 		said := fmt.Sprintf("%d keys unlocked", a.UnlockedKeys)
 		if a.UnlockedKeys == 0 {
@@ -56,7 +56,7 @@ func newKeyring(e *env) *cobra.Command {
 		_, err := fmt.Fprintln(e.out, said)
 		return err
 	})
-	return parent("keyring", "Manage the keys that encrypt stored secrets",
+	return parentCommand("keyring", "Manage the keys that encrypt stored secrets",
 		"Manage the key ring. Its keys encrypt the secret access keys and the objects' data keys "+
 			"that are stored in the metadata. These commands require root credentials.", status, rotate, unlock)
 }

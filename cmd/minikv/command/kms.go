@@ -24,20 +24,20 @@ func newKMS(e *env) *cobra.Command {
 	about := add.Flags().String("description", "", "description of the key")
 	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (identity.MasterKey, error) {
 		var a answer
-		return a.KeyMetadata, askOf(ctx, cl, "kms/CreateKey", request{"Name": args[0], "Description": *about}, &a)
+		return a.KeyMetadata, callAdmin(ctx, cl, "kms/CreateKey", request{"Name": args[0], "Description": *about}, &a)
 	}, func(k identity.MasterKey) error { return show(k) })
 	list := &cobra.Command{Use: "list", Short: "List KMS keys", Args: noArgs}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, _ []string) ([]identity.MasterKey, error) {
 		var a struct{ Keys []identity.MasterKey }
-		return a.Keys, askOf(ctx, cl, "kms/ListKeys", request{}, &a)
+		return a.Keys, callAdmin(ctx, cl, "kms/ListKeys", request{}, &a)
 	}, func(all []identity.MasterKey) error { return show(all...) })
 	change := func(use, short, verb string) *cobra.Command {
 		c := &cobra.Command{Use: use + " NAME", Short: short, Args: oneArg("name")}
-		runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
-			return done{}, askOf(ctx, cl, "kms/"+verb, request{"KeyId": args[0]}, &done{})
-		}, nothing)
+		runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
+			return noResult{}, callAdmin(ctx, cl, "kms/"+verb, request{"KeyId": args[0]}, &noResult{})
+		}, printNothing)
 		return c
 	}
-	return parent("kms", "Manage KMS keys for server-side encryption (SSE-KMS)", "Manage your account's KMS keys, which clients name to encrypt objects with SSE-KMS. A key "+
+	return parentCommand("kms", "Manage KMS keys for server-side encryption (SSE-KMS)", "Manage your account's KMS keys, which clients name to encrypt objects with SSE-KMS. A key "+
 		"cannot be removed, because its objects would become unreadable.", add, list, change("disable", "Disable a KMS key for both writing and reading", "DisableKey"), change("enable", "Enable a disabled KMS key", "EnableKey"))
 }

@@ -91,7 +91,7 @@ func newLogLevel(e *env) *cobra.Command {
 			return err
 		}
 		if e.json {
-			return cmp.Or(printJSON(e.out, a), lackingNodes(a.Missing))
+			return cmp.Or(printJSON(e.out, a), missingNodesError(a.Missing))
 		}
 		var rows [][]string
 		for _, n := range a.Nodes {
@@ -101,7 +101,7 @@ func newLogLevel(e *env) *cobra.Command {
 			}
 			rows = append(rows, []string{n.Node, n.Level, n.Configured, until})
 		}
-		return cmp.Or(table(e.out, "NODE LEVEL CONFIGURED UNTIL", rows), lackingNodes(a.Missing))
+		return cmp.Or(table(e.out, "NODE LEVEL CONFIGURED UNTIL", rows), missingNodesError(a.Missing))
 	})
 	return c
 }

@@ -41,15 +41,15 @@ func newMetrics(e *env) *cobra.Command {
 			a.Nodes = slices.DeleteFunc(a.Nodes, func(n ops.HistoryNode) bool { return n.Node != *node })
 			a.Missing = slices.DeleteFunc(a.Missing, func(m ops.MissingNode) bool { return m.Node != *node })
 			if len(a.Nodes) == 0 {
-				return cmp.Or(lackingNodes(a.Missing), error(&client.Error{Status: 404, Code: "NotFound", Message: fmt.Sprintf("there is no node %q", *node)}))
+				return cmp.Or(missingNodesError(a.Missing), error(&client.Error{Status: 404, Code: "NotFound", Message: fmt.Sprintf("there is no node %q", *node)}))
 			}
 			a.Total, a.Incomplete = a.Nodes[0].Series, make([]bool, len(a.Times))
 		}
 		if e.json {
-			return cmp.Or(printJSON(e.out, a), lackingNodes(a.Missing))
+			return cmp.Or(printJSON(e.out, a), missingNodesError(a.Missing))
 		}
 		const header = "TIME REQ/S 4XX/S 5XX/S P50 P99 IN/S OUT/S OBJECTS USED FREE CPU MEMORY"
-		return cmp.Or(table(e.out, header, historyRows(a)), lackingNodes(a.Missing))
+		return cmp.Or(table(e.out, header, historyRows(a)), missingNodesError(a.Missing))
 	})
 	return c
 }

@@ -48,13 +48,13 @@ func newNode(e *env) *cobra.Command {
 				"the volumes lost, and they are removed once their shards have been rebuilt from the last replica. "+
 				"Even --force is refused if no replica or too few pieces would be left, or if a volume that works "+
 				"is needed for a quorum.", removeNode(e)),
-		nodeWeight(e),
+		newNodeWeight(e),
 	)
 	return c
 }
 
-// nodeWeight changes shares.
-func nodeWeight(e *env) *cobra.Command {
+// newNodeWeight changes shares.
+func newNodeWeight(e *env) *cobra.Command {
 	var weight *uint64
 	c := nodeCommand(e, "set-weight NODE WEIGHT", "Change a node's share of the shards",
 		"Set the weight that determines the share of shards on a node's volumes. WEIGHT is a "+
@@ -116,7 +116,7 @@ func nodeCommand(e *env, use, short, long string, do func(context.Context, *clie
 		}
 		a, err := do(cmd.Context(), cl, &r)
 		if err == nil && wait {
-			a, err = afterMoves(cmd.Context(), e, cl, "draining "+r.Node, ops.NodeList)
+			a, err = callAfterMoves(cmd.Context(), e, cl, "draining "+r.Node, ops.NodeList)
 		}
 		if err != nil {
 			return err

@@ -86,7 +86,7 @@ func conditions(ifMatch, ifNoneMatch string) http.Header {
 // openInput opens a file, or standard input for "-"; size is -1 when it is not known.
 func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, error) {
 	if name == "-" {
-		return endsWith(ctx, e.in), -1, nil
+		return cancelableReader(ctx, e.in), -1, nil
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -107,8 +107,8 @@ func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, 
 	return f, st.Size(), nil
 }
 
-// endsWith reads r as long as ctx lives, though a read of a terminal may never end.
-func endsWith(ctx context.Context, r io.Reader) io.ReadCloser {
+// cancelableReader reads r as long as ctx lives, though a read of a terminal may never end.
+func cancelableReader(ctx context.Context, r io.Reader) io.ReadCloser {
 	out, in := io.Pipe()
 	go func() {
 		_, err := io.Copy(in, r)
@@ -148,7 +148,7 @@ func newGet(e *env) *cobra.Command {
 		}
 		h := http.Header{}
 		if span != "" {
-			if !isSpan(span) {
+			if !isByteRange(span) {
 				return usagef("--bytes: %q is not allowed; allowed: 0-99, 100-, -50", span)
 			}
 			h.Set("Range", "bytes="+span)
@@ -158,20 +158,20 @@ func newGet(e *env) *cobra.Command {
 			return err
 		}
 		defer obj.Body.Close()
-		n, err := save(e, args[0], output, obj)
+		n, err := saveObject(e, args[0], output, obj)
 		if err != nil || !e.json {
 			return err
 		}
 		return printJSON(e.out, map[string]any{
 			"key": args[0], "size": n, "etag": strings.Trim(obj.Header.Get("ETag"), `"`),
-			"content_type": obj.Header.Get("Content-Type"), "modified": modified(obj.Header), "output": output,
+			"content_type": obj.Header.Get("Content-Type"), "modified": lastModified(obj.Header), "output": output,
 		})
 	}
 	return c
 }
 
-// isSpan takes 0-99, 100- and -50. The server gives the whole object for 99-0.
-func isSpan(s string) bool {
+// isByteRange takes 0-99, 100- and -50. The server gives the whole object for 99-0.
+func isByteRange(s string) bool {
 	first, last, ok := strings.Cut(s, "-")
 	if !ok || first == "" && last == "" || strings.Trim(first+last, "0123456789") != "" {
 		return false
@@ -181,8 +181,8 @@ func isSpan(s string) bool {
 	return err != nil || err2 != nil || from <= to
 }
 
-// modified is the time of an object as listings have it.
-func modified(h http.Header) string {
+// lastModified is the time of an object as listings have it.
+func lastModified(h http.Header) string {
 	t, err := http.ParseTime(h.Get("Last-Modified"))
 	if err != nil {
 		return ""
@@ -190,8 +190,8 @@ func modified(h http.Header) string {
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// save writes an object to standard output or, through a temporary file, to a name.
-func save(e *env, key, output string, obj *client.Object) (int64, error) {
+// saveObject writes an object to standard output or, through a temporary file, to a name.
+func saveObject(e *env, key, output string, obj *client.Object) (int64, error) {
 	if output != "-" {
 		e.interrupted = output + " is unchanged"
 	}

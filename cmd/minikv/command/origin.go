@@ -51,7 +51,7 @@ func newOrigin(e *env) *cobra.Command {
 		}
 		return nil
 	})
-	return parent("origin", "Manage read-through migration from another S3 server",
+	return parentCommand("origin", "Manage read-through migration from another S3 server",
 		"Manage the origins of buckets. An origin is a bucket on another S3 server, set by minikv "+
 			"import --read-through. The local bucket serves the origin's objects until they are copied.\n\n"+
 			"Objects that are deleted here stay deleted, and minikv never writes to the origin. These "+
@@ -111,7 +111,7 @@ func (e originLossError) Error() string { return string(e) }
 // both the answer and an error.
 func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket string) (*ops.OriginCopied, error) {
 	e.interrupted = "copied objects are kept; repeat the command to resume"
-	j := newJob(e)
+	j := newJobPrinter(e)
 	defer j.end()
 	a, err := ops.Call(ctx, cl, ops.OriginCopy, &ops.OriginCopyRequest{Bucket: bucket}, func(line json.RawMessage) error {
 		var c ops.OriginCopied

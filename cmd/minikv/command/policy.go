@@ -79,7 +79,7 @@ func newPolicyTest(e *env) *cobra.Command {
 		warnOfPolicy(e, string(text))
 		decided := iam.Decide(r)
 		warnOfMissing(e, *action, has.Missing)
-		return tellDecision(e, decided, has.Missing)
+		return printDecision(e, decided, has.Missing)
 	}
 	return c
 }
@@ -95,15 +95,15 @@ func readPolicy(in io.Reader, name string) (text []byte, err error) {
 	return bytes.TrimLeft(saved.Text(text), " \t\r\n"), err
 }
 
-func policyRequest(has *facts.Simulation, action, on, as, of string, with []string) (*iam.Request, error) {
+func policyRequest(simulation *facts.Simulation, action, on, as, ownerID string, with []string) (*iam.Request, error) {
 	if !policy.Known(action) {
 		return nil, usagef("--action is %q; allowed: an action of S3 as AWS writes it, such as s3:GetObject", action)
 	}
-	if of != "" && !accountID.MatchString(of) {
-		return nil, usagef("--owner is %q; allowed: the 12 digits of an account id", of)
+	if ownerID != "" && !accountID.MatchString(ownerID) {
+		return nil, usagef("--owner is %q; allowed: the 12 digits of an account id", ownerID)
 	}
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(on, "arn:aws:s3:::"), "/")
-	owner := &iam.Account{CanonicalID: "owner", AccountID: of}
+	owner := &iam.Account{CanonicalID: "owner", AccountID: ownerID}
 	r := &iam.Request{Who: owner, Action: iam.Action(action), Bucket: &iam.Bucket{Name: bucket, Owner: owner.CanonicalID}, Key: key}
 	if r.Who = iam.Simulated(as, owner); r.Who == nil {
 		return nil, usagef("--as is %q; allowed: anonymous, owner, the 12 digits of an account id, or an ARN such as arn:aws:iam::123456789012:user/ann", as)
@@ -116,10 +116,10 @@ func policyRequest(has *facts.Simulation, action, on, as, of string, with []stri
 		if name == "aws:principalaccount" && r.Who == owner {
 			owner.AccountID = value
 		}
-		has.Give(name, value)
+		simulation.Give(name, value)
 	}
-	has.Who, has.Owner = r.Who, owner.AccountID
-	r.Facts, r.Missing = has.Value, has.Miss
+	simulation.Who, simulation.Owner = r.Who, owner.AccountID
+	r.Facts, r.Missing = simulation.Value, simulation.Miss
 	return r, nil
 }
 
@@ -153,7 +153,7 @@ type decision struct {
 	Missing []string `json:"missing,omitempty"`
 }
 
-func tellDecision(e *env, d iam.Decision, missing []string) error {
+func printDecision(e *env, d iam.Decision, missing []string) error {
 	by := "no statement of the policy allows it"
 	switch {
 	case d.By == iam.ByOwner:

@@ -61,7 +61,7 @@ func newPool(e *env) *cobra.Command {
 		a, err := ops.Call(ctx, cl, ops.PoolSetReplication, &q, nil)
 		if err == nil && *wait {
 			warnings := a.Warnings
-			if a, err = afterMoves(ctx, e, cl, "changing replicas", ops.PoolList); err == nil {
+			if a, err = callAfterMoves(ctx, e, cl, "changing replicas", ops.PoolList); err == nil {
 				a.Warnings = warnings
 			}
 		}

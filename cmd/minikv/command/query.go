@@ -84,13 +84,13 @@ func newRange(e *env) *cobra.Command {
 				q.Set(name, "true")
 			}
 		}
-		return pages(cmd.Context(), cl, q, limit, func(it *item) error { return printItem(e, it, values) })
+		return forEachItem(cmd.Context(), cl, q, limit, func(it *item) error { return printItem(e, it, values) })
 	}
 	return c
 }
 
-// pages visits the items of all pages, at most limit; 0 is all.
-func pages(ctx context.Context, cl *client.Client, q url.Values, limit int, visit func(*item) error) error {
+// forEachItem visits the items of all pages, at most limit; 0 is all.
+func forEachItem(ctx context.Context, cl *client.Client, q url.Values, limit int, visit func(*item) error) error {
 	for seen := 0; ; {
 		n := 1000
 		if limit > 0 {

@@ -148,7 +148,7 @@ func newRaftRemove(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		warnOfFew(e, m)
+		warnOfFewVoters(e, m)
 		return printMembers(e, m)
 	}
 	return c

@@ -19,11 +19,11 @@ import (
 // readThrough lets clients use buckets at once: they show what the source has, which
 // is copied behind them.
 func readThrough(ctx context.Context, e *env, conn *connection, from, to *transfer.S3, o transfer.Options) error {
-	cl, err := conn.openBesideS3()
+	cl, err := conn.openRESTFromS3()
 	if err != nil {
 		return err
 	}
-	j := newJob(e)
+	j := newJobPrinter(e)
 	defer j.end()
 	o.Tell = func(ev transfer.Event) { _ = j.transferEvent(ev) }
 	t, err := transfer.New(ctx, from, to, o)
@@ -34,7 +34,7 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 	if err != nil {
 		return storeError{err}
 	}
-	if err := j.losses(t.Losses()); err != nil { // before anybody points clients here
+	if err := j.printLosses(t.Losses()); err != nil { // before anybody points clients here
 		return err
 	}
 	for _, p := range all {
@@ -65,7 +65,7 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 			return err
 		}
 		for _, l := range a.Losses {
-			if slices.Contains(unrepaired, l.Property) {
+			if slices.Contains(unrepairedLosses, l.Property) {
 				ofServer = append(ofServer, transfer.Loss{Bucket: p.To, Property: l.Property, Reason: l.Reason, Accepted: l.Accepted || slices.Contains(o.Accept, l.Property)})
 			}
 		}
@@ -82,7 +82,7 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 			report.Losses, report.Equal = append(report.Losses, l), report.Equal && l.Accepted
 		}
 	}
-	repaired := slices.DeleteFunc(transfer.Properties(), func(name string) bool { return slices.Contains(unrepaired, name) })
+	repaired := slices.DeleteFunc(transfer.Properties(), func(name string) bool { return slices.Contains(unrepairedLosses, name) })
 	for _, p := range all {
 		if err := recordLosses(ctx, cl, p.To, report.Losses, repaired); err != nil {
 			return err
@@ -90,7 +90,7 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 	}
 	switch {
 	case !e.json:
-		err = j.losses(report.Losses)
+		err = j.printLosses(report.Losses)
 		fmt.Fprintln(e.err, "minikv: when writes to the source have stopped, repeat this command, then run minikv origin end BUCKET")
 	case !report.Equal || len(report.Losses) > 0:
 		err = printJSON(e.out, report)
@@ -101,9 +101,9 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 	return differences(report)
 }
 
-// unrepaired are the losses of the server's copies that a transfer neither repairs nor sees, since
-// it cannot distinguish them from changes by clients.
-var unrepaired = []string{origin.LostTags, origin.LostMetadata, origin.LostChanges}
+// unrepairedLosses are the losses of the server's copies that a transfer neither repairs nor sees,
+// since it cannot distinguish them from changes by clients.
+var unrepairedLosses = []string{origin.LostTags, origin.LostMetadata, origin.LostChanges}
 
 // recordLosses stores those of the losses that belong to a bucket, for minikv origin end. They
 // replace the recorded losses of the same and of the repaired properties.
@@ -126,9 +126,9 @@ func recordLosses(ctx context.Context, cl *client.Client, bucket string, all []t
 	return err
 }
 
-// openBesideS3 is open for a command whose --endpoint is that of S3.
-func (c *connection) openBesideS3() (*client.Client, error) {
-	file, err := c.file()
+// openRESTFromS3 is open for a command whose --endpoint is that of S3.
+func (c *connection) openRESTFromS3() (*client.Client, error) {
+	file, err := c.readConfig()
 	if err != nil {
 		return nil, usageError{err}
 	}

@@ -37,7 +37,7 @@ func newRebalance(e *env) *cobra.Command {
 	start := rebalanceCommand(e, "start", "Even out the volumes now", func(ctx context.Context, cl *client.Client, _ []string) (*ops.RebalanceAnswer, error) {
 		a, err := ops.Call(ctx, cl, ops.RebalanceStart, &ops.None{}, nil)
 		if err == nil && wait {
-			return afterMoves(ctx, e, cl, "rebalancing", ops.RebalanceStatus)
+			return callAfterMoves(ctx, e, cl, "rebalancing", ops.RebalanceStatus)
 		}
 		return a, err
 	})

@@ -120,7 +120,7 @@ func newRemote(e *env) *cobra.Command {
 	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (*ops.None, error) {
 		return ops.Call(ctx, cl, ops.RemoteRemove, &ops.ReplicationScope{Bucket: args[0], Remote: args[1]}, nil)
 	}, func(*ops.None) error { return nil })
-	return parent("remote", "Manage the S3 servers that buckets are replicated to",
+	return parentCommand("remote", "Manage the S3 servers that buckets are replicated to",
 		"Manage remotes. A remote is a bucket on another S3 server, with the credentials to write there. "+
 			"minikv replicate add creates a remote and a rule in one step.\n\n"+replicationRights,
 		add, list, newRemoteSet(e), remove)

@@ -15,37 +15,37 @@ import (
 	"minikv/internal/units"
 )
 
-// job is an operation that tells lines as it goes.
-type job struct {
+// jobPrinter is an operation that tells lines as it goes.
+type jobPrinter struct {
 	e    *env
 	line *progress.Line
 
-	all   ops.StatusCounts // what the store holds; empty: not known
-	bytes int64            // that are to be read of objects; 0: not known
+	counts     ops.StatusCounts // what the store holds; empty: not known
+	totalBytes int64            // that are to be read of objects; 0: not known
 }
 
-func newJob(e *env) *job { return &job{e: e, line: e.progress()} }
+func newJobPrinter(e *env) *jobPrinter { return &jobPrinter{e: e, line: e.progress()} }
 
 // progress says what is being done, where no figure could be a bar.
-func (j *job) progress(format string, args ...any) {
+func (j *jobPrinter) progress(format string, args ...any) {
 	j.line.Show(progress.State{What: fmt.Sprintf(format, args...)})
 }
 
 // end takes the line away.
-func (j *job) end() { j.line.End() }
+func (j *jobPrinter) end() { j.line.End() }
 
-// count asks how much there is to go through, if somebody sees it.
-func (j *job) count(ctx context.Context, cl *client.Client) {
+// fetchCounts asks how much there is to go through, if somebody sees it.
+func (j *jobPrinter) fetchCounts(ctx context.Context, cl *client.Client) {
 	if !j.line.Live() {
 		return
 	}
 	if st, err := ops.Call(ctx, cl, ops.Status, &ops.None{}, nil); err == nil && st.Counts != nil {
-		j.all = *st.Counts
+		j.counts = *st.Counts
 	}
 }
 
 // print writes a line that stays.
-func (j *job) print(v any, format string, args ...any) error {
+func (j *jobPrinter) print(v any, format string, args ...any) error {
 	if j.e.json {
 		return printJSON(j.e.out, v)
 	}
@@ -89,9 +89,9 @@ func newVerify(e *env) *cobra.Command {
 			return err
 		}
 		e.interrupted = "the damage found so far is being repaired"
-		j := newJob(e)
+		j := newJobPrinter(e)
 		defer j.end()
-		j.count(cmd.Context(), cl)
+		j.fetchCounts(cmd.Context(), cl)
 		contents := &ops.ContentsRequest{Bucket: bucket, BytesPerSecond: q.BytesPerSecond}
 		if bucket != "" {
 			read, err := j.readContents(cmd.Context(), cl, contents)
@@ -104,18 +104,18 @@ func newVerify(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var read *contentsRead
+		var read *contentsResult
 		if q.Deep && (a.Metadata == nil || !a.Metadata.Stopped) {
 			if read, err = j.readContents(cmd.Context(), cl, contents); err != nil {
 				return err
 			}
 		}
-		return j.verified(a, read)
+		return j.printVerifyResult(a, read)
 	}
 	return c
 }
 
-func (j *job) verifyEvent(line json.RawMessage) error {
+func (j *jobPrinter) verifyEvent(line json.RawMessage) error {
 	var ev ops.VerifyEvent
 	if err := json.Unmarshal(line, &ev); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (j *job) verifyEvent(line json.RawMessage) error {
 
 // verifyState is how far a verification is: it goes through the objects, their replicas, and what
 // volumes hold besides.
-func (j *job) verifyState(p *ops.VerifyAnswer) progress.State {
+func (j *jobPrinter) verifyState(p *ops.VerifyAnswer) progress.State {
 	s := progress.State{What: "verifying " + p.Phase, Done: p.Objects, Unit: "objects", More: fmt.Sprintf("%d bad", p.Bad+p.Dangling)}
 	switch {
 	case p.Held > 0:
@@ -146,7 +146,7 @@ func (j *job) verifyState(p *ops.VerifyAnswer) progress.State {
 	return s
 }
 
-func (j *job) verified(a *ops.VerifyAnswer, read *contentsRead) error {
+func (j *jobPrinter) printVerifyResult(a *ops.VerifyAnswer, read *contentsResult) error {
 	verdict := "sound"
 	err := read.verdict()
 	a.Sound = a.Sound && err == nil
@@ -154,7 +154,7 @@ func (j *job) verified(a *ops.VerifyAnswer, read *contentsRead) error {
 		a.Contents = read.answer
 	}
 	switch {
-	case a.Lost+a.Dangling+a.WrongSums > 0 || read.wrong():
+	case a.Lost+a.Dangling+a.WrongSums > 0 || read.hasErrors():
 		verdict, err = "object data is lost or corrupt", healthError{ops.Unavailable}
 	case a.Bad > 0:
 		verdict, err = "replicas are missing or damaged", healthError{ops.Degraded}
@@ -210,7 +210,7 @@ func newRepair(e *env) *cobra.Command {
 			return err
 		}
 		e.interrupted = "repair continues in the background; minikv status shows its progress"
-		j := newJob(e)
+		j := newJobPrinter(e)
 		defer j.end()
 		a, err := ops.Call(cmd.Context(), cl, ops.Repair, &q, func(line json.RawMessage) error { return j.repairEvent(line) })
 		if err != nil {
@@ -229,7 +229,7 @@ func newRepair(e *env) *cobra.Command {
 	return c
 }
 
-func (j *job) repairEvent(line json.RawMessage) error {
+func (j *jobPrinter) repairEvent(line json.RawMessage) error {
 	var ev ops.RepairEvent
 	if err := json.Unmarshal(line, &ev); err != nil {
 		return err
@@ -269,7 +269,7 @@ func newCompact(e *env) *cobra.Command {
 		}
 		e.interrupted = "volumes still compact segments automatically when half of their data is deleted"
 		q.Dead = deadShare(q.Dead)
-		j, volumes := newJob(e), 0
+		j, volumes := newJobPrinter(e), 0
 		defer j.end()
 		j.progress("compacting")
 		a, err := ops.Call(cmd.Context(), cl, ops.Compact, &q, func(json.RawMessage) error {

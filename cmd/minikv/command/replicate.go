@@ -27,7 +27,7 @@ func newReplicate(e *env) *cobra.Command {
 	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationRules, error) {
 		return ops.Call(ctx, cl, ops.ReplicateList, &ops.ReplicationScope{Bucket: argAt(args, 0)}, nil)
 	}, func(a *ops.ReplicationRules) error { return ruleTable(e, a.Rules) })
-	return parent("replicate", "Replicate buckets to other S3 servers",
+	return parentCommand("replicate", "Replicate buckets to other S3 servers",
 		"Replicate buckets to other S3 servers. Writes never wait for a remote: a worker sends them in the "+
 			"background, in order for each key, and retries until they arrive. For disaster recovery, a bucket can "+
 			"have a standby in a second minikv store: see standby, switch, promote and rejoin.\n\n"+replicationRights,

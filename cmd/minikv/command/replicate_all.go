@@ -23,42 +23,42 @@ import (
 // bucketCommand is a command of minikv replicate whose first argument is a bucket, and that takes
 // --all in its place.
 type bucketCommand struct {
-	all string // the buckets that --all means, for the help
-	// more is the number of arguments after the bucket. check is called with them before any request,
-	// and may be nil.
-	more  int
-	check func(args []string, all bool) error
+	allHelp string // the buckets that --all means, for the help
+	// extraArgs is the number of arguments after the bucket. check is called with them before any
+	// request, and may be nil.
+	extraArgs int
+	check     func(args []string, all bool) error
 	// buckets returns the buckets that --all means.
 	buckets func(context.Context, *client.Client) ([]string, error)
 	// run is called for several buckets at the same time.
 	run func(context.Context, *bucketRun) error
 }
 
-// bucketsAtOnce leaves some of the admin requests that a gateway serves at a time to others.
-const bucketsAtOnce = 24
+// parallelBuckets leaves some of the admin requests that a gateway serves at a time to others.
+const parallelBuckets = 24
 
 func (b bucketCommand) add(e *env, c *cobra.Command) {
 	var conn connection
 	conn.add(c, e)
-	all := c.Flags().Bool("all", false, "in place of BUCKET: "+b.all+", in parallel; exits with 8 if it fails for some of them")
+	all := c.Flags().Bool("all", false, "in place of BUCKET: "+b.allHelp+", in parallel; exits with 8 if it fails for some of them")
 	c.Args = func(cmd *cobra.Command, args []string) error {
 		switch {
-		case *all && len(args) > b.more:
+		case *all && len(args) > b.extraArgs:
 			return usagef("name either a bucket or use --all")
 		case *all:
-			return argsOf(b.more, b.more)(cmd, args)
+			return argsOf(b.extraArgs, b.extraArgs)(cmd, args)
 		}
-		return argsOf(b.more+1, b.more+1)(cmd, args)
+		return argsOf(b.extraArgs+1, b.extraArgs+1)(cmd, args)
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		cl, err := conn.open()
 		if err == nil && b.check != nil {
-			err = b.check(args[len(args)-b.more:], *all)
+			err = b.check(args[len(args)-b.extraArgs:], *all)
 		}
 		if err != nil {
 			return err
 		}
-		j := newJob(e)
+		j := newJobPrinter(e)
 		defer j.end()
 		if *all {
 			return b.runAll(cmd.Context(), cl, j)
@@ -79,21 +79,21 @@ type bucketFailure struct {
 	Error  string `json:"error"`
 }
 
-func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *job) error {
+func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *jobPrinter) error {
 	buckets, err := b.buckets(ctx, cl)
 	if err != nil {
 		return err
 	}
 	if len(buckets) == 0 {
-		return replicationError("nothing was done: --all means " + b.all + ", and there are none")
+		return replicationError("nothing was done: --all means " + b.allHelp + ", and there are none")
 	}
 	summary := allSummary{Buckets: len(buckets), Failed: []bucketFailure{}}
 	var mu sync.Mutex
 	var group errgroup.Group
-	group.SetLimit(bucketsAtOnce)
+	group.SetLimit(parallelBuckets)
 	for _, bucket := range buckets {
 		group.Go(func() error {
-			err := whileBusy(ctx, func() error {
+			err := retryWhileBusy(ctx, func() error {
 				return b.run(ctx, &bucketRun{client: cl, bucket: bucket, job: j, printing: &mu, oneOfMany: true})
 			})
 			mu.Lock()
@@ -120,8 +120,8 @@ func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *job) er
 	return err
 }
 
-// whileBusy repeats work for up to a minute while the gateway refuses to begin it.
-func whileBusy(ctx context.Context, work func() error) error {
+// retryWhileBusy repeats work for up to a minute while the gateway refuses to begin it.
+func retryWhileBusy(ctx context.Context, work func() error) error {
 	for late := time.Now().Add(time.Minute); ; {
 		err := work()
 		if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != "SlowDown" || time.Now().After(late) || pace.Sleep(ctx, 200*time.Millisecond) != nil {
@@ -152,7 +152,7 @@ type bucketRun struct {
 	bucket    string
 	oneOfMany bool // the command has --all, so its output names the bucket
 
-	job      *job
+	job      *jobPrinter
 	printing *sync.Mutex
 }
 

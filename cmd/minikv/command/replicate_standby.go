@@ -28,7 +28,7 @@ func standbyCommands(e *env) []*cobra.Command {
 	}
 }
 
-func say(e *env, format string, args ...any) error {
+func printfLine(e *env, format string, args ...any) error {
 	_, err := fmt.Fprintf(e.out, format+"\n", args...)
 	return err
 }
@@ -99,7 +99,7 @@ func newReplicateStandby(e *env) *cobra.Command {
 	}
 	other.addConnection(c, true)
 	bucketCommand{
-		all: "all buckets that the credentials list at URL", more: 1, check: other.check, buckets: other.buckets,
+		allHelp: "all buckets that the credentials list at URL", extraArgs: 1, check: other.check, buckets: other.buckets,
 		run: func(ctx context.Context, b *bucketRun) error {
 			a, err := ops.Call(ctx, b.client, ops.ReplicateStandby, other.requestFor(b.bucket), nil)
 			if err != nil {
@@ -129,7 +129,7 @@ func newReplicatePrimary(e *env) *cobra.Command {
 	other.addConnection(c, true)
 	versioning := c.Flags().Bool("enable-versioning", false, "enable versioning, which a primary needs, if the bucket does not have it")
 	bucketCommand{
-		all: "all buckets that have no standby, or have one at URL", more: 1, check: other.check,
+		allHelp: "all buckets that have no standby, or have one at URL", extraArgs: 1, check: other.check,
 		buckets: func(ctx context.Context, cl *client.Client) ([]string, error) {
 			a, err := ops.Call(ctx, cl, ops.ReplicateStatus, new(ops.ReplicationScope), nil)
 			if err != nil {
@@ -164,7 +164,7 @@ func newReplicateSwitch(e *env) *cobra.Command {
 	timeout := c.Flags().Duration("timeout", time.Minute, "give up and stay the primary if the standby has not caught up after this time")
 	cancel := c.Flags().Bool("cancel", false, "accept writes again after an interrupted switch, instead of completing it")
 	bucketCommand{
-		all: "all buckets that are not yet the standby of their pair",
+		allHelp: "all buckets that are not yet the standby of their pair",
 		buckets: replicatedBuckets(func(r *ops.Replication) bool {
 			return r.Pair != nil && (r.Pair.Role != ops.RoleStandby || r.Pair.Handover)
 		}),
@@ -208,7 +208,7 @@ func newReplicatePromote(e *env) *cobra.Command {
 	}
 	force := c.Flags().Bool("force", false, "also if the primary is running, or this bucket is incomplete or diverged")
 	bucketCommand{
-		all: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
+		allHelp: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
 		run: func(ctx context.Context, b *bucketRun) error {
 			a, err := ops.Call(ctx, b.client, ops.ReplicatePromote, &ops.PromoteRequest{Bucket: b.bucket, Force: *force}, nil)
 			if err != nil {
@@ -249,7 +249,7 @@ func newReplicateRejoin(e *env) *cobra.Command {
 	dryRun := c.Flags().Bool("dry-run", false, "only list the writes")
 	saveIn := c.Flags().String("save-in", "", "`bucket` for the writes that did not arrive (default: BUCKET-diverged-TERM)")
 	bucketCommand{
-		all: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
+		allHelp: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
 		check: func(_ []string, all bool) error {
 			e.interrupted = "run the command again"
 			if all && *saveIn != "" {
@@ -319,7 +319,7 @@ func newReplicateUnpair(e *env) *cobra.Command {
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PairAnswer, error) {
 		return ops.Call(ctx, cl, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: args[0]}, nil)
 	}, func(a *ops.PairAnswer) error {
-		return say(e, "%s is an ordinary bucket; unpair %s too, unless that is done", a.Bucket, a.URL)
+		return printfLine(e, "%s is an ordinary bucket; unpair %s too, unless that is done", a.Bucket, a.URL)
 	})
 	return c
 }

@@ -71,7 +71,7 @@ func newReplicateWait(e *env) *cobra.Command {
 		}
 		q.Bucket, q.TimeoutMs = args[0], (*timeout + time.Millisecond - 1).Milliseconds()
 		e.interrupted = "replication goes on"
-		j := newJob(e)
+		j := newJobPrinter(e)
 		defer j.end()
 		return ops.Call(ctx, cl, ops.ReplicateWait, &q, func(line json.RawMessage) error {
 			var r ops.Replication
@@ -142,7 +142,7 @@ func newReplicateVerify(e *env) *cobra.Command {
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.Deep, "deep", false, "also compare headers, tags, locks, encryption and all bytes")
 	bucketCommand{
-		all:     "all buckets that have a standby or replication rules",
+		allHelp: "all buckets that have a standby or replication rules",
 		buckets: replicatedBuckets(func(r *ops.Replication) bool { return q.Remote == "" || r.Remote == q.Remote }),
 		run: func(ctx context.Context, b *bucketRun) error {
 			q := q

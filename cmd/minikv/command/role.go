@@ -20,19 +20,19 @@ func newRoles(e *env) *cobra.Command {
 		"standard input")
 	typeFlags(add, "path", "trust")
 	policies := add.Flags().StringSlice("policy", nil, "policy to attach; may be repeated")
-	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
+	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
 		if *trust == "" {
-			return done{}, usagef("minikv role add takes --trust FILE")
+			return noResult{}, usagef("minikv role add takes --trust FILE")
 		}
 		text, err := policyFile(e, *trust)
 		if err == nil {
-			err = create(ctx, cl, "Role", request{"RoleName": args[0], "AssumeRolePolicyDocument": text}, *policies, nil)
+			err = createIdentity(ctx, cl, "Role", request{"RoleName": args[0], "AssumeRolePolicyDocument": text}, *policies, nil)
 		}
-		return done{}, err
-	}, nothing)
+		return noResult{}, err
+	}, printNothing)
 	list := &cobra.Command{Use: "list", Short: "List roles", Args: noArgs}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, _ []string) ([]identity.Role, error) {
-		return askAll[identity.Role](ctx, cl, "ListRoles", "Roles", request{})
+		return listIAM[identity.Role](ctx, cl, "ListRoles", "Roles", request{})
 	}, func(all []identity.Role) error {
 		var rows [][]string
 		for _, r := range all {
@@ -46,7 +46,7 @@ func newRoles(e *env) *cobra.Command {
 	}
 	show := &cobra.Command{Use: "show NAME", Short: "Show a role and its policies", Args: oneArg("name")}
 	runCall(e, show, func(ctx context.Context, cl *client.Client, args []string) (*shown, error) {
-		s, err := ask[shown](ctx, cl, "GetRole", request{"RoleName": args[0]})
+		s, err := callIAM[shown](ctx, cl, "GetRole", request{"RoleName": args[0]})
 		if err == nil {
 			s.Policies, err = policiesOf(ctx, cl, "Role", args[0])
 		}
@@ -57,9 +57,9 @@ func newRoles(e *env) *cobra.Command {
 		return err
 	})
 	remove := &cobra.Command{Use: "remove NAME", Short: "Remove a role and revoke its sessions", Args: oneArg("name")}
-	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
-		return ask[done](ctx, cl, "DeleteRole", request{"RoleName": args[0], "Force": true})
-	}, nothing)
-	return parent("role", "Manage roles and temporary credentials", "Manage roles. A principal that a role's trust policy allows can assume the role and gets "+
+	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
+		return callIAM[noResult](ctx, cl, "DeleteRole", request{"RoleName": args[0], "Force": true})
+	}, printNothing)
+	return parentCommand("role", "Manage roles and temporary credentials", "Manage roles. A principal that a role's trust policy allows can assume the role and gets "+
 		"temporary credentials (STS).", add, list, show, remove, newAssume(e), newRoleCan(e))
 }

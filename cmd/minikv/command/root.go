@@ -104,7 +104,7 @@ func Run(ctx context.Context, m Machine, args []string) int {
 		fmt.Fprintln(e.err, "minikv: "+strings.TrimSuffix("interrupted: "+e.interrupted, ": "))
 	case err != nil:
 		fmt.Fprintln(e.err, "minikv:", errs.Plain(err))
-		if e.keysFrom != "" && wrongKeys(err) {
+		if e.keysFrom != "" && credentialsRejected(err) {
 			fmt.Fprintln(e.err, "minikv: the server does not accept the credentials from", e.keysFrom)
 		}
 		if h := hint(err); h != "" {
@@ -153,8 +153,8 @@ func newRoot(e *env) *cobra.Command {
 		newJobs(e), newMetrics(e), newSettings(e), newTrace(e), newTop(e), newLog(e),
 		newVolume(e), newPolicy(e), newCert(e), newVersion(e),
 	)
-	readDurations(root)
-	fitHelp(root)
+	extendDurationFlags(root)
+	setWrappedHelp(root)
 	completeNames(root)
 	root.InitDefaultCompletionCmd()
 	if c, _, err := root.Find([]string{"completion"}); err == nil { // which shows its help whatever it is asked
@@ -163,12 +163,13 @@ func newRoot(e *env) *cobra.Command {
 	return root
 }
 
-// readDurations makes the duration flags of c and all its subcommands accept values such as 7d.
-func readDurations(c *cobra.Command) {
+// extendDurationFlags makes the duration flags of c and all its subcommands accept values such as
+// 7d.
+func extendDurationFlags(c *cobra.Command) {
 	unitflags.Durations(c.Flags())
 	unitflags.Durations(c.PersistentFlags())
 	for _, sub := range c.Commands() {
-		readDurations(sub)
+		extendDurationFlags(sub)
 	}
 }
 
@@ -217,8 +218,8 @@ func oneKey(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// wrongKeys reports whether the REST API refused the credentials themselves.
-func wrongKeys(err error) bool {
+// credentialsRejected reports whether the REST API refused the credentials themselves.
+func credentialsRejected(err error) bool {
 	answer, ok := errors.AsType[*client.Error](err)
 	return ok && (answer.Status == 401 || answer.Code == "InvalidAccessKeyId" || answer.Code == "SignatureDoesNotMatch")
 }
@@ -233,7 +234,7 @@ func hint(err error) string {
 		store   storeError
 	)
 	switch {
-	case checkFailed(err), errors.As(err, &store): // of an S3 server, perhaps another's
+	case doctorUnavailable(err), errors.As(err, &store): // of an S3 server, perhaps another's
 		return ""
 	case errors.As(err, &load):
 		return load.hint()
@@ -289,7 +290,7 @@ func exitCode(err error) int {
 		return statusCode(answer.Status)
 	case errors.As(err, &store) && transfer.Status(err) != 0:
 		return statusCode(transfer.Status(err))
-	case client.Unreachable(err), checkFailed(err):
+	case client.Unreachable(err), doctorUnavailable(err):
 		return ExitUnavailable
 	case errs.Is(err, errs.StorageFull):
 		return ExitFull

@@ -15,14 +15,14 @@ import (
 	"minikv/internal/ops"
 )
 
-func TestHintOfLostVolumes(t *testing.T) {
+func TestHintForLostVolumes(t *testing.T) {
 	err := &client.Error{Status: 409, Message: "without volume 3, 256 shards would have no quorum of replicas"}
 	require.Contains(t, hint(err), "restore --lost-volumes")
 }
 
 // Settings that name root leave the credentials of the first start behind, which
 // commands still find.
-func TestHintOfFormerCredentials(t *testing.T) {
+func TestHintForStaleStoredCredentials(t *testing.T) {
 	require.Contains(t, hint(&client.Error{Status: 403, Code: "InvalidAccessKeyId"}), "credentials.json in the data directory is ignored")
 }
 
@@ -33,14 +33,14 @@ func TestExitCodeOfAMissingNode(t *testing.T) {
 }
 
 // A transfer that does not say where to is wrong usage.
-func TestTransferNeedsAnotherStore(t *testing.T) {
+func TestImportAndExportRequireOtherStore(t *testing.T) {
 	for _, command := range []string{"import", "export"} {
 		require.Equal(t, ExitUsage, Main([]string{command}), command)
 	}
 }
 
 // Who gave the server a certificate is told what the commands need for it.
-func TestHintsOfTLS(t *testing.T) {
+func TestHintsForTLSErrors(t *testing.T) {
 	s := httptest.NewTLSServer(nil)
 	defer s.Close()
 	ca := filepath.Join(t.TempDir(), "ca.crt")

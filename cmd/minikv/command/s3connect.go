@@ -20,19 +20,19 @@ import (
 // s3Port is the default of the setting s3.
 const s3Port = "9000"
 
-// meansS3 has --endpoint name the S3 port instead of that of REST.
-func (*connection) meansS3(cmd *cobra.Command) {
+// describeS3Endpoint has --endpoint name the S3 port instead of that of REST.
+func (*connection) describeS3Endpoint(cmd *cobra.Command) {
 	cmd.Flag("endpoint").Usage = "URL of this store's S3 API (MINIKV_S3_ENDPOINT) (default: port " + s3Port + " of the host in " +
 		"MINIKV_ENDPOINT, or of this machine)"
 }
 
 // openS3 connects to the S3 port of this store, with the credentials of all client commands.
 func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, error) {
-	file, err := c.file()
+	file, err := c.readConfig()
 	if err != nil {
 		return nil, usageError{err}
 	}
-	endpoint := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), besideREST(cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
+	endpoint := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), defaultS3Endpoint(cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
 	cfg, err := c.resolve(endpoint, file)
 	if err != nil {
 		return nil, err
@@ -41,8 +41,8 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	return openS3(ctx, endpoint, keys.Provider(), cfg.CACert, parallel)
 }
 
-// besideREST is the default S3 port of the machine that has a REST port.
-func besideREST(endpoint string) string {
+// defaultS3Endpoint is the default S3 port of the machine that has a REST port.
+func defaultS3Endpoint(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" {
 		return endpoint

@@ -57,7 +57,7 @@ func newServe(e *env) *cobra.Command {
 		if err != nil {
 			return usageError{err}
 		}
-		ctx, reloads := hangups(cmd.Context())
+		ctx, reloads := handleSIGHUP(cmd.Context())
 		err = node.Run(ctx, node.Options{
 			Config: cfg, Fatal: process.Exit, Log: e.err, Reloads: reloads,
 			Reload: func() (*config.Config, error) { return config.Load(cmd.Flags(), os.Environ()) },

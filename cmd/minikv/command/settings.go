@@ -43,9 +43,9 @@ func newSettings(e *env) *cobra.Command {
 			return !*all && !s.Differs && !slices.ContainsFunc(s.Values, func(v ops.SettingValue) bool { return v.Source != "default" })
 		})
 		if e.json {
-			return cmp.Or(printJSON(e.out, a), lackingNodes(a.Missing))
+			return cmp.Or(printJSON(e.out, a), missingNodesError(a.Missing))
 		}
-		return cmp.Or(table(e.out, "SETTING NODES SOURCE VALUE", settingRows(a)), lackingNodes(a.Missing))
+		return cmp.Or(table(e.out, "SETTING NODES SOURCE VALUE", settingRows(a)), missingNodesError(a.Missing))
 	})
 	return c
 }

@@ -124,7 +124,7 @@ func uploadsText(n *ops.StatusCounts, now time.Time) string {
 	if n.UploadOldestMs == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%s%s, the oldest of %s ago)", atLeast(n), bytesText(n.UploadBytes), durationText(now.Sub(time.UnixMilli(n.UploadOldestMs)).Seconds()))
+	return fmt.Sprintf(" (%s%s, the oldest of %s ago)", atLeastPrefix(n), bytesText(n.UploadBytes), durationText(now.Sub(time.UnixMilli(n.UploadOldestMs)).Seconds()))
 }
 
 // queuedText tells how much room comes back and when: " (572.0 MiB, by 23:36 UTC)".
@@ -132,7 +132,7 @@ func queuedText(n *ops.StatusCounts) string {
 	if n.QueuedBytes == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%s%s, by %s)", atLeast(n), bytesText(n.QueuedBytes), time.UnixMilli(n.QueuedDueMs).UTC().Format("15:04 MST"))
+	return fmt.Sprintf(" (%s%s, by %s)", atLeastPrefix(n), bytesText(n.QueuedBytes), time.UnixMilli(n.QueuedDueMs).UTC().Format("15:04 MST"))
 }
 
 // lifecycleText tells what went by itself: "3 objects, 2 versions, 0 markers, 1 uploads (5 MiB); by
@@ -150,7 +150,7 @@ func lifecycleText(l *ops.StatusLifecycle) string {
 	return s
 }
 
-func atLeast(n *ops.StatusCounts) string {
+func atLeastPrefix(n *ops.StatusCounts) string {
 	if n.HeldMore {
 		return "at least "
 	}

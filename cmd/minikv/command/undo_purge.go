@@ -14,8 +14,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// purged is the output of undo purge.
-type purged struct {
+// purgeOutput is the output of undo purge.
+type purgeOutput struct {
 	*ops.UndoPurgeAnswer
 	Erase *ops.UndoEraseAnswer `json:"erase,omitempty"`
 }
@@ -49,7 +49,7 @@ func newUndoPurge(e *env) *cobra.Command {
 	c.Flags().BoolVar(&erase, "erase", false, "also remove the objects from the store's files, and wait for that")
 	c.Flags().BoolVar(&gone, "gone", false, "with --erase: accept a deleted bucket of which nothing is kept any more")
 	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (a purged, err error) {
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (a purgeOutput, err error) {
 		if !yes {
 			return a, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
 		}
@@ -74,22 +74,22 @@ func newUndoPurge(e *env) *cobra.Command {
 			incomplete = leftOutError{"other keys still have some of the data: delete and purge them too"}
 		}
 		return a, err
-	}, func(a purged) error { return printPurged(e, q, a) })
+	}, func(a purgeOutput) error { return printPurged(e, q, a) })
 	c.PostRunE = func(*cobra.Command, []string) error { return incomplete }
 	return c
 }
 
 // purgeAndErase purges nothing unless the caller and the store can erase.
-func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPurgeRequest, gone bool) (a purged, err error) {
-	j := newJob(e)
+func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPurgeRequest, gone bool) (a purgeOutput, err error) {
+	j := newJobPrinter(e)
 	defer j.end()
 	j.progress("looking for copies that share the data")
 	request := &ops.UndoEraseRequest{Bucket: q.Bucket, All: q.All, Prefix: q.Prefix, Exact: q.Exact, DryRun: true}
 	before, err := ops.Call(ctx, cl, ops.UndoErase, request, nil)
 	switch {
-	case statusOfAnswer(err) == http.StatusForbidden:
+	case responseStatus(err) == http.StatusForbidden:
 		return a, fmt.Errorf("nothing was purged: --erase rewrites the files of the whole store, and requires root credentials: %w", err)
-	case statusOfAnswer(err) == http.StatusNotImplemented, statusOfAnswer(err) == http.StatusNotFound:
+	case responseStatus(err) == http.StatusNotImplemented, responseStatus(err) == http.StatusNotFound:
 		return a, leftOutError{"nothing was purged: the gateway or the leader runs a version of minikv without --erase; upgrade it (see minikv node list)"}
 	case err != nil:
 		return a, fmt.Errorf("nothing was purged: %w", err)
@@ -99,7 +99,7 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	e.interrupted = "the erasure is not complete; run the command again"
 	j.progress("purging")
 	a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
-	switch missing := statusOfAnswer(err) == http.StatusNotFound; {
+	switch missing := responseStatus(err) == http.StatusNotFound; {
 	case missing && gone:
 		a.UndoPurgeAnswer = &ops.UndoPurgeAnswer{Notes: []string{"there is no bucket " + q.Bucket + ", and none is kept that was deleted"}}
 	case missing:
@@ -126,15 +126,15 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	return a, nil
 }
 
-// statusOfAnswer returns the HTTP status of a refusal, or 0.
-func statusOfAnswer(err error) int {
+// responseStatus returns the HTTP status of a refusal, or 0.
+func responseStatus(err error) int {
 	if answer, ok := errors.AsType[*client.Error](err); ok {
 		return answer.Status
 	}
 	return 0
 }
 
-func printPurged(e *env, q *ops.UndoPurgeRequest, a purged) (err error) {
+func printPurged(e *env, q *ops.UndoPurgeRequest, a purgeOutput) (err error) {
 	line := func(format string, args ...any) { _, err = fmt.Fprintf(e.out, format+"\n", args...) }
 	line("purged %d objects (%s on volumes)", a.Objects, bytesText(a.Bytes))
 	if a.Snapshots > 0 && q.Prefix == "" {

@@ -230,12 +230,12 @@ func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.Restore
 	for _, job := range a.Jobs {
 		q.IDs = append(q.IDs, job.ID)
 	}
-	for heard := time.Now(); slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.State == "running" }); {
+	for lastResponse := time.Now(); slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.State == "running" }); {
 		if err := pace.Sleep(ctx, restoreEvery); err != nil {
 			return err
 		}
 		now, err := ops.Call(ctx, cl, ops.UndoJobs, q, nil)
-		if err != nil && (ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(heard) > waitBlind) {
+		if err != nil && (ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(lastResponse) > unavailableMax) {
 			return fmt.Errorf("%s: %w", e.interrupted, err)
 		}
 		if err != nil {
@@ -245,7 +245,7 @@ func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.Restore
 		for _, job := range now.Jobs {
 			examined, changed = examined+job.Counts.Examined, changed+job.Counts.Undeleted+job.Counts.Reverted+job.Counts.Deleted
 		}
-		a.Jobs, heard = now.Jobs, time.Now()
+		a.Jobs, lastResponse = now.Jobs, time.Now()
 		line.Show(progress.State{What: "restoring", Done: int64(examined), Unit: "keys", More: fmt.Sprintf("%d changed", changed)})
 	}
 	return nil

@@ -15,15 +15,15 @@ import (
 	"minikv/internal/units"
 )
 
-// usageShown is what minikv usage has found.
-type usageShown struct {
+// usageOutput is what minikv usage has found.
+type usageOutput struct {
 	Buckets []identity.BucketUsage
 	Account *identity.Holds `json:",omitempty"`
 }
 
 func newUsage(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "usage [PREFIX]", Short: "Show the size, object count and quota of buckets", Args: optional("prefix"),
+		Use: "usage [PREFIX]", Short: "Show the size, object count and quota of buckets", Args: optionalArg("prefix"),
 		Example: "  minikv usage\n  minikv usage logs- --json",
 		Long: "Show the size, object count and quota of your account's buckets, or of those whose names " +
 			"start with PREFIX.\n\n" +
@@ -33,15 +33,15 @@ func newUsage(e *env) *cobra.Command {
 	}
 	account := c.Flags().String("account", "", "show another account, by name or 12-digit ID (root only)")
 	all := c.Flags().Bool("all", false, "show all accounts (root only)")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*usageShown, error) {
-		shown := &usageShown{Buckets: []identity.BucketUsage{}}
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*usageOutput, error) {
+		shown := &usageOutput{Buckets: []identity.BucketUsage{}}
 		q := request{"AccountName": *account, "All": *all, "Prefix": firstOf(args), "MaxItems": 1000}
 		for {
 			var a struct {
-				usageShown
+				usageOutput
 				identity.Page
 			}
-			if err := askOf(ctx, cl, "usage/ListUsage", q, &a); err != nil {
+			if err := callAdmin(ctx, cl, "usage/ListUsage", q, &a); err != nil {
 				return nil, err
 			}
 			shown.Buckets, shown.Account = append(shown.Buckets, a.Buckets...), a.Account
@@ -50,7 +50,7 @@ func newUsage(e *env) *cobra.Command {
 			}
 			q["Marker"] = a.Marker
 		}
-	}, func(s *usageShown) error {
+	}, func(s *usageOutput) error {
 		var rows [][]string
 		add := func(name, account string, h identity.Holds) {
 			more := ""
@@ -82,8 +82,8 @@ func quotaText(h identity.Holds) string {
 	return "-"
 }
 
-// askOf has the server do a verb below /admin/v1/.
-func askOf(ctx context.Context, cl *client.Client, path string, q, into any) error {
+// callAdmin has the server do a verb below /admin/v1/.
+func callAdmin(ctx context.Context, cl *client.Client, path string, q, into any) error {
 	text, err := json.Marshal(q)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func newQuota(e *env) *cobra.Command {
 		}
 		return nil
 	}
-	runCall(e, set, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
+	runCall(e, set, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
 		q := request{"AccountName": *account, "Objects": *objects}
 		if *account == "" {
 			q["BucketName"], args = args[0], args[1:]
@@ -118,15 +118,15 @@ func newQuota(e *env) *cobra.Command {
 		if len(args) > 0 {
 			n, err := units.ParseSize(args[0])
 			if err != nil {
-				return done{}, usageError{err}
+				return noResult{}, usageError{err}
 			}
 			if n == 0 {
-				return done{}, usagef("a quota of %q is not allowed; allowed: a size above 0, such as 100GiB", args[0])
+				return noResult{}, usagef("a quota of %q is not allowed; allowed: a size above 0, such as 100GiB", args[0])
 			}
 			q["Bytes"] = n
 		}
-		return done{}, askOf(ctx, cl, "usage/PutQuota", q, &done{})
-	}, nothing)
+		return noResult{}, callAdmin(ctx, cl, "usage/PutQuota", q, &noResult{})
+	}, printNothing)
 	remove := &cobra.Command{Use: "remove [BUCKET]", Short: "Remove the quota of a bucket or an account"}
 	of := remove.Flags().String("account", "", "remove the quota of this account, by name or 12-digit ID (root only)")
 	remove.Args = func(cmd *cobra.Command, args []string) error {
@@ -135,10 +135,10 @@ func newQuota(e *env) *cobra.Command {
 		}
 		return nil
 	}
-	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
-		return done{}, askOf(ctx, cl, "usage/PutQuota", request{"AccountName": *of, "BucketName": firstOf(args)}, &done{})
-	}, nothing)
-	return parent("quota", "Manage bucket and account quotas",
+	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
+		return noResult{}, callAdmin(ctx, cl, "usage/PutQuota", request{"AccountName": *of, "BucketName": firstOf(args)}, &noResult{})
+	}, printNothing)
+	return parentCommand("quota", "Manage bucket and account quotas",
 		"Manage bucket and account quotas. A write that would exceed a quota fails with "+
 			"QuotaExceeded. minikv usage shows the current quotas.", set, remove)
 }

@@ -12,11 +12,11 @@ import (
 )
 
 func newUsers(e *env) *cobra.Command {
-	return parent("user", "Manage the users of your account",
+	return parentCommand("user", "Manage the users of your account",
 		"Manage the users of your account. A user's permissions come from its own policies and "+
 			"those of its groups.",
 		newUserAdd(e), newUserList(e), newUserShow(e), newUserCan(e), newUserRemove(e),
-		userStatus(e, "disable", "Disable a user, so that all of its access keys are rejected", "Inactive"), userStatus(e, "enable", "Enable a disabled user", "Active"))
+		newUserStatusChange(e, "disable", "Disable a user, so that all of its access keys are rejected", "Inactive"), newUserStatusChange(e, "enable", "Enable a disabled user", "Active"))
 }
 
 func newUserAdd(e *env) *cobra.Command {
@@ -27,14 +27,14 @@ func newUserAdd(e *env) *cobra.Command {
 	policies := c.Flags().StringSlice("policy", nil, "policy to attach: readonly, readwrite or another from minikv policy list; may be repeated")
 	groups := c.Flags().StringSlice("group", nil, "group to add the user to; may be repeated")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*identity.AccessKey, error) {
-		user, key := args[0], newAccount{}
-		err := create(ctx, cl, "User", request{"UserName": user}, *policies, func() (err error) {
+		user, key := args[0], accessKeyResult{}
+		err := createIdentity(ctx, cl, "User", request{"UserName": user}, *policies, func() (err error) {
 			for _, g := range *groups {
-				if _, err := ask[done](ctx, cl, "AddUserToGroup", request{"UserName": user, "GroupName": g}); err != nil {
+				if _, err := callIAM[noResult](ctx, cl, "AddUserToGroup", request{"UserName": user, "GroupName": g}); err != nil {
 					return err
 				}
 			}
-			key, err = ask[newAccount](ctx, cl, "CreateAccessKey", request{"UserName": user})
+			key, err = callIAM[accessKeyResult](ctx, cl, "CreateAccessKey", request{"UserName": user})
 			return err
 		})
 		return key.AccessKey, err
@@ -45,7 +45,7 @@ func newUserAdd(e *env) *cobra.Command {
 func newUserList(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List users", Args: noArgs}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) ([]identity.User, error) {
-		return askAll[identity.User](ctx, cl, "ListUsers", "Users", request{})
+		return listIAM[identity.User](ctx, cl, "ListUsers", "Users", request{})
 	}, func(all []identity.User) error {
 		var rows [][]string
 		for _, u := range all {
@@ -63,8 +63,8 @@ func userStatusText(u *identity.User) string {
 	return "active"
 }
 
-// userShown is what there is to know of a user.
-type userShown struct {
+// userDetails is what there is to know of a user.
+type userDetails struct {
 	User     *identity.User
 	Groups   []string
 	Policies []string
@@ -73,13 +73,13 @@ type userShown struct {
 
 func newUserShow(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: "Show a user with its groups, policies and access keys", Args: oneArg("name")}
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*userShown, error) {
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*userDetails, error) {
 		of := func() request { return request{"UserName": args[0]} }
-		s, err := ask[userShown](ctx, cl, "GetUser", of())
+		s, err := callIAM[userDetails](ctx, cl, "GetUser", of())
 		if err != nil {
 			return nil, err
 		}
-		groups, err := askAll[identity.Group](ctx, cl, "ListGroupsForUser", "Groups", of())
+		groups, err := listIAM[identity.Group](ctx, cl, "ListGroupsForUser", "Groups", of())
 		for _, g := range groups {
 			s.Groups = append(s.Groups, g.GroupName)
 		}
@@ -87,10 +87,10 @@ func newUserShow(e *env) *cobra.Command {
 			s.Policies, err = policiesOf(ctx, cl, "User", args[0])
 		}
 		if err == nil {
-			s.Keys, err = askAll[identity.AccessKey](ctx, cl, "ListAccessKeys", "AccessKeyMetadata", of())
+			s.Keys, err = listIAM[identity.AccessKey](ctx, cl, "ListAccessKeys", "AccessKeyMetadata", of())
 		}
 		return &s, err
-	}, func(s *userShown) error {
+	}, func(s *userDetails) error {
 		fmt.Fprintf(e.out, "name      %s\narn       %s\nstatus    %s\ncreated   %s\ngroups    %s\npolicies  %s\n", s.User.UserName, s.User.Arn, userStatusText(s.User), s.User.CreateDate,
 			orDash(strings.Join(s.Groups, ", ")), orDash(strings.Join(s.Policies, ", ")))
 		for _, k := range s.Keys {
@@ -104,7 +104,7 @@ func newUserShow(e *env) *cobra.Command {
 // policiesOf are the names of the policies of a user, group or role: managed ones, then its own.
 func policiesOf(ctx context.Context, cl *client.Client, noun, name string) ([]string, error) {
 	type attached struct{ PolicyName string }
-	managed, err := askAll[attached](ctx, cl, "ListAttached"+noun+"Policies", "AttachedPolicies", request{noun + "Name": name})
+	managed, err := listIAM[attached](ctx, cl, "ListAttached"+noun+"Policies", "AttachedPolicies", request{noun + "Name": name})
 	if err != nil {
 		return nil, err
 	}
@@ -112,22 +112,22 @@ func policiesOf(ctx context.Context, cl *client.Client, noun, name string) ([]st
 	for _, p := range managed {
 		all = append(all, p.PolicyName)
 	}
-	own, err := askAll[string](ctx, cl, "List"+noun+"Policies", "PolicyNames", request{noun + "Name": name})
+	own, err := listIAM[string](ctx, cl, "List"+noun+"Policies", "PolicyNames", request{noun + "Name": name})
 	return append(all, own...), err
 }
 
 func newUserRemove(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "remove NAME", Short: "Remove a user and its access keys", Args: oneArg("name")}
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
-		return ask[done](ctx, cl, "DeleteUser", request{"UserName": args[0], "Force": true})
-	}, nothing)
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
+		return callIAM[noResult](ctx, cl, "DeleteUser", request{"UserName": args[0], "Force": true})
+	}, printNothing)
 	return c
 }
 
-func userStatus(e *env, use, short, status string) *cobra.Command {
+func newUserStatusChange(e *env, use, short, status string) *cobra.Command {
 	c := &cobra.Command{Use: use + " NAME", Short: short, Args: oneArg("name")}
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
-		return ask[done](ctx, cl, "UpdateUserStatus", request{"UserName": args[0], "Status": status})
-	}, nothing)
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
+		return callIAM[noResult](ctx, cl, "UpdateUserStatus", request{"UserName": args[0], "Status": status})
+	}, printNothing)
 	return c
 }

@@ -57,7 +57,7 @@ func volumeCommand(e *env, name, short string, run func(ctx context.Context, st 
 		report := map[string]any{}
 		start := time.Now()
 		err = run(cmd.Context(), st, line, report)
-		describe(st, report)
+		describeVolume(st, report)
 		report["seconds"] = time.Since(start).Seconds()
 		err = errors.Join(err, st.Close())
 		line.End()
@@ -72,7 +72,7 @@ func volumeCommand(e *env, name, short string, run func(ctx context.Context, st 
 
 // openStopped opens the volume in a folder; it does not make one.
 func openStopped(e *env, line *progress.Line, dir string) (*store.Store, error) {
-	if err := isVolume(dir); err != nil {
+	if err := checkVolumeDir(dir); err != nil {
 		return nil, err
 	}
 	if err := actAsOwner(dir); err != nil {
@@ -95,8 +95,8 @@ func stoppedOptions(dir string, logf func(format string, args ...any)) store.Opt
 	return o
 }
 
-// isVolume looks for the file that every volume has. Of a data directory it names the volume.
-func isVolume(dir string) error {
+// checkVolumeDir looks for the file that every volume has. Of a data directory it names the volume.
+func checkVolumeDir(dir string) error {
 	has := func(dir string) error {
 		_, err := os.Stat(filepath.Join(dir, "VOLUME"))
 		return err
@@ -117,8 +117,8 @@ func isVolume(dir string) error {
 	return usagef("%s is not a volume: it has no VOLUME file", dir)
 }
 
-// describe says what the volume holds.
-func describe(st *store.Store, report map[string]any) {
+// describeVolume says what the volume holds.
+func describeVolume(st *store.Store, report map[string]any) {
 	s, id := st.Stats(), st.ID()
 	report["volume"] = hex.EncodeToString(id[:])
 	report["blobs"], report["bytes"] = s.Blobs, s.Bytes

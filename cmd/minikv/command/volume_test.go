@@ -83,8 +83,8 @@ func TestVolumeTools(t *testing.T) {
 	}
 }
 
-// TestStoppedVolumeGivesUpItsBallast that is there, whatever its size, and makes none.
-func TestStoppedVolumeGivesUpItsBallast(t *testing.T) {
+// TestStoppedVolumeUsesOnlyExistingBallast that is there, whatever its size, and makes none.
+func TestStoppedVolumeUsesOnlyExistingBallast(t *testing.T) {
 	dir := t.TempDir()
 	if o := stoppedOptions(dir, t.Logf); o.Ballast != -1 {
 		t.Errorf("%d bytes without one", o.Ballast)
@@ -97,8 +97,8 @@ func TestStoppedVolumeGivesUpItsBallast(t *testing.T) {
 	}
 }
 
-// TestCompactTellsWhatItReturned, though what it writes to reserves more space than there was.
-func TestCompactTellsWhatItReturned(t *testing.T) {
+// TestCompactReportsReclaimedBytes, though what it writes to reserves more space than there was.
+func TestCompactReportsReclaimedBytes(t *testing.T) {
 	ctx, dir := context.Background(), filepath.Join(t.TempDir(), "v")
 	st, err := store.Open(dir, store.Options{Ballast: -1, Reserve: -1, CompactDead: -1, SmallSegment: 512 << 10, GroupBytes: 300 << 10})
 	if err != nil {

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	waitHelp  = "wait until all shard moves have finished, including paused and blocked ones"
-	waitEvery = time.Second
-	waitBlind = time.Minute // without an answer, as while another coordinator becomes the leader
+	waitHelp       = "wait until all shard moves have finished, including paused and blocked ones"
+	waitEvery      = time.Second
+	unavailableMax = time.Minute // without an answer, as while another coordinator becomes the leader
 )
 
-// afterMoves waits until nothing is left to move, shows how far that is, and asks for the outcome.
-func afterMoves[A any](ctx context.Context, e *env, cl *client.Client, what string, outcome ops.Op[ops.None, A]) (*A, error) {
+// callAfterMoves waits until nothing is left to move, shows how far that is, and asks for the
+// outcome.
+func callAfterMoves[A any](ctx context.Context, e *env, cl *client.Client, what string, outcome ops.Op[ops.None, A]) (*A, error) {
 	if err := awaitMoves(ctx, e, cl, what); err != nil {
 		return nil, err
 	}
@@ -30,15 +31,15 @@ func awaitMoves(ctx context.Context, e *env, cl *client.Client, what string) err
 	e.interrupted = "shards keep moving in the background; see minikv rebalance status"
 	line := e.progress()
 	defer line.End()
-	for heard := time.Now(); ; {
+	for lastResponse := time.Now(); ; {
 		a, err := ops.Call(ctx, cl, ops.RebalanceStatus, &ops.None{}, nil)
 		switch {
 		case err == nil && a.State == "idle":
 			return nil
 		case err == nil:
-			heard = time.Now()
+			lastResponse = time.Now()
 			line.Show(movesState(what, a))
-		case ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(heard) > waitBlind:
+		case ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(lastResponse) > unavailableMax:
 			return err
 		}
 		if err := pace.Sleep(ctx, waitEvery); err != nil {

@@ -33,14 +33,14 @@ func newWatch(e *env) *cobra.Command {
 		Example: "  minikv watch photos/2026/\n  minikv watch photos --after ID --no-follow --json",
 	}
 	w := watcher{e: e}
-	c.Flags().StringVar(&w.at, "after", "", "begin after the change with this `id`, instead of now")
+	c.Flags().StringVar(&w.position, "after", "", "begin after the change with this `id`, instead of now")
 	noFollow := c.Flags().Bool("no-follow", false, "exit after the changes that have already happened")
 	runClient(e, c, func(ctx context.Context, cl *client.Client, args []string) error {
 		bucket, prefix, err := cutBucket(argAt(args, 0))
 		if err != nil {
 			return err
 		}
-		if _, err := changestream.ParseID(w.at); err != nil && c.Flags().Changed("after") {
+		if _, err := changestream.ParseID(w.position); err != nil && c.Flags().Changed("after") {
 			return usagef("--after: %w", err)
 		}
 		query := url.Values{"prefix": {prefix}, "follow": {strconv.FormatBool(!*noFollow)}}
@@ -49,7 +49,7 @@ func newWatch(e *env) *cobra.Command {
 		}
 		err = w.run(ctx, cl, query)
 		if w.began {
-			fmt.Fprintf(e.err, "minikv: continue with --after %s\n", printable(w.at))
+			fmt.Fprintf(e.err, "minikv: continue with --after %s\n", printable(w.position))
 		}
 		return err
 	})
@@ -58,18 +58,18 @@ func newWatch(e *env) *cobra.Command {
 
 // watcher is the state of minikv watch.
 type watcher struct {
-	e       *env
-	at      string // the id of the last change or position
-	began   bool   // a stream was opened
-	pause   time.Duration
-	failure error // of the output
+	e        *env
+	position string // the id of the last change or position
+	began    bool   // a stream was opened
+	pause    time.Duration
+	failure  error // of the output
 }
 
 // run watches until ctx ends. Once a stream was open, it survives all that a restart can cause.
 func (w *watcher) run(ctx context.Context, cl *client.Client, query url.Values) error {
 	for {
-		if w.at != "" {
-			query.Set("after", w.at)
+		if w.position != "" {
+			query.Set("after", w.position)
 		}
 		err := cl.Watch(ctx, query, w.print)
 		refusal, refused := errors.AsType[*client.Error](err)
@@ -100,7 +100,7 @@ func (w *watcher) print(e changestream.Event) error {
 		}
 	}
 	if w.failure == nil && e.ID != "" {
-		w.at = e.ID
+		w.position = e.ID
 	}
 	return w.failure
 }

@@ -53,7 +53,7 @@ func newZip(e *env) *cobra.Command {
 			return err
 		}
 		defer archive.Body.Close()
-		n, err := save(e, args[0], *output, archive)
+		n, err := saveObject(e, args[0], *output, archive)
 		if err != nil || !e.json {
 			return err
 		}

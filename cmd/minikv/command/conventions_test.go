@@ -19,7 +19,7 @@ import (
 // All commands behave alike: --json; 2 for a wrong flag or argument; and what asks a server (it has
 // --endpoint) ends with 5 when there is none, 6 when it denies access, 3 when it has no such thing.
 // Only what differs, and what cannot be guessed from a command's usage, stands here.
-var unlike = map[string]struct {
+var commandExceptions = map[string]struct {
 	add  []string // arguments and flags that it needs besides those of its usage line
 	json string   // why it has no --json
 
@@ -43,15 +43,15 @@ var unlike = map[string]struct {
 	"replicate skip": {add: []string{"--all"}},
 }
 
-// sample are arguments by their names in usage lines; others are x.
-func sample(t *testing.T) map[string]string {
+// sampleArgs are arguments by their names in usage lines; others are x.
+func sampleArgs(t *testing.T) map[string]string {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, []byte("{}"), 0o600))
 	return map[string]string{"FILE": file, "DIR": t.TempDir(), "BYTES": "1MiB", "N": "2", "WEIGHT": "1", "ACTION": "s3:GetObject", "HOST:PORT": "n2:5001",
 		"K+M": "4+2", "BUCKET/KEY": "photos/x", "URL": "https://key:secret@s3.example.com"}
 }
 
-func TestCommandsBehaveAlike(t *testing.T) {
+func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "MINIKV_") {
 			t.Setenv(name, "")
@@ -71,10 +71,10 @@ func TestCommandsBehaveAlike(t *testing.T) {
 	nobody.Close()
 	t.Setenv("MINIKV_ENDPOINT", nobody.URL) // a command that misses a usage error must not find a real store
 	servers := map[int]string{ExitUnavailable: nobody.URL, ExitDenied: answer(403, "AccessDenied"), ExitNotFound: answer(404, "NotFound")}
-	samples := sample(t)
-	for path, c := range runnable(newRoot(&env{})) {
+	samples := sampleArgs(t)
+	for path, c := range leafCommands(newRoot(&env{})) {
 		t.Run(path, func(t *testing.T) {
-			u := unlike[path]
+			u := commandExceptions[path]
 			run := func(more ...string) (int, string) { return runCommand(append(strings.Fields(path), more...)...) }
 			args := []string{}
 			for _, a := range strings.Fields(c.Use)[1:] {
@@ -109,9 +109,9 @@ func TestCommandsBehaveAlike(t *testing.T) {
 	}
 }
 
-// TestHelpFits: help is read in terminals that nobody has made wider.
-func TestHelpFits(t *testing.T) {
-	for path := range runnable(newRoot(&env{})) {
+// TestHelpFitsTerminalWidth: help is read in terminals that nobody has made wider.
+func TestHelpFitsTerminalWidth(t *testing.T) {
+	for path := range leafCommands(newRoot(&env{})) {
 		code, text := runCommand(append(strings.Fields(path), "--help")...)
 		require.Equal(t, ExitOK, code)
 		for line := range strings.Lines(text) {
@@ -122,8 +122,8 @@ func TestHelpFits(t *testing.T) {
 	}
 }
 
-// runnable are the commands that do something, by their names.
-func runnable(c *cobra.Command) map[string]*cobra.Command {
+// leafCommands are the commands that do something, by their names.
+func leafCommands(c *cobra.Command) map[string]*cobra.Command {
 	all := map[string]*cobra.Command{}
 	for _, sub := range c.Commands() {
 		if sub.Name() == "completion" || sub.Name() == "help" { // cobra's own
@@ -133,7 +133,7 @@ func runnable(c *cobra.Command) map[string]*cobra.Command {
 			_, path, _ := strings.Cut(sub.CommandPath(), " ")
 			all[path] = sub
 		}
-		for path, below := range runnable(sub) {
+		for path, below := range leafCommands(sub) {
 			all[path] = below
 		}
 	}

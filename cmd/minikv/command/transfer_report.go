@@ -10,7 +10,7 @@ import (
 	"minikv/cmd/minikv/transfer"
 )
 
-func (j *job) transferEvent(ev transfer.Event) error {
+func (j *jobPrinter) transferEvent(ev transfer.Event) error {
 	where := ev.Bucket
 	if ev.Key != "" {
 		where += "/" + printable(ev.Key)
@@ -24,8 +24,8 @@ func (j *job) transferEvent(ev transfer.Event) error {
 	return j.print(ev, "%s", text)
 }
 
-// watch shows how far a transfer is, until stop is called.
-func (j *job) watch(ctx context.Context, t *transfer.Transfer) (stop func()) {
+// showTransferProgress shows how far a transfer is, until stop is called.
+func (j *jobPrinter) showTransferProgress(ctx context.Context, t *transfer.Transfer) (stop func()) {
 	if !j.line.Live() {
 		return func() {}
 	}
@@ -58,8 +58,8 @@ func (j *job) watch(ctx context.Context, t *transfer.Transfer) (stop func()) {
 	}
 }
 
-// transferred prints the report.
-func (j *job) transferred(r *transfer.Report) error {
+// printTransferReport prints the report.
+func (j *jobPrinter) printTransferReport(r *transfer.Report) error {
 	if j.e.json {
 		return printJSON(j.e.out, r)
 	}
@@ -81,10 +81,10 @@ func (j *job) transferred(r *transfer.Report) error {
 	if err := table(j.e.out, "BUCKET OBJECTS COPIED DELETED MISSING DIFFER CHANGED FAILED EXTRA SIZE", rows); err != nil {
 		return err
 	}
-	return j.losses(r.Losses)
+	return j.printLosses(r.Losses)
 }
 
-func (j *job) losses(all []transfer.Loss) error {
+func (j *jobPrinter) printLosses(all []transfer.Loss) error {
 	for _, l := range all {
 		if err := j.transferEvent(l.Event()); err != nil {
 			return err

@@ -16,8 +16,8 @@ import (
 
 // survivor is a stopped coordinator of which a store is to be made.
 type survivor struct {
-	folder string
-	dir    *datadir.Dir // that it is in, locked; nil: the folder lies alone
+	coordinatorDir string
+	dir            *datadir.Dir // that it is in, locked; nil: the folder lies alone
 }
 
 // openSurvivor finds the coordinator's folder in path, which may be it, and takes its data
@@ -33,9 +33,9 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 	if filepath.Base(path) == "coordinator" {
 		root = filepath.Dir(path)
 	}
-	s.folder = path
+	s.coordinatorDir = path
 	if root != path || exists(to.fs, filepath.Join(path, "coordinator")) {
-		s.folder = filepath.Join(root, "coordinator")
+		s.coordinatorDir = filepath.Join(root, "coordinator")
 	}
 	if exists(to.fs, filepath.Join(root, "minikv.json")) {
 		paths := []string{root}
@@ -45,7 +45,7 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 			}
 		}
 		if s.dir, err = datadir.OpenDisks(paths, to.options()); err == nil && root == path {
-			s.folder = s.dir.BestCoordinator(root)
+			s.coordinatorDir = s.dir.BestCoordinator(root)
 		}
 	}
 	return s, err
@@ -65,15 +65,15 @@ func (s survivor) close() error {
 
 // restoreSurvivor says what a stopped coordinator has and, with yes, makes the
 // coordinator of data of it.
-func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget, yes bool, lost []uint32, keys *outerKeys) (err error) {
+func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget, yes bool, lost []uint32, keys *keyCheck) (err error) {
 	data := to.paths[0]
 	s, err := openSurvivor(from, to)
 	if err != nil {
 		return err
 	}
-	defer giveToOwner(e, s.folder) // reading it can create files in it
+	defer giveToOwner(e, s.coordinatorDir) // reading it can create files in it
 	defer func() { err = errors.Join(err, s.close()) }()
-	h, loss, err := coordinator.SalvageDamaged(to.fs, s.folder, io.Discard)
+	h, loss, err := coordinator.SalvageDamaged(to.fs, s.coordinatorDir, io.Discard)
 	if err != nil {
 		return err
 	}
@@ -84,12 +84,12 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 	fmt.Fprintf(e.err, `%s has %d objects in %d buckets, up to entry %d of term %d, written %s.
 If other coordinators or disks have later entries, their writes are lost, and their deletes are undone. Look at each one that is left in the
 same way, and take the one with the highest term, and among those the one with the highest entry. Among equals, take an undamaged one.
-`, s.folder, h.Objects, h.Buckets, h.Index, h.Term, written)
+`, s.coordinatorDir, h.Objects, h.Buckets, h.Index, h.Term, written)
 	printLoss(e.err, loss)
 	for _, v := range h.Volumes {
 		fmt.Fprintf(e.err, "volume %d is on node %s\n", v.Number, orDash(v.Node))
 	}
-	if err := keys.tell(ctx, e, &progress.Line{}, h); err != nil {
+	if err := keys.reportMissing(ctx, e, &progress.Line{}, h); err != nil {
 		return err
 	}
 	if !yes {
@@ -104,21 +104,21 @@ same way, and take the one with the highest term, and among those the one with t
 	closed := make(chan struct{}) // the old folder is
 	go func() {
 		defer close(closed)
-		_, err := coordinator.Salvage(to.fs, s.folder, w)
+		_, err := coordinator.Salvage(to.fs, s.coordinatorDir, w)
 		w.CloseWithError(err)
 	}()
 	defer func() { r.Close(); <-closed }()
 	e.interrupted = data + " must not be served until a restore succeeds"
 	line := e.progress()
 	defer line.End()
-	in := until{ctx, line.Reader(r, "restoring", -1)}
+	in := contextReader{ctx, line.Reader(r, "restoring", -1)}
 	if s.dir == nil || !s.dir.Includes(abs) {
 		restored, err := restoreInto(to, in, lost)
 		if err != nil {
 			return err
 		}
 		line.End()
-		return printRestored(e, restored, data, keys.lacks)
+		return printRestored(e, restored, data, keys.missing)
 	}
 	next := s.dir.Coordinator() + ".restored"
 	if err := to.fs.RemoveAll(next); err != nil { // of an earlier attempt
@@ -138,7 +138,7 @@ same way, and take the one with the highest term, and among those the one with t
 	if old != "" {
 		fmt.Fprintf(e.err, "The old coordinator is in %s; remove it once the store is healthy.\n", old)
 	}
-	return printRestored(e, restored, data, keys.lacks)
+	return printRestored(e, restored, data, keys.missing)
 }
 
 // printLoss says what the damage in a coordinator's directory costs.

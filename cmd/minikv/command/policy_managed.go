@@ -17,16 +17,16 @@ func policyCommands(e *env) []*cobra.Command {
 		Use: "add NAME FILE", Short: "Create a managed policy, or update it with a new version", Args: twoArgs("a name and a file (-: standard input)"),
 		Example: "  minikv policy add only-backups policy.json",
 	}
-	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
+	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
 		text, err := policyFile(e, args[1])
 		if err != nil {
-			return done{}, err
+			return noResult{}, err
 		}
-		return ask[done](ctx, cl, "PutPolicy", request{"PolicyName": args[0], "PolicyDocument": text})
-	}, nothing)
+		return callIAM[noResult](ctx, cl, "PutPolicy", request{"PolicyName": args[0], "PolicyDocument": text})
+	}, printNothing)
 	list := &cobra.Command{Use: "list", Short: "List managed policies", Args: noArgs}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, _ []string) ([]identity.Policy, error) {
-		return askAll[identity.Policy](ctx, cl, "ListPolicies", "Policies", request{})
+		return listIAM[identity.Policy](ctx, cl, "ListPolicies", "Policies", request{})
 	}, func(all []identity.Policy) error {
 		var rows [][]string
 		for _, p := range all {
@@ -38,46 +38,46 @@ func policyCommands(e *env) []*cobra.Command {
 	type policy struct{ Policy identity.Policy }
 	show := &cobra.Command{Use: "show NAME", Short: "Print a policy document", Args: oneArg("policy")}
 	runCall(e, show, func(ctx context.Context, cl *client.Client, args []string) (version, error) {
-		p, err := ask[policy](ctx, cl, "GetPolicy", request{"PolicyArn": args[0]})
+		p, err := callIAM[policy](ctx, cl, "GetPolicy", request{"PolicyArn": args[0]})
 		if err != nil {
 			return version{}, err
 		}
-		return ask[version](ctx, cl, "GetPolicyVersion", request{"PolicyArn": args[0], "VersionId": p.Policy.DefaultVersionId})
+		return callIAM[version](ctx, cl, "GetPolicyVersion", request{"PolicyArn": args[0], "VersionId": p.Policy.DefaultVersionId})
 	}, func(v version) error {
 		_, err := fmt.Fprintln(e.out, string(v.PolicyVersion.Document))
 		return err
 	})
 	remove := &cobra.Command{Use: "remove NAME", Short: "Remove a policy that is not attached to anything", Args: oneArg("policy")}
-	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
-		return ask[done](ctx, cl, "DeletePolicy", request{"PolicyArn": args[0], "Force": true})
-	}, nothing)
-	return []*cobra.Command{add, list, show, remove, attachment(e, "attach", "Attach a policy to a user, group or role", "Attach"),
-		attachment(e, "detach", "Detach a policy from a user, group or role", "Detach")}
+	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
+		return callIAM[noResult](ctx, cl, "DeletePolicy", request{"PolicyArn": args[0], "Force": true})
+	}, printNothing)
+	return []*cobra.Command{add, list, show, remove, newAttachmentChange(e, "attach", "Attach a policy to a user, group or role", "Attach"),
+		newAttachmentChange(e, "detach", "Detach a policy from a user, group or role", "Detach")}
 }
 
-func attachment(e *env, use, short, verb string) *cobra.Command {
+func newAttachmentChange(e *env, use, short, verb string) *cobra.Command {
 	c := &cobra.Command{Use: use + " POLICY", Short: short, Args: oneArg("policy"), Example: "  minikv policy " + use + " readonly --user bob"}
 	to := map[string]*string{}
 	for _, noun := range []string{"User", "Group", "Role"} {
 		lower := map[string]string{"User": "user", "Group": "group", "Role": "role"}[noun]
 		to[noun] = c.Flags().String(lower, "", "name of the "+lower)
 	}
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (done, error) {
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
 		some := false
 		for _, noun := range []string{"User", "Group", "Role"} {
 			if *to[noun] == "" {
 				continue
 			}
 			some = true
-			if _, err := ask[done](ctx, cl, verb+noun+"Policy", request{noun + "Name": *to[noun], "PolicyArn": args[0]}); err != nil {
-				return done{}, err
+			if _, err := callIAM[noResult](ctx, cl, verb+noun+"Policy", request{noun + "Name": *to[noun], "PolicyArn": args[0]}); err != nil {
+				return noResult{}, err
 			}
 		}
 		if !some {
-			return done{}, usagef("minikv policy %s takes --user, --group or --role", use)
+			return noResult{}, usagef("minikv policy %s takes --user, --group or --role", use)
 		}
-		return done{}, nil
-	}, nothing)
+		return noResult{}, nil
+	}, printNothing)
 	return c
 }
 

@@ -33,7 +33,7 @@ func removeNode(e *env) func(context.Context, *client.Client, *ops.NodeRequest) 
 			fmt.Fprintf(e.err, "minikv: the node's volumes were removed, but its coordinator is still a voter: %v\n", rerr)
 		default:
 			fmt.Fprintf(e.err, "minikv: its coordinator was removed too\n")
-			warnOfFew(e, m)
+			warnOfFewVoters(e, m)
 		}
 		if noVolume {
 			return ops.Call(ctx, cl, ops.NodeList, &ops.None{}, nil)
@@ -75,7 +75,7 @@ func nodeNamed(ctx context.Context, cl *client.Client, name string) *ops.StatusN
 	return nil
 }
 
-func warnOfFew(e *env, m *ops.RaftMembers) {
+func warnOfFewVoters(e *env, m *ops.RaftMembers) {
 	voters := 0
 	for _, r := range m.Members {
 		if r.Voter {

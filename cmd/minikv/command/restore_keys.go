@@ -22,18 +22,18 @@ import (
 	"minikv/internal/node/datadir"
 )
 
-// vaultMax bounds how long a restore waits for a Vault.
-const vaultMax = 15 * time.Second
+// vaultTimeout bounds how long a restore waits for a Vault.
+const vaultTimeout = 15 * time.Second
 
-// outerKeys looks for the keys that a backup does not have.
-type outerKeys struct {
-	data  string         // the directory that is restored into
-	flags *pflag.FlagSet // and the environment have the settings of its node
-	lacks string         // which are missing, after tell
+// keyCheck looks for the keys that a backup does not have.
+type keyCheck struct {
+	data    string         // the directory that is restored into
+	flags   *pflag.FlagSet // and the environment have the settings of its node
+	missing string         // which are missing, after tell
 }
 
-// tell says which keys are missing, before anything is restored.
-func (o *outerKeys) tell(ctx context.Context, e *env, line *progress.Line, h backup.Header) error {
+// reportMissing says which keys are missing, before anything is restored.
+func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Line, h backup.Header) error {
 	ring, vault, err := coordinator.OuterKeys(h)
 	if err != nil || len(ring)+len(vault) == 0 {
 		return err
@@ -62,7 +62,7 @@ func (o *outerKeys) tell(ctx context.Context, e *env, line *progress.Line, h bac
 		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. Copy the previous ring.key to %s, "+
 			"start the server with the previous cluster-secret, or pass either to minikv keyring unlock", by, filepath.Join(o.data, "ring.key")))
 	}
-	ctx, cancel := context.WithTimeout(ctx, vaultMax)
+	ctx, cancel := context.WithTimeout(ctx, vaultTimeout)
 	defer cancel()
 	if names := kms.Lacking(ctx, node.Vault(cfg), vault); names != "" {
 		lacks = append(lacks, "encrypted objects cannot be decrypted here yet: they need these Vault keys: "+names+". Start the server with vault.address and vault.token-file")
@@ -72,13 +72,13 @@ func (o *outerKeys) tell(ctx context.Context, e *env, line *progress.Line, h bac
 			return err
 		}
 	}
-	o.lacks = strings.Join(lacks, "; ")
+	o.missing = strings.Join(lacks, "; ")
 	return nil
 }
 
-// headed gives the header of a backup, and all of it to be read. A header that can't be read is
+// peekHeader gives the header of a backup, and all of it to be read. A header that can't be read is
 // empty: who restores it says what is wrong.
-func headed(in io.Reader) (h backup.Header, whole io.Reader) {
+func peekHeader(in io.Reader) (h backup.Header, whole io.Reader) {
 	var read bytes.Buffer
 	if b, err := backup.NewReader(io.TeeReader(in, &read)); err == nil {
 		h = b.Header

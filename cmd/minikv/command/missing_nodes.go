@@ -20,8 +20,8 @@ type incompleteError string
 
 func (e incompleteError) Error() string { return string(e) }
 
-// lackingNodes returns the error for an answer that lacks some nodes, or nil.
-func lackingNodes(missing []ops.MissingNode) error {
+// missingNodesError returns the error for an answer that lacks some nodes, or nil.
+func missingNodesError(missing []ops.MissingNode) error {
 	if len(missing) == 0 {
 		return nil
 	}
