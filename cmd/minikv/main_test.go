@@ -47,7 +47,7 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"ready": ready, "exits": exits, "sized": sized, "mode": mode, "flip": flip, "chown": chown, "owned": owned,
+			"ready": cmdReady, "exits": cmdExits, "sized": cmdSized, "mode": cmdMode, "flip": cmdFlip, "chown": cmdChown, "owned": cmdOwned,
 		},
 		Condition: func(name string) (bool, error) {
 			if name == "root" {
@@ -72,8 +72,8 @@ func freeAddress() (string, error) {
 	return "", last
 }
 
-// ready waits until the server of the script is ready.
-func ready(ts *testscript.TestScript, _ bool, _ []string) {
+// cmdReady waits until the server of the script is ready.
+func cmdReady(ts *testscript.TestScript, _ bool, _ []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -95,8 +95,8 @@ func ready(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 }
 
-// exits CODE COMMAND... wants exactly that exit code.
-func exits(ts *testscript.TestScript, neg bool, args []string) {
+// cmdExits CODE COMMAND... wants exactly that exit code.
+func cmdExits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE COMMAND [ARGS]")
 	}
@@ -113,8 +113,8 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// sized FILE BYTES makes a file that is not all the same byte.
-func sized(ts *testscript.TestScript, _ bool, args []string) {
+// cmdSized FILE BYTES makes a file that is not all the same byte.
+func cmdSized(ts *testscript.TestScript, _ bool, args []string) {
 	var n int
 	if _, err := fmt.Sscan(args[1], &n); err != nil {
 		ts.Fatalf("%v", err)
@@ -126,8 +126,8 @@ func sized(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b, 0o600))
 }
 
-// mode FILE PERMISSIONS compares the permission bits.
-func mode(ts *testscript.TestScript, _ bool, args []string) {
+// cmdMode FILE PERMISSIONS compares the permission bits.
+func cmdMode(ts *testscript.TestScript, _ bool, args []string) {
 	st, err := os.Stat(ts.MkAbs(args[0]))
 	ts.Check(err)
 	if got := fmt.Sprintf("%04o", st.Mode().Perm()); got != args[1] {
@@ -135,8 +135,8 @@ func mode(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// flip FILE OFFSET changes a bit.
-func flip(ts *testscript.TestScript, _ bool, args []string) {
+// cmdFlip FILE OFFSET changes a bit.
+func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	var off int64
 	_, err := fmt.Sscan(args[1], &off)
 	ts.Check(err)
@@ -150,8 +150,8 @@ func flip(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 }
 
-// chown FOLDER USER gives a folder and its files to a user, by number.
-func chown(ts *testscript.TestScript, _ bool, args []string) {
+// cmdChown FOLDER USER gives a folder and its files to a user, by number.
+func cmdChown(ts *testscript.TestScript, _ bool, args []string) {
 	var uid int
 	_, err := fmt.Sscan(args[1], &uid)
 	ts.Check(err)
@@ -163,8 +163,8 @@ func chown(ts *testscript.TestScript, _ bool, args []string) {
 	}))
 }
 
-// owned FOLDER USER wants all files of a folder to be that user's.
-func owned(ts *testscript.TestScript, _ bool, args []string) {
+// cmdOwned FOLDER USER wants all files of a folder to be that user's.
+func cmdOwned(ts *testscript.TestScript, _ bool, args []string) {
 	entries, err := os.ReadDir(ts.MkAbs(args[0]))
 	ts.Check(err)
 	for _, entry := range entries {
