@@ -68,7 +68,7 @@ func New(cfg Config) (*Client, error) {
 		}
 	}
 	if cfg.ServerCert != "" {
-		if err := pin(tlsConfig, cfg.ServerCert); err != nil {
+		if err := pinCertificate(tlsConfig, cfg.ServerCert); err != nil {
 			return nil, err
 		}
 	}
@@ -152,8 +152,8 @@ const NeedsTLS = "Client sent an HTTP request to an HTTPS server."
 // ErrDamaged: bytes that arrived are not those that were sent.
 var ErrDamaged = errors.New("the data does not match its ETag")
 
-// escape encodes a key for a path: all but unreserved characters and '/'.
-func escape(key string) string {
+// escapeKey encodes a key for a path: all but unreserved characters and '/'.
+func escapeKey(key string) string {
 	const hexDigits = "0123456789ABCDEF"
 	var b strings.Builder
 	for i := range len(key) {
@@ -169,7 +169,7 @@ func escape(key string) string {
 
 func (c *Client) keyURL(key string) *url.URL {
 	u := *c.base
-	u.Path, u.RawPath = "/kv/"+key, "/kv/"+escape(key)
+	u.Path, u.RawPath = "/kv/"+key, "/kv/"+escapeKey(key)
 	if c.version != "" {
 		u.RawQuery = url.Values{"version": {c.version}}.Encode()
 	}
@@ -195,7 +195,7 @@ func (c *Client) do(ctx context.Context, method string, u *url.URL, body io.Read
 	}
 	if body != nil && size != 0 {
 		req.Body, req.ContentLength = io.NopCloser(body), size
-		if s, ok := body.(*sent); ok {
+		if s, ok := body.(*requestBody); ok {
 			req.Body = s
 		}
 	}
@@ -255,7 +255,7 @@ func (c *Client) Put(ctx context.Context, key string, r io.Reader, size int64, h
 	if size > 0 {
 		r = io.LimitReader(r, size) // a file may have grown
 	}
-	sum := &sent{summing: summing{r: r, h: md5.New()}, done: make(chan struct{})}
+	sum := &requestBody{hashingReader: hashingReader{r: r, h: md5.New()}, done: make(chan struct{})}
 	resp, err := c.do(ctx, http.MethodPut, c.keyURL(key), sum, size, header)
 	if err != nil {
 		return nil, err
@@ -292,7 +292,7 @@ func (c *Client) Get(ctx context.Context, key string, header http.Header) (*Obje
 	o := &Object{Header: resp.Header, Size: resp.ContentLength, Body: resp.Body}
 	etag := strings.Trim(resp.Header.Get("ETag"), `"`)
 	if resp.StatusCode == http.StatusOK && len(etag) == 32 {
-		o.Body = &checked{summing{r: resp.Body, h: md5.New()}, resp.Body, etag}
+		o.Body = &verifyingBody{hashingReader{r: resp.Body, h: md5.New()}, resp.Body, etag}
 	}
 	return o, nil
 }
@@ -340,42 +340,42 @@ func (c *Client) Download(ctx context.Context, path string, request any) (*Objec
 	return &Object{Header: resp.Header, Size: resp.ContentLength, Body: resp.Body}, nil
 }
 
-// summing hashes what passes.
-type summing struct {
+// hashingReader hashes what passes.
+type hashingReader struct {
 	r io.Reader
 	h hash.Hash
 	n int64
 }
 
-func (s *summing) Read(p []byte) (int, error) {
+func (s *hashingReader) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
 	s.h.Write(p[:n])
 	s.n += int64(n)
 	return n, err
 }
 
-// sent is a body that is hashed while it is sent. net/http looks for its end after the last byte,
-// and that may be after the answer: only once it was closed nobody reads it any more.
-type sent struct {
-	summing
+// requestBody is a body that is hashed while it is sent. net/http looks for its end after the last
+// byte, and that may be after the answer: only once it was closed nobody reads it any more.
+type requestBody struct {
+	hashingReader
 	once sync.Once
 	done chan struct{} // closed with the body
 }
 
 // Close implements io.Closer.
-func (s *sent) Close() error {
+func (s *requestBody) Close() error {
 	s.once.Do(func() { close(s.done) })
 	return nil
 }
 
-type checked struct {
-	summing
+type verifyingBody struct {
+	hashingReader
 	io.Closer
 	etag string
 }
 
-func (c *checked) Read(p []byte) (int, error) {
-	n, err := c.summing.Read(p)
+func (c *verifyingBody) Read(p []byte) (int, error) {
+	n, err := c.hashingReader.Read(p)
 	if err == io.EOF && hex.EncodeToString(c.h.Sum(nil)) != c.etag {
 		return n, ErrDamaged
 	}

@@ -21,7 +21,7 @@ func serve(t *testing.T, h http.HandlerFunc) *Client {
 	return c
 }
 
-func TestDamageIsNoticedBothWays(t *testing.T) {
+func TestPutAndGetDetectETagMismatch(t *testing.T) {
 	body := "hello"
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("ETag", helloTag)
@@ -46,12 +46,12 @@ func TestDamageIsNoticedBothWays(t *testing.T) {
 // lateReader gives the rest once it is time.
 type lateReader struct {
 	first, rest string
-	time        <-chan struct{}
+	release     <-chan struct{}
 }
 
 func (r *lateReader) Read(p []byte) (int, error) {
 	if r.first == "" {
-		<-r.time
+		<-r.release
 		return copy(p, r.rest), io.EOF
 	}
 	n := copy(p, r.first)
@@ -59,9 +59,9 @@ func (r *lateReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestAnEarlyAnswerIsOfAPart: the bytes are compared once all of them were read, also where the
-// answer was there before, and no others.
-func TestAnEarlyAnswerIsOfAPart(t *testing.T) {
+// TestPutHashesWholeBodyDespiteEarlyResponse: the bytes are compared once all of them were read,
+// also where the answer was there before, and no others.
+func TestPutHashesWholeBodyDespiteEarlyResponse(t *testing.T) {
 	answered := make(chan struct{})
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.ReadFull(r.Body, make([]byte, 5))
@@ -78,7 +78,7 @@ func TestAnEarlyAnswerIsOfAPart(t *testing.T) {
 	require.EqualValues(t, 5, stored.Size)
 }
 
-func TestKeysTravelAsTheyAre(t *testing.T) {
+func TestKeysAreEscapedButNotNormalized(t *testing.T) {
 	var path, auth string
 	c := serve(t, func(_ http.ResponseWriter, r *http.Request) { path, auth = r.RequestURI, r.Header.Get("Authorization") })
 	for key, want := range map[string]string{
@@ -91,7 +91,7 @@ func TestKeysTravelAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestASessionTokenIsSigned(t *testing.T) {
+func TestSessionTokenIsSigned(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Amz-Security-Token") != "t" || !strings.Contains(r.Header.Get("Authorization"), "x-amz-security-token") {
 			w.WriteHeader(http.StatusForbidden)
@@ -102,7 +102,7 @@ func TestASessionTokenIsSigned(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestAnswersBecomeErrors(t *testing.T) {
+func TestFailureResponsesBecomeErrors(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, "json"):
@@ -124,7 +124,7 @@ func TestAnswersBecomeErrors(t *testing.T) {
 	require.Equal(t, 302, e.Status, "signed requests follow nobody")
 }
 
-func TestEndpoints(t *testing.T) {
+func TestEndpointValidationAndLoopback(t *testing.T) {
 	for _, bad := range []string{"", "host:5000", "ftp://x", "http://", "http://x/path", "http://u:p@x", "http://[::1"} {
 		_, err := New(Config{Endpoint: bad})
 		require.Error(t, err, bad)

@@ -22,8 +22,8 @@ func (c *Client) Open(ctx context.Context) bool {
 	return err == nil
 }
 
-// pin makes t accept only the first certificate of a PEM file, whatever names that has.
-func pin(t *tls.Config, file string) error {
+// pinCertificate makes t accept only the first certificate of a PEM file, whatever names that has.
+func pinCertificate(t *tls.Config, file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("reading the server's certificate: %w", err)
