@@ -77,7 +77,7 @@ const (
 // exactly one succeeds and stays. Before, it makes sure that every endpoint is an S3 server of one
 // store that it can write to. Report holds what was done also with an error.
 func CAS(ctx context.Context, cfg Config) (Report, error) {
-	c := &cas{cfg: cfg, report: Report{Writers: cfg.Writers, Violations: []string{}}, key: "minikv-doctor-" + random(), late: map[string]string{}}
+	c := &cas{cfg: cfg, report: Report{Writers: cfg.Writers, Violations: []string{}}, key: "minikv-doctor-" + randomHex(), unresolved: map[string]string{}}
 	t := transport(cfg.TLS, cfg.Writers)
 	defer t.CloseIdleConnections()
 	began := time.Now()
@@ -88,8 +88,8 @@ func CAS(ctx context.Context, cfg Config) (Report, error) {
 }
 
 func (c *cas) check(ctx context.Context, t http.RoundTripper) error {
-	if c.made = c.cfg.Bucket == ""; c.made {
-		c.cfg.Bucket = "minikv-doctor-" + random()
+	if c.ownsBucket = c.cfg.Bucket == ""; c.ownsBucket {
+		c.cfg.Bucket = "minikv-doctor-" + randomHex()
 	}
 	for _, e := range c.cfg.Endpoints {
 		s, err := newServer(e, c.cfg, t)
@@ -102,16 +102,16 @@ func (c *cas) check(ctx context.Context, t http.RoundTripper) error {
 		return errors.New("endpoint: not set")
 	}
 	for _, s := range c.servers {
-		if err := c.speaksS3(ctx, s); err != nil {
+		if err := c.checkIsS3(ctx, s); err != nil {
 			return err
 		}
 	}
-	if c.made {
-		if a := c.servers[0].do(ctx, http.MethodPut, "", nil); !a.done() {
+	if c.ownsBucket {
+		if a := c.servers[0].do(ctx, http.MethodPut, "", nil); !a.ok() {
 			return fmt.Errorf("%w: cannot create the bucket %s: %s", ErrUnavailable, c.cfg.Bucket, a)
 		}
 	}
-	defer c.clean(c.made)
+	defer c.clean(c.ownsBucket)
 	if err := c.run(ctx); err != nil {
 		return err
 	}
@@ -140,19 +140,19 @@ func (c *cas) conclude(err error) {
 	c.report.Error = err.Error()
 }
 
-func random() string {
+func randomHex() string {
 	var b [8]byte
 	rand.Read(b[:])
 	return hex.EncodeToString(b[:])
 }
 
 type cas struct {
-	cfg     Config
-	servers []*server
-	made    bool // the bucket
-	key     string
-	report  Report
-	late    map[string]string // bodies of writes without an answer, and the version that they were to replace
+	cfg        Config
+	servers    []*server
+	ownsBucket bool // the bucket
+	key        string
+	report     Report
+	unresolved map[string]string // bodies of writes without an answer, and the version that they were to replace
 }
 
 // clean removes what was made, as far as the server answers.
@@ -165,7 +165,7 @@ func (c *cas) clean(bucket bool) {
 	}
 }
 
-func (c *cas) at(i int) *server { return c.servers[i%len(c.servers)] }
+func (c *cas) serverAt(i int) *server { return c.servers[i%len(c.servers)] }
 
 func (c *cas) run(ctx context.Context) error {
 	until := ctx
@@ -207,7 +207,7 @@ func (c *cas) run(ctx context.Context) error {
 // remove deletes the key, so that the next generation begins with none: "".
 func (c *cas) remove(ctx context.Context) (string, error) {
 	for range readsMax {
-		if a := c.at(c.report.Generations).do(ctx, http.MethodDelete, c.key, nil); a.done() {
+		if a := c.serverAt(c.report.Generations).do(ctx, http.MethodDelete, c.key, nil); a.ok() {
 			return "", nil
 		} else if ctx.Err() != nil {
 			return "", ctx.Err()
@@ -218,11 +218,11 @@ func (c *cas) remove(ctx context.Context) (string, error) {
 
 // read reads the key until there is an answer, first at endpoint from, then at the one
 // step further each time.
-func (c *cas) read(ctx context.Context, from, step int) (a answer) {
+func (c *cas) read(ctx context.Context, from, step int) (a response) {
 	backoff := pace.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for i := range readsMax {
-		a = c.at(from+i*step).do(ctx, http.MethodGet, c.key, nil)
-		if a.done() || a.err == nil && a.status == http.StatusNotFound || ctx.Err() != nil {
+		a = c.serverAt(from+i*step).do(ctx, http.MethodGet, c.key, nil)
+		if a.ok() || a.err == nil && a.status == http.StatusNotFound || ctx.Err() != nil {
 			break
 		}
 		_ = backoff.Wait(ctx, i+1) // the next round looks at ctx
@@ -233,7 +233,7 @@ func (c *cas) read(ctx context.Context, from, step int) (a answer) {
 // generation lets all writers replace the version with this ETag at once, "" for none. moved: one
 // of them did. next is the version that is there now.
 func (c *cas) generation(ctx context.Context, version string) (next string, moved bool, err error) {
-	bodies, answers := make([]string, c.cfg.Writers), make([]answer, c.cfg.Writers)
+	bodies, answers := make([]string, c.cfg.Writers), make([]response, c.cfg.Writers)
 	condition := []string{"If-Match", version}
 	if version == "" {
 		condition = []string{"If-None-Match", "*"}
@@ -241,10 +241,10 @@ func (c *cas) generation(ctx context.Context, version string) (next string, move
 	start := make(chan struct{})
 	var wg sync.WaitGroup
 	for w := range bodies {
-		bodies[w] = fmt.Sprintf("generation %d, writer %d, %s", c.report.Generations+1, w, random())
+		bodies[w] = fmt.Sprintf("generation %d, writer %d, %s", c.report.Generations+1, w, randomHex())
 		wg.Go(func() {
 			<-start
-			answers[w] = c.at(w).do(ctx, http.MethodPut, c.key, []byte(bodies[w]), condition...)
+			answers[w] = c.serverAt(w).do(ctx, http.MethodPut, c.key, []byte(bodies[w]), condition...)
 		})
 	}
 	close(start)
@@ -253,19 +253,19 @@ func (c *cas) generation(ctx context.Context, version string) (next string, move
 		return "", false, ctx.Err()
 	}
 	now := c.read(ctx, c.report.Generations, 1)
-	if !now.done() && now.status != http.StatusNotFound {
+	if !now.ok() && now.status != http.StatusNotFound {
 		return "", false, fmt.Errorf("%w: cannot read the key: %s", ErrUnavailable, now)
 	}
 	return c.judge(version, bodies, answers, now)
 }
 
 // judge compares what the writers were told with what is there.
-func (c *cas) judge(version string, bodies []string, answers []answer, now answer) (next string, moved bool, err error) {
+func (c *cas) judge(version string, bodies []string, answers []response, now response) (next string, moved bool, err error) {
 	g := c.report.Generations + 1
 	var won, unsure []int
 	for w, a := range answers {
 		switch {
-		case a.done():
+		case a.ok():
 			won = append(won, w)
 		case a.refused():
 			c.report.Refused++
@@ -281,33 +281,33 @@ func (c *cas) judge(version string, bodies []string, answers []answer, now answe
 		c.report.Violations = append(c.report.Violations, fmt.Sprintf("generation %d: ", g)+fmt.Sprintf(format, args...))
 	}
 	holder := slices.Index(bodies, string(now.body))
-	if !now.done() {
+	if !now.ok() {
 		holder = -1
 	}
 	switch {
 	case len(won) > 1:
 		broken("%d writers succeeded in replacing the same version", len(won))
 	case len(won) == 1 && holder != won[0]:
-		broken("the update of writer %d was acknowledged but is lost: the key holds the value of %s", won[0], name(holder))
+		broken("the update of writer %d was acknowledged but is lost: the key holds the value of %s", won[0], writerName(holder))
 	case len(won) == 0 && holder >= 0 && !slices.Contains(unsure, holder):
 		broken("the write of writer %d was rejected, but the key holds its value", holder)
-	case len(won) == 0 && holder < 0 && now.etag != version && !c.came(now, version):
+	case len(won) == 0 && holder < 0 && now.etag != version && !c.isLateWrite(now, version):
 		broken("no writer succeeded, but the key has changed")
 	}
 	for _, w := range unsure {
-		c.late[bodies[w]] = version
+		c.unresolved[bodies[w]] = version
 	}
 	return now.etag, now.etag != version, nil
 }
 
-// came says that a write of an earlier round, which had no answer, took effect now: it was to
-// replace the same version.
-func (c *cas) came(now answer, version string) bool {
-	of, ok := c.late[string(now.body)]
-	return now.done() && ok && of == version
+// isLateWrite says that a write of an earlier round, which had no answer, took effect now: it was
+// to replace the same version.
+func (c *cas) isLateWrite(now response, version string) bool {
+	of, ok := c.unresolved[string(now.body)]
+	return now.ok() && ok && of == version
 }
 
-func name(writer int) string {
+func writerName(writer int) string {
 	if writer < 0 {
 		return "none of them"
 	}

@@ -17,17 +17,17 @@ import (
 
 // fake is an S3 server of one key that does as its flags say.
 type fake struct {
-	mu   sync.Mutex
-	body *string
-	seen *string // what a stale server takes for the body
-	puts int
+	mu       sync.Mutex
+	body     *string
+	lastRead *string // what a stale server takes for the body
+	puts     int
 
-	ignores   bool // conditions
-	stale     bool // judges conditions by what was read last
-	loses     bool // reads go back to what was there before
-	lies      bool // refuses a write that it did
-	silent    bool // does some writes and says 503, or does not and says so
-	noIfMatch bool
+	ignoresConditions    bool // conditions
+	stale                bool // judges conditions by what was read last
+	losesUpdates         bool // reads go back to what was there before
+	rejectsAppliedWrites bool // refuses a write that it did
+	ambiguous            bool // does some writes and says 503, or does not and says so
+	noIfMatch            bool
 }
 
 func refuse(w http.ResponseWriter, status int, code string) {
@@ -42,12 +42,12 @@ func etagOf(b string) string {
 }
 
 func (f *fake) allowed(h http.Header) bool {
-	if f.ignores {
+	if f.ignoresConditions {
 		return true
 	}
 	body := f.body
 	if f.stale && f.puts > 40 {
-		body = f.seen
+		body = f.lastRead
 	}
 	if h.Get("If-None-Match") == "*" && body != nil {
 		return false
@@ -64,16 +64,16 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !key:
 	case r.Method == http.MethodDelete:
-		f.body, f.seen = nil, nil
+		f.body, f.lastRead = nil, nil
 		w.WriteHeader(204)
-	case r.Method == http.MethodGet && f.loses && f.puts > 40 && f.seen != nil:
-		w.Header().Set("ETag", etagOf(*f.seen))
-		f.body = f.seen
-		io.WriteString(w, *f.seen)
+	case r.Method == http.MethodGet && f.losesUpdates && f.puts > 40 && f.lastRead != nil:
+		w.Header().Set("ETag", etagOf(*f.lastRead))
+		f.body = f.lastRead
+		io.WriteString(w, *f.lastRead)
 	case r.Method == http.MethodGet && f.body == nil:
 		refuse(w, 404, "NoSuchKey")
 	case r.Method == http.MethodGet:
-		f.seen = f.body
+		f.lastRead = f.body
 		w.Header().Set("ETag", etagOf(*f.body))
 		io.WriteString(w, *f.body)
 	case r.Method == http.MethodPut:
@@ -87,7 +87,7 @@ func (f *fake) put(w http.ResponseWriter, r *http.Request, body string) {
 	switch {
 	case !ok:
 		refuse(w, 412, "PreconditionFailed")
-	case f.silent && f.puts%3 == 0:
+	case f.ambiguous && f.puts%3 == 0:
 		if f.puts%2 == 0 {
 			f.body = &body
 		}
@@ -95,7 +95,7 @@ func (f *fake) put(w http.ResponseWriter, r *http.Request, body string) {
 	default:
 		f.body = &body
 		w.Header().Set("ETag", etagOf(body))
-		if f.lies && f.puts > 40 {
+		if f.rejectsAppliedWrites && f.puts > 40 {
 			w.WriteHeader(412)
 		}
 	}
@@ -110,7 +110,7 @@ func check(t *testing.T, f *fake) (Report, error) {
 	})
 }
 
-func TestAGoodServerPasses(t *testing.T) {
+func TestCorrectServerPasses(t *testing.T) {
 	r, err := check(t, &fake{})
 	require.NoError(t, err)
 	require.Equal(t, 25, r.Generations)
@@ -120,9 +120,9 @@ func TestAGoodServerPasses(t *testing.T) {
 	require.Equal(t, Sound, r.Verdict)
 }
 
-// TestUnansweredWritesAreNoViolation, whether they happened or not.
-func TestUnansweredWritesAreNoViolation(t *testing.T) {
-	r, err := check(t, &fake{silent: true})
+// TestWritesWithUnknownOutcomeAreNotViolations, whether they happened or not.
+func TestWritesWithUnknownOutcomeAreNotViolations(t *testing.T) {
+	r, err := check(t, &fake{ambiguous: true})
 	require.NoError(t, err, "%v", r.Violations)
 	require.Positive(t, r.Unknown)
 	require.Equal(t, 25, r.Generations)
@@ -134,11 +134,11 @@ func TestBrokenServersAreFound(t *testing.T) {
 		err  error
 		says string
 	}{
-		"conditions are ignored": {&fake{ignores: true}, ErrIgnored, "If-None-Match If-Match"},
+		"conditions are ignored": {&fake{ignoresConditions: true}, ErrIgnored, "If-None-Match If-Match"},
 		"one of them is ignored": {&fake{noIfMatch: true}, ErrIgnored, "[If-Match]"},
 		"look, then write":       {&fake{stale: true}, ErrBroken, "replacing the same version"},
-		"updates are lost":       {&fake{loses: true}, ErrBroken, "is lost"},
-		"it lies":                {&fake{lies: true}, ErrBroken, "was rejected, but the key holds its value"},
+		"updates are lost":       {&fake{losesUpdates: true}, ErrBroken, "is lost"},
+		"it lies":                {&fake{rejectsAppliedWrites: true}, ErrBroken, "was rejected, but the key holds its value"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, err := check(t, c.f)
@@ -150,9 +150,9 @@ func TestBrokenServersAreFound(t *testing.T) {
 	}
 }
 
-// TestWhatIsNoS3Server: it is told why, nothing but a read was asked of it, and nothing
-// sounds like a success.
-func TestWhatIsNoS3Server(t *testing.T) {
+// TestNonS3ServerIsRejectedWithoutWrites: it is told why, nothing but a read was asked of it, and
+// nothing sounds like a success.
+func TestNonS3ServerIsRejectedWithoutWrites(t *testing.T) {
 	answer := func(status int, kind, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", kind)
@@ -187,8 +187,8 @@ func TestWhatIsNoS3Server(t *testing.T) {
 	require.ErrorContains(t, err, "ftp://x")
 }
 
-// TestNothingDoneIsNoSuccess: no time, no bucket, no answer.
-func TestNothingDoneIsNoSuccess(t *testing.T) {
+// TestCheckWithoutGenerationsIsNotSuccess: no time, no bucket, no answer.
+func TestCheckWithoutGenerationsIsNotSuccess(t *testing.T) {
 	s := httptest.NewServer(&fake{})
 	defer s.Close()
 	cfg := Config{Endpoints: []string{s.URL}, AccessKey: "a", SecretKey: "s", Writers: 2, Generations: 5, Timeout: time.Minute}
@@ -210,8 +210,8 @@ func TestNothingDoneIsNoSuccess(t *testing.T) {
 	}
 }
 
-// TestEndpointsOfTwoStores are told apart from a broken store.
-func TestEndpointsOfTwoStores(t *testing.T) {
+// TestEndpointsOfDifferentStoresAreDetected are told apart from a broken store.
+func TestEndpointsOfDifferentStoresAreDetected(t *testing.T) {
 	a, b := httptest.NewServer(&fake{}), httptest.NewServer(&fake{})
 	defer a.Close()
 	defer b.Close()

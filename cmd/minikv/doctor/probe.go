@@ -6,22 +6,22 @@ import (
 	"net/http"
 )
 
-// speaksS3 asks for a key that is not there: every S3 server says so, or that it does not tell, as
+// checkIsS3 asks for a key that is not there: every S3 server says so, or that it does not tell, as
 // an XML error. What answers HTML, JSON or nothing is another server (the REST port of this one, a
 // proxy, a console), and nothing is written to it.
-func (c *cas) speaksS3(ctx context.Context, s *server) error {
+func (c *cas) checkIsS3(ctx context.Context, s *server) error {
 	a := s.do(ctx, http.MethodGet, c.key, nil)
 	code := a.code
 	switch {
 	case a.err != nil:
 		return fmt.Errorf("%w: %w", ErrUnavailable, a.err)
-	case code == "NoSuchKey" || code == "NoSuchBucket" && c.made || code == "AccessDenied":
+	case code == "NoSuchKey" || code == "NoSuchBucket" && c.ownsBucket || code == "AccessDenied":
 		return nil
 	case code != "":
 		return fmt.Errorf("%w: %s responded to a GET of a missing key with %s", ErrUnavailable, s.base, a)
 	}
 	hint := ""
-	if a.kind == "application/json" {
+	if a.contentType == "application/json" {
 		hint = "; is it the REST port? The S3 API has its own port, 9000 by default"
 	}
 	return fmt.Errorf("%w: %s is not an S3 server: a GET of a missing key returned %s%s", ErrUnavailable, s.base, a, hint)
@@ -32,12 +32,12 @@ func (c *cas) speaksS3(ctx context.Context, s *server) error {
 func (c *cas) probe(ctx context.Context) (etag string, err error) {
 	s := c.servers[0]
 	first := s.do(ctx, http.MethodPut, c.key, []byte("first"), "If-None-Match", "*")
-	if !first.done() {
+	if !first.ok() {
 		return "", fmt.Errorf("%w: a PUT of a new key with If-None-Match: * returned %s", ErrUnavailable, first)
 	}
 	for i, s := range c.servers {
 		a := c.read(ctx, i, 0)
-		if !a.done() || string(a.body) != "first" || a.etag == "" {
+		if !a.ok() || string(a.body) != "first" || a.etag == "" {
 			return "", fmt.Errorf("%w: a key was written at %s, but reading it at %s returned %s", ErrUnavailable, c.servers[0].base, s.base, a)
 		}
 		etag = a.etag
@@ -46,7 +46,7 @@ func (c *cas) probe(ctx context.Context) (etag string, err error) {
 	for _, condition := range [][2]string{{"If-None-Match", "*"}, {"If-Match", `"00000000000000000000000000000000"`}} {
 		a := s.do(ctx, http.MethodPut, c.key, []byte("second"), condition[0], condition[1])
 		switch {
-		case a.done():
+		case a.ok():
 			ignored = append(ignored, condition[0])
 			c.report.Violations = append(c.report.Violations, fmt.Sprintf("a PUT succeeded although its condition %s: %s was false", condition[0], condition[1]))
 		case a.err != nil || a.status != http.StatusPreconditionFailed:
@@ -56,7 +56,7 @@ func (c *cas) probe(ctx context.Context) (etag string, err error) {
 	if len(ignored) > 0 {
 		return "", fmt.Errorf("%w (%v was false, but the write succeeded)", ErrIgnored, ignored)
 	}
-	if a := c.read(ctx, 0, 0); !a.done() || string(a.body) != "first" {
+	if a := c.read(ctx, 0, 0); !a.ok() || string(a.body) != "first" {
 		return "", fmt.Errorf("%w: the key was written, but reading it returned %s", ErrUnavailable, a)
 	}
 	return etag, nil

@@ -13,8 +13,8 @@ import (
 	"minikv/internal/s3client"
 )
 
-// answerMax bounds what is read of an answer, in bytes.
-const answerMax = 64 << 10
+// responseMax bounds what is read of an answer, in bytes.
+const responseMax = 64 << 10
 
 // server is an S3 endpoint with a bucket, addressed by path.
 type server struct {
@@ -37,51 +37,51 @@ func transport(c *tls.Config, writers int) *http.Transport {
 	return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c, MaxIdleConnsPerHost: writers, TLSHandshakeTimeout: 10 * time.Second}
 }
 
-// answer is what a request got.
-type answer struct {
-	status int
-	etag   string
-	kind   string // Content-Type
-	code   string // of an S3 error
-	body   []byte
-	err    error // no answer, or half of one
+// response is what a request got.
+type response struct {
+	status      int
+	etag        string
+	contentType string // Content-Type
+	code        string // of an S3 error
+	body        []byte
+	err         error // no answer, or half of one
 }
 
 // refused says that the server surely did nothing, since a condition is false or another
 // write was on its way.
-func (a answer) refused() bool {
+func (a response) refused() bool {
 	return a.err == nil && (a.status == http.StatusPreconditionFailed || a.status == http.StatusConflict || a.status == http.StatusNotFound)
 }
 
-func (a answer) done() bool { return a.err == nil && a.status >= 200 && a.status < 300 }
+func (a response) ok() bool { return a.err == nil && a.status >= 200 && a.status < 300 }
 
-func (a answer) String() string {
+func (a response) String() string {
 	if a.err != nil {
 		return a.err.Error()
 	}
 	if a.code != "" {
 		return fmt.Sprintf("%d %s", a.status, a.code)
 	}
-	if a.kind != "" {
-		return fmt.Sprintf("%d (%.100q)", a.status, a.kind)
+	if a.contentType != "" {
+		return fmt.Sprintf("%d (%.100q)", a.status, a.contentType)
 	}
 	return strconv.Itoa(a.status)
 }
 
 // do sends a request for a key, "" for the bucket. header are name and value pairs.
-func (s *server) do(ctx context.Context, method, key string, body []byte, header ...string) answer {
+func (s *server) do(ctx context.Context, method, key string, body []byte, header ...string) response {
 	q := s3client.Request{Method: method, Bucket: s.bucket, Key: key, Body: string(body), Header: http.Header{}}
 	for i := 0; i < len(header); i += 2 {
 		q.Header.Set(header[i], header[i+1])
 	}
 	resp, err := s.base.Send(ctx, q)
 	if refused := new(s3client.Error); errors.As(err, &refused) {
-		return answer{status: refused.Status, code: refused.Code, kind: refused.ContentType}
+		return response{status: refused.Status, code: refused.Code, contentType: refused.ContentType}
 	}
 	if err != nil {
-		return answer{err: err}
+		return response{err: err}
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, answerMax))
-	return answer{status: resp.StatusCode, etag: resp.Header.Get("ETag"), kind: resp.Header.Get("Content-Type"), body: b, err: err}
+	b, err := io.ReadAll(io.LimitReader(resp.Body, responseMax))
+	return response{status: resp.StatusCode, etag: resp.Header.Get("ETag"), contentType: resp.Header.Get("Content-Type"), body: b, err: err}
 }
