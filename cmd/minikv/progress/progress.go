@@ -17,19 +17,19 @@ type Line struct {
 	w     io.Writer  // nil: nothing is shown
 	width func() int // of the terminal
 
-	mu    sync.Mutex // guards what follows
-	state State
-	meter meter
-	shown bool          // the line is on the screen
-	stop  chan struct{} // ends the drawing; nil: it has not begun
-	drawn sync.WaitGroup
+	mu      sync.Mutex // guards what follows
+	state   State
+	meter   meter
+	shown   bool          // the line is on the screen
+	stop    chan struct{} // ends the drawing; nil: it has not begun
+	drawing sync.WaitGroup
 }
 
 const (
 	clearLine = "\r\x1b[K"
-	// quietFor keeps quick commands from flashing a line.
-	quietFor  = 500 * time.Millisecond
-	drawEvery = 200 * time.Millisecond
+	// firstDrawDelay keeps quick commands from flashing a line.
+	firstDrawDelay = 500 * time.Millisecond
+	drawEvery      = 200 * time.Millisecond
 )
 
 // On is a line on w if that is a terminal. quiet is for commands that print JSON.
@@ -64,12 +64,12 @@ func (l *Line) Show(s State) {
 	if l.stop == nil {
 		l.stop = make(chan struct{})
 		stop, begun := l.stop, time.Now()
-		l.drawn.Go(func() { l.draw(stop, begun) })
+		l.drawing.Go(func() { l.draw(stop, begun) })
 	}
 }
 
 func (l *Line) draw(stop <-chan struct{}, begun time.Time) {
-	next := time.NewTimer(quietFor)
+	next := time.NewTimer(firstDrawDelay)
 	defer next.Stop()
 	for {
 		select {
@@ -113,7 +113,7 @@ func (l *Line) End() {
 		return
 	}
 	close(stop)
-	l.drawn.Wait()
+	l.drawing.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.clear()

@@ -18,12 +18,12 @@ func TestLine(t *testing.T) {
 		var screen bytes.Buffer
 		l := &Line{w: &screen, width: func() int { return 80 }}
 		l.Show(State{What: "reading", Done: 1 << 20, Total: 4 << 20})
-		time.Sleep(quietFor - time.Millisecond)
+		time.Sleep(firstDrawDelay - time.Millisecond)
 		l.End()
 		require.Empty(t, screen.String(), "a quick command shows nothing")
 
 		l.Show(State{What: "reading", Total: 4 << 20})
-		time.Sleep(quietFor + time.Millisecond)
+		time.Sleep(firstDrawDelay + time.Millisecond)
 		l.Show(State{What: "reading", Done: 1 << 20, Total: 4 << 20})
 		time.Sleep(drawEvery)
 		require.NoError(t, l.Print(&screen, "blob %d is bad\n", 7))
@@ -36,7 +36,7 @@ func TestLine(t *testing.T) {
 	})
 }
 
-func TestLinesFit(t *testing.T) {
+func TestStateTextFitsWidth(t *testing.T) {
 	s := State{What: "verify\x1b[2J", Done: 3, Unit: "objects", More: "2 bad"}
 	require.Equal(t, `"verify\x1b[2J"  3 objects, 1.5/s, 10s; 2 bad`, s.text(1.5, 10*time.Second, 80))
 	require.Len(t, s.text(1, time.Second, 20), 20)
@@ -44,8 +44,8 @@ func TestLinesFit(t *testing.T) {
 	require.Equal(t, "photos  1.0 GiB of at least 8.0 TiB, 1.0 MiB/s, 10s", s.text(1<<20, 10*time.Second, 80))
 }
 
-// TestQuiet: nothing is shown where no terminal is.
-func TestQuiet(t *testing.T) {
+// TestNoOutputWithoutTerminal: nothing is shown where no terminal is.
+func TestNoOutputWithoutTerminal(t *testing.T) {
 	var out bytes.Buffer
 	l := On(&out, false)
 	r := l.Reader(strings.NewReader("abc"), "key", 3)

@@ -103,7 +103,7 @@ type meter struct {
 	at        time.Time
 }
 
-const meterMemory = 5 * time.Second
+const meterTimeConstant = 5 * time.Second
 
 func (m *meter) add(done int64, at time.Time) {
 	passed := at.Sub(m.at)
@@ -116,7 +116,7 @@ func (m *meter) add(done int64, at time.Time) {
 		if m.perSecond == 0 {
 			m.perSecond = rate
 		}
-		m.perSecond += (rate - m.perSecond) * (1 - math.Exp(-passed.Seconds()/meterMemory.Seconds()))
+		m.perSecond += (rate - m.perSecond) * (1 - math.Exp(-passed.Seconds()/meterTimeConstant.Seconds()))
 	}
 	m.done, m.at = done, at
 }
