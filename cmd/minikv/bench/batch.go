@@ -48,9 +48,9 @@ func (s *store) checkREST(ctx context.Context) error {
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
-	err := c.batchGet(s.all(), 1).err
+	err := c.batchGet(s.liveObjects(), 1).err
 	if errors.Is(err, errNotFound) {
-		return fmt.Errorf("the REST API at %s does not serve the bucket %s: set --bucket to the server's rest-bucket", c.rest.server.Origin, s.name)
+		return fmt.Errorf("the REST API at %s does not serve the bucket %s: set --bucket to the server's rest-bucket", c.rest.server.Origin, s.bucketName)
 	}
 	return err
 }
@@ -59,7 +59,7 @@ func (c *client) keyOf(n uint64) string {
 	return string(c.store.objects.appendKey([]byte(c.store.prefix), n))
 }
 
-func (c *client) batchPut() (d done) {
+func (c *client) batchPut() (d outcome) {
 	ops, numbers := make([]batchOp, c.store.cfg.BatchSize), make([]uint64, c.store.cfg.BatchSize)
 	for i := range ops {
 		n := c.next
@@ -71,7 +71,7 @@ func (c *client) batchPut() (d done) {
 		ops[i], numbers[i] = batchOp{Op: "put", Key: c.keyOf(n), Binary: &value}, n
 		d.bytes += int64(len(value))
 	}
-	if d.first, d.err = c.batch(ops, nil); d.err != nil {
+	if d.firstByte, d.err = c.batch(ops, nil); d.err != nil {
 		c.doubtful = append(c.doubtful, numbers...)
 		return d
 	}
@@ -80,18 +80,18 @@ func (c *client) batchPut() (d done) {
 }
 
 // batchGet reads count objects of the set, from a random position on, and verifies them.
-func (c *client) batchGet(set []uint64, count int) (d done) {
+func (c *client) batchGet(set []uint64, count int) (d outcome) {
 	ops, from := make([]batchOp, count), c.rng.IntN(len(set))
 	for i := range ops {
 		ops[i] = batchOp{Op: "get", Key: c.keyOf(set[(from+i)%len(set)])}
 	}
 	var body batchSink
-	if d.first, d.err = c.batch(ops, &body); d.err != nil {
+	if d.firstByte, d.err = c.batch(ops, &body); d.err != nil {
 		return d
 	}
 	var response struct{ Results []batchOp }
 	if err := json.Unmarshal(body, &response); err != nil || len(response.Results) != count {
-		d.err = errWrong
+		d.err = errWrongContents
 		return d
 	}
 	for i, r := range response.Results {
@@ -99,13 +99,13 @@ func (c *client) batchGet(set []uint64, count int) (d done) {
 		if r.Binary != nil {
 			value = *r.Binary
 		}
-		c.read.begin(set[(from+i)%len(set)])
-		c.read.Take(value)
+		c.verifier.begin(set[(from+i)%len(set)])
+		c.verifier.Take(value)
 		if !r.Found {
-			return done{err: errNotFound}
+			return outcome{err: errNotFound}
 		}
-		if !c.read.ok() {
-			return done{err: errWrong}
+		if !c.verifier.ok() {
+			return outcome{err: errWrongContents}
 		}
 		d.bytes, d.keys = d.bytes+int64(len(value)), d.keys+1
 	}
@@ -118,7 +118,7 @@ func (c *client) batch(ops []batchOp, to wire.Sink) (first time.Time, err error)
 		return first, err
 	}
 	a, err := c.rest.conn.Do(&wire.Request{Method: http.MethodPost, Path: "/batch", Body: [][]byte{body}}, to)
-	c.rest.idle = time.Now()
+	c.rest.idleSince = time.Now()
 	if err == nil && !a.OK() {
 		f := faultOf("send a batch", a)
 		var refusal struct{ Code, Message string }

@@ -81,7 +81,7 @@ type Progress struct {
 // written is removed in any case.
 func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	r := &run{cfg: cfg, objects: newObjects(cfg)}
-	defer r.watch()()
+	defer r.reportProgress()()
 	report = r.report()
 	defer func() {
 		report.Interrupted = ctx.Err() != nil
@@ -114,7 +114,7 @@ func Run(ctx context.Context, cfg Config) (report Report, err error) {
 		for i, m := range results {
 			if m.requests > 0 || len(m.errors) > 0 {
 				one := m.result(r.stores[i].server.Origin, op)
-				one.second = i == 1
+				one.secondServer = i == 1
 				report.Results = append(report.Results, one)
 			}
 		}
@@ -133,14 +133,14 @@ type run struct {
 	cfg     Config
 	objects *objects
 	stores  []*store
-	now     status
+	status  status
 }
 
 // clean removes what was written.
 func (r *run) clean(ctx context.Context) error {
 	var all []error
 	for _, s := range slices.Backward(r.stores) { // the first may have made the bucket for both
-		r.now.set(Progress{Server: s.server.Origin, Doing: "removing"}, nil, 0)
+		r.status.set(Progress{Server: s.server.Origin, Doing: "removing"}, nil, 0)
 		if err := s.clean(ctx); err != nil {
 			all = append(all, fmt.Errorf("%s: %w", s.server.Origin, err))
 		}

@@ -25,8 +25,9 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestObjects: bytes follow from the seed, in whatever pieces they come, and a wrong one is found.
-func TestObjects(t *testing.T) {
+// TestObjectContentsAreDeterministicAndVerified: bytes follow from the seed, in whatever pieces
+// they come, and a wrong one is found.
+func TestObjectContentsAreDeterministicAndVerified(t *testing.T) {
 	sizes, err := ParseSizes("20MiB")
 	require.NoError(t, err)
 	o := newObjects(Config{Seed: 7, Sizes: sizes})
@@ -35,7 +36,7 @@ func TestObjects(t *testing.T) {
 	require.Equal(t, whole[9<<20:10<<20], slices.Concat(o.pieces(nil, 3, 9<<20, 1<<20)...), "a part is a part of the whole")
 	require.NotEqual(t, whole[:1<<20], whole[8<<20:9<<20], "no block comes again")
 	require.Equal(t, whole, slices.Concat(newObjects(Config{Seed: 7, Sizes: sizes}).pieces(nil, 3, 0, 20<<20)...))
-	c := check{objects: o}
+	c := verifier{objects: o}
 	read := func() bool {
 		c.begin(3)
 		for piece := range slices.Chunk(whole, 1_000_003) {
@@ -90,8 +91,9 @@ func TestCompare(t *testing.T) {
 	require.False(t, ok)
 }
 
-// TestSchedule: a request that was due while its client was busy counts from then on.
-func TestSchedule(t *testing.T) {
+// TestLatencyCountsFromScheduledTime: a request that was due while its client was busy counts from
+// then on.
+func TestLatencyCountsFromScheduledTime(t *testing.T) {
 	l := load{rate: 1000, length: time.Hour, begin: time.Now().Add(-time.Second)}
 	at, ok := l.next(t.Context(), 500)
 	require.True(t, ok)
@@ -103,7 +105,7 @@ func TestSchedule(t *testing.T) {
 	require.False(t, ok, "what is late is not made up for after the end")
 }
 
-func TestTheServersCPU(t *testing.T) {
+func TestProcessCPUTime(t *testing.T) {
 	self := []int{os.Getpid()}
 	if CheckProcess(self[0]) != nil {
 		t.Skip("this system does not tell")

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	cleanWithin  = 10 * time.Minute
-	deleteKeys   = 1000 // of one request, as S3 allows
-	deleteTries  = 5
-	deletesAtOne = 8 // connections that delete
+	cleanTimeout      = 10 * time.Minute
+	deleteKeys        = 1000 // of one request, as S3 allows
+	deleteTries       = 5
+	deleteConnections = 8 // connections that delete
 )
 
 // The pauses after a failure to remove the bucket, and to delete objects.
@@ -38,7 +38,7 @@ func (e LeftError) Unwrap() error { return e.error }
 
 // clean removes what this run wrote, and the bucket if it made it.
 func (s *store) clean(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, cleanWithin)
+	ctx, cancel := context.WithTimeout(ctx, cleanTimeout)
 	defer cancel()
 	defer func() {
 		for _, c := range s.clients {
@@ -53,10 +53,10 @@ func (s *store) clean(ctx context.Context) error {
 	}
 	err := s.deleteAll(ctx, slices.Concat(all, doubtful))
 	for try := range deleteTries {
-		if err != nil || !s.made {
+		if err != nil || !s.ownsBucket {
 			break
 		}
-		_, err = s.ask(ctx, "remove the bucket "+s.name, http.MethodDelete, "", "")
+		_, err = s.bucketRequest(ctx, "remove the bucket "+s.bucketName, http.MethodDelete, "", "")
 		var f *Fault
 		if !errors.As(err, &f) || f.Code != "BucketNotEmpty" || len(doubtful) == 0 {
 			break
@@ -65,7 +65,7 @@ func (s *store) clean(ctx context.Context) error {
 		err = s.deleteAll(ctx, doubtful)
 	}
 	if err != nil {
-		return LeftError{fmt.Errorf("cannot delete all keys of bucket %s, starting at %q: %w", s.name, s.prefix, err)}
+		return LeftError{fmt.Errorf("cannot delete all keys of bucket %s, starting at %q: %w", s.bucketName, s.prefix, err)}
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (s *store) deleteAll(ctx context.Context, all []uint64) error {
 		wg    sync.WaitGroup
 	)
 	chunks := slices.Collect(slices.Chunk(all, deleteKeys))
-	for _, c := range s.clients[:min(len(s.clients), deletesAtOne, len(chunks))] {
+	for _, c := range s.clients[:min(len(s.clients), deleteConnections, len(chunks))] {
 		wg.Go(func() {
 			for {
 				mu.Lock()
@@ -114,11 +114,11 @@ func (c *client) deleteChunk(ctx context.Context, chunk []uint64) error {
 	for try := range deleteTries {
 		if err = c.connect(ctx); err == nil {
 			var answer textSink
-			r := wire.Request{Method: http.MethodPost, Path: c.store.bucket, Query: "delete=", Body: [][]byte{body},
+			r := wire.Request{Method: http.MethodPost, Path: c.store.bucketPath, Query: "delete=", Body: [][]byte{body},
 				MD5: base64.StdEncoding.EncodeToString(sum[:])}
 			if _, err = c.send("delete objects", &r, &answer); err == nil {
-				if code := element(answer, "Code"); code != "" {
-					err = &Fault{Doing: "delete objects", Status: http.StatusOK, Code: code, Message: element(answer, "Message")}
+				if code := xmlElement(answer, "Code"); code != "" {
+					err = &Fault{Doing: "delete objects", Status: http.StatusOK, Code: code, Message: xmlElement(answer, "Message")}
 				}
 			}
 		}

@@ -14,18 +14,18 @@ type Difference struct {
 	Seen   bool    `json:"seen"` // whether it is more than chance
 }
 
-func differences(op Op, a, b *measured, open bool) []Difference {
+func differences(op Op, a, b *samples, openLoop bool) []Difference {
 	var all []Difference
 	for _, f := range []struct {
 		of   string
-		from func(figures) float64
+		from func(sliceStats) float64
 	}{
-		{"requests_per_second", func(f figures) float64 { return f.rate }},
-		{"p50", func(f figures) float64 { return f.p50 }},
-		{"p99", func(f figures) float64 { return f.p99 }},
-		{"server_cpu", func(f figures) float64 { return f.cpu }},
+		{"requests_per_second", func(f sliceStats) float64 { return f.rate }},
+		{"p50", func(f sliceStats) float64 { return f.p50 }},
+		{"p99", func(f sliceStats) float64 { return f.p99 }},
+		{"server_cpu", func(f sliceStats) float64 { return f.cpu }},
 	} {
-		if open && f.of == "requests_per_second" { // the schedule sets it
+		if openLoop && f.of == "requests_per_second" { // the schedule sets it
 			continue
 		}
 		var as, bs []float64
@@ -64,14 +64,14 @@ func Compare(a, b []float64) (d Difference, ok bool) {
 	for _, r := range ratios {
 		squares += (r - mean) * (r - mean)
 	}
-	spread := student(len(ratios)-1) * math.Sqrt(squares/(n-1)/n)
+	spread := studentT(len(ratios)-1) * math.Sqrt(squares/(n-1)/n)
 	d = Difference{Change: math.Expm1(mean), Low: math.Expm1(mean - spread), High: math.Expm1(mean + spread)}
 	d.Seen = d.Low > 0 || d.High < 0
 	return d, true
 }
 
-// student is the 99.5th percentile of Student's t distribution, for intervals of 99 %.
-func student(freedom int) float64 {
+// studentT is the 99.5th percentile of Student's t distribution, for intervals of 99 %.
+func studentT(degrees int) float64 {
 	t := [...]float64{63.657, 9.925, 5.841, 4.604, 4.032, 3.707, 3.499, 3.355, 3.250, 3.169, 3.106, 3.055, 3.012, 2.977, 2.947}
-	return t[min(freedom, len(t))-1] // wider than it must be, for more blocks
+	return t[min(degrees, len(t))-1] // wider than it must be, for more blocks
 }

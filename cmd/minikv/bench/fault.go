@@ -36,15 +36,15 @@ func (f *Fault) Error() string {
 }
 
 func faultOf(doing string, a wire.Answer) *Fault {
-	f := &Fault{Doing: doing, Status: a.Status, Code: element(a.Fault, "Code"), Message: element(a.Fault, "Message"), Region: element(a.Fault, "Region")}
+	f := &Fault{Doing: doing, Status: a.Status, Code: xmlElement(a.Fault, "Code"), Message: xmlElement(a.Fault, "Message"), Region: xmlElement(a.Fault, "Region")}
 	if f.Code == "" {
 		f.Message = string(bytes.TrimSpace(a.Fault[:min(len(a.Fault), 100)]))
 	}
 	return f
 }
 
-// element is the text of the first element of that name; empty: there is none.
-func element(xml []byte, name string) string {
+// xmlElement is the text of the first element of that name; empty: there is none.
+func xmlElement(xml []byte, name string) string {
 	_, rest, ok := bytes.Cut(xml, []byte("<"+name+">"))
 	text, _, closed := bytes.Cut(rest, []byte("</"+name+">"))
 	if !ok || !closed {
@@ -53,8 +53,8 @@ func element(xml []byte, name string) string {
 	return string(text)
 }
 
-// errWrong: bytes that were read are not those that were written.
-var errWrong = errors.New("an object's contents differ from what was written")
+// errWrongContents: bytes that were read are not those that were written.
+var errWrongContents = errors.New("an object's contents differ from what was written")
 
 // kindOf names an error for counting: the code of S3, the status, or how the connection broke.
 func kindOf(err error) string {
@@ -67,7 +67,7 @@ func kindOf(err error) string {
 		return f.Code
 	case errors.As(err, &f):
 		return "status " + strconv.Itoa(f.Status)
-	case errors.Is(err, errWrong), errors.Is(err, errNotFound):
+	case errors.Is(err, errWrongContents), errors.Is(err, errNotFound):
 		return "wrong bytes"
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return "timed out"

@@ -22,7 +22,7 @@ type load struct {
 }
 
 // run puts a load on the store and waits for the last answer.
-func (s *store) run(ctx context.Context, l *load, m *measured) {
+func (s *store) run(ctx context.Context, l *load, m *samples) {
 	cpu, theirs := cpuTime(), cpuOf(s.processes)
 	l.begin = time.Now()
 	var wg sync.WaitGroup
@@ -34,7 +34,7 @@ func (s *store) run(ctx context.Context, l *load, m *measured) {
 }
 
 // loop sends one request after another.
-func (c *client) loop(ctx context.Context, l *load, m *measured, i int) {
+func (c *client) loop(ctx context.Context, l *load, m *samples, i int) {
 	failed := 0
 	for sent := 0; ctx.Err() == nil; sent++ {
 		err := c.connect(ctx)
@@ -46,7 +46,7 @@ func (c *client) loop(ctx context.Context, l *load, m *measured, i int) {
 		if !ok {
 			return
 		}
-		var d done
+		var d outcome
 		d.err = err
 		if err == nil {
 			d = c.do(op, l.set)

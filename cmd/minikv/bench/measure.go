@@ -24,12 +24,12 @@ const (
 )
 
 // measure does one operation at each store; results are in their order, as far as it came.
-func (r *run) measure(ctx context.Context, op Op) ([]*measured, error) {
+func (r *run) measure(ctx context.Context, op Op) ([]*samples, error) {
 	sets := make([][]uint64, len(r.stores)) // what all clients of a store read
-	results := make([]*measured, len(r.stores))
+	results := make([]*samples, len(r.stores))
 	for i, s := range r.stores {
-		results[i] = newMeasured()
-		r.now.set(Progress{Server: s.server.Origin, Op: op, Doing: "preparing"}, nil, 0)
+		results[i] = newSamples()
+		r.status.set(Progress{Server: s.server.Origin, Op: op, Doing: "preparing"}, nil, 0)
 		if err := s.fill(ctx, op); err != nil {
 			return nil, err
 		}
@@ -58,14 +58,14 @@ func (r *run) measure(ctx context.Context, op Op) ([]*measured, error) {
 		}
 		if op == Delete && each > 1 { // so that some are left for the last turn
 			l.limit = true
-			l.left.Store(max(1, int64(len(s.all())/turnsOf(turns[n:], i))))
+			l.left.Store(max(1, int64(len(s.liveObjects())/turnsOf(turns[n:], i))))
 		}
-		r.now.set(Progress{Server: s.server.Origin, Op: op, Doing: "measuring"}, results[i], l.length*time.Duration(len(turns)-n))
+		r.status.set(Progress{Server: s.server.Origin, Op: op, Doing: "measuring"}, results[i], l.length*time.Duration(len(turns)-n))
 		s.run(ctx, l, results[i])
 	}
 	for i, m := range results {
-		if m.requests == 0 && m.fault != nil && ctx.Err() == nil {
-			return results, fmt.Errorf("%s: no request completed: %w", r.stores[i].server.Origin, m.fault)
+		if m.requests == 0 && m.firstErr != nil && ctx.Err() == nil {
+			return results, fmt.Errorf("%s: no request completed: %w", r.stores[i].server.Origin, m.firstErr)
 		}
 	}
 	return results, ctx.Err()
@@ -87,13 +87,13 @@ func (r *run) warmUp(ctx context.Context, s *store, op Op, set []uint64) error {
 		return nil
 	}
 	if op == Delete { // whose objects are needed
-		op, set = Stat, s.all()
+		op, set = Stat, s.liveObjects()
 	}
-	m := newMeasured()
-	r.now.set(Progress{Server: s.server.Origin, Op: op, Doing: "warming up"}, m, r.cfg.WarmUp)
+	m := newSamples()
+	r.status.set(Progress{Server: s.server.Origin, Op: op, Doing: "warming up"}, m, r.cfg.WarmUp)
 	s.run(ctx, &load{op: op, set: set, rate: r.cfg.Rate, length: r.cfg.WarmUp}, m)
-	if m.requests == 0 && m.fault != nil && ctx.Err() == nil {
-		return fmt.Errorf("%s: %w", s.server.Origin, m.fault)
+	if m.requests == 0 && m.firstErr != nil && ctx.Err() == nil {
+		return fmt.Errorf("%s: %w", s.server.Origin, m.firstErr)
 	}
 	return ctx.Err()
 }
@@ -101,13 +101,13 @@ func (r *run) warmUp(ctx context.Context, s *store, op Op, set []uint64) error {
 // readSet returns the objects that all clients read in an operation, or nil.
 func (s *store) readSet(op Op) []uint64 {
 	if op == Get || op == Stat || op == List || op == BatchGet {
-		return s.all()
+		return s.liveObjects()
 	}
 	return nil
 }
 
-// all are the numbers of the objects that are there.
-func (s *store) all() []uint64 {
+// liveObjects are the numbers of the objects that are there.
+func (s *store) liveObjects() []uint64 {
 	var all []uint64
 	for _, c := range s.clients {
 		all = append(all, c.live...)

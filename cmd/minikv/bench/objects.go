@@ -33,8 +33,8 @@ func newObjects(cfg Config) *objects {
 	return o
 }
 
-// mix spreads a number over 64 bits, for a purpose (splitmix64).
-func (o *objects) mix(n, purpose uint64) uint64 {
+// hash spreads a number over 64 bits, for a purpose (splitmix64).
+func (o *objects) hash(n, purpose uint64) uint64 {
 	x := o.seed ^ purpose<<56 + n*0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
@@ -45,7 +45,7 @@ func (o *objects) mix(n, purpose uint64) uint64 {
 // that split keys by their beginning see many.
 func (o *objects) appendKey(b []byte, n uint64) []byte {
 	const digits = "0123456789abcdef"
-	folder := byte(o.mix(n, 1))
+	folder := byte(o.hash(n, 1))
 	b = append(b, digits[folder>>4], digits[folder&15], '/')
 	for zeros := uint64(1_000_000_000); n < zeros && zeros > 1; zeros /= 10 {
 		b = append(b, '0')
@@ -57,12 +57,12 @@ func (o *objects) size(n uint64) int64 {
 	if s := o.sizes.spans; len(s) == 1 && s[0].from == s[0].to {
 		return s[0].from
 	}
-	return o.sizes.at(float64(o.mix(n, 2)>>11) / (1 << 53))
+	return o.sizes.at(float64(o.hash(n, 2)>>11) / (1 << 53))
 }
 
 // pieces appends the bytes of an object from an offset on, as parts of the ring.
 func (o *objects) pieces(to [][]byte, n uint64, from, length int64) [][]byte {
-	at := int((o.mix(n, 3)%ringBytes + uint64(from)) % ringBytes)
+	at := int((o.hash(n, 3)%ringBytes + uint64(from)) % ringBytes)
 	for length > 0 {
 		piece := o.ring[at:min(int64(at)+length, ringBytes)]
 		to = append(to, piece)
@@ -71,29 +71,29 @@ func (o *objects) pieces(to [][]byte, n uint64, from, length int64) [][]byte {
 	return to
 }
 
-// check compares the bytes of an answer with those of an object.
-type check struct {
+// verifier compares the bytes of an answer with those of an object.
+type verifier struct {
 	objects *objects
-	at      int // in the ring
+	offset  int // in the ring
 	left    int64
 	wrong   bool
 }
 
-func (c *check) begin(n uint64) {
-	c.at, c.left, c.wrong = int(c.objects.mix(n, 3)%ringBytes), c.objects.size(n), false
+func (c *verifier) begin(n uint64) {
+	c.offset, c.left, c.wrong = int(c.objects.hash(n, 3)%ringBytes), c.objects.size(n), false
 }
 
 // Take implements wire.Sink.
-func (c *check) Take(p []byte) {
+func (c *verifier) Take(p []byte) {
 	c.left -= int64(len(p))
 	for len(p) > 0 {
-		want := c.objects.ring[c.at:min(c.at+len(p), ringBytes)]
+		want := c.objects.ring[c.offset:min(c.offset+len(p), ringBytes)]
 		c.wrong = c.wrong || string(p[:len(want)]) != string(want)
 		p = p[len(want):]
-		if c.at += len(want); c.at == ringBytes {
-			c.at = 0
+		if c.offset += len(want); c.offset == ringBytes {
+			c.offset = 0
 		}
 	}
 }
 
-func (c *check) ok() bool { return !c.wrong && c.left == 0 }
+func (c *verifier) ok() bool { return !c.wrong && c.left == 0 }

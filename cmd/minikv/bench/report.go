@@ -39,7 +39,7 @@ type Result struct {
 	PerSecond         []int64          `json:"per_second,omitempty"`
 	Parts             []Result         `json:"parts,omitempty"` // of a mix
 
-	second bool // of two servers, which may have the same name
+	secondServer bool // of two servers, which may have the same name
 }
 
 // Times are percentiles, in seconds.
@@ -66,12 +66,12 @@ func (r *run) report() Report {
 	return rep
 }
 
-func (m *measured) result(server string, op Op) Result {
+func (m *samples) result(server string, op Op) Result {
 	seconds := max(m.length.Seconds(), 1e-9)
 	r := Result{
 		Server: server, Operation: op, Seconds: m.length.Seconds(), Requests: m.requests, RequestsPerSecond: float64(m.requests) / seconds,
-		Bytes: m.bytes, BytesPerSecond: float64(m.bytes) / seconds, Keys: m.keys, Time: m.whole.times(), FirstByte: m.first.times(),
-		Errors: m.errors, ClientCPU: m.cpu.Seconds(), ServerCPU: m.server.Seconds(), PerSecond: m.series,
+		Bytes: m.bytes, BytesPerSecond: float64(m.bytes) / seconds, Keys: m.keys, Time: m.latency.times(), FirstByte: m.firstByte.times(),
+		Errors: m.errors, ClientCPU: m.cpu.Seconds(), ServerCPU: m.serverCPU.Seconds(), PerSecond: m.series,
 	}
 	for _, part := range slices.Sorted(maps.Keys(m.parts)) {
 		r.Parts = append(r.Parts, m.parts[part].result(server, part))
@@ -79,13 +79,13 @@ func (m *measured) result(server string, op Op) Result {
 	return r
 }
 
-func (t *times) times() Times {
+func (t *histogram) times() Times {
 	n := t.h.TotalCount()
 	if n == 0 {
 		return Times{}
 	}
-	at := func(percent float64) float64 { return t.at(percent).Seconds() }
-	return Times{Mean: t.sum.Seconds() / float64(n), P50: at(50), P90: at(90), P99: at(99), P999: at(99.9), Max: t.top.Seconds()}
+	at := func(percent float64) float64 { return t.percentile(percent).Seconds() }
+	return Times{Mean: t.sum.Seconds() / float64(n), P50: at(50), P90: at(90), P99: at(99), P999: at(99.9), Max: t.longest.Seconds()}
 }
 
 // Failed is how many requests were not done.

@@ -15,9 +15,9 @@ import (
 	"minikv/sigv4"
 )
 
-// TestOtherServers: one that wants its own region gets it, and bytes that were not written are
-// found.
-func TestOtherServers(t *testing.T) {
+// TestRunFollowsRegionAndDetectsWrongContents: one that wants its own region gets it, and bytes
+// that were not written are found.
+func TestRunFollowsRegionAndDetectsWrongContents(t *testing.T) {
 	var made, removed atomic.Bool
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -45,7 +45,7 @@ func TestOtherServers(t *testing.T) {
 		Servers: []*wire.Server{{Origin: s.URL, Timeout: time.Minute, Signer: sigv4.Signer{AccessKey: "a", SecretKey: "s", Region: "us-east-1"}}},
 		Ops:     []Op{Put, Get}, Sizes: sizes, Clients: 2, Objects: 5, Bucket: "b", PartSize: 5 << 20, Shrinks: 1,
 	})
-	require.ErrorIs(t, err, errWrong)
+	require.ErrorIs(t, err, errWrongContents)
 	require.True(t, made.Load())
 	require.True(t, removed.Load())
 	require.EqualValues(t, 5, report.Results[0].Requests)

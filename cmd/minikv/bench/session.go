@@ -36,13 +36,13 @@ func (s *Session) Prepare(ctx context.Context, op Op) error { return s.store.fil
 // Turn runs op for a time, or for a number of requests if that is not 0, and waits for the last
 // response. It fails if any request failed.
 func (s *Session) Turn(ctx context.Context, op Op, length time.Duration, requests int64) (Result, error) {
-	l, m := &load{op: op, set: s.store.readSet(op), rate: s.rate, length: length, limit: requests > 0}, newMeasured()
+	l, m := &load{op: op, set: s.store.readSet(op), rate: s.rate, length: length, limit: requests > 0}, newSamples()
 	l.left.Store(requests)
 	s.store.run(ctx, l, m)
 	if ctx.Err() != nil {
 		return Result{}, ctx.Err()
 	}
-	return m.result(s.store.server.Origin, op), m.fault
+	return m.result(s.store.server.Origin, op), m.firstErr
 }
 
 // SetRate makes further turns send so many requests a second; 0: as many as the store answers.
@@ -51,7 +51,7 @@ func (s *Session) SetRate(rate float64) { s.rate = rate }
 // Overwrite makes further turns of Put replace the objects of the earlier ones.
 func (s *Session) Overwrite() {
 	for _, c := range s.store.clients {
-		c.again = true
+		c.overwrite = true
 	}
 }
 

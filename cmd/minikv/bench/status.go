@@ -9,15 +9,15 @@ import (
 type status struct {
 	mu       sync.Mutex
 	progress Progress
-	counts   *measured
+	samples  *samples
 	end      time.Time
 }
 
 // set begins something, which takes about so long; 0: nobody knows.
-func (s *status) set(p Progress, m *measured, length time.Duration) {
+func (s *status) set(p Progress, m *samples, length time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.progress, s.counts, s.end = p, m, time.Time{}
+	s.progress, s.samples, s.end = p, m, time.Time{}
 	if length > 0 {
 		s.end = time.Now().Add(length)
 	}
@@ -27,8 +27,8 @@ func (s *status) get() Progress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.progress
-	if s.counts != nil {
-		p.Requests = s.counts.so()
+	if s.samples != nil {
+		p.Requests = s.samples.completed()
 	}
 	if !s.end.IsZero() {
 		p.Left = max(0, time.Until(s.end))
@@ -38,8 +38,8 @@ func (s *status) get() Progress {
 
 const progressEvery = 250 * time.Millisecond
 
-// watch tells what a run does until it is ended.
-func (r *run) watch() (end func()) {
+// reportProgress tells what a run does until it is ended.
+func (r *run) reportProgress() (end func()) {
 	if r.cfg.Progress == nil {
 		return func() {}
 	}
@@ -49,7 +49,7 @@ func (r *run) watch() (end func()) {
 		for {
 			select {
 			case <-ticker.C:
-				r.cfg.Progress(r.now.get())
+				r.cfg.Progress(r.status.get())
 			case <-stop:
 				return
 			}

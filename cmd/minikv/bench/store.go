@@ -19,32 +19,32 @@ type store struct {
 	objects *objects
 	clients []*client
 
-	name   string // of the bucket
-	prefix string // of all keys
-	bucket string // path of the bucket
-	path   string // path of a key, up to the prefix
-	made   bool   // the bucket is ours
+	bucketName string // of the bucket
+	prefix     string // of all keys
+	bucketPath string // path of the bucket
+	prefixPath string // path of a key, up to the prefix
+	ownsBucket bool   // the bucket is ours
 
 	processes []int // of the server; nil: not known
 }
 
 func newStore(server *wire.Server, cfg Config, o *objects, prefix string) *store {
-	s := &store{server: server, cfg: cfg, objects: o, name: cfg.Bucket, prefix: prefix, bucket: "/" + sigv4.EncodePath(cfg.Bucket)}
-	s.path = s.bucket + "/" + sigv4.EncodePath(prefix)
+	s := &store{server: server, cfg: cfg, objects: o, bucketName: cfg.Bucket, prefix: prefix, bucketPath: "/" + sigv4.EncodePath(cfg.Bucket)}
+	s.prefixPath = s.bucketPath + "/" + sigv4.EncodePath(prefix)
 	for i := range cfg.Clients {
 		s.clients = append(s.clients, newClient(s, i))
 	}
 	return s
 }
 
-// ask sends one request for the bucket over the first client's connection.
-func (s *store) ask(ctx context.Context, doing, method, query, body string) (textSink, error) {
+// bucketRequest sends one request for the bucket over the first client's connection.
+func (s *store) bucketRequest(ctx context.Context, doing, method, query, body string) (textSink, error) {
 	var text textSink
 	c := s.clients[0]
 	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}
-	r := wire.Request{Method: method, Path: s.bucket, Query: query}
+	r := wire.Request{Method: method, Path: s.bucketPath, Query: query}
 	if body != "" {
 		r.Body = [][]byte{[]byte(body)}
 	}
@@ -56,31 +56,31 @@ func (s *store) ask(ctx context.Context, doing, method, query, body string) (tex
 // has keys, or to a bucket that keeps versions, since those would stay.
 func (s *store) open(ctx context.Context) error {
 	list := "list-type=2&max-keys=1&prefix=" + sigv4.EncodeQuery(s.prefix)
-	doing := "check the bucket " + s.name
-	found, err := s.ask(ctx, doing, http.MethodGet, list, "")
-	if region := s.regionIn(err); region != "" {
+	doing := "check the bucket " + s.bucketName
+	found, err := s.bucketRequest(ctx, doing, http.MethodGet, list, "")
+	if region := s.wantedRegion(err); region != "" {
 		s.server.Signer.Region = region
-		found, err = s.ask(ctx, doing, http.MethodGet, list, "")
+		found, err = s.bucketRequest(ctx, doing, http.MethodGet, list, "")
 	}
 	var f *Fault
 	switch {
 	case errors.As(err, &f) && f.Code == "NoSuchBucket":
-		return s.make(ctx)
+		return s.createBucket(ctx)
 	case err != nil:
 		return err
 	case !strings.Contains(string(found), "<ListBucketResult"):
 		return &Fault{Doing: doing, Status: http.StatusOK, Message: string(found[:min(len(found), 100)])}
-	case element(found, "Key") != "":
-		return fmt.Errorf("bucket %s has keys that begin with %q, which this run did not write: choose another --prefix", s.name, s.prefix)
+	case xmlElement(found, "Key") != "":
+		return fmt.Errorf("bucket %s has keys that begin with %q, which this run did not write: choose another --prefix", s.bucketName, s.prefix)
 	}
-	if v, err := s.ask(ctx, "check for versions", http.MethodGet, "versioning=", ""); err == nil && element(v, "Status") != "" {
-		return fmt.Errorf("bucket %s has versioning enabled, so the test objects would remain: choose another --bucket", s.name)
+	if v, err := s.bucketRequest(ctx, "check for versions", http.MethodGet, "versioning=", ""); err == nil && xmlElement(v, "Status") != "" {
+		return fmt.Errorf("bucket %s has versioning enabled, so the test objects would remain: choose another --bucket", s.bucketName)
 	}
 	return nil
 }
 
-// regionIn is the region that a server wants signatures for, if it says so.
-func (s *store) regionIn(err error) string {
+// wantedRegion is the region that a server wants signatures for, if it says so.
+func (s *store) wantedRegion(err error) string {
 	var f *Fault
 	if errors.As(err, &f) && f.Region != s.server.Signer.Region {
 		return f.Region
@@ -88,14 +88,14 @@ func (s *store) regionIn(err error) string {
 	return ""
 }
 
-func (s *store) make(ctx context.Context) error {
+func (s *store) createBucket(ctx context.Context) error {
 	body := ""
 	if r := s.server.Signer.Region; r != "us-east-1" {
 		body = `<CreateBucketConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LocationConstraint>` + r +
 			`</LocationConstraint></CreateBucketConfiguration>`
 	}
-	_, err := s.ask(ctx, "create the bucket "+s.name, http.MethodPut, "", body)
-	s.made = err == nil
+	_, err := s.bucketRequest(ctx, "create the bucket "+s.bucketName, http.MethodPut, "", body)
+	s.ownsBucket = err == nil
 	return err
 }
 

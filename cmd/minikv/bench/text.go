@@ -25,7 +25,7 @@ func (r Report) Print(w io.Writer) error {
 		p.differences(r)
 	}
 	for _, one := range r.Results {
-		if one.RequestsPerSecond < r.Rate*keptUp {
+		if one.RequestsPerSecond < r.Rate*rateReachedShare {
 			p.line("%s at %s: completed %s of %g requests/s: the target rate was not reached", one.Operation, one.Server, number(one.RequestsPerSecond), r.Rate)
 		}
 		for _, code := range slices.Sorted(maps.Keys(one.Errors)) {
@@ -38,8 +38,8 @@ func (r Report) Print(w io.Writer) error {
 	return p.err
 }
 
-// keptUp is the share of a schedule from which on it was kept.
-const keptUp = 0.95
+// rateReachedShare is the share of a schedule from which on it was kept.
+const rateReachedShare = 0.95
 
 // loop says what a request's time is.
 func (r Report) loop() string {
@@ -82,7 +82,7 @@ func (p *printer) results(r Report) {
 	for _, one := range r.Results {
 		name := string(one.Operation)
 		if len(r.Servers) > 1 {
-			name += map[bool]string{false: " A", true: " B"}[one.second]
+			name += map[bool]string{false: " A", true: " B"}[one.secondServer]
 		}
 		add(one, name)
 		for _, part := range one.Parts {
