@@ -9,15 +9,15 @@ import (
 	"minikv/sigv4"
 )
 
-// silent takes requests without the kernel, and has one answer for all.
-type silent struct {
+// cannedConn takes requests without the kernel, and has one answer for all.
+type cannedConn struct {
 	net.Conn
 	answer []byte
 	at     int
 }
 
-func (s *silent) Write(p []byte) (int, error) { s.at = 0; return len(p), nil }
-func (s *silent) Read(p []byte) (int, error) {
+func (s *cannedConn) Write(p []byte) (int, error) { s.at = 0; return len(p), nil }
+func (s *cannedConn) Read(p []byte) (int, error) {
 	if s.at == len(s.answer) {
 		return 0, io.EOF
 	}
@@ -25,15 +25,15 @@ func (s *silent) Read(p []byte) (int, error) {
 	s.at += n
 	return n, nil
 }
-func (s *silent) SetDeadline(time.Time) error { return nil }
+func (s *cannedConn) SetDeadline(time.Time) error { return nil }
 
 // BenchmarkDo is what a request costs the client besides the kernel's part.
 func BenchmarkDo(b *testing.B) {
 	server := &Server{Origin: "http://127.0.0.1:9000", Timeout: time.Minute,
 		Signer: sigv4.Signer{AccessKey: "key", SecretKey: "secret-secret", Region: "us-east-1"}}
-	conn := &silent{answer: []byte("HTTP/1.1 200 OK\r\nServer: S3\r\nDate: Thu, 24 Dec 2026 00:00:00 GMT\r\nETag: \"d41d8cd98f00b204e9800998ecf8427e\"\r\n" +
+	conn := &cannedConn{answer: []byte("HTTP/1.1 200 OK\r\nServer: S3\r\nDate: Thu, 24 Dec 2026 00:00:00 GMT\r\nETag: \"d41d8cd98f00b204e9800998ecf8427e\"\r\n" +
 		"x-amz-request-id: 0123456789ABCDEF\r\nContent-Length: 0\r\n\r\n")}
-	c := server.over(conn, "127.0.0.1:9000")
+	c := server.newConn(conn, "127.0.0.1:9000")
 	r := Request{Method: "PUT", Path: "/bucket/bench/ab/0000000001", Body: [][]byte{make([]byte, 4096)}}
 	b.ReportAllocs()
 	for b.Loop() {

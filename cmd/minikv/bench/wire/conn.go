@@ -31,23 +31,23 @@ type Server struct {
 // Conn is a connection that sends one request after another. Only Cancel may be called
 // beside its other methods.
 type Conn struct {
-	net    net.Conn
-	from   *Server
-	host   string
-	in     *bufio.Reader
-	signer signer
-	head   []byte
-	room   [][]byte    // behind out
-	out    net.Buffers // a request's head and body
-	buf    []byte
+	net        net.Conn
+	server     *Server
+	host       string
+	in         *bufio.Reader
+	signer     signer
+	head       []byte
+	outStorage [][]byte    // behind out
+	out        net.Buffers // a request's head and body
+	buf        []byte
 
-	until     time.Time // the deadline that is set
-	ends      bool      // the server closes after this answer, or the answer broke
-	cancelled atomic.Bool
+	deadline time.Time // the deadline that is set
+	closing  bool      // the server closes after this answer, or the answer broke
+	canceled atomic.Bool
 }
 
 const (
-	dialWithin  = 10 * time.Second
+	dialTimeout = 10 * time.Second
 	readerBytes = 4 << 10 // holds the longest line of a head; larger reads go past it
 	bodyBytes   = 256 << 10
 	shortBytes  = 16 << 10
@@ -64,7 +64,7 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialWithin)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	d := net.Dialer{}
 	addr := net.JoinHostPort(u.Hostname(), port)
@@ -77,22 +77,22 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.over(c, u.Host), nil
+	return s.newConn(c, u.Host), nil
 }
 
-func (s *Server) over(c net.Conn, host string) *Conn {
-	return &Conn{net: c, from: s, host: host, in: bufio.NewReaderSize(c, readerBytes)}
+func (s *Server) newConn(c net.Conn, host string) *Conn {
+	return &Conn{net: c, server: s, host: host, in: bufio.NewReaderSize(c, readerBytes)}
 }
 
 // Usable says that another request may be sent.
-func (c *Conn) Usable() bool { return !c.ends }
+func (c *Conn) Usable() bool { return !c.closing }
 
 // Close ends the connection.
 func (c *Conn) Close() error { return c.net.Close() }
 
 // Cancel ends the request that is on its way, and all later ones.
 func (c *Conn) Cancel() {
-	c.cancelled.Store(true)
+	c.canceled.Store(true)
 	_ = c.net.SetDeadline(time.Unix(1, 0))
 }
 
@@ -114,24 +114,24 @@ func (c *Conn) Do(r *Request, to Sink) (Answer, error) {
 	for _, b := range r.Body {
 		length += len(b)
 	}
-	c.write(r, length)
-	c.extend()
+	c.buildHead(r, length)
+	c.extendDeadline()
 	sent := c.send(r.Body, length)
-	a, err := c.answer(r.Method, to)
+	a, err := c.readResponse(r.Method, to)
 	if sent != nil && (err != nil || a.Status < 300) { // a server may refuse before it has read everything, and close
-		c.ends = true
+		c.closing = true
 		return a, fmt.Errorf("%s: %w", r.Method, sent)
 	}
 	if err != nil {
-		c.ends = true
+		c.closing = true
 		return a, fmt.Errorf("%s: %w", r.Method, err)
 	}
-	c.ends = c.ends || sent != nil
+	c.closing = c.closing || sent != nil
 	return a, nil
 }
 
-// write makes the head.
-func (c *Conn) write(r *Request, length int) {
+// buildHead makes the head.
+func (c *Conn) buildHead(r *Request, length int) {
 	h := append(append(append(c.head[:0], r.Method...), ' '), r.Path...)
 	if r.Query != "" {
 		h = append(append(h, '?'), r.Query...)
@@ -141,7 +141,7 @@ func (c *Conn) write(r *Request, length int) {
 	if payload == "" {
 		payload = sigv4.UnsignedPayload
 	}
-	h = c.signer.appendHeaders(h, c.from, c.host, r, payload)
+	h = c.signer.appendHeaders(h, c.server, c.host, r, payload)
 	if r.Range != "" {
 		h = appendAll(h, "Range: ", r.Range, "\r\n")
 	}
@@ -159,22 +159,22 @@ func (c *Conn) send(body [][]byte, length int) error {
 		_, err := c.net.Write(c.head)
 		return err
 	}
-	c.room = append(append(c.room[:0], c.head), body...)
-	c.out = c.room
+	c.outStorage = append(append(c.outStorage[:0], c.head), body...)
+	c.out = c.outStorage
 	_, err := c.out.WriteTo(c.net)
 	return err
 }
 
-// extend moves the deadline when an eighth of the time is gone, since each call costs as much
-// as a signature's hash.
-func (c *Conn) extend() {
-	if t := c.from.Timeout; t > 0 {
-		if now := time.Now(); c.until.Sub(now) < t-t/8 {
-			c.until = now.Add(t)
-			_ = c.net.SetDeadline(c.until)
+// extendDeadline moves the deadline when an eighth of the time is gone, since each call costs as
+// much as a signature's hash.
+func (c *Conn) extendDeadline() {
+	if t := c.server.Timeout; t > 0 {
+		if now := time.Now(); c.deadline.Sub(now) < t-t/8 {
+			c.deadline = now.Add(t)
+			_ = c.net.SetDeadline(c.deadline)
 		}
 	}
-	if c.cancelled.Load() {
+	if c.canceled.Load() {
 		_ = c.net.SetDeadline(time.Unix(1, 0))
 	}
 }

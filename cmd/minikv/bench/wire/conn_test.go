@@ -13,13 +13,13 @@ import (
 	"minikv/sigv4"
 )
 
-type text struct{ strings.Builder }
+type textSink struct{ strings.Builder }
 
-func (t *text) Take(p []byte) { t.Write(p) }
+func (t *textSink) Take(p []byte) { t.Write(p) }
 
-// TestAnswers: however a server ends its answer, the next one on the connection is read, too.
-// Every request is signed.
-func TestAnswers(t *testing.T) {
+// TestConnReadsConsecutiveResponses: however a server ends its answer, the next one on the
+// connection is read, too. Every request is signed.
+func TestConnReadsConsecutiveResponses(t *testing.T) {
 	verifier := sigv4.NewVerifier(sigv4.Options{Region: "us-east-1"})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		signed, err := sigv4.NewRequest(r)
@@ -61,7 +61,7 @@ func TestAnswers(t *testing.T) {
 		for _, b := range body {
 			pieces = append(pieces, []byte(b))
 		}
-		var got text
+		var got textSink
 		a, err := c.Do(&Request{Method: method, Path: path, Query: "a=b%20c", Body: pieces, MD5: strings.Repeat("A", 10*len(body))}, &got)
 		require.NoError(t, err)
 		require.EqualValues(t, a.Length, got.Len()+len(a.Fault))
@@ -86,8 +86,8 @@ func TestAnswers(t *testing.T) {
 	require.False(t, c.Usable())
 }
 
-// TestBrokenAnswers are errors, and end the connection.
-func TestBrokenAnswers(t *testing.T) {
+// TestBrokenResponsesEndConnection are errors, and end the connection.
+func TestBrokenResponsesEndConnection(t *testing.T) {
 	for _, answer := range []string{
 		"", "HTTP/1.1 200 OK\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfour", "SSH-2.0-OpenSSH_9.2p1\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nfo", "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n",

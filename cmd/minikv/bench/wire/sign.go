@@ -30,8 +30,8 @@ const (
 	sessionName = "x-amz-security-token"
 )
 
-// at has the signer ready for a time.
-func (g *signer) at(now time.Time, by *sigv4.Signer) {
+// prepare has the signer ready for a time.
+func (g *signer) prepare(now time.Time, by *sigv4.Signer) {
 	if s := now.Unix(); s != g.second || g.time == "" {
 		g.second, g.time = s, now.UTC().Format(timeFormat)
 	}
@@ -43,7 +43,7 @@ func (g *signer) at(now time.Time, by *sigv4.Signer) {
 
 // appendHeaders writes the headers to h. The text to sign has them in the order of their names.
 func (g *signer) appendHeaders(h []byte, from *Server, host string, r *Request, payload string) []byte {
-	g.at(time.Now(), &from.Signer)
+	g.prepare(time.Now(), &from.Signer)
 	t := append(append(append(g.text[:0], r.Method...), '\n'), r.Path...)
 	t = append(append(append(t, '\n'), r.Query...), '\n')
 	if r.MD5 != "" {

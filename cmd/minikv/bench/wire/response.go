@@ -38,10 +38,10 @@ var (
 	valueClose   = []byte("close")
 )
 
-// answer reads an answer, and gives the body to a sink when the request was done.
-func (c *Conn) answer(method string, to Sink) (a Answer, err error) {
+// readResponse reads an answer, and gives the body to a sink when the request was done.
+func (c *Conn) readResponse(method string, to Sink) (a Answer, err error) {
 	if _, err = c.in.Peek(1); err != nil {
-		return a, noAnswer(err)
+		return a, unexpectedEOF(err)
 	}
 	a.First = time.Now()
 	h, err := c.readHead(method, &a)
@@ -49,16 +49,16 @@ func (c *Conn) answer(method string, to Sink) (a Answer, err error) {
 		h, err = c.readHead(method, &a)
 	}
 	if err != nil {
-		return a, noAnswer(err)
+		return a, unexpectedEOF(err)
 	}
 	if method == http.MethodHead || a.Status == http.StatusNoContent || a.Status == http.StatusNotModified {
 		return a, nil
 	}
-	return a, c.body(&a, h, to)
+	return a, c.readBody(&a, h, to)
 }
 
-// noAnswer names an end that came too early.
-func noAnswer(err error) error {
+// unexpectedEOF names an end that came too early.
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -102,19 +102,19 @@ func (c *Conn) readHead(method string, a *Answer) (f framing, err error) {
 		case bytes.EqualFold(name, nameEncoding):
 			f.chunked = bytes.EqualFold(value, valueChunked)
 		case bytes.EqualFold(name, nameClose) && bytes.EqualFold(value, valueClose):
-			c.ends = true
+			c.closing = true
 		}
 	}
 }
 
-// body reads to the end of an answer.
-func (c *Conn) body(a *Answer, f framing, to Sink) error {
+// readBody reads to the end of an answer.
+func (c *Conn) readBody(a *Answer, f framing, to Sink) error {
 	var from io.Reader = c.in
 	switch {
 	case f.chunked:
 		f.length, from = -1, httputil.NewChunkedReader(c.in)
 	case f.length < 0:
-		c.ends = true
+		c.closing = true
 	}
 	size := bodyBytes
 	if f.length >= 0 && f.length <= shortBytes { // thousands of clients need not have more
@@ -140,21 +140,21 @@ func (c *Conn) body(a *Answer, f framing, to Sink) error {
 			break
 		}
 		if err != nil && a.Length != f.length {
-			return fmt.Errorf("after %d bytes of the body: %w", a.Length, noAnswer(err))
+			return fmt.Errorf("after %d bytes of the body: %w", a.Length, unexpectedEOF(err))
 		}
 	}
 	if f.chunked {
-		return c.trailer()
+		return c.readTrailer()
 	}
 	return nil
 }
 
-// trailer reads the lines behind the last chunk.
-func (c *Conn) trailer() error {
+// readTrailer reads the lines behind the last chunk.
+func (c *Conn) readTrailer() error {
 	for {
 		line, err := c.in.ReadSlice('\n')
 		if err != nil {
-			return noAnswer(err)
+			return unexpectedEOF(err)
 		}
 		if len(bytes.TrimSpace(line)) == 0 {
 			return nil
