@@ -40,7 +40,7 @@ func write(root *cobra.Command, share, version string) error {
 		"zsh/site-functions/_minikv":            root.GenZshCompletion,
 		"fish/vendor_completions.d/minikv.fish": func(w io.Writer) error { return root.GenFishCompletion(w, true) },
 	} {
-		err = errors.Join(err, file(filepath.Join(share, name), complete))
+		err = errors.Join(err, writeFile(filepath.Join(share, name), complete))
 	}
 	return err
 }
@@ -57,7 +57,7 @@ func markUp(c *cobra.Command) {
 	}
 }
 
-func file(name string, write func(io.Writer) error) error {
+func writeFile(name string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
