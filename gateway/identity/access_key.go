@@ -177,7 +177,7 @@ const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 characters, so rando
 // newID returns prefix, which identifies the kind of the ID, followed by 16 random characters.
 func newID(prefix string) string {
 	b := make([]byte, 16)
-	rand.Read(b) // never fails
+	rand.Read(b) // rand.Read never fails
 	for i := range b {
 		b[i] = idAlphabet[b[i]%32]
 	}
@@ -188,7 +188,7 @@ func newID(prefix string) string {
 func newSecret() string {
 	for {
 		b := make([]byte, 30)
-		rand.Read(b)                                                   // never fails
+		rand.Read(b)                                                   // rand.Read never fails
 		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // a leading dash would look like a command-line flag
 			return s
 		}

@@ -34,7 +34,7 @@ import (
 type Directory struct {
 	meta metadata.Store
 	ring *keyring.Ring
-	// the accounts that are defined in the settings
+	// settings has the accounts that are defined in the settings instead of the metadata.
 	settings     *iam.Directory
 	issuers      *oidc.Verifier   // if nil, web identity tokens are rejected
 	decider      *Decider         // if nil, policy simulation is unavailable
@@ -192,9 +192,9 @@ type Draft struct {
 	dir *Directory
 	ctx context.Context
 	ask *Ask
-	// identifies the caller's permissions at the start of the attempt
+	// rules identifies the caller's permissions at the start of the attempt, for the commit to check.
 	rules *object.CallerRules
-	// the action to authorize, such as "iam:CreateUser"
+	// action is the action to authorize, such as "iam:CreateUser".
 	action        string
 	request       any                 // the decoded parameters, for policy conditions
 	rule          rule                // further actions that affect the authorization

@@ -13,7 +13,7 @@ import (
 // A kind describes a type of identity, such as user, group or role, so that the types can share
 // code.
 type kind struct {
-	// such as object.KindUser
+	// number is the Kind of the rows, such as object.KindUser.
 	number  uint32
 	noun    string // as in action names, such as "User"
 	prefix  string // first letters of the unique IDs

@@ -30,7 +30,7 @@ func (d *Draft) readMembers(limit uint32, rows ...*metapb.IdentityRow) error {
 	return err
 }
 
-// listEntries reads the rows of all members of a group or policy.
+// membersOf reads the rows of all members of a group or policy.
 func (d *Draft) membersOf(row *metapb.IdentityRow) (all []*metapb.IdentityRow, err error) {
 	if err := d.readMembers(allMembers, row); err != nil {
 		return nil, err

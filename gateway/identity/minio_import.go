@@ -18,11 +18,11 @@ import (
 type Taken struct {
 	Kind string `json:"kind"` // policy, group, user or access key
 	Name string `json:"name"`
-	Made bool   `json:"made"`          // the import created it
-	Why  string `json:"why,omitempty"` // why it is missing here or differs from the source
+	Made bool   `json:"made"`          // the import created the identity
+	Why  string `json:"why,omitempty"` // why the identity is missing here or differs from the source
 
-	Updated bool `json:"updated,omitempty"` // it was updated to match a change at the source
-	Removed bool `json:"removed,omitempty"` // it was deleted because the source has deleted it
+	Updated bool `json:"updated,omitempty"` // the identity was updated to match the source
+	Removed bool `json:"removed,omitempty"` // the identity was deleted because the source deleted it
 }
 
 // An importer copies identities from a MinIO export into the account. It creates each identity

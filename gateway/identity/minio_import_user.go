@@ -28,7 +28,7 @@ type sourceHolder struct {
 // property of row to the source's value, and reports whether it had a different value.
 type trait struct {
 	difference        string // describes a mismatch in messages, such as "other groups"
-	needsDependencies bool   // skip it if a required policy or group was not imported
+	needsDependencies bool   // skip the trait if a required policy or group was not imported
 	sync              func(i *importer, d *Draft, k kind, row *metapb.IdentityRow, want *sourceHolder) (differed bool, err error)
 }
 
