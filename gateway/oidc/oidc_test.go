@@ -29,7 +29,7 @@ import (
 // controls.
 type provider struct {
 	t    *testing.T
-	keys []any // the key set that it serves
+	keys []any // the key set that the issuer serves
 	// number of requests for the discovery document
 	discoveries   int
 	broken        bool
@@ -56,7 +56,7 @@ func newProvider(t *testing.T) *provider {
 			}
 			answer = map[string]string{"issuer": says, "jwks_uri": i.url() + "/keys"}
 		} else if a := r.Header.Get("Accept"); a != "" && !strings.Contains(a, "jwk-set") {
-			w.WriteHeader(http.StatusNotAcceptable) // as Kubernetes does
+			w.WriteHeader(http.StatusNotAcceptable) // Kubernetes also rejects other Accept headers
 			return
 		}
 		_ = json.NewEncoder(w).Encode(answer)

@@ -18,7 +18,7 @@ const issuersMax = 200
 const (
 	refreshAfter = 10 * time.Minute
 	keysValidFor = time.Hour
-	// minimum time between fetches
+	// fetchInterval is the minimum time between two fetches of an issuer's keys.
 	fetchInterval = time.Minute
 	retryInterval = 10 * time.Second // minimum time between fetches after a failure
 )
