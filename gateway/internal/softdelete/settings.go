@@ -21,7 +21,7 @@ type settings struct {
 	documents      documents.Set
 	lock           *metapb.LockDefault
 	hasExpiryRules bool
-	// the settings that the restore reverts
+	// reverted lists the settings that the restore reverts.
 	reverted []*metapb.PastSettingRef
 	changes  []ops.SettingChange // all selected changes, including those that are not reverted
 	// expiredByCallerRules is true if the caller whose changes are reverted has changed the lifecycle
