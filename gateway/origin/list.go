@@ -52,7 +52,7 @@ type lister[E any] struct {
 	// readLocal reads up to limit local entries that follow the key after.
 	readLocal func(ctx context.Context, after string, limit int) (localPage[E], error)
 	key       func(E) string
-	// converts an entry of the origin's listing to an E
+	// convert converts an entry of the origin's listing to an E.
 	convert func(listEntry) (E, error)
 }
 

@@ -55,7 +55,7 @@ func TestLookupFindsOnlyTheExactKey(t *testing.T) {
 		if q := r.URL.Query(); q.Has("list-type") {
 			var keys []string
 			for _, key := range listed {
-				if prefix := q.Get("prefix"); strings.HasPrefix(prefix, "/") { // as MinIO does
+				if prefix := q.Get("prefix"); strings.HasPrefix(prefix, "/") { // MinIO prepends the leading slash to each key
 					key = "/" + key
 				}
 				if strings.HasPrefix(key, q.Get("prefix")) && key > q.Get("start-after") {
