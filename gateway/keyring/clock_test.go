@@ -11,9 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestAClockAheadKeepsTheOldKey: a gateway to which a new key looks 37 hours old leaves the former
-// key in place until all gateways have heard of the new one.
-func TestAClockAheadKeepsTheOldKey(t *testing.T) {
+// TestClockAheadDoesNotRemoveOldKeyEarly: a gateway to which a new key looks 37 hours old leaves
+// the former key in place until all gateways have heard of the new one.
+func TestClockAheadDoesNotRemoveOldKeyEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, ctx := new(fakeStore), t.Context()
 		ahead, other := New(m, file(1)), New(m, file(1))
@@ -43,7 +43,7 @@ func TestTheOldKeyStaysForADeletedBucketWithRemotes(t *testing.T) {
 		require.NoError(t, r.Rotate(ctx, false))
 		for range 3 {
 			require.NoError(t, r.tend(ctx))
-			time.Sleep(sealedMax)
+			time.Sleep(tokenLifetimeMax)
 		}
 		_, err = New(m, file(1)).Open(ctx, "remote", secret)
 		require.NoError(t, err)

@@ -26,17 +26,17 @@ import (
 
 // Bounds.
 const (
-	keyLen   = 32
-	nonceLen = 12
-	headLen  = 1 + 4 + nonceLen
-	format   = 1
-	triesMax = 10 // of others who change the ring, too
+	keyLen    = 32
+	nonceLen  = 12
+	headerLen = 1 + 4 + nonceLen
+	format    = 1
+	triesMax  = 10 // of others who change the ring, too
 
-	// lookEvery is how long this gateway may seal with a key after another gateway has made a newer
-	// one.
-	lookEvery = time.Minute
-	// againAfter is when a key that did not open is tried again: a try takes time and 64 MiB.
-	againAfter = 10 * time.Second
+	// refreshInterval is how long this gateway may seal with a key after another gateway has made a
+	// newer one.
+	refreshInterval = time.Minute
+	// unlockRetryAfter is when a key that did not open is tried again: a try takes time and 64 MiB.
+	unlockRetryAfter = 10 * time.Second
 )
 
 // Ring seals and opens. Safe for concurrent use.
@@ -44,34 +44,34 @@ type Ring struct {
 	meta  metadata.Store
 	slots []Slot
 
-	mu     sync.Mutex        // guards what follows
-	keys   map[uint32]opened // by number
-	last   uint32            // the newest that is known
-	looked time.Time         // when the rows were read
-	index  uint64            // of the metadata that they were read from
-	of     []byte            // the id of the cluster whose they are
-	locked map[uint32]locked // that did not open
+	mu        sync.Mutex              // guards what follows
+	keys      map[uint32]unlockedKey  // by number
+	last      uint32                  // the newest that is known
+	refreshed time.Time               // when the rows were read
+	index     uint64                  // of the metadata that they were read from
+	clusterID []byte                  // the id of the cluster whose they are
+	locked    map[uint32]failedUnlock // that did not open
 
-	opening sync.Mutex // one at a time, for its memory
-	care    care
+	unlockMu sync.Mutex // one at a time, for its memory
+	tending  tendState
 }
 
-// opened is a key of the ring. Another one may get its number in a store that was restored.
-type opened struct {
+// unlockedKey is a key of the ring. Another one may get its number in a store that was restored.
+type unlockedKey struct {
 	cipher.AEAD
 	createdMs int64
 }
 
-// locked is a row that did not open.
-type locked struct {
+// failedUnlock is a row that did not open.
+type failedUnlock struct {
 	revision uint64
 	at       time.Time
 }
 
 // New makes a ring that opens by one of the slots. What it seals, all of them open.
 func New(meta metadata.Store, slots ...Slot) *Ring {
-	return &Ring{meta: meta, slots: keep(slots), keys: make(map[uint32]opened), locked: make(map[uint32]locked),
-		care: care{now: make(chan struct{}, 1), slotted: make(map[uint32]uint64)}}
+	return &Ring{meta: meta, slots: withKeyCache(slots), keys: make(map[uint32]unlockedKey), locked: make(map[uint32]failedUnlock),
+		tending: tendState{wake: make(chan struct{}, 1), fullySlotted: make(map[uint32]uint64)}}
 }
 
 // Seal encrypts a secret. purpose says what it is and whose; only with the same it is opened again.
@@ -85,8 +85,8 @@ func (r *Ring) Seal(ctx context.Context, purpose string, secret []byte) ([]byte,
 	}
 	out := binary.BigEndian.AppendUint32([]byte{format}, number)
 	out = append(out, make([]byte, nonceLen)...)
-	rand.Read(out[5:headLen]) // never fails
-	return key.Seal(out, out[5:headLen], secret, []byte(purpose)), nil
+	rand.Read(out[5:headerLen]) // never fails
+	return key.Seal(out, out[5:headerLen], secret, []byte(purpose)), nil
 }
 
 // SealStored is Seal for a secret that goes into the metadata. It reads the ring first, so it never
@@ -101,14 +101,14 @@ func (r *Ring) SealStored(ctx context.Context, purpose string, secret []byte) ([
 // Open gives the secret back. errs.Locked: no slot opens the ring here.
 func (r *Ring) Open(ctx context.Context, purpose string, sealed []byte) ([]byte, error) {
 	const op = "keyring.Open"
-	if len(sealed) < headLen || sealed[0] != format {
+	if len(sealed) < headerLen || sealed[0] != format {
 		return nil, errs.E(op, errs.Unsupported, "an encrypted secret has an unknown format")
 	}
 	key, err := r.key(ctx, binary.BigEndian.Uint32(sealed[1:]))
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	secret, err := key.Open(nil, sealed[5:headLen], sealed[headLen:], []byte(purpose))
+	secret, err := key.Open(nil, sealed[5:headerLen], sealed[headerLen:], []byte(purpose))
 	if err != nil {
 		return nil, errs.E(op, errs.Corrupt, "an encrypted secret is damaged or belongs to another record")
 	}
@@ -128,7 +128,7 @@ func (r *Ring) Since(ctx context.Context) (time.Time, error) {
 func (r *Ring) newest(ctx context.Context) (uint32, cipher.AEAD, error) {
 	r.mu.Lock()
 	last, key := r.last, r.keys[r.last].AEAD
-	fresh := time.Since(r.looked) < lookEvery && bytes.Equal(r.of, r.meta.Layout().GetCluster().GetId())
+	fresh := time.Since(r.refreshed) < refreshInterval && bytes.Equal(r.clusterID, r.meta.Layout().GetCluster().GetId())
 	r.mu.Unlock()
 	if key != nil && fresh {
 		return last, key, nil
@@ -139,7 +139,7 @@ func (r *Ring) newest(ctx context.Context) (uint32, cipher.AEAD, error) {
 			return 0, nil, err
 		}
 		if n := len(rows); n > 0 {
-			key, err := r.open(rows[n-1])
+			key, err := r.unlockKey(rows[n-1])
 			return rows[n-1].Number, key, err
 		}
 		if err = r.add(ctx, 1); err != nil && (!errs.Is(err, errs.Conflict) || try == triesMax) {
@@ -161,7 +161,7 @@ func (r *Ring) key(ctx context.Context, number uint32) (cipher.AEAD, error) {
 	}
 	for _, row := range rows {
 		if row.Number == number {
-			return r.open(row)
+			return r.unlockKey(row)
 		}
 	}
 	return nil, errs.E("", errs.Corrupt, "the key ring has no key %d", number)
@@ -169,24 +169,24 @@ func (r *Ring) key(ctx context.Context, number uint32) (cipher.AEAD, error) {
 
 // rows are the keys as the metadata has them, by number.
 func (r *Ring) rows(ctx context.Context) ([]*metapb.RingRow, error) {
-	of := r.meta.Layout().GetCluster().GetId()
+	clusterID := r.meta.Layout().GetCluster().GetId()
 	a, err := r.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Ring{Ring: new(metapb.RingQuery)}})
 	rows := a.GetRing().GetKeys()
 	if err == nil {
-		r.heed(rows, a.GetIndex(), of)
+		r.updateCache(rows, a.GetIndex(), clusterID)
 	}
 	return rows, err
 }
 
-// heed forgets keys that are not in the rows: they are of a store from before a restore, and what
-// they would seal, nobody else could open.
-func (r *Ring) heed(rows []*metapb.RingRow, index uint64, of []byte) {
+// updateCache forgets keys that are not in the rows: they are of a store from before a restore, and
+// what they would seal, nobody else could open.
+func (r *Ring) updateCache(rows []*metapb.RingRow, index uint64, clusterID []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if index < r.index {
 		return // a later answer came earlier
 	}
-	r.last, r.looked, r.index, r.of = 0, time.Now(), index, of
+	r.last, r.refreshed, r.index, r.clusterID = 0, time.Now(), index, clusterID
 	created := make(map[uint32]int64, len(rows))
 	for _, row := range rows {
 		r.last, created[row.Number] = row.Number, row.CreatedMs
@@ -198,38 +198,38 @@ func (r *Ring) heed(rows []*metapb.RingRow, index uint64, of []byte) {
 	}
 }
 
-// open unwraps a key by the first slot that can.
-func (r *Ring) open(row *metapb.RingRow) (cipher.AEAD, error) {
-	if key, known := r.tried(row); known {
+// unlockKey unwraps a key by the first slot that can.
+func (r *Ring) unlockKey(row *metapb.RingRow) (cipher.AEAD, error) {
+	if key, known := r.cachedUnlock(row); known {
 		return key, r.lockedErr(key, row)
 	}
-	r.opening.Lock()
-	defer r.opening.Unlock()
-	key, known := r.tried(row) // by another one, meanwhile
+	r.unlockMu.Lock()
+	defer r.unlockMu.Unlock()
+	key, known := r.cachedUnlock(row) // by another one, meanwhile
 	if !known {
 		if plain := unwrapAny(row, r.slots); plain != nil {
 			key = aead(plain)
 		}
 		r.mu.Lock()
 		if key != nil {
-			r.keys[row.Number] = opened{key, row.CreatedMs}
+			r.keys[row.Number] = unlockedKey{key, row.CreatedMs}
 		} else {
-			r.locked[row.Number] = locked{row.Revision, time.Now()}
+			r.locked[row.Number] = failedUnlock{row.Revision, time.Now()}
 		}
 		r.mu.Unlock()
 	}
 	return key, r.lockedErr(key, row)
 }
 
-// tried is the key if it was opened; nil but known: it was tried just now, in vain.
-func (r *Ring) tried(row *metapb.RingRow) (key cipher.AEAD, known bool) {
+// cachedUnlock is the key if it was opened; nil but known: it was tried just now, in vain.
+func (r *Ring) cachedUnlock(row *metapb.RingRow) (key cipher.AEAD, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if k := r.keys[row.Number]; k.createdMs == row.CreatedMs {
 		key = k.AEAD
 	}
 	failed, ok := r.locked[row.Number]
-	return key, key != nil || ok && failed.revision == row.Revision && time.Since(failed.at) < againAfter
+	return key, key != nil || ok && failed.revision == row.Revision && time.Since(failed.at) < unlockRetryAfter
 }
 
 func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
@@ -238,7 +238,7 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 	}
 	remedy := "pass that secret to minikv keyring unlock"
 	if len(r.slots) == 0 { // as in a cluster that grew from one process, with a short secret
-		remedy = noSlot
+		remedy = noSlotRemedy
 	}
 	for _, s := range r.slots {
 		if f, ok := s.(File); ok {
@@ -247,7 +247,7 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 			}
 		}
 	}
-	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", told(row.Slots), remedy)
+	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", describeSlots(row.Slots), remedy)
 }
 
 // unwrapAny gives the key by the first slot that can; nil: none.
@@ -263,7 +263,7 @@ func unwrapAny(row *metapb.RingRow, slots []Slot) []byte {
 // add makes a key of a number that there is not yet.
 func (r *Ring) add(ctx context.Context, number uint32) error {
 	if len(r.slots) == 0 {
-		return errs.E("", errs.InvalidRequest, "cannot store secrets: %s", noSlot)
+		return errs.E("", errs.InvalidRequest, "cannot store secrets: %s", noSlotRemedy)
 	}
 	if err := metadata.RaiseLevel(ctx, r.meta, object.LevelIdentity); err != nil {
 		return err
@@ -271,17 +271,17 @@ func (r *Ring) add(ctx context.Context, number uint32) error {
 	plain := make([]byte, keyLen)
 	rand.Read(plain) // never fails
 	row := &metapb.RingRow{Number: number}
-	if err := r.wrapped(row, plain, r.slots); err != nil {
+	if err := r.appendSlots(row, plain, r.slots); err != nil {
 		return err
 	}
 	return r.store(ctx, row)
 }
 
-// wrapped adds slots to a key's row.
-func (r *Ring) wrapped(row *metapb.RingRow, plain []byte, slots []Slot) error {
+// appendSlots adds slots to a key's row.
+func (r *Ring) appendSlots(row *metapb.RingRow, plain []byte, slots []Slot) error {
 	salt := r.salt()
-	r.opening.Lock()
-	defer r.opening.Unlock()
+	r.unlockMu.Lock()
+	defer r.unlockMu.Unlock()
 	for _, s := range slots {
 		w, err := wrap(s, salt, row.Number, plain)
 		if err != nil {

@@ -91,7 +91,7 @@ func file(b byte) File {
 
 const long, longer = Secret("a cluster's secret of 32 letters."), Secret("another cluster's secret, with 32 letters.")
 
-func TestOnlyTheSamePurposeOpens(t *testing.T) {
+func TestOpenRequiresSamePurposeAndIntactCiphertext(t *testing.T) {
 	r, ctx := New(new(fakeStore), file(1)), t.Context()
 	sealed, err := r.Seal(ctx, "secret of a", []byte("known"))
 	require.NoError(t, err)
@@ -110,8 +110,8 @@ func TestOnlyTheSamePurposeOpens(t *testing.T) {
 	}
 }
 
-// TestTheFirstKeyIsMadeOnce, though many gateways want one at the same time.
-func TestTheFirstKeyIsMadeOnce(t *testing.T) {
+// TestFirstKeyIsCreatedOnce, though many gateways want one at the same time.
+func TestFirstKeyIsCreatedOnce(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	var all sync.WaitGroup
 	sealed := make([][]byte, 8)
@@ -132,8 +132,8 @@ func TestTheFirstKeyIsMadeOnce(t *testing.T) {
 	}
 }
 
-// TestALockedRing makes no new key, and opens again with what it was locked with.
-func TestALockedRing(t *testing.T) {
+// TestLockedRingFailsUntilUnlocked makes no new key, and opens again with what it was locked with.
+func TestLockedRingFailsUntilUnlocked(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	sealed, err := New(m, long).Seal(ctx, "p", []byte("x"))
 	require.NoError(t, err)
@@ -161,8 +161,8 @@ func TestALockedRing(t *testing.T) {
 	}
 }
 
-// TestAChangedSecret opens the ring before the former one goes.
-func TestAChangedSecret(t *testing.T) {
+// TestChangedClusterSecretUnlocksRing opens the ring before the former one goes.
+func TestChangedClusterSecretUnlocksRing(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	sealed, err := New(m, long).Seal(ctx, "p", []byte("x"))
 	require.NoError(t, err)
@@ -174,20 +174,20 @@ func TestAChangedSecret(t *testing.T) {
 	require.Len(t, m.rows[1].Slots, 1, "the former secret gains nothing")
 }
 
-// counted counts how often a key is made of a secret, which takes seconds on a busy machine.
-type counted struct {
+// countingSecret counts how often a key is made of a secret, which takes seconds on a busy machine.
+type countingSecret struct {
 	Secret
 	made *atomic.Int32
 }
 
-func (c counted) key(salt []byte, create bool) ([]byte, error) {
+func (c countingSecret) key(salt []byte, create bool) ([]byte, error) {
 	c.made.Add(1)
 	return c.Secret.key(salt, create)
 }
 
-// TestRequestsDontWaitForTheSecret: a key is made of it once in the life of a gateway, and before a
-// request needs it, unless that comes with the start.
-func TestRequestsDontWaitForTheSecret(t *testing.T) {
+// TestKeyIsDerivedFromSecretOnceAndEarly: a key is made of it once in the life of a gateway, and
+// before a request needs it, unless that comes with the start.
+func TestKeyIsDerivedFromSecretOnceAndEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &fakeStore{cluster: "a"}
 		var counts [3]atomic.Int32
@@ -201,13 +201,13 @@ func TestRequestsDontWaitForTheSecret(t *testing.T) {
 		var rings [3]*Ring
 		var tended sync.WaitGroup
 		for i := range rings {
-			rings[i] = New(m, counted{long, &counts[i]})
+			rings[i] = New(m, countingSecret{long, &counts[i]})
 			tended.Go(func() { rings[i].Tend(ctx, func(err error) { t.Error(err) }) })
 		}
 		sealed, err := rings[0].Seal(ctx, "p", []byte("x"))
 		require.NoError(t, err)
 		require.Equal(t, [3]int32{1, 0, 0}, made())
-		time.Sleep(careSoon)
+		time.Sleep(firstTendDelay)
 		synctest.Wait()
 		require.Equal(t, [3]int32{1, 1, 1}, made())
 		for range 3 {
@@ -216,7 +216,7 @@ func TestRequestsDontWaitForTheSecret(t *testing.T) {
 				require.NoError(t, err)
 			}
 			require.NoError(t, rings[1].Rotate(ctx, false))
-			time.Sleep(careEvery)
+			time.Sleep(tendInterval)
 		}
 		require.Equal(t, [3]int32{1, 1, 1}, made())
 		cancel()
@@ -244,7 +244,7 @@ func TestRotation(t *testing.T) {
 		require.NoError(t, r.tend(ctx))
 		seal(other, "late") // it has not heard of the new key
 		require.Equal(t, uint32(1), sealedBy(m.keys[3].Secret))
-		time.Sleep(lookEvery)
+		time.Sleep(refreshInterval)
 		seal(other, "d")
 		require.Equal(t, uint32(2), sealedBy(m.keys[4].Secret))
 
@@ -263,8 +263,9 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// TestALostRing: new secrets can be kept, and the trouble ends with the old ones.
-func TestALostRing(t *testing.T) {
+// TestRotationRecoversFromLostRing: new secrets can be kept, and the trouble ends with the old
+// ones.
+func TestRotationRecoversFromLostRing(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	sealed, err := New(m, file(1)).Seal(ctx, SecretPurpose("a"), []byte("x"))
 	require.NoError(t, err)
@@ -278,9 +279,9 @@ func TestALostRing(t *testing.T) {
 	require.NoError(t, r.tend(ctx))
 }
 
-// TestARestoredRing may give the number of a key to another one, while a gateway lives on that
-// knows the first: what that seals, all open.
-// A running gateway loses its only key file, and recovers with a rotation.
+// TestRestoreInvalidatesCachedKeys may give the number of a key to another one, while a gateway
+// lives on that knows the first: what that seals, all open. A running gateway loses its only key
+// file, and recovers with a rotation.
 func TestRotationReplacesALostKeyFile(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	key, readErr := bytes.Repeat([]byte{1}, keyLen), error(nil)
@@ -310,7 +311,7 @@ func TestRotationReplacesALostKeyFile(t *testing.T) {
 	require.Empty(t, trouble())
 }
 
-func TestARestoredRing(t *testing.T) {
+func TestRestoreInvalidatesCachedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, ctx := new(fakeStore), t.Context()
 		outlived := New(m, file(1))
@@ -331,7 +332,7 @@ func TestARestoredRing(t *testing.T) {
 		opens()
 		time.Sleep(time.Second)
 		require.NoError(t, New(m, file(1)).Rotate(ctx, false))
-		time.Sleep(lookEvery)
+		time.Sleep(refreshInterval)
 		opens()
 	})
 }

@@ -49,7 +49,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 		return nil, errs.Wrap("keyring.Status", err)
 	}
 	sealed := map[uint32]int{}
-	if err := r.stored(ctx, func(page []*metapb.AccessKeyRow) error {
+	if err := r.scanAccessKeys(ctx, func(page []*metapb.AccessKeyRow) error {
 		for _, k := range page {
 			sealed[sealedBy(k.Secret)]++
 		}
@@ -58,7 +58,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 		return nil, errs.Wrap("keyring.Status", err)
 	}
 	data := map[uint32]int{}
-	if err := r.dataKeys(ctx, func(page []*metapb.DataKeyRow) error {
+	if err := r.scanDataKeys(ctx, func(page []*metapb.DataKeyRow) error {
 		for _, k := range page {
 			data[k.Ring]++
 		}
@@ -68,7 +68,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 	}
 	st := &Status{Slots: []SlotStatus{}, Keys: []KeyStatus{}}
 	if len(r.slots) == 0 {
-		st.Trouble = "cannot store secrets: " + noSlot
+		st.Trouble = "cannot store secrets: " + noSlotRemedy
 	}
 	opens := map[uint32]bool{}
 	for _, s := range r.slots {
@@ -77,12 +77,12 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 			slot.Name += "-old"
 		}
 		for _, row := range rows {
-			r.opening.Lock()
+			r.unlockMu.Lock()
 			if unwrapBy(s, row) != nil {
 				slot.Opens++
 				opens[row.Number] = true
 			}
-			r.opening.Unlock()
+			r.unlockMu.Unlock()
 		}
 		st.Slots = append(st.Slots, slot)
 	}
@@ -106,7 +106,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 	return st, nil
 }
 
-// keysMax bounds the keys: one that is old stays for sealedMax.
+// keysMax bounds the keys: one that is old stays for tokenLifetimeMax.
 const keysMax = 100
 
 // Rotate makes a new key, which seals from now on. Tend does the rest. With lost it also does so if
@@ -119,7 +119,7 @@ func (r *Ring) Rotate(ctx context.Context, lost bool) error {
 	}
 	next := uint32(1)
 	if n := len(rows); n > 0 {
-		if _, err := r.open(rows[n-1]); err != nil && !lost {
+		if _, err := r.unlockKey(rows[n-1]); err != nil && !lost {
 			return errs.Wrap(op, err)
 		}
 		if n >= keysMax {
@@ -131,7 +131,7 @@ func (r *Ring) Rotate(ctx context.Context, lost bool) error {
 	if err == nil {
 		_, err = r.rows(ctx) // so that this gateway seals with it at once
 	}
-	r.hurry()
+	r.wakeTend()
 	return errs.Wrap(op, err)
 }
 
@@ -140,7 +140,7 @@ func (r *Ring) Rotate(ctx context.Context, lost bool) error {
 func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 	const op = "keyring.Unlock"
 	if len(r.slots) == 0 {
-		return 0, errs.E(op, errs.InvalidRequest, "cannot re-encrypt the key ring: %s", noSlot)
+		return 0, errs.E(op, errs.InvalidRequest, "cannot re-encrypt the key ring: %s", noSlotRemedy)
 	}
 	by = strings.TrimSpace(by)
 	former := []Slot{Secret(by)}
@@ -151,19 +151,19 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 	if err != nil {
 		return 0, errs.Wrap(op, err)
 	}
-	shut := 0
+	lockedKeys := 0
 	for _, row := range rows {
-		r.opening.Lock()
+		r.unlockMu.Lock()
 		ours, plain := unwrapAny(row, r.slots), unwrapAny(row, former)
-		r.opening.Unlock()
+		r.unlockMu.Unlock()
 		if ours != nil {
 			continue
 		}
-		shut++
+		lockedKeys++
 		if plain == nil {
 			continue
 		}
-		if err := r.wrapped(row, plain, r.slots); err != nil {
+		if err := r.appendSlots(row, plain, r.slots); err != nil {
 			return keys, errs.Wrap(op, err)
 		}
 		if err := r.store(ctx, row); err != nil {
@@ -171,17 +171,17 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		}
 		keys++
 	}
-	if keys == 0 && shut > 0 {
-		return 0, errs.E(op, errs.InvalidRequest, "that secret does not unlock the key ring: it was locked with %s", told(rows[len(rows)-1].Slots))
+	if keys == 0 && lockedKeys > 0 {
+		return 0, errs.E(op, errs.InvalidRequest, "that secret does not unlock the key ring: it was locked with %s", describeSlots(rows[len(rows)-1].Slots))
 	}
-	r.hurry()
+	r.wakeTend()
 	return keys, nil
 }
 
-// hurry has Tend look at once.
-func (r *Ring) hurry() {
+// wakeTend has Tend look at once.
+func (r *Ring) wakeTend() {
 	select {
-	case r.care.now <- struct{}{}:
+	case r.tending.wake <- struct{}{}:
 	default:
 	}
 }

@@ -25,13 +25,13 @@ func (s Secret) key(salt []byte, _ bool) ([]byte, error) {
 	return argon2.IDKey([]byte(s), salt, 3, secretMemory, 4, keyLen), nil
 }
 
-// kept is a slot that remembers its keys. Ring.opening guards it.
-type kept struct {
+// cachingSlot is a slot that remembers its keys. Ring.opening guards it.
+type cachingSlot struct {
 	Slot
 	keys map[string][]byte // by salt
 }
 
-func (k *kept) key(salt []byte, create bool) ([]byte, error) {
+func (k *cachingSlot) key(salt []byte, create bool) ([]byte, error) {
 	if key := k.keys[string(salt)]; key != nil {
 		return key, nil
 	}
@@ -42,12 +42,12 @@ func (k *kept) key(salt []byte, create bool) ([]byte, error) {
 	return key, err
 }
 
-// keep has slots of secrets remember their keys. A file may change.
-func keep(slots []Slot) []Slot {
+// withKeyCache has slots of secrets remember their keys. A file may change.
+func withKeyCache(slots []Slot) []Slot {
 	slots = slices.Clone(slots)
 	for i, s := range slots {
 		if s.kind() == kindSecret {
-			slots[i] = &kept{s, map[string][]byte{}}
+			slots[i] = &cachingSlot{s, map[string][]byte{}}
 		}
 	}
 	return slots
@@ -55,7 +55,7 @@ func keep(slots []Slot) []Slot {
 
 // isFormer says that a slot is on its way out.
 func isFormer(s Slot) bool {
-	if k, ok := s.(*kept); ok {
+	if k, ok := s.(*cachingSlot); ok {
 		s = k.Slot
 	}
 	_, ok := s.(Former)
@@ -71,9 +71,9 @@ func (r *Ring) salt() []byte {
 	return h[:saltLen]
 }
 
-// prepare makes what will lock and open the ring, as long as there is none: no request has to wait
-// for that once some gateway has made the first key.
-func (r *Ring) prepare() {
+// deriveKeysEarly makes what will lock and open the ring, as long as there is none: no request has
+// to wait for that once some gateway has made the first key.
+func (r *Ring) deriveKeysEarly() {
 	r.mu.Lock()
 	none := r.last == 0
 	r.mu.Unlock()
@@ -81,14 +81,14 @@ func (r *Ring) prepare() {
 		return
 	}
 	salt, made := r.salt(), false
-	r.opening.Lock()
+	r.unlockMu.Lock()
 	for _, s := range r.slots {
-		if k, ok := s.(*kept); ok && k.keys[string(salt)] == nil {
+		if k, ok := s.(*cachingSlot); ok && k.keys[string(salt)] == nil {
 			_, _ = k.key(salt, false) // whoever needs it hears why there is none
 			made = true
 		}
 	}
-	r.opening.Unlock()
+	r.unlockMu.Unlock()
 	if made {
 		debug.FreeOSMemory() // an idle process would hold for minutes what that took
 	}

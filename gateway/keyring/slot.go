@@ -22,7 +22,7 @@ const SecretLenMin = 32
 // slotsMax is how many slots a key has at most; then the oldest goes.
 const slotsMax = 16
 
-const noSlot = "change cluster-secret to one of 32 characters or more, or put the same file ring.key (64 hexadecimal digits) into the data directory of each gateway and restart it"
+const noSlotRemedy = "change cluster-secret to one of 32 characters or more, or put the same file ring.key (64 hexadecimal digits) into the data directory of each gateway and restart it"
 
 // Slot locks and opens the ring's keys.
 type Slot interface {
@@ -99,14 +99,14 @@ func unwrap(s Slot, number uint32, wrapped *metapb.RingSlot) (plain []byte, ok b
 func Lacking(rows []*metapb.RingRow, slots ...Slot) string {
 	for _, row := range rows {
 		if unwrapAny(row, slots) == nil {
-			return told(row.Slots)
+			return describeSlots(row.Slots)
 		}
 	}
 	return ""
 }
 
-// told says with what a key was locked.
-func told(slots []*metapb.RingSlot) string {
+// describeSlots says with what a key was locked.
+func describeSlots(slots []*metapb.RingSlot) string {
 	var by []string
 	for _, s := range slots {
 		name := "another " + kindName(s.Kind)

@@ -17,32 +17,32 @@ import (
 
 // Times and sizes of the ring's care.
 const (
-	careEvery = time.Minute
-	careSoon  = 10 * time.Second // after a start, which has other work
-	scanAgain = time.Hour        // for what still names an old key
-	pageMax   = 100
-	// sealedMax is the longest that something lives which is sealed and not stored: sessions. The rest
-	// is for gateways that have not heard of the newer key, and for clocks.
-	sealedMax = 36*time.Hour + 30*time.Minute
+	tendInterval   = time.Minute
+	firstTendDelay = 10 * time.Second // after a start, which has other work
+	rescanInterval = time.Hour        // for what still names an old key
+	pageMax        = 100
+	// tokenLifetimeMax is the longest that something lives which is sealed and not stored: sessions.
+	// The rest is for gateways that have not heard of the newer key, and for clocks.
+	tokenLifetimeMax = 36*time.Hour + 30*time.Minute
 	// settleFor is how long this gateway must have known the newest key before it removes an older
 	// one. It is measured by the monotonic clock, so a wrong wall clock cannot remove a key that
 	// other gateways still encrypt with.
-	settleFor = 5 * lookEvery
+	settleFor = 5 * refreshInterval
 	// firstRetry is how soon Tend tries again while it has not yet been able to read the ring.
 	firstRetry = 250 * time.Millisecond
 )
 
-// care is what Tend knows. Only Tend uses it, but for now, trouble and reading.
-type care struct {
-	now     chan struct{}     // something is to be done
-	slotted map[uint32]uint64 // revisions of keys that all slots open
-	sealed  uint32            // nothing stored was sealed by an older key than this
-	scanned time.Time
-	newest  uint32    // the newest key that was read; see settleFor
-	since   time.Time // when it was first read; zero: the ring has not been read yet
-	trouble string    // guarded by Ring.mu
-	also    []Resealer
-	reading singleflight.Group // of the key file, by Check
+// tendState is what Tend knows. Only Tend uses it, but for now, trouble and reading.
+type tendState struct {
+	wake         chan struct{}     // something is to be done
+	fullySlotted map[uint32]uint64 // revisions of keys that all slots open
+	resealedTo   uint32            // nothing stored was sealed by an older key than this
+	lastScan     time.Time
+	newest       uint32    // the newest key that was read; see settleFor
+	newestSince  time.Time // when it was first read; zero: the ring has not been read yet
+	trouble      string    // guarded by Ring.mu
+	resealers    []Resealer
+	fileCheck    singleflight.Group // of the key file, by Check
 }
 
 // Resealer has the newest key seal what is kept elsewhere than in the table of access keys, and
@@ -50,14 +50,14 @@ type care struct {
 type Resealer func(ctx context.Context, newest uint32, left map[uint32]int) error
 
 // Also adds one. Only before Tend.
-func (r *Ring) Also(f Resealer) { r.care.also = append(r.care.also, f) }
+func (r *Ring) Also(f Resealer) { r.tending.resealers = append(r.tending.resealers, f) }
 
 // Tend keeps the ring in order until ctx ends: slots of this gateway open each key, the newest key
 // seals all stored secrets, and a key goes that nothing can name any more. Each gateway does it,
 // one small step after the other, and all that it knows is in the metadata. told hears of changes:
 // why it does not work, or nil.
-func (r *Ring) Tend(ctx context.Context, told func(error)) {
-	next := time.NewTimer(careSoon)
+func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
+	next := time.NewTimer(firstTendDelay)
 	defer next.Stop()
 	for {
 		err := r.tend(ctx)
@@ -69,22 +69,22 @@ func (r *Ring) Tend(ctx context.Context, told func(error)) {
 			text = errs.Plain(err)
 		}
 		r.mu.Lock()
-		changed := text != r.care.trouble
-		r.care.trouble = text
+		changed := text != r.tending.trouble
+		r.tending.trouble = text
 		r.mu.Unlock()
 		if changed {
-			told(err)
+			onChange(err)
 		}
 		var retry <-chan time.Time
-		if r.care.since.IsZero() {
+		if r.tending.newestSince.IsZero() {
 			retry = time.After(firstRetry)
 		}
 		select {
 		case <-retry:
-		case <-r.care.now:
+		case <-r.tending.wake:
 		case <-next.C:
-			r.prepare()
-			next.Reset(careEvery)
+			r.deriveKeysEarly()
+			next.Reset(tendInterval)
 		case <-ctx.Done():
 			return
 		}
@@ -95,7 +95,7 @@ func (r *Ring) Tend(ctx context.Context, told func(error)) {
 func (r *Ring) Trouble() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.care.trouble
+	return r.tending.trouble
 }
 
 // Check reports why the newest key does not open at this gateway, or would not after a restart.
@@ -107,13 +107,13 @@ func (r *Ring) Check(ctx context.Context) error {
 		return nil
 	}
 	newest := rows[len(rows)-1]
-	if _, err = r.open(newest); err != nil {
+	if _, err = r.unlockKey(newest); err != nil {
 		return err
 	}
 	select { // the disk may hang
-	case read := <-r.care.reading.DoChan("", func() (any, error) { return nil, r.checkFile(newest) }):
+	case read := <-r.tending.fileCheck.DoChan("", func() (any, error) { return nil, r.checkFile(newest) }):
 		if read.Err == nil && strings.HasPrefix(r.Trouble(), FileChanged) {
-			r.hurry()
+			r.wakeTend()
 		}
 		return read.Err
 	case <-ctx.Done():
@@ -152,17 +152,17 @@ func (r *Ring) tend(ctx context.Context) error {
 	if len(rows) > 0 {
 		newest = rows[len(rows)-1].Number
 	}
-	if r.care.newest != newest || r.care.since.IsZero() {
-		r.care.newest, r.care.since = newest, time.Now()
+	if r.tending.newest != newest || r.tending.newestSince.IsZero() {
+		r.tending.newest, r.tending.newestSince = newest, time.Now()
 	}
-	shut := map[uint32]error{}
+	lockedKeys := map[uint32]error{}
 	for i, row := range rows {
-		if _, err := r.open(row); err != nil {
+		if _, err := r.unlockKey(row); err != nil {
 			if i == len(rows)-1 {
 				return err
 			}
-			shut[row.Number] = err
-			r.care.sealed = 0 // look at what it has sealed again, since it may open later
+			lockedKeys[row.Number] = err
+			r.tending.resealedTo = 0 // look at what it has sealed again, since it may open later
 			continue
 		}
 		if err := r.addSlots(ctx, row); err != nil {
@@ -175,17 +175,17 @@ func (r *Ring) tend(ctx context.Context) error {
 	if err := r.checkFile(rows[len(rows)-1]); err != nil || len(rows) == 1 {
 		return err
 	}
-	var over []*metapb.RingRow
+	var expired []*metapb.RingRow
 	for i, row := range rows[:len(rows)-1] {
-		if time.Since(time.UnixMilli(rows[i+1].CreatedMs)) > sealedMax && time.Since(r.care.since) > settleFor {
-			over = append(over, row)
+		if time.Since(time.UnixMilli(rows[i+1].CreatedMs)) > tokenLifetimeMax && time.Since(r.tending.newestSince) > settleFor {
+			expired = append(expired, row)
 		}
 	}
-	if r.care.sealed == newest && (len(over) == 0 || time.Since(r.care.scanned) < scanAgain) {
+	if r.tending.resealedTo == newest && (len(expired) == 0 || time.Since(r.tending.lastScan) < rescanInterval) {
 		return nil
 	}
-	left, err := r.sealAnew(ctx, newest)
-	for _, f := range r.care.also {
+	left, err := r.resealAll(ctx, newest)
+	for _, f := range r.tending.resealers {
 		if err == nil {
 			err = f(ctx, newest, left)
 		}
@@ -193,13 +193,13 @@ func (r *Ring) tend(ctx context.Context) error {
 	if err != nil {
 		return errs.Wrap("keyring.Tend", err)
 	}
-	if len(over) > 0 {
-		r.care.scanned = time.Now()
+	if len(expired) > 0 {
+		r.tending.lastScan = time.Now()
 	}
-	if len(shut) == 0 {
-		r.care.sealed = newest
+	if len(lockedKeys) == 0 {
+		r.tending.resealedTo = newest
 	}
-	for _, row := range over {
+	for _, row := range expired {
 		if left[row.Number] > 0 {
 			continue
 		}
@@ -213,7 +213,7 @@ func (r *Ring) tend(ctx context.Context) error {
 			return errs.Wrap("keyring.Tend", err)
 		}
 	}
-	for number, err := range shut {
+	for number, err := range lockedKeys {
 		if left[number] > 0 {
 			return err
 		}
@@ -234,7 +234,7 @@ func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow
 			return false, err
 		}
 		for _, h := range a.GetHistory().GetBuckets() {
-			if b := h.Bucket; h.DeletedMs > 0 && b.HasRemotes && b.CreatedMs < successor.CreatedMs+sealedMax.Milliseconds() {
+			if b := h.Bucket; h.DeletedMs > 0 && b.HasRemotes && b.CreatedMs < successor.CreatedMs+tokenLifetimeMax.Milliseconds() {
 				return true, nil
 			}
 		}
@@ -247,24 +247,24 @@ func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow
 // addSlots has all slots of now open the key. That of a former secret is not added: it is on its
 // way out.
 func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
-	if r.care.slotted[row.Number] == row.Revision {
+	if r.tending.fullySlotted[row.Number] == row.Revision {
 		return nil
 	}
-	r.opening.Lock()
+	r.unlockMu.Lock()
 	var plain []byte
-	var lack []Slot
+	var missing []Slot
 	for _, s := range r.slots {
 		by := unwrapBy(s, row)
 		if by == nil && !isFormer(s) {
-			lack = append(lack, s)
+			missing = append(missing, s)
 		}
 		if by != nil {
 			plain = by
 		}
 	}
-	r.opening.Unlock()
-	if len(lack) > 0 && plain != nil {
-		if err := r.wrapped(row, plain, lack); err != nil {
+	r.unlockMu.Unlock()
+	if len(missing) > 0 && plain != nil {
+		if err := r.appendSlots(row, plain, missing); err != nil {
 			return err
 		}
 		if err := r.store(ctx, row); err != nil && !errs.Is(err, errs.Conflict) {
@@ -272,17 +272,17 @@ func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
 		}
 		return nil // the next round sees what is there
 	}
-	r.care.slotted[row.Number] = row.Revision
+	r.tending.fullySlotted[row.Number] = row.Revision
 	return nil
 }
 
-// sealAnew has the newest key seal what older ones did, and counts what can't be opened, by key.
-func (r *Ring) sealAnew(ctx context.Context, newest uint32) (left map[uint32]int, err error) {
+// resealAll has the newest key seal what older ones did, and counts what can't be opened, by key.
+func (r *Ring) resealAll(ctx context.Context, newest uint32) (left map[uint32]int, err error) {
 	left = map[uint32]int{}
-	if err := r.sealDataKeysAnew(ctx, newest, left); err != nil {
+	if err := r.resealDataKeys(ctx, newest, left); err != nil {
 		return left, err
 	}
-	return left, r.stored(ctx, func(page []*metapb.AccessKeyRow) error {
+	return left, r.scanAccessKeys(ctx, func(page []*metapb.AccessKeyRow) error {
 		cmd := new(metapb.Reseal)
 		for _, k := range page {
 			by := sealedBy(k.Secret)
@@ -298,11 +298,11 @@ func (r *Ring) sealAnew(ctx context.Context, newest uint32) (left map[uint32]int
 			if err != nil {
 				return err
 			}
-			anew, err := r.Seal(ctx, purpose, secret)
+			resealed, err := r.Seal(ctx, purpose, secret)
 			if err != nil {
 				return err
 			}
-			cmd.Keys = append(cmd.Keys, &metapb.Resealed{AccessKey: k.AccessKey, Was: k.Secret, Secret: anew})
+			cmd.Keys = append(cmd.Keys, &metapb.Resealed{AccessKey: k.AccessKey, Was: k.Secret, Secret: resealed})
 		}
 		if len(cmd.Keys) == 0 {
 			return nil
@@ -312,8 +312,8 @@ func (r *Ring) sealAnew(ctx context.Context, newest uint32) (left map[uint32]int
 	})
 }
 
-// stored reads all secrets that are stored, page by page.
-func (r *Ring) stored(ctx context.Context, f func([]*metapb.AccessKeyRow) error) error {
+// scanAccessKeys reads all secrets that are stored, page by page.
+func (r *Ring) scanAccessKeys(ctx context.Context, f func([]*metapb.AccessKeyRow) error) error {
 	q := &metapb.RingQuery{Limit: pageMax}
 	for {
 		a, err := r.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Ring{Ring: q}})
@@ -330,15 +330,15 @@ func (r *Ring) stored(ctx context.Context, f func([]*metapb.AccessKeyRow) error)
 
 // sealedBy is the number of the key that has sealed a secret; 0: it is of no known format.
 func sealedBy(sealed []byte) uint32 {
-	if len(sealed) < headLen || sealed[0] != format {
+	if len(sealed) < headerLen || sealed[0] != format {
 		return 0
 	}
 	return binary.BigEndian.Uint32(sealed[1:])
 }
 
-// sealDataKeysAnew does so with the keys that seal objects.
-func (r *Ring) sealDataKeysAnew(ctx context.Context, newest uint32, left map[uint32]int) error {
-	return r.dataKeys(ctx, func(page []*metapb.DataKeyRow) error {
+// resealDataKeys does so with the keys that seal objects.
+func (r *Ring) resealDataKeys(ctx context.Context, newest uint32, left map[uint32]int) error {
+	return r.scanDataKeys(ctx, func(page []*metapb.DataKeyRow) error {
 		cmd := new(metapb.Reseal)
 		for _, k := range page {
 			if k.Ring == newest || k.Ring == 0 {
@@ -353,11 +353,11 @@ func (r *Ring) sealDataKeysAnew(ctx context.Context, newest uint32, left map[uin
 			if err != nil {
 				return err
 			}
-			anew, err := r.Seal(ctx, purpose, secret)
+			resealed, err := r.Seal(ctx, purpose, secret)
 			if err != nil {
 				return err
 			}
-			cmd.DataKeys = append(cmd.DataKeys, &metapb.ResealedDataKey{Id: k.Id, Was: k.Sealed, Sealed: anew, Ring: sealedBy(anew)})
+			cmd.DataKeys = append(cmd.DataKeys, &metapb.ResealedDataKey{Id: k.Id, Was: k.Sealed, Sealed: resealed, Ring: sealedBy(resealed)})
 		}
 		if len(cmd.DataKeys) == 0 {
 			return nil
@@ -367,8 +367,8 @@ func (r *Ring) sealDataKeysAnew(ctx context.Context, newest uint32, left map[uin
 	})
 }
 
-// dataKeys reads all keys that seal objects, page by page.
-func (r *Ring) dataKeys(ctx context.Context, f func([]*metapb.DataKeyRow) error) error {
+// scanDataKeys reads all keys that seal objects, page by page.
+func (r *Ring) scanDataKeys(ctx context.Context, f func([]*metapb.DataKeyRow) error) error {
 	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
 		return nil // there are none, and older coordinators would not know the question
 	}
