@@ -31,15 +31,15 @@ import (
 
 // Times.
 const (
-	// sealsFor is how long a data key seals new objects: so much one that was betrayed tells.
-	sealsFor = 30 * 24 * time.Hour
-	// keptFor is how long an opened one is kept here. A master outside that was disabled or is away
-	// counts after that.
-	keptFor = 5 * time.Minute
-	// newestFor is how long another gateway's newer key may go unnoticed: it only seals.
-	newestFor = time.Minute
-	// findMax bounds the search for a key.
-	findMax = time.Minute
+	// dataKeyLifetime is how long a data key seals new objects: so much one that was betrayed tells.
+	dataKeyLifetime = 30 * 24 * time.Hour
+	// secretCacheTTL is how long an opened one is kept here. A master outside that was disabled or is
+	// away counts after that.
+	secretCacheTTL = 5 * time.Minute
+	// newestCacheTTL is how long another gateway's newer key may go unnoticed: it only seals.
+	newestCacheTTL = time.Minute
+	// lookupTimeout bounds the search for a key.
+	lookupTimeout = time.Minute
 
 	idLen    = 16
 	triesMax = 10
@@ -68,7 +68,7 @@ type Keys struct {
 	opened map[string]openedKey // by id
 	newest map[string]newestKey // by master
 
-	finding singleflight.Group
+	lookups singleflight.Group
 }
 
 type openedKey struct {
@@ -97,15 +97,15 @@ func (k *Keys) Forget() {
 
 // Newest implements objects.Keys.
 func (k *Keys) Newest(ctx context.Context, master string) (seal.Key, error) {
-	if key, ok := k.knownNewest(master); ok {
+	if key, ok := k.cachedNewest(master); ok {
 		return key, nil
 	}
-	key, err := k.once(ctx, "of "+master, func(ctx context.Context) (seal.Key, error) {
+	key, err := k.sharedLookup(ctx, "of "+master, func(ctx context.Context) (seal.Key, error) {
 		for try := 1; ; try++ {
 			key, err := k.findNewest(ctx, master)
 			if err == nil {
 				k.mu.Lock()
-				k.newest[master] = newestKey{key, time.Now().Add(newestFor)}
+				k.newest[master] = newestKey{key, time.Now().Add(newestCacheTTL)}
 				k.mu.Unlock()
 			}
 			if !errs.Is(err, errs.Conflict) || try == triesMax { // else another gateway was first
@@ -116,11 +116,11 @@ func (k *Keys) Newest(ctx context.Context, master string) (seal.Key, error) {
 	return key, errs.Wrap("kms.Newest", err)
 }
 
-// once looks for a key for all requests that want it meanwhile. Those that want another key don't
-// wait: a Vault may be slow or away.
-func (k *Keys) once(ctx context.Context, which string, find func(context.Context) (seal.Key, error)) (seal.Key, error) {
-	found := k.finding.DoChan(which, func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), findMax)
+// sharedLookup looks for a key for all requests that want it meanwhile. Those that want another key
+// don't wait: a Vault may be slow or away.
+func (k *Keys) sharedLookup(ctx context.Context, which string, find func(context.Context) (seal.Key, error)) (seal.Key, error) {
+	found := k.lookups.DoChan(which, func() (any, error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
 		return find(ctx)
 	})
@@ -132,7 +132,7 @@ func (k *Keys) once(ctx context.Context, which string, find func(context.Context
 	}
 }
 
-func (k *Keys) knownNewest(master string) (seal.Key, bool) {
+func (k *Keys) cachedNewest(master string) (seal.Key, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	n, ok := k.newest[master]
@@ -142,7 +142,7 @@ func (k *Keys) knownNewest(master string) (seal.Key, bool) {
 // findNewest reads the newest data key of a master, or makes one where that has sealed for long
 // enough, or the ring has a newer key since.
 func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) {
-	master, outside, err := k.outside(ctx, master)
+	master, inVault, err := k.resolveMaster(ctx, master)
 	if err != nil {
 		return seal.Key{}, err
 	}
@@ -159,26 +159,26 @@ func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) 
 		row := rows[0]
 		last = row.Id
 		made := time.UnixMilli(row.CreatedMs)
-		if time.Since(made) < sealsFor && !made.Before(since) {
-			secret, known := k.known(row.Id)
+		if time.Since(made) < dataKeyLifetime && !made.Before(since) {
+			secret, known := k.cachedSecret(row.Id)
 			if !known {
-				secret, err = k.open(ctx, row)
+				secret, err = k.decryptDataKey(ctx, row)
 			}
 			if !errors.Is(err, errRetired) { // else new objects get a key that the Vault decrypts
 				return seal.Key{ID: row.Id, Secret: secret}, err
 			}
 		}
 	}
-	return k.create(ctx, master, outside, last)
+	return k.create(ctx, master, inVault, last)
 }
 
-func (k *Keys) create(ctx context.Context, master string, outside bool, instead []byte) (seal.Key, error) {
+func (k *Keys) create(ctx context.Context, master string, inVault bool, previousID []byte) (seal.Key, error) {
 	key := seal.Key{ID: make([]byte, idLen), Secret: make([]byte, seal.KeyLen)}
 	rand.Read(key.ID) // never fails
 	rand.Read(key.Secret)
-	cmd := &metapb.PutDataKey{Id: key.ID, Master: master, Instead: instead}
+	cmd := &metapb.PutDataKey{Id: key.ID, Master: master, Instead: previousID}
 	var err error
-	if outside {
+	if inVault {
 		cmd.Sealed, err = k.opt.Vault.Encrypt(ctx, KeyName(master), key.Secret)
 	} else if cmd.Sealed, err = k.ring.Seal(ctx, keyring.DataKeyPurpose(key.ID, master), key.Secret); err == nil {
 		cmd.Ring = binary.BigEndian.Uint32(cmd.Sealed[1:])
@@ -190,7 +190,7 @@ func (k *Keys) create(ctx context.Context, master string, outside bool, instead 
 		return key, err
 	}
 	first := false
-	if len(instead) == 0 {
+	if len(previousID) == 0 {
 		all, err := k.read(ctx, &metapb.DataKeysQuery{Limit: 1})
 		if err != nil {
 			return key, err
@@ -206,31 +206,31 @@ func (k *Keys) create(ctx context.Context, master string, outside bool, instead 
 
 // ByID implements objects.Keys.
 func (k *Keys) ByID(ctx context.Context, id []byte) ([]byte, error) {
-	if secret, ok := k.known(id); ok {
+	if secret, ok := k.cachedSecret(id); ok {
 		return secret, nil
 	}
-	key, err := k.once(ctx, "id "+string(id), func(ctx context.Context) (key seal.Key, err error) {
+	key, err := k.sharedLookup(ctx, "id "+string(id), func(ctx context.Context) (key seal.Key, err error) {
 		rows, err := k.read(ctx, &metapb.DataKeysQuery{Ids: [][]byte{id}})
 		if err == nil && len(rows) == 0 {
 			err = errs.E("", errs.Corrupt, "the key %x that encrypted the object is missing", id)
 		}
 		if err == nil {
-			key.Secret, err = k.open(ctx, rows[0])
+			key.Secret, err = k.decryptDataKey(ctx, rows[0])
 		}
 		return key, err
 	})
 	return key.Secret, errs.Wrap("kms.ByID", err)
 }
 
-// known is the secret of a key that was opened not long ago.
-func (k *Keys) known(id []byte) (secret []byte, ok bool) {
+// cachedSecret is the secret of a key that was opened not long ago.
+func (k *Keys) cachedSecret(id []byte) (secret []byte, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	o, ok := k.opened[string(id)]
 	return o.secret, ok && time.Now().Before(o.until)
 }
 
-func (k *Keys) open(ctx context.Context, row *metapb.DataKeyRow) (secret []byte, err error) {
+func (k *Keys) decryptDataKey(ctx context.Context, row *metapb.DataKeyRow) (secret []byte, err error) {
 	if row.Ring == 0 {
 		if k.opt.Vault == nil {
 			return nil, errs.E("", errs.Locked, "the object is encrypted with a Vault key, but this gateway has no vault.address")
@@ -243,7 +243,7 @@ func (k *Keys) open(ctx context.Context, row *metapb.DataKeyRow) (secret []byte,
 		return nil, err
 	}
 	k.mu.Lock()
-	k.opened[string(row.Id)] = openedKey{secret, time.Now().Add(keptFor)}
+	k.opened[string(row.Id)] = openedKey{secret, time.Now().Add(secretCacheTTL)}
 	k.mu.Unlock()
 	return secret, nil
 }

@@ -70,7 +70,7 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	if open {
 		action = "kms:Decrypt"
 	}
-	if !k.may(ask, account, arn, action) {
+	if !k.isAllowed(ask, account, arn, action) {
 		err := errs.E("kms.Master", errs.AccessDenied, "%s may not use the key %s", who.ARN(), name)
 		if who.AccountID == account { // others are told nothing about keys
 			err = errs.WrapKind("kms.Master", errs.AccessDenied, s3.Errorf(s3.CodeAccessDenied,
@@ -94,7 +94,7 @@ func (k *Keys) NameOf(ctx context.Context, arn string) (string, error) {
 	return cmp.Or(row.GetName(), KeyName(arn)), err
 }
 
-func (k *Keys) may(ask *objects.Ask, account, arn string, action iam.Action) bool {
+func (k *Keys) isAllowed(ask *objects.Ask, account, arn string, action iam.Action) bool {
 	switch who := ask.Who; {
 	case who == iam.Service, who == iam.OriginService, who == iam.ReplicationService, who == iam.LogService:
 		return true
@@ -127,14 +127,14 @@ func (k *Keys) find(ctx context.Context, accountID, name string) (*metapb.Identi
 	return nil, nil
 }
 
-// ofAccount matches the names that keys of accounts other than root's have in the Vault.
-var ofAccount = regexp.MustCompile(`^[0-9]{12}-`)
+// accountPrefix matches the names that keys of accounts other than root's have in the Vault.
+var accountPrefix = regexp.MustCompile(`^[0-9]{12}-`)
 
-// outside reports whether a master is a key of the Vault, and returns the master under which its
-// data keys are stored. That ends in the key's name in the Vault, so a data key is always decrypted
-// by the key that encrypted it. The name is NAME for the account of the store's root, and
+// resolveMaster reports whether a master is a key of the Vault, and returns the master under which
+// its data keys are stored. That ends in the key's name in the Vault, so a data key is always
+// decrypted by the key that encrypted it. The name is NAME for the account of the store's root, and
 // ACCOUNT-NAME for every other account.
-func (k *Keys) outside(ctx context.Context, master string) (stored string, inVault bool, err error) {
+func (k *Keys) resolveMaster(ctx context.Context, master string) (stored string, inVault bool, err error) {
 	if master == "" || k.opt.Vault == nil {
 		return master, false, nil
 	}
@@ -149,7 +149,7 @@ func (k *Keys) outside(ctx context.Context, master string) (stored string, inVau
 	if k.opt.RootAccount != "" && account != k.opt.RootAccount {
 		return ARN(k.opt.Region, account, "key", account+"-"+name), true, nil
 	}
-	if ofAccount.MatchString(name) {
+	if accountPrefix.MatchString(name) {
 		return "", false, s3.NewError(s3.CodeKMSNotFound, "Key '"+name+"' does not exist: names in the Vault that begin with 12 digits and a dash belong to other accounts")
 	}
 	return master, true, nil

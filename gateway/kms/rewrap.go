@@ -51,7 +51,7 @@ func (k *Keys) rewrapRows(ctx context.Context, rows []*metapb.DataKeyRow, failed
 		if row.Ring != 0 || failed[name] != nil && !errors.Is(failed[name], errRetired) {
 			continue
 		}
-		secret, err := k.open(ctx, row)
+		secret, err := k.decryptDataKey(ctx, row)
 		var wrapped []byte
 		if err == nil {
 			wrapped, err = k.opt.Vault.Encrypt(ctx, name, secret)

@@ -109,14 +109,14 @@ func (v *Vault) call(ctx context.Context, verb, key string, request map[string]s
 	if err = json.Unmarshal(text, &a); err == nil && res.StatusCode == http.StatusOK {
 		err = json.Unmarshal(a.Data, into)
 	}
-	said := strings.Join(a.Errors, "; ")
+	messages := strings.Join(a.Errors, "; ")
 	switch {
 	case err == nil && res.StatusCode == http.StatusOK:
 		return nil
-	case strings.Contains(said, "(too old)"):
+	case strings.Contains(messages, "(too old)"):
 		return errs.WrapKind(op, errs.Unavailable, fmt.Errorf("the Vault refuses to %s with the key %s: %w", verb, key, errRetired))
-	case strings.Contains(said, "key not found"):
+	case strings.Contains(messages, "key not found"):
 		return s3.NewError(s3.CodeKMSNotFound, "Key '"+key+"' does not exist")
 	}
-	return errs.E(op, errs.Unavailable, "the Vault answered %s to %s with the key %s: %s", res.Status, verb, key, said)
+	return errs.E(op, errs.Unavailable, "the Vault answered %s to %s with the key %s: %s", res.Status, verb, key, messages)
 }

@@ -20,18 +20,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// rows has the data keys that were stored, and nothing else.
-type rows struct {
+// fakeStore has the data keys that were stored, and nothing else.
+type fakeStore struct {
 	metadata.Store
 	mu   sync.Mutex
 	keys []*metapb.DataKeyRow
 }
 
-func (m *rows) Layout() *metapb.Layout {
+func (m *fakeStore) Layout() *metapb.Layout {
 	return &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelSealed}}
 }
 
-func (m *rows) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
+func (m *fakeStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	a := new(metapb.DataKeysAnswer)
@@ -43,7 +43,7 @@ func (m *rows) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) 
 	return &metapb.Answer{A: &metapb.Answer_DataKeys{DataKeys: a}}, nil
 }
 
-func (m *rows) Do(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (m *fakeStore) Do(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := c.GetPutDataKey()
@@ -55,8 +55,9 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestASlowVault is asked seldom, and keeps nobody waiting who wants another key.
-func TestASlowVault(t *testing.T) {
+// TestSlowVaultKeyDoesNotBlockOtherKeys is asked seldom, and keeps nobody waiting who wants another
+// key.
+func TestSlowVaultKeyDoesNotBlockOtherKeys(t *testing.T) {
 	v := fakeVault(t)
 	synctest.Test(t, func(t *testing.T) {
 		asked := 0
@@ -69,7 +70,7 @@ func TestASlowVault(t *testing.T) {
 			text, _ := json.Marshal(map[string]any{"data": map[string]string{"ciphertext": "x", "plaintext": "a2V5"}})
 			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(string(text)))}, nil
 		})}
-		m := new(rows)
+		m := new(fakeStore)
 		k := New(m, keyring.New(m), Options{Accounts: iam.NewDirectory(nil), Vault: v})
 		master := func(name string) string { return ARN("us-east-1", "111111111111", "key", name) }
 		var slow sync.WaitGroup
@@ -87,7 +88,7 @@ func TestASlowVault(t *testing.T) {
 		slow.Wait()
 		require.Equal(t, vaultTimeout, time.Since(began), "they ask once")
 		for range 8 {
-			time.Sleep(newestFor / 2)
+			time.Sleep(newestCacheTTL / 2)
 			_, err = k.Newest(t.Context(), master("quick"))
 			require.NoError(t, err)
 		}
