@@ -87,7 +87,7 @@ func TestPossiblePairs(t *testing.T) {
 }
 
 // D2 against hashing the whole, for any cut.
-func TestCombineEqualsWhole(t *testing.T) {
+func TestCombineMatchesCRCOfWhole(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.SliceOfN(rapid.Byte(), 0, 5000).Draw(t, "bytes")
 		cut := rapid.IntRange(0, len(p)).Draw(t, "cut")
@@ -209,7 +209,7 @@ func TestETagJoiner(t *testing.T) {
 
 // Whatever the cuts and options, the hasher finds what hashing at once finds; a pooled
 // hasher remembers nothing.
-func TestHasherEqualsWhole(t *testing.T) {
+func TestIncrementalHashingMatchesOneShot(t *testing.T) {
 	big := bytes.Repeat([]byte("0123456789abcdef"), (3*FeedBytesMin)/16)
 	rapid.Check(t, func(t *rapid.T) {
 		p := big[:rapid.IntRange(0, len(big)).Draw(t, "len")]
@@ -248,7 +248,7 @@ func TestHasherEqualsWhole(t *testing.T) {
 }
 
 // What was fed may be overwritten after Wait, and not before it was hashed.
-func TestFedBytesAreFreeAfterWait(t *testing.T) {
+func TestFedBufferIsReusableAfterWait(t *testing.T) {
 	h := NewHasher(Options{MD5: true, SHA256: true})
 	defer h.Release()
 	want, buf := md5.New(), make([]byte, FeedBytesMin)
@@ -265,7 +265,7 @@ func TestFedBytesAreFreeAfterWait(t *testing.T) {
 	require.EqualValues(t, 20*FeedBytesMin, s.Size)
 }
 
-func TestSumsMayContinue(t *testing.T) {
+func TestHashingContinuesAfterSums(t *testing.T) {
 	h := NewHasher(Options{MD5: true, Checksums: SetOf(SHA1)})
 	defer h.Release()
 	h.Write([]byte("ab"))

@@ -36,16 +36,16 @@ type Hasher struct {
 	crc32  uint32
 	crc32c uint32
 	crc64  uint64
-	others []other
-	side   *side             // of Feed; nil: not started
+	rare   []rareHash
+	worker *hashWorker       // of Feed; nil: not started
 	buf    [SumBytesMax]byte // for Sum: a local one would escape through hash.Hash
 }
 
-// others are the algorithms that few clients ask for: a Hasher has no field for them, and makes
-// their hashes for the stream.
-var others = SetOf(SHA512, XXHASH64, XXHASH3, XXHASH128)
+// rareAlgorithms are the algorithms that few clients ask for: a Hasher has no field for them, and
+// makes their hashes for the stream.
+var rareAlgorithms = SetOf(SHA512, XXHASH64, XXHASH3, XXHASH128)
 
-type other struct {
+type rareHash struct {
 	a Algorithm
 	h hash.Hash
 }
@@ -60,7 +60,7 @@ type Sums struct {
 	crc32c uint32
 	crc64  uint64
 	sha1   [20]byte
-	others []Checksum
+	rare   []Checksum
 }
 
 var hashers = sync.Pool{New: func() any {
@@ -83,11 +83,11 @@ func NewHasher(opt Options) *Hasher {
 	if opt.Checksums.Has(SHA1) {
 		h.sha1.Reset()
 	}
-	h.others = nil
-	if opt.Checksums&others != 0 {
+	h.rare = nil
+	if opt.Checksums&rareAlgorithms != 0 {
 		for _, a := range all {
-			if (opt.Checksums & others).Has(a) {
-				h.others = append(h.others, other{a, newHash(a)})
+			if (opt.Checksums & rareAlgorithms).Has(a) {
+				h.rare = append(h.rare, rareHash{a, newHash(a)})
 			}
 		}
 	}
@@ -97,9 +97,9 @@ func NewHasher(opt Options) *Hasher {
 // Release waits for what was fed and gives the hasher back to the pool; it must not be used after.
 func (h *Hasher) Release() {
 	h.md5.Close()
-	if h.side != nil {
-		h.side.stop()
-		h.side = nil
+	if h.worker != nil {
+		h.worker.stop()
+		h.worker = nil
 	}
 	hashers.Put(h)
 }
@@ -124,8 +124,8 @@ func (h *Hasher) blocks(p []byte, withMD5 bool) {
 	}
 }
 
-// slow says that something besides MD5 takes long.
-func (h *Hasher) slow() bool {
+// hasSlowHash says that something besides MD5 takes long.
+func (h *Hasher) hasSlowHash() bool {
 	return h.opt.SHA256 || h.opt.Checksums.Has(SHA1) || h.opt.Checksums.Has(SHA512)
 }
 
@@ -149,7 +149,7 @@ func (h *Hasher) block(b []byte, withMD5 bool) {
 	if s.Has(SHA1) {
 		h.sha1.Write(b)
 	}
-	for _, o := range h.others {
+	for _, o := range h.rare {
 		o.h.Write(b)
 	}
 }
@@ -167,10 +167,10 @@ func (h *Hasher) Sums() Sums {
 	if h.opt.Checksums.Has(SHA1) {
 		copy(s.sha1[:], h.sha1.Sum(h.buf[:0]))
 	}
-	for _, o := range h.others {
+	for _, o := range h.rare {
 		c := Checksum{Algorithm: o.a, Type: FullObject}
 		copy(c.Sum[:], o.h.Sum(h.buf[:0]))
-		s.others = append(s.others, c)
+		s.rare = append(s.rare, c)
 	}
 	return s
 }
@@ -198,7 +198,7 @@ func (s *Sums) Checksum(a Algorithm) Checksum {
 	case MD5:
 		copy(c.Sum[:], s.MD5[:])
 	default:
-		for _, o := range s.others {
+		for _, o := range s.rare {
 			if o.Algorithm == a {
 				return o
 			}

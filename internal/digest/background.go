@@ -7,20 +7,20 @@ import (
 	"minikv/internal/digest/md5lanes"
 )
 
-// side is a goroutine that feeds all digests of a Hasher except MD5,
+// hashWorker is a goroutine that feeds all digests of a Hasher except MD5,
 // beside its owner, who waits for it at the latest in Release.
-type side struct {
+type hashWorker struct {
 	work    chan []byte
 	pending sync.WaitGroup // pieces
 	ended   chan struct{}
 }
 
-// waitingPieces is how many pieces may wait for a side beside the one that it works on: few,
+// workerQueueLen is how many pieces may wait for a side beside the one that it works on: few,
 // so that Wait is short.
-const waitingPieces = 1
+const workerQueueLen = 1
 
-func newSide(write func(p []byte)) *side {
-	s := &side{work: make(chan []byte, waitingPieces), ended: make(chan struct{})}
+func newHashWorker(write func(p []byte)) *hashWorker {
+	s := &hashWorker{work: make(chan []byte, workerQueueLen), ended: make(chan struct{})}
 	go func() {
 		defer close(s.ended)
 		for p := range s.work {
@@ -31,12 +31,12 @@ func newSide(write func(p []byte)) *side {
 	return s
 }
 
-func (s *side) give(p []byte) {
+func (s *hashWorker) submit(p []byte) {
 	s.pending.Add(1)
 	s.work <- p
 }
 
-func (s *side) stop() {
+func (s *hashWorker) stop() {
 	close(s.work)
 	<-s.ended
 }
@@ -52,21 +52,21 @@ func (h *Hasher) Feed(p []byte) {
 	if h.opt.MD5 {
 		h.md5.Feed(p)
 	}
-	if !h.slow() {
+	if !h.hasSlowHash() {
 		h.blocks(p, false)
 		return
 	}
-	if h.side == nil {
-		h.side = newSide(func(p []byte) { h.blocks(p, false) })
+	if h.worker == nil {
+		h.worker = newHashWorker(func(p []byte) { h.blocks(p, false) })
 	}
-	h.side.give(p)
+	h.worker.submit(p)
 }
 
 // Mark splits Wait in two, so that MD5 can go on while more is fed. The bytes fed so far are hashed
 // when wait has returned. Any goroutine may call wait, before Release.
 func (h *Hasher) Mark() (wait func()) {
-	if h.side != nil {
-		h.side.pending.Wait()
+	if h.worker != nil {
+		h.worker.pending.Wait()
 	}
 	return h.md5.Mark()
 }
