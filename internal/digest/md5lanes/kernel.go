@@ -22,9 +22,9 @@ const (
 
 // The layout of a marshaled crypto/md5 hash: a magic, four words, a partial block, the length.
 const (
-	stateWords  = 4
-	stateLength = stateWords + 16 + md5.BlockSize
-	stateBytes  = stateLength + 8
+	wordsOffset  = 4
+	lengthOffset = wordsOffset + 16 + md5.BlockSize
+	stateBytes   = lengthOffset + 8
 )
 
 // scratch is the working memory of write.
@@ -44,15 +44,15 @@ func (k kernel) write(s *scratch, hashes []hash.Hash, pieces [][]byte) {
 	for i, h := range hashes {
 		head := len(pieces[i])
 		if k != scalar && len(hashes) > 1 && head >= 2*md5.BlockSize {
-			head = int(-be.Uint64(save(h, &s.states[count])[stateLength:]) % md5.BlockSize)
+			head = int(-be.Uint64(marshalState(h, &s.states[count])[lengthOffset:]) % md5.BlockSize)
 		}
 		h.Write(pieces[i][:head])
 		if pieces[i] = pieces[i][head:]; len(pieces[i]) == 0 {
 			continue
 		}
-		state := save(h, &s.states[count])
+		state := marshalState(h, &s.states[count])
 		for j := range s.words {
-			s.words[j][count] = be.Uint32(state[stateWords+4*j:])
+			s.words[j][count] = be.Uint32(state[wordsOffset+4*j:])
 		}
 		if whole := len(pieces[i]) &^ (md5.BlockSize - 1); count == 0 || whole < n {
 			n = whole
@@ -70,22 +70,22 @@ func (k kernel) write(s *scratch, hashes []hash.Hash, pieces [][]byte) {
 	for lane, i := range used[:count] {
 		state := s.states[lane][:]
 		for j := range s.words {
-			be.PutUint32(state[stateWords+4*j:], s.words[j][lane])
+			be.PutUint32(state[wordsOffset+4*j:], s.words[j][lane])
 		}
-		be.PutUint64(state[stateLength:], be.Uint64(state[stateLength:])+uint64(n))
+		be.PutUint64(state[lengthOffset:], be.Uint64(state[lengthOffset:])+uint64(n))
 		_ = hashes[i].(encoding.BinaryUnmarshaler).UnmarshalBinary(state) // correct checks that this works
 		pieces[i] = pieces[i][n:]
 	}
 }
 
-func save(h hash.Hash, to *[stateBytes]byte) []byte {
+func marshalState(h hash.Hash, to *[stateBytes]byte) []byte {
 	state, _ := h.(encoding.BinaryAppender).AppendBinary(to[:0]) // never fails
 	return state
 }
 
-// correct is a known-answer test. It hashes a different message in each lane, and compares the sums
-// with those of crypto/md5. That also verifies the layout of crypto/md5's state.
-func (k kernel) correct() bool {
+// selfTest is a known-answer test. It hashes a different message in each lane, and compares the
+// sums with those of crypto/md5. That also verifies the layout of crypto/md5's state.
+func (k kernel) selfTest() bool {
 	data := make([]byte, 1024)
 	for i := range data {
 		data[i] = byte(uint32(i*i+1) * 2654435761 >> 24)

@@ -29,7 +29,7 @@ const (
 )
 
 // bestKernel tests the kernels once.
-var bestKernel = sync.OnceValue(func() kernel { return choose(supported(), kernel.correct) })
+var bestKernel = sync.OnceValue(func() kernel { return choose(supported(), kernel.selfTest) })
 
 // Stream feeds a hash of crypto/md5 in the background. Not for concurrent use.
 type Stream struct {

@@ -51,7 +51,7 @@ func FuzzKernels(f *testing.F) {
 func TestKernelsPassTheKnownAnswerTest(t *testing.T) {
 	t.Log("kernels of this processor (1: AVX2, 2: AVX-512):", supported())
 	for _, k := range supported() {
-		require.True(t, k.correct(), "kernel %d", k)
+		require.True(t, k.selfTest(), "kernel %d", k)
 	}
 }
 
