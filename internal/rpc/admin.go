@@ -14,6 +14,8 @@ import (
 
 var adminDesc = &grpc.StreamDesc{ServerStreams: true}
 
+// admin serves the Admin method. Its first reply is empty, and shows the client that the leader has
+// accepted the operation.
 func (s *coordinatorServer) admin(ctx context.Context, ss grpc.ServerStream) error {
 	const op = "rpc.Admin"
 	var q coordpb.AdminRequest
@@ -38,6 +40,7 @@ func (s *coordinatorServer) admin(ctx context.Context, ss grpc.ServerStream) err
 	return sink.send(&coordpb.AdminReply{Step: &coordpb.AdminReply_Result{Result: answer}})
 }
 
+// adminSink is an ops.Sink that sends an operation's output to the client's stream.
 type adminSink struct{ ss grpc.ServerStream }
 
 func (a adminSink) send(m *coordpb.AdminReply) error {
@@ -52,10 +55,12 @@ func (a adminSink) Chunk(b []byte) error {
 	return a.send(&coordpb.AdminReply{Step: &coordpb.AdminReply_Chunk{Chunk: b}})
 }
 
-// Operate has the leader do an operation. It turns to another coordinator after an attempt
-// that surely began nothing, or, if the operation may be repeated, gave nothing.
-// errs.NotProposed: there was no leader, and it did not begin; errs.IndeterminateResult: it
-// may have been done, in part or whole.
+// Operate runs an admin operation on the leader. It tries another coordinator only if the last
+// attempt certainly did not start the operation, or if the operation is repeatable and has produced
+// no output.
+//
+// It returns errs.NotProposed if no leader was found and the operation did not start, and
+// errs.IndeterminateResult if the operation may have run, in part or completely.
 func (c *CoordinatorClient) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
 	defer cancel()
@@ -77,7 +82,8 @@ func (c *CoordinatorClient) Operate(ctx context.Context, op ops.Spec, request []
 			c.finder.hint(addr, a.status.leader)
 			err = errs.WrapKind(op.Name, errs.NotProposed, err)
 		case a.status.ran && !op.Repeatable() && (a.status.kind == errs.Timeout || a.status.kind == errs.Canceled):
-			return nil, errs.WrapKind(op.Name, errs.IndeterminateResult, err) // its deadline is ours, and its word of that came first
+			// The handler has the caller's deadline, and reported it before the caller noticed.
+			return nil, errs.WrapKind(op.Name, errs.IndeterminateResult, err)
 		case a.status.ran || a.sinkFailed:
 			return nil, errs.Wrap(op.Name, err)
 		default:
@@ -95,16 +101,16 @@ func (c *CoordinatorClient) Operate(ctx context.Context, op ops.Spec, request []
 	return nil, last
 }
 
-// adminCall is one attempt at one coordinator.
+// adminCall is one attempt to run an admin operation on one coordinator.
 type adminCall struct {
 	c    *CoordinatorClient
 	op   ops.Spec
 	sink ops.Sink
 
 	status     callStatus
-	sent       bool // the request may have reached it
-	accepted   bool // it was taken on
-	gotOutput  bool // events or bytes came
+	sent       bool // the request may have reached the coordinator
+	accepted   bool // the coordinator has accepted the operation
+	gotOutput  bool // an event or a chunk of output has arrived
 	sinkFailed bool
 }
 
@@ -119,7 +125,8 @@ func (a *adminCall) run(ctx context.Context, addr string, request []byte) ([]byt
 		a.status = callStatus{kind: errs.KindOf(err)}
 		return nil, err
 	}
-	// A frozen coordinator takes connections and never answers: the first message must come soon.
+	// A frozen coordinator accepts connections but never responds, so the first reply has a short
+	// timeout.
 	firstReply := time.AfterFunc(a.c.cfg.AttemptMax, k.cancel)
 	defer firstReply.Stop()
 	a.sent = true

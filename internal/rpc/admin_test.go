@@ -21,7 +21,7 @@ type recordingSink struct {
 func (g *recordingSink) Event(b []byte) error { g.events = append(g.events, string(b)); return g.fail }
 func (g *recordingSink) Chunk(b []byte) error { g.chunks += string(b); return g.fail }
 
-// mutatingOp is some operation of the leader that changes something.
+// mutatingOp is an arbitrary admin operation that runs on the leader and is not repeatable.
 var mutatingOp = ops.RaftAdd.Spec
 
 func TestOperateRunsOnLeader(t *testing.T) {
@@ -51,8 +51,8 @@ func TestOperateRunsOnLeader(t *testing.T) {
 	require.Equal(t, errs.NotProposed, errs.KindOf(err), "%v", err)
 }
 
-// TestOperateReturnsHandlerAndSinkErrors: what the handler says arrives as it left; who does not
-// listen any more ends it.
+// A handler's error reaches the caller with its kind and message, an error of the caller's sink
+// ends the operation, and an unknown operation is unsupported.
 func TestOperateReturnsHandlerAndSinkErrors(t *testing.T) {
 	c := newTrio(t)
 	c.nodes[0].operate = func(ctx context.Context, _ ops.Spec, _ []byte, sink ops.Sink) ([]byte, error) {
@@ -75,12 +75,11 @@ func TestOperateReturnsHandlerAndSinkErrors(t *testing.T) {
 	require.Equal(t, errs.Unsupported, errs.KindOf(err))
 }
 
-// TestInterruptedOperationIsNotRepeated: an operation that may have begun is not done again
-// elsewhere, unless asking twice is asking once.
+// An operation that is not repeatable and may have started is not run again on another coordinator.
 func TestInterruptedOperationIsNotRepeated(t *testing.T) {
 	c := newTrio(t)
 	var begun atomic.Int64
-	c.nodes[0].status = nil // says that it leads
+	c.nodes[0].status = nil // the default status claims leadership
 	asking, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i, n := range c.nodes {
@@ -99,8 +98,8 @@ func TestInterruptedOperationIsNotRepeated(t *testing.T) {
 	require.Equal(t, int64(1), begun.Load())
 }
 
-// TestTimedOutOperationIsIndeterminateUnlessRepeatable at the leader, whose deadline is the
-// caller's, may have been done, unless it changes nothing.
+// The leader has the caller's deadline, and may report a timeout or cancellation itself. The
+// operation may then have run, so its result is indeterminate unless it is repeatable.
 func TestTimedOutOperationIsIndeterminateUnlessRepeatable(t *testing.T) {
 	for _, kind := range []errs.Kind{errs.Timeout, errs.Canceled} {
 		for _, x := range []struct {

@@ -14,22 +14,23 @@ import (
 	"minikv/internal/errs"
 )
 
-// authGate decides who may call what (R1). It stands where a stream begins, before any
-// message of it is read.
+// authGate authenticates and authorizes gRPC calls (R1). It runs when a stream begins, before any
+// message of the stream is read.
 type authGate struct{ log *Refusals }
 
-// unknownMethod refuses a method without a row. Callers recognize an older node by this text.
+// unknownMethod is the message that refuses a method that is not in the rules table. Callers
+// recognize a node of an older release by this text.
 const unknownMethod = "no one may call this method"
 
 type callerKey struct{}
 
-// Caller is who makes the call that a handler's ctx belongs to.
+// Caller returns the identity of the calling node from a handler's context.
 func Caller(ctx context.Context) (certs.Identity, bool) {
 	id, ok := ctx.Value(callerKey{}).(certs.Identity)
 	return id, ok
 }
 
-// tap lets a stream begin, with its caller in ctx.
+// tap admits or refuses a new gRPC stream. It returns a context that holds the caller's identity.
 func (g authGate) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
 	id, err := g.authorize(ctx, info)
 	if err != nil {
@@ -44,6 +45,7 @@ func (g authGate) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	return context.WithValue(ctx, callerKey{}, id), nil
 }
 
+// authorize checks the call's proof of the cluster secret and the caller's role.
 func (g authGate) authorize(ctx context.Context, info *tap.Info) (certs.Identity, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -68,8 +70,8 @@ func (g authGate) authorize(ctx context.Context, info *tap.Info) (certs.Identity
 	return a.session.Peer, nil
 }
 
-// handlerContext is what every handler starts with: the gate was passed, and there is a deadline
-// (R2).
+// handlerContext returns the context for a handler. It verifies that the call has passed authGate,
+// attaches the caller's trace, and adds the method's timeout if there is no deadline (R2).
 func handlerContext(ctx context.Context, method string) (context.Context, context.CancelFunc, error) {
 	if _, ok := Caller(ctx); !ok {
 		return nil, nil, status.Error(codes.Unauthenticated, "the call was not authenticated")
@@ -100,7 +102,7 @@ func streamServer(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, ha
 	return handler(srv, contextStream{ss, ctx})
 }
 
-// contextStream is a server stream with another context.
+// contextStream is a server stream whose context has been replaced.
 type contextStream struct {
 	grpc.ServerStream
 	ctx context.Context
@@ -108,7 +110,8 @@ type contextStream struct {
 
 func (s contextStream) Context() context.Context { return s.ctx }
 
-// recoverPanic makes a panic of a handler an error: one broken request must not end the node.
+// recoverPanic, when deferred, turns a handler's panic into an error, so that one bad request
+// cannot crash the node.
 func recoverPanic(log *zap.Logger, method string, err *error) {
 	if r := recover(); r != nil {
 		log.Error("a handler panicked", zap.String("method", method), zap.Any("panic", r), zap.Stack("stack"))

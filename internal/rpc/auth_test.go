@@ -26,7 +26,7 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// TestServicesMatchProtoFiles: the descriptions of services are written by hand.
+// The service descriptions and the rules table are written by hand, and must match the proto files.
 func TestServicesMatchProtoFiles(t *testing.T) {
 	declared := map[string]bool{}
 	for _, f := range []protoreflect.FileDescriptor{volumepb.File_volume_proto, coordpb.File_coordinator_proto, rpcpb.File_rpc_proto} {
@@ -57,13 +57,14 @@ func TestServicesMatchProtoFiles(t *testing.T) {
 	require.Equal(t, declared, ruled)
 }
 
-// countingServer is a server of everything, TLS or not, which counts the handlers that run.
+// countingServer is a server with all services, with or without TLS, that counts the handlers that
+// run.
 type countingServer struct {
 	addr string
 	ca   *testCA
 	vol  *memVolume
 	co   *memCoordinator
-	// rogue counts calls of a service that the table does not know.
+	// rogue counts the calls of a service that is not in the rules table.
 	rogue   atomic.Int64
 	methods []string
 }
@@ -100,8 +101,8 @@ func newCountingServer(t *testing.T, ca *testCA) *countingServer {
 
 func (g *countingServer) ran() int64 { return g.vol.calls.Load() + g.co.calls.Load() + g.rogue.Load() }
 
-// callMethodCode calls a method as a stranger's gRPC would, with a message that every method can
-// parse, and gives the code.
+// callMethodCode calls a method over a plain gRPC stream, with a request that the method accepts,
+// and returns the status code.
 func callMethodCode(t *testing.T, conn *grpc.ClientConn, method string) codes.Code {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -148,11 +149,11 @@ func sendAndGetCode(ss grpc.ClientStream, m any) codes.Code {
 	}
 }
 
-// rawClient is a client built of parts that Pool would refuse to put together.
+// rawClient builds gRPC clients with combinations of credentials that Pool does not allow.
 type rawClient struct {
 	cfg   *secure.Config
-	creds credentials.TransportCredentials // nil: ours
-	proof credentials.PerRPCCredentials    // nil: none
+	creds credentials.TransportCredentials // if nil, the handshake of package secure is used
+	proof credentials.PerRPCCredentials    // if nil, calls carry no proof
 }
 
 func (s rawClient) dial(t *testing.T, addr string) *grpc.ClientConn {
@@ -170,7 +171,7 @@ func (s rawClient) dial(t *testing.T, addr string) *grpc.ClientConn {
 	return conn
 }
 
-// fixedProof sends the same bytes with every call.
+// fixedProof sends the same bytes as the proof of every call.
 type fixedProof string
 
 func (f fixedProof) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
@@ -179,7 +180,7 @@ func (f fixedProof) GetRequestMetadata(context.Context, ...string) (map[string]s
 
 func (fixedProof) RequireTransportSecurity() bool { return false }
 
-// stolenProof makes the proof of another method of the same connection.
+// stolenProof sends a proof that is valid on the connection, but for another method.
 type stolenProof struct{ of string }
 
 func (p stolenProof) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
@@ -193,8 +194,7 @@ func (p stolenProof) GetRequestMetadata(ctx context.Context, _ ...string) (map[s
 
 func (stolenProof) RequireTransportSecurity() bool { return false }
 
-// TestEveryMethodIsGuarded walks all methods that a server of everything has, and all ways not to
-// be allowed to call them (I16).
+// Every method of a server refuses every kind of unauthenticated or unauthorized caller (I16).
 func TestEveryMethodIsGuarded(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		g := newCountingServer(t, ca)
@@ -218,7 +218,7 @@ func TestEveryMethodIsGuarded(t *testing.T) {
 		if ca != nil {
 			other := newTestCA(t)
 			wrongCA := *all
-			wrongCA.TLS = other.source(t, all.Self, ca) // trusts ours, is of another
+			wrongCA.TLS = other.source(t, all.Self, ca) // trusts the server's CA, but is signed by another
 			noCert := *all
 			noCert.TLS = nil
 			strangers["another CA"] = struct {
@@ -262,8 +262,8 @@ func TestEveryMethodIsGuarded(t *testing.T) {
 	})
 }
 
-// unverifiedCreds is a client that does not know the secret and does not care who the server is: it
-// says hello as the documentation draws it and goes on whatever the answer is.
+// unverifiedCreds are the credentials of a client that does not know the secret. It sends a
+// well-formed hello, and continues without verifying the server's response.
 type unverifiedCreds struct {
 	credentials.TransportCredentials
 	tls *tls.Config
@@ -287,8 +287,8 @@ func (c unverifiedCreds) ClientHandshake(ctx context.Context, _ string, conn net
 
 func (c unverifiedCreds) Clone() credentials.TransportCredentials { return c }
 
-// TestFailedAuthenticationIsReportedAsAccessDenied: who dials learns that it is not trusted, not
-// only that nothing answers.
+// A failed authentication is reported as errs.AccessDenied with its reason, not merely as an
+// unavailable peer.
 func TestFailedAuthenticationIsReportedAsAccessDenied(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		g := newCountingServer(t, ca)
@@ -298,7 +298,7 @@ func TestFailedAuthenticationIsReportedAsAccessDenied(t *testing.T) {
 		cfg.Secret = secretOf(t, "another secret, long enough")
 		c, err := NewVolumeClient(newPool(t, &cfg), g.addr, "", VolumeRef{})
 		require.NoError(t, err)
-		for range 10 { // also when the peer is no longer asked, for it has not answered of late
+		for range 10 { // enough calls to open the circuit breaker
 			_, err = c.Stats(ctx)
 			require.True(t, errs.Is(err, errs.AccessDenied), "%v", err)
 			require.ErrorContains(t, err, "a different cluster secret")

@@ -17,7 +17,7 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// cpuTime is what this process has used, user and system.
+// cpuTime returns the user and system CPU time that this process has used.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -26,12 +26,13 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// perGB reports the CPU seconds of both ends together for each 10^9 bytes.
+// perGB benchmarks run, and reports the CPU seconds that client and server together use for each
+// 10^9 bytes.
 func perGB(b *testing.B, size int, run func() error) {
 	b.Helper()
 	b.SetBytes(int64(size))
 	b.ReportAllocs()
-	if err := run(); err != nil { // connects, warms pools
+	if err := run(); err != nil { // connect and warm up the buffer pools
 		b.Fatal(err)
 	}
 	began := cpuTime()
@@ -44,7 +45,7 @@ func perGB(b *testing.B, size int, run func() error) {
 	b.ReportMetric(used.Seconds()/(float64(b.N)*float64(size)/1e9), "cpu-s/GB")
 }
 
-// discardVolume takes blobs and keeps nothing; it reads zeros.
+// discardVolume discards prepared blobs. Its reads succeed without touching the buffer.
 type discardVolume struct{ *memVolume }
 
 func (discardVolume) Prepare(context.Context, object.BlobID, object.Epochs, [][]byte) (bool, error) {
@@ -101,8 +102,8 @@ func BenchmarkStream(b *testing.B) {
 	}
 }
 
-// protoPeer is a plain gRPC server and client that move blobs as protobuf, as one would
-// without package rpc.
+// protoPeer returns a connection to a plain gRPC server that receives blobs as protobuf messages.
+// It is the baseline for the transport of this package.
 func protoPeer(b *testing.B) *grpc.ClientConn {
 	desc := grpc.ServiceDesc{ServiceName: "bench", HandlerType: (*any)(nil), Streams: []grpc.StreamDesc{{
 		StreamName: "Prepare", ClientStreams: true, Handler: func(_ any, ss grpc.ServerStream) error {
@@ -147,7 +148,7 @@ func protoPrepare(ctx context.Context, conn *grpc.ClientConn, data []byte) error
 	return ss.RecvMsg(&volumepb.PrepareReply{})
 }
 
-// BenchmarkPropose is a small call there and back, 16 callers.
+// BenchmarkPropose measures the round trip of a small call, with 8 concurrent callers per CPU.
 func BenchmarkPropose(b *testing.B) {
 	addr := serve(b, ServerConfig{Security: node(b, nil, "c1", coordinator)}, func(s *Server) {
 		RegisterCoordinator(s, (&memCoordinator{}).local())
@@ -165,7 +166,7 @@ func BenchmarkPropose(b *testing.B) {
 	})
 }
 
-// BenchmarkHandshake is what a new connection costs both ends.
+// BenchmarkHandshake measures the cost of a new connection for client and server together.
 func BenchmarkHandshake(b *testing.B) {
 	for name, ca := range map[string]*testCA{"plaintext": nil, "tls": newTestCA(b)} {
 		b.Run(name, func(b *testing.B) {

@@ -7,17 +7,17 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// bufferPool is the pool of all messages and of gRPC's receive buffers. gRPC's own pool clears
-// every buffer it hands out, which for blobs is one more pass over memory; whoever takes a buffer
-// here writes all of it before it is read.
+// bufferPool holds the buffers for all messages, including gRPC's receive buffers. gRPC's own pool
+// clears every buffer that it returns, which costs an extra pass over each blob. bufferPool does
+// not, so the user of a buffer must overwrite it before reading it.
 type bufferPool struct {
-	classes [classMax + 1]sync.Pool // by power of two
+	classes [classMax + 1]sync.Pool // indexed by size class
 }
 
-// Capacities are powers of two with room for a frame's header: 2^k + frameHeaderLen.
+// A buffer of size class k has the capacity 2^k + frameHeaderLen, so that a frame header fits in.
 const (
-	classMin = 8  // smaller ones are not worth pooling
-	classMax = 20 // FrameMax
+	classMin = 8  // smaller buffers are not worth a class of their own
+	classMax = 20 // 2^classMax is FrameMax
 )
 
 var buffers bufferPool
@@ -26,7 +26,7 @@ var _ mem.BufferPool = &buffers
 
 func classOf(n int) int { return max(bits.Len(uint(max(n-frameHeaderLen, 1)-1)), classMin) }
 
-// Get gives a buffer of n bytes with any content.
+// Get returns a buffer of n bytes whose content is undefined.
 func (p *bufferPool) Get(n int) *[]byte {
 	k := classOf(n)
 	if k > classMax {
@@ -41,8 +41,8 @@ func (p *bufferPool) Get(n int) *[]byte {
 	return &b
 }
 
-// Put takes back a buffer that no one uses any more; others than Get's are left to the garbage
-// collector.
+// Put returns an unused buffer to the pool. A buffer whose capacity matches no size class is left
+// to the garbage collector.
 func (p *bufferPool) Put(b *[]byte) {
 	n := cap(*b)
 	if k := classOf(n); k <= classMax && n == 1<<k+frameHeaderLen {

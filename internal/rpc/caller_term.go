@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// headerTerm goes with the reads of a node that has a coordinator: that coordinator's current term
-// (u64, little-endian) and its incarnation. It saves the leader from asking for the same. Leaders
-// that do not know the header ignore it.
+// headerTerm is the gRPC header that a node with a coordinator sends with its reads. It holds that
+// coordinator's current Raft term (u64, little-endian) and its incarnation, so that the leader need
+// not ask that coordinator to confirm the term. Leaders that do not know the header ignore it.
 const headerTerm = "mkv-term-bin"
 
 // SendTerm makes reads carry the current term of this node's coordinator.
@@ -17,8 +17,9 @@ func (c *CoordinatorClient) SendTerm(current func() (incarnation string, term ui
 	c.currentTerm.Store(&current)
 }
 
-// withTerm must be called for each attempt, after all the queries of the call have arrived: an
-// earlier term says nothing about who leads now.
+// withTerm adds headerTerm to ctx. It must be called for each attempt, after all the queries of the
+// call have arrived, because a term that was read earlier does not prove which coordinator is the
+// leader.
 func (c *CoordinatorClient) withTerm(ctx context.Context) context.Context {
 	current := c.currentTerm.Load()
 	if current == nil {
@@ -28,8 +29,9 @@ func (c *CoordinatorClient) withTerm(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, headerTerm, string(binary.LittleEndian.AppendUint64(nil, term))+incarnation)
 }
 
-// confirmedByCaller returns the context for the queries of a call, and whether the caller's term
-// makes a round of confirmations unnecessary. Only a coordinator can confirm a term.
+// confirmedByCaller returns the context for the queries of a call. It also reports whether the term
+// in headerTerm lets the leader skip asking the voters to confirm its leadership. The header counts
+// only if the caller has the coordinator role.
 func (s *coordinatorServer) confirmedByCaller(ctx context.Context) (context.Context, bool) {
 	v := metadata.ValueFromIncomingContext(ctx, headerTerm)
 	caller, _ := Caller(ctx)

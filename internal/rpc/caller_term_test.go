@@ -12,7 +12,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Every read carries the term of the moment when it is sent, and only a coordinator's term counts.
+// Every read carries the caller's Raft term from the moment when it is sent. The server uses the
+// term only if the caller is a coordinator.
 func TestReadsCarryTheCallersTerm(t *testing.T) {
 	type termKey struct{}
 	co := (&memCoordinator{read: func(ctx context.Context, _ *metapb.Query) (*metapb.Answer, error) {

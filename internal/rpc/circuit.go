@@ -7,27 +7,29 @@ import (
 	"minikv/internal/pace"
 )
 
-// Bounds of a circuit. It opens for no longer than failover may take notice of.
+// Limits of the circuit breaker. It stays open only briefly, so that it does not delay a failover.
 const (
+	// circuitFailures is the number of consecutive failures that opens the circuit.
 	circuitFailures = 3
 	circuitMin      = 50 * time.Millisecond
 	circuitMax      = time.Second
-	slowMin         = 500 * time.Millisecond // a call that times out sooner says nothing of the peer
+	// A call that times out in less than slowMin does not count as a failure of the peer.
+	slowMin = 500 * time.Millisecond
 )
 
-// circuit remembers that a peer does not answer, so that callers turn to another one at once
-// instead of waiting. Closed: calls pass. Open: calls fail. After a while one call is let through;
-// it closes the circuit or opens it for longer.
+// circuit is the circuit breaker of one peer. It opens when the peer stops responding, so that
+// calls fail immediately and callers can try another peer. After a pause it lets one probe call
+// through, which either closes the circuit or opens it for longer.
 type circuit struct {
 	now func() time.Time
 
-	mu       sync.Mutex // guards what follows
-	failures int        // in a row
-	until    time.Time  // open until then; zero: closed
+	mu       sync.Mutex // guards the fields below
+	failures int        // consecutive failures
+	until    time.Time  // end of the open period; zero while the circuit is closed
 	probing  bool
 }
 
-// allow says whether a call may be made. Each allowed call ends with done.
+// allow reports whether a call may be made. If it returns true, the caller must call done.
 func (c *circuit) allow() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,13 +43,13 @@ func (c *circuit) allow() bool {
 	return true
 }
 
-// outcome of a call, as far as it tells about the peer.
+// outcome is what the end of a call shows about the health of the peer.
 type outcome int
 
 const (
-	answered     outcome = iota // whatever the answer was
-	unanswered                  // broken, refused or too late
-	inconclusive                // the caller gave up
+	answered     outcome = iota // the peer responded, possibly with an error
+	unanswered                  // the connection failed or was refused, or the call timed out
+	inconclusive                // the caller gave up, or a stale data connection failed
 )
 
 func (c *circuit) done(o outcome) {
@@ -66,7 +68,7 @@ func (c *circuit) done(o outcome) {
 	}
 }
 
-// isOpen says whether calls fail at once now.
+// isOpen reports whether the circuit is open, so that calls fail immediately.
 func (c *circuit) isOpen() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,7 +15,7 @@ func TestCircuit(t *testing.T) {
 	fail()
 	require.False(t, c.isOpen())
 	require.True(t, c.allow())
-	c.done(answered) // in between: counting begins anew
+	c.done(answered) // a response resets the failure count
 	fail()
 	fail()
 	fail()

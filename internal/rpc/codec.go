@@ -9,46 +9,48 @@ import (
 	"minikv/internal/errs"
 )
 
-// codec writes frames as they are and everything else as protobuf. Both ends force it, so that the
-// content type, which a caller chooses, decides nothing.
+// codec is the gRPC codec of this package. It passes blob frames through unchanged, and encodes
+// other messages as protobuf. Both ends force this codec, so the content type that a caller sends
+// has no effect.
 type codec struct{}
 
 var _ encoding.CodecV2 = codec{}
 
-// Name is that of the usual codec: to the outside this is ordinary gRPC.
+// Name returns the name of gRPC's default codec, so that the traffic looks like ordinary gRPC.
 func (codec) Name() string { return "proto" }
 
-// outFrame is a frame to be sent: a buffer of the pool that starts with the header.
-// Marshal gives it to gRPC.
+// outFrame is a frame to be sent. Its buffer comes from the pool and starts with the header.
+// codec.Marshal passes ownership of the buffer to gRPC.
 type outFrame struct {
 	buf *[]byte
 }
 
-// newOutFrame takes a buffer for a piece of n bytes.
+// newOutFrame returns a frame with room for n bytes of blob data.
 func newOutFrame(n int) outFrame { return outFrame{buffers.Get(frameHeaderLen + n)} }
 
-// data is where the bytes go.
+// data returns the part of the frame's buffer that follows the header.
 func (f outFrame) data() []byte { return (*f.buf)[frameHeaderLen:] }
 
-// setHeader writes the header around the first n bytes of data, whose checksum is crc.
+// setHeader truncates the frame to n bytes of data, whose checksum is crc, and writes its header.
 func (f outFrame) setHeader(h frameHeader, n int, crc uint32) {
 	*f.buf = (*f.buf)[:frameHeaderLen+n]
 	h.length, h.crc = uint32(n), crc
 	h.put((*f.buf)[:frameHeaderLen])
 }
 
-// drop gives a frame back that is not sent.
+// drop returns the buffer of a frame that will not be sent to the pool.
 func (f outFrame) drop() { buffers.Put(f.buf) }
 
-// inFrame is a frame that came: the header, and the bytes, still in gRPC's buffers, of which
-// it holds references.
+// inFrame is a received frame. Its data stays in gRPC's buffers, to which it holds references until
+// free is called.
 type inFrame struct {
 	frameHeader
 	pieces mem.BufferSlice
 	skip   int // bytes of pieces[0] that belong to the header
 }
 
-// appendTo appends the pieces, checked, to list; they live until free.
+// appendTo appends the slices that hold the frame's data to list, and verifies their checksum. The
+// slices are valid until free is called.
 func (f *inFrame) appendTo(list [][]byte) ([][]byte, error) {
 	crc := uint32(0)
 	for i, p := range f.pieces {
@@ -65,7 +67,8 @@ func (f *inFrame) appendTo(list [][]byte) ([][]byte, error) {
 	return list, f.check(crc)
 }
 
-// copyTo copies the bytes to dst, which is long enough, and checks the copy.
+// copyTo copies the frame's data to dst, which must be long enough, and verifies the checksum of
+// the copy.
 func (f *inFrame) copyTo(dst []byte) error {
 	crc, n := uint32(0), 0
 	for i, p := range f.pieces {
@@ -87,18 +90,18 @@ func (f *inFrame) check(crc uint32) error {
 	return nil
 }
 
-// free lets go of the bytes.
+// free releases the frame's references to gRPC's buffers.
 func (f *inFrame) free() {
 	f.pieces.Free()
 	f.pieces = nil
 }
 
-// Marshal takes over an outFrame's buffer.
+// Marshal encodes v. If v is an outFrame, gRPC takes ownership of its buffer.
 func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case outFrame:
 		return mem.BufferSlice{mem.NewBuffer(m.buf, &buffers)}, nil
-	case mem.Buffer: // frames that their sender keeps a reference to
+	case mem.Buffer: // encoded frames; the sender keeps its own reference
 		m.Ref()
 		return mem.BufferSlice{m}, nil
 	case *outCall:
@@ -116,7 +119,7 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	return nil, errs.E("rpc.codec", errs.Other, "can't send a %T", v)
 }
 
-// Unmarshal leaves an inFrame's bytes in the buffers they came in.
+// Unmarshal decodes data into v. The data of an inFrame is not copied, but stays in gRPC's buffers.
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *inFrame:

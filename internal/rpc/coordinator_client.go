@@ -17,30 +17,32 @@ import (
 	"minikv/proto/metapb"
 )
 
-// attemptMax is how long one coordinator is waited for before another one is asked: a frozen
-// leader takes connections and never answers, and failover has 5 s. It ends sooner when another
-// one says that it leads.
+// attemptMax is how long a client waits for one coordinator before it tries another. A frozen
+// leader accepts connections but never responds, and a failover must complete within 5 s. An
+// attempt ends sooner if another coordinator reports that it is the leader.
 const attemptMax = 2 * time.Second
 
-// CoordinatorConfig of a CoordinatorClient; the zero value works.
+// CoordinatorConfig configures a CoordinatorClient. The zero value is valid.
 type CoordinatorConfig struct {
-	AttemptMax time.Duration // of one proposal or read at one coordinator; 0: 2 s
+	// AttemptMax is the timeout of one proposal or read at one coordinator. The default is 2 s.
+	AttemptMax time.Duration
 }
 
-// CoordinatorClient is the coordinators of other nodes, of which it finds the one that
-// leads. For concurrent use.
+// CoordinatorClient calls the coordinators on other nodes. It finds the leader and follows changes
+// of leadership. It is safe for concurrent use.
 type CoordinatorClient struct {
 	pool   *Pool
 	cfg    CoordinatorConfig
 	finder leaderFinder
 
-	currentTerm atomic.Pointer[func() (string, uint64)] // nil: this node has no coordinator
+	currentTerm atomic.Pointer[func() (string, uint64)] // set by SendTerm; nil if this node has no coordinator
 
 	reads     share.Turns[*sharedRead]
 	proposals share.Turns[*sharedProposal]
 }
 
-// NewCoordinatorClient names the coordinators by host:port of their RPC.
+// NewCoordinatorClient returns a client for the coordinators at the given RPC addresses
+// (host:port).
 func NewCoordinatorClient(p *Pool, cfg CoordinatorConfig, addrs ...string) *CoordinatorClient {
 	if cfg.AttemptMax == 0 {
 		cfg.AttemptMax = attemptMax
@@ -51,18 +53,22 @@ func NewCoordinatorClient(p *Pool, cfg CoordinatorConfig, addrs ...string) *Coor
 	return c
 }
 
-// Addresses are the coordinators' host:port.
+// Addresses returns the RPC addresses of the known coordinators, both configured and discovered.
 func (c *CoordinatorClient) Addresses() []string { return c.finder.all() }
 
 func (c *CoordinatorClient) peer(addr string) (*Peer, error) {
 	return c.pool.Peer(addr, secure.Expect{Roles: certs.Roles(certs.Coordinator)})
 }
 
-// Propose has the leader decide the command. errs.NotLeader, errs.NotProposed, errs.StorageFull: it
-// surely never was proposed by this call and never will be. errs.Invalid, errs.LimitExceeded,
-// errs.Outdated: nor will it be by another call. errs.IndeterminateResult: no one knows; asking
-// again with the same session and sequence is safe. There are no other kinds. It turns to another
-// coordinator only after an attempt that surely proposed nothing.
+// Propose sends a command to the leader and returns its result. It tries another coordinator only
+// after an attempt that certainly proposed nothing. Its errors have only these kinds:
+//
+//   - errs.NotLeader, errs.NotProposed and errs.StorageFull mean that this call did not propose the
+//     command and never will.
+//   - errs.Invalid, errs.LimitExceeded and errs.Outdated mean the same, and that another call would
+//     fail too.
+//   - errs.IndeterminateResult means that the outcome is unknown. It is safe to retry with the same
+//     session and sequence number.
 func (c *CoordinatorClient) Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	if p := shareableCommand(cmd); p != nil {
 		return c.proposeShared(ctx, p)
@@ -70,6 +76,7 @@ func (c *CoordinatorClient) Propose(ctx context.Context, cmd *metapb.Command) (*
 	return c.proposeAlone(ctx, cmd)
 }
 
+// proposeAlone proposes cmd in a call that it shares with no other command.
 func (c *CoordinatorClient) proposeAlone(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	var last error
 	for range c.finder.attempts() {
@@ -108,7 +115,8 @@ func (c *CoordinatorClient) proposeAlone(ctx context.Context, cmd *metapb.Comman
 	return nil, last
 }
 
-// noLeaderKind is the kind of a proposal that found no leader.
+// noLeaderKind returns the error kind for a proposal that found no leader. err is the error of the
+// search, and last is that of the previous attempt, if any.
 func noLeaderKind(last, err error) errs.Kind {
 	if errs.Is(err, errs.NotLeader) || (last != nil && errs.Is(last, errs.NotLeader)) {
 		return errs.NotLeader
@@ -116,6 +124,7 @@ func noLeaderKind(last, err error) errs.Kind {
 	return errs.NotProposed
 }
 
+// callOnce makes one call to the coordinator at addr. Its results are those of Peer.callOnce.
 func (c *CoordinatorClient) callOnce(ctx context.Context, addr, method string, req, resp proto.Message) (callStatus, bool, error) {
 	p, err := c.peer(addr)
 	if err != nil {
@@ -127,8 +136,8 @@ func (c *CoordinatorClient) callOnce(ctx context.Context, addr, method string, r
 	return p.callOnce(ctx, method, req, resp)
 }
 
-// callLeader has the leader answer; it may be asked again, so it is, wherever the leader may be by
-// now.
+// callLeader calls an idempotent method on the leader. If the coordinator that it calls is not the
+// leader or does not respond, it finds the leader again and repeats the call.
 func (c *CoordinatorClient) callLeader(ctx context.Context, method string, req, resp proto.Message) error {
 	var last error
 	for range c.finder.attempts() {
@@ -146,8 +155,9 @@ func (c *CoordinatorClient) callLeader(ctx context.Context, method string, req, 
 		case err == nil:
 			return nil
 		case (r.kind == errs.Timeout || r.kind == errs.Canceled) && ctx.Err() == nil:
-			// The attempt ended, not the caller's context. The coordinator has the same deadline, and
-			// may report it first: that happens when it waits for voters that hold an election.
+			// The attempt's context has ended, but the caller's has not. The coordinator has the same
+			// deadline and may report it first, which happens when it waits for voters that are holding an
+			// election.
 			c.finder.suspect(addr)
 			err = errs.WrapKind(opOf(method), errs.Unavailable, err)
 		case !c.recordLeaderFailure(addr, r):
@@ -162,8 +172,9 @@ func (c *CoordinatorClient) callLeader(ctx context.Context, method string, req, 
 	return last
 }
 
-// recordLeaderFailure notes what the end of a call says of who leads. False: nothing, the leader
-// has answered.
+// recordLeaderFailure updates the leader finder after a failed call to addr. It reports whether the
+// failure suggests that addr is not the leader. It returns false for an ordinary error from the
+// leader.
 func (c *CoordinatorClient) recordLeaderFailure(addr string, r callStatus) bool {
 	switch {
 	case r.ran && r.kind == errs.NotLeader:
@@ -171,12 +182,14 @@ func (c *CoordinatorClient) recordLeaderFailure(addr string, r callStatus) bool 
 	case r.ran && r.kind != errs.Unavailable:
 		return false
 	default:
-		c.finder.suspect(addr) // it does not answer, or has lost its quorum, perhaps to another leader
+		// The coordinator is not responding, or has lost its quorum, perhaps to another leader.
+		c.finder.suspect(addr)
 	}
 	return true
 }
 
-// Read answers q linearizably. errs.NotLeader, errs.Unavailable: ask again.
+// Read runs the query q linearizably on the leader. After errs.NotLeader or errs.Unavailable, the
+// caller should retry.
 func (c *CoordinatorClient) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	if shareable(q) {
 		return c.readShared(ctx, q)
@@ -192,7 +205,7 @@ func (c *CoordinatorClient) readAlone(ctx context.Context, q *metapb.Query) (*me
 	return a, nil
 }
 
-// RunStates tells whether the runs are alive, in order.
+// RunStates returns the state of each run, such as alive or dying, in the order of bases.
 func (c *CoordinatorClient) RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error) {
 	q := &metapb.RunStatesQuery{Bases: make([][]byte, len(bases))}
 	for i := range bases {
@@ -208,7 +221,7 @@ func (c *CoordinatorClient) RunStates(ctx context.Context, bases []object.RunBas
 	return a, nil
 }
 
-// Join makes a node a member.
+// Join asks the leader to add a node to the cluster.
 func (c *CoordinatorClient) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
 	a := &coordpb.JoinReply{}
 	if err := c.callLeader(ctx, methodJoin, r, a); err != nil {
@@ -217,7 +230,7 @@ func (c *CoordinatorClient) Join(ctx context.Context, r *coordpb.JoinRequest) (*
 	return a, nil
 }
 
-// Heartbeat tells the leader how the node's volumes are.
+// Heartbeat sends the state of this node's volumes to the leader.
 func (c *CoordinatorClient) Heartbeat(ctx context.Context, r *coordpb.HeartbeatRequest) (*coordpb.HeartbeatReply, error) {
 	a := &coordpb.HeartbeatReply{}
 	if err := c.callLeader(ctx, methodHeartbeat, r, a); err != nil {
@@ -226,7 +239,7 @@ func (c *CoordinatorClient) Heartbeat(ctx context.Context, r *coordpb.HeartbeatR
 	return a, nil
 }
 
-// Nodes asks the leader which nodes it has heard of.
+// Nodes returns the nodes that are known to the leader.
 func (c *CoordinatorClient) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	a := &coordpb.NodesReply{}
 	if err := c.callLeader(ctx, methodNodes, &coordpb.NodesRequest{}, a); err != nil {
@@ -235,7 +248,7 @@ func (c *CoordinatorClient) Nodes(ctx context.Context) (*coordpb.NodesReply, err
 	return a, nil
 }
 
-// Report tells the leader of replicas that are bad, and of volumes that have started.
+// Report notifies the leader of missing or damaged replicas, and of volumes that have started.
 func (c *CoordinatorClient) Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
 	a := &coordpb.ReportReply{}
 	if err := c.callLeader(ctx, methodReport, r, a); err != nil {
@@ -244,8 +257,9 @@ func (c *CoordinatorClient) Report(ctx context.Context, r *coordpb.ReportRequest
 	return a, nil
 }
 
-// StatusOf asks one coordinator how it is; any answers. One that answers where the group knows
-// another one is asked again if the name has moved.
+// StatusOf returns the status of the coordinator at addr, which need not be the leader. If the
+// reply lists another incarnation for addr than the one that responded, StatusOf resolves the host
+// name again, and repeats the call if the name has moved to another machine.
 func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb.StatusReply, error) {
 	p, err := c.peer(addr)
 	if err != nil {
@@ -263,19 +277,22 @@ func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb
 	return a, nil
 }
 
+// isWrongIncarnation reports whether the Raft configuration in a lists another incarnation for addr
+// than the coordinator that sent a.
 func isWrongIncarnation(a *coordpb.StatusReply, addr string) bool {
 	return slices.ContainsFunc(a.Servers, func(s *coordpb.Server) bool { return s.Address == addr && s.Incarnation != a.Incarnation })
 }
 
-// Mistaken says that another node than the one meant answers at addr: its name is looked up again.
+// Mistaken records that an unexpected node responded at addr. The host name is resolved again in
+// the background, and the connection is closed if the name has moved to another machine.
 func (c *CoordinatorClient) Mistaken(addr string) {
 	if p, err := c.peer(addr); err == nil {
 		p.resolver.recheckAsync()
 	}
 }
 
-// Confirm asks the coordinator at addr whether it is of the incarnation and its
-// current term is term.
+// Confirm returns nil if the coordinator at addr has the given incarnation and its current Raft
+// term is term.
 func (c *CoordinatorClient) Confirm(ctx context.Context, addr, incarnation string, term uint64) error {
 	p, err := c.peer(addr)
 	if err != nil {

@@ -12,51 +12,58 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Coordinator decides and answers; coordinator.Coordinator does.
+// Coordinator executes metadata commands and queries. coordinator.Coordinator implements it.
 type Coordinator interface {
-	// Propose has the command applied and gives its recorded result; refusals are results.
+	// Propose applies a command and returns its recorded result. A refusal by the state machine is a
+	// result, not an error.
+	//
 	// errs.NotLeader, errs.NotProposed, errs.StorageFull, errs.Invalid, errs.LimitExceeded and
-	// errs.Unsupported: it surely never was and never will be proposed. Any other kind: it may take
-	// effect, now or later.
+	// errs.Unsupported mean that the command was not proposed and never will be. After any other
+	// error, it may have taken effect or may do so later.
 	Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error)
-	// Read answers linearizably. errs.NotLeader, errs.Unavailable: ask again, perhaps elsewhere.
+	// Read runs a query linearizably. After errs.NotLeader or errs.Unavailable, the caller should
+	// retry, perhaps on another coordinator.
 	Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
-	// RunStates tells whether runs are alive.
+	// RunStates returns the state of each run, such as alive or dying.
 	RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error)
 }
 
-// Members keeps who belongs to the cluster. Only the leader does: errs.NotLeader.
+// Members manages the membership of the cluster. Its methods return errs.NotLeader except on the
+// leader.
 type Members interface {
 	Join(ctx context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error)
 	Heartbeat(ctx context.Context, r *coordpb.HeartbeatRequest) (*coordpb.HeartbeatReply, error)
 	Nodes(ctx context.Context) (*coordpb.NodesReply, error)
 }
 
-// Reports takes what others found wrong with replicas. Only the leader does: errs.NotLeader.
+// Reports receives reports of missing or damaged replicas. Report returns errs.NotLeader except on
+// the leader.
 type Reports interface {
 	Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error)
 }
 
-// LocalCoordinator is the coordinator of this process. Coordinator and Status must be set; what
-// else is nil is errs.Unsupported.
+// LocalCoordinator is the coordinator of this process, as served by RegisterCoordinator.
+// Coordinator and Status must be set. Calls that need Confirm, Members, Reports or Admin fail with
+// errs.Unsupported if that field is nil.
 type LocalCoordinator struct {
 	Coordinator
 	Status func() *coordpb.StatusReply
-	// Confirm returns nil when this coordinator is of the incarnation and its current term is term.
+	// Confirm returns nil if this coordinator has the given incarnation and its current Raft term is
+	// term.
 	Confirm func(incarnation string, term uint64) error
-	// ConfirmedBy takes the term that a coordinator sent with its reads. If no other voter has to be
-	// asked, it returns true and the context in which Read serves them.
+	// ConfirmedBy is called with the term that another coordinator sent with its reads. If no further
+	// voter has to confirm the leadership, it returns true and the context to pass to Read.
 	ConfirmedBy func(ctx context.Context, incarnation string, term uint64) (context.Context, bool)
 	Members     Members
 	Reports     Reports
-	// Admin does an operation of internal/ops here, where the coordinator leads.
+	// Admin runs the admin operations (see internal/ops) that are forwarded to the leader.
 	Admin ops.Caller
-	// Leader is host:port of the RPC of the coordinator that leads, for errs.NotLeader; empty:
-	// unknown.
+	// Leader returns the leader's RPC address (host:port), or "" if it is unknown. The address is sent
+	// to callers with errs.NotLeader.
 	Leader func() string
 }
 
-// RegisterCoordinator serves the coordinator.
+// RegisterCoordinator adds the coordinator service to s.
 func RegisterCoordinator(s *Server, c LocalCoordinator) {
 	s.register(&coordinatorDesc, &coordinatorServer{c})
 }
@@ -149,7 +156,7 @@ func (s *coordinatorServer) nodes(ctx context.Context, _ *coordpb.NodesRequest) 
 	return s.c.Members.Nodes(ctx)
 }
 
-// suspectsMax bounds one report.
+// suspectsMax is the maximum number of bad replicas in one Report call.
 const suspectsMax = 1024
 
 func (s *coordinatorServer) report(ctx context.Context, m *coordpb.ReportRequest) (*coordpb.ReportReply, error) {

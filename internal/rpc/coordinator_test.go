@@ -18,13 +18,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// trio is three coordinators of which the one with number leads, 0 to 2, or none.
+// trio is a set of three fake coordinators. leads is the index of the leader, or -1 if there is
+// none.
 type trio struct {
 	leads atomic.Int64
 	terms [3]atomic.Uint64
 	nodes [3]*memCoordinator
 	addrs [3]string
-	// hints says whether followers name the leader.
+	// hints controls whether followers report the leader's address.
 	hints bool
 }
 
@@ -66,7 +67,7 @@ func (c *trio) client(t *testing.T, addrs ...string) *CoordinatorClient {
 		addrs = c.addrs[:]
 	}
 	client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway|volume|coordinator)), CoordinatorConfig{AttemptMax: time.Minute}, addrs...)
-	client.finder.times = findTimes{time.Minute, time.Minute, time.Minute, time.Minute, time.Minute} // whoever lives answers, on a busy machine too
+	client.finder.times = findTimes{time.Minute, time.Minute, time.Minute, time.Minute, time.Minute} // no live coordinator times out, even on a busy machine
 	return client
 }
 
@@ -112,7 +113,7 @@ func TestCallsFailWhenNoCoordinatorResponds(t *testing.T) {
 	}
 }
 
-// TestLeaderWithHigherTermIsPicked: an old leader in a minority still thinks that it leads.
+// An old leader in a minority partition still claims leadership, so the client must compare terms.
 func TestLeaderWithHigherTermIsPicked(t *testing.T) {
 	answers := make(chan foundStatus, 3)
 	answers <- foundStatus{"old", &coordpb.StatusReply{Ready: true, Term: 4}, nil}
@@ -123,11 +124,11 @@ func TestLeaderWithHigherTermIsPicked(t *testing.T) {
 	require.Equal(t, "new", leader)
 }
 
-// TestALostAnswerIsIndeterminate: the proposal arrived and the connection broke, or its time is
-// over; it must not be proposed again from here (I3).
+// If the connection breaks or the attempt times out after a proposal has arrived, the client must
+// not send the proposal again (I3).
 func TestALostAnswerIsIndeterminate(t *testing.T) {
 	for name, lost := range map[string]struct {
-		attemptMax time.Duration // of an attempt
+		attemptMax time.Duration // timeout of one attempt
 		end        func(ctx context.Context, conns *connCutter)
 	}{
 		"broken": {time.Minute, func(ctx context.Context, conns *connCutter) { conns.cut(); <-ctx.Done() }},
@@ -136,7 +137,7 @@ func TestALostAnswerIsIndeterminate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			conns := &connCutter{}
 			m := &memCoordinator{}
-			var proposed [50]atomic.Int64 // by command
+			var proposed [50]atomic.Int64 // indexed by sequence number
 			m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 				proposed[c.Sequence].Add(1)
 				lost.end(ctx, conns)
@@ -147,7 +148,8 @@ func TestALostAnswerIsIndeterminate(t *testing.T) {
 			conns.wrap(p)
 			client := NewCoordinatorClient(p, CoordinatorConfig{AttemptMax: lost.attemptMax}, addr, addr, addr)
 			arrived := false
-			for i := 0; i < len(proposed) && !arrived; i++ { // on a busy machine a short attempt may end before it has arrived
+			// On a busy machine, a short attempt may time out before the proposal arrives, so try several.
+			for i := 0; i < len(proposed) && !arrived; i++ {
 				_, err := client.Propose(context.Background(), &metapb.Command{Sequence: uint64(i)})
 				require.Error(t, err)
 				if arrived = proposed[i].Load() > 0; arrived {
@@ -162,26 +164,29 @@ func TestALostAnswerIsIndeterminate(t *testing.T) {
 	}
 }
 
-// proposalErrorKinds are the kinds with which a coordinator may answer to a proposal, and those
-// that are told of them: only a few say that nothing was proposed.
+// proposalErrorKinds maps the error kinds with which a coordinator may fail a proposal to the kinds
+// that the client returns. Only a few of them guarantee that nothing was proposed.
 var proposalErrorKinds = map[errs.Kind]errs.Kind{
 	errs.NotLeader: errs.NotLeader, errs.NotProposed: errs.NotProposed, errs.StorageFull: errs.StorageFull,
 	errs.Invalid: errs.Invalid, errs.LimitExceeded: errs.LimitExceeded, errs.Unsupported: errs.Outdated, errs.Outdated: errs.Outdated,
 	errs.IndeterminateResult: errs.IndeterminateResult,
-	errs.Timeout:             errs.IndeterminateResult, // the handler's deadline is the caller's, and its answer may come first
-	errs.Canceled:            errs.IndeterminateResult,
-	errs.Unavailable:         errs.IndeterminateResult,
-	errs.Other:               errs.IndeterminateResult, // of a handler that panicked
-	errs.Conflict:            errs.IndeterminateResult, // no coordinator of ours says so
+	// The handler has the caller's deadline, and may report the timeout first.
+	errs.Timeout:     errs.IndeterminateResult,
+	errs.Canceled:    errs.IndeterminateResult,
+	errs.Unavailable: errs.IndeterminateResult,
+	errs.Other:       errs.IndeterminateResult, // from a handler that panicked
+	errs.Conflict:    errs.IndeterminateResult, // no real coordinator returns this kind
 }
 
-// TestAmbiguousProposalErrorsAreIndeterminate, whatever its kind.
+// An error that does not rule out that the command was proposed becomes errs.IndeterminateResult.
 func TestAmbiguousProposalErrorsAreIndeterminate(t *testing.T) {
 	for kind, want := range proposalErrorKinds {
 		t.Run(kind.String(), func(t *testing.T) {
 			m := &memCoordinator{}
 			m.propose = func(context.Context, *metapb.Command) (*metapb.Result, error) { return nil, errs.E("test", kind, "no") }
-			var asked atomic.Bool // who leads, which takes the coordinator's whole status
+			// asked records whether the server looked up the leader, which needs the coordinator's whole
+			// status.
+			var asked atomic.Bool
 			m.leader = func() string { asked.Store(true); return "" }
 			addr := serve(t, ServerConfig{Security: node(t, nil, "c", coordinator)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
 			client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway)), CoordinatorConfig{AttemptMax: time.Minute}, addr)
@@ -224,7 +229,7 @@ func TestIdempotentCallsAreRepeatedOnce(t *testing.T) {
 	require.False(t, shouldRetry(context.Background(), methodRead, io.EOF, callStatus{kind: errs.Unavailable, ran: true}))
 }
 
-// TestCircuitOpensForFailingPeerAndRecovers and is found again when it is back.
+// The circuit breaker opens for a peer that refuses connections, and closes when the peer is back.
 func TestCircuitOpensForFailingPeerAndRecovers(t *testing.T) {
 	v := newMemVolume()
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v", volume)}, func(s *Server) { RegisterVolumes(s, v.local()) })
@@ -249,7 +254,7 @@ func TestCircuitOpensForFailingPeerAndRecovers(t *testing.T) {
 	back.Store(true)
 	_, err = c.Stats(context.Background())
 	require.ErrorContains(t, err, "not responded recently")
-	require.Eventually(t, func() bool { // gRPC connects again in its own time
+	require.Eventually(t, func() bool { // gRPC reconnects after its own backoff
 		now = now.Add(circuitMax)
 		_, err := c.Stats(context.Background())
 		return err == nil
@@ -280,7 +285,7 @@ func TestCoordinatorMembershipAndStatusCalls(t *testing.T) {
 	require.Equal(t, c.addrs[0], s.LeaderAddress)
 }
 
-// TestHandlerPanicFailsOnlyItsCall and is told as an internal error.
+// A handler's panic is returned as an internal error, and the server keeps serving.
 func TestHandlerPanicFailsOnlyItsCall(t *testing.T) {
 	m := &memCoordinator{}
 	m.read = func(context.Context, *metapb.Query) (*metapb.Answer, error) { panic("oh") }
@@ -292,7 +297,7 @@ func TestHandlerPanicFailsOnlyItsCall(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestHandlersHaveDeadlines even if the caller sends none (R2).
+// A handler gets a deadline even if the caller sends none (R2).
 func TestHandlersHaveDeadlines(t *testing.T) {
 	m := &memCoordinator{}
 	var left time.Duration
@@ -309,7 +314,7 @@ func TestHandlersHaveDeadlines(t *testing.T) {
 	require.LessOrEqual(t, left, rules[methodRead].timeout)
 }
 
-// TestStopIsBounded: a handler that runs on is told to end.
+// Stop cancels the context of a handler that is still running when Stop's context ends.
 func TestStopIsBounded(t *testing.T) {
 	entered := make(chan struct{})
 	m := &memCoordinator{}
@@ -335,8 +340,8 @@ func TestStopIsBounded(t *testing.T) {
 	require.Error(t, <-read)
 }
 
-// TestMembersAreLearned: a client that knows one coordinator finds the others, and a
-// leader that joined later.
+// A client that is configured with one coordinator discovers the others, and finds a leader among
+// them.
 func TestMembersAreLearned(t *testing.T) {
 	c := newTrio(t)
 	for _, m := range c.nodes {
@@ -354,14 +359,14 @@ func TestMembersAreLearned(t *testing.T) {
 	require.NoError(t, err)
 	require.Subset(t, client.Addresses(), c.addrs[:])
 	client = c.client(t, c.addrs[0], c.addrs[0])
-	c.leads.Store(2) // only the hint of a follower tells
+	c.leads.Store(2) // the client can learn this only from a follower's hint
 	client.finder.hint("", c.addrs[0])
 	a, err := client.Read(context.Background(), &metapb.Query{})
 	require.NoError(t, err)
 	require.EqualValues(t, 2, a.Index)
 }
 
-// TestLargeAnswers: a page of 1,000 keys may carry kilobytes with each.
+// A listing page of 1,000 keys with several KiB of metadata each fits into a response.
 func TestLargeAnswers(t *testing.T) {
 	m := &memCoordinator{}
 	entries := make([]*metapb.ListEntry, 1000)
@@ -385,7 +390,7 @@ func randomKey(n int) []byte {
 	return b
 }
 
-// TestUnconfiguredLeaderIsFound: of those that we were told of, one follows and one is gone.
+// The client is configured with one follower and one dead address, and still finds the leader.
 func TestUnconfiguredLeaderIsFound(t *testing.T) {
 	c := newTrio(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")

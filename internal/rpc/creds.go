@@ -13,25 +13,28 @@ import (
 	"minikv/internal/tracing"
 )
 
-// authInfo is a connection's session as gRPC carries it along.
+// authInfo attaches a connection's secure.Session to the gRPC connection.
 type authInfo struct {
 	credentials.CommonAuthInfo
 	session *secure.Session
-	guest   *secure.Guest // server: until a call proves the secret
+	// guest is set on servers only. It closes the connection unless a call proves the secret in time.
+	guest *secure.Guest
 }
 
 func (authInfo) AuthType() string { return "minikv" }
 
-// creds makes gRPC use our handshake.
+// creds are gRPC transport credentials that perform the handshake of package secure.
 type creds struct {
-	cfg          *secure.Config
-	expect       secure.Expect   // client
-	onHandshake  func(err error) // client: how the last handshake ended
-	features     *atomic.Uint32  // client: gets what the server announced; may be nil
-	log          *Refusals       // server
-	data         *dataServer     // server: gets the connections of its protocol
-	door         *secure.Door    // server
-	omitFeatures secure.Features // server: not announced
+	cfg    *secure.Config
+	expect secure.Expect // client only
+	// onHandshake is called on a client with the result of each handshake.
+	onHandshake func(err error)
+	// features, if not nil, receives the features that the server announced to a client.
+	features     *atomic.Uint32
+	log          *Refusals       // server only
+	data         *dataServer     // server only; takes over the data connections
+	door         *secure.Door    // server only
+	omitFeatures secure.Features // server only; features that are not announced
 }
 
 var _ credentials.TransportCredentials = (*creds)(nil)
@@ -91,10 +94,11 @@ func (c *creds) Clone() credentials.TransportCredentials { d := *c; return &d }
 
 func (c *creds) OverrideServerName(string) error { return nil }
 
-// proofHeader carries the proof that goes with each call.
+// proofHeader is the gRPC header that carries each call's proof of the cluster secret.
 const proofHeader = "mkv-proof-bin"
 
-// callProof adds the proof of the connection that the call goes out on.
+// callProof adds proofHeader to each call. The proof is valid only for the call's method and
+// connection.
 type callProof struct{}
 
 var _ credentials.PerRPCCredentials = callProof{}
@@ -112,5 +116,5 @@ func (callProof) GetRequestMetadata(ctx context.Context, _ ...string) (map[strin
 	return map[string]string{proofHeader: string(a.session.CallProof(ri.Method))}, nil
 }
 
-// RequireTransportSecurity is false: the handshake decides where plaintext may be spoken.
+// RequireTransportSecurity returns false, because the handshake decides where plaintext is allowed.
 func (callProof) RequireTransportSecurity() bool { return false }

@@ -13,42 +13,47 @@ import (
 	"minikv/internal/object"
 )
 
-// Large blobs have connections of their own, on the same port as gRPC, from which the handshake
-// tells them: between the memory of one node and that of another there are only the kernel's
-// copies, where gRPC makes two more, in frames of 16 KiB, and hands each through several
-// goroutines. A connection carries one call at a time; each call is a request, bytes, and an
-// answer. All else (rules, deadlines, kinds of errors) is as for calls by gRPC, which also carries
-// large blobs while there is no such connection.
+// Large blobs are sent over data connections. These use the same port as gRPC, and the handshake
+// distinguishes the two. Only the kernel copies the data on its way from one node's memory to
+// another's, whereas gRPC makes two more copies, in frames of 16 KiB, and passes each frame through
+// several goroutines.
 //
-// A request, little-endian:
+// A data connection carries one call at a time. A call consists of a request, the blob's data, and
+// a response. Authorization, deadlines and error kinds are the same as for gRPC, which also carries
+// large blobs while no data connection is available.
+//
+// A request has this layout (all numbers are little-endian):
 //
 //	 0  u8   version: 1, or 2 if a trace context follows the request
-//	 1  u8   what: 1 prepare, 2 read
+//	 1  u8   kind: 1 prepare, 2 read
 //	 2  u16  zero
-//	 4  u32  time that is left for it, in ms
-//	 8  u32  number of the volume; 0: any
-//	12  u32  length of the blob, or how many bytes are wanted
+//	 4  u32  time until the call's deadline, in ms
+//	 8  u32  number of the volume, or 0 for any
+//	12  u32  length of the blob (prepare), or number of bytes to read
 //	16  16B  blob id
 //	32  u64  cluster epoch (prepare)
 //	40  u64  shard epoch (prepare)
 //	48  u64  offset (read)
-//	56  32B  incarnation of the volume, in hexadecimal; zeros: any
+//	56  32B  incarnation of the volume in hexadecimal, or zeros for any
 //	88  u32  zero
 //	92  u32  CRC32C of bytes 0 to 91
 //
 // Version 2 is followed by 16B trace id, 8B span id and their u32 CRC32C. It is sent only for
 // sampled requests, to a server that announced secure.FeatureTraces in the handshake.
 //
-// Bytes travel in pieces of at most 256 KiB: u32 length, u32 sum, bytes. Those of a prepare end
-// where its length is reached, those of a read with a piece of length 0, failed or not. Pieces end
-// at multiples of 256 KiB in the blob. The sum is the CRC32C of 16B blob id, u64 offset in the
-// blob, u32 length, bytes, so that no piece passes for another, wherever it comes from. An answer:
+// The data is sent in pieces (unrelated to erasure coding) of at most 256 KiB, which end at
+// multiples of 256 KiB in the blob. A piece is u32 length, u32 checksum, data. The pieces of a
+// prepare end when the blob's length is reached. Those of a read end with a piece of length 0, even
+// if the read failed. The checksum is the CRC32C of 16B blob id, u64 offset in the blob, u32 length
+// and the data, so that no piece can be mistaken for another.
 //
-//	 0  u32  length of the failure; 0: none
-//	 4  u32  CRC32C of the rest, the length and the failure included
-//	 8  u8   1: durable (prepare)
+// A response has this layout:
+//
+//	 0  u32  length of the error, or 0 for success
+//	 4  u32  CRC32C of all other bytes, including the length and the error
+//	 8  u8   1 if the blob is durable (prepare)
 //	 9  3B   zero
-//	12  the failure: a google.rpc.Status
+//	12  the error, as a google.rpc.Status
 const (
 	dataVersion       = 1
 	dataVersionTraced = 2
@@ -59,12 +64,14 @@ const (
 	pieceHeaderLen    = 8
 	incarnationLen    = 32
 
-	// pieceMax fits the cache of one core, so that what is summed there is copied from there.
-	pieceMax   = 256 << 10
+	// pieceMax is small enough for the cache of one core, so that a piece is still cached when it is
+	// copied after its checksum was computed.
+	pieceMax = 256 << 10
+	// failureMax is the maximum length in bytes of the encoded error in a response.
 	failureMax = 16 << 10
 )
 
-// dataRequest is a request's content.
+// dataRequest is a decoded request of a data connection.
 type dataRequest struct {
 	kind   byte
 	traced bool // version 2
@@ -76,13 +83,13 @@ type dataRequest struct {
 	offset uint64
 }
 
-// dataMethods are all requests that there are, and the methods whose rules hold for them.
+// dataMethods maps each kind of data request to the gRPC method whose rule applies to it.
 var dataMethods = map[byte]string{dataPrepare: methodPrepare, dataRead: methodReadAt}
 
 func (q *dataRequest) method() string { return dataMethods[q.kind] }
 
-// put writes the request to b, which has dataRequestLen bytes. The incarnation has at
-// most incarnationLen.
+// put encodes the request into the first dataRequestLen bytes of b. The incarnation must not be
+// longer than incarnationLen.
 func (q *dataRequest) put(b []byte) {
 	le := binary.LittleEndian
 	clear(b[:dataRequestLen])
@@ -101,8 +108,9 @@ func (q *dataRequest) put(b []byte) {
 	le.PutUint32(b[92:], checksum(b[:92]))
 }
 
-// parseDataRequest reads exactly dataRequestLen bytes. errs.Corrupt: its checksum is wrong;
-// errs.Invalid: it breaks a bound; errs.Unsupported: a newer form.
+// parseDataRequest decodes a request of exactly dataRequestLen bytes. It returns errs.Corrupt if
+// the checksum is wrong, errs.Invalid if a limit is exceeded, and errs.Unsupported for a newer
+// format.
 func parseDataRequest(b []byte) (dataRequest, error) {
 	const op = "rpc.data"
 	le := binary.LittleEndian
@@ -129,15 +137,16 @@ func parseDataRequest(b []byte) (dataRequest, error) {
 	return q, nil
 }
 
-// pieceHeader is a piece's length and sum.
+// pieceHeader precedes each piece of blob data on a data connection.
 type pieceHeader struct{ length, crc uint32 }
 
-// newPieceHeader is that of the bytes at an offset of a blob.
+// newPieceHeader returns the header for the data b, which lies at offset off of blob id.
 func newPieceHeader(id object.BlobID, off uint64, b []byte) pieceHeader {
 	return pieceHeader{uint32(len(b)), updateCRC(pieceCRCSeed(id, off, len(b)), b)}
 }
 
-// pieceCRCSeed is the sum of what comes before a piece's n bytes.
+// pieceCRCSeed returns the CRC32C of a piece's blob id, offset and length n. The checksum of the
+// piece continues from this value.
 func pieceCRCSeed(id object.BlobID, off uint64, n int) uint32 {
 	var b [28]byte
 	copy(b[:], id[:])
@@ -155,7 +164,7 @@ func parsePieceHeader(b []byte) pieceHeader {
 	return pieceHeader{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])}
 }
 
-// check says whether the bytes came as they left, and are those at the offset of the blob.
+// check returns errs.Corrupt unless b is intact and is the data at offset off of blob id.
 func (h pieceHeader) check(id object.BlobID, off uint64, b []byte) error {
 	if newPieceHeader(id, off, b) != h {
 		return errs.E("rpc.data", errs.Corrupt, "blob %s was corrupted in transit", id)
@@ -163,15 +172,16 @@ func (h pieceHeader) check(id object.BlobID, off uint64, b []byte) error {
 	return nil
 }
 
-// pieceLen is how many of left bytes a piece at offset off has.
+// pieceLen returns the length of the piece that begins at offset off, if left bytes remain to be
+// sent.
 func pieceLen(off uint64, left int) int { return min(left, pieceMax-int(off%pieceMax)) }
 
-// appendAnswer appends an answer; err is one that encode made, or nil.
+// appendAnswer appends a response to dst. err must be nil or a result of encode.
 func appendAnswer(dst []byte, durable bool, err error) []byte {
 	var failure []byte
 	if err != nil {
 		s, _ := grpcstatus.FromError(err)
-		failure, _ = proto.Marshal(s.Proto()) // of valid strings: clip
+		failure, _ = proto.Marshal(s.Proto()) // cannot fail, because clip made all strings valid UTF-8
 		if len(failure) > failureMax || len(failure) == 0 {
 			failure, _ = proto.Marshal(&status.Status{Code: int32(s.Code()), Message: clip(s.Message())})
 		}
@@ -185,13 +195,13 @@ func appendAnswer(dst []byte, durable bool, err error) []byte {
 	return append(append(dst, h[:]...), failure...)
 }
 
-// answerSum is the CRC32C of an answer without that of itself.
+// answerSum returns the CRC32C of a response, excluding the checksum field.
 func answerSum(h *[dataAnswerLen]byte, failure []byte) uint32 {
 	return updateCRC(updateCRC(checksum(h[:4]), h[8:]), failure)
 }
 
-// readAnswer reads an answer. err is the failure, as gRPC would have given it, or why there is no
-// answer.
+// readAnswer reads a response from c. The error is either the server's, as the status that gRPC
+// would return, or the reason why no valid response was read.
 func readAnswer(c net.Conn, scratch *[dataAnswerLen]byte) (durable bool, err error) {
 	const op = "rpc.data"
 	if _, err := io.ReadFull(c, scratch[:]); err != nil {

@@ -15,13 +15,14 @@ import (
 type dataCall struct {
 	*call
 	conn *dataConn
-	stop func() bool // of the watch over the context
+	stop func() bool // unregisters the context.AfterFunc that interrupts the call
 }
 
-// startData begins a call over a data connection. false: there is none, and nothing was done.
+// startData begins a call over a data connection. It returns false, and has sent nothing, if no
+// data connection can be used.
 func (p *Peer) startData(ctx context.Context, q *dataRequest) (*dataCall, bool) {
 	if ctx.Err() != nil || len(q.ref.Incarnation) > incarnationLen || p.circuit.isOpen() {
-		return nil, false // gRPC says what is wrong
+		return nil, false // the fallback to gRPC reports the error, if any
 	}
 	d, ok := p.data.get(ctx)
 	if !ok {
@@ -33,30 +34,33 @@ func (p *Peer) startData(ctx context.Context, q *dataRequest) (*dataCall, bool) 
 	}
 	k := &dataCall{call: p.begin(ctx, q.method()), conn: d}
 	end, _ := k.ctx.Deadline()
-	_ = d.SetDeadline(end) // a closed connection fails where it is used
+	_ = d.SetDeadline(end) // if the connection is closed, its next use fails
 	k.stop = context.AfterFunc(k.ctx, func() { _ = d.SetDeadline(time.Unix(1, 0)) })
 	q.millis = uint32(max(1, time.Until(end).Milliseconds()))
 	return k, true
 }
 
-// end ends the call with what it came to: a status that the peer answered with, or one of
-// brokenConn.
+// end finishes the call with the error err, and returns the connection to the pool if it is still
+// usable. It returns the call's status and the decoded error.
 func (k *dataCall) end(err error) (callStatus, error) {
-	notCanceled := k.stop() // before finish ends the context
+	notCanceled := k.stop() // must precede recordResult, which cancels the context
 	stale := false
 	r, out := decode(k.ctx, k.method, k.p.addr, err)
 	if clean := err == nil || r.ran; clean && notCanceled {
 		_ = k.conn.SetDeadline(time.Time{})
 		k.p.data.put(k.conn)
 	} else {
-		stale = notCanceled && r.kind == errs.Unavailable // gRPC is asked next, and tells whether the peer lives
+		// A broken data connection does not count against the peer. The retry over gRPC shows whether the
+		// peer is alive.
+		stale = notCanceled && r.kind == errs.Unavailable
 		k.p.data.discard(k.conn, stale)
 	}
 	k.recordResult(r, out, stale)
 	return r, out
 }
 
-// prepareData is prepare over a data connection. false: there is none.
+// prepareData prepares a blob over a data connection. ok is false if no such connection can be
+// used.
 func (c *VolumeClient) prepareData(ctx context.Context, h frameHeader, data [][]byte) (durable bool, r callStatus, err error, ok bool) {
 	q := &dataRequest{kind: dataPrepare, ref: c.ref, length: h.total, id: h.id, epochs: h.epochs}
 	k, ok := c.peer.startData(ctx, q)
@@ -84,8 +88,8 @@ func (c *VolumeClient) prepareData(ctx context.Context, h frameHeader, data [][]
 	return durable && err == nil, r, err, true
 }
 
-// appendNext appends the next n bytes to out, as they lie in the memory of the caller, and gives
-// the CRC32C of what crc is of and them.
+// appendNext appends the next n bytes to out without copying them. It also returns crc updated with
+// those bytes.
 func (p *sliceReader) appendNext(out net.Buffers, n int, crc uint32) (net.Buffers, uint32) {
 	for n > 0 {
 		from := p.data[0][p.off:]
@@ -104,7 +108,7 @@ func (p *sliceReader) appendNext(out net.Buffers, n int, crc uint32) (net.Buffer
 	return out, crc
 }
 
-// write writes all the bytes with one system call.
+// write sends all buffers, with a single system call if possible.
 func (d *dataConn) write(out net.Buffers) error {
 	if t, ok := d.Conn.(secure.TLSConn); ok {
 		return t.WriteBuffers(out...)
@@ -113,7 +117,7 @@ func (d *dataConn) write(out net.Buffers) error {
 	return err
 }
 
-// readData is readAt over a data connection. false: there is none.
+// readData reads from a blob over a data connection. ok is false if no such connection can be used.
 func (c *VolumeClient) readData(ctx context.Context, id object.BlobID, dst []byte, off int64) (got int, r callStatus, err error, ok bool) {
 	q := &dataRequest{kind: dataRead, ref: c.ref, length: uint32(len(dst)), id: id, offset: uint64(off)}
 	k, ok := c.peer.startData(ctx, q)
@@ -133,7 +137,7 @@ func (c *VolumeClient) readData(ctx context.Context, id object.BlobID, dst []byt
 	return got, r, nil, true
 }
 
-// receive takes the answer to a read, and gives how many bytes it has.
+// receive reads the pieces and the response of a read into dst, and returns the number of bytes.
 func (k *dataCall) receive(id object.BlobID, off uint64, dst []byte) (int, error) {
 	for got := 0; ; {
 		n, err := k.receivePiece(id, off+uint64(got), dst[got:])
@@ -149,7 +153,7 @@ func (k *dataCall) receive(id object.BlobID, off uint64, dst []byte) (int, error
 	}
 }
 
-// receivePiece receives a piece of the answer; 0: there are no more.
+// receivePiece reads and verifies one piece of blob data. It returns 0 after the last piece.
 func (k *dataCall) receivePiece(id object.BlobID, off uint64, dst []byte) (int, error) {
 	var b [pieceHeaderLen]byte
 	if _, err := io.ReadFull(k.conn, b[:]); err != nil {

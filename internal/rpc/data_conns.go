@@ -20,61 +20,69 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// Bounds of a peer's data connections.
+// Limits of the data connections to one peer.
 const (
-	dataConnsMax   = 256 // calls beyond it go by gRPC
-	dataIdleMax    = 45 * time.Second
-	dataServerIdle = 90 * time.Second // longer than clients keep them
-	dataPauseMin   = time.Second      // after a failure, twice as long after the next
-	dataPauseMax   = 10 * time.Minute
-	dataDialMax    = time.Second     // then gRPC has to do
-	dataDrain      = 5 * time.Second // for calls on their way when the peer is lost
+	dataConnsMax = 256 // further concurrent calls use gRPC
+	// dataIdleMax is how long a client keeps an idle connection.
+	dataIdleMax = 45 * time.Second
+	// dataServerIdle is the server's idle timeout. It is longer than dataIdleMax, so that the client
+	// closes first.
+	dataServerIdle = 90 * time.Second
+	// dataPauseMin is the pause after a failed dial. It doubles with each further failure.
+	dataPauseMin = time.Second
+	dataPauseMax = 10 * time.Minute
+	dataDialMax  = time.Second // after this dial timeout, the call uses gRPC
+	// dataDrain is how long running calls may continue after the gRPC connection is lost.
+	dataDrain = 5 * time.Second
 )
 
-// dataConn is a data connection of a client.
+// dataConn is the client's end of a data connection.
 type dataConn struct {
 	net.Conn
-	traces     bool // the server accepts requests of version 2
-	used       bool // by an earlier call: the peer may have closed it since
+	traces bool // the server accepts requests of version 2
+	// used is true after the first call. The peer may have closed a used connection while it was idle.
+	used       bool
 	idleSince  time.Time
-	generation int // dataConns.age when it was made
+	generation int // dataConns.generation at the time of the dial
 }
 
-// dataConns are the data connections to one peer: those that are free, the one used last at the
-// end. Nothing on them tells whether a peer lives that is silent, so they last as long as gRPC's
-// connection to the peer, which is kept alive by pings.
+// dataConns is the pool of data connections to one peer. A data connection cannot detect that a
+// silent peer is dead, so the connections are closed when the gRPC connection to the peer, which
+// sends pings, is lost.
 type dataConns struct {
-	connect         func(ctx context.Context) (net.Conn, error) // shakes hands, too
-	ready           func() bool                                 // gRPC has a connection
-	awaitDisconnect func()                                      // returns when it has none any more
-	dialMax         time.Duration                               // 0: dataDialMax
+	connect         func(ctx context.Context) (net.Conn, error) // dials and performs the handshake
+	ready           func() bool                                 // reports whether gRPC is connected
+	awaitDisconnect func()                                      // blocks until gRPC is no longer connected
+	dialMax         time.Duration                               // if zero, dataDialMax is used
 	now             func() time.Time
 
 	watches sync.WaitGroup
 
-	mu         sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
+	// free holds the idle connections, the most recently used one last.
 	free       []*dataConn
 	all        map[*dataConn]struct{}
 	dialing    int
-	nextDial   time.Time     // none is made before
-	pause      time.Duration // the last one
+	nextDial   time.Time     // no connection is dialed before this time
+	pause      time.Duration // the most recent backoff interval
 	sweep      *time.Timer
 	watching   bool
-	generation int // rises when gRPC's connection is lost
+	generation int // incremented when the gRPC connection is lost
 	drainTimer *time.Timer
 	closed     bool
 }
 
-// newDataConns are those to the peer that conn connects to.
+// newDataConns returns a pool of data connections to the peer of the gRPC connection conn.
 func newDataConns(conn *grpc.ClientConn, connect func(ctx context.Context) (net.Conn, error)) *dataConns {
 	return &dataConns{
 		connect: connect, now: time.Now,
 		ready:           func() bool { return conn.GetState() == connectivity.Ready },
-		awaitDisconnect: func() { conn.WaitForStateChange(context.Background(), connectivity.Ready) }, // Close is a change
+		awaitDisconnect: func() { conn.WaitForStateChange(context.Background(), connectivity.Ready) }, // conn.Close also ends the wait
 	}
 }
 
-// get gives a free connection, or makes one. false: there can be none now, gRPC has to do.
+// get returns an idle connection or dials a new one. It returns false if no connection is
+// available, and the caller must then use gRPC.
 func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 	d.mu.Lock()
 	if n := len(d.free); n > 0 {
@@ -84,7 +92,9 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 		return c, true
 	}
 	if d.closed || len(d.all)+d.dialing >= dataConnsMax || d.now().Before(d.nextDial) || !d.watch() || d.dialing > 0 && len(d.all) == 0 {
-		d.mu.Unlock() // the last of these: the first one shows whether the peer speaks the protocol
+		// While there is no connection, only one dial runs at a time. Its result shows whether the peer
+		// supports data connections.
+		d.mu.Unlock()
 		return nil, false
 	}
 	d.dialing++
@@ -99,10 +109,12 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 	d.dialing--
 	switch {
 	case err == nil && (d.closed || d.generation != generation):
-		closeNow(conn) // nothing was sent
+		closeNow(conn) // nothing was sent on the connection
 		return nil, false
 	case err != nil && d.generation != generation:
-		return nil, false // that was another one
+		// The gRPC connection was lost during the dial, so the failure may be that of the peer's previous
+		// process.
+		return nil, false
 	case errs.Is(err, errs.AccessDenied), errs.Is(err, errs.Conflict):
 		d.backOff(dataPauseMax)
 		return nil, false
@@ -123,8 +135,9 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 	return c, true
 }
 
-// backOff has no connections made for a while, longer each time until one is good or the peer is
-// another one: it may be of a version that does not know them, and logs each. The caller holds mu.
+// backOff suspends dialing for no less than least. The pause grows with each failure until a call
+// succeeds or the gRPC connection is lost, because the peer may run a release that does not support
+// data connections and logs each attempt. The caller must hold d.mu.
 func (d *dataConns) backOff(least time.Duration) {
 	if now := d.now(); !now.Before(d.nextDial) {
 		d.pause = pace.Backoff{First: least, Max: dataPauseMax}.Next(d.pause)
@@ -132,8 +145,8 @@ func (d *dataConns) backOff(least time.Duration) {
 	}
 }
 
-// watch sees to it that the end of gRPC's connection is noticed. false: there is none.
-// The caller holds mu.
+// watch starts a goroutine, unless one is running, that calls onDisconnect when the gRPC connection
+// is lost. It returns false if gRPC is not connected. The caller must hold d.mu.
 func (d *dataConns) watch() bool {
 	if !d.watching && d.ready() {
 		d.watching = true
@@ -145,8 +158,9 @@ func (d *dataConns) watch() bool {
 	return d.watching
 }
 
-// onDisconnect closes what is free, and what is in use after some time: the peer is gone,
-// silent, or about to stop.
+// onDisconnect is called when the gRPC connection is lost, which means that the peer is dead,
+// silent or about to stop. It closes the idle connections immediately, and the busy ones after
+// dataDrain.
 func (d *dataConns) onDisconnect() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -170,7 +184,7 @@ func (d *dataConns) dropOlder(generation int) {
 	}
 }
 
-// dropFree closes what is free. The caller holds mu.
+// dropFree closes the idle connections. The caller must hold d.mu.
 func (d *dataConns) dropFree() {
 	for _, c := range d.free {
 		d.drop(c)
@@ -178,7 +192,7 @@ func (d *dataConns) dropFree() {
 	d.free = nil
 }
 
-// put takes back a connection after a call that was answered.
+// put returns a connection to the pool after a call that received a response.
 func (d *dataConns) put(c *dataConn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -193,8 +207,8 @@ func (d *dataConns) put(c *dataConn) {
 	}
 }
 
-// discard closes a connection that broke or whose call was given up, and with one that was idle
-// before all that were, too: the peer may have been started anew.
+// discard closes a connection that broke or whose call was abandoned. If a reused connection broke,
+// it also closes all idle connections, because the peer may have restarted.
 func (d *dataConns) discard(c *dataConn, broken bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -202,19 +216,19 @@ func (d *dataConns) discard(c *dataConn, broken bool) {
 	switch {
 	case broken && c.used:
 		d.dropFree()
-	case broken && c.generation == d.generation: // the peer takes no more of them
+	case broken && c.generation == d.generation: // a new connection broke, so the peer accepts no more
 		d.backOff(dataPauseMin)
 	}
 }
 
-// drop closes a connection. The caller holds mu.
+// drop closes c and removes it from d.all. The caller must hold d.mu.
 func (d *dataConns) drop(c *dataConn) {
 	delete(d.all, c)
 	closeNow(c.Conn)
 }
 
-// closeNow closes a connection without TLS's goodbye, for which Close would wait 5 s if
-// the peer does not read.
+// closeNow closes a connection without sending the TLS close_notify alert, for which Close would
+// wait 5 s if the peer is not reading.
 func closeNow(c net.Conn) {
 	if marked, ok := c.(acceptsTraces); ok {
 		c = marked.Conn
@@ -222,10 +236,10 @@ func closeNow(c net.Conn) {
 	if t, ok := c.(secure.TLSConn); ok {
 		c = t.NetConn()
 	}
-	_ = c.Close() // nobody waits for what it says
+	_ = c.Close() // the connection is abandoned, so the error is irrelevant
 }
 
-// expire closes those that have been free for long.
+// expire closes the connections that have been idle for dataIdleMax.
 func (d *dataConns) expire() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -241,7 +255,8 @@ func (d *dataConns) expire() {
 	}
 }
 
-// close closes all; calls on their way fail. gRPC's connection was closed before.
+// close closes all connections, which makes running calls fail. The gRPC connection must already be
+// closed.
 func (d *dataConns) close() {
 	d.mu.Lock()
 	d.closed = true
@@ -258,7 +273,8 @@ func (d *dataConns) close() {
 	d.watches.Wait()
 }
 
-// brokenConn makes what a connection says a status, as gRPC says it of its own.
+// brokenConn converts an I/O error of a data connection into the status that gRPC returns for the
+// same failure of its own connection.
 func brokenConn(err error) error {
 	code := codes.Unavailable
 	if errors.Is(err, os.ErrDeadlineExceeded) {

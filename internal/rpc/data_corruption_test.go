@@ -15,17 +15,18 @@ import (
 	"minikv/internal/object"
 )
 
-// faultyProxy is a way to a server on which data connections, and they alone, lose or change bytes,
-// after the handshake.
+// faultyProxy is a TCP proxy that cuts or corrupts data connections after their handshake. It
+// leaves gRPC connections alone.
 type faultyProxy struct {
 	to   string
 	mu   sync.Mutex // guards r
 	r    *rand.Rand
-	hits atomic.Int64 // spoiled
+	hits atomic.Int64 // number of injected faults
 	wg   sync.WaitGroup
 }
 
-const handshakeBytes = 16 + 32 + 2 + 32 // of a client without a target, whose name has two letters
+// handshakeBytes is what a client with a two-letter name and no target sends in the handshake.
+const handshakeBytes = 16 + 32 + 2 + 32
 
 func (w *faultyProxy) serve(l net.Listener) {
 	for {
@@ -60,7 +61,7 @@ func (w *faultyProxy) forward(near net.Conn) {
 		}
 		*s = corruptingWriter{dst: s.dst, skip: handshakeBytes, at: w.r.IntN(3 << 20), cut: w.r.IntN(2) == 0, hits: &w.hits}
 		if w.r.IntN(3) == 0 {
-			s.at = w.r.IntN(400) // within the first request or answer
+			s.at = w.r.IntN(400) // within the first request or response
 		}
 		w.mu.Unlock()
 	}
@@ -77,11 +78,12 @@ func (w *faultyProxy) forward(near net.Conn) {
 	<-done
 }
 
-// corruptingWriter changes a bit of the byte at a place, or ends there.
+// corruptingWriter flips a bit at a given position of the stream or, if cut is set, ends the stream
+// there.
 type corruptingWriter struct {
 	dst  net.Conn
-	skip int // bytes that are let through before
-	at   int // after them; negative: never
+	skip int // leading bytes that are never corrupted
+	at   int // position of the fault after skip; negative for no fault
 	cut  bool
 	seen int
 	hits *atomic.Int64
@@ -100,13 +102,12 @@ func (s *corruptingWriter) Write(b []byte) (int, error) {
 	}
 	b = bytes.Clone(b)
 	b[place] ^= 1 << (s.at % 8)
-	s.at += 1 + s.at%(1<<20) // and again
+	s.at += 1 + s.at%(1<<20) // schedule the next bit flip
 	return s.dst.Write(b)
 }
 
-// TestCorruptionInTransitIsNeverAccepted (I1, I10): connections that end or change a bit anywhere.
-// What is stored is what was sent, what is read is what was stored, and most calls succeed,
-// since gRPC carries on.
+// Data connections are cut or have a bit flipped at random positions. Stored and read data must
+// still be exact (I1, I10), and most calls must succeed by falling back to gRPC.
 func TestCorruptionInTransitIsNeverAccepted(t *testing.T) {
 	v := newMemVolume()
 	way := &faultyProxy{r: rand.New(rand.NewPCG(1, 2))}
@@ -123,7 +124,7 @@ func TestCorruptionInTransitIsNeverAccepted(t *testing.T) {
 	for i := range rounds {
 		d := c.peer.data
 		d.mu.Lock()
-		d.nextDial = d.now() // ask again at once
+		d.nextDial = d.now() // cancel the backoff, so that the client dials again
 		d.mu.Unlock()
 		id := blobID(byte(i))
 		data := randomBytes(smallMax + 1 + i*7919%(FrameMax))

@@ -20,15 +20,15 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// TestClosingDataConnToFrozenPeerDoesNotBlock: closing a connection to a peer that reads nothing
-// takes no time, with TLS either, which would say goodbye.
+// Closing a data connection to a peer that is not reading returns immediately, even with TLS, whose
+// Close would try to send an alert.
 func TestClosingDataConnToFrozenPeerDoesNotBlock(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		synctest.Test(t, func(t *testing.T) {
 			if ca != nil {
-				ca = newTestCA(t) // of the time of the bubble
+				ca = newTestCA(t) // valid at the fake time of the synctest bubble
 			}
-			near, far := net.Pipe() // a buffer that is full
+			near, far := net.Pipe() // writes block, as on a socket whose buffer is full
 			defer near.Close()
 			defer far.Close()
 			frozen, p := node(t, ca, "v1", volume), newPool(t, node(t, ca, "g1", gateway))
@@ -53,7 +53,7 @@ func TestClosingDataConnToFrozenPeerDoesNotBlock(t *testing.T) {
 	})
 }
 
-// countDials counts the connections that a pool makes.
+// countDials wraps the dialer of p, and returns a function that reports the number of dials.
 func countDials(p *Pool) func() int {
 	var mu sync.Mutex
 	n, dial := 0, p.dial
@@ -66,8 +66,9 @@ func countDials(p *Pool) func() int {
 	return func() int { mu.Lock(); defer mu.Unlock(); return n }
 }
 
-// TestRefusedDataConnFallsBackToGRPC data connections, since it has too many of them, is called by
-// gRPC: no call fails, none tells that the peer is dead, and it is not asked again for each.
+// A peer that refuses data connections, as it does when it has too many, is called over gRPC. No
+// call fails or counts against the circuit breaker, and the client does not dial again for each
+// call.
 func TestRefusedDataConnFallsBackToGRPC(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(receiveBudget)}
@@ -89,8 +90,9 @@ func TestRefusedDataConnFallsBackToGRPC(t *testing.T) {
 	require.Equal(t, 2, dials(), "one for calls, one that was refused")
 }
 
-// TestDataDialsToOldPeerBackOff, which hangs up on hellos of data connections and logs each, is
-// asked ever more rarely, until it is another one; of calls at the same time one asks.
+// A peer of an older release closes data connections during the handshake and logs each one. The
+// client dials at growing intervals until the peer restarts, and only one of several concurrent
+// calls dials.
 func TestDataDialsToOldPeerBackOff(t *testing.T) {
 	at := time.Now()
 	var asked atomic.Int64
@@ -134,8 +136,8 @@ func TestDataDialsToOldPeerBackOff(t *testing.T) {
 	require.Equal(t, before+1, asked.Load(), "a peer that was started anew is asked at once")
 }
 
-// TestStalledSenderLosesReceiveBudget for as long as its calls may take: the room is for those who
-// send.
+// A sender that stalls within a blob is disconnected long before its call's deadline, so that other
+// senders can use the receive budget.
 func TestStalledSenderLosesReceiveBudget(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
@@ -159,7 +161,8 @@ func TestStalledSenderLosesReceiveBudget(t *testing.T) {
 	}()
 	require.Eventually(t, func() bool {
 		select {
-		case <-ended: // on a busy machine it may have had the budget meanwhile
+		// On a busy machine, the sender may already have acquired and lost the budget.
+		case <-ended:
 			return true
 		default:
 		}
@@ -180,8 +183,7 @@ func TestStalledSenderLosesReceiveBudget(t *testing.T) {
 	require.Zero(t, len(v.blobs[blobID(1)]))
 }
 
-// TestBitFlipInDataResponseIsDetected: not that what was refused is stored, nor that what is stored
-// is durable.
+// No single-bit error in a response may turn a refusal into a success, or mark a blob as durable.
 func TestBitFlipInDataResponseIsDetected(t *testing.T) {
 	for _, answer := range [][]byte{
 		appendAnswer(nil, false, nil), appendAnswer(nil, true, nil),
@@ -200,7 +202,8 @@ func TestBitFlipInDataResponseIsDetected(t *testing.T) {
 	}
 }
 
-// parseReadResponse is what a client takes of an answer to a read of n bytes of a blob from off on.
+// parseReadResponse runs the client's parser on b, as the response to a read of n bytes at offset
+// off of blob id.
 func parseReadResponse(b []byte, id object.BlobID, off uint64, n int) ([]byte, error) {
 	k := &dataCall{call: &call{method: methodReadAt}, conn: &dataConn{Conn: readerConn{in: bytes.NewReader(b)}}}
 	dst := make([]byte, n)
@@ -208,8 +211,8 @@ func parseReadResponse(b []byte, id object.BlobID, off uint64, n int) ([]byte, e
 	return dst[:got], err
 }
 
-// TestReadRejectsMisplacedPieces: pieces of another blob, from elsewhere in it, or an end too soon
-// are no answer (I10), whatever led to them.
+// A read fails if it receives pieces of another blob or from another offset, or if the data ends
+// too early (I10).
 func TestReadRejectsMisplacedPieces(t *testing.T) {
 	id, data := blobID(1), randomBytes(2*pieceMax)
 	piece := func(id object.BlobID, off uint64, b []byte) []byte {
@@ -247,8 +250,8 @@ func TestReadRejectsMisplacedPieces(t *testing.T) {
 	require.Error(t, err)
 }
 
-// TestEveryDataRequestChecksRole is TestEveryMethodIsGuarded for all that a data connection may
-// ask: by whoever has not the role, nothing runs.
+// This is the counterpart of TestEveryMethodIsGuarded for data connections. No kind of request runs
+// for a caller that lacks the required role.
 func TestEveryDataRequestChecksRole(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		g := newCountingServer(t, ca)
@@ -307,7 +310,7 @@ func TestEveryDataRequestChecksRole(t *testing.T) {
 	})
 }
 
-// TestDataRequestForOldIncarnationIsRefused is refused, whatever the number says.
+// A request for another incarnation of the volume is refused, even if the volume number matches.
 func TestDataRequestForOldIncarnationIsRefused(t *testing.T) {
 	v, c := volumePair(t, nil)
 	connectGRPC(t, c)

@@ -16,7 +16,7 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// readerConn is a connection from which bytes come.
+// readerConn is a net.Conn that reads from a byte slice.
 type readerConn struct {
 	net.Conn
 	in *bytes.Reader
@@ -24,8 +24,8 @@ type readerConn struct {
 
 func (h readerConn) Read(p []byte) (int, error) { return h.in.Read(p) }
 
-// FuzzDataAnswer: no answer makes the reader take more than its bound, or panic; what it takes
-// for a success says so.
+// FuzzDataAnswer checks that readAnswer never panics or reads beyond its limit, and that it reports
+// success only for input that encodes a success.
 func FuzzDataAnswer(f *testing.F) {
 	f.Add(appendAnswer(nil, true, nil))
 	f.Add(appendAnswer(nil, false, encode(errs.E("test", errs.StorageFull, "full"), "")))
@@ -45,7 +45,7 @@ func FuzzDataAnswer(f *testing.F) {
 	})
 }
 
-// discardingConn is a connection that swallows answers.
+// discardingConn is a readerConn that discards writes.
 type discardingConn struct {
 	readerConn
 	out int
@@ -55,8 +55,8 @@ func (a *discardingConn) Write(p []byte) (int, error) { a.out += len(p); return 
 func (a *discardingConn) Close() error                { return nil }
 func (a *discardingConn) RemoteAddr() net.Addr        { return &net.TCPAddr{} }
 
-// FuzzDataServer: whatever comes after a good handshake, nothing panics, what is stored is whole,
-// and all of the budget comes back.
+// FuzzDataServer sends arbitrary bytes after a successful handshake. The server must not panic,
+// must store only intact blobs, and must release its whole receive budget.
 func FuzzDataServer(f *testing.F) {
 	request := func(what byte, length int) []byte {
 		b := make([]byte, dataRequestLen)
@@ -73,7 +73,7 @@ func FuzzDataServer(f *testing.F) {
 	f.Add(slices.Concat(request(dataPrepare, BlobMax), head, blob))
 	f.Add(slices.Concat(request(7, 1), whole))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if b = bytes.Clone(b); len(b) >= dataRequestLen { // the first request with a good checksum
+		if b = bytes.Clone(b); len(b) >= dataRequestLen { // give the first request a valid checksum
 			binary.LittleEndian.PutUint32(b[92:], checksum(b[:92]))
 		}
 		v := newMemVolume()

@@ -17,27 +17,27 @@ import (
 	"minikv/internal/tracing"
 )
 
-// dataServerConns bounds the data connections of a server; clients whose connections are
-// refused call by gRPC.
+// dataServerConns is the maximum number of data connections of a server. Clients whose connections
+// are refused fall back to gRPC.
 const dataServerConns = 4096
 
-// dataPieceTimeout is how long a piece of a blob may take that comes in: all who send share a
-// budget, which a frozen one must not hold.
+// dataPieceTimeout limits the time to receive one piece of a blob. All senders share one memory
+// budget, and a frozen sender must not hold its part for long.
 const dataPieceTimeout = 5 * time.Second
 
-// dataServer answers the data connections that the handshake tells from gRPC's.
+// dataServer serves the data connections, which creds.ServerHandshake separates from gRPC's.
 type dataServer struct {
 	refusals     *Refusals
 	log          *zap.Logger
-	ctx          context.Context // of calls
+	ctx          context.Context // parent of the contexts of all calls
 	kill         context.CancelFunc
-	idleTimeout  time.Duration  // dataServerIdle
-	pieceTimeout time.Duration  // dataPieceTimeout
-	wg           sync.WaitGroup // a goroutine per connection
+	idleTimeout  time.Duration  // dataServerIdle, except in tests
+	pieceTimeout time.Duration  // dataPieceTimeout, except in tests
+	wg           sync.WaitGroup // counts one goroutine per connection
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	volumes *volumeServer
-	conns   map[net.Conn]bool // true: with a call on it
+	conns   map[net.Conn]bool // the value is true while a call is running
 	closing bool
 }
 
@@ -47,19 +47,19 @@ func newDataServer(log *zap.Logger, refusals *Refusals) *dataServer {
 	return d
 }
 
-// setVolumes says whose blobs travel; before, connections are refused.
+// setVolumes sets the volumes to serve. Until it is called, data connections are refused.
 func (d *dataServer) setVolumes(v *volumeServer) {
 	d.mu.Lock()
 	d.volumes = v
 	d.mu.Unlock()
 }
 
-// serveConn serves a connection until it ends; it owns it from now on.
+// serveConn takes ownership of conn and serves it in a new goroutine.
 func (d *dataServer) serveConn(conn net.Conn, s *secure.Session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closing || d.volumes == nil || len(d.conns) >= dataServerConns {
-		closeNow(conn) // the client turns to gRPC
+		closeNow(conn) // the client falls back to gRPC
 		return
 	}
 	d.conns[conn] = false
@@ -82,7 +82,8 @@ func (d *dataServer) forget(conn net.Conn) {
 	closeNow(conn)
 }
 
-// setBusy books that a call begins or ends; false: the connection is to end.
+// setBusy records whether a call is running on conn. It returns false if the server is stopping,
+// and the connection must then be closed.
 func (d *dataServer) setBusy(conn net.Conn, busy bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -90,7 +91,8 @@ func (d *dataServer) setBusy(conn net.Conn, busy bool) bool {
 	return !d.closing
 }
 
-// drain takes no more calls; wait then waits for those that run.
+// drain stops accepting calls and closes the idle connections. Call wait to wait for the running
+// calls.
 func (d *dataServer) drain() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -104,18 +106,20 @@ func (d *dataServer) drain() {
 
 func (d *dataServer) wait() { d.wg.Wait() }
 
-// dataServerConn is one connection.
+// dataServerConn is the server's end of a data connection.
 type dataServerConn struct {
-	d          *dataServer
-	v          *volumeServer
-	conn       net.Conn
-	session    *secure.Session
-	closeTimer *time.Timer // closes it. Not a deadline: gRPC removes one after it has handed a connection over
-	deadline   time.Time   // the call's end
+	d       *dataServer
+	v       *volumeServer
+	conn    net.Conn
+	session *secure.Session
+	// closeTimer closes the connection on a timeout. A deadline on the connection would not work,
+	// because gRPC clears it after handing the connection over.
+	closeTimer *time.Timer
+	deadline   time.Time // of the running call, plus a second for the response
 	head       [dataRequestLen]byte
 }
 
-// serveNext answers one call; false: the connection is of no more use.
+// serveNext reads and serves one call. It reports whether the connection can be used for another.
 func (c *dataServerConn) serveNext() bool {
 	c.closeTimer.Reset(c.d.idleTimeout)
 	if _, err := io.ReadFull(c.conn, c.head[:]); err != nil {
@@ -132,7 +136,7 @@ func (c *dataServerConn) serveNext() bool {
 	if err == nil && q.traced {
 		trace, err = readDataTrace(c.conn)
 	}
-	if err != nil { // no byte more of it is read
+	if err != nil { // nothing more is read from the connection
 		c.d.refusals.Warn("a call was refused", zap.Stringer("remote", c.conn.RemoteAddr()), zap.Stringer("caller", c.session.Peer), zap.Error(err))
 		c.refuse(err)
 		return false
@@ -140,7 +144,7 @@ func (c *dataServerConn) serveNext() bool {
 	return c.call(&q, trace) && c.d.setBusy(c.conn, false)
 }
 
-// refuse answers a request that is not carried out, as it was read.
+// refuse responds with err to the request in c.head, which may be malformed.
 func (c *dataServerConn) refuse(err error) {
 	if c.head[1] == dataRead {
 		c.endRead(object.BlobID(c.head[16:32]), binary.LittleEndian.Uint64(c.head[48:]), err)
@@ -149,7 +153,8 @@ func (c *dataServerConn) refuse(err error) {
 	c.answer(false, err)
 }
 
-// authorize is the gate (R1): the handshake proved the secret.
+// authorize checks that the handshake proved the cluster secret and that the caller's role allows
+// the request (R1).
 func (c *dataServerConn) authorize(q *dataRequest) error {
 	const op = "rpc.data"
 	if !c.session.Proved {
@@ -161,13 +166,13 @@ func (c *dataServerConn) authorize(q *dataRequest) error {
 	return nil
 }
 
-// call answers a request within its time.
+// call serves a request within its timeout. It reports whether the connection is still usable.
 func (c *dataServerConn) call(q *dataRequest, trace tracing.Ref) bool {
 	left := min(time.Duration(q.millis)*time.Millisecond, timeoutOf(q.method()))
 	ctx, cancel := context.WithTimeout(context.WithValue(c.d.ctx, callerKey{}, c.session.Peer), left)
 	defer cancel()
 	ctx = tracing.WithRemote(ctx, trace)
-	c.deadline = time.Now().Add(left + time.Second) // the answer that time is up may still go out
+	c.deadline = time.Now().Add(left + time.Second) // leave time to send a timeout error
 	c.closeTimer.Reset(left + time.Second)
 	if q.kind == dataPrepare {
 		return c.prepare(ctx, q)
@@ -180,7 +185,7 @@ func (c *dataServerConn) answer(durable bool, err error) bool {
 	return werr == nil
 }
 
-// errConnLost ends a connection on which nothing can be said any more.
+// errConnLost means that no response can be sent, and the connection must be closed.
 var errConnLost = errors.New("the connection broke")
 
 func (c *dataServerConn) prepare(ctx context.Context, q *dataRequest) bool {
@@ -188,13 +193,14 @@ func (c *dataServerConn) prepare(ctx context.Context, q *dataRequest) bool {
 	if err == errConnLost {
 		return false
 	}
-	if rest > 0 && !c.skip(rest) { // the caller reads the answer when it has sent all
+	if rest > 0 && !c.skip(rest) { // the client reads the response only after sending all data
 		return false
 	}
 	return c.answer(durable, err)
 }
 
-// prepareFrom receives a blob and prepares it. rest is how many bytes of it were not read.
+// prepareFrom receives a blob and prepares it on the volume. rest is the number of the blob's bytes
+// that were not read from the connection.
 func (c *dataServerConn) prepareFrom(ctx context.Context, q *dataRequest) (durable bool, rest int, err error) {
 	defer recoverPanic(c.d.log, methodPrepare, &err)
 	rest = int(q.length)
@@ -217,8 +223,8 @@ func (c *dataServerConn) prepareFrom(ctx context.Context, q *dataRequest) (durab
 	return durable, 0, err
 }
 
-// incomingBlob is a blob on its way in, in buffers of FrameMax bytes and room for the
-// header that follows.
+// incomingBlob is a blob that is being received. Each of its buffers holds up to FrameMax bytes,
+// and has room for the piece header that follows them.
 type incomingBlob struct {
 	*dataServerConn
 	id   object.BlobID
@@ -233,8 +239,9 @@ func (in *incomingBlob) free() {
 	}
 }
 
-// receive reads left bytes in pieces, each checked while it is hot, and gives how many it did not
-// read. With a piece comes the header of the next, which the next overwrites.
+// receive reads left bytes of the blob, and returns the number of bytes that it did not read. It
+// verifies each piece while the piece is still in the CPU cache. Each read includes the header of
+// the next piece, which that piece's data then overwrites.
 func (in *incomingBlob) receive(left int) (int, error) {
 	var first [pieceHeaderLen]byte
 	if !in.fill(first[:]) {
@@ -248,7 +255,7 @@ func (in *incomingBlob) receive(left int) (int, error) {
 		for used < FrameMax && left > 0 {
 			n := min(left, pieceMax)
 			if int(h.length) != n {
-				return left, errConnLost // nothing after it could be understood
+				return left, errConnLost // the rest of the stream cannot be parsed
 			}
 			want := (*buf)[used : used+n]
 			if left > n {
@@ -278,14 +285,16 @@ func (in *incomingBlob) receive(left int) (int, error) {
 	}
 }
 
-// fill reads all of b, within the time of a piece.
+// fill reads exactly len(b) bytes within the timeout for one piece, and reports whether it
+// succeeded.
 func (in *incomingBlob) fill(b []byte) bool {
 	in.closeTimer.Reset(min(in.d.pieceTimeout, time.Until(in.deadline)))
 	_, err := io.ReadFull(in.conn, b)
 	return err == nil
 }
 
-// skip reads what is left of a blob that is refused, none of which was read.
+// skip discards the left bytes of a refused blob and their piece headers. No part of the blob may
+// have been read yet.
 func (c *dataServerConn) skip(left int) bool {
 	n := left + (left+pieceMax-1)/pieceMax*pieceHeaderLen
 	_, err := io.CopyN(io.Discard, c.conn, int64(n))
@@ -294,7 +303,7 @@ func (c *dataServerConn) skip(left int) bool {
 
 func (c *dataServerConn) read(ctx context.Context, q *dataRequest) bool {
 	off := q.offset
-	ctx, span := tracing.Start(ctx, "volume.read") // one span, not one for each piece
+	ctx, span := tracing.Start(ctx, "volume.read") // one span for the whole read, not one for each piece
 	err := c.readTo(tracing.Detach(ctx), q, &off)
 	span.Int("minikv.bytes", int64(off-q.offset)).End(err)
 	switch {
@@ -306,7 +315,7 @@ func (c *dataServerConn) read(ctx context.Context, q *dataRequest) bool {
 	return c.endRead(q.id, off, err)
 }
 
-// endRead ends the answer to a read that failed at an offset.
+// endRead sends the final empty piece and the error response for a read that failed at offset off.
 func (c *dataServerConn) endRead(id object.BlobID, off uint64, err error) bool {
 	b := make([]byte, pieceHeaderLen, 256)
 	newPieceHeader(id, off, nil).put(b)
@@ -314,13 +323,15 @@ func (c *dataServerConn) endRead(id object.BlobID, off uint64, err error) bool {
 	return werr == nil
 }
 
-// Room in the buffer of a piece that goes out: for its header, and for the end of the answer.
+// The buffer of an outgoing piece has pieceRoom bytes before the data, for the piece header, and
+// endRoom bytes after it, for the final empty piece and the response.
 const (
 	pieceRoom = 64
 	endRoom   = pieceHeaderLen + dataAnswerLen
 )
 
-// readTo sends what is wanted from off on, and the answer with the last piece.
+// readTo sends the requested data from *off on, and advances *off. It sends the response in the
+// same write as the last piece.
 func (c *dataServerConn) readTo(ctx context.Context, q *dataRequest, off *uint64) (err error) {
 	defer recoverPanic(c.d.log, methodReadAt, &err)
 	v, err := c.v.find(q.ref)

@@ -23,7 +23,8 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// countDataConns is how many data connections a client has, and how many of them are free.
+// countDataConns returns the total number of the client's data connections, and the number of idle
+// ones.
 func countDataConns(c *VolumeClient) (all, free int) {
 	d := c.peer.data
 	d.mu.Lock()
@@ -31,7 +32,8 @@ func countDataConns(c *VolumeClient) (all, free int) {
 	return len(d.all), len(d.free)
 }
 
-// connectGRPC has gRPC connect, without which there are no data connections.
+// connectGRPC waits until the client's gRPC connection is ready, because no data connection is
+// dialed before that.
 func connectGRPC(t *testing.T, c *VolumeClient) {
 	t.Helper()
 	c.peer.data.dialMax = time.Minute
@@ -43,8 +45,7 @@ func connectGRPC(t *testing.T, c *VolumeClient) {
 	require.Eventually(t, c.peer.data.ready, time.Minute, time.Millisecond)
 }
 
-// TestLargeBlobsReuseOneDataConn: one after the other, also after calls that failed
-// by the volume's word.
+// Sequential calls reuse one data connection, even after the volume has returned errors.
 func TestLargeBlobsReuseOneDataConn(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		v, c := volumePair(t, ca)
@@ -55,7 +56,7 @@ func TestLargeBlobsReuseOneDataConn(t *testing.T) {
 		_, err := c.Prepare(ctx, blobID(2), object.Epochs{}, splitUnevenly(data))
 		require.True(t, errs.Is(err, errs.StorageFull), "%v", err)
 		other := &VolumeClient{peer: c.peer, ref: VolumeRef{Number: 2}}
-		_, err = other.Prepare(ctx, blobID(1), object.Epochs{}, splitUnevenly(data)) // refused before its bytes were read
+		_, err = other.Prepare(ctx, blobID(1), object.Epochs{}, splitUnevenly(data)) // refused before the server reads the data
 		require.True(t, errs.Is(err, errs.Unavailable), "%v", err)
 		_, err = c.Prepare(ctx, blobID(1), object.Epochs{}, splitUnevenly(data))
 		require.NoError(t, err)
@@ -73,7 +74,7 @@ func TestLargeBlobsReuseOneDataConn(t *testing.T) {
 	})
 }
 
-// TestDataConnReleasesReceiveBudget is TestFailedPrepareReleasesReceiveBudget for data connections.
+// This is the counterpart of TestFailedPrepareReleasesReceiveBudget for data connections.
 func TestDataConnReleasesReceiveBudget(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
@@ -89,7 +90,9 @@ func TestDataConnReleasesReceiveBudget(t *testing.T) {
 		func(context.Context) error { panic("on purpose") },
 		func(context.Context) error { return nil },
 	} {
-		v.mu.Lock() // the race detector does not see that what writev sends is read
+		// The lock is for the race detector, which does not see that writev orders this write before the
+		// server's read.
+		v.mu.Lock()
 		v.before = fail
 		v.mu.Unlock()
 		_, err := c.Prepare(context.Background(), blobID(1), object.Epochs{}, [][]byte{randomBytes(BlobMax)})
@@ -101,7 +104,7 @@ func TestDataConnReleasesReceiveBudget(t *testing.T) {
 	require.Equal(t, 1, all)
 }
 
-// TestPrepareSucceedsAfterPeerRestart: connections of before are no news of the peer of now.
+// Data connections from before a peer's restart do not make calls to the restarted peer fail.
 func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 	v := newMemVolume()
 	l := listen(t)
@@ -133,7 +136,7 @@ func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 		t.Skip("somebody took the port meanwhile: ", err)
 	}
 	defer begin(l)()
-	require.Eventually(t, func() bool { // gRPC connects again in its own time
+	require.Eventually(t, func() bool { // gRPC reconnects after its own backoff
 		_, err = c.Stats(ctx)
 		return err == nil
 	}, time.Minute, 5*time.Millisecond)
@@ -143,7 +146,7 @@ func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 	}
 }
 
-// rawData is a data connection as the pool of a node makes it.
+// rawData dials a data connection with the given security configuration and performs the handshake.
 func rawData(t *testing.T, cfg *secure.Config, addr string) (net.Conn, error) {
 	t.Helper()
 	c, err := newPool(t, cfg).connectData(context.Background(), addr, secure.Expect{})
@@ -154,7 +157,7 @@ func rawData(t *testing.T, cfg *secure.Config, addr string) (net.Conn, error) {
 	return c, err
 }
 
-// TestDataConnsRequireAuthentication: as methods are (R1).
+// Data connections require the cluster secret and a trusted certificate, as gRPC methods do (R1).
 func TestDataConnsRequireAuthentication(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		g := newCountingServer(t, ca)
@@ -168,8 +171,7 @@ func TestDataConnsRequireAuthentication(t *testing.T) {
 			_, err := rawData(t, cfg, g.addr)
 			require.Error(t, err, name)
 		}
-		// One that goes on without a proof, whatever the answer is, with and without the
-		// protocol's name in TLS.
+		// This client sends a request without a valid proof, and ignores the server's verdict.
 		conn, err := net.Dial("tcp", g.addr)
 		require.NoError(t, err)
 		defer conn.Close()
@@ -181,7 +183,7 @@ func TestDataConnsRequireAuthentication(t *testing.T) {
 		}
 		hello := append([]byte("mkvhello\x01\x04\x07\x01\x00\x00\x00\x00"), make([]byte, 32)...)
 		_, _ = out.Write(append(hello, 'x'))
-		_, _ = out.Write(make([]byte, 32)) // no proof
+		_, _ = out.Write(make([]byte, 32)) // an invalid proof
 		var b [dataRequestLen]byte
 		q := dataRequest{kind: dataRead, millis: 1000, length: 1, id: blobID(1)}
 		q.put(b[:])
@@ -192,7 +194,8 @@ func TestDataConnsRequireAuthentication(t *testing.T) {
 	})
 }
 
-// rawTLS is TLS with a good certificate that asks for the protocol of data.
+// rawTLS performs a TLS handshake with a valid certificate, and negotiates the protocol of data
+// connections.
 func rawTLS(t *testing.T, ca *testCA, conn net.Conn) (net.Conn, error) {
 	t.Helper()
 	cfg := clientTLS(t, ca)
@@ -201,7 +204,7 @@ func rawTLS(t *testing.T, ca *testCA, conn net.Conn) (net.Conn, error) {
 	return c, c.HandshakeContext(context.Background())
 }
 
-// TestCorruptDataRequestIsRefused: what was changed on the way, or makes no sense, is not stored.
+// A blob is not stored if its request or its data is corrupted or malformed.
 func TestCorruptDataRequestIsRefused(t *testing.T) {
 	g := newCountingServer(t, nil)
 	data := randomBytes(1000)
@@ -242,7 +245,7 @@ func TestCorruptDataRequestIsRefused(t *testing.T) {
 	require.Equal(t, data, g.vol.blobs[blobID(1)])
 }
 
-// TestDataResponseRoundTrip: a failure of any length arrives as a status.
+// An error with a message of any length arrives as a gRPC status.
 func TestDataResponseRoundTrip(t *testing.T) {
 	server, client := tcpPair(t)
 	defer server.Close()
@@ -269,7 +272,7 @@ func FuzzDataRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, err := parseDataRequest(b)
 		if err != nil {
-			if len(b) == dataRequestLen { // once more with a good checksum
+			if len(b) == dataRequestLen { // try again with a valid checksum
 				b = bytes.Clone(b)
 				le := checksum(b[:92])
 				b[92], b[93], b[94], b[95] = byte(le), byte(le>>8), byte(le>>16), byte(le>>24)
@@ -287,8 +290,8 @@ func FuzzDataRequest(f *testing.F) {
 	})
 }
 
-// TestDataConnsCloseWithGRPCConn, whose pings tell that a silent peer is gone: what is free at
-// once, what is in use after a while, and what was on its way is not used.
+// Data connections close when the gRPC connection is lost: idle ones immediately, and busy ones
+// after dataDrain. A connection that was being dialed at that time is not used.
 func TestDataConnsCloseWithGRPCConn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lost chan struct{}
@@ -350,8 +353,8 @@ func TestDataConnsCloseWithGRPCConn(t *testing.T) {
 	})
 }
 
-// TestAnIdleDataConnectionIsClosed, though gRPC ends its deadline of the handshake after it has
-// handed the connection over.
+// The server closes an idle data connection, although gRPC clears the connection's deadline after
+// handing it over.
 func TestAnIdleDataConnectionIsClosed(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}

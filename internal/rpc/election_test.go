@@ -13,9 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestReadIsRetriedAfterAttemptTimeout: a leader that waits for its voters during an election may
-// report the attempt's deadline before the caller's timer fires. The read goes on to the next
-// leader, or ends with a kind that gateways retry.
+// A leader that waits for its voters during an election may report the attempt's deadline before
+// the caller's timer fires. The read must then be sent to the next leader, or fail with a kind that
+// gateways retry.
 func TestReadIsRetriedAfterAttemptTimeout(t *testing.T) {
 	for _, ended := range []error{context.DeadlineExceeded, context.Canceled} {
 		for _, next := range []int64{1, -1} {
@@ -35,7 +35,7 @@ func TestReadIsRetriedAfterAttemptTimeout(t *testing.T) {
 	}
 }
 
-// TestMajorityUp counts each voter once, and no coordinator that does not vote.
+// MajorityUp counts each voter once, and ignores coordinators that do not vote.
 func TestMajorityUp(t *testing.T) {
 	servers := []*coordpb.Server{{Incarnation: "a", Voter: true}, {Incarnation: "b", Voter: true}, {Incarnation: "c", Voter: true}, {Incarnation: "d"}}
 	for answering, want := range map[string]bool{"ab": true, "abc": true, "a": false, "aa": false, "ad": false} {

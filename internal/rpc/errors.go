@@ -12,9 +12,9 @@ import (
 	"minikv/proto/rpcpb"
 )
 
-// codeOf is the one table from kinds to gRPC codes. The code is for tools and proxies
-// that do not know minikv; between its own nodes the kind travels in a detail. Kinds
-// without a row are Internal.
+// codeOf maps error kinds to gRPC codes. The codes are for tools and proxies that do not know
+// minikv; its own nodes read the kind from a status detail. A kind that is not listed gets
+// codes.Internal.
 var codeOf = map[errs.Kind]codes.Code{
 	errs.Other:               codes.Internal,
 	errs.Invalid:             codes.InvalidArgument,
@@ -65,7 +65,7 @@ var codeOf = map[errs.Kind]codes.Code{
 	errs.Locked:              codes.Unavailable,
 }
 
-// kindOf is the kind of a status that no handler of ours made.
+// kindOf returns the error kind for a status that came from gRPC itself rather than from a handler.
 func kindOf(c codes.Code) errs.Kind {
 	switch c {
 	case codes.Canceled:
@@ -84,10 +84,12 @@ func kindOf(c codes.Code) errs.Kind {
 	return errs.Other
 }
 
-// causeMax bounds the text of a failure in bytes: details travel in trailers, which are bounded.
+// causeMax is the maximum length of an error text in bytes. Status details are sent in gRPC
+// trailers, whose size is limited.
 const causeMax = 1024
 
-// encode makes err a status for the wire; leader goes with errs.NotLeader.
+// encode converts a handler's error into a gRPC status. The leader's address is included only with
+// errs.NotLeader.
 func encode(err error, leader string) error {
 	if err == nil {
 		return nil
@@ -115,6 +117,8 @@ func encode(err error, leader string) error {
 	return s.Err()
 }
 
+// clip truncates s to causeMax bytes and removes invalid UTF-8, which protobuf strings do not
+// allow.
 func clip(s string) string {
 	if len(s) > causeMax {
 		s = s[:causeMax]
@@ -122,15 +126,17 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s, "")
 }
 
-// callStatus is an error as it came over the wire.
+// callStatus describes how a remote call ended.
 type callStatus struct {
-	kind   errs.Kind
-	ran    bool // a handler of ours answered
+	kind errs.Kind
+	ran  bool // the result came from a handler, not from the transport
+	// leader is the leader's address that came with errs.NotLeader, if any.
 	leader string
 }
 
-// maybeWrongNode says that the answer may be another node's than the one meant at addr: it has no
-// such service, volume or incarnation, or says that the leader is where it was asked itself.
+// maybeWrongNode reports whether the status suggests that an unexpected node responded at addr.
+// That is the case if the node lacks the service, the volume or the incarnation, or if it is not
+// the leader but names addr as the leader's address.
 func (r callStatus) maybeWrongNode(addr string) bool {
 	if !r.ran {
 		return r.kind == errs.Unsupported
@@ -138,7 +144,8 @@ func (r callStatus) maybeWrongNode(addr string) bool {
 	return r.kind == errs.Conflict || r.kind == errs.Unavailable || r.kind == errs.NotLeader && r.leader == addr
 }
 
-// decode turns a call's error into one of our kinds. ctx is the caller's: its end is told as such.
+// decode converts the error of a gRPC call into a callStatus and an error with an errs.Kind. If the
+// transport failed after the caller's context ctx had ended, it returns the context's error.
 func decode(ctx context.Context, method, peer string, err error) (callStatus, error) {
 	if err == nil {
 		return callStatus{ran: true}, nil

@@ -14,7 +14,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// kinds are all that exist: their names end where "kind N" begins.
+// kinds returns all defined error kinds. The first undefined kind is recognized by its name, "kind
+// N".
 func kinds() []errs.Kind {
 	var out []errs.Kind
 	for k := errs.Kind(0); k.String() != fmt.Sprintf("kind %d", k); k++ {

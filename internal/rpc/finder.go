@@ -10,13 +10,20 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// findTimes are those of looking for the leader.
+// findTimes are the timeouts of the search for the leader.
 type findTimes struct {
-	max        time.Duration // of one round of questions
-	grace      time.Duration // for the others, once one says that it leads: an old leader may not know yet
-	stragglers time.Duration // for the others, once one has answered at all: a frozen one must not delay the rest
-	probeAfter time.Duration // a leader that takes longer to answer may have been replaced: the others are asked meanwhile,
-	probeEvery time.Duration // and again after so long
+	max time.Duration // timeout of one round of status requests
+	// grace is how long a round waits for further replies after one coordinator claims to be the
+	// leader. That coordinator may not know yet that it was replaced.
+	grace time.Duration
+	// stragglers is how long a round waits for further replies after the first one, so that a frozen
+	// coordinator does not delay the search.
+	stragglers time.Duration
+	// probeAfter is how long a call may run before the client starts to check whether the leader was
+	// replaced.
+	probeAfter time.Duration
+	// probeEvery is the interval at which the check for a replaced leader is repeated.
+	probeEvery time.Duration
 }
 
 var defaultFindTimes = findTimes{
@@ -24,27 +31,28 @@ var defaultFindTimes = findTimes{
 	probeAfter: 500 * time.Millisecond, probeEvery: 200 * time.Millisecond,
 }
 
-// findAddrsMax bounds the coordinators that are asked at once.
+// findAddrsMax limits the number of coordinator addresses that a leaderFinder collects and queries.
 const findAddrsMax = 32
 
-// leaderFinder knows which coordinator leads, as far as anyone here has heard. All who wait for an
-// answer share one round of questions.
+// leaderFinder caches the address of the leader. When the leader is unknown, it requests the status
+// of all coordinators, and concurrent callers share that round of requests.
 type leaderFinder struct {
 	getStatus func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
 	times     findTimes
 
-	mu           sync.Mutex // guards what follows
-	seeds        []string   // as configured; always asked
-	addrs        []string   // seeds and whom they named
-	current      string     // who leads; empty: unknown
+	mu           sync.Mutex // guards the fields below
+	seeds        []string   // the configured addresses, which are always queried
+	addrs        []string   // the seeds and the members that they reported
+	current      string     // the leader's address, or empty if it is unknown
 	round        *findRound
-	majoritySeen time.Time // when a majority of the voters last answered a round
+	majoritySeen time.Time // when a majority of the voters last responded to a round
 }
 
+// findRound is one round of status requests to all known coordinators.
 type findRound struct {
 	done        chan struct{}
-	leader      string            // once done
-	leaderTerms map[string]uint64 // terms of those who said themselves that they lead
+	leader      string            // valid once done is closed
+	leaderTerms map[string]uint64 // term of each coordinator that claimed leadership, by address
 	err         error
 }
 
@@ -63,22 +71,23 @@ func (f *leaderFinder) all() []string {
 	return slices.Clone(f.addrs)
 }
 
-// attempts is how often one call turns to a leader: each coordinator once, and once more for one
-// that has just begun to lead.
+// attempts returns the maximum number of attempts for one call: one for each coordinator, and one
+// more for a coordinator that has just become the leader.
 func (f *leaderFinder) attempts() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.addrs) + 1
 }
 
-// leader is the address to ask. errs.NotLeader: there is none; errs.Unavailable: no one answers.
+// leader returns the address of the presumed leader. It returns errs.NotLeader if the cluster has
+// no leader, and errs.Unavailable if no coordinator responds.
 func (f *leaderFinder) leader(ctx context.Context) (string, error) {
 	f.mu.Lock()
 	if f.current != "" {
 		defer f.mu.Unlock()
 		return f.current, nil
 	}
-	if len(f.addrs) == 1 { // it says itself whether it leads
+	if len(f.addrs) == 1 { // the call itself shows whether the only coordinator leads
 		defer f.mu.Unlock()
 		return f.addrs[0], nil
 	}
@@ -87,7 +96,8 @@ func (f *leaderFinder) leader(ctx context.Context) (string, error) {
 	return r.wait(ctx)
 }
 
-// joinRound is the round of questions that is on its way, or a new one. The caller holds mu.
+// joinRound returns the running round of status requests, and starts one if there is none. The
+// caller must hold f.mu.
 func (f *leaderFinder) joinRound() *findRound {
 	if f.round == nil {
 		f.round = &findRound{done: make(chan struct{})}
@@ -105,8 +115,9 @@ func (r *findRound) wait(ctx context.Context) (string, error) {
 	}
 }
 
-// attempt bounds a call to the coordinator at addr. Should it not answer soon, the others are asked
-// whether one of them leads; if one does, the attempt ends. Cancel it when the call has ended.
+// attempt returns the context for a call to the coordinator at addr. The context ends after
+// timeout, or as soon as a probe, which starts when the call is slow, finds that another
+// coordinator is the leader. The caller must cancel the context when the call has ended.
 func (f *leaderFinder) attempt(ctx context.Context, addr string, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	probe := time.AfterFunc(f.times.probeAfter, func() {
@@ -117,7 +128,8 @@ func (f *leaderFinder) attempt(ctx context.Context, addr string, timeout time.Du
 	return ctx, func() { probe.Stop(); cancel() }
 }
 
-// awaitReplacement asks until another coordinator than addr leads, or ctx ends.
+// awaitReplacement polls the coordinators until one other than addr is the leader, and then returns
+// true. It returns false when ctx ends, or if only one coordinator is known.
 func (f *leaderFinder) awaitReplacement(ctx context.Context, addr string) bool {
 	t := time.NewTicker(f.times.probeEvery)
 	defer t.Stop()
@@ -141,15 +153,17 @@ func (f *leaderFinder) awaitReplacement(ctx context.Context, addr string) bool {
 	}
 }
 
-// deposed says that another one leads, by its own word, and that addr did not say so of a term as
-// high: a leader may be slow, and it may have several addresses.
+// deposed reports whether another coordinator claimed leadership in this round, and addr did not
+// claim it for an equal or higher term. The terms are compared because a leader may merely be slow,
+// and may have several addresses.
 func (r *findRound) deposed(addr string) bool {
 	newTerm, claimed := r.leaderTerms[r.leader]
 	oldTerm, leads := r.leaderTerms[addr]
 	return claimed && r.leader != addr && (!leads || oldTerm < newTerm)
 }
 
-// move says that another coordinator says that it leads, in the place of one that does not answer.
+// move replaces the unresponsive leader at the address from with the leader at to, unless a third
+// address has been cached in the meantime.
 func (f *leaderFinder) move(from, to string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -158,7 +172,8 @@ func (f *leaderFinder) move(from, to string) {
 	}
 }
 
-// suspect says that addr did not answer as a leader should.
+// suspect forgets the cached leader if it is addr. It is called when addr fails to respond as the
+// leader.
 func (f *leaderFinder) suspect(addr string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -167,8 +182,8 @@ func (f *leaderFinder) suspect(addr string) {
 	}
 }
 
-// hint says that addr does not lead and whom it takes for the leader, one that we may not have
-// heard of. Whoever is asked next proves that it is a coordinator.
+// hint records that addr is not the leader, and caches the leader that addr named. That address may
+// be new to the client, which is safe because the handshake authenticates the node there.
 func (f *leaderFinder) hint(addr, leader string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -186,8 +201,8 @@ type foundStatus struct {
 	err  error
 }
 
-// runRound asks all coordinators at once. Of several that say they lead, the one of the
-// highest term is right.
+// runRound requests the status of all coordinators concurrently and completes r. If several claim
+// to be the leader, it picks the one with the highest term.
 func (f *leaderFinder) runRound(r *findRound, addrs []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), f.times.max)
 	answers := make(chan foundStatus, len(addrs))
@@ -222,7 +237,8 @@ func (f *leaderFinder) runRound(r *findRound, addrs []string) {
 	}
 }
 
-// majorityAmong says whether the replies are from most of the voters that one of them names.
+// majorityAmong reports whether the replies come from a majority of the voters that one of the
+// replies lists.
 func majorityAmong(replies []*coordpb.StatusReply) bool {
 	return slices.ContainsFunc(replies, func(r *coordpb.StatusReply) bool {
 		voters, up := 0, 0
@@ -239,19 +255,19 @@ func majorityAmong(replies []*coordpb.StatusReply) bool {
 	})
 }
 
-// quorumFresh is how long a majority counts as up after it has answered.
+// quorumFresh is how long a majority of the voters counts as up after it has responded.
 const quorumFresh = 2 * time.Second
 
-// MajorityUp says that most voters answered a recent search for the leader. If none of them leads,
-// they are holding an election.
+// MajorityUp reports whether a majority of the voters responded to a recent search for the leader.
+// If none of them is the leader, they are holding an election.
 func (c *CoordinatorClient) MajorityUp() bool {
 	c.finder.mu.Lock()
 	defer c.finder.mu.Unlock()
 	return time.Since(c.finder.majoritySeen) < quorumFresh
 }
 
-// learn adds the members that the leader names; seeds stay, they may be reachable when those are
-// not.
+// learn replaces the discovered addresses with members. The seeds are kept, because they may be
+// reachable when the members' own addresses are not. The caller must hold f.mu.
 func (f *leaderFinder) learn(members []string) {
 	if len(members) == 0 {
 		return
@@ -264,9 +280,10 @@ func (f *leaderFinder) learn(members []string) {
 	}
 }
 
-// pick gives the leader's address and those of the members that it names. When none of those that
-// were asked leads, the one that knows best says who does: we may have been told of followers only.
-// The terms of those who lead go into ready.
+// pick collects the replies of a round, and returns the addresses of the leader and of the
+// cluster's members. If no queried coordinator is the leader, it uses the leader that the follower
+// with the highest term names, because the client may know only followers. It stores the term of
+// each coordinator that claims leadership in leaderTerms.
 func (t findTimes) pick(answers <-chan foundStatus, asked []string, leaderTerms map[string]uint64) (leader string, members []string, err error) {
 	const op = "rpc.leader"
 	var best, follower foundStatus
@@ -314,8 +331,8 @@ wait:
 	return "", nil, errs.WrapKind(op, errs.Unavailable, cause)
 }
 
-// addressesOf are those of the members that a coordinator names; one that is not
-// formed names only itself.
+// addressesOf returns the addresses of the members that a status lists. It ignores a list with a
+// single entry, because a coordinator that has not joined a cluster lists only itself.
 func addressesOf(s *coordpb.StatusReply) (members []string) {
 	if len(s.Servers) < 2 {
 		return nil

@@ -10,16 +10,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// patientClient is a client that waits for one coordinator longer than the tests last.
+// patientClient returns a client whose attempts do not time out during a test, and which takes
+// addrs[0] for the leader.
 func (c *trio) patientClient(t *testing.T, addrs ...string) *CoordinatorClient {
 	client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway)), CoordinatorConfig{AttemptMax: time.Minute}, addrs...)
-	client.finder.times.max, client.finder.times.stragglers = time.Minute, time.Minute // whoever lives answers, on a busy machine too
+	client.finder.times.max, client.finder.times.stragglers = time.Minute, time.Minute // no live coordinator times out, even on a busy machine
 	client.finder.hint("", addrs[0])
 	return client
 }
 
-// TestAReplacedLeaderIsNotWaitedFor: it takes connections and never answers, while another one
-// leads.
+// The client abandons a frozen leader, which accepts connections but never responds, once another
+// coordinator is the leader.
 func TestAReplacedLeaderIsNotWaitedFor(t *testing.T) {
 	c := newTrio(t)
 	c.leads.Store(1)
@@ -39,7 +40,8 @@ func TestAReplacedLeaderIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-// TestASlowLeaderIsWaitedFor: it says that it leads, also when it is known by two addresses.
+// The client keeps waiting for a slow leader that still claims leadership, even if it knows that
+// leader under two addresses.
 func TestASlowLeaderIsWaitedFor(t *testing.T) {
 	c := newTrio(t)
 	c.leads.Store(1)
@@ -62,7 +64,8 @@ func TestASlowLeaderIsWaitedFor(t *testing.T) {
 	require.Equal(t, c.addrs[1], addr)
 }
 
-// TestFindRoundDetectsDeposedLeader is who may be left for another one.
+// The client may abandon a leader only for a coordinator that claims leadership itself, in a higher
+// term if both do.
 func TestFindRoundDetectsDeposedLeader(t *testing.T) {
 	for _, x := range []struct {
 		what   string

@@ -8,18 +8,19 @@ import (
 	"minikv/internal/object"
 )
 
-// A frame is a message that carries bytes of a blob: a fixed header, little-endian, and the bytes.
+// A frame is a gRPC message that carries part of a blob. It consists of this header, with
+// little-endian numbers, followed by the data:
 //
 //	 0  u8   version, 1
-//	 1  u8   what: 1 a piece of a blob
+//	 1  u8   type: 1 for blob data
 //	 2  u16  zero
-//	 4  u32  CRC32C of the bytes
-//	 8  u32  length of the bytes, at most 1 MiB
-//	12  u32  total: length of the whole blob that is prepared, or of the whole answer
+//	 4  u32  CRC32C of the data
+//	 8  u32  length of the data, at most 1 MiB
+//	12  u32  total length of the blob (prepare), or of the requested range (read)
 //	16  16B  blob id
 //	32  u64  cluster epoch (prepare)
 //	40  u64  shard epoch (prepare)
-//	48  u64  offset: of the bytes in the blob
+//	48  u64  offset of the data in the blob
 //	56  u32  zero
 //	60  u32  CRC32C of bytes 0 to 59
 const (
@@ -27,12 +28,13 @@ const (
 	framePiece     = 1
 	frameHeaderLen = 64
 
-	// FrameMax is the longest piece in bytes; BlobMax the longest blob.
+	// FrameMax is the maximum length in bytes of the data in one frame.
 	FrameMax = 1 << 20
-	BlobMax  = 8 << 20
+	// BlobMax is the maximum length in bytes of a blob.
+	BlobMax = 8 << 20
 )
 
-// frameHeader is the header without what follows from the bytes.
+// frameHeader is the decoded header of a frame.
 type frameHeader struct {
 	id     object.BlobID
 	epochs object.Epochs
@@ -42,7 +44,7 @@ type frameHeader struct {
 	crc    uint32
 }
 
-// put writes the header to b, which has frameHeaderLen bytes.
+// put encodes the header into the first frameHeaderLen bytes of b.
 func (h *frameHeader) put(b []byte) {
 	le := binary.LittleEndian
 	b[0], b[1], b[2], b[3] = frameVersion, framePiece, 0, 0
@@ -57,8 +59,8 @@ func (h *frameHeader) put(b []byte) {
 	le.PutUint32(b[60:], crc32c.Checksum(b[:60]))
 }
 
-// parseFrameHeader reads a header of exactly frameHeaderLen bytes. errs.Corrupt: its checksum is
-// wrong; errs.Invalid: it breaks a bound; errs.Unsupported: a newer version.
+// parseFrameHeader decodes a header of exactly frameHeaderLen bytes. It returns errs.Corrupt if the
+// checksum is wrong, errs.Invalid if a limit is exceeded, and errs.Unsupported for a newer version.
 func parseFrameHeader(b []byte) (frameHeader, error) {
 	const op = "rpc.frame"
 	le := binary.LittleEndian

@@ -8,7 +8,7 @@ import (
 	"minikv/internal/object"
 )
 
-// buffersOf cuts b into buffers of n bytes, as a network would.
+// buffersOf splits b into buffers of n bytes, as they might arrive from the network.
 func buffersOf(b []byte, n int) mem.BufferSlice {
 	var out mem.BufferSlice
 	for len(b) > 0 {

@@ -12,7 +12,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// unaryOf makes a typed method a handler of gRPC: decode, call, encode.
+// unaryOf adapts a typed method to a gRPC handler, which decodes the request, calls do, and encodes
+// its error.
 func unaryOf[S any, Q any, R proto.Message, QP interface {
 	*Q
 	proto.Message
@@ -33,10 +34,11 @@ func unaryOf[S any, Q any, R proto.Message, QP interface {
 	}
 }
 
-// leaderHint is a service that knows who leads.
+// leaderHint is implemented by services that know the leader's address.
 type leaderHint interface{ leaderAddress() string }
 
-// leaderFor is what a caller is told besides an error: who leads, if that is what is wrong.
+// leaderFor returns the leader's address if err is errs.NotLeader and the service srv knows the
+// address. Otherwise it returns "".
 func leaderFor(err error, srv any) string {
 	if h, ok := srv.(leaderHint); ok && errs.Is(err, errs.NotLeader) {
 		return h.leaderAddress()
@@ -48,7 +50,7 @@ func checksum(b []byte) uint32 { return crc32c.Checksum(b) }
 
 func updateCRC(crc uint32, b []byte) uint32 { return crc32c.Update(crc, b) }
 
-// streamOf makes a typed streaming method a handler of gRPC; its errors are encoded.
+// streamOf adapts a typed streaming method to a gRPC handler that encodes the method's error.
 func streamOf[S any](do func(s S, ctx context.Context, ss grpc.ServerStream) error) grpc.StreamHandler {
 	return func(srv any, ss grpc.ServerStream) error {
 		err := do(srv.(S), ss.Context(), ss)
@@ -56,7 +58,8 @@ func streamOf[S any](do func(s S, ctx context.Context, ss grpc.ServerStream) err
 	}
 }
 
-// recvError classifies why a handler got no message: the caller has gone, or sends nonsense.
+// recvError classifies a handler's failure to receive a message. The kind is errs.Canceled if the
+// caller has disconnected or given up, and errs.Invalid if the message is malformed.
 func recvError(op string, err error) error {
 	switch status.Code(err) {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Unavailable:

@@ -42,7 +42,7 @@ func newTestCA(t testing.TB) *testCA {
 	return c
 }
 
-// source makes a node's certificate and opens it; peers are checked against trust's CA.
+// source issues and loads a certificate for id. The result verifies peers against the CA trust.
 func (c *testCA) source(t testing.TB, id certs.Identity, trust *testCA) *secure.Source {
 	t.Helper()
 	pair, err := c.ca.Issue(certs.Request{Identity: id})
@@ -64,7 +64,7 @@ func secretOf(t testing.TB, text string) secure.Secret {
 
 const goodSecret = "a secret that all nodes know"
 
-// node is a node's security, with TLS if ca is set.
+// node returns the security configuration of a node, with TLS if ca is not nil.
 func node(t testing.TB, ca *testCA, name string, roles certs.Roles) *secure.Config {
 	t.Helper()
 	id := certs.Identity{Node: name, Roles: roles}
@@ -75,7 +75,7 @@ func node(t testing.TB, ca *testCA, name string, roles certs.Roles) *secure.Conf
 	return c
 }
 
-// serve starts a server with what register adds and gives its address.
+// serve starts a server with the services that register adds, and returns its address.
 func serve(t testing.TB, cfg ServerConfig, register func(*Server)) string {
 	t.Helper()
 	return serveAt(t, "127.0.0.1:0", cfg, register)
@@ -107,7 +107,7 @@ func newPool(t testing.TB, cfg *secure.Config) *Pool {
 	return p
 }
 
-// memVolume is a volume in memory.
+// memVolume is an in-memory Volume.
 type memVolume struct {
 	mu    sync.Mutex
 	blobs map[object.BlobID][]byte
@@ -115,7 +115,7 @@ type memVolume struct {
 	calls atomic.Int64
 	// before runs at the start of each call, if set.
 	before func(ctx context.Context) error
-	refuse map[object.BlobID]error // prepares of these
+	refuse map[object.BlobID]error // errors that Prepare returns for these blobs
 }
 
 func newMemVolume() *memVolume {
@@ -244,7 +244,7 @@ func (v *memVolume) ListPrepared(after object.BlobID, limit int, below uint64) (
 	return out, err
 }
 
-// memCoordinator answers as its functions say.
+// memCoordinator is a fake coordinator whose behavior is set by its function fields.
 type memCoordinator struct {
 	calls    atomic.Int64
 	propose  func(ctx context.Context, c *metapb.Command) (*metapb.Result, error)
@@ -329,7 +329,7 @@ func (v *memVolume) local() LocalVolume {
 	}}
 }
 
-// blobID is an id of its own for each n.
+// blobID returns a distinct blob id for each n.
 func blobID(n byte) object.BlobID { return object.NewRunBase(0, [12]byte{n}).Blob(uint32(n)) }
 
 func listen(t testing.TB) net.Listener {
@@ -352,7 +352,8 @@ func tcpPair(t testing.TB) (server, client net.Conn) {
 
 func insecureCreds() credentials.TransportCredentials { return insecure.NewCredentials() }
 
-// clientTLS is a node's own certificate in a configuration that trusts anyone; nil without a CA.
+// clientTLS returns a TLS configuration that has a valid node certificate and trusts any server. It
+// returns nil if ca is nil.
 func clientTLS(t testing.TB, ca *testCA) *tls.Config {
 	t.Helper()
 	if ca == nil {
@@ -365,7 +366,7 @@ func clientTLS(t testing.TB, ca *testCA) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, NextProtos: []string{"h2"}}
 }
 
-// connCutter breaks the connections that a pool has made.
+// connCutter records the connections that a Pool dials, so that a test can break them.
 type connCutter struct {
 	mu    sync.Mutex
 	conns []net.Conn

@@ -50,12 +50,14 @@ const (
 	methodAnswer = "/" + nodeService + "/Answer"
 )
 
-// rule is what the table says of a method.
+// rule holds the permissions, the timeout and the retry policy of one method.
 type rule struct {
-	roles      certs.Roles   // who may call it
-	timeout    time.Duration // of calls that bring no deadline
-	idempotent bool          // doing it twice is doing it once
-	streamed   bool          // it is frequent, has one reply, and may reuse a stream; see stream.go
+	roles      certs.Roles   // the roles that may call the method
+	timeout    time.Duration // used if the caller's context has no deadline
+	idempotent bool          // the call may be repeated
+	// streamed marks a frequent method with a single reply, whose calls may reuse a stream. See
+	// stream.go.
+	streamed bool
 }
 
 const (
@@ -64,10 +66,10 @@ const (
 	volume      = certs.Roles(certs.Volume)
 )
 
-// rules is the one table of methods. Volumes read, list and prepare on one another to
-// repair and to move shards.
+// rules has an entry for every method that may be called. Volumes may read, list and prepare blobs
+// on each other in order to repair and move shards.
 var rules = map[string]rule{
-	methodCalls: {roles: gateway | volume | coordinator, timeout: streamTimeout}, // each call on it has its own rule
+	methodCalls: {roles: gateway | volume | coordinator, timeout: streamTimeout}, // each call on the stream is checked against its own rule
 
 	methodPrepare: {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true, streamed: true},
 	methodSmall:   {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true, streamed: true},
@@ -80,7 +82,8 @@ var rules = map[string]rule{
 	methodStats:   {roles: gateway | volume | coordinator, timeout: 5 * time.Second, idempotent: true},
 	methodFetch:   {roles: coordinator, timeout: 2 * time.Minute, idempotent: true},
 	methodFence:   {roles: coordinator, timeout: 40 * time.Second, idempotent: true},
-	methodCheck:   {roles: volume | coordinator, timeout: 2 * time.Minute, idempotent: true}, // volumes ask before they forget pieces
+	// Volumes call Check on each other before they delete erasure-coded pieces.
+	methodCheck:   {roles: volume | coordinator, timeout: 2 * time.Minute, idempotent: true},
 	methodDigests: {roles: coordinator, timeout: 2 * time.Minute, idempotent: true},
 	methodCompact: {roles: coordinator, timeout: time.Hour, idempotent: true},
 
@@ -102,11 +105,11 @@ var rules = map[string]rule{
 	methodAnswer: {roles: gateway, timeout: 10 * time.Second, idempotent: true},
 }
 
-// timeoutUnlisted is the deadline of calls to methods without a row; a server of ours
-// refuses them anyway.
+// timeoutUnlisted is the timeout for a method that is not in rules. A Server refuses such calls
+// anyway.
 const timeoutUnlisted = 10 * time.Second
 
-// opOf is the method's name in errors: "rpc.Volume.Prepare".
+// opOf returns the name of a method for error messages, such as "rpc.Volume.Prepare".
 func opOf(method string) string {
 	service, name, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	return "rpc." + service[strings.LastIndexByte(service, '.')+1:] + "." + name

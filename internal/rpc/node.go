@@ -12,17 +12,18 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// NodeHandler answers a call that every node supports, whatever its roles. Both messages are JSON.
+// NodeHandler serves the named calls that every node supports, whatever its roles. The request and
+// the response are JSON.
 type NodeHandler func(ctx context.Context, name string, request []byte) ([]byte, error)
 
-// LocalNode is this process as a target of calls.
+// LocalNode describes this process to the node service, which serves calls for a specific node.
 type LocalNode struct {
 	Name    string
 	Handler NodeHandler
 	Relay   *Relay // nil without the coordinator role
 }
 
-// RegisterNode serves the node.
+// RegisterNode adds the node service to s.
 func RegisterNode(s *Server, n LocalNode) { s.grpc.RegisterService(&nodeDesc, &n) }
 
 var nodeDesc = grpc.ServiceDesc{
@@ -47,14 +48,15 @@ func (n *LocalNode) ask(ctx context.Context, c *coordpb.NodeCall) (*coordpb.Node
 	return nil, errs.E("rpc.Ask", errs.Conflict, "the node at its address is %s", n.Name)
 }
 
-// nodePeer returns a connection that only these calls use. Their timeouts therefore never open the
-// circuit breaker of the connection that carries requests.
+// nodePeer returns a Peer that only the calls of the node service use. Their timeouts therefore
+// never open the circuit breaker of the connection that carries client requests.
 func (p *Pool) nodePeer(addr string) (*Peer, error) {
 	return p.Peer(addr, secure.Expect{Roles: certs.AllRoles})
 }
 
 // AskNode calls the NodeHandler of the node at addr, or, if the call is relayed, that of a gateway
-// which polls the coordinator at addr. errs.Unsupported: the node runs an older version.
+// which polls the coordinator at addr. It returns errs.Unsupported if the node runs an older
+// release.
 func (p *Pool) AskNode(ctx context.Context, addr string, c *coordpb.NodeCall) ([]byte, error) {
 	peer, err := p.nodePeer(addr)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"minikv/internal/tracing"
 )
 
-// Times of connecting.
+// The dial timeout, and the backoff between attempts to reconnect.
 const (
 	dialTimeout    = 3 * time.Second
 	reconnectMin   = 50 * time.Millisecond
@@ -28,17 +28,19 @@ const (
 	reconnectScale = 1.6
 )
 
-// Pool holds one connection to each peer. For concurrent use.
+// Pool holds the connections to other nodes, with one Peer for each address and expected identity.
+// It is safe for concurrent use.
 type Pool struct {
 	security *secure.Config
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
 	lookup   func(ctx context.Context, host string) ([]netip.Addr, error)
 
-	// Observe, if set before the first call, hears how each call ended: host:port, method,
-	// time taken, our error, and the id of its trace if it is sampled.
+	// Observe, if not nil, is called after each call with the peer's address, the method, the
+	// duration, the error, and the trace id if the call is sampled. It must be set before the first
+	// call.
 	Observe func(peer, method string, took time.Duration, err error, traceID string)
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	peers  map[peerKey]*Peer
 	closed bool
 }
@@ -48,7 +50,7 @@ type peerKey struct {
 	expect secure.Expect
 }
 
-// NewPool makes a pool; it connects when it is used.
+// NewPool returns an empty pool. Connections are dialed on first use.
 func NewPool(security *secure.Config) (*Pool, error) {
 	const op = "rpc.NewPool"
 	if security == nil {
@@ -62,7 +64,7 @@ func NewPool(security *secure.Config) (*Pool, error) {
 	return p, nil
 }
 
-// SetDialer replaces the operating system's network. Call it before the first call.
+// SetDialer replaces the function that dials connections. It must be called before the first RPC.
 func (p *Pool) SetDialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
 	p.dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -71,7 +73,8 @@ func (p *Pool) SetDialer(dial func(ctx context.Context, network, address string)
 	}
 }
 
-// Peer is the peer at host:port, who must be as expected.
+// Peer returns the Peer for the node at addr (host:port). The handshake checks the node's identity
+// against e.
 func (p *Pool) Peer(addr string, e secure.Expect) (*Peer, error) {
 	const op = "rpc.Peer"
 	p.mu.Lock()
@@ -94,7 +97,7 @@ func (p *Pool) Peer(addr string, e secure.Expect) (*Peer, error) {
 	return peer, nil
 }
 
-// connectData makes a connection for large blobs.
+// connectData dials a data connection, which carries large blobs, and performs the handshake.
 func (p *Pool) connectData(ctx context.Context, addr string, e secure.Expect) (net.Conn, error) {
 	conn, err := p.dial(ctx, addr)
 	if err != nil {
@@ -132,7 +135,7 @@ func (p *Pool) options(peer *Peer, e secure.Expect) []grpc.DialOption {
 	}
 }
 
-// Close ends all connections; calls on their way fail.
+// Close closes all connections, which makes running calls fail.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,15 +152,16 @@ func (p *Pool) Close() error {
 	return errs.Wrap("rpc.Close", first)
 }
 
-// Peer is a node that is called.
+// Peer is the client side of a remote node: its gRPC connection, its data connections and its
+// circuit breaker.
 type Peer struct {
 	addr     string
 	resolver *hostResolver
 	conn     *grpc.ClientConn
 	circuit  circuit
 	observe  func(peer, method string, took time.Duration, err error, traceID string)
-	authErr  atomic.Pointer[error] // how the last handshake ended, if in distrust
-	lastErr  atomic.Pointer[error] // how the last call without an answer failed
+	authErr  atomic.Pointer[error] // the last handshake's error, if that was errs.AccessDenied
+	lastErr  atomic.Pointer[error] // the error of the last call that got no response
 	data     *dataConns
 
 	features atomic.Uint32 // secure.Features of the latest connection
@@ -171,18 +175,19 @@ func (p *Peer) lastFailure() string {
 	return ""
 }
 
-// Addr is host:port.
+// Addr returns the peer's address as host:port.
 func (p *Peer) Addr() string { return p.addr }
 
-// SilentText begins the message of calls that fail at once; how the last one that was
-// tried failed follows.
+// SilentText begins the error message of calls that the open circuit breaker refuses. The error of
+// the last failed call follows it.
 const SilentText = "the peer has not responded recently"
 
-// Open says that the peer has not answered of late: calls fail at once.
+// Open reports whether the circuit breaker is open, so that calls fail immediately.
 func (p *Peer) Open() bool { return p.circuit.isOpen() }
 
-// authError is the error of a call that was not sent if the last handshake ended in distrust, else
-// nil: a wrong secret or certificate is named, also while the peer is left alone.
+// authError returns errs.AccessDenied with the reason if the last handshake failed to authenticate,
+// and nil otherwise. Calls that were not sent return it, so that a wrong secret or certificate is
+// reported even while the circuit breaker is open.
 func (p *Peer) authError(method string) error {
 	if why := p.authErr.Load(); why != nil && *why != nil {
 		return errs.WrapKind(opOf(method)+" "+p.addr, errs.AccessDenied, *why)
@@ -190,7 +195,7 @@ func (p *Peer) authError(method string) error {
 	return nil
 }
 
-// call is one call on its way.
+// call is the client's state of one running call.
 type call struct {
 	p      *Peer
 	method string
@@ -201,7 +206,8 @@ type call struct {
 	sent   bool // a message may have reached the peer
 }
 
-// start begins a call with a deadline (R2); finish must follow.
+// start begins a call with a deadline (R2) and opens its stream. If it succeeds, the caller must
+// call finish.
 func (p *Peer) start(ctx context.Context, method string, d *grpc.StreamDesc) (*call, error) {
 	c, err := p.admit(ctx, method)
 	if err != nil {
@@ -214,13 +220,13 @@ func (p *Peer) start(ctx context.Context, method string, d *grpc.StreamDesc) (*c
 	return c, nil
 }
 
-// open gives the call a stream of its own.
+// open opens a new gRPC stream for the call.
 func (c *call) open(d *grpc.StreamDesc) (err error) {
 	c.stream, err = c.p.conn.NewStream(withTrace(c.ctx), d, c.method, grpc.MaxRetryRPCBufferSize(1))
 	return err
 }
 
-// admit begins a call if the circuit allows it.
+// admit begins a call if the circuit breaker allows it.
 func (p *Peer) admit(ctx context.Context, method string) (*call, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, errs.Wrap(opOf(method), err)
@@ -234,7 +240,7 @@ func (p *Peer) admit(ctx context.Context, method string) (*call, error) {
 	return p.begin(ctx, method), nil
 }
 
-// begin makes a call that the circuit allowed.
+// begin returns a call with a deadline. The circuit breaker must already have allowed the call.
 func (p *Peer) begin(ctx context.Context, method string) *call {
 	c := &call{p: p, method: method, began: time.Now()}
 	if _, ok := ctx.Deadline(); ok {
@@ -250,13 +256,15 @@ func (c *call) send(m any) error {
 	return c.stream.SendMsg(m)
 }
 
-// finish ends the call with what gRPC said and gives the error as ours.
+// finish ends the call with the error that gRPC returned. It returns the call's status and the
+// decoded error.
 func (c *call) finish(err error) (callStatus, error) {
 	if err == io.EOF {
 		err = nil
 	}
 	r, out := decode(c.ctx, c.method, c.p.addr, err)
-	// What was sent went over an earlier connection, to whom it was meant for.
+	// Report a failed handshake only if nothing was sent. A request that was sent used an earlier,
+	// authenticated connection, and may have run.
 	if !c.sent && !r.ran && r.kind == errs.Unavailable {
 		if why := c.p.authError(c.method); why != nil {
 			r.kind, out = errs.AccessDenied, why
@@ -266,7 +274,9 @@ func (c *call) finish(err error) (callStatus, error) {
 	return r, out
 }
 
-// recordResult books how a call ended. A call over a stale connection tells nothing of the peer.
+// recordResult reports the end of a call to the circuit breaker and to Pool.Observe, and cancels
+// the call's context. If stale is true, a data connection broke, which does not count as a failure
+// of the peer.
 func (c *call) recordResult(r callStatus, err error, stale bool) {
 	if r.maybeWrongNode(c.p.addr) {
 		c.p.resolver.recheckAsync()
@@ -280,7 +290,7 @@ func (c *call) recordResult(r callStatus, err error, stale bool) {
 	}
 	c.p.circuit.done(o)
 	c.cancel()
-	if c.p.observe != nil && c.method != methodPoll { // its duration is idle time
+	if c.p.observe != nil && c.method != methodPoll { // a poll's duration is idle time
 		c.p.observe(c.p.addr, c.method, time.Since(c.began), err, tracing.RefOf(c.ctx).TraceID())
 	}
 }
@@ -294,13 +304,13 @@ func (c *call) outcome(r callStatus) outcome {
 	case r.kind == errs.Timeout, r.kind == errs.Canceled:
 		return inconclusive
 	}
-	return answered // the transport answered for the peer: it lives
+	return answered // the peer's gRPC layer responded, so the peer is alive
 }
 
 var unaryDesc = &grpc.StreamDesc{}
 
-// callOnce makes a call with one request and one reply. sent says whether the request may have
-// reached the peer. req may be marshaled twice.
+// callOnce makes a call with one request and one reply, without retries. sent reports whether the
+// request may have reached the peer. req may be marshaled twice.
 func (p *Peer) callOnce(ctx context.Context, method string, req any, resp proto.Message) (r callStatus, sent bool, err error) {
 	c, err := p.admit(ctx, method)
 	if err != nil {
@@ -321,7 +331,8 @@ func (p *Peer) callOnce(ctx context.Context, method string, req any, resp proto.
 	return r, c.sent, err
 }
 
-// unary makes a unary call, and once more if the connection broke and the table allows it (R4).
+// unary makes a unary call, and repeats it once if the connection broke and the method is
+// idempotent (R4).
 func (p *Peer) unary(ctx context.Context, method string, req, resp proto.Message) (callStatus, error) {
 	r, _, err := p.callOnce(ctx, method, req, resp)
 	if shouldRetry(ctx, method, err, r) {
@@ -331,7 +342,8 @@ func (p *Peer) unary(ctx context.Context, method string, req, resp proto.Message
 	return r, err
 }
 
-// shouldRetry says whether a call may be made a second time at once.
+// shouldRetry reports whether a failed call may be repeated immediately, because the connection
+// failed and the method is idempotent.
 func shouldRetry(ctx context.Context, method string, err error, r callStatus) bool {
 	return err != nil && !r.ran && r.kind == errs.Unavailable && rules[method].idempotent && ctx.Err() == nil
 }

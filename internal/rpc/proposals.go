@@ -13,33 +13,33 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of one ProposeSome.
+// Limits of one ProposeSome call, which carries a batch of commands.
 const (
 	proposalsMax      = 128
-	proposalBytesMax  = 16 << 10 // of a command that shares a call
+	proposalBytesMax  = 16 << 10 // a larger command is not batched
 	proposalsBytesMax = 256 << 10
 )
 
-// sharedProposal is a small command of a session that waits for a place in a call.
+// sharedProposal is a small command that waits to be sent in a shared call.
 type sharedProposal struct {
 	cmd    *metapb.Command
 	bytes  int
 	trace  tracing.Ref
-	result *metapb.Result // before wordDecided
-	err    error          // before wordFailed
+	result *metapb.Result // set before wordDecided is sent
+	err    error          // set before wordFailed is sent
 	share.Waiter
 }
 
-// Answers to a command that was taken along.
+// The outcomes that a sharedProposal can receive from its shared call.
 const (
 	wordDecided      share.Word = share.Lead + 1 + iota
-	wordFailed                  // its error says whether it may have been proposed
-	wordProposeAlone            // it surely was not
+	wordFailed                  // the error's kind shows whether the command may have been proposed
+	wordProposeAlone            // the command was not proposed, and needs a call of its own
 )
 
-// shareableCommand is nil for a large command and for one without a session: only by session and
-// sequence may it be asked for again. It is nil for RaiseLevel, which takes as long as a
-// coordinator does not answer.
+// shareableCommand returns a sharedProposal for cmd, or nil if cmd needs a call of its own. That is
+// the case for a large command; for a command without a session and sequence number, which cannot
+// be retried safely; and for RaiseLevel, which blocks while any coordinator is not responding.
 func shareableCommand(cmd *metapb.Command) *sharedProposal {
 	if len(cmd.GetSession()) == 0 || cmd.GetSequence() == 0 || cmd.GetRaiseLevel() != nil {
 		return nil
@@ -50,9 +50,10 @@ func shareableCommand(cmd *metapb.Command) *sharedProposal {
 	return nil
 }
 
-// proposeShared has small commands share calls. Each has its own outcome: one that fails says
-// nothing of the others. A command that surely was not proposed goes on alone; a call whose answer
-// is lost leaves all in doubt, as each would be by itself.
+// proposeShared proposes p in a call that it may share with other commands. Each command has its
+// own outcome, so the failure of one does not affect the others. A command that certainly was not
+// proposed is retried in a call of its own. If the response is lost, the outcomes of all commands
+// are unknown, as they would be with separate calls.
 func (c *CoordinatorClient) proposeShared(ctx context.Context, p *sharedProposal) (*metapb.Result, error) {
 	p.trace = tracing.RefOf(ctx)
 	if c.proposals.Enter(p) {
@@ -61,7 +62,7 @@ func (c *CoordinatorClient) proposeShared(ctx context.Context, p *sharedProposal
 	return c.awaitProposal(ctx, p)
 }
 
-// awaitProposal waits until p is told to lead, or what became of it.
+// awaitProposal waits until p has an outcome or has to make the next call.
 func (c *CoordinatorClient) awaitProposal(ctx context.Context, p *sharedProposal) (*metapb.Result, error) {
 	select {
 	case w := <-p.Told():
@@ -83,9 +84,9 @@ func (c *CoordinatorClient) awaitProposal(ctx context.Context, p *sharedProposal
 	}
 }
 
-// leadProposals makes a call for p and those that wait.
+// leadProposals makes a call for p and for as many waiting commands as fit.
 func (c *CoordinatorClient) leadProposals(ctx context.Context, p *sharedProposal) (*metapb.Result, error) {
-	if err := ctx.Err(); err != nil { // told to lead in the same moment
+	if err := ctx.Err(); err != nil { // ctx ended just as p got its turn
 		c.proposals.Ended()
 		return nil, errs.WrapKind(opOf(methodPropSome), errs.NotProposed, err)
 	}
@@ -106,8 +107,8 @@ func (c *CoordinatorClient) leadProposals(ctx context.Context, p *sharedProposal
 	return c.awaitProposal(ctx, p)
 }
 
-// callProposals makes a call for all and tells them what became of it. It ends with the call, at
-// latest when the last of them has gone.
+// callProposals makes the shared call and delivers each command's outcome. ctx ends early only when
+// the callers of all commands have given up.
 func (c *CoordinatorClient) callProposals(ctx context.Context, end context.CancelFunc, all []*sharedProposal) {
 	results, w, err := c.proposeSome(ctx, all)
 	end()
@@ -122,8 +123,8 @@ func (c *CoordinatorClient) callProposals(ctx context.Context, end context.Cance
 	}
 }
 
-// proposeSome asks the leader once, and says what became of the commands: all but wordDecided is
-// said of each of them.
+// proposeSome sends the commands to the leader in one call, without retries. With wordDecided, it
+// returns a result for each command. Any other word applies to all commands.
 func (c *CoordinatorClient) proposeSome(ctx context.Context, all []*sharedProposal) ([]*metapb.Result, share.Word, error) {
 	addr, err := c.finder.leader(ctx)
 	if err != nil {
@@ -150,7 +151,8 @@ func (c *CoordinatorClient) proposeSome(ctx context.Context, all []*sharedPropos
 	return nil, wordFailed, errs.WrapKind(opOf(methodPropSome), errs.IndeterminateResult, err)
 }
 
-// parseProposalResult reads one result of an answer.
+// parseProposalResult interprets one command's result in a ProposeSome reply. A failed result with
+// index 0 carries an error; see failureResult.
 func parseProposalResult(r *metapb.Result) (*metapb.Result, share.Word, error) {
 	if r.Index > 0 || !r.Failed {
 		return r, wordDecided, nil
@@ -162,19 +164,22 @@ func parseProposalResult(r *metapb.Result) (*metapb.Result, share.Word, error) {
 	return nil, wordFailed, errs.E(opOf(methodPropSome), proposalErrorKind(kind), "%s", r.Message)
 }
 
-// failureResult is the result of a command that failed: no entry has the index 0.
+// failureResult encodes the error of one command as its result. The result has index 0, which no
+// log entry has, to distinguish it from a refusal by the state machine.
 func failureResult(err error) *metapb.Result {
 	return &metapb.Result{Failed: true, Kind: uint32(errs.KindOf(err)), Message: clip(errs.Message(err))}
 }
 
-// neverProposed kinds say that a proposal never was and never will be made.
+// neverProposed reports whether an error of kind k guarantees that the command was not proposed and
+// never will be.
 func neverProposed(k errs.Kind) bool {
 	return k == errs.NotLeader || k == errs.NotProposed || k == errs.StorageFull
 }
 
-// proposalErrorKind is what a coordinator's answer of kind k says of a command: what does not say
-// that it was refused before it was proposed leaves that open. A handler's deadline is its
-// caller's, and its word of that may come before the caller's own clock has struck.
+// proposalErrorKind returns the error kind to report when a coordinator fails a proposal with kind
+// k. Every kind that does not guarantee that the command was refused before it was proposed becomes
+// errs.IndeterminateResult. This includes errs.Timeout, because the handler has the caller's
+// deadline and may report it before the caller's own timer fires.
 func proposalErrorKind(k errs.Kind) errs.Kind {
 	if neverProposed(k) || k == errs.Invalid || k == errs.LimitExceeded || k == errs.Unsupported || k == errs.Outdated {
 		return k
@@ -182,8 +187,8 @@ func proposalErrorKind(k errs.Kind) errs.Kind {
 	return errs.IndeterminateResult
 }
 
-// proposeSome proposes all beside each other, so that they go into one entry. Its error says that
-// surely none was proposed.
+// proposeSome proposes all commands concurrently, so that they can share one log entry. It returns
+// an error only if none of them was proposed.
 func (s *coordinatorServer) proposeSome(ctx context.Context, m *coordpb.ProposeSomeRequest) (*coordpb.ProposeSomeReply, error) {
 	const op = "rpc.ProposeSome"
 	n := len(m.Commands)

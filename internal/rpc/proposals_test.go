@@ -15,15 +15,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// proposalRig is a coordinator whose proposals wait for the gate, and its client.
+// proposalRig is a fake coordinator whose proposals block on gate, and a client for it.
 type proposalRig struct {
 	t           *testing.T
 	m           *memCoordinator
 	c           *CoordinatorClient
 	gate        chan struct{}
 	fail        atomic.Pointer[func(sequence uint64) error]
-	sharedCalls atomic.Int64 // calls of ProposeSome
-	hang        atomic.Bool  // commands that come behind the first break the connection and wait for the end of their context
+	sharedCalls atomic.Int64 // number of ProposeSome calls
+	// If hang is set, every command but the first breaks the connection and blocks until its context
+	// ends.
+	hang atomic.Bool
 }
 
 func newProposalRig(t *testing.T) *proposalRig {
@@ -58,7 +60,8 @@ func newProposalRig(t *testing.T) *proposalRig {
 	return p
 }
 
-// proposeBatch proposes sequences 1 to 30, of which all but the first gather, and gives their ends.
+// proposeBatch proposes the sequence numbers 1 to 30, so that all but the first share a call. It
+// returns the error of each command.
 func (p *proposalRig) proposeBatch() map[uint64]error {
 	var mu sync.Mutex
 	ends := map[uint64]error{}
@@ -91,7 +94,7 @@ func (p *proposalRig) proposeBatch() map[uint64]error {
 	return ends
 }
 
-// TestProposalsShareCalls, each with its own result.
+// Concurrent proposals share a call, and each receives its own result.
 func TestProposalsShareCalls(t *testing.T) {
 	p := newProposalRig(t)
 	for i, err := range p.proposeBatch() {
@@ -101,9 +104,8 @@ func TestProposalsShareCalls(t *testing.T) {
 	require.EqualValues(t, 30, p.m.proposed.Load(), "each was proposed once")
 }
 
-// TestSharedProposalsFailIndependently: a command that fails says nothing of those beside it. Were
-// they in doubt with it, deletes would not go on beside puts that a full disk refuses, and those
-// would not be refused as such.
+// The failure of one command does not affect the others in its call. Otherwise, deletes could not
+// succeed alongside puts that a full disk refuses, and those puts would not get the right error.
 func TestSharedProposalsFailIndependently(t *testing.T) {
 	for kind, want := range proposalErrorKinds {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -128,8 +130,8 @@ func TestSharedProposalsFailIndependently(t *testing.T) {
 	}
 }
 
-// TestSharedProposalSurvivesCancellationOfSender: its call goes on, else all the others were in
-// doubt whenever some client hangs up.
+// A shared call continues when the request that made it is canceled. Otherwise, one client's
+// disconnect would leave the outcomes of all other commands unknown.
 func TestSharedProposalSurvivesCancellationOfSender(t *testing.T) {
 	p := newProposalRig(t)
 	inCall := make(chan struct{}, 64)
@@ -166,7 +168,7 @@ func TestSharedProposalSurvivesCancellationOfSender(t *testing.T) {
 		wg.Go(func() { ask(context.Background(), 3+i) })
 	}
 	queued(11)
-	p.gate <- struct{}{} // the first ends, the second takes the others along
+	p.gate <- struct{}{} // the first command ends, and the second batches the others
 	<-first
 	for range 11 {
 		<-inCall
@@ -178,8 +180,7 @@ func TestSharedProposalSurvivesCancellationOfSender(t *testing.T) {
 	require.EqualValues(t, 12, p.m.proposed.Load(), "each was proposed once")
 }
 
-// TestLostSharedProposalResponseIsIndeterminate: the answer of a call is lost, so no one may hear
-// that it surely was not proposed.
+// If the response to a shared call is lost, none of its commands may be reported as not proposed.
 func TestLostSharedProposalResponseIsIndeterminate(t *testing.T) {
 	p := newProposalRig(t)
 	p.hang.Store(true)
@@ -193,7 +194,8 @@ func TestLostSharedProposalResponseIsIndeterminate(t *testing.T) {
 	require.GreaterOrEqual(t, doubtful, 20, "all of the shared call")
 }
 
-// TestRefusedSharedProposalIsRetriedAlone goes on alone, and ends as one alone does.
+// If a shared call proposes nothing, each command is retried in a call of its own and gets that
+// call's error.
 func TestRefusedSharedProposalIsRetriedAlone(t *testing.T) {
 	p := newProposalRig(t)
 	fail := func(uint64) error { return errs.E("test", errs.StorageFull, "full") }
@@ -203,8 +205,8 @@ func TestRefusedSharedProposalIsRetriedAlone(t *testing.T) {
 	}
 }
 
-// TestBrokenProposalIsIndeterminateDespiteAuthError, even if the peer was found to be another one
-// since: that says nothing of a command that was sent before.
+// A proposal whose connection breaks may have run. A later failed handshake with the peer does not
+// change that, so the error must remain errs.IndeterminateResult.
 func TestBrokenProposalIsIndeterminateDespiteAuthError(t *testing.T) {
 	m := &memCoordinator{}
 	entered := make(chan struct{})
@@ -246,8 +248,8 @@ func TestBrokenProposalIsIndeterminateDespiteAuthError(t *testing.T) {
 	require.Equal(t, errs.IndeterminateResult, errs.KindOf(err), "%v", err)
 }
 
-// A command for which all coordinators are asked first, one of which may not answer,
-// keeps no others waiting.
+// RaiseLevel waits for all coordinators, one of which may not respond. It must not hold up other
+// proposals.
 func TestRaiseLevelDoesNotBlockOtherProposals(t *testing.T) {
 	p := newProposalRig(t)
 	decide := p.m.propose

@@ -11,29 +11,30 @@ import (
 	"minikv/proto/metapb"
 )
 
-// readsMax bounds the queries of one ReadSome.
+// readsMax is the maximum number of queries in one ReadSome call.
 const readsMax = 64
 
-// readsPerGoroutine is how many queries one goroutine answers if they wait for no round. A
-// goroutine costs more than a query in the cache does, but queries that need the disk should
-// overlap.
+// readsPerGoroutine is how many queries one goroutine runs if they need not wait for a confirmation
+// of the leadership. A goroutine costs more than a query whose data is cached, but queries that
+// need the disk should overlap.
 const readsPerGoroutine = 8
 
-// sharedRead is a small query that waits for a place in a call.
+// sharedRead is a small query that waits to be sent in a shared call.
 type sharedRead struct {
 	q      *metapb.Query
 	trace  tracing.Ref
-	answer *metapb.Answer // before wordAnswered
+	answer *metapb.Answer // set before wordAnswered is sent
 	share.Waiter
 }
 
-// Answers to a query that was taken along.
+// The outcomes that a sharedRead can receive from its shared call.
 const (
 	wordAnswered share.Word = share.Lead + 1 + iota
 	wordReadAlone
 )
 
-// shareable queries have small answers and come in crowds.
+// shareable reports whether q may be batched with other queries. Such queries are frequent and have
+// small results.
 func shareable(q *metapb.Query) bool {
 	switch q.GetQ().(type) {
 	case *metapb.Query_GetObject, *metapb.Query_GetBucket:
@@ -42,9 +43,10 @@ func shareable(q *metapb.Query) bool {
 	return false
 }
 
-// readShared has small queries share calls, and so the leader's rounds of confirmations. A query
-// goes with a call that is made after it arrived: linearizable as any. Should the call fail, for
-// whatever reason, each goes on alone.
+// readShared runs q in a call that it may share with other queries, so that the leader confirms its
+// leadership once for all of them. The read is still linearizable, because a query joins only a
+// call that is made after the query arrived. If the shared call fails for any reason, each query is
+// retried in a call of its own.
 func (c *CoordinatorClient) readShared(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	r := &sharedRead{q: q, trace: tracing.RefOf(ctx)}
 	if c.reads.Enter(r) {
@@ -53,7 +55,7 @@ func (c *CoordinatorClient) readShared(ctx context.Context, q *metapb.Query) (*m
 	return c.awaitRead(ctx, r)
 }
 
-// awaitRead waits until r is told to lead, or that it was answered.
+// awaitRead waits until r has an outcome or has to make the next call.
 func (c *CoordinatorClient) awaitRead(ctx context.Context, r *sharedRead) (*metapb.Answer, error) {
 	select {
 	case w := <-r.Told():
@@ -70,9 +72,9 @@ func (c *CoordinatorClient) awaitRead(ctx context.Context, r *sharedRead) (*meta
 	}
 }
 
-// leadReads makes a call for r and those that wait.
+// leadReads makes a call for r and for as many waiting queries as fit.
 func (c *CoordinatorClient) leadReads(ctx context.Context, r *sharedRead) (*metapb.Answer, error) {
-	if err := ctx.Err(); err != nil { // told to lead in the same moment
+	if err := ctx.Err(); err != nil { // ctx ended just as r got its turn
 		c.reads.Ended()
 		return nil, errs.Wrap(opOf(methodReadSome), err)
 	}
@@ -86,8 +88,8 @@ func (c *CoordinatorClient) leadReads(ctx context.Context, r *sharedRead) (*meta
 	return c.awaitRead(ctx, r)
 }
 
-// callReads makes a call for all and tells them what became of it. It ends with the call, at latest
-// when the last of them has gone.
+// callReads makes the shared call and delivers each query's outcome. ctx ends early only when the
+// callers of all queries have given up.
 func (c *CoordinatorClient) callReads(ctx context.Context, end context.CancelFunc, all []*sharedRead) {
 	answers, err := c.readSome(ctx, all)
 	end()
@@ -102,7 +104,7 @@ func (c *CoordinatorClient) callReads(ctx context.Context, end context.CancelFun
 	}
 }
 
-// readSome asks the leader once.
+// readSome sends the queries to the leader in one call, without retries.
 func (c *CoordinatorClient) readSome(ctx context.Context, all []*sharedRead) ([]*metapb.Answer, error) {
 	addr, err := c.finder.leader(ctx)
 	if err != nil {
@@ -127,7 +129,8 @@ func (c *CoordinatorClient) readSome(ctx context.Context, all []*sharedRead) ([]
 	return reply.Answers, nil
 }
 
-// readSome asks beside each other, so that one round of confirmations does for all.
+// readSome runs the queries concurrently, so that one confirmation of the leadership serves them
+// all.
 func (s *coordinatorServer) readSome(ctx context.Context, m *coordpb.ReadSomeRequest) (*coordpb.ReadSomeReply, error) {
 	n := len(m.Queries)
 	if n == 0 || n > readsMax {

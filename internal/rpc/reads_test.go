@@ -18,14 +18,14 @@ func bucketQuery(name string) *metapb.Query {
 	return &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}}
 }
 
-// readRig is a coordinator whose reads wait for the gate, and its client.
+// readRig is a fake coordinator whose reads block on gate, and a client for it.
 type readRig struct {
 	t           *testing.T
 	m           *memCoordinator
 	c           *CoordinatorClient
 	gate        chan struct{}
 	mu          sync.Mutex
-	sharedCalls int // calls of ReadSome
+	sharedCalls int // number of ReadSome calls
 }
 
 func newReadRig(t *testing.T) *readRig {
@@ -63,7 +63,8 @@ func (r *readRig) awaitQueued(n int) {
 	}, time.Minute, time.Millisecond)
 }
 
-// TestReadsShareCalls, each with its own answer; the one that fails fails alone.
+// Concurrent reads share a call, and each receives its own result. A read that fails does not make
+// the others fail.
 func TestReadsShareCalls(t *testing.T) {
 	for _, bad := range []int{-1, 17} {
 		r := newReadRig(t)
@@ -95,7 +96,7 @@ func TestReadsShareCalls(t *testing.T) {
 	}
 }
 
-// TestQueuedReadCanBeCanceled with the context.
+// A read that is queued for a shared call returns when its context is canceled.
 func TestQueuedReadCanBeCanceled(t *testing.T) {
 	r := newReadRig(t)
 	var wg sync.WaitGroup
@@ -119,8 +120,7 @@ func TestQueuedReadCanBeCanceled(t *testing.T) {
 	require.Zero(t, calls)
 }
 
-// TestSharedReadsFindTheNextLeader: a shared call that fails tells who does not lead any
-// more, as one alone does.
+// A shared read that fails updates the cached leader, as a single read does.
 func TestSharedReadsFindTheNextLeader(t *testing.T) {
 	trio := newTrio(t)
 	c := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway)), CoordinatorConfig{AttemptMax: time.Minute}, trio.addrs[:]...)

@@ -7,29 +7,30 @@ import (
 	"go.uber.org/zap"
 )
 
-// Bounds of what the log hears of refused connections and calls: whoever reaches a port can cause
-// them, as many as the network carries.
+// At most refusalLines refusals are logged in each refusalWindow. Anyone who can reach a port can
+// cause refusals as fast as the network allows.
 const (
 	refusalLines  = 20
 	refusalWindow = 10 * time.Second
 )
 
-// Refusals tells the log of refused connections and calls, in a span of time only of the first few
-// and later of how many it has left out. For concurrent use.
+// Refusals is a rate-limited log of refused connections and calls. It logs the first few refusals
+// of each time window, and adds the number of suppressed ones to the next line. It is safe for
+// concurrent use.
 type Refusals struct {
 	log *zap.Logger
 	now func() time.Time
 
-	mu          sync.Mutex // guards what follows
-	windowStart time.Time  // the span
-	lines       int        // in it
-	suppressed  int        // since the last line
+	mu          sync.Mutex // guards the fields below
+	windowStart time.Time
+	lines       int // refusals in the current window
+	suppressed  int // refusals not logged since the last line
 }
 
-// NewRefusals tells log.
+// NewRefusals returns a Refusals that writes to log.
 func NewRefusals(log *zap.Logger) *Refusals { return &Refusals{log: log, now: time.Now} }
 
-// Warn tells of one.
+// Warn logs one refusal, unless the rate limit is exceeded.
 func (r *Refusals) Warn(msg string, fields ...zap.Field) {
 	logIt, suppressed := r.admit()
 	if !logIt {
@@ -41,7 +42,8 @@ func (r *Refusals) Warn(msg string, fields ...zap.Field) {
 	r.log.Warn(msg, fields...)
 }
 
-// admit counts one; unsaid were left out since the last that was said.
+// admit counts a refusal and reports whether to log it. If so, it also returns the number of
+// refusals that were suppressed since the last line.
 func (r *Refusals) admit() (logIt bool, suppressed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

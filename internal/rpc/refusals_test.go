@@ -12,8 +12,7 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestRefusalLogIsRateLimited: of many who are refused some are told, and of the
-// others how many they were.
+// Only the first refusals of a window are logged, and the next line counts the suppressed ones.
 func TestRefusalLogIsRateLimited(t *testing.T) {
 	core, lines := observer.New(zap.DebugLevel)
 	r := NewRefusals(zap.New(core))
@@ -32,7 +31,7 @@ func TestRefusalLogIsRateLimited(t *testing.T) {
 	require.Empty(t, all[refusalLines+1].ContextMap())
 }
 
-// TestRefusedHellosDoNotFillTheLog over a real port.
+// The rate limit also applies to handshakes that a real server refuses.
 func TestRefusedHellosDoNotFillTheLog(t *testing.T) {
 	core, lines := observer.New(zap.WarnLevel)
 	began := time.Now()
@@ -42,10 +41,10 @@ func TestRefusedHellosDoNotFillTheLog(t *testing.T) {
 		require.NoError(t, err)
 		_, err = conn.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
 		require.NoError(t, err)
-		_, _ = conn.Read(make([]byte, 1)) // it ends
+		_, _ = conn.Read(make([]byte, 1)) // wait until the server closes the connection
 		_ = conn.Close()
 	}
 	require.NotZero(t, lines.Len())
-	spans := 1 + int(time.Since(began)/refusalWindow) // more than one on a machine that stalls
+	spans := 1 + int(time.Since(began)/refusalWindow) // more than one window on a machine that stalls
 	require.LessOrEqual(t, lines.Len(), (1+spans)*refusalLines, "of %d spans", spans)
 }

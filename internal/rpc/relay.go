@@ -15,11 +15,13 @@ import (
 )
 
 const (
-	pollWait     = 20 * time.Second // a poll without a call returns after this time
-	pollGapMax   = 2 * time.Second  // a gateway that has not polled for longer is not connected
-	relayForget  = 10 * time.Minute // as long as the leader remembers a silent node
-	relayedMax   = 1024             // gateways that are remembered
-	relayedCalls = 64               // calls that a gateway answers at once for one coordinator
+	pollWait   = 20 * time.Second // a poll without a call returns after this time
+	pollGapMax = 2 * time.Second  // a gateway that has not polled for longer is not connected
+	// relayForget is how long a silent gateway is listed. It equals the time for which the leader
+	// remembers a silent node.
+	relayForget  = 10 * time.Minute
+	relayedMax   = 1024 // maximum number of gateways that a Relay tracks
+	relayedCalls = 64   // concurrent calls that a gateway serves for one coordinator
 )
 
 // Relay forwards calls to nodes that have only the gateway role. Other nodes need not be able to
@@ -32,9 +34,10 @@ type Relay struct {
 	waiting  map[relayKey]chan *coordpb.NodeAnswer
 }
 
+// relayedGateway is the state of one gateway that polls for calls.
 type relayedGateway struct {
 	calls chan *coordpb.NodeCall
-	polls int       // that are waiting now
+	polls int       // number of polls that are waiting
 	seen  time.Time // when the last poll ended
 }
 
@@ -66,9 +69,11 @@ func (r *Relay) Gateways() (all []*coordpb.KnownNode) {
 	return all
 }
 
-// ErrNotConnected says that a gateway does not poll.
+// ErrNotConnected is returned for a relayed call if the gateway is not polling for calls.
 var ErrNotConnected = errs.E("rpc.Relay", errs.NoSuchKey, "it is not connected to a coordinator")
 
+// forward passes c to the next poll of the gateway that c names, and waits for the gateway's
+// response.
 func (r *Relay) forward(ctx context.Context, c *coordpb.NodeCall) (*coordpb.NodeAnswer, error) {
 	key, answer := relayKey{c.Node, rand.Uint64() | 1}, make(chan *coordpb.NodeAnswer, 1)
 	r.mu.Lock()
@@ -107,7 +112,8 @@ func (r *Relay) forward(ctx context.Context, c *coordpb.NodeCall) (*coordpb.Node
 
 var errNoRelay = errs.E("rpc.Relay", errs.NoSuchKey, "this node does not relay calls")
 
-// poll waits for the caller's next call. It returns an empty one if none comes.
+// poll waits for the next call that is addressed to the polling gateway. It returns an empty call
+// if none arrives within pollWait.
 func (n *LocalNode) poll(ctx context.Context, _ *coordpb.PollRequest) (*coordpb.NodeCall, error) {
 	r := n.Relay
 	if r == nil {
@@ -153,12 +159,12 @@ func (n *LocalNode) answer(ctx context.Context, a *coordpb.NodeAnswer) (*coordpb
 	defer r.mu.Unlock()
 	select {
 	case r.waiting[relayKey{caller.Node, a.Id}] <- a:
-	default: // nobody waits for it any more
+	default: // the caller has stopped waiting, or the response is a duplicate
 	}
 	return new(coordpb.AnswerReply), nil
 }
 
-// ServeRelayed answers the calls that the coordinator at addr relays to this gateway, until a poll
+// ServeRelayed serves the calls that the coordinator at addr relays to this gateway, until a poll
 // fails or ctx ends.
 func (p *Pool) ServeRelayed(ctx context.Context, addr string, handler NodeHandler) error {
 	peer, err := p.nodePeer(addr)
@@ -167,7 +173,7 @@ func (p *Pool) ServeRelayed(ctx context.Context, addr string, handler NodeHandle
 	}
 	var calls errgroup.Group
 	calls.SetLimit(relayedCalls)
-	defer func() { _ = calls.Wait() }() // they return nil
+	defer func() { _ = calls.Wait() }() // the goroutines always return nil
 	for {
 		c := new(coordpb.NodeCall)
 		if _, err := peer.unary(ctx, methodPoll, new(coordpb.PollRequest), c); err != nil {
@@ -184,7 +190,7 @@ func (p *Pool) ServeRelayed(ctx context.Context, addr string, handler NodeHandle
 			if err != nil {
 				a.ErrorKind, a.Error = uint32(errs.KindOf(err)), clip(errs.Plain(err))
 			}
-			_, _ = peer.unary(ctx, methodAnswer, a, new(coordpb.AnswerReply)) // if it is lost, the caller times out
+			_, _ = peer.unary(ctx, methodAnswer, a, new(coordpb.AnswerReply)) // if the response is lost, the caller times out
 			return nil
 		})
 	}

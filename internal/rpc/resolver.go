@@ -9,21 +9,22 @@ import (
 	"time"
 )
 
-// Times of looking a name up again.
+// Limits on resolving a peer's host name again.
 const (
-	lookupEvery = time.Second // at most
-	lookupMax   = 2 * time.Second
+	lookupEvery = time.Second // minimum interval between lookups
+	// lookupMax is the timeout of a lookup.
+	lookupMax = 2 * time.Second
 )
 
-// hostResolver is how a peer is reached. gRPC looks a name up when it connects, and keeps a
-// connection that works for ever: one that was made while the name was of another machine leads to
-// the wrong node until it is closed.
+// hostResolver detects that a peer's host name has moved to another machine. gRPC resolves the name
+// only when it connects, and keeps a connection for as long as it works. A connection that was
+// dialed before the name moved therefore leads to the wrong node until it is closed.
 type hostResolver struct {
-	host   string // empty: an address, which needs no looking up
+	host   string // empty if the peer's address is an IP address
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 
-	mu         sync.Mutex // guards what follows
-	conn       net.Conn   // the latest
+	mu         sync.Mutex // guards the fields below
+	conn       net.Conn   // the most recently dialed connection
 	lastLookup time.Time
 	lookups    sync.WaitGroup
 	closed     bool
@@ -39,7 +40,7 @@ func newHostResolver(addr string, lookup func(context.Context, string) ([]netip.
 	return w
 }
 
-// wrapDial notes the connections that dial makes.
+// wrapDial returns a dial function that records each connection that dial returns.
 func (w *hostResolver) wrapDial(dial func(context.Context, string) (net.Conn, error)) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, addr)
@@ -52,8 +53,9 @@ func (w *hostResolver) wrapDial(dial func(context.Context, string) (net.Conn, er
 	}
 }
 
-// recheckAsync says that who answers may not be who was meant. If the name is of other machines by
-// now, the connection is closed, so that the next call makes one to them.
+// recheckAsync is called when an unexpected node may have responded. It resolves the host name in
+// the background and closes the connection if the name has moved, so that the next call dials the
+// new address.
 func (w *hostResolver) recheckAsync() {
 	if conn := w.beginLookup(); conn != nil {
 		go func() {
@@ -63,7 +65,8 @@ func (w *hostResolver) recheckAsync() {
 	}
 }
 
-// recheck is doubt, and waits. true: the next call goes elsewhere.
+// recheck is like recheckAsync, but waits for the lookup. It reports whether the connection was
+// closed.
 func (w *hostResolver) recheck(ctx context.Context) bool {
 	conn := w.beginLookup()
 	if conn == nil {
@@ -73,7 +76,8 @@ func (w *hostResolver) recheck(ctx context.Context) bool {
 	return w.closeIfMoved(ctx, conn)
 }
 
-// beginLookup gives the connection if it is time to look the name up; looking.Done must follow.
+// beginLookup returns the current connection if a lookup is due, and nil otherwise. After a non-nil
+// result, the caller must call w.lookups.Done.
 func (w *hostResolver) beginLookup() net.Conn {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -85,6 +89,8 @@ func (w *hostResolver) beginLookup() net.Conn {
 	return w.conn
 }
 
+// closeIfMoved resolves the host name, and closes conn if its remote address is not among the
+// results. It reports whether it closed conn.
 func (w *hostResolver) closeIfMoved(ctx context.Context, conn net.Conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookupMax)
 	defer cancel()
@@ -92,7 +98,7 @@ func (w *hostResolver) closeIfMoved(ctx context.Context, conn net.Conn) bool {
 	if err != nil || connectedToAny(conn, addrs) {
 		return false
 	}
-	_ = conn.Close() // whoever uses it hears of it
+	_ = conn.Close() // gRPC notices this and reconnects
 	return true
 }
 

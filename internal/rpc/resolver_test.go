@@ -15,8 +15,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestClientReconnectsWhenHostNameMoves: nodes that have come back under each other's addresses are
-// found once their names are right, though the connections to the wrong ones work.
+// Two nodes have swapped IP addresses. Once the host name resolves correctly, the client must
+// reconnect, although its connection to the wrong node still works.
 func TestClientReconnectsWhenHostNameMoves(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -56,7 +56,7 @@ func TestClientReconnectsWhenHostNameMoves(t *testing.T) {
 	require.Equal(t, "n2", s.Node)
 }
 
-// TestConnectionAgeLimitFailsNoCall: the end of an old connection costs no call.
+// No call fails when the server closes connections that have reached their maximum age.
 func TestConnectionAgeLimitFailsNoCall(t *testing.T) {
 	v := newMemVolume()
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v", volume), connectionAge: 20 * time.Millisecond}, func(s *Server) { RegisterVolumes(s, v.local()) })

@@ -15,8 +15,8 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// Sizes of the transport, in bytes. Windows of 8 MiB let a whole blob be on its way; buffers of 256
-// KiB save system calls.
+// Sizes of the gRPC transport, in bytes. A flow control window of 8 MiB lets a whole blob be in
+// flight, and buffers of 256 KiB save system calls.
 const (
 	windowStream = 8 << 20
 	windowConn   = 16 << 20
@@ -26,31 +26,36 @@ const (
 	headersMax   = 16 << 10
 )
 
-// Times and bounds of the transport.
+// Timeouts and limits of the gRPC transport.
 const (
-	keepaliveEvery     = 10 * time.Second // gRPC's least
-	keepaliveTimeout   = 5 * time.Second
-	keepaliveServer    = 30 * time.Second
-	connectionAge      = 5 * time.Minute // then clients connect anew, and look names up; calls that run end first
-	streamsMaxConn     = 1024            // running calls of one connection
-	stopGrace          = 10 * time.Second
-	unauthenticatedMax = 512 // connections that have proved nothing; many calls at once make many for blobs
-	authTimeout        = 10 * time.Second
-	stopKillWait       = 5 * time.Second
+	keepaliveEvery   = 10 * time.Second // the minimum that gRPC allows
+	keepaliveTimeout = 5 * time.Second
+	keepaliveServer  = 30 * time.Second
+	// connectionAge is the age at which the server closes a connection, once its running calls have
+	// finished. Clients then resolve the host name again and reconnect.
+	connectionAge  = 5 * time.Minute
+	streamsMaxConn = 1024 // concurrent calls on one connection
+	stopGrace      = 10 * time.Second
+	// unauthenticatedMax limits the connections that have not proved the secret yet. It is high
+	// because a burst of calls dials many data connections.
+	unauthenticatedMax = 512
+	// authTimeout is the time in which a new connection must prove the secret.
+	authTimeout  = 10 * time.Second
+	stopKillWait = 5 * time.Second
 )
 
-// ServerConfig of a Server. Security must be set.
+// ServerConfig configures a Server. Security must be set.
 type ServerConfig struct {
 	Security   *secure.Config
-	Log        *zap.Logger // nil: none
-	StreamsMax uint32      // running calls of one connection; 0: 1,024
+	Log        *zap.Logger // if nil, nothing is logged
+	StreamsMax uint32      // limit of concurrent calls on one connection; 1,024 if zero
 
-	authTimeout   time.Duration   // of tests; 0: 10 s
-	connectionAge time.Duration   // of tests; 0: 5 min
-	omitFeatures  secure.Features // of tests: not announced, as by an older program
+	authTimeout   time.Duration   // for tests; 10 s if zero
+	connectionAge time.Duration   // for tests; 5 min if zero
+	omitFeatures  secure.Features // for tests, to imitate an older release
 }
 
-// Server answers calls of other nodes.
+// Server serves the calls of other nodes, both over gRPC and over data connections.
 type Server struct {
 	cfg  ServerConfig
 	grpc *grpc.Server
@@ -58,12 +63,12 @@ type Server struct {
 	door *secure.Door
 
 	refusals  *Refusals
-	handlers  map[string]streamedHandler // by method; complete before Serve
+	handlers  map[string]streamedHandler // keyed by method; not modified after Serve is called
 	stopping  <-chan struct{}            // closed by Stop
 	beginStop func()
 }
 
-// NewServer makes a server without services.
+// NewServer returns a server to which the Register functions add services.
 func NewServer(cfg ServerConfig) (*Server, error) {
 	const op = "rpc.NewServer"
 	if cfg.Security == nil {
@@ -123,8 +128,8 @@ func (s *Server) options(refusals *Refusals) []grpc.ServerOption {
 	}
 }
 
-// Serve answers on l until Stop. A listener off loopback without TLS needs
-// Security.AllowPlaintext: errs.Invalid.
+// Serve accepts connections on l until Stop is called. It returns errs.Invalid if l is not on a
+// loopback address and the server has neither TLS nor Security.AllowPlaintext.
 func (s *Server) Serve(l net.Listener) error {
 	const op = "rpc.Serve"
 	if err := s.cfg.Security.CheckListener(l.Addr()); err != nil {
@@ -133,15 +138,15 @@ func (s *Server) Serve(l net.Listener) error {
 	return errs.Wrap(op, s.grpc.Serve(l))
 }
 
-// Stop takes no more calls and waits for running ones, until ctx ends or 10 s have passed; then
-// their contexts end. errs.Timeout: a handler did not come back within 5 s of that.
+// Stop stops accepting calls and waits for the running ones. When ctx ends or 10 s have passed, it
+// cancels their contexts. It returns errs.Timeout if a handler is still running 5 s after that.
 func (s *Server) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopGrace)
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.door.Close() // else gRPC waits for handshakes
+		s.door.Close() // otherwise gRPC would wait for unfinished handshakes
 		s.data.drain()
 		s.beginStop()
 		s.grpc.GracefulStop()

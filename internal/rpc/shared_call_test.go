@@ -13,18 +13,19 @@ import (
 	"minikv/proto/metapb"
 )
 
-// sharedCallRig make calls that share one, over whatever is shared.
+// sharedCallRig drives one kind of request that can share calls: prepares, reads or proposals.
 type sharedCallRig struct {
 	t       *testing.T
 	gate    chan struct{}
-	running *atomic.Int64               // in the peer
-	ran     *atomic.Int64               // ever began there
-	count   func() (waiting, calls int) // by the client
+	running *atomic.Int64               // requests that are running in the server
+	ran     *atomic.Int64               // requests that have ever started in the server
+	count   func() (waiting, calls int) // the client's share.Turns.Count
 	call    func(ctx context.Context, i int) error
-	observe func(context.Context) // sees each one in the peer; may be nil
+	observe func(context.Context) // if not nil, called in the server for each request
 }
 
-// blockInPeer counts what runs there until the gate opens or the call ends.
+// blockInPeer runs in the server's handler. It counts the request, and blocks until the gate
+// releases it or ctx ends.
 func (c *sharedCallRig) blockInPeer(ctx context.Context) error {
 	if c.observe != nil {
 		c.observe(ctx)
@@ -55,8 +56,8 @@ func (c *sharedCallRig) eventually(what string, is func() bool) {
 	require.Eventually(c.t, is, time.Minute, time.Millisecond, what)
 }
 
-// forEachSharedCall runs a test for each kind of call that is shared. c.call i=0 holds the turn
-// until the gate lets it; those that follow gather.
+// forEachSharedCall runs test for each kind of request that can share calls. The first request
+// blocks in the server until c.gate releases it, so that later requests queue up in the client.
 func forEachSharedCall(t *testing.T, test func(t *testing.T, c *sharedCallRig)) {
 	some := func(t *testing.T) *sharedCallRig {
 		return &sharedCallRig{t: t, gate: make(chan struct{}), running: new(atomic.Int64), ran: new(atomic.Int64)}
@@ -100,8 +101,8 @@ func forEachSharedCall(t *testing.T, test func(t *testing.T, c *sharedCallRig)) 
 	})
 }
 
-// startSharedCall has n companions in one call, the first of which leads it. It gives who ends
-// them, and their ends.
+// startSharedCall starts n requests and waits until they run in one shared call, which the first of
+// them makes. It returns the cancel function and the result channel of each request.
 func (c *sharedCallRig) startSharedCall(n int) (cancels []context.CancelFunc, ends []chan error) {
 	c.t.Helper()
 	before := make(chan error, 1)
@@ -120,8 +121,8 @@ func (c *sharedCallRig) startSharedCall(n int) (cancels []context.CancelFunc, en
 	return cancels, ends
 }
 
-// TestSharedCallSurvivesOneCancellation, the one that leads or another: it does not wait, and the
-// call of the others goes on; nothing is done twice.
+// A canceled request returns immediately, whether or not it made the shared call. The call
+// continues for the other requests, and none of them runs twice.
 func TestSharedCallSurvivesOneCancellation(t *testing.T) {
 	forEachSharedCall(t, func(t *testing.T, c *sharedCallRig) {
 		const n = 10
@@ -146,7 +147,7 @@ func TestSharedCallSurvivesOneCancellation(t *testing.T) {
 	})
 }
 
-// TestSharedCallEndsWhenAllCallersCancel: what nobody waits for ends, at the peer too.
+// When all requests of a shared call are canceled, the call ends, in the server too.
 func TestSharedCallEndsWhenAllCallersCancel(t *testing.T) {
 	forEachSharedCall(t, func(t *testing.T, c *sharedCallRig) {
 		cancels, ends := c.startSharedCall(5)

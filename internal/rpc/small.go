@@ -12,34 +12,36 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// Bounds of calls that carry several small blobs.
+// Limits of a PrepareSmall call, which carries several small blobs.
 const (
-	smallMax      = 64 << 10 // bytes of a blob in a call of several
-	smallBytesMax = FrameMax // of a call, headers included: one buffer of the pool
-	smallBlobsMax = 128      // of a call
-	inFramesBlobs = 8        // usual number of blobs in a call
+	smallMax      = 64 << 10 // maximum length of one blob
+	smallBytesMax = FrameMax // maximum length with headers; fits one pooled buffer
+	smallBlobsMax = 128      // maximum number of blobs that prepareShared puts into a call
+	inFramesBlobs = 8        // typical number of blobs in a call
 )
 
-// smallBlob is one that waits for a place in a call.
+// smallBlob is a small blob that waits to be sent in a shared call.
 type smallBlob struct {
 	h     frameHeader
 	data  [][]byte
 	trace tracing.Ref
 
 	share.Waiter
-	copying sync.WaitGroup // until its bytes are copied by whoever took it along; 0 while it waits
+	// copying is nonzero from when the blob is taken into a shared call until its data has been
+	// copied. The caller's buffers must not be released before that (R6).
+	copying sync.WaitGroup
 }
 
-// Answers to a blob that was taken along.
+// The outcomes that a smallBlob can receive from its shared call.
 const (
-	wordDurable share.Word = share.Lead + 1 + iota // stored
-	wordWritten                                    // stored, not synced
-	wordAlone                                      // the call failed
+	wordDurable share.Word = share.Lead + 1 + iota // the blob is stored and synced
+	wordWritten                                    // the blob is stored, but may not be synced
+	wordAlone                                      // the call failed, and the blob needs a call of its own
 )
 
-// prepareShared has small blobs share calls: a call of gRPC costs both ends 50 to 100 us of CPU,
-// many times what a blob of 1 KiB costs. Should a shared call fail, for whatever reason, each of
-// its blobs goes on alone: doing it twice is doing it once.
+// prepareShared prepares a small blob in a call that it may share with other blobs, because a gRPC
+// call costs many times more CPU time than a blob of 1 KiB. If the shared call fails for any
+// reason, each blob is retried in a call of its own, which is safe because Prepare is idempotent.
 func (c *VolumeClient) prepareShared(ctx context.Context, h frameHeader, data [][]byte) (bool, error) {
 	b := &smallBlob{h: h, data: data, trace: tracing.RefOf(ctx)}
 	if c.small.Enter(b) {
@@ -48,7 +50,7 @@ func (c *VolumeClient) prepareShared(ctx context.Context, h frameHeader, data []
 	return c.awaitSmall(ctx, b)
 }
 
-// awaitSmall waits until b is told to lead, or what became of it.
+// awaitSmall waits until b has an outcome or has to make the next call.
 func (c *VolumeClient) awaitSmall(ctx context.Context, b *smallBlob) (bool, error) {
 	select {
 	case w := <-b.Told():
@@ -60,16 +62,16 @@ func (c *VolumeClient) awaitSmall(ctx context.Context, b *smallBlob) (bool, erro
 		}
 		return w == wordDurable, nil
 	case <-ctx.Done():
-		if !c.small.Leave(b) { // on its way; what comes of it, no one asks
+		if !c.small.Leave(b) { // b is already in a call, whose outcome is ignored
 			b.copying.Wait()
 		}
 		return false, errs.Wrap(opOf(methodSmall)+" "+c.peer.addr, ctx.Err())
 	}
 }
 
-// leadSmall makes a call for b and those that wait.
+// leadSmall makes a call for b and for as many waiting blobs as fit.
 func (c *VolumeClient) leadSmall(ctx context.Context, b *smallBlob) (bool, error) {
-	if err := ctx.Err(); err != nil { // told to lead in the same moment
+	if err := ctx.Err(); err != nil { // ctx ended just as b got its turn
 		c.small.Ended()
 		return false, errs.Wrap(opOf(methodSmall)+" "+c.peer.addr, err)
 	}
@@ -102,8 +104,8 @@ func (c *VolumeClient) leadSmall(ctx context.Context, b *smallBlob) (bool, error
 	return c.awaitSmall(ctx, b)
 }
 
-// callSmall makes a call for all and tells them what became of it. It ends with the call, at latest
-// when the last of them has gone.
+// callSmall makes the shared call and delivers its outcome to all blobs. ctx ends early only when
+// the callers of all blobs have given up.
 func (c *VolumeClient) callSmall(ctx context.Context, end context.CancelFunc, all []*smallBlob, f outFrame) {
 	durable, err := c.prepareSmall(ctx, f)
 	end()
@@ -120,7 +122,7 @@ func (c *VolumeClient) callSmall(ctx context.Context, end context.CancelFunc, al
 	}
 }
 
-// putTo writes the blob's frame to the front of dst and gives its length.
+// putTo writes the blob as one frame to the start of dst, and returns the frame's length.
 func (b *smallBlob) putTo(dst []byte) int {
 	n := int(b.h.total)
 	in := sliceReader{data: b.data}
@@ -135,7 +137,7 @@ func (c *VolumeClient) prepareSmall(ctx context.Context, f outFrame) (bool, erro
 	return durable, err
 }
 
-// prepareOnce sends a call of one message, and releases f.
+// prepareOnce makes a call whose only message is f, and releases f.
 func (c *VolumeClient) prepareOnce(ctx context.Context, method string, f outFrame) (bool, callStatus, error) {
 	frames := mem.NewBuffer(f.buf, &buffers)
 	defer frames.Free()
@@ -144,13 +146,14 @@ func (c *VolumeClient) prepareOnce(ctx context.Context, method string, f outFram
 	return reply.Durable && err == nil, r, err
 }
 
-// inFrames is a message of whole frames that came; the bytes stay in gRPC's buffer until free.
+// inFrames is a received message with several frames, each of which holds a whole blob. The data is
+// valid until free is called.
 type inFrames struct {
 	frames []wholeFrame
 	buf    mem.Buffer
 }
 
-// wholeFrame is one of a message of several.
+// wholeFrame is a frame of an inFrames message. It holds a whole blob.
 type wholeFrame struct {
 	frameHeader
 	data []byte

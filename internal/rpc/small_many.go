@@ -11,9 +11,13 @@ import (
 
 // Limits of PrepareMany.
 const (
-	manyBlobsMax = 8192 // of one call; commit 2790657 takes smallBlobsMax
-	manyBlobsMin = 32   // fewer in a call are prepared each on its own: they join the groups of other writers
-	manyCallsMax = 4    // on their way at once, each with a buffer of smallBytesMax
+	// manyBlobsMax is the maximum number of blobs in one call. The release at commit 2790657 accepts
+	// only smallBlobsMax.
+	manyBlobsMax = 8192
+	// If a call has fewer than manyBlobsMin blobs, the server prepares them one by one, so that they
+	// can join the group commits of other writers.
+	manyBlobsMin = 32
+	manyCallsMax = 4 // concurrent calls, each with a buffer of up to smallBytesMax
 )
 
 // manyVolume is a Volume that stores many small blobs with one call.
@@ -21,8 +25,8 @@ type manyVolume interface {
 	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
 }
 
-// PrepareMany stores blobs of at most 64 KiB each, with one call for each MiB. An error says
-// nothing about any of them.
+// PrepareMany stores blobs of at most 64 KiB each, with one call for each MiB, and reports whether
+// all are durable. After an error, any of the blobs may or may not be stored.
 func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	durable, err := c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
 	switch errs.KindOf(err) {
@@ -32,15 +36,15 @@ func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epo
 	if err == nil || ctx.Err() != nil {
 		return durable, err
 	}
-	// The connection may have been a dead one, or the node runs an older program, which cannot
-	// decode a call with so many blobs.
+	// Retry with smaller calls. The connection may have been dead, or the node may run an older
+	// release, which cannot decode a call with that many blobs.
 	return c.prepareInCalls(ctx, smallBlobsMax, ids, epochs, data)
 }
 
 func (c *VolumeClient) prepareInCalls(ctx context.Context, blobsPerCall int, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	calls, ctx := errgroup.WithContext(ctx)
 	calls.SetLimit(manyCallsMax)
-	durable := make([]bool, len(ids)) // of the call that begins with a blob
+	durable := make([]bool, len(ids)) // indexed by the first blob of each call
 	var firsts []int
 	for next := 0; next < len(ids); {
 		first, bytes := next, 0
@@ -68,7 +72,7 @@ func (c *VolumeClient) prepareInCalls(ctx context.Context, blobsPerCall int, ids
 	return all, err
 }
 
-// prepareFrames gives a volume the blobs of one call together.
+// prepareFrames passes all blobs of one call to the volume's PrepareMany.
 func prepareFrames(ctx context.Context, v manyVolume, frames []wholeFrame) (bool, error) {
 	ids, epochs, data := make([]object.BlobID, len(frames)), make([]object.Epochs, len(frames)), make([][]byte, len(frames))
 	for i := range frames {

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/object"
 )
 
-// TestPrepareMany: 1,500 blobs of 1,000 bytes need two calls.
+// PrepareMany needs two calls for 1,500 blobs of 1,000 bytes.
 func TestPrepareMany(t *testing.T) {
 	p := newSmallPair(t)
 	close(p.gate)

@@ -29,8 +29,8 @@ func (s *volumeServer) prepareSmallStream(ctx context.Context, ss grpc.ServerStr
 	return errs.WrapKind(op, errs.Canceled, ss.SendMsg(&volumepb.PrepareReply{Durable: durable}))
 }
 
-// prepareSmall prepares all at once, so that the volume's log takes them together, and
-// gives the first error.
+// prepareSmall prepares all blobs concurrently, so that the volume can write them to its log
+// together. It reports whether all are durable, and returns the first error.
 func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames []wholeFrame) (bool, error) {
 	const op = "rpc.PrepareSmall"
 	if len(frames) == 0 {
@@ -48,7 +48,9 @@ func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames 
 	}
 	defer s.budget.Release(bytes)
 	traces := incomingTraces(ctx)
-	ofOneTrace := tracing.RefOf(ctx).Valid() // from PrepareMany; members with their own traces go alone
+	// A traced PrepareMany call has one trace for all blobs. Blobs that have traces of their own are
+	// prepared one by one.
+	ofOneTrace := tracing.RefOf(ctx).Valid()
 	if many, ok := v.Volume.(manyVolume); ok && (ofOneTrace || len(traces) == 0 && len(frames) >= manyBlobsMin) {
 		return prepareFrames(ctx, many, frames)
 	}

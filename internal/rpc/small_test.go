@@ -15,8 +15,8 @@ import (
 	"minikv/internal/rpc/share"
 )
 
-// smallPair is a volume whose prepares wait for the gate, its client, and how many calls of
-// each method have ended.
+// smallPair is a volume whose prepares block on gate, and a client for it. It counts the finished
+// calls of each method.
 type smallPair struct {
 	t    *testing.T
 	v    *memVolume
@@ -58,7 +58,7 @@ func (p *smallPair) awaitQueued(n int) {
 	}, time.Minute, time.Millisecond)
 }
 
-// start prepares blobs number from to to-1 beside each other; end waits for all.
+// start prepares the blobs from to to-1 concurrently. The returned function waits for all of them.
 func (p *smallPair) start(from, to int, each func(i int, durable bool, err error)) (end func()) {
 	var wg sync.WaitGroup
 	for i := from; i < to; i++ {
@@ -70,7 +70,7 @@ func (p *smallPair) start(from, to int, each func(i int, durable bool, err error
 	return wg.Wait
 }
 
-// TestSmallBlobsShareCalls: while two calls are on their way the others gather, and go together.
+// Small blobs that arrive while a call is in flight are sent together in the next call.
 func TestSmallBlobsShareCalls(t *testing.T) {
 	p := newSmallPair(t)
 	good := func(i int, durable bool, err error) {
@@ -97,8 +97,8 @@ func TestSmallBlobsShareCalls(t *testing.T) {
 	require.Zero(t, calls)
 }
 
-// TestFailedSharedPrepareIsRetriedPerBlob says nothing of its blobs: each is prepared alone and
-// gets its own answer.
+// When a shared call fails, each of its blobs is prepared in a call of its own and gets its own
+// result.
 func TestFailedSharedPrepareIsRetriedPerBlob(t *testing.T) {
 	p := newSmallPair(t)
 	var mu sync.Mutex
@@ -128,8 +128,8 @@ func TestFailedSharedPrepareIsRetriedPerBlob(t *testing.T) {
 	require.Len(t, got, 20)
 }
 
-// TestQueuedPrepareCanBeCanceled with the context, and the caller's memory is its own again
-// (R6); the others go on.
+// A prepare that is queued for a shared call returns when its context is canceled, and its data is
+// not sent (R6). The other prepares succeed.
 func TestQueuedPrepareCanBeCanceled(t *testing.T) {
 	p := newSmallPair(t)
 	good := func(i int, _ bool, err error) {
@@ -159,7 +159,7 @@ func TestQueuedPrepareCanBeCanceled(t *testing.T) {
 	require.Zero(t, calls)
 }
 
-// TestSharedCallsUnderCancellation: whatever ends when, every place is given back.
+// However cancellations are timed, no waiter and no call slot is leaked.
 func TestSharedCallsUnderCancellation(t *testing.T) {
 	p := newSmallPair(t)
 	close(p.gate)
@@ -170,13 +170,13 @@ func TestSharedCallsUnderCancellation(t *testing.T) {
 			for i := range 50 {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Duration((w*50+i)%17)*100*time.Microsecond)
 				_, _ = p.c.Prepare(ctx, blobID(byte(w)), object.Epochs{}, [][]byte{data})
-				data[0]++ // ours again
+				data[0]++ // the caller may modify its buffer after Prepare returns
 				cancel()
 			}
 		})
 	}
 	wg.Wait()
-	require.Eventually(t, func() bool { // the last call may end after those who shared it
+	require.Eventually(t, func() bool { // the last shared call may end after its callers
 		waiting, calls := p.c.small.Count()
 		return calls == 0 && waiting == 0
 	}, time.Minute, time.Millisecond)

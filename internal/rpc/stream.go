@@ -13,25 +13,29 @@ import (
 
 // A new gRPC stream for each call costs headers, trailers, and goroutines with cold stacks at both
 // ends. Frequent small calls therefore reuse streams of the method Calls.Run (proto/rpc.proto). A
-// stream carries one call at a time: a Call message, and then the method's usual reply. So a call
-// keeps the semantics of a stream of its own:
+// stream carries one call at a time: a Call message, and then the method's usual reply. A call thus
+// behaves as it would on a stream of its own:
 //
 //   - A failure ends the stream with the usual status.
 //   - A caller that gives up cancels the stream, and with it the handler's context.
 //   - The server ends a stream with the status OK only between two calls. A request that gets OK
 //     instead of a reply did not run, and is sent again as an ordinary call.
 //
-// Streams are replaced often, so that none keeps an aged connection open.
+// Streams are replaced often, so that none keeps a connection open long after connectionAge.
 const (
-	streamReuse   = 2 * time.Second // no call begins on an older stream
-	streamRetire  = 2 * streamReuse // the server ends it then, or after the running call
-	streamTimeout = 5 * time.Minute // its deadline; a call that may last longer is an ordinary one
-	streamsIdle   = 32              // kept for one peer: each counts towards streamsMaxConn
+	streamReuse = 2 * time.Second // no call begins on an older stream
+	// streamRetire is the age at which the server ends a stream, once its running call has finished.
+	streamRetire = 2 * streamReuse
+	// streamTimeout is the deadline of a reused stream. A call that might outlast it gets a stream of
+	// its own.
+	streamTimeout = 5 * time.Minute
+	streamsIdle   = 32 // idle streams per peer; each counts toward streamsMaxConn
 )
 
 var callsStreamDesc = grpc.StreamDesc{StreamName: "Run", ClientStreams: true, ServerStreams: true}
 
-// The fields of the message Call. It is encoded by hand, so that the request is not copied.
+// The field numbers of the Call message. The message is encoded by hand, so that the request is not
+// copied.
 const (
 	callMethod protowire.Number = 1 + iota
 	callTimeout
@@ -39,7 +43,7 @@ const (
 	callRequest
 )
 
-// outCall is a Call to be sent.
+// outCall is a Call message to be sent on a reused stream.
 type outCall struct {
 	method  string
 	timeout time.Duration
@@ -66,7 +70,7 @@ func (c *outCall) marshal() (mem.BufferSlice, error) {
 	return append(append(make(mem.BufferSlice, 0, 2), mem.SliceBuffer(b)), request...), nil
 }
 
-// inCall is a Call that was received. request lies in buf until free.
+// inCall is a received Call message. request points into buf, and is valid until free is called.
 type inCall struct {
 	method  string
 	timeout time.Duration

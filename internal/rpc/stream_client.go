@@ -23,7 +23,7 @@ type callStream struct {
 	began  time.Time
 }
 
-// streamPool holds the idle streams to one peer, the one used last at the end.
+// streamPool holds the idle streams to one peer, the most recently used one last.
 type streamPool struct {
 	mu   sync.Mutex
 	idle []*callStream
@@ -67,8 +67,8 @@ func (c *call) reusesStream(req any) bool {
 		end.Sub(c.began) < streamTimeout-streamRetire
 }
 
-// exchange makes the call over a reused stream, and returns what gRPC reported. If done is false,
-// the request surely did not run, and must be sent as an ordinary call.
+// exchange makes the call over a reused stream, and returns gRPC's error. If done is false, the
+// request certainly did not run, and must be sent as an ordinary call.
 func (c *call) exchange(req, resp any) (done bool, err error) {
 	s := c.p.streams.take()
 	stop, reusable := context.AfterFunc(c.ctx, s.cancel), false
@@ -83,14 +83,14 @@ func (c *call) exchange(req, resp any) (done bool, err error) {
 		if s.ClientStream, err = c.p.conn.NewStream(s.ctx, &callsStreamDesc, methodCalls, grpc.MaxRetryRPCBufferSize(1)); err != nil {
 			return true, err
 		}
-		if !acceptsCallStreams(s.Context()) { // an older program has replaced the peer
+		if !acceptsCallStreams(s.Context()) { // the peer has restarted with an older release
 			return false, nil
 		}
 	}
 	end, _ := c.ctx.Deadline()
 	headers, _ := metadata.FromOutgoingContext(withTrace(c.ctx))
 	if s.SendMsg(&outCall{method: c.method, timeout: time.Until(end), headers: headers, request: req}) != nil {
-		return false, nil // gRPC did not queue the message: the stream had ended
+		return false, nil // the stream had ended, so gRPC did not queue the message
 	}
 	if err = s.RecvMsg(resp); err == io.EOF {
 		return false, nil
@@ -99,7 +99,8 @@ func (c *call) exchange(req, resp any) (done bool, err error) {
 	return true, err
 }
 
-// acceptsCallStreams reports what the server of a stream's connection announced.
+// acceptsCallStreams reports whether the server of a stream's connection announced
+// secure.FeatureCallStreams.
 func acceptsCallStreams(stream context.Context) bool {
 	p, ok := peer.FromContext(stream)
 	if !ok {

@@ -29,8 +29,8 @@ var callsDesc = grpc.ServiceDesc{
 // streamedHandler serves one call on a reused stream.
 type streamedHandler func(*streamedCall) error
 
-// register serves a service, both by ordinary calls and on reused streams. The same handlers and
-// interceptors run either way.
+// register adds a service to s, both for ordinary calls and for calls on reused streams. The same
+// handlers and interceptors run either way.
 func (s *Server) register(desc *grpc.ServiceDesc, service any) {
 	s.grpc.RegisterService(desc, service)
 	for _, m := range desc.Methods {
@@ -45,7 +45,8 @@ func (s *Server) register(desc *grpc.ServiceDesc, service any) {
 	}
 }
 
-// streamedCall shows one call to its handler as a stream with one request and one reply.
+// streamedCall presents one call on a reused stream to its handler, as a stream with one request
+// and one reply.
 type streamedCall struct {
 	grpc.ServerStream
 	ctx      context.Context
@@ -62,7 +63,7 @@ func (c *streamedCall) RecvMsg(m any) error {
 	}
 	c.received = true
 	if err := (codec{}).Unmarshal(mem.BufferSlice{mem.SliceBuffer(c.in.request)}, m); err != nil {
-		return status.Error(codes.Internal, err.Error()) // as gRPC reports it
+		return status.Error(codes.Internal, err.Error()) // the code that gRPC uses for a decoding error
 	}
 	return nil
 }
@@ -73,7 +74,8 @@ func (c *streamedCall) SendMsg(m any) error {
 }
 
 // serveCalls serves a stream of Calls.Run. It returns nil only if it has replied to every call that
-// ran. The calls run in a goroutine of their own, since only this function's return ends a RecvMsg.
+// ran. The calls run in a separate goroutine, because a blocked RecvMsg is interrupted only by the
+// return of this function.
 func (s *Server) serveCalls(ss grpc.ServerStream) error {
 	var (
 		running pace.Mutex // held from the arrival of a call until its reply is queued
@@ -89,7 +91,7 @@ func (s *Server) serveCalls(ss grpc.ServerStream) error {
 			running.Lock()
 			if err == nil && !retired {
 				err = s.serveCall(c)
-				if err == io.EOF { // from a handler, it must not pass for the end of the requests
+				if err == io.EOF { // a handler's io.EOF must not look like the end of the stream
 					err = io.ErrUnexpectedEOF
 				}
 			}
@@ -114,8 +116,8 @@ func (s *Server) serveCalls(ss grpc.ServerStream) error {
 	return failure
 }
 
-// serveCall checks the caller's role before the request is decoded (R1): the gate has checked only
-// the stream's method.
+// serveCall serves one call on a reused stream. It checks the caller's role before the request is
+// decoded (R1), because authGate has checked only the stream's method.
 func (s *Server) serveCall(c *streamedCall) error {
 	ctx, method := c.ServerStream.Context(), c.in.method
 	caller, _ := Caller(ctx)

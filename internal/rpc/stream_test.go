@@ -22,7 +22,7 @@ import (
 	"minikv/proto/rpcpb"
 )
 
-// onReusedStream reports how a handler's call came.
+// onReusedStream reports whether a handler's call arrived on a stream of Calls.Run.
 func onReusedStream(ctx context.Context) bool {
 	method, _ := grpc.Method(ctx)
 	return method == methodCalls
@@ -97,7 +97,7 @@ func TestCallsReuseAStream(t *testing.T) {
 	require.NoError(t, r.propose(t.Context(), 3))
 }
 
-// TestEveryCallOnAStreamIsGuarded (R1): opening a stream allows no method by itself.
+// Permission to open a reused stream does not include permission to call any method on it (R1).
 func TestEveryCallOnAStreamIsGuarded(t *testing.T) {
 	g := newCountingServer(t, nil)
 	for _, role := range []certs.Role{certs.Gateway, certs.Coordinator, certs.Volume} {
@@ -117,7 +117,8 @@ func TestEveryCallOnAStreamIsGuarded(t *testing.T) {
 	}
 }
 
-// A server that ends its streams while requests arrive runs each of them once, and fails none (I3).
+// If a server retires its streams while requests arrive, each request still runs exactly once and
+// succeeds (I3).
 func TestRetiredStreamsLoseAndRepeatNothing(t *testing.T) {
 	const callers, each = 4, 100
 	var ran [callers * each]atomic.Int32
@@ -185,7 +186,8 @@ func TestProposalToStoppedServerIsNotProposed(t *testing.T) {
 	require.True(t, errs.Is(err, errs.NotProposed), "%v", err)
 }
 
-// A peer without Calls.Run gets ordinary calls, also if the connection before this one had it.
+// A peer without Calls.Run gets ordinary calls, even if an earlier connection announced support for
+// it.
 func TestPeerWithoutCallStreamsGetsOrdinaryCalls(t *testing.T) {
 	co := &memCoordinator{propose: func(ctx context.Context, _ *metapb.Command) (*metapb.Result, error) {
 		assert.False(t, onReusedStream(ctx))

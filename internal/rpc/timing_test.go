@@ -17,8 +17,7 @@ import (
 
 // These tests assert upper bounds on real time, so they belong to `make e2e`.
 
-// TestStopDoesNotWaitForUnauthenticatedConns: a connection on which nothing is said does not delay
-// the end of a node.
+// Connections that have not proved the secret do not delay Server.Stop.
 func TestStopDoesNotWaitForUnauthenticatedConns(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		s, err := NewServer(ServerConfig{Security: node(t, ca, "n1", certs.AllRoles)})
@@ -33,7 +32,7 @@ func TestStopDoesNotWaitForUnauthenticatedConns(t *testing.T) {
 			_, err = conn.Write(says)
 			require.NoError(t, err)
 		}
-		// A peer that gets an answer came after them.
+		// Once this later peer gets a response, the server has accepted the connections above.
 		c, err := NewVolumeClient(newPool(t, node(t, ca, "x", certs.AllRoles)), l.Addr().String(), "", VolumeRef{})
 		require.NoError(t, err)
 		_, err = c.Stats(context.Background())
@@ -45,8 +44,8 @@ func TestStopDoesNotWaitForUnauthenticatedConns(t *testing.T) {
 	})
 }
 
-// TestSilentConnsDoNotLockOutPeers (S5): however many say nothing, a peer gets in, and of them
-// there are never more than the bound.
+// A peer can connect however many silent connections there are, and the server closes those that
+// exceed unauthenticatedMax (S5).
 func TestSilentConnsDoNotLockOutPeers(t *testing.T) {
 	const over = 88
 	g := newCountingServer(t, nil)
@@ -72,8 +71,8 @@ func TestSilentConnsDoNotLockOutPeers(t *testing.T) {
 	require.Less(t, time.Since(began), authTimeout/2, "they were turned out, not too late")
 }
 
-// TestFrozenCoordinatorDelaysCallsBriefly: it takes connections, as its kernel does, and never
-// answers.
+// A frozen coordinator, whose kernel still accepts connections, delays reads and proposals only
+// briefly.
 func TestFrozenCoordinatorDelaysCallsBriefly(t *testing.T) {
 	c := newTrio(t)
 	c.leads.Store(1)
@@ -84,16 +83,17 @@ func TestFrozenCoordinatorDelaysCallsBriefly(t *testing.T) {
 		began := time.Now()
 		err := ask()
 		took := time.Since(began)
-		if took < attempt { // else the machine may have stalled for as long as that
+		if took < attempt { // otherwise the machine may have stalled for the whole attempt
 			require.NoError(t, err)
 		}
 		return took
 	}
 	read, proposal := time.Hour, time.Hour
-	for i := 0; i < 20 && (read >= 2*time.Second || proposal >= 500*time.Millisecond); i++ { // on a busy machine one of several is quick
+	// Take the best of several tries, because the machine may be busy.
+	for i := 0; i < 20 && (read >= 2*time.Second || proposal >= 500*time.Millisecond); i++ {
 		client := c.client(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
 		client.cfg.AttemptMax, client.finder.times = attempt, defaultFindTimes
-		client.finder.hint("", frozen.Addr().String()) // it led until a moment ago
+		client.finder.hint("", frozen.Addr().String()) // the frozen coordinator is the cached leader
 		read = min(read, took(func() error { _, err := client.Read(context.Background(), &metapb.Query{}); return err }))
 		proposal = min(proposal, took(func() error { _, err := client.Propose(context.Background(), &metapb.Command{}); return err }))
 	}

@@ -12,17 +12,18 @@ import (
 	"minikv/internal/tracing"
 )
 
-// The spans of sampled requests travel as a trace list: for each sampled member of a call, its
-// position (u16, little-endian) and its tracing.Ref. A call that belongs to one request has
-// the position wholeCall. ProposeSome and ReadSome have a field for the list; other calls carry it
-// in a header. It is left out if it is empty, and nodes that do not know it ignore it.
+// The spans of sampled requests are sent in a trace list. For each sampled member of a shared call,
+// the list has the member's position (u16, little-endian) and its tracing.Ref. A call that belongs
+// to a single request uses the position wholeCall. ProposeSome and ReadSome have a field for the
+// list, and other calls carry it in a header. An empty list is omitted, and nodes that do not
+// support the list ignore it.
 const (
 	headerTraces  = "mkv-traces-bin"
 	traceEntryLen = 2 + len(tracing.Ref{})
 	wholeCall     = 1<<16 - 1
 )
 
-// appendTrace adds a member to a trace list, if it is sampled.
+// appendTrace appends the span r of the call's member at position to a trace list, if r is sampled.
 func appendTrace(list []byte, position int, r tracing.Ref) []byte {
 	if !r.Valid() {
 		return list
@@ -30,7 +31,8 @@ func appendTrace(list []byte, position int, r tracing.Ref) []byte {
 	return append(binary.LittleEndian.AppendUint16(list, uint16(position)), r[:]...)
 }
 
-// memberContext returns the context in which to serve the member at a position.
+// memberContext returns the context for serving the call's member at position. It carries the
+// member's span from the trace list, or no span if the list has none.
 func memberContext(ctx context.Context, list []byte, position int) context.Context {
 	for ; len(list) >= traceEntryLen; list = list[traceEntryLen:] {
 		if int(binary.LittleEndian.Uint16(list)) == position {
@@ -64,8 +66,8 @@ func incomingTraces(ctx context.Context) []byte {
 	return nil
 }
 
-// dataTraceLen is the length of what follows a request of version 2 on a data connection: a
-// tracing.Ref and its CRC32C.
+// dataTraceLen is the length of the trace context that follows a request of version 2 on a data
+// connection: a tracing.Ref and its CRC32C.
 const dataTraceLen = len(tracing.Ref{}) + 4
 
 // head encodes the request into b, with the span of the call if the peer accepts one. b has room
@@ -82,10 +84,10 @@ func (k *dataCall) head(b *dataHead, q *dataRequest) []byte {
 	return head
 }
 
-// dataHead has room for everything that precedes the bytes of a blob.
+// dataHead has room for everything that precedes a blob's data on a data connection.
 type dataHead [dataRequestLen + dataTraceLen + pieceHeaderLen]byte
 
-// readDataTrace reads what follows a request of version 2.
+// readDataTrace reads and verifies the trace context that follows a request of version 2.
 func readDataTrace(r io.Reader) (tracing.Ref, error) {
 	const op = "rpc.data"
 	var b [dataTraceLen]byte

@@ -18,7 +18,7 @@ import (
 	"minikv/internal/tracing"
 )
 
-// enableTracing changes the whole process, so its tests are not parallel.
+// enableTracing turns on tracing for the whole process, so tests that call it must not be parallel.
 func enableTracing(t *testing.T) {
 	tracing.Enable(noop.Tracer{}, tracing.Sampling{})
 	t.Cleanup(tracing.Disable)
@@ -26,8 +26,8 @@ func enableTracing(t *testing.T) {
 
 func testRef(n byte) tracing.Ref { return tracing.Ref{0: n, 23: n} }
 
-// TestEachMemberOfASharedCallKeepsItsTrace: members that are not sampled get none, also when a
-// sampled one makes the call.
+// Each member of a shared call keeps its own trace. A member that is not sampled gets none, even if
+// a sampled member makes the call.
 func TestEachMemberOfASharedCallKeepsItsTrace(t *testing.T) {
 	enableTracing(t)
 	forEachSharedCall(t, func(t *testing.T, c *sharedCallRig) {
@@ -71,13 +71,13 @@ func (c countingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestOnlySampledRequestsAddBytes to gRPC calls and data connections (T3), and only for a server
-// that accepts them.
+// A trace context is added to gRPC calls and data requests only for sampled requests (T3 in package
+// tracing). On a data connection, the server must also have announced support for it.
 func TestOnlySampledRequestsAddBytes(t *testing.T) {
 	const size = smallMax + 1
 	const plain = dataRequestLen + pieceHeaderLen + size
 	for name, c := range map[string]struct {
-		on, onLater bool // onLater: after the handshake, in which the server announced nothing
+		on, onLater bool // onLater enables tracing only after the handshake
 		ref         tracing.Ref
 		header      bool
 		bytes       int

@@ -15,13 +15,13 @@ import (
 	"minikv/internal/object"
 )
 
-// helloGRPC is the hello of a client of gRPC that does not know the secret.
+// helloGRPC returns the hello message of a gRPC client that does not know the secret.
 func helloGRPC() []byte {
 	return append(append([]byte("mkvhello\x01\x01\x07\x01\x00\x00\x00\x00"), make([]byte, 32)...), 'x')
 }
 
-// idleWithoutProof begins HTTP/2 on a connection without knowing the secret, as far as a server
-// lets it, and answers all pings from then on. It gives what ended the connection.
+// idleWithoutProof sets up HTTP/2 on a new connection without proving the secret, and then only
+// replies to pings. It returns the error that ended the connection.
 func idleWithoutProof(t *testing.T, ca *testCA, addr string) error {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -55,9 +55,9 @@ func idleWithoutProof(t *testing.T, ca *testCA, addr string) error {
 	}
 }
 
-// TestUnauthenticatedConnsTimeOut (S5): who has shaken hands for gRPC and proves nothing by a call
-// is sent away, though it answers pings; a peer that has proved the secret once stays. On a machine
-// that stalls a peer may be sent away, too, before it could prove anything.
+// The server closes a gRPC connection on which no call proves the secret, even if the client
+// replies to pings (S5). An authenticated peer stays connected. The test retries with longer
+// timeouts, because on a stalling machine even a real peer may miss a short one.
 func TestUnauthenticatedConnsTimeOut(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		var err error
@@ -71,7 +71,8 @@ func TestUnauthenticatedConnsTimeOut(t *testing.T) {
 	})
 }
 
-// checkAuthTimeout is an error if a stranger was not sent away in good order, or a peer was.
+// checkAuthTimeout returns an error if the server does not cleanly close unauthenticated
+// connections, or if it closes those of an authenticated peer.
 func checkAuthTimeout(t *testing.T, ca *testCA, patience time.Duration) error {
 	addr := serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles), authTimeout: patience}, func(s *Server) {
 		RegisterVolumes(s, newMemVolume().local())
@@ -94,7 +95,8 @@ func checkAuthTimeout(t *testing.T, ca *testCA, patience time.Duration) error {
 		}
 		return nil
 	}
-	// When both strangers have gone the peer has been there for longer.
+	// After two unauthenticated connections have timed out, the peer's connections are older than the
+	// timeout.
 	for _, step := range []func() error{ask, store, stranger, stranger, ask, read} {
 		if err := step(); err != nil {
 			return err

@@ -11,12 +11,14 @@ import (
 )
 
 var (
-	// grpcDescPattern is what gRPC puts around the failure of a connection.
-	grpcDescPattern    = regexp.MustCompile(`desc = ("(?:[^"\\]|\\.)*")`)
+	// grpcDescPattern matches the quoted cause in gRPC's message for a failed connection.
+	grpcDescPattern = regexp.MustCompile(`desc = ("(?:[^"\\]|\\.)*")`)
+	// errorPrefixPattern matches the prefixes that gRPC and package errs add to an error message.
 	errorPrefixPattern = regexp.MustCompile(`^(transport: |Error while dialing: |authentication handshake failed: |[a-z]+\.[A-Za-z]+: |access denied: |unavailable: )+`)
 )
 
-// WhySilent tells in a few words why a node could not be asked; empty: it could.
+// WhySilent returns a short explanation, for operators, of why a call to a node failed with err. It
+// returns "" if err is nil.
 func WhySilent(err error) string {
 	if err == nil {
 		return ""

@@ -12,42 +12,45 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// Volume stores blobs; volume.Server does.
+// Volume stores blobs. volume.Server implements it.
 type Volume interface {
-	// Prepare stores a blob. data is not kept after it returns.
+	// Prepare stores a blob. It must not retain data after it returns.
 	Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error)
-	// ReadAt fills dst from the blob, verified; less than all of dst only at the blob's end.
+	// ReadAt reads verified data from the blob into dst. It returns fewer than len(dst) bytes only at
+	// the end of the blob.
 	ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error)
 	Commit(ctx context.Context, ids ...object.BlobID) error
 	Abort(ctx context.Context, ids ...object.BlobID) error
 	Delete(ctx context.Context, ids ...object.BlobID) error
 	Stat(id object.BlobID) (object.BlobInfo, error)
-	// List gives up to limit living blobs after the given one; fewer mean the end. What cannot
-	// be read is an error.
+	// List returns up to limit live blobs that follow the blob after. A shorter result marks the end
+	// of the listing. Entries that cannot be read cause an error, and are never skipped.
 	List(after object.BlobID, limit int) ([]object.BlobInfo, error)
-	// ListPrepared is List of blobs that are not committed and whose epoch is below the given one.
+	// ListPrepared is like List, but returns only uncommitted blobs whose cluster epoch is less than
+	// below.
 	ListPrepared(after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error)
-	// ListShard is List of the blobs of one of so many shards.
+	// ListShard is like List, but returns only the blobs of one shard. shards is the number of shards.
 	ListShard(shard, shards int, after object.BlobID, limit int) ([]object.BlobInfo, error)
-	// Fence refuses prepares of the shard by older epochs from now on, and waits for those that run.
+	// Fence makes the volume refuse prepares for the shard that have an older shard epoch, and waits
+	// for the running ones to finish.
 	Fence(ctx context.Context, shard, shards uint32, epoch uint64) error
 }
 
-// Bounds of requests about many blobs.
+// Limits of requests that refer to many blobs.
 const (
-	idsMax  = 16384 // in one message of ids: 256 KiB
-	listMax = 16384 // in one page: 640 KiB
+	idsMax  = 16384 // blob ids in one message (256 KiB)
+	listMax = 16384 // blobs in one page of a listing (640 KiB)
 )
 
-// Metadata that names the volume a call is meant for. A volume that is not there any more must
-// never answer "no such blob".
+// These gRPC headers name the volume that a call is for. Without them, another volume at the same
+// address could wrongly report that a blob does not exist.
 const (
 	headerVolume      = "mkv-volume"
 	headerIncarnation = "mkv-incarnation"
 )
 
-// VolumeRef names a volume: its number in the layout and its incarnation, 32 hexadecimal digits.
-// Zero values are not checked.
+// VolumeRef identifies a volume by its number in the layout and by its incarnation, which has 32
+// hexadecimal digits. A field with the zero value matches any volume.
 type VolumeRef struct {
 	Number      uint32
 	Incarnation string
@@ -94,7 +97,7 @@ func unpackIDs(b []byte) ([]object.BlobID, error) {
 	return ids, nil
 }
 
-// infoLen is the length of a record of a ListPage, which proto/volume.proto draws.
+// infoLen is the length of one record in a ListPage. proto/volume.proto shows the layout.
 const infoLen = 40
 
 func packInfos(infos []object.BlobInfo) []byte {

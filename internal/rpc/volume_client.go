@@ -15,16 +15,19 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// VolumeClient is a volume of another node. For concurrent use. Its errors have the kinds of
-// volume.Server's, and errs.Unavailable, errs.Timeout and errs.AccessDenied where the call did not
-// get through; after those a change may have been made or not.
+// VolumeClient calls a volume on another node. It is safe for concurrent use.
+//
+// Its errors have the same kinds as those of volume.Server. In addition, it returns
+// errs.Unavailable, errs.Timeout or errs.AccessDenied if the transport fails, and a change may then
+// have been made or not.
 type VolumeClient struct {
 	peer  *Peer
 	ref   VolumeRef
 	small share.Turns[*smallBlob]
 }
 
-// NewVolumeClient names a volume at host:port on the given node; an empty node is not checked.
+// NewVolumeClient returns a client for the volume ref at addr (host:port). If node is not empty and
+// TLS is in use, the server's certificate must have that node name.
 func NewVolumeClient(p *Pool, addr, node string, ref VolumeRef) (*VolumeClient, error) {
 	peer, err := p.Peer(addr, secure.Expect{Roles: certs.Roles(certs.Volume), Node: node})
 	if err != nil {
@@ -33,7 +36,7 @@ func NewVolumeClient(p *Pool, addr, node string, ref VolumeRef) (*VolumeClient, 
 	return &VolumeClient{peer: peer, ref: ref}, nil
 }
 
-// Peer is the node that the volume is on.
+// Peer returns the Peer for the volume's node.
 func (c *VolumeClient) Peer() *Peer { return c.peer }
 
 var (
@@ -41,8 +44,8 @@ var (
 	readDesc    = &grpc.StreamDesc{ServerStreams: true}
 )
 
-// sharedMax is the largest blob that Prepare sends in a shared call. For larger ones, gRPC's copies
-// cost more than sharing saves: a blob of 64 KiB takes a third less CPU time on a data connection.
+// sharedMax is the largest blob that Prepare sends in a shared call. For larger blobs, gRPC's
+// copies cost more than sharing saves, so they use a data connection.
 const sharedMax = 32 << 10
 
 // Prepare stores a blob of at most BlobMax bytes, the concatenation of data, which may be reused
@@ -100,32 +103,34 @@ func (c *VolumeClient) prepare(ctx context.Context, h frameHeader, data [][]byte
 	return k.finishPrepare(err)
 }
 
-// finishPrepare ends the sending, unless err did, and takes the answer.
+// finishPrepare closes the sending side of a Prepare stream and receives the reply. err is the
+// error of the last send, if any.
 func (k *call) finishPrepare(err error) (bool, callStatus, error) {
 	var reply volumepb.PrepareReply
 	if err == nil {
 		err = k.stream.CloseSend()
 	}
-	if err == nil || err == io.EOF { // io.EOF: the stream has ended; RecvMsg says why
+	if err == nil || err == io.EOF { // after io.EOF, RecvMsg returns why the stream ended
 		err = k.stream.RecvMsg(&reply)
 	}
 	r, err := k.finish(err)
 	return reply.Durable && err == nil, r, err
 }
 
-// sliceReader reads the concatenation of slices.
+// sliceReader reads the concatenation of several byte slices.
 //
-// The bytes are copied, not lent to gRPC: it keeps references to what is on its way and, when a
-// connection dies, forgets to say that it is done with them, so that nobody could tell when the
-// caller's memory is free again (R6). The copy and the checksum are one pass.
+// For gRPC, copyTo copies the data, and computes the checksum in the same pass. The caller's slices
+// cannot be passed to gRPC directly, because it keeps references to data in flight and does not
+// release them when a connection dies. There would be no way to know when the caller may reuse its
+// memory (R6).
 type sliceReader struct {
 	data [][]byte
-	off  int // bytes of data[0] that were taken
+	off  int // bytes of data[0] that were already read
 }
 
 const copyStep = 32 << 10 // fits the first-level cache
 
-// copyTo fills dst and returns the CRC32C of it.
+// copyTo fills dst with the next bytes and returns their CRC32C.
 func (p *sliceReader) copyTo(dst []byte) uint32 {
 	crc := uint32(0)
 	for len(dst) > 0 {
@@ -141,8 +146,8 @@ func (p *sliceReader) copyTo(dst []byte) uint32 {
 	return crc
 }
 
-// ReadAt fills dst from the blob; n is less than len(dst) only at the blob's end. With an error
-// nothing in dst counts.
+// ReadAt reads from the blob into dst. It returns fewer than len(dst) bytes only at the end of the
+// blob. After an error, the content of dst is undefined.
 func (c *VolumeClient) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
 	if off < 0 || off > BlobMax {
 		return 0, errs.E(opOf(methodReadAt), errs.Invalid, "offset %d", off)
@@ -200,22 +205,23 @@ func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte,
 	return got, r, nil
 }
 
-// Commit tells the volume that the blobs are referenced: a hint.
+// Commit sends the volume a hint that the blobs were published.
 func (c *VolumeClient) Commit(ctx context.Context, ids ...object.BlobID) error {
 	return c.sendIDs(ctx, methodCommit, ids)
 }
 
-// Abort drops prepared blobs that were never proposed, or surely refused.
+// Abort drops prepared blobs whose write was never proposed, or was certainly refused.
 func (c *VolumeClient) Abort(ctx context.Context, ids ...object.BlobID) error {
 	return c.sendIDs(ctx, methodAbort, ids)
 }
 
-// Delete returns nil when the volume durably lacks all the blobs.
+// Delete deletes the blobs. It returns nil once their absence from the volume is durable.
 func (c *VolumeClient) Delete(ctx context.Context, ids ...object.BlobID) error {
 	return c.sendIDs(ctx, methodDelete, ids)
 }
 
-// sendIDs sends the ids, all of them even if some fail, and gives the first error.
+// sendIDs calls method with the ids, in batches of up to idsMax, and returns the first error. It
+// continues after an error from the volume, but stops if the transport fails.
 func (c *VolumeClient) sendIDs(ctx context.Context, method string, ids []object.BlobID) error {
 	var first error
 	ctx = c.ref.outgoing(ctx)
@@ -233,25 +239,26 @@ func (c *VolumeClient) sendIDs(ctx context.Context, method string, ids []object.
 	return first
 }
 
-// List gives up to limit living blobs after the given one, in the order of the ids' hashes; the
-// zero id begins at the start. Fewer than limit mean the end; limit is at most 16,384: more is
-// errs.Invalid, for a page cut short would look like the end.
+// List returns up to limit live blobs that follow the blob after, ordered by the hashes of their
+// ids. The zero id starts at the beginning, and a result shorter than limit marks the end. A limit
+// above 16,384 fails with errs.Invalid, because a truncated page would look like the end.
 func (c *VolumeClient) List(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return c.list(ctx, &volumepb.ListRequest{After: after[:], Limit: uint32(limit)})
 }
 
-// ListPrepared is List of blobs that are not committed and whose epoch is below the given one.
+// ListPrepared is like List, but returns only uncommitted blobs whose cluster epoch is less than
+// below.
 func (c *VolumeClient) ListPrepared(ctx context.Context, after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error) {
 	return c.list(ctx, &volumepb.ListRequest{After: after[:], Limit: uint32(limit), Prepared: true, Below: below})
 }
 
-// ListShard is List of the blobs of one of so many shards.
+// ListShard is like List, but returns only the blobs of one shard. shards is the number of shards.
 func (c *VolumeClient) ListShard(ctx context.Context, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return c.list(ctx, &volumepb.ListRequest{After: after[:], Limit: uint32(limit), Shards: shards, Shard: shard})
 }
 
-// Fence makes the volume refuse prepares of a shard by older epochs, and returns when those
-// that ran have ended.
+// Fence makes the volume refuse prepares for the shard that have an older shard epoch, and returns
+// when the running ones have finished.
 func (c *VolumeClient) Fence(ctx context.Context, shard, shards uint32, epoch uint64) error {
 	_, err := c.peer.unary(c.ref.outgoing(ctx), methodFence, &volumepb.FenceRequest{Shard: shard, Shards: shards, Epoch: epoch}, &volumepb.Done{})
 	return err
@@ -266,7 +273,7 @@ func (c *VolumeClient) list(ctx context.Context, req *volumepb.ListRequest) ([]o
 	return infos, errs.Wrap(opOf(methodList), err)
 }
 
-// Stat tells what the volume knows of a blob.
+// Stat returns the length, state and epochs of a blob.
 func (c *VolumeClient) Stat(ctx context.Context, id object.BlobID) (object.BlobInfo, error) {
 	var reply volumepb.StatReply
 	if _, err := c.peer.unary(c.ref.outgoing(ctx), methodStat, &volumepb.StatRequest{Id: id[:]}, &reply); err != nil {
@@ -276,7 +283,7 @@ func (c *VolumeClient) Stat(ctx context.Context, id object.BlobID) (object.BlobI
 	return in, errs.Wrap(opOf(methodStat), err)
 }
 
-// Stats tells how the volume is.
+// Stats returns the volume's statistics.
 func (c *VolumeClient) Stats(ctx context.Context) (*volumepb.StatsReply, error) {
 	reply := &volumepb.StatsReply{}
 	_, err := c.peer.unary(c.ref.outgoing(ctx), methodStats, &volumepb.StatsRequest{}, reply)

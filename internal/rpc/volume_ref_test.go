@@ -2,8 +2,8 @@ package rpc
 
 import "testing"
 
-// TestLocalVolumeMatchesRef: a volume answers to its number and its incarnation, and before it
-// knows its number to its incarnation alone.
+// A volume matches its number and its incarnation. Until it knows its number, it matches by its
+// incarnation alone.
 func TestLocalVolumeMatchesRef(t *testing.T) {
 	for _, x := range []struct {
 		number uint32

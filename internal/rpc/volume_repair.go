@@ -8,22 +8,22 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// VolumeAt is where to find a volume.
+// VolumeAt identifies a volume and its network address.
 type VolumeAt struct {
 	Number        uint32
 	Incarnation   [16]byte
-	Node, Address string // its node's name, and host:port of its RPC
+	Node, Address string // the node's name and its RPC address (host:port)
 }
 
-// Care is what the leader has a volume do for its blobs.
+// Care is the repair and maintenance interface of a volume. The leader calls it.
 type Care interface {
-	// Fetch gets blobs from other volumes; each has its own outcome.
+	// Fetch copies blobs from other volumes. Each blob has its own outcome.
 	Fetch(ctx context.Context, wants []object.Want, sources []VolumeAt) ([]object.Fetched, error)
-	// Check tells what the volume has of the blobs.
+	// Check reports for each blob whether the volume has an intact copy.
 	Check(ctx context.Context, c object.Check) (object.Checked, error)
-	// Digests tells what the volume holds of each of so many shards.
+	// Digests returns a digest of the volume's blobs in each shard. shards is the number of shards.
 	Digests(ctx context.Context, shards uint32) ([]object.ShardDigest, error)
-	// Compact rewrites segments of which at least the share dead is dead.
+	// Compact rewrites the segments in which at least the fraction dead of the data is deleted.
 	Compact(ctx context.Context, dead float64) (object.Compacted, error)
 }
 
@@ -96,8 +96,8 @@ func unpackFetch(m *volumepb.FetchRequest) ([]object.Want, []VolumeAt, error) {
 	return wants, sources, nil
 }
 
-// Fetch has the volume get blobs, at most object.FetchBlobsMax and object.CareBytesMax, from at
-// most object.FetchSourcesMax others.
+// Fetch makes the volume copy blobs from other volumes. A call is limited to object.FetchBlobsMax
+// blobs, object.CareBytesMax bytes and object.FetchSourcesMax sources.
 func (c *VolumeClient) Fetch(ctx context.Context, wants []object.Want, sources []VolumeAt) ([]object.Fetched, error) {
 	req := &volumepb.FetchRequest{}
 	for i := range wants {
@@ -157,8 +157,8 @@ func (s *volumeServer) check(ctx context.Context, m *volumepb.CheckRequest) (*vo
 	return reply, nil
 }
 
-// Check asks what the volume has of at most object.CheckBlobsMax blobs; deep, of at most
-// object.CareBytesMax.
+// Check reports for each blob whether the volume has an intact copy. A call is limited to
+// object.CheckBlobsMax blobs, and a deep check also to object.CareBytesMax bytes.
 func (c *VolumeClient) Check(ctx context.Context, q object.Check) (object.Checked, error) {
 	var reply volumepb.CheckReply
 	req := &volumepb.CheckRequest{Packed: packIDs(q.IDs), Lengths: q.Lengths, Deep: q.Deep, Algorithm: uint32(q.Algorithm), Acknowledge: q.Acknowledge}
@@ -197,7 +197,8 @@ func (s *volumeServer) digests(ctx context.Context, m *volumepb.DigestsRequest) 
 	return reply, nil
 }
 
-// Digests tells what the volume holds of each of so many shards, and then of slots.
+// Digests returns a digest of the volume's blobs in each shard, where shards is the number of
+// shards. The digests of the erasure-coded slots in which the volume has pieces follow.
 func (c *VolumeClient) Digests(ctx context.Context, shards uint32) ([]object.ShardDigest, error) {
 	var reply volumepb.DigestsReply
 	if _, err := c.peer.unary(c.ref.outgoing(ctx), methodDigests, &volumepb.DigestsRequest{Shards: shards}, &reply); err != nil {
@@ -225,7 +226,8 @@ func (s *volumeServer) compact(ctx context.Context, m *volumepb.CompactRequest) 
 	return &volumepb.CompactReply{Segments: uint64(r.Segments), CopiedBytes: uint64(r.CopiedBytes), FreedBytes: uint64(r.FreedBytes)}, nil
 }
 
-// Compact rewrites segments of which at least the share dead, 0 to 1, is dead.
+// Compact rewrites the segments in which at least the fraction dead (0 to 1) of the data is
+// deleted.
 func (c *VolumeClient) Compact(ctx context.Context, dead float64) (object.Compacted, error) {
 	var r volumepb.CompactReply
 	if _, err := c.peer.unary(c.ref.outgoing(ctx), methodCompact, &volumepb.CompactRequest{Dead: dead}, &r); err != nil {

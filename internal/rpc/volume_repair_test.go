@@ -16,7 +16,8 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// Fetch copies what has a source, has what has none, and fails for what has two.
+// Fetch reports a blob with no source as already present, copies a blob with one source, and fails
+// a blob with more.
 func (v *memVolume) Fetch(ctx context.Context, wants []object.Want, sources []VolumeAt) ([]object.Fetched, error) {
 	if err := v.enter(ctx); err != nil {
 		return nil, err
@@ -36,7 +37,7 @@ func (v *memVolume) Fetch(ctx context.Context, wants []object.Want, sources []Vo
 	return out, nil
 }
 
-// Check gives its verdicts by the lengths.
+// Check returns each blob's requested length as its verdict, so that tests can choose the verdicts.
 func (v *memVolume) Check(ctx context.Context, c object.Check) (object.Checked, error) {
 	if err := v.enter(ctx); err != nil {
 		return object.Checked{}, err
@@ -51,7 +52,7 @@ func (v *memVolume) Check(ctx context.Context, c object.Check) (object.Checked, 
 	return out, nil
 }
 
-// Digests gives one blob in the last shard.
+// Digests reports a single blob, in the last shard.
 func (v *memVolume) Digests(ctx context.Context, shards uint32) ([]object.ShardDigest, error) {
 	all := make([]object.ShardDigest, shards)
 	for i := range all {
@@ -102,7 +103,7 @@ func TestRepairCallsRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, object.Compacted{Segments: 1, CopiedBytes: 2, FreedBytes: 25}, compacted)
 
-	// What breaks a bound is refused before the volume sees it.
+	// Requests that exceed a limit are refused before they reach the volume.
 	before := v.calls.Load()
 	_, err = c.Check(ctx, object.Check{IDs: []object.BlobID{blobID(1)}, Lengths: []uint32{object.CareBytesMax + 1}, Deep: true})
 	require.True(t, errs.Is(err, errs.Invalid), "%v", err)

@@ -12,19 +12,20 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// LocalVolume is a volume of this process.
+// LocalVolume is a volume of this process, as served by RegisterVolumes.
 type LocalVolume struct {
 	Volume      Volume
-	Number      func() uint32 // in the layout; 0: not a member yet
+	Number      func() uint32 // returns the number in the layout, or 0 before the volume has joined
 	Incarnation string
-	Stats       func() *volumepb.StatsReply // number and incarnation are filled in
-	Care        Care                        // nil: calls of it are errs.Unsupported
+	Stats       func() *volumepb.StatsReply // the server fills in the number and the incarnation
+	Care        Care                        // if nil, repair calls fail with errs.Unsupported
 }
 
-// receiveBudget bounds the bytes of blobs on their way into this process's volumes.
+// receiveBudget limits the total size in bytes of the blobs that this process is receiving at any
+// time.
 const receiveBudget = 256 << 20
 
-// RegisterVolumes serves the volumes.
+// RegisterVolumes adds the volume service to s, for a fixed set of volumes.
 func RegisterVolumes(s *Server, volumes ...LocalVolume) {
 	RegisterChangingVolumes(s, fixedVolumes(volumes...))
 }
@@ -33,7 +34,8 @@ func fixedVolumes(volumes ...LocalVolume) func() []LocalVolume {
 	return func() []LocalVolume { return volumes }
 }
 
-// RegisterChangingVolumes serves the volumes that the function returns at the time of each call.
+// RegisterChangingVolumes is like RegisterVolumes, but calls volumes for the current set on each
+// RPC.
 func RegisterChangingVolumes(s *Server, volumes func() []LocalVolume) {
 	v := &volumeServer{volumes: volumes, budget: semaphore.NewWeighted(receiveBudget)}
 	s.register(&volumeDesc, v)
@@ -69,7 +71,7 @@ var volumeDesc = grpc.ServiceDesc{
 	},
 }
 
-// targetVolume gives the volume that a call by gRPC is meant for.
+// targetVolume returns the volume that the headers of a gRPC call name.
 func (s *volumeServer) targetVolume(ctx context.Context) (*LocalVolume, error) {
 	ref, err := incomingRef(ctx)
 	if err != nil {
@@ -78,7 +80,8 @@ func (s *volumeServer) targetVolume(ctx context.Context) (*LocalVolume, error) {
 	return s.find(ref)
 }
 
-// find gives the volume that is meant. One that is not here is Unavailable, never "no such blob".
+// find returns the volume that matches ref. If this node has no such volume, it returns
+// errs.Unavailable, which callers cannot mistake for a missing blob.
 func (s *volumeServer) find(ref VolumeRef) (*LocalVolume, error) {
 	const op = "rpc.Volume"
 	volumes := s.volumes()
@@ -94,8 +97,8 @@ func (s *volumeServer) find(ref VolumeRef) (*LocalVolume, error) {
 	return nil, errs.E(op, errs.Unavailable, "volume %d %s is not on this node", ref.Number, ref.Incarnation)
 }
 
-// matches says whether the volume is meant. One that was just made a member and did not hear its
-// number yet is known by its incarnation.
+// matches reports whether ref refers to v. A volume that has just joined and does not know its
+// number yet is matched by its incarnation alone.
 func (v *LocalVolume) matches(ref VolumeRef) bool {
 	if ref.Incarnation != "" {
 		return ref.Incarnation == v.Incarnation && (ref.Number == 0 || v.number() == 0 || v.number() == ref.Number)
@@ -110,7 +113,7 @@ func (v *LocalVolume) number() uint32 {
 	return v.Number()
 }
 
-// prepareBuffers is what one Prepare holds.
+// prepareBuffers holds the received frames of one Prepare call.
 type prepareBuffers struct {
 	frames []*inFrame
 	data   [][]byte
@@ -194,7 +197,7 @@ func (s *volumeServer) readAt(ctx context.Context, ss grpc.ServerStream) error {
 		return err
 	}
 	for off, end := req.Offset, req.Offset+uint64(req.Length); off < end; {
-		// Pieces end where blocks do, so that no block is verified twice.
+		// Frames end at block boundaries, so that the volume verifies no block twice.
 		want := int(min(end, (off/FrameMax+1)*FrameMax) - off)
 		n, err := sendPiece(ctx, ss, v.Volume, frameHeader{id: id, offset: off, total: req.Length}, want)
 		if err != nil || n < want {
@@ -205,7 +208,8 @@ func (s *volumeServer) readAt(ctx context.Context, ss grpc.ServerStream) error {
 	return nil
 }
 
-// sendPiece reads up to want bytes and sends what there is, if anything.
+// sendPiece reads up to want bytes of a blob and sends them as one frame. It sends nothing at the
+// end of the blob.
 func sendPiece(ctx context.Context, ss grpc.ServerStream, v Volume, h frameHeader, want int) (int, error) {
 	f := newOutFrame(want)
 	n, err := v.ReadAt(ctx, h.id, f.data(), int64(h.offset))

@@ -22,7 +22,7 @@ func withAndWithoutTLS(t *testing.T, run func(t *testing.T, ca *testCA)) {
 	t.Run("tls", func(t *testing.T) { run(t, newTestCA(t)) })
 }
 
-// volumePair is a volume in memory and its client over a real socket.
+// volumePair returns an in-memory volume and a client that calls it over a real socket.
 func volumePair(t testing.TB, ca *testCA) (*memVolume, *VolumeClient) {
 	t.Helper()
 	v := newMemVolume()
@@ -40,7 +40,7 @@ func randomBytes(n int) []byte {
 	return b
 }
 
-// splitUnevenly splits b in pieces of odd lengths, empty ones among them.
+// splitUnevenly splits b into slices of varying lengths, including empty ones.
 func splitUnevenly(b []byte) [][]byte {
 	out := [][]byte{nil}
 	for n := 1; len(b) > 0; n = n*3 + 1 {
@@ -97,7 +97,7 @@ func TestVolumeListCommitDeleteAndStats(t *testing.T) {
 	require.Empty(t, infos)
 
 	require.NoError(t, c.Commit(ctx, id))
-	for _, limit := range []int{0, -1, listMax + 1} { // a page cut short would be the end to who asks
+	for _, limit := range []int{0, -1, listMax + 1} { // a truncated page would look like the end of the listing
 		_, err = c.List(ctx, object.BlobID{}, limit)
 		require.Equal(t, errs.Invalid, errs.KindOf(err), "a page of %d", limit)
 	}
@@ -110,7 +110,7 @@ func TestVolumeListCommitDeleteAndStats(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []uint64{5, 1}, []uint64{s.Blobs, uint64(s.Number)})
 
-	many := make([]object.BlobID, 3*idsMax+1) // several messages
+	many := make([]object.BlobID, 3*idsMax+1) // enough ids for several messages
 	for i := range many {
 		many[i] = object.NewRunBase(1, [12]byte{}).Blob(uint32(i))
 	}
@@ -155,7 +155,7 @@ func TestCorruptFrameIsDetected(t *testing.T) {
 	require.Equal(t, wire[frameHeaderLen:], bytes.Join(list, nil))
 }
 
-// TestDeadlineOfAHungVolume: the handler never returns by itself.
+// A call times out if the volume's handler blocks until its context ends.
 func TestDeadlineOfAHungVolume(t *testing.T) {
 	v, c := volumePair(t, nil)
 	v.before = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
@@ -167,7 +167,7 @@ func TestDeadlineOfAHungVolume(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Timeout), "%v", err)
 }
 
-// TestDeadlineOfAHungPeer: a frozen process still takes connections, as its kernel does.
+// A call times out if the peer is frozen, although its kernel still accepts connections.
 func TestDeadlineOfAHungPeer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -180,7 +180,8 @@ func TestDeadlineOfAHungPeer(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Timeout), "%v", err)
 }
 
-// TestCancelInMidStream: goleak finds what stays behind.
+// A read is canceled between two frames. goleak, in TestMain, checks that no goroutine is left
+// behind.
 func TestCancelInMidStream(t *testing.T) {
 	v, c := volumePair(t, nil)
 	data := randomBytes(BlobMax)
@@ -200,8 +201,8 @@ func TestCancelInMidStream(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Canceled), "%v", err)
 }
 
-// TestCallerMayReuseBufferAfterPrepare: whoever lends bytes to a call that failed may overwrite
-// them at once (R6); -race looks.
+// A caller may overwrite its buffers as soon as a failed Prepare returns (R6). The race detector
+// checks this.
 func TestCallerMayReuseBufferAfterPrepare(t *testing.T) {
 	v, c := volumePair(t, nil)
 	v.before = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
@@ -238,8 +239,7 @@ func TestConcurrentPreparesAndReads(t *testing.T) {
 	})
 }
 
-// TestFailedPrepareReleasesReceiveBudget: prepares that fail, at any point, give back what they
-// took of the memory for blobs on their way.
+// A prepare that fails at any point releases its share of the server's receive budget.
 func TestFailedPrepareReleasesReceiveBudget(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
@@ -258,8 +258,8 @@ func TestFailedPrepareReleasesReceiveBudget(t *testing.T) {
 	_, err = c.Prepare(ctx, blobID(1), object.Epochs{}, data)
 	require.NoError(t, err)
 
-	// While it is spent, a prepare waits as long as its deadline allows, and others of
-	// the connection go on.
+	// While the budget is exhausted, a prepare waits until its deadline, and other calls on the
+	// connection still work.
 	require.True(t, vs.budget.TryAcquire(1))
 	short, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
