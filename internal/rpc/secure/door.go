@@ -10,20 +10,21 @@ import (
 	"minikv/internal/errs"
 )
 
-// Door bounds what those may hold who have not proved the secret (S5): so many connections,
-// and each for so long. When there are too many, the one that came first ends, not the one
-// that comes: a peer's handshake takes milliseconds, and a crowd that is silent keeps nobody
-// out. For concurrent use.
+// Door limits the number and the lifetime of connections that have not proved the cluster secret
+// (S5). When there are too many, it closes the oldest connection rather than the new one. A real
+// peer's handshake takes milliseconds, so a flood of silent connections cannot lock it out. A Door
+// is safe for concurrent use.
 type Door struct {
 	max     int
 	timeout time.Duration
 
-	mu     sync.Mutex // guards what follows
-	guests list.List  // of *Guest, in the order in which they came
+	mu     sync.Mutex // guards the fields below
+	guests list.List  // of *Guest, oldest first
 	closed bool
 }
 
-// NewDoor makes a door for at most max connections.
+// NewDoor returns a Door that allows up to max unauthenticated connections, and closes each after
+// the timeout patience.
 func NewDoor(max int, patience time.Duration) *Door { return &Door{max: max, timeout: patience} }
 
 // Guest is a connection whose peer has not proved the secret yet.
@@ -35,8 +36,8 @@ type Guest struct {
 	removed atomic.Bool
 }
 
-// Enter books a connection, which is closed unless Leave follows in time. errs.Unavailable: the
-// door is closed, and conn too.
+// Enter registers a new connection, which is closed unless Leave is called in time. If the Door is
+// closed, Enter closes conn and returns errs.Unavailable.
 func (d *Door) Enter(conn net.Conn) (*Guest, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,7 +54,8 @@ func (d *Door) Enter(conn net.Conn) (*Guest, error) {
 	return g, nil
 }
 
-// Leave says that the peer has proved the secret, or is gone.
+// Leave unregisters the connection without closing it. Call it when the peer has proved the secret
+// or the handshake has failed.
 func (g *Guest) Leave() {
 	if g.removed.Load() {
 		return
@@ -71,7 +73,7 @@ func (g *Guest) expire() {
 	}
 }
 
-// remove takes a guest off the list. The caller holds mu.
+// remove takes g off the Door's list and stops its timer. The caller must hold g.door.mu.
 func (g *Guest) remove() {
 	if !g.removed.Swap(true) {
 		g.timer.Stop()
@@ -79,13 +81,14 @@ func (g *Guest) remove() {
 	}
 }
 
-// evict closes a guest's connection. The caller holds mu.
+// evict removes g and closes its connection. The caller must hold d.mu.
 func (d *Door) evict(g *Guest) {
 	g.remove()
 	_ = g.conn.Close()
 }
 
-// Close turns out all who are there, and who comes later; it is safe to call again.
+// Close closes all registered connections, and makes Enter refuse new ones. It may be called more
+// than once.
 func (d *Door) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// newPipeConn is a connection and whether its far end was closed.
+// newPipeConn returns one end of a pipe, and a function that reports whether that end has been
+// closed.
 func newPipeConn(t *testing.T) (near net.Conn, closed func() bool) {
 	t.Helper()
 	near, far := net.Pipe()
@@ -24,8 +25,8 @@ func newPipeConn(t *testing.T) (near net.Conn, closed func() bool) {
 	}
 }
 
-// TestDoorLimitsCountAndTime (S5): in number, where the first to come is the first to go, and in
-// time.
+// A Door limits the number of unauthenticated connections by closing the oldest, and also limits
+// their lifetime (S5).
 func TestDoorLimitsCountAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := NewDoor(3, time.Second)
@@ -43,8 +44,8 @@ func TestDoorLimitsCountAndTime(t *testing.T) {
 		}
 		guests[0].Leave()
 		guests[0].Leave()
-		come() // there was room
-		come() // instead of the second
+		come() // fits, because the first guest has left
+		come() // evicts the second guest
 		is := func() (out []bool) {
 			for _, c := range closed {
 				out = append(out, c())

@@ -14,14 +14,17 @@ import (
 	"minikv/internal/errs"
 )
 
-// Protocol is what a connection is for; it separates the ports from each other.
+// Protocol is the purpose of a connection. The handshake checks it, so that a client cannot use a
+// port for the wrong protocol.
 type Protocol uint8
 
 // The protocols.
 const (
 	GRPC Protocol = 1
 	Raft Protocol = 2
-	Data Protocol = 4 // blobs, on the port of GRPC; 3 was one of development whose sums covered less
+	// Data carries large blobs, on the port of GRPC. The number 3 is retired, because development
+	// builds used it for a format with weaker checksums.
+	Data Protocol = 4
 )
 
 func (p Protocol) alpn() string {
@@ -34,11 +37,11 @@ func (p Protocol) alpn() string {
 	return "h2"
 }
 
-// provesOnce says that the secret is proved once, when the connection begins; on GRPC each call
-// proves it.
+// provesOnce reports whether the client proves the secret once, in the handshake. With GRPC, each
+// call carries a proof instead.
 func (p Protocol) provesOnce() bool { return p != GRPC }
 
-// Bytes of the hellos.
+// The format of the hello messages. Lengths are in bytes.
 const (
 	helloMagic     = "mkvhello"
 	helloVersion   = 1
@@ -49,25 +52,26 @@ const (
 	targetMax      = 255
 )
 
-// Verdicts of a server.
+// The verdicts with which a server accepts or refuses a handshake.
 const (
 	verdictOK     = 0
-	verdictTarget = 1 // another incarnation than the one meant
+	verdictTarget = 1 // the server is not the incarnation that the client expects
 	verdictProof  = 2 // the client's proof is wrong
 )
 
-// Config is one node's side of all handshakes. A zero TLS means plaintext.
+// Config holds a node's identity and credentials for handshakes. If TLS is nil, connections are
+// plaintext.
 type Config struct {
 	Self   certs.Identity
 	Secret Secret
-	// Old is the secret from before, taken too while the nodes change to Secret. Zero: none.
+	// Old, if not zero, is the previous secret. It is also accepted while the nodes switch to Secret.
 	Old Secret
 	TLS *Source
 	// AllowPlaintext permits connections without TLS beyond loopback.
 	AllowPlaintext bool
 }
 
-// Check refuses a configuration that could not protect anything.
+// Check returns an error if the configuration lacks a secret, a role or a valid node name.
 func (c *Config) Check() error {
 	const op = "secure.Check"
 	if !c.Secret.isSet() {
@@ -79,8 +83,8 @@ func (c *Config) Check() error {
 	return errs.Wrap(op, certs.CheckNode(c.Self.Node))
 }
 
-// CheckListener refuses, with errs.Invalid, an address off loopback that would be served
-// without TLS unasked.
+// CheckListener returns errs.Invalid if a is not a loopback address and the configuration has
+// neither TLS nor AllowPlaintext.
 func (c *Config) CheckListener(a net.Addr) error {
 	if c.TLS != nil || c.AllowPlaintext || loopback(a) {
 		return nil
@@ -88,7 +92,7 @@ func (c *Config) CheckListener(a net.Addr) error {
 	return errs.E("secure.CheckListener", errs.Invalid, "%s is reachable from other machines: set cluster-tls, or allow plaintext with cluster-plaintext", a)
 }
 
-// plaintextOK says whether plaintext may be spoken over conn.
+// plaintextOK reports whether conn may be used without TLS.
 func (c *Config) plaintextOK(conn net.Conn) bool {
 	return c.AllowPlaintext || (loopback(conn.LocalAddr()) && loopback(conn.RemoteAddr()))
 }
@@ -103,16 +107,17 @@ func loopback(a net.Addr) bool {
 	return a != nil && a.Network() == "pipe" // net.Pipe
 }
 
-// Expect is whom a client means to reach. Empty fields are not checked; without TLS only Target is.
+// Expect describes the server that a client intends to reach. Empty fields are not checked. Without
+// TLS, only Target is checked.
 type Expect struct {
-	Roles  certs.Roles // any of them
+	Roles  certs.Roles // the server must have at least one of these roles
 	Node   string
-	Target string // incarnation that must answer
+	Target string // the incarnation that the server must have
 }
 
-// Client does the client's side over conn, which it closes on failure. errs.AccessDenied: one
-// end does not trust the other; errs.Conflict: another incarnation lives there;
-// errs.Unavailable: the connection broke.
+// Client performs the client's side of the handshake on conn, and closes conn if it fails. It
+// returns errs.AccessDenied if either end does not trust the other, errs.Conflict if the server has
+// another incarnation, and errs.Unavailable if the connection broke.
 func (c *Config) Client(ctx context.Context, conn net.Conn, p Protocol, e Expect) (_ net.Conn, _ *Session, err error) {
 	const op = "secure.Client"
 	defer boundHandshake(ctx, conn, &err)()
@@ -165,7 +170,8 @@ func (c *Config) clientHello(p Protocol, target string) ([]byte, error) {
 	return append(append(b, c.Self.Node...), target...), nil
 }
 
-// checkServer believes nothing of the answer, its verdict included, before its proof holds.
+// checkServer verifies the server's hello. It trusts nothing in it, not even the verdict, until the
+// server's proof is verified.
 func (s *Session) checkServer(c *Config, hello, answer, exported []byte) error {
 	const op = "secure.Client"
 	if string(answer[:8]) != helloMagic || answer[8] != helloVersion {
@@ -208,17 +214,17 @@ func (s *Session) proveOnce(conn net.Conn) error {
 	return nil
 }
 
-// Accept is what a server takes. Incarnation, if set, must be the client's target when it names
-// one.
+// Accept describes the clients that a server accepts. If a client names a target, it must equal
+// Incarnation. With NeedTarget, the client must name one.
 type Accept struct {
-	Also        Protocol    // another protocol that the port speaks; 0: none
-	Roles       certs.Roles // any of them; 0: any role
+	Also        Protocol    // a second protocol on the same port, or 0
+	Roles       certs.Roles // if not 0, the client must have at least one of these roles
 	Incarnation string
 	NeedTarget  bool
 	Features    Features
 }
 
-// Server does the server's side over conn, which it closes on failure.
+// Server performs the server's side of the handshake on conn, and closes conn if it fails.
 func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept) (_ net.Conn, _ *Session, err error) {
 	const op = "secure.Server"
 	defer boundHandshake(ctx, conn, &err)()
@@ -277,7 +283,8 @@ func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept
 	return out, s, nil
 }
 
-// readHello reads a client's hello; claimed is believed only without TLS.
+// readHello reads a client's hello. The claimed identity is used only without TLS; with TLS, the
+// certificate counts.
 func readHello(conn net.Conn, p, also Protocol) (hello []byte, claimed certs.Identity, target string, err error) {
 	const op = "secure.Server"
 	hello = make([]byte, clientHelloLen, clientHelloLen+certs.NodeMax+targetMax)
@@ -325,7 +332,7 @@ func (s *Session) demandProof(conn net.Conn) error {
 	}
 	want := s.proofs.client()
 	if !hmac.Equal(want[:], got[:]) {
-		conn.Write([]byte{verdictProof}) // best effort: the connection ends either way
+		conn.Write([]byte{verdictProof}) // best effort, since the connection is closed anyway
 		return errs.E(op, errs.AccessDenied, "%s has a different cluster secret", s.Peer)
 	}
 	s.Proved = true
@@ -345,8 +352,9 @@ func exportKeyingMaterial(t *tls.Conn) ([]byte, error) {
 	return state.ExportKeyingMaterial("EXPORTER-minikv-handshake", nil, 32)
 }
 
-// lingerMax is how long a refused client is listened to, so that the reason reaches it: closing a
-// socket with unread bytes resets the connection, and a reset overtakes the alert.
+// lingerMax is how long the server keeps reading from a refused client, so that the reason for the
+// refusal reaches it. Closing a socket with unread data resets the connection, and the reset could
+// overtake the TLS alert.
 const lingerMax = 200 * time.Millisecond
 
 func linger(conn net.Conn) {
@@ -358,11 +366,12 @@ func linger(conn net.Conn) {
 	io.CopyN(io.Discard, conn, 1<<16)
 }
 
-// handshakeMax bounds a handshake whose context has no deadline.
+// handshakeMax is the maximum duration of a handshake, whatever the deadline of its context.
 const handshakeMax = 10 * time.Second
 
-// boundHandshake gives conn a deadline, ends the handshake when ctx does, and closes conn if
-// the handshake failed.
+// boundHandshake sets a deadline on conn, and interrupts the handshake when ctx ends. The caller
+// must defer the returned function, which closes conn if the handshake failed and otherwise clears
+// the deadline.
 func boundHandshake(ctx context.Context, conn net.Conn, err *error) func() {
 	deadline, ok := ctx.Deadline()
 	if m := time.Now().Add(handshakeMax); !ok || deadline.After(m) {

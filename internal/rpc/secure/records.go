@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	recordBytes = 16 << 10 // the most that one TLS record holds
-	// gatherBytes has room for the records of a piece of a blob, and fits the cache of one core.
+	recordBytes = 16 << 10 // maximum payload of one TLS record
+	// gatherBytes has room for the TLS records of 256 KiB of blob data, and fits the cache of one
+	// core.
 	gatherBytes = 256<<10 + 2*recordBytes
 )
 
 var gatherBuffers = sync.Pool{New: func() any { return new([gatherBytes]byte) }}
 
-// TLSConn is a TLS connection that sends all records of a large write with one system call.
-// crypto/tls makes one for each record, and each of them may wake the receiver.
+// TLSConn is a TLS connection that sends the records of a large write together. crypto/tls makes a
+// system call for each record, and each of those may wake the receiver.
 type TLSConn struct {
 	*tls.Conn
 	raw *gatherConn
@@ -49,7 +50,7 @@ func (c TLSConn) WriteBuffers(buffers ...[]byte) (err error) {
 	return err
 }
 
-// Close interrupts a write that is blocked, as tls.Conn's does.
+// Close closes the connection. Like tls.Conn.Close, it interrupts a blocked write.
 func (c TLSConn) Close() error {
 	if c.raw.gathering.Load() {
 		return c.raw.Close()
@@ -57,15 +58,15 @@ func (c TLSConn) Close() error {
 	return c.Conn.Close()
 }
 
-// gatherConn lies below TLS, and collects its writes while gathering is set.
+// gatherConn is the connection underneath TLS. It buffers the writes of TLS while gathering is set.
 type gatherConn struct {
 	net.Conn
 	gathering atomic.Bool
 
 	mu  sync.Mutex         // TLS also writes from Read and Close
-	buf *[gatherBytes]byte // nil while nothing is collected
+	buf *[gatherBytes]byte // nil while nothing is buffered
 	n   int
-	err error // of a write that TLS was told had succeeded
+	err error // the error of writing buffered data, which TLS considers sent
 }
 
 func (c *gatherConn) Write(p []byte) (int, error) {
@@ -95,7 +96,7 @@ func (c *gatherConn) flush() error {
 	return c.err
 }
 
-// send writes what was collected. The caller holds mu.
+// send writes the buffered data. The caller must hold c.mu.
 func (c *gatherConn) send() {
 	if c.buf != nil {
 		_, c.err = c.Conn.Write(c.buf[:c.n])

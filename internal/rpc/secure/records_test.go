@@ -61,7 +61,8 @@ func TestLargeWritesGatherTheirRecords(t *testing.T) {
 	}
 }
 
-// TLS has counted records that never left, so nothing more may follow them.
+// After a failed write, TLS has counted records that were never sent, so all later writes must fail
+// too.
 func TestAFailedWriteEndsTheConnection(t *testing.T) {
 	client, _, _ := pipeWithTLS(t)
 	require.NoError(t, client.SetWriteDeadline(time.Unix(1, 0)))

@@ -5,17 +5,19 @@ import (
 	"crypto/rand"
 )
 
-// While a cluster changes its secret, nodes know two, and each connection needs one that both ends
-// know. The server proves first, so it has to learn from the client's hello which one that is: the
-// nonce is half random, and half says, to those who know them, which secrets the client has.
-// Servers of releases that know nothing of this see a nonce. Their clients, whose nonce says
-// nothing, get the old secret: they have not changed yet.
+// While a cluster rotates its secret, nodes know two secrets, and each connection needs one that
+// both ends know. The server sends its proof first, so it must learn from the client's hello which
+// secret to use. Half of the client's nonce is therefore random, and the other half holds a hint
+// for each of the client's secrets, which only a node that knows the secret can recognize.
+//
+// Servers of releases without rotation see an ordinary nonce. Clients of those releases send no
+// hints, and get a proof of the old secret, because they have not been switched yet.
 const (
 	nonceRandom = 16
 	hintLen     = 8
 )
 
-// secrets are those that this node takes, the best first.
+// secrets returns the secrets that this node accepts, the preferred one first.
 func (c *Config) secrets() []Secret {
 	if c.Old.isSet() {
 		return []Secret{c.Secret, c.Old}
@@ -23,7 +25,7 @@ func (c *Config) secrets() []Secret {
 	return []Secret{c.Secret}
 }
 
-// fillNonce makes a client's nonce.
+// fillNonce fills a client's nonce with random bytes and a hint for each secret.
 func (c *Config) fillNonce(nonce []byte) {
 	rand.Read(nonce) // never fails
 	for i, s := range c.secrets() {
@@ -36,7 +38,8 @@ func (s Secret) hint(nonce []byte) []byte {
 	return m[:hintLen]
 }
 
-// sharedSecret is the secret to prove to a client with this nonce.
+// sharedSecret returns the secret that the server proves to a client with this nonce. If the nonce
+// has no matching hint, that is the old secret.
 func (c *Config) sharedSecret(nonce []byte) Secret {
 	all := c.secrets()
 	if len(all) == 1 {

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestNodesConnectDuringSecretRotation (S6): nodes of all stages of a change trust each other,
-// whoever calls. One that knows none of the secrets stays out.
+// Nodes in different stages of a secret rotation can connect in both directions (S6). A node that
+// knows none of their secrets is refused.
 func TestNodesConnectDuringSecretRotation(t *testing.T) {
 	before, after := secretOf(t, goodSecret), secretOf(t, "the secret that comes after it")
 	older, other := secretOf(t, "the secret from before that"), secretOf(t, "the secret of other people")
@@ -46,7 +46,8 @@ func TestNodesConnectDuringSecretRotation(t *testing.T) {
 	}
 }
 
-// TestClientWithoutHintsGetsOldSecret: its nonce says nothing.
+// A client of a release without rotation sends no hints in its nonce, so the server proves the old
+// secret.
 func TestClientWithoutHintsGetsOldSecret(t *testing.T) {
 	before, after := secretOf(t, goodSecret), secretOf(t, "the secret that comes after it")
 	c := &Config{Secret: after, Old: before}

@@ -9,11 +9,13 @@ import (
 	"minikv/internal/errs"
 )
 
-// SecretMin is the shortest cluster secret in bytes. It should be random: who can reach a port
-// without signed certificates can try secrets against one recorded proof.
+// SecretMin is the minimum length of the cluster secret in bytes. The secret should be random,
+// because an attacker who can reach a port that requires no CA-signed certificate can record one
+// proof and test guesses against it offline.
 const SecretMin = 16
 
-// Secret is what every node of a cluster knows. It shows nothing of itself.
+// Secret is the key that is derived from the cluster secret. Formatting or marshaling it does not
+// reveal the key.
 type Secret struct{ master []byte }
 
 // NewSecret derives the key from a secret of at least SecretMin bytes.
@@ -29,7 +31,8 @@ func NewSecret(secret []byte) (Secret, error) {
 func (s Secret) String() string   { return "secret" }
 func (s Secret) GoString() string { return "secret" }
 
-// MarshalText keeps the key out of whatever encodes a structure that holds it.
+// MarshalText returns a placeholder, so that encoding a struct that contains a Secret does not
+// reveal the key.
 func (s Secret) MarshalText() ([]byte, error) { return []byte("secret"), nil }
 
 func (s Secret) isSet() bool { return len(s.master) > 0 }
@@ -37,10 +40,10 @@ func (s Secret) isSet() bool { return len(s.master) > 0 }
 // FingerprintLen is the length of a Fingerprint in bytes.
 const FingerprintLen = 16
 
-// Fingerprint stands for a value where nodes of the cluster compare what they were configured with:
-// equal names and values give equal fingerprints. It is a MAC keyed by the cluster's secret, so
-// that it tells nothing to those who do not know that, and it is not a way to the value: those who
-// do know it can only try values against it.
+// Fingerprint returns a digest with which nodes can compare a setting without revealing its value.
+// Equal names and values have equal fingerprints. It is a MAC keyed by the cluster secret, so it
+// reveals nothing without that secret, and with the secret it only allows testing guesses of the
+// value.
 func (s Secret) Fingerprint(name string, value []byte) []byte {
 	key := mac(s.master, []byte("fingerprint v1"), []byte(name))
 	m := mac(key[:], value)
@@ -57,14 +60,14 @@ func mac(key []byte, parts ...[]byte) [sha256.Size]byte {
 	return out
 }
 
-// proofs are made from a connection's session key.
+// proofs computes the proofs of one connection from its session key.
 type proofs struct {
 	session [sha256.Size]byte
 	mu      sync.RWMutex
-	calls   map[string]*[sha256.Size]byte // by method
+	calls   map[string]*[sha256.Size]byte // cached call proofs, keyed by method
 }
 
-// callsMax bounds the cache of proofs; methods beyond it are computed each time.
+// callsMax limits the cache of call proofs. Proofs for further methods are computed on each call.
 const callsMax = 64
 
 func (p *proofs) server(verdict byte) [sha256.Size]byte {
@@ -73,7 +76,7 @@ func (p *proofs) server(verdict byte) [sha256.Size]byte {
 
 func (p *proofs) client() [sha256.Size]byte { return mac(p.session[:], []byte("client")) }
 
-// call is the proof that goes with each call of a method.
+// call returns the proof that accompanies each call of method.
 func (p *proofs) call(method string) [sha256.Size]byte {
 	p.mu.RLock()
 	c := p.calls[method]

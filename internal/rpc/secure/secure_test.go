@@ -48,7 +48,7 @@ func newTestCA(t *testing.T) *testCA {
 	return &testCA{ca, dir}
 }
 
-// files issues a certificate into its own folder.
+// files issues a certificate and saves it in a new directory.
 func (ca *testCA) files(t *testing.T, r certs.Request) Files {
 	t.Helper()
 	p, err := ca.Issue(r)
@@ -90,7 +90,8 @@ func tcpPair(t *testing.T) (server, client net.Conn) {
 	return server, client
 }
 
-// handshake lets both ends shake hands over TCP.
+// handshake runs both sides of a handshake over TCP, and returns the server's and the client's
+// result.
 func handshake(t *testing.T, server, client *Config, p Protocol, a Accept, e Expect) (s, c handshakeResult) {
 	t.Helper()
 	sc, cc := tcpPair(t)
@@ -125,7 +126,7 @@ func TestHandshake(t *testing.T) {
 			require.False(t, s.session.CheckCall("/a/c", c.session.CallProof("/a/b")))
 			require.False(t, s.session.CheckCall("/a/b", nil))
 
-			go c.conn.Write([]byte("hi")) // and the connection can be used
+			go c.conn.Write([]byte("hi")) // the connection is usable after the handshake
 			b := make([]byte, 2)
 			_, err := io.ReadFull(s.conn, b)
 			require.NoError(t, err)
@@ -213,7 +214,7 @@ func TestHandshakeRefused(t *testing.T) {
 	})
 }
 
-// TestReplayedHandshakeIsRefused: what a client said once, said again, proves nothing.
+// Replaying the bytes of a client's successful handshake does not authenticate a new connection.
 func TestReplayedHandshakeIsRefused(t *testing.T) {
 	n := (*testCA)(nil).node(t, "n", certs.AllRoles)
 	sc, cc := tcpPair(t)
@@ -240,8 +241,7 @@ func (r recorder) Write(b []byte) (int, error) {
 	return r.Conn.Write(b)
 }
 
-// TestHandshakeWithSilentPeerTimesOut: who says nothing holds nothing for longer than the context
-// lasts.
+// A handshake with a silent peer fails when its context ends, and the connection is closed.
 func TestHandshakeWithSilentPeerTimesOut(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		n := ca.node(t, "n", certs.AllRoles)
@@ -280,7 +280,7 @@ func FuzzServerHello(f *testing.F) {
 	})
 }
 
-// fakeConn says what r says and swallows what is written.
+// fakeConn is a loopback connection that reads from r and discards writes.
 type fakeConn struct {
 	net.Conn
 	r io.Reader
@@ -326,8 +326,8 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 	}
 }
 
-// TestReload: changed files are in force for the next connection; broken ones are not, and are
-// told.
+// Changed certificate files take effect for the next connection. Unusable files are reported and
+// ignored.
 func TestReload(t *testing.T) {
 	ca := newTestCA(t)
 	id := certs.Identity{Node: "n1", Roles: certs.RolesOf(certs.Volume)}
@@ -342,7 +342,7 @@ func TestReload(t *testing.T) {
 	more := certs.Identity{Node: "n1", Roles: certs.AllRoles}
 	p, err := ca.Issue(certs.Request{Identity: more})
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(files.Cert, p.Cert, 0o600)) // the key does not fit yet
+	require.NoError(t, os.WriteFile(files.Cert, p.Cert, 0o600)) // the key does not match yet
 	require.NoError(t, os.Chtimes(files.Cert, now, now.Add(time.Hour)))
 	require.Equal(t, id, s.Identity(), "not looked at again so soon")
 	now = now.Add(reloadEvery)
@@ -354,7 +354,7 @@ func TestReload(t *testing.T) {
 	require.Equal(t, more, s.Identity())
 	require.NoError(t, reported)
 
-	// A certificate of another node is not ours, and that is told once.
+	// A certificate for another node is refused, and the error is reported once.
 	stranger, err := ca.Issue(certs.Request{Identity: certs.Identity{Node: "n9", Roles: certs.AllRoles}})
 	require.NoError(t, err)
 	for i, f := range []struct {
@@ -376,7 +376,7 @@ func TestReload(t *testing.T) {
 	now = now.Add(reloadEvery)
 	require.Equal(t, more, s.Identity())
 
-	// A new CA shuts out what the old one signed.
+	// After the CA is replaced, certificates that the old CA signed are refused.
 	n := &Config{Self: more, Secret: secretOf(t, goodSecret), TLS: s}
 	peer := ca.node(t, "n2", certs.AllRoles)
 	sv, c := handshake(t, n, peer, GRPC, Accept{}, Expect{})
@@ -391,8 +391,8 @@ func TestReload(t *testing.T) {
 	require.True(t, errs.Is(sv.err, errs.AccessDenied), "%v", sv.err)
 }
 
-// TestServerWithoutSecretIsRefused: a server that does not know the secret, for protocols in which
-// the client proves nothing yet.
+// A client refuses a server that does not know the secret, even with gRPC, where the client sends
+// no proof in the handshake.
 func TestServerWithoutSecretIsRefused(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		server, client := ca.node(t, "s", certs.AllRoles), ca.node(t, "c", certs.AllRoles)
@@ -402,9 +402,9 @@ func TestServerWithoutSecretIsRefused(t *testing.T) {
 	})
 }
 
-// TestManInTheMiddleIsRefused: a node with a good certificate but without the secret stands between
-// two that know it, and passes on what both say. Their proofs are bound to two different TLS
-// connections. Where nodes make their own certificates, anybody has one.
+// A node with a valid certificate but without the secret relays the handshake between two real
+// nodes. This must fail, because their proofs are bound to two different TLS connections. With
+// self-signed certificates, anyone has a valid certificate.
 func TestManInTheMiddleIsRefused(t *testing.T) {
 	t.Run("signed", func(t *testing.T) {
 		ca := newTestCA(t)
@@ -429,7 +429,7 @@ func relay(t *testing.T, server, client, middle *Config) {
 		server.Server(ctx, toServer, GRPC, Accept{})
 		toServer.Close()
 	})
-	client.Self.Node = "m" // what the server will find in the certificate
+	client.Self.Node = "m" // the name in the certificate that the server will see
 	_, _, err := client.Client(ctx, fromClient, GRPC, Expect{})
 	require.True(t, errs.Is(err, errs.AccessDenied), "%v", err)
 	require.ErrorContains(t, err, "a different cluster secret")
@@ -445,8 +445,8 @@ func selfSignedNode(t *testing.T, name string) *Config {
 	return c
 }
 
-// TestHandshakeWithSelfSignedCertificates: the secret decides who belongs to the cluster, and a
-// client still learns whom it has reached.
+// With self-signed certificates, the secret decides which nodes belong to the cluster, and a client
+// still checks the server's name.
 func TestHandshakeWithSelfSignedCertificates(t *testing.T) {
 	server, client := selfSignedNode(t, "c1"), selfSignedNode(t, "g1")
 	for _, p := range []Protocol{GRPC, Raft} {

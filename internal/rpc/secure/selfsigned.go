@@ -8,10 +8,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// OwnSource is for clusters without certificates to make: the node makes one for itself,
-// which lasts as long as its process. Nobody has signed it, so it tells only what the node
-// claims to be, and the proofs of the secret, which are bound to the connection, say that it
-// is one of the cluster.
+// OwnSource returns a Source with a self-signed certificate, for clusters that have no CA. The
+// certificate exists only in this process. It states only what the node claims to be; the proof of
+// the secret, which is bound to the TLS connection, shows that the node belongs to the cluster.
 func OwnSource(id certs.Identity) (*Source, error) {
 	const op = "secure.OwnSource"
 	ca, err := certs.NewCA(id.Node, time.Now(), 0)

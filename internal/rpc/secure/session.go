@@ -6,16 +6,17 @@ import (
 	"minikv/internal/certs"
 )
 
-// Session is an established connection's other end.
+// Session is the result of a successful handshake: the peer's identity, and the key for the proofs
+// of calls.
 type Session struct {
 	Peer certs.Identity
 	TLS  bool
-	// Proved says that the peer has proved the secret. On the server's end of gRPC it has not
-	// yet: each call does.
+	// Proved is true if the peer has proved the secret in the handshake. It is false on the server's
+	// end of a gRPC connection, where each call carries a proof instead.
 	Proved bool
-	// Protocol is what a server's client speaks.
+	// Protocol is the protocol that the client requested. It is set only on the server's end.
 	Protocol Protocol
-	// Features are what the server announced.
+	// Features are the features that the server announced.
 	Features Features
 	proofs   proofs
 }
@@ -24,19 +25,20 @@ type Session struct {
 // leave zero. The proof does not cover them, so they must not affect security.
 type Features uint8
 
-// FeatureTraces says that requests on a Data connection may carry a trace context.
+// FeatureTraces announces that requests on a Data connection may carry a trace context.
 const FeatureTraces Features = 1
 
-// FeatureCallStreams says that the server has the gRPC method Calls.Run.
+// FeatureCallStreams announces that the server has the gRPC method Calls.Run.
 const FeatureCallStreams Features = 2
 
-// CallProof is what goes with each call of the method, 32 bytes.
+// CallProof returns the 32-byte proof of the secret that a client sends with each call of method.
 func (s *Session) CallProof(method string) []byte {
 	p := s.proofs.call(method)
 	return p[:]
 }
 
-// CheckCall says, in constant time, whether proof is the method's.
+// CheckCall reports whether proof is valid for method on this connection. It compares in constant
+// time.
 func (s *Session) CheckCall(method string, proof []byte) bool {
 	want := s.proofs.call(method)
 	return hmac.Equal(want[:], proof)

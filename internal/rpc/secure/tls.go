@@ -15,30 +15,30 @@ import (
 	"minikv/internal/saved"
 )
 
-// Files are PEM files of a node: its certificate chain, its key, and the cluster's CA (several
-// certificates while it changes).
+// Files are the paths of a node's PEM files: its certificate chain, its key, and the cluster's CA.
+// The CA file has several certificates while the CA is being replaced.
 type Files struct {
 	Cert, Key, CA string
 }
 
-// reloadEvery is how often the files are looked at, at most.
+// reloadEvery is the minimum interval between checks for changed certificate files.
 const reloadEvery = time.Second
 
-// Source holds a node's certificate and CA, and notices changed files: they are looked at when a
-// handshake begins. Files that can't be used leave the old ones in force.
+// Source provides a node's certificate and the CA for TLS handshakes. It checks for changed files
+// when a handshake begins, and keeps the old certificates if the new files are unusable.
 type Source struct {
 	files      Files
 	onError    func(error)
-	selfSigned bool // made by OwnSource: there are no files, and nobody signs certificates
+	selfSigned bool // created by OwnSource, so there are no files and no CA
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	lastCheck time.Time
 	stamps    [3]fileStamp
 	now       func() time.Time
 	cert      tls.Certificate
 	pool      *x509.CertPool
-	node      string // in the certificate: a changed one must name the same
-	lastErr   string // what onError heard last
+	node      string // the certificate's node name, which a reload must not change
+	lastErr   string // the last error passed to onError
 }
 
 type fileStamp struct {
@@ -46,8 +46,8 @@ type fileStamp struct {
 	size int64
 }
 
-// OpenSource reads the files. onError hears of later failures to read changed ones; nil: no one
-// does.
+// OpenSource loads the files. onError, if not nil, is called when changed files cannot be loaded
+// later.
 func OpenSource(f Files, onError func(error)) (*Source, error) {
 	s := &Source{files: f, onError: onError, now: time.Now}
 	if s.onError == nil {
@@ -100,7 +100,7 @@ func (s *Source) load() error {
 	return nil
 }
 
-// current is the certificate and CA in force now.
+// current returns the certificate and the CA pool, after reloading them if the files have changed.
 func (s *Source) current() (tls.Certificate, *x509.CertPool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,8 +113,8 @@ func (s *Source) current() (tls.Certificate, *x509.CertPool) {
 	return s.cert, s.pool
 }
 
-// reload takes changed files. What can't be used is looked at again, since a certificate may be
-// there before its key, but told once.
+// reload loads the changed files. Unusable files are tried again at the next check, because a
+// certificate may be written before its key, but the same error is reported only once.
 func (s *Source) reload(st [3]fileStamp) {
 	err := s.load()
 	switch {
@@ -126,10 +126,10 @@ func (s *Source) reload(st [3]fileStamp) {
 	}
 }
 
-// Identity is what our own certificate says.
+// Identity returns the node name and the roles in this node's certificate.
 func (s *Source) Identity() certs.Identity {
 	c, _ := s.current()
-	id, _ := certs.IdentityOf(c.Leaf) // load refuses others
+	id, _ := certs.IdentityOf(c.Leaf) // cannot fail, because load has checked the identity
 	return id
 }
 
@@ -141,7 +141,8 @@ func (s *Source) base(p Protocol) *tls.Config {
 	}
 }
 
-// serverConfig demands a certificate of the cluster; who it is of goes to peer.
+// serverConfig returns a TLS configuration that requires a node certificate from the client, and
+// stores the client's identity in peer.
 func (s *Source) serverConfig(peer *certs.Identity, p, also Protocol) *tls.Config {
 	c := s.base(p)
 	if also != 0 {
@@ -158,8 +159,9 @@ func (s *Source) serverConfig(peer *certs.Identity, p, also Protocol) *tls.Confi
 	return c
 }
 
-// clientConfig verifies roles and node names instead of host names: addresses of nodes change, and
-// several share a host.
+// clientConfig returns a TLS configuration that verifies the server's roles and node name, and
+// stores its identity in peer. Host names are not verified, because the addresses of nodes change
+// and several nodes may share a host.
 func (s *Source) clientConfig(p Protocol, e Expect, peer *certs.Identity) *tls.Config {
 	c := s.base(p)
 	c.InsecureSkipVerify = true // VerifyConnection below verifies the chain
@@ -201,8 +203,8 @@ func (s *Source) verify(st tls.ConnectionState, usage x509.ExtKeyUsage) (certs.I
 	return certs.IdentityOf(leaf)
 }
 
-// handshakeError classifies what ended a handshake: a broken or silent connection is Unavailable,
-// all else is distrust.
+// handshakeError classifies an error that ended a handshake. A broken or silent connection is
+// errs.Unavailable, and any other error without a kind is errs.AccessDenied.
 func handshakeError(op string, err error) error {
 	if err == nil {
 		return nil
@@ -212,7 +214,7 @@ func handshakeError(op string, err error) error {
 	}
 	kind := errs.AccessDenied
 	var o *net.OpError
-	if errors.As(err, &o) && o.Op != "remote error" { // that is a TLS alert: the peer says why it hangs up
+	if errors.As(err, &o) && o.Op != "remote error" { // a "remote error" is a TLS alert from a peer that refuses
 		kind = errs.Unavailable
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) {
