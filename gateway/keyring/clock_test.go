@@ -11,8 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestClockAheadDoesNotRemoveOldKeyEarly: a gateway to which a new key looks 37 hours old leaves
-// the former key in place until all gateways have heard of the new one.
+// Even if its clock makes a new key look 37 hours old, a gateway keeps the previous key until all
+// gateways have had time to see the new one.
 func TestClockAheadDoesNotRemoveOldKeyEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, ctx := new(fakeStore), t.Context()

@@ -10,7 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// What a store has kept: a key of the ring that two slots open, and a secret that it has sealed.
+// Golden data from an existing store: a ring key that is wrapped for two slots, and a secret that
+// the key has encrypted.
 const (
 	goldenRow = "0801125208011210ad5e64c0e57e7bc79277b206150a1c2e1a3c9f78424590ca3027f0c853fb2e8c79ca6de8" +
 		"b56b6e6b2af2d4cc1b941b39b00578af0adc51ec8358d1161b4b8e2c13af30a34e4ced50dee0281fa4c01252" +

@@ -1,10 +1,13 @@
 // Package keyring encrypts the secrets that are stored in the metadata, so that coordinators, their
 // disks and backups see only ciphertext.
 //
-// The ring is a list of random keys. The newest seals, each opens what it has sealed. A key is
-// in the metadata too, wrapped once for each slot, and any slot opens it: by a file beside the
-// data, or by the cluster's secret. The first secret that is sealed makes the first key; a
-// mere start does not.
+// A Ring is a list of random, numbered keys. The newest key encrypts new secrets, and each key
+// decrypts the secrets that it has encrypted. The keys are themselves stored in the metadata,
+// wrapped (encrypted) once for each Slot, and any one slot unlocks a key. A slot is the file
+// ring.key in the data directory (File) or the cluster secret (Secret). The first key is created
+// when the first secret is encrypted, not when the server starts.
+//
+// Begin with Ring.Seal and Ring.Open. Ring.Tend does the background work of key rotation.
 package keyring
 
 import (
@@ -24,60 +27,63 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds.
+// Sizes, formats and limits.
 const (
 	keyLen    = 32
 	nonceLen  = 12
 	headerLen = 1 + 4 + nonceLen
 	format    = 1
-	triesMax  = 10 // of others who change the ring, too
+	triesMax  = 10 // attempts to create the first key while other gateways race for it
 
-	// refreshInterval is how long this gateway may seal with a key after another gateway has made a
-	// newer one.
+	// refreshInterval is how long this gateway may keep encrypting with a key after another gateway
+	// has created a newer one.
 	refreshInterval = time.Minute
-	// unlockRetryAfter is when a key that did not open is tried again: a try takes time and 64 MiB.
+	// unlockRetryAfter is how long to wait before trying again to unlock a key, because each attempt
+	// can take time and 64 MiB of memory.
 	unlockRetryAfter = 10 * time.Second
 )
 
-// Ring seals and opens. Safe for concurrent use.
+// Ring encrypts and decrypts secrets with the keys of the key ring. It is safe for concurrent use.
 type Ring struct {
 	meta  metadata.Store
 	slots []Slot
 
-	mu        sync.Mutex              // guards what follows
-	keys      map[uint32]unlockedKey  // by number
-	last      uint32                  // the newest that is known
-	refreshed time.Time               // when the rows were read
-	index     uint64                  // of the metadata that they were read from
-	clusterID []byte                  // the id of the cluster whose they are
-	locked    map[uint32]failedUnlock // that did not open
+	mu        sync.Mutex              // guards the fields up to locked
+	keys      map[uint32]unlockedKey  // the unlocked keys, by number
+	last      uint32                  // number of the newest known key
+	refreshed time.Time               // when the ring's rows were last read
+	index     uint64                  // the Raft index at which the rows were read
+	clusterID []byte                  // the cluster that the rows were read from
+	locked    map[uint32]failedUnlock // the keys that could not be unlocked, by number
 
-	unlockMu sync.Mutex // one at a time, for its memory
+	unlockMu sync.Mutex // serializes the use of slots, because key derivation needs much memory
 	tending  tendState
 }
 
-// unlockedKey is a key of the ring. Another one may get its number in a store that was restored.
+// unlockedKey is a cached key of the ring. createdMs distinguishes it from a different key that
+// gets the same number after the store is restored from a backup.
 type unlockedKey struct {
 	cipher.AEAD
 	createdMs int64
 }
 
-// failedUnlock is a row that did not open.
+// failedUnlock records when a revision of a key's row could not be unlocked.
 type failedUnlock struct {
 	revision uint64
 	at       time.Time
 }
 
-// New makes a ring that opens by one of the slots. What it seals, all of them open.
+// New returns a Ring that unlocks keys with any of the slots, and wraps new keys for all of them.
 func New(meta metadata.Store, slots ...Slot) *Ring {
 	return &Ring{meta: meta, slots: withKeyCache(slots), keys: make(map[uint32]unlockedKey), locked: make(map[uint32]failedUnlock),
 		tending: tendState{wake: make(chan struct{}, 1), fullySlotted: make(map[uint32]uint64)}}
 }
 
-// Seal encrypts a secret. purpose says what it is and whose; only with the same it is opened again.
+// Seal encrypts a secret. purpose identifies the kind of secret and its owner. It is authenticated,
+// so Open succeeds only with the same purpose.
 //
-//	0        1        5       17
-//	| format | number | nonce | sealed, with a tag of 16 bytes
+//	0        1            5       17
+//	| format | key number | nonce | ciphertext, with a tag of 16 bytes
 func (r *Ring) Seal(ctx context.Context, purpose string, secret []byte) ([]byte, error) {
 	number, key, err := r.newest(ctx)
 	if err != nil {
@@ -89,8 +95,8 @@ func (r *Ring) Seal(ctx context.Context, purpose string, secret []byte) ([]byte,
 	return key.Seal(out, out[5:headerLen], secret, []byte(purpose)), nil
 }
 
-// SealStored is Seal for a secret that goes into the metadata. It reads the ring first, so it never
-// uses a key that another gateway has removed.
+// SealStored is like Seal, for a secret that will be stored in the metadata. It reads the ring
+// first, so that it never uses a key that another gateway has removed.
 func (r *Ring) SealStored(ctx context.Context, purpose string, secret []byte) ([]byte, error) {
 	if _, err := r.rows(ctx); err != nil {
 		return nil, errs.Wrap("keyring.Seal", err)
@@ -98,7 +104,8 @@ func (r *Ring) SealStored(ctx context.Context, purpose string, secret []byte) ([
 	return r.Seal(ctx, purpose, secret)
 }
 
-// Open gives the secret back. errs.Locked: no slot opens the ring here.
+// Open decrypts a secret that Seal has encrypted. It returns errs.Locked if none of this gateway's
+// slots unlocks the key.
 func (r *Ring) Open(ctx context.Context, purpose string, sealed []byte) ([]byte, error) {
 	const op = "keyring.Open"
 	if len(sealed) < headerLen || sealed[0] != format {
@@ -115,7 +122,7 @@ func (r *Ring) Open(ctx context.Context, purpose string, sealed []byte) ([]byte,
 	return secret, nil
 }
 
-// Since is when the newest key was made: the zero time if there is none.
+// Since returns the creation time of the newest key, or the zero time if the ring is empty.
 func (r *Ring) Since(ctx context.Context) (time.Time, error) {
 	rows, err := r.rows(ctx)
 	if err != nil || len(rows) == 0 {
@@ -124,7 +131,8 @@ func (r *Ring) Since(ctx context.Context) (time.Time, error) {
 	return time.UnixMilli(rows[len(rows)-1].CreatedMs), nil
 }
 
-// newest is the key that seals, made if there is none.
+// newest returns the key that encrypts new secrets, and its number. It creates the first key if the
+// ring is empty.
 func (r *Ring) newest(ctx context.Context) (uint32, cipher.AEAD, error) {
 	r.mu.Lock()
 	last, key := r.last, r.keys[r.last].AEAD
@@ -167,7 +175,8 @@ func (r *Ring) key(ctx context.Context, number uint32) (cipher.AEAD, error) {
 	return nil, errs.E("", errs.Corrupt, "the key ring has no key %d", number)
 }
 
-// rows are the keys as the metadata has them, by number.
+// rows reads the ring's keys from the metadata, in ascending order of number, and updates the
+// cache.
 func (r *Ring) rows(ctx context.Context) ([]*metapb.RingRow, error) {
 	clusterID := r.meta.Layout().GetCluster().GetId()
 	a, err := r.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Ring{Ring: new(metapb.RingQuery)}})
@@ -178,13 +187,14 @@ func (r *Ring) rows(ctx context.Context) ([]*metapb.RingRow, error) {
 	return rows, err
 }
 
-// updateCache forgets keys that are not in the rows: they are of a store from before a restore, and
-// what they would seal, nobody else could open.
+// updateCache records which key is the newest, and drops the cached keys that are not in rows. Such
+// a key was removed, or lost in a restore from a backup, so no other gateway could decrypt secrets
+// that it encrypts.
 func (r *Ring) updateCache(rows []*metapb.RingRow, index uint64, clusterID []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if index < r.index {
-		return // a later answer came earlier
+		return // a newer state has already been recorded
 	}
 	r.last, r.refreshed, r.index, r.clusterID = 0, time.Now(), index, clusterID
 	created := make(map[uint32]int64, len(rows))
@@ -198,14 +208,15 @@ func (r *Ring) updateCache(rows []*metapb.RingRow, index uint64, clusterID []byt
 	}
 }
 
-// unlockKey unwraps a key by the first slot that can.
+// unlockKey returns the key of a row, from the cache or by unwrapping it with the first slot that
+// can.
 func (r *Ring) unlockKey(row *metapb.RingRow) (cipher.AEAD, error) {
 	if key, known := r.cachedUnlock(row); known {
 		return key, r.lockedErr(key, row)
 	}
 	r.unlockMu.Lock()
 	defer r.unlockMu.Unlock()
-	key, known := r.cachedUnlock(row) // by another one, meanwhile
+	key, known := r.cachedUnlock(row) // another goroutine may have tried while this one waited
 	if !known {
 		if plain := unwrapAny(row, r.slots); plain != nil {
 			key = aead(plain)
@@ -221,7 +232,8 @@ func (r *Ring) unlockKey(row *metapb.RingRow) (cipher.AEAD, error) {
 	return key, r.lockedErr(key, row)
 }
 
-// cachedUnlock is the key if it was opened; nil but known: it was tried just now, in vain.
+// cachedUnlock returns the cached result of unlocking a row. known is false if there is none. If
+// known is true and key is nil, a recent attempt failed.
 func (r *Ring) cachedUnlock(row *metapb.RingRow) (key cipher.AEAD, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -237,7 +249,9 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 		return nil
 	}
 	remedy := "pass that secret to minikv keyring unlock"
-	if len(r.slots) == 0 { // as in a cluster that grew from one process, with a short secret
+	// A gateway has no slot in, for example, a cluster that grew from a single process and has a short
+	// cluster secret.
+	if len(r.slots) == 0 {
 		remedy = noSlotRemedy
 	}
 	for _, s := range r.slots {
@@ -250,7 +264,7 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", describeSlots(row.Slots), remedy)
 }
 
-// unwrapAny gives the key by the first slot that can; nil: none.
+// unwrapAny returns the key of a row, unwrapped with the first slot that can, or nil if none can.
 func unwrapAny(row *metapb.RingRow, slots []Slot) []byte {
 	for _, s := range slots {
 		if plain := unwrapBy(s, row); plain != nil {
@@ -260,7 +274,7 @@ func unwrapAny(row *metapb.RingRow, slots []Slot) []byte {
 	return nil
 }
 
-// add makes a key of a number that there is not yet.
+// add creates and stores a random key with the given number, which must be unused.
 func (r *Ring) add(ctx context.Context, number uint32) error {
 	if len(r.slots) == 0 {
 		return errs.E("", errs.InvalidRequest, "cannot store secrets: %s", noSlotRemedy)
@@ -277,7 +291,7 @@ func (r *Ring) add(ctx context.Context, number uint32) error {
 	return r.store(ctx, row)
 }
 
-// appendSlots adds slots to a key's row.
+// appendSlots wraps the key plain for each of the slots, and appends the results to the key's row.
 func (r *Ring) appendSlots(row *metapb.RingRow, plain []byte, slots []Slot) error {
 	salt := r.salt()
 	r.unlockMu.Lock()
@@ -293,7 +307,8 @@ func (r *Ring) appendSlots(row *metapb.RingRow, plain []byte, slots []Slot) erro
 	return nil
 }
 
-// store puts a key's row in place of the revision that it names; without slots it removes it.
+// store writes a key's row to the metadata, if the stored row still has row.Revision. A row without
+// slots deletes the key.
 func (r *Ring) store(ctx context.Context, row *metapb.RingRow) error {
 	cmd := &metapb.SetRing{Number: row.Number, Revision: row.Revision, Slots: row.Slots}
 	cmd.KnowsRemotes = len(row.Slots) == 0 && r.meta.Layout().GetCluster().GetLevel() >= object.LevelChanges

@@ -23,14 +23,15 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// fakeStore has the rows that the ring needs, as coordinators keep them.
+// fakeStore is a metadata.Store that keeps the rows of the ring and of access keys as a coordinator
+// does.
 type fakeStore struct {
 	metadata.Store
 	mu       sync.Mutex
 	index    uint64
 	rows     []*metapb.RingRow
 	keys     []*metapb.AccessKeyRow
-	conflict int // changes that came too late
+	conflict int // number of SetRing commands refused for a stale revision
 	cluster  string
 	deleted  []*metapb.BucketHistory
 }
@@ -110,7 +111,7 @@ func TestOpenRequiresSamePurposeAndIntactCiphertext(t *testing.T) {
 	}
 }
 
-// TestFirstKeyIsCreatedOnce, though many gateways want one at the same time.
+// When many gateways need the first key at the same time, only one key is created.
 func TestFirstKeyIsCreatedOnce(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	var all sync.WaitGroup
@@ -132,7 +133,8 @@ func TestFirstKeyIsCreatedOnce(t *testing.T) {
 	}
 }
 
-// TestLockedRingFailsUntilUnlocked makes no new key, and opens again with what it was locked with.
+// A gateway that cannot unlock the ring does not create a new key. Unlock with the previous secret
+// makes the ring usable again.
 func TestLockedRingFailsUntilUnlocked(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	sealed, err := New(m, long).Seal(ctx, "p", []byte("x"))
@@ -155,13 +157,14 @@ func TestLockedRingFailsUntilUnlocked(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "x", string(secret))
 	}
-	for _, m := range []*fakeStore{m, new(fakeStore)} { // without a slot nothing can be unlocked
+	for _, m := range []*fakeStore{m, new(fakeStore)} { // a Ring without slots can neither unlock nor create a key
 		_, err = New(m).Seal(ctx, "p", nil)
 		require.ErrorContains(t, err, "32 characters")
 	}
 }
 
-// TestChangedClusterSecretUnlocksRing opens the ring before the former one goes.
+// While a gateway has both the new and the former cluster secret, it wraps the keys for the new
+// one, which then suffices alone.
 func TestChangedClusterSecretUnlocksRing(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	sealed, err := New(m, long).Seal(ctx, "p", []byte("x"))
@@ -174,7 +177,8 @@ func TestChangedClusterSecretUnlocksRing(t *testing.T) {
 	require.Len(t, m.rows[1].Slots, 1, "the former secret gains nothing")
 }
 
-// countingSecret counts how often a key is made of a secret, which takes seconds on a busy machine.
+// countingSecret is a Secret that counts its key derivations, which can take seconds on a busy
+// machine.
 type countingSecret struct {
 	Secret
 	made *atomic.Int32
@@ -185,8 +189,8 @@ func (c countingSecret) key(salt []byte, create bool) ([]byte, error) {
 	return c.Secret.key(salt, create)
 }
 
-// TestKeyIsDerivedFromSecretOnceAndEarly: a key is made of it once in the life of a gateway, and
-// before a request needs it, unless that comes with the start.
+// A gateway derives the key from the cluster secret only once. It does so in the background, unless
+// a request needs the key right after the start.
 func TestKeyIsDerivedFromSecretOnceAndEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &fakeStore{cluster: "a"}
@@ -224,7 +228,8 @@ func TestKeyIsDerivedFromSecretOnceAndEarly(t *testing.T) {
 	})
 }
 
-// TestRotation seals what is stored anew. The old key goes when no session can need it.
+// After a rotation, the stored secrets are re-encrypted. The old key is deleted once no session
+// token can need it.
 func TestRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, ctx := new(fakeStore), t.Context()
@@ -242,7 +247,7 @@ func TestRotation(t *testing.T) {
 		seal(r, "c")
 		require.Equal(t, uint32(2), sealedBy(m.keys[2].Secret))
 		require.NoError(t, r.tend(ctx))
-		seal(other, "late") // it has not heard of the new key
+		seal(other, "late") // this gateway has not seen the new key yet
 		require.Equal(t, uint32(1), sealedBy(m.keys[3].Secret))
 		time.Sleep(refreshInterval)
 		seal(other, "d")
@@ -263,8 +268,8 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// TestRotationRecoversFromLostRing: new secrets can be kept, and the trouble ends with the old
-// ones.
+// After a forced rotation of a ring that cannot be unlocked, new secrets can be stored. The error
+// persists until the unreadable secrets are deleted.
 func TestRotationRecoversFromLostRing(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	sealed, err := New(m, file(1)).Seal(ctx, SecretPurpose("a"), []byte("x"))
@@ -279,9 +284,7 @@ func TestRotationRecoversFromLostRing(t *testing.T) {
 	require.NoError(t, r.tend(ctx))
 }
 
-// TestRestoreInvalidatesCachedKeys may give the number of a key to another one, while a gateway
-// lives on that knows the first: what that seals, all open. A running gateway loses its only key
-// file, and recovers with a rotation.
+// A running gateway loses its only key file, and recovers with a rotation.
 func TestRotationReplacesALostKeyFile(t *testing.T) {
 	m, ctx := new(fakeStore), t.Context()
 	key, readErr := bytes.Repeat([]byte{1}, keyLen), error(nil)
@@ -311,6 +314,8 @@ func TestRotationReplacesALostKeyFile(t *testing.T) {
 	require.Empty(t, trouble())
 }
 
+// After a restore from a backup, a key's number may be reused for a different key. A gateway that
+// still has the first key in its cache must encrypt secrets that all other gateways can decrypt.
 func TestRestoreInvalidatesCachedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, ctx := new(fakeStore), t.Context()

@@ -10,20 +10,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Status is what an operator sees of the ring at one gateway.
+// Status is the state of the key ring at one gateway, as the admin API reports it.
 type Status struct {
 	Trouble string       `json:",omitempty"` // why this gateway cannot unlock or create a key; absent if it can
 	Slots   []SlotStatus // the secrets with which this gateway unlocks keys
 	Keys    []KeyStatus  // oldest first; empty until the first secret is stored
 }
 
-// SlotStatus is what a gateway opens keys with.
+// SlotStatus describes one secret or key file with which a gateway unlocks the ring's keys.
 type SlotStatus struct {
 	Name  string // one of cluster-secret, cluster-secret-old and ring.key
 	Opens int    // number of keys that it unlocks
 }
 
-// KeyStatus is a key of the ring. The newest seals.
+// KeyStatus describes one key of the ring.
 type KeyStatus struct {
 	Number    uint32   // key number; the highest one encrypts new secrets
 	CreatedMs int64    // creation time in Unix milliseconds
@@ -33,7 +33,7 @@ type KeyStatus struct {
 	DataKeys  int      // data keys of objects that it encrypts
 }
 
-// SlotNames are those of what opens the ring here.
+// SlotNames returns the names of the slots with which this gateway unlocks the ring.
 func (r *Ring) SlotNames() []string {
 	var names []string
 	for _, s := range r.slots {
@@ -42,7 +42,8 @@ func (r *Ring) SlotNames() []string {
 	return names
 }
 
-// Status looks at the ring.
+// Status reports the ring's keys, how many secrets each encrypts, and which of them this gateway
+// can unlock.
 func (r *Ring) Status(ctx context.Context) (*Status, error) {
 	rows, err := r.rows(ctx)
 	if err != nil {
@@ -94,7 +95,8 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 			}
 		}
 		st.Keys = append(st.Keys, k)
-		// Tend knows of the secrets that are not counted here, such as those of remotes.
+		// Some secrets, such as the credentials of remotes, are not counted here. Tend reports trouble if
+		// a locked key encrypts any of those.
 		unused := row != rows[len(rows)-1] && k.Secrets+k.DataKeys == 0 && r.Trouble() == ""
 		if !k.Opens && !unused && st.Trouble == "" {
 			st.Trouble = errs.Plain(r.lockedErr(nil, row))
@@ -106,11 +108,13 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 	return st, nil
 }
 
-// keysMax bounds the keys: one that is old stays for tokenLifetimeMax.
+// keysMax is the maximum number of keys in the ring. Keys can accumulate, because an old key stays
+// for tokenLifetimeMax after a rotation.
 const keysMax = 100
 
-// Rotate makes a new key, which seals from now on. Tend does the rest. With lost it also does so if
-// the ring does not open, and what was sealed before stays shut.
+// Rotate creates a new key, which encrypts all new secrets. Tend re-encrypts the existing ones.
+// Rotate fails if this gateway cannot unlock the newest key, unless lost is true. In that case, the
+// secrets under the locked keys stay unreadable.
 func (r *Ring) Rotate(ctx context.Context, lost bool) error {
 	const op = "keyring.Rotate"
 	rows, err := r.rows(ctx)
@@ -129,14 +133,15 @@ func (r *Ring) Rotate(ctx context.Context, lost bool) error {
 	}
 	err = r.add(ctx, next)
 	if err == nil {
-		_, err = r.rows(ctx) // so that this gateway seals with it at once
+		_, err = r.rows(ctx) // so that this gateway uses the new key immediately
 	}
 	r.wakeTend()
 	return errs.Wrap(op, err)
 }
 
-// Unlock opens the ring with what it was locked with before, a cluster's secret or the text of a
-// file ring.key, and adds the slots of now. keys is how many it has opened.
+// Unlock unlocks the ring with a previous secret, and wraps its keys for this gateway's current
+// slots. by is a cluster secret or the content of a ring.key file. Unlock returns the number of
+// keys that it unlocked.
 func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 	const op = "keyring.Unlock"
 	if len(r.slots) == 0 {
@@ -178,7 +183,7 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 	return keys, nil
 }
 
-// wakeTend has Tend look at once.
+// wakeTend makes Tend run its next pass immediately.
 func (r *Ring) wakeTend() {
 	select {
 	case r.tending.wake <- struct{}{}:

@@ -8,24 +8,25 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// Secret is a slot that the cluster's secret opens.
+// Secret is a Slot whose wrapping key is derived from the cluster secret.
 type Secret string
 
 func (Secret) kind() uint32 { return kindSecret }
 
-// Former is the secret from before, while the cluster changes it: gateways that have only that one
-// yet open the keys that are made meanwhile.
+// Former is the Slot of the previous cluster secret, while the cluster changes to a new one. New
+// keys are wrapped for it too, so that gateways that have only the previous secret can unlock them.
 type Former struct{ Secret }
 
-// secretMemory is how many KiB it takes to make a key of a secret. Tests take less.
+// secretMemory is the memory in KiB that Argon2 uses to derive a key from a secret. Tests lower it.
 var secretMemory uint32 = 64 << 10
 
-// key takes 64 MiB and some 50 ms, so that guessing is dear: seconds where processors are busy.
+// key derives the wrapping key with Argon2id. To make guessing expensive, this takes 64 MiB and
+// about 50 ms, or seconds on a busy machine.
 func (s Secret) key(salt []byte, _ bool) ([]byte, error) {
 	return argon2.IDKey([]byte(s), salt, 3, secretMemory, 4, keyLen), nil
 }
 
-// cachingSlot is a slot that remembers its keys. Ring.opening guards it.
+// cachingSlot is a Slot that caches its derived keys. It is guarded by Ring.unlockMu.
 type cachingSlot struct {
 	Slot
 	keys map[string][]byte // by salt
@@ -42,7 +43,8 @@ func (k *cachingSlot) key(salt []byte, create bool) ([]byte, error) {
 	return key, err
 }
 
-// withKeyCache has slots of secrets remember their keys. A file may change.
+// withKeyCache returns the slots with each cluster secret wrapped in a cachingSlot. A File is not
+// cached, because the file may change.
 func withKeyCache(slots []Slot) []Slot {
 	slots = slices.Clone(slots)
 	for i, s := range slots {
@@ -53,7 +55,7 @@ func withKeyCache(slots []Slot) []Slot {
 	return slots
 }
 
-// isFormer says that a slot is on its way out.
+// isFormer reports whether s is the slot of the previous cluster secret.
 func isFormer(s Slot) bool {
 	if k, ok := s.(*cachingSlot); ok {
 		s = k.Slot
@@ -64,15 +66,15 @@ func isFormer(s Slot) bool {
 
 const saltLen = 16
 
-// salt is that of the cluster: gateways know it before there is a ring. A row names the salt that
-// it was locked with, which may be another one.
+// salt returns the salt for newly wrapped keys. It is derived from the cluster's id, so gateways
+// know it before the ring exists. Each stored slot records its own salt, which may differ.
 func (r *Ring) salt() []byte {
 	h := sha256.Sum256(append([]byte("minikv key ring of "), r.meta.Layout().GetCluster().GetId()...))
 	return h[:saltLen]
 }
 
-// deriveKeysEarly makes what will lock and open the ring, as long as there is none: no request has
-// to wait for that once some gateway has made the first key.
+// deriveKeysEarly derives the wrapping keys of the cluster secrets while the ring is still empty,
+// so that no request has to wait for the derivation once some gateway creates the first key.
 func (r *Ring) deriveKeysEarly() {
 	r.mu.Lock()
 	none := r.last == 0
@@ -84,12 +86,12 @@ func (r *Ring) deriveKeysEarly() {
 	r.unlockMu.Lock()
 	for _, s := range r.slots {
 		if k, ok := s.(*cachingSlot); ok && k.keys[string(salt)] == nil {
-			_, _ = k.key(salt, false) // whoever needs it hears why there is none
+			_, _ = k.key(salt, false) // an error recurs, and is reported, when the key is needed
 			made = true
 		}
 	}
 	r.unlockMu.Unlock()
 	if made {
-		debug.FreeOSMemory() // an idle process would hold for minutes what that took
+		debug.FreeOSMemory() // an idle process would otherwise keep Argon2's memory for minutes
 	}
 }

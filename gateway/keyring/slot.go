@@ -15,28 +15,30 @@ const (
 	kindSecret = 2
 )
 
-// SecretLenMin is how many characters a cluster's secret needs to lock the ring: a backup holds the
-// wrapped keys, and a short secret could be guessed from them.
+// SecretLenMin is the minimum number of characters that a cluster secret needs to serve as a slot.
+// A backup contains the wrapped keys, from which a short secret could be guessed offline.
 const SecretLenMin = 32
 
-// slotsMax is how many slots a key has at most; then the oldest goes.
+// slotsMax is the maximum number of slots of one key. Beyond that, the oldest slots are dropped.
 const slotsMax = 16
 
 const noSlotRemedy = "change cluster-secret to one of 32 characters or more, or put the same file ring.key (64 hexadecimal digits) into the data directory of each gateway and restart it"
 
-// Slot locks and opens the ring's keys.
+// A Slot is one way to unlock the ring, like a key slot in LUKS. It provides the key that wraps and
+// unwraps the ring's keys.
 type Slot interface {
 	kind() uint32
-	// key is what wraps. create: there may be none yet.
+	// key returns the wrapping key. If create is true and the slot has no key yet, it may create one.
 	key(salt []byte, create bool) ([]byte, error)
 }
 
-// File is a slot whose key stands in a file. Read gives it, nil if there is none; Make makes it.
+// File is a Slot whose wrapping key is stored in a file. Read returns the key, or nil if the file
+// does not exist. Make creates the file and returns its key.
 type File struct {
 	Read func() ([]byte, error)
-	Make func() ([]byte, error) // nil: never
-	// Repair, if it is not nil, is called when Read fails. It may replace the file with a copy whose
-	// key opens the ring.
+	Make func() ([]byte, error) // if nil, the file is never created
+	// Repair, if not nil, is called when Read fails. It may replace the file with a copy for whose key
+	// opens returns true.
 	Repair func(opens func(key []byte) bool)
 }
 
@@ -66,7 +68,7 @@ func wrap(s Slot, salt []byte, number uint32, plain []byte) (*metapb.RingSlot, e
 	return &metapb.RingSlot{Kind: s.kind(), Salt: salt, Sealed: aead(key).Seal(nonce, nonce, plain, ringPurpose(number))}, nil
 }
 
-// unwrapBy gives the key of a row by a slot; nil: it does not open it.
+// unwrapBy returns the key of a row, unwrapped with the slot s, or nil if s does not unlock it.
 func unwrapBy(s Slot, row *metapb.RingRow) []byte {
 	if f, isFile := s.(File); isFile && f.Repair != nil {
 		if _, err := f.Read(); err != nil {
@@ -95,7 +97,8 @@ func unwrap(s Slot, number uint32, wrapped *metapb.RingSlot) (plain []byte, ok b
 	return plain, err == nil && len(plain) == keyLen
 }
 
-// Lacking says with what the keys are locked that none of the slots opens; "": all open.
+// Lacking finds the first of the keys that none of the slots unlocks, and returns a description of
+// the secrets that it was locked with. It returns "" if the slots unlock all keys.
 func Lacking(rows []*metapb.RingRow, slots ...Slot) string {
 	for _, row := range rows {
 		if unwrapAny(row, slots) == nil {
@@ -105,7 +108,7 @@ func Lacking(rows []*metapb.RingRow, slots ...Slot) string {
 	return ""
 }
 
-// describeSlots says with what a key was locked.
+// describeSlots names the kinds of secrets that a key was locked with, for an error message.
 func describeSlots(slots []*metapb.RingSlot) string {
 	var by []string
 	for _, s := range slots {

@@ -15,47 +15,51 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Times and sizes of the ring's care.
+// Intervals and limits of the background work in Tend.
 const (
 	tendInterval   = time.Minute
-	firstTendDelay = 10 * time.Second // after a start, which has other work
-	rescanInterval = time.Hour        // for what still names an old key
+	firstTendDelay = 10 * time.Second // keeps the key derivation out of the busy time after a start
+	rescanInterval = time.Hour        // between scans for secrets that still use an expired key
 	pageMax        = 100
-	// tokenLifetimeMax is the longest that something lives which is sealed and not stored: sessions.
-	// The rest is for gateways that have not heard of the newer key, and for clocks.
+	// tokenLifetimeMax is how long a key is kept after its successor was created. Session tokens are
+	// encrypted but not stored, so they cannot be re-encrypted, and they are valid for up to 36 hours.
+	// The extra time allows for gateways that have not seen the newer key yet, and for clock skew.
 	tokenLifetimeMax = 36*time.Hour + 30*time.Minute
 	// settleFor is how long this gateway must have known the newest key before it removes an older
 	// one. It is measured by the monotonic clock, so a wrong wall clock cannot remove a key that
 	// other gateways still encrypt with.
 	settleFor = 5 * refreshInterval
-	// firstRetry is how soon Tend tries again while it has not yet been able to read the ring.
+	// firstRetry is the interval at which Tend retries until it has read the ring for the first time.
 	firstRetry = 250 * time.Millisecond
 )
 
-// tendState is what Tend knows. Only Tend uses it, but for now, trouble and reading.
+// tendState is the state of Tend. Other goroutines use only wake, trouble and fileCheck.
 type tendState struct {
-	wake         chan struct{}     // something is to be done
-	fullySlotted map[uint32]uint64 // revisions of keys that all slots open
-	resealedTo   uint32            // nothing stored was sealed by an older key than this
+	wake         chan struct{}     // triggers a pass immediately
+	fullySlotted map[uint32]uint64 // by key number, the row revision that needs no further slots
+	resealedTo   uint32            // the key with which the last complete scan re-encrypted all secrets
 	lastScan     time.Time
 	newest       uint32    // the newest key that was read; see settleFor
-	newestSince  time.Time // when it was first read; zero: the ring has not been read yet
+	newestSince  time.Time // when the newest key was first read; zero until the ring is read
 	trouble      string    // guarded by Ring.mu
 	resealers    []Resealer
-	fileCheck    singleflight.Group // of the key file, by Check
+	fileCheck    singleflight.Group // shares one read of the key file among concurrent calls of Check
 }
 
-// Resealer has the newest key seal what is kept elsewhere than in the table of access keys, and
-// counts in left what can't be opened, by key: see SealedBy.
+// A Resealer re-encrypts secrets that another package stores, such as the credentials of remotes,
+// with the newest key. It counts the secrets that it cannot decrypt in left, by key number (see
+// SealedBy).
 type Resealer func(ctx context.Context, newest uint32, left map[uint32]int) error
 
-// Also adds one. Only before Tend.
+// Also registers a Resealer for Tend to call after a rotation. It must be called before Tend
+// starts.
 func (r *Ring) Also(f Resealer) { r.tending.resealers = append(r.tending.resealers, f) }
 
-// Tend keeps the ring in order until ctx ends: slots of this gateway open each key, the newest key
-// seals all stored secrets, and a key goes that nothing can name any more. Each gateway does it,
-// one small step after the other, and all that it knows is in the metadata. told hears of changes:
-// why it does not work, or nil.
+// Tend maintains the ring until ctx is done. It wraps each key for this gateway's slots,
+// re-encrypts all stored secrets with the newest key, and deletes the old keys that no secret can
+// still need. Every gateway runs it, in small steps whose progress is in the metadata. onChange is
+// called when the outcome changes, with the reason that maintenance fails, or with nil once it
+// works again.
 func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
 	next := time.NewTimer(firstTendDelay)
 	defer next.Stop()
@@ -91,16 +95,17 @@ func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
 	}
 }
 
-// Trouble is why the ring is not in order here; empty: it is.
+// Trouble returns the error message of Tend's last pass on this gateway, or "" if that pass
+// succeeded.
 func (r *Ring) Trouble() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tending.trouble
 }
 
-// Check reports why the newest key does not open at this gateway, or would not after a restart.
-// Unlike Trouble it does not depend on Tend having run. nil: it opens, there is none, or the
-// metadata or the key file does not answer.
+// Check returns an error if this gateway cannot unlock the newest key, or could not after a
+// restart. Unlike Trouble, it does not depend on Tend having run. It returns nil if the ring is
+// empty, or if the metadata or the key file does not respond.
 func (r *Ring) Check(ctx context.Context) error {
 	rows, err := r.rows(ctx)
 	if err != nil || len(rows) == 0 {
@@ -110,7 +115,7 @@ func (r *Ring) Check(ctx context.Context) error {
 	if _, err = r.unlockKey(newest); err != nil {
 		return err
 	}
-	select { // the disk may hang
+	select { // the read of the key file may hang, so also watch ctx
 	case read := <-r.tending.fileCheck.DoChan("", func() (any, error) { return nil, r.checkFile(newest) }):
 		if read.Err == nil && strings.HasPrefix(r.Trouble(), FileChanged) {
 			r.wakeTend()
@@ -121,11 +126,12 @@ func (r *Ring) Check(ctx context.Context) error {
 	}
 }
 
-// FileChanged begins the trouble of a gateway that works only because it has its keys in memory.
-// Heartbeats pass it on as text.
+// FileChanged is the prefix of the Trouble message of a gateway whose key file is lost or changed,
+// and that works only because its keys are still in memory. Heartbeats carry the message as text.
 const FileChanged = "ring.key no longer unlocks the key ring"
 
-// checkFile reports an error if this gateway depends on its key file, and that does not open a key.
+// checkFile returns an error if the key file is this gateway's only slot, and it does not unlock
+// the key of row.
 func (r *Ring) checkFile(row *metapb.RingRow) error {
 	if len(r.slots) != 1 {
 		return nil
@@ -146,7 +152,7 @@ func (r *Ring) checkFile(row *metapb.RingRow) error {
 func (r *Ring) tend(ctx context.Context) error {
 	rows, err := r.rows(ctx)
 	if err != nil {
-		return nil // the metadata are away: others tell of it
+		return nil // the metadata is unavailable, which is reported elsewhere
 	}
 	var newest uint32
 	if len(rows) > 0 {
@@ -162,7 +168,7 @@ func (r *Ring) tend(ctx context.Context) error {
 				return err
 			}
 			lockedKeys[row.Number] = err
-			r.tending.resealedTo = 0 // look at what it has sealed again, since it may open later
+			r.tending.resealedTo = 0 // keep rescanning, because the key may be unlocked later
 			continue
 		}
 		if err := r.addSlots(ctx, row); err != nil {
@@ -221,9 +227,9 @@ func (r *Ring) tend(ctx context.Context) error {
 	return nil
 }
 
-// deletedBucketsNeed reports whether soft delete keeps a bucket whose credentials for remotes
-// may be sealed by a key that is older than successor. The documents of a deleted bucket
-// cannot be changed, so that key stays until the bucket is restored or gone.
+// deletedBucketsNeed reports whether soft delete keeps a bucket whose credentials for remotes may
+// be encrypted with a key that is older than successor. The documents of a deleted bucket cannot be
+// changed, so that key must stay until the bucket is restored or permanently deleted.
 func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow) (bool, error) {
 	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSoftDelete {
 		return false, nil
@@ -244,8 +250,8 @@ func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow
 	}
 }
 
-// addSlots has all slots of now open the key. That of a former secret is not added: it is on its
-// way out.
+// addSlots wraps a key for each of this gateway's slots that cannot unlock it yet. It skips a
+// Former secret, which is being phased out.
 func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
 	if r.tending.fullySlotted[row.Number] == row.Revision {
 		return nil
@@ -270,13 +276,14 @@ func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
 		if err := r.store(ctx, row); err != nil && !errs.Is(err, errs.Conflict) {
 			return err
 		}
-		return nil // the next round sees what is there
+		return nil // the next pass checks the stored row
 	}
 	r.tending.fullySlotted[row.Number] = row.Revision
 	return nil
 }
 
-// resealAll has the newest key seal what older ones did, and counts what can't be opened, by key.
+// resealAll re-encrypts the data keys and the secrets of access keys with the newest key. It
+// returns the number of secrets that it could not decrypt, by key number.
 func (r *Ring) resealAll(ctx context.Context, newest uint32) (left map[uint32]int, err error) {
 	left = map[uint32]int{}
 	if err := r.resealDataKeys(ctx, newest, left); err != nil {
@@ -312,7 +319,7 @@ func (r *Ring) resealAll(ctx context.Context, newest uint32) (left map[uint32]in
 	})
 }
 
-// scanAccessKeys reads all secrets that are stored, page by page.
+// scanAccessKeys calls f with each page of the stored access keys.
 func (r *Ring) scanAccessKeys(ctx context.Context, f func([]*metapb.AccessKeyRow) error) error {
 	q := &metapb.RingQuery{Limit: pageMax}
 	for {
@@ -328,7 +335,7 @@ func (r *Ring) scanAccessKeys(ctx context.Context, f func([]*metapb.AccessKeyRow
 	}
 }
 
-// sealedBy is the number of the key that has sealed a secret; 0: it is of no known format.
+// sealedBy returns the number of the key that encrypted a secret, or 0 if the format is unknown.
 func sealedBy(sealed []byte) uint32 {
 	if len(sealed) < headerLen || sealed[0] != format {
 		return 0
@@ -336,7 +343,8 @@ func sealedBy(sealed []byte) uint32 {
 	return binary.BigEndian.Uint32(sealed[1:])
 }
 
-// resealDataKeys does so with the keys that seal objects.
+// resealDataKeys re-encrypts the data keys of objects with the newest key, except those that Vault
+// encrypts. It counts the ones that it cannot decrypt in left, by key number.
 func (r *Ring) resealDataKeys(ctx context.Context, newest uint32, left map[uint32]int) error {
 	return r.scanDataKeys(ctx, func(page []*metapb.DataKeyRow) error {
 		cmd := new(metapb.Reseal)
@@ -367,10 +375,10 @@ func (r *Ring) resealDataKeys(ctx context.Context, newest uint32, left map[uint3
 	})
 }
 
-// scanDataKeys reads all keys that seal objects, page by page.
+// scanDataKeys calls f with each page of the data keys that encrypt objects.
 func (r *Ring) scanDataKeys(ctx context.Context, f func([]*metapb.DataKeyRow) error) error {
 	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
-		return nil // there are none, and older coordinators would not know the question
+		return nil // there are no data keys, and older coordinators do not know the query
 	}
 	q := &metapb.DataKeysQuery{Limit: pageMax}
 	for {
@@ -386,13 +394,14 @@ func (r *Ring) scanDataKeys(ctx context.Context, f func([]*metapb.DataKeyRow) er
 	}
 }
 
-// DataKeyPurpose is for what a key that seals objects is sealed.
+// DataKeyPurpose returns the purpose, for Seal and Open, with which a data key is encrypted.
 func DataKeyPurpose(id []byte, master string) string {
 	return "key of objects " + hex.EncodeToString(id) + " of " + master
 }
 
-// SealedBy is the number of the key that has sealed a secret; 0: it is of no known format.
+// SealedBy returns the number of the key that encrypted a secret, or 0 if the format is unknown.
 func SealedBy(sealed []byte) uint32 { return sealedBy(sealed) }
 
-// SecretPurpose is for what the secret of an access key is sealed.
+// SecretPurpose returns the purpose, for Seal and Open, with which the secret of an access key is
+// encrypted.
 func SecretPurpose(accessKey string) string { return "secret of " + accessKey }

@@ -1,13 +1,18 @@
-// Package kms is the key management for server-side encryption of objects. Three layers:
+// Package kms manages the keys for server-side encryption of objects. There are three layers of
+// keys:
 //
-//	master key   a key of the store's ring (gateway/keyring), or one in a Vault outside
-//	data key     random, in the metadata, sealed by its master; it seals the objects of some weeks
-//	body's key   made of the data key for each body (gateway/seal)
+//	master key   a key of the store's key ring (gateway/keyring), or of an external Vault
+//	data key     random, stored in the metadata, encrypted by its master; used for 30 days
+//	body key     derived from the data key for each request body (gateway/seal)
 //
-// So changing a master key seals few data keys anew, and no object. Masters that have names, for
-// SSE-KMS, are identities of an account: who may use them, policies say (kms:GenerateDataKey,
-// kms:Decrypt), and one that is disabled opens nothing. Their data keys are sealed by the ring,
-// too.
+// Rotating a master key therefore re-encrypts only a few data keys, and no objects.
+//
+// The named KMS keys of SSE-KMS are identity rows of an account. Policies control their use
+// (kms:GenerateDataKey and kms:Decrypt), and a disabled key can neither encrypt nor decrypt. Their
+// data keys are also encrypted by the key ring.
+//
+// The main type is Keys; begin with Keys.Newest and Keys.ByID. Vault is the client for an external
+// Vault.
 package kms
 
 import (
@@ -29,44 +34,47 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Times.
+// Lifetimes and limits.
 const (
-	// dataKeyLifetime is how long a data key seals new objects: so much one that was betrayed tells.
+	// dataKeyLifetime is how long a data key is used for new objects. It limits how much data a leaked
+	// key exposes.
 	dataKeyLifetime = 30 * 24 * time.Hour
-	// secretCacheTTL is how long an opened one is kept here. A master outside that was disabled or is
-	// away counts after that.
+	// secretCacheTTL is how long a decrypted data key is cached. If a Vault key is disabled or the
+	// Vault is unreachable, that takes effect only after this time.
 	secretCacheTTL = 5 * time.Minute
-	// newestCacheTTL is how long another gateway's newer key may go unnoticed: it only seals.
+	// newestCacheTTL is how long a gateway may keep using a data key after another gateway has created
+	// a newer one. That is harmless, because the older key still decrypts.
 	newestCacheTTL = time.Minute
-	// lookupTimeout bounds the search for a key.
+	// lookupTimeout limits the time to find or create a data key.
 	lookupTimeout = time.Minute
 
 	idLen    = 16
 	triesMax = 10
 )
 
-// Options of Keys.
+// Options configures Keys.
 type Options struct {
 	Accounts *iam.Directory
-	Region   string // in the ARNs of keys
-	Vault    *Vault // nil: there is none
+	Region   string // appears in the ARNs of keys
+	Vault    *Vault // nil if no Vault is configured
 	// RootAccount is the id of the account whose keys have no prefix in the Vault. If it is empty,
 	// all accounts share the Vault's keys.
 	RootAccount string
-	// First is called when the store gets its first data key: from then on objects are lost with the
-	// master keys. May be nil.
+	// First, if not nil, is called when the store creates its first data key. From then on, losing the
+	// master keys means losing objects.
 	First func()
 }
 
-// Keys finds keys. It implements objects.Keys. Safe for concurrent use.
+// Keys creates, decrypts and caches data keys. It implements objects.Keys, and is safe for
+// concurrent use.
 type Keys struct {
 	meta metadata.Store
 	ring *keyring.Ring
 	opt  Options
 
 	mu     sync.Mutex
-	opened map[string]openedKey // by id
-	newest map[string]newestKey // by master
+	opened map[string]openedKey // decrypted data keys, by id
+	newest map[string]newestKey // the current data key of each master key
 
 	lookups singleflight.Group
 }
@@ -81,7 +89,7 @@ type newestKey struct {
 	until time.Time
 }
 
-// New makes Keys whose masters the ring has.
+// New returns a Keys that stores data keys in meta, and encrypts them with ring or opt.Vault.
 func New(meta metadata.Store, ring *keyring.Ring, opt Options) *Keys {
 	k := &Keys{meta: meta, ring: ring, opt: opt}
 	k.Forget()
@@ -108,7 +116,7 @@ func (k *Keys) Newest(ctx context.Context, master string) (seal.Key, error) {
 				k.newest[master] = newestKey{key, time.Now().Add(newestCacheTTL)}
 				k.mu.Unlock()
 			}
-			if !errs.Is(err, errs.Conflict) || try == triesMax { // else another gateway was first
+			if !errs.Is(err, errs.Conflict) || try == triesMax { // a conflict means that another gateway created a key first
 				return key, err
 			}
 		}
@@ -116,8 +124,8 @@ func (k *Keys) Newest(ctx context.Context, master string) (seal.Key, error) {
 	return key, errs.Wrap("kms.Newest", err)
 }
 
-// sharedLookup looks for a key for all requests that want it meanwhile. Those that want another key
-// don't wait: a Vault may be slow or away.
+// sharedLookup runs find once for all concurrent requests for the same key. Requests for other keys
+// do not wait for it, because a Vault may be slow or unreachable.
 func (k *Keys) sharedLookup(ctx context.Context, which string, find func(context.Context) (seal.Key, error)) (seal.Key, error) {
 	found := k.lookups.DoChan(which, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
@@ -139,8 +147,9 @@ func (k *Keys) cachedNewest(master string) (seal.Key, bool) {
 	return n.key, ok && time.Now().Before(n.until)
 }
 
-// findNewest reads the newest data key of a master, or makes one where that has sealed for long
-// enough, or the ring has a newer key since.
+// findNewest reads the newest data key of a master key. It creates a new one if there is none, if
+// the newest is older than dataKeyLifetime, or if the key ring has been rotated since it was
+// created.
 func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) {
 	master, inVault, err := k.resolveMaster(ctx, master)
 	if err != nil {
@@ -150,7 +159,7 @@ func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) 
 	if err != nil {
 		return seal.Key{}, err
 	}
-	since, err := k.ring.Since(ctx) // which also forgets the ring of a store from before a restore
+	since, err := k.ring.Since(ctx) // this also drops cached ring keys that a restore has removed
 	if err != nil {
 		return seal.Key{}, err
 	}
@@ -164,7 +173,8 @@ func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) 
 			if !known {
 				secret, err = k.decryptDataKey(ctx, row)
 			}
-			if !errors.Is(err, errRetired) { // else new objects get a key that the Vault decrypts
+			// If the Vault no longer decrypts this data key, create a new one for new objects.
+			if !errors.Is(err, errRetired) {
 				return seal.Key{ID: row.Id, Secret: secret}, err
 			}
 		}
@@ -222,7 +232,7 @@ func (k *Keys) ByID(ctx context.Context, id []byte) ([]byte, error) {
 	return key.Secret, errs.Wrap("kms.ByID", err)
 }
 
-// cachedSecret is the secret of a key that was opened not long ago.
+// cachedSecret returns the secret of a data key that was decrypted within secretCacheTTL.
 func (k *Keys) cachedSecret(id []byte) (secret []byte, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

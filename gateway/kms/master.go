@@ -14,15 +14,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ARN is the name of a key in an account: kind is key or alias.
+// ARN returns the ARN of a KMS key in an account. kind is "key" or "alias".
 func ARN(region, accountID, kind, name string) string {
 	return "arn:aws:kms:" + region + ":" + accountID + ":" + kind + "/" + name
 }
 
-// DefaultAlias is the store's own key, which has no row and is everybody's.
+// DefaultAlias is the alias of the store's default key, which has no row in the metadata and which
+// all accounts may use.
 const DefaultAlias = "aws/s3"
 
-// KeyName is what an ARN, an alias or an id says after its kind.
+// KeyName returns the bare name or id in an ARN, alias or key id, without the prefix "key/" or
+// "alias/".
 func KeyName(name string) string {
 	if strings.HasPrefix(name, "arn:") {
 		name = name[strings.LastIndexByte(name, ':')+1:]
@@ -35,7 +37,7 @@ func KeyName(name string) string {
 	return name
 }
 
-// accountOf is the account that an ARN names, in 12 digits; "": the name is none.
+// accountOf returns the 12-digit account id in an ARN, or "" if name is not an ARN.
 func accountOf(name string) string {
 	if f := strings.Split(name, ":"); len(f) == 6 && f[0] == "arn" {
 		return f[4]
@@ -43,8 +45,9 @@ func accountOf(name string) string {
 	return ""
 }
 
-// Master implements objects.Keys. A key is used by callers of its own account whose policies allow
-// it. Who may not use one does not learn whether it is there.
+// Master implements objects.Keys. A caller may use a key of its own account if its policies allow
+// that. A caller that may not use a key does not learn whether the key exists.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html
 func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string, open bool) (string, error) {
 	if KeyName(name) == DefaultAlias {
@@ -55,7 +58,7 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	if account == "" {
 		account = who.AccountID
 	}
-	if a := k.opt.Accounts.ByID(owner); account == "" && a != nil { // a service, which has no keys
+	if a := k.opt.Accounts.ByID(owner); account == "" && a != nil { // a service has no account, so use that of the bucket's owner
 		account = a.AccountID
 	}
 	row, err := k.find(ctx, account, KeyName(name))
@@ -72,7 +75,7 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	}
 	if !k.isAllowed(ask, account, arn, action) {
 		err := errs.E("kms.Master", errs.AccessDenied, "%s may not use the key %s", who.ARN(), name)
-		if who.AccountID == account { // others are told nothing about keys
+		if who.AccountID == account { // only callers in the key's account get the detailed message
 			err = errs.WrapKind("kms.Master", errs.AccessDenied, s3.Errorf(s3.CodeAccessDenied,
 				"User: %s is not authorized to perform: %s on resource: %s", who.ARN(), action, name))
 		}
@@ -87,8 +90,8 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	return arn, nil
 }
 
-// NameOf returns the name of the key that Master has given this ARN. That is the last part of the
-// ARN for a key of the Vault, and for one that was deleted.
+// NameOf returns the name of the key for which Master has returned this ARN. For a Vault key or a
+// deleted key, that is the last part of the ARN.
 func (k *Keys) NameOf(ctx context.Context, arn string) (string, error) {
 	row, err := k.find(ctx, accountOf(arn), KeyName(arn))
 	return cmp.Or(row.GetName(), KeyName(arn)), err
@@ -104,7 +107,7 @@ func (k *Keys) isAllowed(ask *objects.Ask, account, arn string, action iam.Actio
 	return iam.DecideIdentity(&iam.Request{Who: ask.Who, Action: action, Name: arn, Facts: ask.Facts}).Allowed
 }
 
-// find reads a key by its id or name; nil: the account has none.
+// find reads a KMS key by its id or name. It returns nil if the account has no such key.
 func (k *Keys) find(ctx context.Context, accountID, name string) (*metapb.IdentityRow, error) {
 	a := k.opt.Accounts.ByDigits(accountID)
 	if a == nil {
@@ -127,19 +130,21 @@ func (k *Keys) find(ctx context.Context, accountID, name string) (*metapb.Identi
 	return nil, nil
 }
 
-// accountPrefix matches the names that keys of accounts other than root's have in the Vault.
+// accountPrefix matches the ACCOUNT- prefix that the Vault's keys have for all accounts other than
+// the root's.
 var accountPrefix = regexp.MustCompile(`^[0-9]{12}-`)
 
-// resolveMaster reports whether a master is a key of the Vault, and returns the master under which
-// its data keys are stored. That ends in the key's name in the Vault, so a data key is always
-// decrypted by the key that encrypted it. The name is NAME for the account of the store's root, and
-// ACCOUNT-NAME for every other account.
+// resolveMaster reports whether a master key is in the Vault, and returns the name under which its
+// data keys are stored. For a Vault key, the stored name ends with the key's name in the Vault, so
+// that a data key is always decrypted by the key that encrypted it. The name in the Vault is NAME
+// for the account of the store's root, and ACCOUNT-NAME for every other account.
 func (k *Keys) resolveMaster(ctx context.Context, master string) (stored string, inVault bool, err error) {
 	if master == "" || k.opt.Vault == nil {
 		return master, false, nil
 	}
 	account, name := accountOf(master), KeyName(master)
-	if account == "" || strings.ContainsAny(name, ":/") { // KeyName would cut the account off again
+	// With a colon or slash in the name, KeyName could strip the ACCOUNT- prefix again.
+	if account == "" || strings.ContainsAny(name, ":/") {
 		return "", false, s3.NewError(s3.CodeKMSNotFound, "Key '"+master+"' does not exist")
 	}
 	row, err := k.find(ctx, account, name)

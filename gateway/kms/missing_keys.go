@@ -9,8 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Lacking says which keys of a Vault do not open what they have sealed, and why the first does not;
-// "": all do. v may be nil: none is set.
+// Lacking returns the names of the Vault keys that fail to decrypt their data keys, followed by the
+// first error. It returns "" if none fails. If v is nil, no Vault is configured, and all the names
+// are listed.
 func Lacking(ctx context.Context, v *Vault, keys []*metapb.DataKeyRow) string {
 	var names []string
 	var first error

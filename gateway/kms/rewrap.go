@@ -13,12 +13,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// rewrapPage is how many data keys one command stores.
+// rewrapPage is the number of data keys that Rewrap reads with one query and stores with one
+// command.
 const rewrapPage = 100
 
-// Rewrap has the Vault encrypt each of its data keys with the newest version of the same key, so
-// that older versions can be retired. It decrypts and encrypts, which needs no permission beyond
-// those for objects. A key of the Vault that fails does not stop the others; the error names it.
+// Rewrap re-encrypts each data key that the Vault protects with the newest version of the same
+// Vault key, so that older versions can be retired. It calls decrypt and encrypt, so it needs no
+// Vault permissions beyond those for objects. A failure with one Vault key does not stop the
+// others; the error names the keys that failed.
 func (k *Keys) Rewrap(ctx context.Context) error {
 	if k.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
 		return nil // there are no data keys, and older coordinators do not know the query

@@ -20,7 +20,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeStore has the data keys that were stored, and nothing else.
+// fakeStore is a metadata.Store that holds only data keys.
 type fakeStore struct {
 	metadata.Store
 	mu   sync.Mutex
@@ -55,8 +55,8 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestSlowVaultKeyDoesNotBlockOtherKeys is asked seldom, and keeps nobody waiting who wants another
-// key.
+// Concurrent requests for a slow Vault key share one call, and do not delay requests for other
+// keys. A decrypted data key is cached.
 func TestSlowVaultKeyDoesNotBlockOtherKeys(t *testing.T) {
 	v := fakeVault(t)
 	synctest.Test(t, func(t *testing.T) {

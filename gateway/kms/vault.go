@@ -24,13 +24,15 @@ const (
 	vaultAnswerMax = 64 << 10
 )
 
-// errRetired: the version of the Vault's key that encrypted a data key no longer decrypts.
+// errRetired means that the version of the Vault key that encrypted a data key may no longer
+// decrypt.
 var errRetired = errors.New("the version that encrypted the data key is below min_decryption_version; " +
 	"lower that, run `minikv keyring rotate`, and raise it again")
 
-// FollowStandby is the CheckRedirect of a Vault's client. A standby node that does not forward
-// requests redirects to the active one. Only one such redirect is followed, and never from https to
-// http, since the request has the token and a data key.
+// FollowStandby is the CheckRedirect function for a Vault's HTTP client. A standby Vault node that
+// does not forward requests redirects them to the active node. Only one such redirect is followed,
+// and never from https to http, because the request contains the token and a data key.
+//
 // Source: https://developer.hashicorp.com/vault/docs/concepts/ha
 func FollowStandby(next *http.Request, via []*http.Request) error {
 	switch {
@@ -44,23 +46,24 @@ func FollowStandby(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// Vault is the transit engine of a HashiCorp Vault, or of what speaks its API.
+// Vault is a client for the transit secrets engine of HashiCorp Vault, or of a compatible server.
+//
 // Source: https://developer.hashicorp.com/vault/api-docs/secret/transit
 type Vault struct {
 	Address   string // https://HOST:PORT
-	Mount     string // of the engine
-	TokenFile string // read for each request, since agents renew it
+	Mount     string // mount path of the transit engine
+	TokenFile string // read for each request, because an agent may renew the token
 	Client    *http.Client
 }
 
-// Encrypt seals a data key by a key of the Vault.
+// Encrypt encrypts a data key with the named Vault key.
 func (v *Vault) Encrypt(ctx context.Context, key string, plain []byte) ([]byte, error) {
 	var a struct{ Ciphertext string }
 	err := v.call(ctx, "encrypt", key, map[string]string{"plaintext": base64.StdEncoding.EncodeToString(plain)}, &a)
 	return []byte(a.Ciphertext), err
 }
 
-// Decrypt opens it.
+// Decrypt decrypts a data key with the named Vault key.
 func (v *Vault) Decrypt(ctx context.Context, key string, sealed []byte) ([]byte, error) {
 	var a struct{ Plaintext string }
 	if err := v.call(ctx, "decrypt", key, map[string]string{"ciphertext": string(sealed)}, &a); err != nil {

@@ -15,7 +15,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// fakeVault answers as the transit engine does; what it has sealed shows the text.
+// fakeVault starts a server that imitates the transit engine. Its ciphertext is the plaintext with
+// a prefix.
 func fakeVault(t *testing.T) *Vault {
 	at := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q struct{ Plaintext, Ciphertext string }
