@@ -1,9 +1,14 @@
-// Package share batches concurrent small calls to one peer into a single call. There is no timer:
-// whoever comes while fewer than Max calls are on their way makes one at once. The others gather;
-// when a call ends, the first of them makes the next one and takes along as many as fit.
+// Package share batches concurrent small requests to one peer into a single call, without a timer.
+// A request that arrives while fewer than Max calls are in flight makes a call immediately. Other
+// requests are queued. When a call ends, the first queued request leads the next call, and includes
+// as many of the others as fit.
 //
-// Whoever goes away, be it the one that makes the call, neither ends the others' call nor waits for
-// it: a call of several has a goroutine and a context of its own, which ends with the last of them.
+// A canceled request neither ends the shared call nor waits for it, even if it is the leading
+// request. For that, a shared call runs in its own goroutine, with a context that ends only when
+// all its requests have left.
+//
+// Turns is the queue, and each request embeds a Waiter. Begin with Turns.Enter. reads.go in package
+// rpc is a short example of their use.
 package share
 
 import (
@@ -12,45 +17,49 @@ import (
 	"sync/atomic"
 )
 
-// Max is how many calls that others may share are on their way to one peer; while they are,
-// the next gathers. One, not two: groups are larger (3+3 processes on 2 cores, CPU of PUT and
-// GET 1 KiB at 16 clients 16 and 14 % less, at 64 clients 10 and 9 %, more operations per
-// second in all of them).
+// Max is the number of shareable calls that may be in flight to one peer. Further requests are
+// queued. A limit of one produces larger batches than two, which uses less CPU time and gives more
+// operations per second.
 const Max = 1
 
-// Turns are the calls of one kind to one peer; T embeds Waiter. The zero value is ready.
+// Turns queues the requests of one kind to one peer, and decides which request makes the next call.
+// T must embed Waiter. The zero value is ready to use.
 type Turns[T interface{ waiting() *Waiter }] struct {
 	mu    sync.Mutex
 	calls int
 	queue []T
 }
 
-// Waiter is the part of a small call by which it waits.
+// Waiter holds the state with which a request waits in Turns.
 type Waiter struct {
-	word  chan Word // made when it begins to wait; told once for each time that it waits
-	batch *batch    // those whose call it shares, from when it is taken along
+	word  chan Word // created for each wait, and receives exactly one value
+	batch *batch    // set when Take adds the request to a shared call
 }
 
 func (w *Waiter) waiting() *Waiter { return w }
 
-// Told gives the word, once each time that it waits.
+// Told returns the channel that receives Lead or the request's outcome, once for each wait.
 func (w *Waiter) Told() <-chan Word { return w.word }
 
-// Tell ends the wait.
+// Tell delivers the outcome of a shared call to the waiting request.
 func (w *Waiter) Tell(word Word) { w.word <- word }
 
-// Begin gives the context of the call that the waiter makes for all it took along, with the values
-// of ctx. end must follow.
+// Begin returns the context for the shared call that w leads after Take. The context has the values
+// of ctx, and is canceled when all requests of the call have left. The caller must call end when
+// the call has finished.
 func (w *Waiter) Begin(ctx context.Context) (call context.Context, end context.CancelFunc) {
 	return w.batch.begin(ctx)
 }
 
-// Word is what a waiter is told: to make the next call, or what its user defines.
+// Word is the message that ends a request's wait: either Lead, or an outcome that the user of this
+// package defines.
 type Word uint8
 
+// Lead instructs a waiting request to make the next call.
 const Lead Word = 0
 
-// Enter says true when x has to make a call, now. Otherwise x waits for a word, or leaves.
+// Enter reports whether x may make a call immediately, in which case Ended must be called after
+// that call. Otherwise, Enter queues x, which must then receive from Told or call Leave.
 func (s *Turns[T]) Enter(x T) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,8 +72,9 @@ func (s *Turns[T]) Enter(x T) bool {
 	return false
 }
 
-// Take removes those that wait from the front of the queue, at most max, as long as they fit, into
-// the company of who leads; nil: there are none. Begin must follow.
+// Take removes up to max requests from the front of the queue, for as long as fits returns true,
+// and adds them to the call that leader makes. It returns nil if it took none. Otherwise, the
+// caller must call leader.Begin.
 func (s *Turns[T]) Take(leader *Waiter, max int, fits func(T) bool) []T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,14 +96,14 @@ func (s *Turns[T]) Take(leader *Waiter, max int, fits func(T) bool) []T {
 	return taken
 }
 
-// drop removes the first n of the queue. The caller holds mu.
+// drop removes the first n requests from the queue. The caller must hold s.mu.
 func (s *Turns[T]) drop(n int) {
 	rest := copy(s.queue, s.queue[n:])
 	clear(s.queue[rest:])
 	s.queue = s.queue[:rest]
 }
 
-// Ended hands the turn of a call that has ended to the first who waits.
+// Ended records the end of a call, and sends Lead to the first queued request, if there is one.
 func (s *Turns[T]) Ended() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +116,8 @@ func (s *Turns[T]) Ended() {
 	next.waiting().word <- Lead
 }
 
-// Leave gives up waiting. False: its call may be on its way, with or without others.
+// Leave withdraws a waiting request. It returns true if x was certainly not sent, and false if x is
+// part of a call that may be in flight or finished.
 func (s *Turns[T]) Leave(x T) bool {
 	s.mu.Lock()
 	for i, q := range s.queue {
@@ -129,13 +140,14 @@ func (s *Turns[T]) Leave(x T) bool {
 	return false
 }
 
-// batch are those who share a call. Its context ends when all of them have gone.
+// batch counts the requests that wait for one shared call, and cancels the call when all have left.
 type batch struct {
 	members atomic.Int64
-	cancel  context.CancelFunc // set before who leads may leave, and so before the last one does
+	cancel  context.CancelFunc // set before the leading request can leave, so before its only use
 }
 
-// begin gives the call's context, with the values of ctx. end must follow.
+// begin returns the context of the shared call, which has the values of ctx but is not canceled
+// with it. The caller must call end.
 func (c *batch) begin(ctx context.Context) (call context.Context, end context.CancelFunc) {
 	call, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return call, c.cancel
@@ -147,7 +159,7 @@ func (c *batch) leave() {
 	}
 }
 
-// Count tells how many wait, and how many calls are on their way.
+// Count returns the number of queued requests and the number of calls in flight.
 func (s *Turns[T]) Count() (waiting, calls int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

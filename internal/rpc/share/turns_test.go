@@ -10,7 +10,8 @@ type call struct {
 	Waiter
 }
 
-// TestFirstWaiterLeadsNextBatch, as many as fit, and the next one leads after it.
+// The first queued request leads the next call, with as many requests as fit. The first request
+// that did not fit leads the call after that.
 func TestFirstWaiterLeadsNextBatch(t *testing.T) {
 	var turns Turns[*call]
 	if !turns.Enter(&call{}) {
@@ -44,7 +45,7 @@ func TestFirstWaiterLeadsNextBatch(t *testing.T) {
 		t.Fatal("nobody waits for it any more, and it goes on")
 	}
 	turns.Ended()
-	if !turns.Leave(all[3]) { // told to lead, and gone
+	if !turns.Leave(all[3]) { // all[3] was sent Lead, but leaves without making a call
 		t.Fatal("it was on its way")
 	}
 	if waiting, calls := turns.Count(); waiting != 0 || calls != 0 {
