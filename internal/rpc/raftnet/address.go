@@ -9,15 +9,16 @@ import (
 	"minikv/internal/errs"
 )
 
-// An address in Raft's configuration names both ports of a coordinator, so that whoever knows the
-// members can also call them:
+// A coordinator's address in Raft's configuration contains both of its ports, so that any node that
+// knows the members can also call them over RPC:
 //
-//	host:port of its RPC,host:port of its Raft
+//	RPC-HOST:PORT,RAFT-HOST:PORT
 
-// JoinAddresses makes such an address.
+// JoinAddresses combines a coordinator's RPC and Raft addresses into its address in Raft's
+// configuration.
 func JoinAddresses(rpcAddr, raftAddr string) string { return rpcAddr + "," + raftAddr }
 
-// SplitAddress takes it apart; errs.Invalid.
+// SplitAddress is the inverse of JoinAddresses. It returns errs.Invalid if a part is missing.
 func SplitAddress(addr string) (rpcAddr, raftAddr string, err error) {
 	rpcAddr, raftAddr, ok := strings.Cut(addr, ",")
 	if !ok || rpcAddr == "" || raftAddr == "" {
@@ -26,14 +27,16 @@ func SplitAddress(addr string) (rpcAddr, raftAddr string, err error) {
 	return rpcAddr, raftAddr, nil
 }
 
-// RPCAddress is Confirmer.Address for such addresses.
+// RPCAddress returns the RPC address of a server in Raft's configuration. It can be used as
+// Confirmer.Address.
 func RPCAddress(s raft.Server) (string, error) {
 	rpcAddr, _, err := SplitAddress(string(s.Address))
 	return rpcAddr, err
 }
 
-// Opener makes the transport over l once the coordinator's incarnation is known. cfg.Advertise is
-// an address of both ports; Incarnation and Resolve are set here.
+// Opener returns a function that creates the transport on l once the coordinator's incarnation is
+// known. cfg.Advertise must be a result of JoinAddresses. Opener sets cfg.Incarnation and
+// cfg.Resolve.
 func Opener(l net.Listener, cfg Config) func(raft.ServerID) (raft.Transport, error) {
 	cfg.Resolve = func(addr string) string {
 		if _, raftAddr, err := SplitAddress(addr); err == nil {

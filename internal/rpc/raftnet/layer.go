@@ -16,29 +16,32 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// Bounds of the layer.
+// Limits and timeouts of the stream layer.
 const (
-	handshakesMax = 64 // running at once; the oldest makes room for the next
+	handshakesMax = 64 // concurrent handshakes; a further one evicts the oldest
 	handshakeMax  = 5 * time.Second
 	stallTimeout  = 5 * time.Second
-	acceptPause   = 50 * time.Millisecond // after a failed accept: out of file descriptors, most likely
+	// acceptPause is the pause after a failed Accept, which usually means that the process is out of
+	// file descriptors.
+	acceptPause = 50 * time.Millisecond
 )
 
-// streamLayer is the raft.StreamLayer: it dials and accepts connections and shakes hands on them.
+// streamLayer implements raft.StreamLayer. It dials and accepts connections, and authenticates
+// them.
 type streamLayer struct {
 	net.Listener
 	cfg          Config
 	advertise    raft.ServerAddress
-	stallTimeout time.Duration // with a request that stops in the middle
+	stallTimeout time.Duration // how long an incoming request may stall partway (N5)
 	door         *secure.Door
 	refusals     *rpc.Refusals
 
 	ready  chan net.Conn
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	conns  map[net.Conn]struct{}
 	closed bool
 }
@@ -56,7 +59,7 @@ func newLayer(l net.Listener, cfg Config) *streamLayer {
 	return s
 }
 
-// Addr is the address that others are told.
+// Addr returns the address that is advertised to other coordinators.
 func (s *streamLayer) Addr() net.Addr { return address(s.advertise) }
 
 type address string
@@ -64,7 +67,8 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// listen accepts; a slow handshake delays no one else.
+// listen accepts connections. Each handshake runs in its own goroutine, so that a slow one delays
+// no other.
 func (s *streamLayer) listen() {
 	for {
 		conn, err := s.Listener.Accept()
@@ -110,7 +114,7 @@ func (s *streamLayer) handshake(conn net.Conn) {
 	}
 }
 
-// Accept gives the next connection that has shaken hands.
+// Accept returns the next connection that has completed the handshake.
 func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.ready:
@@ -120,12 +124,12 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// withIncarnation joins the incarnation that is meant to the address to dial.
+// withIncarnation returns the target incarnation@address, in the form that Dial expects.
 func withIncarnation(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + addr
 }
 
-// Dial connects to incarnation@host:port.
+// Dial connects to a target of the form incarnation@address, and performs the handshake.
 func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	const op = "raftnet.Dial"
 	incarnation, addr, ok := strings.Cut(string(target), "@")
@@ -161,7 +165,8 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	return out, nil
 }
 
-// track remembers conn until it is closed; nil if the layer is closed, and conn with it.
+// track registers conn so that Close can close it. If the layer is already closed, track closes
+// conn and returns nil.
 func (s *streamLayer) track(conn net.Conn) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +179,7 @@ func (s *streamLayer) track(conn net.Conn) net.Conn {
 	return t
 }
 
-// trackedConn is a connection that Close finds.
+// trackedConn is a connection that is registered in streamLayer.conns until it is closed.
 type trackedConn struct {
 	net.Conn
 	layer *streamLayer
@@ -187,7 +192,8 @@ func (t *trackedConn) Close() error {
 	return t.Conn.Close()
 }
 
-// CloseWrite lets a refusal linger (see package secure).
+// CloseWrite half-closes the connection. Package secure needs it to deliver the reason for a
+// refused handshake.
 func (t *trackedConn) CloseWrite() error {
 	if c, ok := t.Conn.(interface{ CloseWrite() error }); ok {
 		return c.CloseWrite()
@@ -195,7 +201,8 @@ func (t *trackedConn) CloseWrite() error {
 	return net.ErrClosed
 }
 
-// Close ends everything; it is safe to call again.
+// Close closes the listener and all connections, and waits for the goroutines. It may be called
+// more than once.
 func (s *streamLayer) Close() error {
 	s.mu.Lock()
 	if s.closed {

@@ -66,7 +66,7 @@ func newTransport(t *testing.T, s *secure.Config, incarnation raft.ServerID) *Tr
 	return tr
 }
 
-// respondToRPCs plays Raft's main loop until the test ends.
+// respondToRPCs stands in for Raft's main loop, and accepts all requests until the test ends.
 func respondToRPCs(t *testing.T, tr *Transport) {
 	t.Helper()
 	stop := make(chan struct{})
@@ -146,7 +146,7 @@ func TestUnauthorizedPeersAreRefused(t *testing.T) {
 	})
 }
 
-// TestHeartbeatsGoThroughTheMainLoop: the fast path would race with a change of term.
+// The transport ignores Raft's heartbeat fast path, which would race with a change of term.
 func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	a := newTransport(t, security(t, nil, "c1", coordinators, secret), "a")
 	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "b")
@@ -175,7 +175,8 @@ func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return nil, fmt.Errorf(
 func (c *counter) Restore(io.ReadCloser) error         { return nil }
 func (c *counter) count() int                          { c.mu.Lock(); defer c.mu.Unlock(); return c.n }
 
-// TestThreeNodesElectAndReplicate with Raft itself on top, and survive the loss of their leader.
+// Three real Raft nodes elect a leader over this transport, replicate entries, and survive the loss
+// of the leader.
 func TestThreeNodesElectAndReplicate(t *testing.T) {
 	ca := newCA(t)
 	type member struct {
@@ -216,7 +217,9 @@ func TestThreeNodesElectAndReplicate(t *testing.T) {
 		}, time.Minute, 10*time.Millisecond)
 		return l
 	}
-	apply := func() { // on a busy machine the lead may be lost, and what was lost with it may be applied or not
+	// On a busy machine the leadership may change, so apply retries. A failed entry may or may not
+	// have been applied.
+	apply := func() {
 		for end := time.Now().Add(time.Minute); leader().r.Apply([]byte("x"), time.Second).Error() != nil; {
 			require.True(t, time.Now().Before(end), "nothing is applied")
 		}

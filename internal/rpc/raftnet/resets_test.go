@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// newPlainTransport is Raft's transport without our handshake.
+// newPlainTransport returns Raft's own TCP transport, which has no handshake.
 func newPlainTransport(t *testing.T, log *zap.Logger) *raft.NetworkTransport {
 	t.Helper()
 	tr, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 1, time.Minute, newLogger(log))
@@ -22,15 +22,15 @@ func newPlainTransport(t *testing.T, log *zap.Logger) *raft.NetworkTransport {
 	return tr
 }
 
-// reset ends a connection as a process does that ends with bytes unread.
+// reset closes c with a TCP reset, as happens when a process exits with unread data.
 func reset(t *testing.T, c net.Conn) {
 	t.Helper()
 	require.NoError(t, c.(*net.TCPConn).SetLinger(0))
 	require.NoError(t, c.Close())
 }
 
-// TestConnResetIsRecognizedThroughCodec ends in Raft's codec, which hides its cause: a vote is
-// asked for again, and the log is silent.
+// Raft's codec hides the cause of a read error. A connection reset must still be recognized, so
+// that a vote request is retried and no warning is logged.
 func TestConnResetIsRecognizedThroughCodec(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -57,7 +57,7 @@ func TestConnResetIsRecognizedThroughCodec(t *testing.T) {
 	asked := newPlainTransport(t, zap.New(core))
 	c, err := net.Dial("tcp", string(asked.LocalAddr()))
 	require.NoError(t, err)
-	_, err = c.Write([]byte{0, 0x88}) // AppendEntries, a map of 8, and nothing of it
+	_, err = c.Write([]byte{0, 0x88}) // a truncated AppendEntries: only the header of a map of 8
 	require.NoError(t, err)
 	reset(t, c)
 	require.Eventually(t, func() bool { return logs.Len() > 0 }, time.Minute, time.Millisecond)

@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// stallTimeoutConn is an accepted connection on which a request may be awaited for any time, but
-// not the rest of one (N5): Raft's main loop reads snapshots from it, without a deadline, and a
-// leader that freezes while it sends one would hold a follower that another leader needs. The
-// connection does not survive that, for what comes later is the middle of a request. Reads and
-// writes of Raft follow one another.
+// stallTimeoutConn is an accepted connection that may be idle between requests for any time, but
+// times out if a request stalls partway (N5). Raft's main loop reads snapshots from the connection
+// without a deadline, so a leader that freezes while sending one would block a follower that the
+// next leader needs.
+//
+// A timeout closes the connection, because later data would be the middle of a request. No lock is
+// needed, because Raft never reads and writes an accepted connection concurrently.
 type stallTimeoutConn struct {
 	net.Conn
 	timeout   time.Duration
-	inRequest bool // a request
+	inRequest bool // part of a request was read, and no response has been written
 }
 
 func (p *stallTimeoutConn) Read(b []byte) (int, error) {
 	if p.inRequest {
-		_ = p.Conn.SetReadDeadline(time.Now().Add(p.timeout)) // a closed connection fails below
+		_ = p.Conn.SetReadDeadline(time.Now().Add(p.timeout)) // if the connection is closed, Read fails below
 	}
 	n, err := p.Conn.Read(b)
 	if err != nil {
@@ -29,7 +31,7 @@ func (p *stallTimeoutConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Write answers a request.
+// Write sends a response. That ends the current request, so the read deadline is cleared.
 func (p *stallTimeoutConn) Write(b []byte) (int, error) {
 	if p.inRequest {
 		p.inRequest = false

@@ -13,8 +13,7 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestSilentConnsDoNotLockOutCoordinators: however many connect and say nothing, a coordinator gets
-// in (N1).
+// A coordinator can connect however many silent connections there are (N1).
 func TestSilentConnsDoNotLockOutCoordinators(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "incarnation-a")
@@ -31,7 +30,7 @@ func TestSilentConnsDoNotLockOutCoordinators(t *testing.T) {
 	})
 }
 
-// stalledReader is a snapshot that stops in the middle until the test ends.
+// stalledReader is a snapshot reader that blocks at the end of its data until end is closed.
 type stalledReader struct {
 	io.Reader
 	end chan struct{}
@@ -45,8 +44,8 @@ func (s stalledReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestStalledSnapshotDoesNotBlockFollower does not hold the follower, whose main loop reads it:
-// else it could not vote for another one (N5). What comes after a pause is not read.
+// A leader that freezes while it sends a snapshot must not block the follower's main loop, or the
+// follower could not vote for another leader (N5). Data that arrives after the timeout is not read.
 func TestStalledSnapshotDoesNotBlockFollower(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "incarnation-a")
@@ -61,7 +60,7 @@ func TestStalledSnapshotDoesNotBlockFollower(t *testing.T) {
 		done := make(chan error, 1)
 		go func() {
 			_, err := io.Copy(io.Discard, r.Reader)
-			_, _ = io.Copy(io.Discard, r.Reader) // as Raft does
+			_, _ = io.Copy(io.Discard, r.Reader) // Raft drains the reader in the same way
 			r.Respond(&raft.InstallSnapshotResponse{}, err)
 			done <- err
 		}()
@@ -76,7 +75,7 @@ func TestStalledSnapshotDoesNotBlockFollower(t *testing.T) {
 	})
 }
 
-// TestIdleConnsStayOpen: connections of the pool stay, however long nothing is said on them.
+// The stall timeout does not apply between requests, so pooled connections stay open while idle.
 func TestIdleConnsStayOpen(t *testing.T) {
 	a := newTransport(t, security(t, nil, "c1", coordinators, secret), "incarnation-a")
 	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "incarnation-b")

@@ -13,12 +13,12 @@ import (
 
 // These tests assert upper bounds on real time, so they belong to `make e2e`.
 
-// TestSilentConnDoesNotDelayHandshakes: handshakes run beside each other.
+// Handshakes run concurrently, so silent connections do not delay a real peer.
 func TestSilentConnDoesNotDelayHandshakes(t *testing.T) {
 	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "b")
 	respondToRPCs(t, b)
 	took := time.Hour
-	for i := 0; i < 5 && took >= handshakeMax-time.Second; i++ { // on a busy machine one of several is quick
+	for i := 0; i < 5 && took >= handshakeMax-time.Second; i++ { // try several times, because the machine may be busy
 		for range handshakesMax / 2 {
 			conn, err := net.Dial("tcp", string(b.LocalAddr()))
 			require.NoError(t, err)

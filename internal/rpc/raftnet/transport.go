@@ -19,27 +19,30 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// Sizes and times of the transport.
+// Limits of the transport.
 const (
+	// poolMax is the number of idle connections that are kept for each peer.
 	poolMax    = 3
-	rpcTimeout = 10 * time.Second // of one request; a snapshot gets as much for every 256 KiB
+	rpcTimeout = 10 * time.Second // for one request, or for each 256 KiB of a snapshot
 )
 
-// Config of a Transport. Security and Incarnation must be set.
+// Config configures a Transport. Security and Incarnation must be set.
 type Config struct {
 	Security    *secure.Config
-	Incarnation raft.ServerID // ours, the id in Raft
-	Advertise   string        // host:port that others are told; empty: the listener's
-	// Resolve turns an address of Raft's configuration into one to dial; nil: as it is.
+	Incarnation raft.ServerID // this coordinator's Raft server id
+	// Advertise is the address that other coordinators use. If it is empty, the listener's address is
+	// used.
+	Advertise string
+	// Resolve, if not nil, converts an address in Raft's configuration into the address to dial.
 	Resolve func(addr string) string
-	// Dial connects to other coordinators; nil: through the operating system.
+	// Dial connects to other coordinators. If it is nil, a net.Dialer is used.
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	Log     *zap.Logger
-	Timeout time.Duration // of one request; 0: 10 s
+	Timeout time.Duration // for one request; 10 s if zero
 }
 
-// Transport is Raft's, between coordinators. It embeds the pointer, so that pre-vote and whatever
-// else is optional survives.
+// Transport is the raft.Transport between coordinators. It embeds the concrete
+// *raft.NetworkTransport, so that it keeps optional interfaces such as pre-vote.
 type Transport struct {
 	*raft.NetworkTransport
 	layer *streamLayer
@@ -51,8 +54,8 @@ var (
 	_ raft.WithClose   = (*Transport)(nil)
 )
 
-// New takes over l, which is closed with the transport. errs.Invalid: the configuration would
-// not protect the port.
+// New returns a transport that accepts connections on l, and closes l when it is closed. It returns
+// errs.Invalid if the configuration would leave the port unprotected.
 func New(l net.Listener, cfg Config) (*Transport, error) {
 	const op = "raftnet.New"
 	if cfg.Security == nil || cfg.Incarnation == "" {
@@ -77,11 +80,12 @@ func New(l net.Listener, cfg Config) (*Transport, error) {
 	return &Transport{NetworkTransport: n, layer: s}, nil
 }
 
-// SetHeartbeatHandler ignores the fast path: it runs beside Raft's main loop and races with a
-// change of term there (N3).
+// SetHeartbeatHandler does nothing, which disables Raft's heartbeat fast path. That path runs
+// concurrently with Raft's main loop, and races with a change of term there (N3).
 func (*Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// Close ends all connections and waits for the goroutines of the port.
+// Close closes the listener and all connections, and waits for the goroutines that accept
+// connections.
 func (t *Transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
@@ -89,20 +93,20 @@ func (t *Transport) Close() error {
 	return err
 }
 
-// The calls below name the incarnation that is meant (N2); the address alone does not, and
-// connections are pooled by it.
+// The methods below add the target's incarnation to its address (N2). NetworkTransport pools
+// connections by address, and an address alone does not identify an incarnation.
 
-// AppendEntriesPipeline is raft.Transport's.
+// AppendEntriesPipeline implements raft.Transport.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	return t.NetworkTransport.AppendEntriesPipeline(id, withIncarnation(id, target))
 }
 
-// AppendEntries is raft.Transport's.
+// AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	return t.NetworkTransport.AppendEntries(id, withIncarnation(id, target), args, resp)
 }
 
-// RequestVote is raft.Transport's.
+// RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return retryBrokenConns(func() error {
 		*resp = raft.RequestVoteResponse{}
@@ -110,7 +114,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	})
 }
 
-// RequestPreVote is raft.WithPreVote's.
+// RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return retryBrokenConns(func() error {
 		*resp = raft.RequestPreVoteResponse{}
@@ -118,9 +122,10 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	})
 }
 
-// retryBrokenConns asks for a vote until it meets a connection that is whole: those to a
-// coordinator that was restarted since stay in the pool until they are used, and an election that
-// fails for each of them waits one to two election timeouts. A vote may be asked for again.
+// retryBrokenConns repeats a vote request while it fails on a broken connection, up to poolMax
+// times. Connections to a coordinator that has restarted stay in the pool until they are used, and
+// each election that fails on one would cost one to two election timeouts. Vote requests are safe
+// to repeat.
 func retryBrokenConns(request func() error) error {
 	for range poolMax {
 		if err := request(); err == nil || !isBrokenConn(err) {
@@ -140,27 +145,25 @@ func isBrokenConn(err error) bool {
 	return false
 }
 
-// InstallSnapshot is raft.Transport's.
+// InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	return t.NetworkTransport.InstallSnapshot(id, withIncarnation(id, target), args, resp, data)
 }
 
-// TimeoutNow is raft.Transport's.
+// TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return t.NetworkTransport.TimeoutNow(id, withIncarnation(id, target), args, resp)
 }
 
-// Confirmer asks other coordinators over RPC whether a term is still theirs; consensus reads wait
-// for it.
+// Confirmer asks other coordinators over RPC to confirm the current term. Linearizable reads in
+// package consensus wait for these confirmations.
 type Confirmer struct {
 	Client *rpc.CoordinatorClient
-	// Address is where the server's RPC is, given its entry in Raft's configuration, whose
-	// address is Raft's port.
+	// Address returns the RPC address of a server in Raft's configuration.
 	Address func(raft.Server) (string, error)
 }
 
-// Confirm returns nil when the server is of the incarnation that its id names and its
-// current term is term.
+// Confirm returns nil if the server has the incarnation server.ID and its current term is term.
 func (c Confirmer) Confirm(ctx context.Context, server raft.Server, term uint64) error {
 	addr, err := c.Address(server)
 	if err != nil {
@@ -169,7 +172,7 @@ func (c Confirmer) Confirm(ctx context.Context, server raft.Server, term uint64)
 	return c.Client.Confirm(ctx, addr, string(server.ID), term)
 }
 
-// newLogger gives what raft's transport says to zap, warnings and errors only.
+// newLogger returns a logger that forwards the warnings and errors of Raft's transport to z.
 func newLogger(z *zap.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft-net", Output: io.Discard, Level: hclog.Warn})
 	l.RegisterSink(zapSink{z})
@@ -178,7 +181,7 @@ func newLogger(z *zap.Logger) hclog.Logger {
 
 type zapSink struct{ z *zap.Logger }
 
-// Accept is hclog.SinkAdapter's.
+// Accept implements hclog.SinkAdapter. It logs closed connections at the debug level.
 func (s zapSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn {
 		return
@@ -196,8 +199,9 @@ func (s zapSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	s.z.Log(to, "raft-net: "+msg, fields...)
 }
 
-// isConnClosed says that a connection was closed by either side, as it is whenever a coordinator
-// stops or is killed; whoever needs the other one tells that it is gone.
+// isConnClosed reports whether err means that either side closed the connection, which happens
+// whenever a coordinator stops or is killed. This needs no warning, because the code that needs
+// that coordinator reports its absence.
 func isConnClosed(err error) bool {
 	err = errs.Uncoded(err)
 	return errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrTransportShutdown) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)

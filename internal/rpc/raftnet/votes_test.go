@@ -12,8 +12,8 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestVoteRequestsReachRestartedCoordinator: whoever asks it for the first time since has as many
-// broken connections as its pool holds, and hears its answer all the same, both times.
+// After a coordinator restarts, all pooled connections to it are broken. The first pre-vote request
+// and the first vote request must succeed anyway.
 func TestVoteRequestsReachRestartedCoordinator(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "a")
@@ -50,7 +50,7 @@ func TestVoteRequestsReachRestartedCoordinator(t *testing.T) {
 	})
 }
 
-// fillPool has as many requests on their way at once as the pool keeps connections.
+// fillPool makes poolMax concurrent requests, which fills the sender's connection pool.
 func fillPool(t *testing.T, from, to *Transport, addr raft.ServerAddress) {
 	t.Helper()
 	var asking sync.WaitGroup
@@ -77,7 +77,8 @@ func fillPool(t *testing.T, from, to *Transport, addr raft.ServerAddress) {
 	asking.Wait()
 }
 
-// grantVotes plays Raft's main loop in an election.
+// grantVotes stands in for Raft's main loop, and grants all votes and pre-votes until stop is
+// called.
 func grantVotes(tr *Transport) (stop func()) {
 	end := make(chan struct{})
 	var wg sync.WaitGroup
