@@ -5,7 +5,7 @@ import "strings"
 // Algorithm is a checksum algorithm of S3. Its number is part of stored formats (D1).
 type Algorithm uint8
 
-// The algorithms. Append only.
+// The checksum algorithms. Add new ones only at the end (D1).
 const (
 	None      Algorithm = 0
 	CRC32     Algorithm = 1 // IEEE
@@ -14,11 +14,12 @@ const (
 	SHA1      Algorithm = 4
 	SHA256    Algorithm = 5
 
-	// Numbers above SHA256 need object.LevelChecksums: the first release does not know them.
+	// The algorithms numbered above SHA256 require object.LevelChecksums, because the first release
+	// does not know them.
 	MD5       Algorithm = 6
 	SHA512    Algorithm = 7
 	XXHASH64  Algorithm = 8
-	XXHASH3   Algorithm = 9 // the variant of 64 bits
+	XXHASH3   Algorithm = 9 // the 64-bit variant of XXH3
 	XXHASH128 Algorithm = 10
 
 	algorithmEnd Algorithm = 11
@@ -53,30 +54,32 @@ func (a Algorithm) info() algorithmInfo {
 	return algorithmInfo{}
 }
 
-// String is the name as the S3 API writes it ("CRC64NVME"); None is "".
+// String returns the algorithm's name in the S3 API, such as "CRC64NVME", or "" for None.
 func (a Algorithm) String() string { return a.info().name }
 
-// Element is the name of the XML element that carries the value ("ChecksumCRC64NVME").
+// Element returns the name of the XML element that carries the checksum, such as
+// "ChecksumCRC64NVME".
 func (a Algorithm) Element() string { return a.info().element }
 
-// Header is the lower-case header that carries the value ("x-amz-checksum-crc64nvme").
+// Header returns the lower-case name of the header that carries the checksum, such as
+// "x-amz-checksum-crc64nvme".
 func (a Algorithm) Header() string { return a.info().header }
 
-// Size is the length of a sum in bytes; 0 for None and unknown algorithms.
+// Size returns the length of a sum in bytes, or 0 for None and unknown algorithms.
 func (a Algorithm) Size() int { return a.info().size }
 
-// IsCRC says whether sums of parts combine to the sum of the whole.
+// IsCRC reports whether a is a CRC, whose sums of parts can be combined into the sum of the whole.
 func (a Algorithm) IsCRC() bool { return a.info().crc }
 
-// Valid says whether a is one of the algorithms, None excluded.
+// Valid reports whether a is a known algorithm other than None.
 func (a Algorithm) Valid() bool { return a > None && a < algorithmEnd }
 
-// All is every algorithm, in order of number. The caller must not change it.
+// All returns every algorithm, in order of number. The caller must not modify the result.
 func All() []Algorithm { return all[:] }
 
 var all = [...]Algorithm{CRC32, CRC32C, CRC64NVME, SHA1, SHA256, MD5, SHA512, XXHASH64, XXHASH3, XXHASH128}
 
-// ParseAlgorithm reads a name, letter case ignored, as AWS does.
+// ParseAlgorithm parses the name of an algorithm. Like AWS, it ignores case.
 func ParseAlgorithm(s string) (Algorithm, bool) {
 	for _, a := range all {
 		if strings.EqualFold(s, algorithms[a].name) {
@@ -86,7 +89,8 @@ func ParseAlgorithm(s string) (Algorithm, bool) {
 	return None, false
 }
 
-// AlgorithmOfHeader finds the algorithm of a header or trailer name, letter case ignored.
+// AlgorithmOfHeader returns the algorithm that a header or trailer name stands for. It ignores
+// case.
 func AlgorithmOfHeader(name string) (Algorithm, bool) {
 	for _, a := range all {
 		if strings.EqualFold(name, algorithms[a].header) {
@@ -96,17 +100,18 @@ func AlgorithmOfHeader(name string) (Algorithm, bool) {
 	return None, false
 }
 
-// Type says what a multipart object's checksum covers. Its number is part of stored formats (D1).
+// Type is the checksum type of S3, which determines how the checksum of a multipart object is
+// computed. Its number is part of stored formats (D1).
 type Type uint8
 
-// The types. Append only.
+// The checksum types. Add new ones only at the end (D1).
 const (
 	NoType     Type = 0
-	FullObject Type = 1 // of all bytes
-	Composite  Type = 2 // of the parts' digests, written with "-N"
+	FullObject Type = 1 // the checksum of all the object's bytes
+	Composite  Type = 2 // the checksum of the parts' checksums, written with a "-N" suffix
 )
 
-// String is the name as the S3 API writes it; NoType is "".
+// String returns the type's name in the S3 API, or "" for NoType.
 func (t Type) String() string {
 	switch t {
 	case FullObject:
@@ -117,7 +122,7 @@ func (t Type) String() string {
 	return ""
 }
 
-// ParseType reads a name, letter case ignored.
+// ParseType parses the name of a checksum type. It ignores case.
 func ParseType(s string) (Type, bool) {
 	switch {
 	case strings.EqualFold(s, "FULL_OBJECT"):
@@ -128,8 +133,9 @@ func ParseType(s string) (Type, bool) {
 	return NoType, false
 }
 
-// Possible says whether a multipart upload may have the pair: CRC64NVME only FULL_OBJECT, the other
-// CRCs both, all else only COMPOSITE.
+// Possible reports whether a multipart upload may use the algorithm with the type. CRC64NVME
+// supports only FULL_OBJECT, the other CRCs support both types, and all other algorithms support
+// only COMPOSITE.
 func Possible(a Algorithm, t Type) bool {
 	switch {
 	case !a.Valid():
@@ -142,8 +148,8 @@ func Possible(a Algorithm, t Type) bool {
 	return false
 }
 
-// DefaultType is the type of a multipart upload that names only an algorithm: CRC64NVME
-// FULL_OBJECT, all others COMPOSITE.
+// DefaultType returns the checksum type of a multipart upload that specifies only an algorithm:
+// FULL_OBJECT for CRC64NVME, and COMPOSITE for all others.
 func DefaultType(a Algorithm) Type {
 	switch {
 	case !a.Valid():
@@ -157,7 +163,7 @@ func DefaultType(a Algorithm) Type {
 // Set is a set of algorithms, one bit each.
 type Set uint16
 
-// SetOf makes a set; None is left out.
+// SetOf returns the set of the given algorithms. It ignores None.
 func SetOf(as ...Algorithm) Set {
 	var s Set
 	for _, a := range as {
@@ -166,7 +172,7 @@ func SetOf(as ...Algorithm) Set {
 	return s
 }
 
-// With adds an algorithm; None and unknown ones change nothing.
+// With returns s with a added. It ignores None and unknown algorithms.
 func (s Set) With(a Algorithm) Set {
 	if !a.Valid() {
 		return s
@@ -174,8 +180,8 @@ func (s Set) With(a Algorithm) Set {
 	return s | 1<<a
 }
 
-// Has says whether the set holds a.
+// Has reports whether s contains a.
 func (s Set) Has(a Algorithm) bool { return a.Valid() && s&(1<<a) != 0 }
 
-// Above says whether the set holds an algorithm of a higher number than a.
+// Above reports whether s contains an algorithm with a higher number than a.
 func (s Set) Above(a Algorithm) bool { return s>>(a+1) != 0 }

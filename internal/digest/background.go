@@ -7,16 +7,16 @@ import (
 	"minikv/internal/digest/md5lanes"
 )
 
-// hashWorker is a goroutine that feeds all digests of a Hasher except MD5,
-// beside its owner, who waits for it at the latest in Release.
+// hashWorker is a background goroutine that computes all digests of a Hasher except MD5. Release
+// waits for it to exit.
 type hashWorker struct {
 	work    chan []byte
-	pending sync.WaitGroup // pieces
+	pending sync.WaitGroup // counts the submitted buffers that are not hashed yet
 	ended   chan struct{}
 }
 
-// workerQueueLen is how many pieces may wait for a side beside the one that it works on: few,
-// so that Wait is short.
+// workerQueueLen is the number of buffers that may wait for a hashWorker while it hashes another.
+// It is small, so that Wait returns soon.
 const workerQueueLen = 1
 
 func newHashWorker(write func(p []byte)) *hashWorker {
@@ -41,12 +41,13 @@ func (s *hashWorker) stop() {
 	<-s.ended
 }
 
-// FeedBytesMin is the shortest piece that is worth a hand-over, in bytes: 80 us of MD5.
+// FeedBytesMin is the smallest buffer, in bytes, for which Feed is worth the cost of handing it to
+// another goroutine.
 const FeedBytesMin = 64 << 10
 
-// Feed is Write in the background: p must stay as it is until Wait, Write, Sums or Release has
-// returned. It shortens a stream's time when a core is idle. CRCs alone are computed at once: they
-// are fast while p is in the cache.
+// Feed is like Write, but hashes in the background, which speeds up a stream if a core is idle. p
+// must not be modified until Wait, Write, Sums or Release has returned. If the digests other than
+// MD5 are all cheap, such as CRCs, Feed computes those immediately, while p is in the CPU cache.
 func (h *Hasher) Feed(p []byte) {
 	h.n += uint64(len(p))
 	if h.opt.MD5 {
@@ -62,8 +63,9 @@ func (h *Hasher) Feed(p []byte) {
 	h.worker.submit(p)
 }
 
-// Mark splits Wait in two, so that MD5 can go on while more is fed. The bytes fed so far are hashed
-// when wait has returned. Any goroutine may call wait, before Release.
+// Mark waits for all digests except MD5, and returns a function that waits for the MD5 of the data
+// fed so far. More data can be fed in the meantime. Any goroutine may call wait, but only before
+// Release.
 func (h *Hasher) Mark() (wait func()) {
 	if h.worker != nil {
 		h.worker.pending.Wait()
@@ -71,13 +73,13 @@ func (h *Hasher) Mark() (wait func()) {
 	return h.md5.Mark()
 }
 
-// ShareMD5 lets the hasher share the work of MD5 with the other streams of a scheduler. Call it
-// before Feed.
+// ShareMD5 lets the hasher compute its MD5 in SIMD lanes together with the other streams of a
+// scheduler. Call it before Feed.
 func (h *Hasher) ShareMD5(with *md5lanes.Scheduler) { h.md5.Scheduler = with }
 
-// AllowDelay lets the MD5 of fed bytes begin up to d later, unless somebody waits for it. That
-// saves CPU time if other streams arrive meanwhile. Call it before Feed.
+// AllowDelay lets the MD5 of fed data start up to d later, unless a caller waits for it. That saves
+// CPU time if other streams arrive in the meantime and share the SIMD lanes. Call it before Feed.
 func (h *Hasher) AllowDelay(d time.Duration) { h.md5.Delay = d }
 
-// Wait returns when all that was fed is hashed.
+// Wait blocks until all data passed to Feed is hashed.
 func (h *Hasher) Wait() { h.Mark()() }

@@ -8,10 +8,10 @@ import (
 	"minikv/internal/errs"
 )
 
-// Sum holds the bytes of a sum, left-aligned; CRCs and XXHASHes are big endian.
+// Sum holds a checksum in its first Algorithm.Size bytes. CRC and XXHASH values are big-endian.
 type Sum [SumBytesMax]byte
 
-// Checksum is a value with its algorithm and what it covers. It is comparable with ==.
+// Checksum is an S3 checksum value with its algorithm and type. It is comparable with ==.
 type Checksum struct {
 	Algorithm Algorithm
 	Type      Type
@@ -19,8 +19,8 @@ type Checksum struct {
 	Sum       Sum
 }
 
-// New makes a FULL_OBJECT checksum from exactly the algorithm's Size bytes; other
-// lengths are errs.Invalid.
+// New returns a FULL_OBJECT checksum with the given sum. It returns errs.Invalid unless sum has
+// exactly a.Size bytes.
 func New(a Algorithm, sum []byte) (Checksum, error) {
 	if !a.Valid() || len(sum) != a.Size() {
 		return Checksum{}, errs.E("digest.New", errs.Invalid, "a %s sum has %d bytes, not %d", a, a.Size(), len(sum))
@@ -30,16 +30,17 @@ func New(a Algorithm, sum []byte) (Checksum, error) {
 	return c, nil
 }
 
-// IsZero says that there is no checksum.
+// IsZero reports whether c is the absence of a checksum.
 func (c Checksum) IsZero() bool { return c.Algorithm == None }
 
-// Bytes is the sum, Size bytes long. It is valid as long as c is not changed.
+// Bytes returns the Algorithm.Size bytes of the sum. The result aliases c.
 func (c *Checksum) Bytes() []byte { return c.Sum[:c.Algorithm.Size()] }
 
-// String is the value as S3 writes it: base64, and "-N" for a COMPOSITE value.
+// String formats the checksum as S3 does: in base64, followed by "-N" for a COMPOSITE checksum of N
+// parts.
 func (c Checksum) String() string { return string(c.Append(nil)) }
 
-// Append appends what String gives.
+// Append appends the result of String to dst.
 func (c Checksum) Append(dst []byte) []byte {
 	dst = base64.StdEncoding.AppendEncode(dst, c.Sum[:c.Algorithm.Size()])
 	if c.Type == Composite && c.Parts > 0 {
@@ -49,11 +50,11 @@ func (c Checksum) Append(dst []byte) []byte {
 	return dst
 }
 
-// Equal says whether both have the same algorithm, type, parts and sum.
+// Equal reports whether c and o have the same algorithm, type, number of parts and sum.
 func (c Checksum) Equal(o Checksum) bool { return c == o }
 
-// Parse reads a value in base64, with "-N" (1 to 10,000) for a COMPOSITE one. What is not exactly
-// the algorithm's length is errs.Invalid.
+// Parse parses a checksum in base64, followed by "-N" (1 to 10,000) if it is COMPOSITE. It returns
+// errs.Invalid if s is malformed or does not have the algorithm's exact length.
 func Parse(a Algorithm, s string) (Checksum, error) {
 	const op = "digest.Parse"
 	var c Checksum
@@ -61,7 +62,7 @@ func Parse(a Algorithm, s string) (Checksum, error) {
 		return c, errs.E(op, errs.Invalid, "unknown checksum algorithm")
 	}
 	c.Algorithm, c.Type = a, FullObject
-	if i := strings.IndexByte(s, '-'); i >= 0 { // not in the standard base64 alphabet
+	if i := strings.IndexByte(s, '-'); i >= 0 { // "-" is not in the standard base64 alphabet
 		n, err := strconv.ParseUint(s[i+1:], 10, 16)
 		if err != nil || n < 1 || n > 10000 || s[i+1] == '0' || s[i+1] == '+' {
 			return Checksum{}, errs.E(op, errs.Invalid, "the number of parts of a %s checksum is malformed", a)

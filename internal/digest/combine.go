@@ -9,9 +9,10 @@ const (
 	polyCRC64NVME = 0x9A6C9329AC4BC9B5
 )
 
-// combine is the CRC of a+b from those of a and b and the length of b in bytes. All three CRCs
-// start and end with complemented bits, which cancel: crc(a+b) = crc(a) * x^(8 len(b)) + crc(b)
-// modulo the polynomial. O(log lenB) multiplications.
+// combine returns the CRC of the concatenation of two messages A and B, from their CRCs and the
+// length of B in bytes. All three CRCs complement their bits at the start and the end, and these
+// complements cancel, so crc(A+B) = crc(A) * x^(8 len(B)) + crc(B) modulo the polynomial. It takes
+// O(log lenB) multiplications.
 //
 // Source: Mark Adler, zlib crc32_combine and https://stackoverflow.com/questions/23122312
 func combine(a Algorithm, crcA, crcB, lenB uint64) uint64 {
@@ -26,7 +27,7 @@ func combine(a Algorithm, crcA, crcB, lenB uint64) uint64 {
 	return 0
 }
 
-// shift32 is v * x^(8n) modulo poly.
+// shift32 returns v * x^(8n) modulo poly.
 func shift32(v uint32, n uint64, poly uint32) uint32 {
 	sq := uint32(1) << (31 - 8) // x^8
 	for ; n != 0; n >>= 1 {
@@ -42,7 +43,7 @@ func shift32(v uint32, n uint64, poly uint32) uint32 {
 func mul32(a, b, poly uint32) uint32 {
 	var p uint32
 	for a != 0 {
-		lead := uint(bits.LeadingZeros32(a)) // next set coefficient
+		lead := uint(bits.LeadingZeros32(a)) // distance to the next nonzero coefficient
 		for ; lead > 0; lead-- {
 			b = b>>1 ^ poly&-(b&1)
 			a <<= 1
@@ -53,7 +54,7 @@ func mul32(a, b, poly uint32) uint32 {
 	return p
 }
 
-// shift64 is v * x^(8n) modulo poly.
+// shift64 returns v * x^(8n) modulo poly.
 func shift64(v, n, poly uint64) uint64 {
 	sq := uint64(1) << (63 - 8) // x^8
 	for ; n != 0; n >>= 1 {

@@ -16,7 +16,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// D1: the numbers are part of stored formats.
+// The numbers of algorithms and types are part of stored formats, and must never change (D1).
 func TestNumbersNeverChange(t *testing.T) {
 	want := map[Algorithm]string{1: "CRC32", 2: "CRC32C", 3: "CRC64NVME", 4: "SHA1", 5: "SHA256", 6: "MD5", 7: "SHA512", 8: "XXHASH64",
 		9: "XXHASH3", 10: "XXHASH128"}
@@ -37,7 +37,9 @@ func TestNumbersNeverChange(t *testing.T) {
 	require.Equal(t, "", Algorithm(200).String())
 }
 
-// The check values of the CRC catalogue and of FIPS 180 for "123456789" and "abc".
+// The expected values are the check values of the CRC catalog for "123456789", and the test vectors
+// of FIPS 180 and RFC 1321 for "abc".
+//
 // Source: https://reveng.sourceforge.io/crc-catalogue/all.htm
 func TestKnownSums(t *testing.T) {
 	for a, want := range map[Algorithm]string{
@@ -86,7 +88,7 @@ func TestPossiblePairs(t *testing.T) {
 	require.True(t, errs.Is(err, errs.InvalidRequest))
 }
 
-// D2 against hashing the whole, for any cut.
+// Wherever the data is split, combining the CRCs of the two halves gives the CRC of the whole (D2).
 func TestCombineMatchesCRCOfWhole(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.SliceOfN(rapid.Byte(), 0, 5000).Draw(t, "bytes")
@@ -104,11 +106,12 @@ func TestCombineMatchesCRCOfWhole(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Invalid))
 }
 
-// Lengths beyond memory: joining zeros part by part equals joining them at once (associativity).
+// Lengths that do not fit into memory cannot be checked against real data, so the test checks that
+// Combine is associative for them.
 func TestCombineHugeLengths(t *testing.T) {
 	for _, a := range []Algorithm{CRC32, CRC32C, CRC64NVME} {
 		x, y, z := Of(a, []byte("x")), Of(a, []byte("yy")), Of(a, []byte("zzz"))
-		const ly, lz = 5 << 30, 48 << 40 // as if y and z were the sums of so many bytes
+		const ly, lz = 5 << 30, 48 << 40 // pretend that y and z are the sums of this many bytes
 		xy, _ := Combine(x, y, ly)
 		left, _ := Combine(xy, z, lz)
 		yz, _ := Combine(y, z, lz)
@@ -129,7 +132,7 @@ func TestJoinerFullObject(t *testing.T) {
 	}
 }
 
-// D3.
+// A composite checksum is the digest of the concatenated digests of the parts (D3).
 func TestJoinerComposite(t *testing.T) {
 	one, two := sha256.Sum256([]byte("one")), sha256.Sum256([]byte("two"))
 	want := sha256.Sum256(append(one[:], two[:]...))
@@ -162,7 +165,7 @@ func TestParse(t *testing.T) {
 		{CRC32, "y/Q5Jg==-03", false, 0, 0},
 		{CRC32, "y/Q5Jg==-10001", false, 0, 0},
 		{CRC32, "y/Q5Jg==-", false, 0, 0},
-		{CRC32, "y/Q5Jh==", false, 0, 0}, // stray bits
+		{CRC32, "y/Q5Jh==", false, 0, 0}, // nonzero padding bits
 		{CRC32, "y/Q5Jg", false, 0, 0},
 		{CRC32, "", false, 0, 0},
 		{CRC64NVME, "y/Q5Jg==", false, 0, 0},
@@ -207,8 +210,8 @@ func TestETagJoiner(t *testing.T) {
 	require.Equal(t, hex.EncodeToString(want[:])+"-2", j.ETag().String())
 }
 
-// Whatever the cuts and options, the hasher finds what hashing at once finds; a pooled
-// hasher remembers nothing.
+// With any options and any split of the data, a Hasher computes the same digests as hashing
+// everything in one call. A pooled Hasher keeps no state from its previous use.
 func TestIncrementalHashingMatchesOneShot(t *testing.T) {
 	big := bytes.Repeat([]byte("0123456789abcdef"), (3*FeedBytesMin)/16)
 	rapid.Check(t, func(t *rapid.T) {
@@ -247,7 +250,7 @@ func TestIncrementalHashingMatchesOneShot(t *testing.T) {
 	})
 }
 
-// What was fed may be overwritten after Wait, and not before it was hashed.
+// A buffer passed to Feed may be overwritten as soon as Wait has returned.
 func TestFedBufferIsReusableAfterWait(t *testing.T) {
 	h := NewHasher(Options{MD5: true, SHA256: true})
 	defer h.Release()
@@ -279,7 +282,7 @@ func TestHashingContinuesAfterSums(t *testing.T) {
 	require.Equal(t, sum[:], c.Bytes())
 }
 
-// D4: nothing that grows with the bytes.
+// The number of a Hasher's allocations does not grow with the amount of data (D4).
 func TestHasherAllocatesLittle(t *testing.T) {
 	p := make([]byte, 300<<10)
 	opt := Options{MD5: true, SHA256: true, Checksums: SetOf(CRC32, CRC32C, CRC64NVME, SHA1)}

@@ -12,18 +12,19 @@ import (
 // number of parts. It is comparable with ==.
 type ETag struct {
 	Sum   [16]byte
-	Parts uint32 // 0: not multipart
+	Parts uint32 // number of parts; 0 if the object is not multipart
 }
 
-// String is the tag without quotes: 32 hexadecimal digits, and "-N" for a multipart object.
+// String returns the ETag without quotes: 32 hexadecimal digits, followed by "-N" for a multipart
+// object.
 func (e ETag) String() string { return string(e.Append(nil)) }
 
-// Quoted is the tag in quotes, as headers and XML have it.
+// Quoted returns the ETag in double quotes, as it appears in headers and XML.
 func (e ETag) Quoted() string {
 	return string(append(e.Append(append(make([]byte, 0, 44), '"')), '"'))
 }
 
-// Append appends what String gives.
+// Append appends the result of String to dst.
 func (e ETag) Append(dst []byte) []byte {
 	dst = hex.AppendEncode(dst, e.Sum[:])
 	if e.Parts > 0 {
@@ -33,15 +34,16 @@ func (e ETag) Append(dst []byte) []byte {
 	return dst
 }
 
-// ETagOf is the tag whose MD5 is sum, of an object of so many parts; 0: it was stored whole.
+// ETagOf returns the ETag with the given MD5 sum and number of parts. parts is 0 if the object is
+// not multipart.
 func ETagOf(sum []byte, parts uint32) ETag {
 	e := ETag{Parts: parts}
 	copy(e.Sum[:], sum)
 	return e
 }
 
-// ParseETag reads a tag, quoted or not, in either letter case. A weak tag (W/) is not a tag of an
-// object.
+// ParseETag parses an ETag, with or without quotes, in either case. It rejects weak ETags (W/),
+// which objects never have.
 func ParseETag(s string) (ETag, bool) {
 	if len(s) >= 2 && s[0] == '"' && s[len(s)-1] == '"' {
 		s = s[1 : len(s)-1]
@@ -63,13 +65,14 @@ func ParseETag(s string) (ETag, bool) {
 	return e, true
 }
 
-// ETagJoiner makes the ETag of a multipart object: md5(md5s)-N. Add the parts in order.
+// ETagJoiner computes the ETag of a multipart object, which is the MD5 of the parts' MD5s, followed
+// by the number of parts. Add the parts in order.
 type ETagJoiner struct {
 	h hash.Hash
 	n uint32
 }
 
-// Add takes the MD5 of the next part.
+// Add adds the MD5 of the next part.
 func (j *ETagJoiner) Add(md5sum [16]byte) {
 	if j.h == nil {
 		j.h = md5.New()
@@ -78,7 +81,7 @@ func (j *ETagJoiner) Add(md5sum [16]byte) {
 	j.n++
 }
 
-// ETag is the tag of the parts added so far.
+// ETag returns the ETag of the parts added so far.
 func (j *ETagJoiner) ETag() ETag {
 	if j.h == nil {
 		j.h = md5.New()

@@ -14,19 +14,19 @@ import (
 	"minikv/internal/digest/md5lanes"
 )
 
-// BlockBytes is how much the Hasher feeds to one digest before it turns to the next: small enough
-// to stay in the L2 cache.
+// BlockBytes is the amount of data that a Hasher passes to one digest before it turns to the next
+// digest. It is small enough to stay in the L2 cache.
 const BlockBytes = 64 << 10
 
-// Options say what a Hasher computes.
+// Options selects the digests that a Hasher computes.
 type Options struct {
 	MD5       bool // for the ETag and Content-MD5; implied by MD5 in Checksums
 	SHA256    bool // for x-amz-content-sha256; implied by SHA256 in Checksums
 	Checksums Set
 }
 
-// Hasher computes several digests in one pass. Get one with NewHasher, give it back with Release.
-// Not for concurrent use.
+// Hasher computes several digests in one pass. Obtain one with NewHasher, and return it with
+// Release. It is not safe for concurrent use.
 type Hasher struct {
 	opt    Options
 	n      uint64
@@ -37,12 +37,12 @@ type Hasher struct {
 	crc32c uint32
 	crc64  uint64
 	rare   []rareHash
-	worker *hashWorker       // of Feed; nil: not started
-	buf    [SumBytesMax]byte // for Sum: a local one would escape through hash.Hash
+	worker *hashWorker       // started by the first Feed that needs it
+	buf    [SumBytesMax]byte // scratch space for Sum; a local array would escape to the heap
 }
 
-// rareAlgorithms are the algorithms that few clients ask for: a Hasher has no field for them, and
-// makes their hashes for the stream.
+// rareAlgorithms are the algorithms that few clients request. A pooled Hasher does not keep hashes
+// for them, but allocates them for each stream.
 var rareAlgorithms = SetOf(SHA512, XXHASH64, XXHASH3, XXHASH128)
 
 type rareHash struct {
@@ -50,7 +50,7 @@ type rareHash struct {
 	h hash.Hash
 }
 
-// Sums is what a Hasher found.
+// Sums holds the digests that a Hasher has computed.
 type Sums struct {
 	Size   uint64 // bytes written
 	MD5    [16]byte
@@ -67,7 +67,7 @@ var hashers = sync.Pool{New: func() any {
 	return &Hasher{md5: md5lanes.Stream{Hash: md5.New()}, sha256: sha256.New(), sha1: sha1.New()}
 }}
 
-// NewHasher takes a hasher from the pool.
+// NewHasher returns a reset Hasher from the pool.
 func NewHasher(opt Options) *Hasher {
 	h := hashers.Get().(*Hasher)
 	opt.SHA256 = opt.SHA256 || opt.Checksums.Has(SHA256)
@@ -94,7 +94,8 @@ func NewHasher(opt Options) *Hasher {
 	return h
 }
 
-// Release waits for what was fed and gives the hasher back to the pool; it must not be used after.
+// Release waits for background hashing to finish, and returns the hasher to the pool. The hasher
+// must not be used afterward.
 func (h *Hasher) Release() {
 	h.md5.Close()
 	if h.worker != nil {
@@ -104,10 +105,10 @@ func (h *Hasher) Release() {
 	hashers.Put(h)
 }
 
-// Size is the number of bytes written and fed.
+// Size returns the number of bytes passed to Write and Feed.
 func (h *Hasher) Size() uint64 { return h.n }
 
-// Write feeds p to every digest. It never fails and keeps nothing of p after it returns.
+// Write adds p to every digest. It never fails, and does not retain p.
 func (h *Hasher) Write(p []byte) (int, error) {
 	h.Wait()
 	h.n += uint64(len(p))
@@ -115,7 +116,7 @@ func (h *Hasher) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// blocks feeds p to every digest, or to all but MD5.
+// blocks adds p to every digest, in blocks of BlockBytes. It skips MD5 unless withMD5 is true.
 func (h *Hasher) blocks(p []byte, withMD5 bool) {
 	for len(p) > 0 {
 		b := p[:min(len(p), BlockBytes)]
@@ -124,7 +125,7 @@ func (h *Hasher) blocks(p []byte, withMD5 bool) {
 	}
 }
 
-// hasSlowHash says that something besides MD5 takes long.
+// hasSlowHash reports whether the hasher computes an expensive digest other than MD5.
 func (h *Hasher) hasSlowHash() bool {
 	return h.opt.SHA256 || h.opt.Checksums.Has(SHA1) || h.opt.Checksums.Has(SHA512)
 }
@@ -154,7 +155,8 @@ func (h *Hasher) block(b []byte, withMD5 bool) {
 	}
 }
 
-// Sums gives the digests of what was written and fed so far; more may follow.
+// Sums returns the digests of all data so far, after waiting for background hashing. More data may
+// be added afterward.
 func (h *Hasher) Sums() Sums {
 	h.Wait()
 	s := Sums{Size: h.n, opt: h.opt, crc32: h.crc32, crc32c: h.crc32c, crc64: h.crc64}
@@ -175,10 +177,11 @@ func (h *Hasher) Sums() Sums {
 	return s
 }
 
-// ETag is the ETag of the bytes; zero without Options.MD5.
+// ETag returns the ETag of the hashed data. It is zero unless Options.MD5 was set.
 func (s *Sums) ETag() ETag { return ETag{Sum: s.MD5} }
 
-// Checksum is the FULL_OBJECT checksum of the bytes; zero when the algorithm was not asked for.
+// Checksum returns the FULL_OBJECT checksum of the hashed data. It is zero if the algorithm was not
+// in Options.Checksums.
 func (s *Sums) Checksum(a Algorithm) Checksum {
 	if !s.opt.Checksums.Has(a) {
 		return Checksum{}

@@ -17,8 +17,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// Joiner makes the checksum of a multipart object from those of its parts, added in order. Only
-// sums are read, never bytes.
+// Joiner computes the checksum of a multipart object from the checksums of its parts, which must be
+// added in order. It does not need the parts' data.
 type Joiner struct {
 	a     Algorithm
 	t     Type
@@ -27,7 +27,7 @@ type Joiner struct {
 	h     hash.Hash
 }
 
-// NewJoiner starts a join; an impossible pair is errs.InvalidRequest.
+// NewJoiner returns a Joiner, or errs.InvalidRequest if the algorithm does not support the type.
 func NewJoiner(a Algorithm, t Type) (*Joiner, error) {
 	if !Possible(a, t) {
 		return nil, errs.E("digest.NewJoiner", errs.InvalidRequest, "the %s checksum type cannot be used with the %s checksum algorithm", t, a)
@@ -39,8 +39,8 @@ func NewJoiner(a Algorithm, t Type) (*Joiner, error) {
 	return j, nil
 }
 
-// Add takes the checksum of the next part's bytes (FULL_OBJECT of that part) and its size in bytes.
-// Another algorithm than the join's is errs.InvalidRequest.
+// Add adds the FULL_OBJECT checksum of the next part, and the part's size in bytes. It returns
+// errs.InvalidRequest if the checksum has a different algorithm than the Joiner.
 func (j *Joiner) Add(part Checksum, size uint64) error {
 	if part.Algorithm != j.a || part.Type != FullObject {
 		return errs.E("digest.Joiner.Add", errs.InvalidRequest, "part %d has no %s checksum", j.parts+1, j.a)
@@ -54,7 +54,7 @@ func (j *Joiner) Add(part Checksum, size uint64) error {
 	return nil
 }
 
-// Checksum is the checksum of the parts added so far.
+// Checksum returns the checksum of the parts added so far.
 func (j *Joiner) Checksum() Checksum {
 	c := Checksum{Algorithm: j.a, Type: j.t}
 	if j.t == Composite {
@@ -66,8 +66,9 @@ func (j *Joiner) Checksum() Checksum {
 	return c
 }
 
-// Combine is the FULL_OBJECT checksum of the bytes of x followed by those of y, which has size
-// bytes. Both must have the same CRC algorithm, else errs.Invalid. O(log size).
+// Combine returns the FULL_OBJECT checksum of the data of x followed by the data of y, which has
+// size bytes. It returns errs.Invalid unless both are FULL_OBJECT checksums of the same CRC
+// algorithm. It takes O(log size) time.
 func Combine(x, y Checksum, size uint64) (Checksum, error) {
 	if !x.Algorithm.IsCRC() || x.Algorithm != y.Algorithm || x.Type != FullObject || y.Type != FullObject {
 		return Checksum{}, errs.E("digest.Combine", errs.Invalid, "only full CRCs of one algorithm combine")
@@ -76,7 +77,7 @@ func Combine(x, y Checksum, size uint64) (Checksum, error) {
 	return x, nil
 }
 
-// Of is the FULL_OBJECT checksum of p.
+// Of returns the FULL_OBJECT checksum of p.
 func Of(a Algorithm, p []byte) Checksum {
 	c := Checksum{Algorithm: a, Type: FullObject}
 	switch a {
@@ -97,7 +98,7 @@ func Of(a Algorithm, p []byte) Checksum {
 	return c
 }
 
-// newHash makes a hash of the algorithm; nil for None.
+// newHash returns a new hash for the algorithm, or nil for None.
 func newHash(a Algorithm) hash.Hash {
 	switch a {
 	case CRC32:

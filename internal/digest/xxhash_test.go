@@ -8,8 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Sums of n bytes i mod 251 by xxhsum 0.8.1, the reference's program. Each length takes another way
-// through XXH3. S3 has them in the canonical form, big endian, as AWS's clients compute them.
+// xxhashSums holds the hashes of n bytes with the values i mod 251, computed by the reference tool
+// xxhsum 0.8.1. The lengths exercise different code paths of XXH3. S3 uses the canonical big-endian
+// form, as AWS's clients do.
 //
 // Source: https://github.com/awslabs/aws-checksums/blob/main/include/aws/checksums/xxhash.h
 var xxhashSums = []struct {
@@ -40,7 +41,7 @@ func TestXXHash(t *testing.T) {
 			got := Of(a, p[:c.n])
 			require.Equal(t, want, hex.EncodeToString(got.Bytes()), "%s of %d bytes", a, c.n)
 			h := NewHasher(Options{Checksums: SetOf(a)})
-			odd := p[min(c.n, 1):c.n] // not aligned
+			odd := p[min(c.n, 1):c.n] // start at an unaligned address
 			for piece := range slices.Chunk(odd, 777) {
 				h.Write(piece)
 			}

@@ -8,7 +8,7 @@ import (
 	"hash"
 )
 
-// lanes is how many streams a kernel hashes at once.
+// lanes is the number of streams that a kernel hashes in parallel.
 const lanes = 8
 
 // kernel is an implementation of MD5's block function for several streams.
@@ -20,7 +20,8 @@ const (
 	avx512
 )
 
-// The layout of a marshaled crypto/md5 hash: a magic, four words, a partial block, the length.
+// Offsets in the marshaled state of a crypto/md5 hash, which consists of a magic number, four state
+// words, a partial block, and the message length.
 const (
 	wordsOffset  = 4
 	lengthOffset = wordsOffset + 16 + md5.BlockSize
@@ -34,12 +35,12 @@ type scratch struct {
 	data   [lanes]*byte
 }
 
-// write hashes a prefix of each piece into the crypto/md5 hash at the same index, and cuts it off
-// the piece. It uses up at least one piece, except for less than a block. Only whole blocks go
-// through the kernel.
+// write hashes a prefix of each piece into the crypto/md5 hash with the same index, and removes
+// that prefix from the piece. It consumes at least one piece up to less than a block. Only whole
+// blocks are hashed by the SIMD kernel; crypto/md5 handles the rest.
 func (k kernel) write(s *scratch, hashes []hash.Hash, pieces [][]byte) {
 	be := binary.BigEndian
-	var used [lanes]int // the index in hashes of each lane
+	var used [lanes]int // for each lane, its index in hashes
 	count, n := 0, 0
 	for i, h := range hashes {
 		head := len(pieces[i])
@@ -73,7 +74,7 @@ func (k kernel) write(s *scratch, hashes []hash.Hash, pieces [][]byte) {
 			be.PutUint32(state[wordsOffset+4*j:], s.words[j][lane])
 		}
 		be.PutUint64(state[lengthOffset:], be.Uint64(state[lengthOffset:])+uint64(n))
-		_ = hashes[i].(encoding.BinaryUnmarshaler).UnmarshalBinary(state) // correct checks that this works
+		_ = hashes[i].(encoding.BinaryUnmarshaler).UnmarshalBinary(state) // selfTest has verified that this works
 		pieces[i] = pieces[i][n:]
 	}
 }
@@ -83,8 +84,8 @@ func marshalState(h hash.Hash, to *[stateBytes]byte) []byte {
 	return state
 }
 
-// selfTest is a known-answer test. It hashes a different message in each lane, and compares the
-// sums with those of crypto/md5. That also verifies the layout of crypto/md5's state.
+// selfTest is a known-answer test. It hashes a different message in each lane, and reports whether
+// the sums match those of crypto/md5. That also verifies the layout of crypto/md5's state.
 func (k kernel) selfTest() bool {
 	data := make([]byte, 1024)
 	for i := range data {

@@ -1,14 +1,15 @@
 // Package md5lanes computes the MD5 sums of concurrent streams in background goroutines, up to
-// eight streams at once in the lanes of SIMD registers.
+// eight streams in parallel in the lanes of SIMD registers. A Stream is one MD5 computation, and a
+// Scheduler assigns streams to workers; begin with Stream.Feed.
 //
 // Each step of MD5 depends on the previous one, so a single stream cannot use SIMD. Eight streams
-// in lanes take up to half as long again as one stream takes with crypto/md5. Lanes therefore save
+// in lanes take up to 1.5 times as long as one stream takes with crypto/md5. Lanes therefore save
 // CPU time, but slow a stream down if it could have had a core of its own. Two rules follow:
 //
 //   - Each stream gets its own worker, which uses crypto/md5, until half of the cores are hashing.
 //     The other half is needed to receive and store the data. Further streams share workers.
-//   - A stream waits for others to fill the lanes only if its owner says that the result is not
-//     needed yet (Stream.Delay), and only until the owner asks for it.
+//   - A stream waits for others to fill the lanes only if its user does not need the result yet
+//     (Stream.Delay), and only until the user waits for the result.
 package md5lanes
 
 import (
@@ -24,36 +25,38 @@ import (
 const (
 	// stepBytes is how much of each stream a worker hashes before it looks for new streams.
 	stepBytes = 128 << 10
-	// lanesWanted is how many filled lanes end a delay. Further lanes save little for each stream.
+	// lanesWanted is the number of busy streams for each worker at which streams are no longer
+	// delayed. Filling more lanes saves little for each stream.
 	lanesWanted = 4
 )
 
-// bestKernel tests the kernels once.
+// bestKernel returns the fastest kernel that passes its self-test. The tests run only once.
 var bestKernel = sync.OnceValue(func() kernel { return choose(supported(), kernel.selfTest) })
 
-// Stream feeds a hash of crypto/md5 in the background. Not for concurrent use.
+// Stream writes data to a crypto/md5 hash in the background. It is not safe for concurrent use.
 type Stream struct {
 	Hash hash.Hash // must not be used between Feed and Wait
 
-	// Scheduler has the streams with which this one shares workers. If it is nil at the first Feed,
-	// the stream gets one of its own.
+	// Scheduler runs this stream together with others. If it is nil at the first Feed, the stream gets
+	// its own scheduler.
 	Scheduler *Scheduler
 
-	// Delay is how long fed bytes may wait for other streams, because their owner is going to wait
-	// for something else anyway.
+	// Delay is how long fed data may wait for other streams to fill the lanes. Set it if the caller
+	// will be waiting that long for something else anyway.
 	Delay time.Duration
 
-	open   bool      // from the first Feed until Close
+	open   bool      // true from the first Feed until Close
 	pieces []piece   // guarded by Scheduler.mu
-	due    time.Time // when its delay ends; guarded by Scheduler.mu
+	due    time.Time // when the stream's delay ends; guarded by Scheduler.mu
 }
 
 type piece struct {
 	data   []byte
-	hashed chan struct{} // closed when it is hashed; nil: nobody asked
+	hashed chan struct{} // closed when data is hashed; nil unless Mark has created it
 }
 
-// Feed queues p and returns at once. p must not change until Wait or Close has returned.
+// Feed queues p for hashing and returns immediately. p must not be modified until Wait or Close has
+// returned.
 func (s *Stream) Feed(p []byte) {
 	if s.Scheduler == nil {
 		s.Scheduler = NewScheduler()
@@ -61,11 +64,11 @@ func (s *Stream) Feed(p []byte) {
 	s.Scheduler.feed(s, p)
 }
 
-// Wait returns when everything that was fed is hashed.
+// Wait blocks until all data passed to Feed is hashed.
 func (s *Stream) Wait() { s.Mark()() }
 
-// Mark returns a function that waits until everything fed so far is hashed. Any goroutine may call
-// that function, while the stream is fed further.
+// Mark returns a function that waits until all data fed so far is hashed. Any goroutine may call
+// that function, even while more data is being fed.
 func (s *Stream) Mark() (wait func()) {
 	q := s.Scheduler
 	if !s.open {
@@ -94,7 +97,8 @@ func (s *Stream) Mark() (wait func()) {
 	}
 }
 
-// Close waits, and stops other streams from waiting for this one. Feed opens the stream again.
+// Close waits until all data is hashed, and stops other streams from waiting for this one. A later
+// Feed reopens the stream.
 func (s *Stream) Close() {
 	s.Wait()
 	q := s.Scheduler
@@ -107,18 +111,18 @@ func (s *Stream) Close() {
 	}
 }
 
-// Scheduler distributes streams over workers. A worker ends when it finds nothing to do.
+// Scheduler distributes streams over worker goroutines. A worker exits when it has nothing to do.
 type Scheduler struct {
 	kernel kernel
-	cores  int // how many workers run before streams share one
+	cores  int // number of workers that run before streams begin to share them
 
 	mu      sync.Mutex
-	open    int           // streams that may feed more
-	busy    int           // streams that have pieces: in queue, or at a worker
-	queue   []*Stream     // those that no worker has
-	workers int           // goroutines
-	hashing int           // workers that have streams
-	changed chan struct{} // closed to wake the workers that wait; nil: none does
+	open    int           // number of streams that may still feed data
+	busy    int           // number of streams with unhashed data, queued or at a worker
+	queue   []*Stream     // the busy streams that no worker is hashing
+	workers int           // number of worker goroutines
+	hashing int           // number of workers that are hashing
+	changed chan struct{} // closed to wake the waiting workers; nil if none is waiting
 }
 
 // NewScheduler returns a scheduler that uses half of the cores before streams share workers.
@@ -127,7 +131,7 @@ func NewScheduler() *Scheduler {
 	return &Scheduler{kernel: bestKernel(), cores: max(1, cores/2)}
 }
 
-// signal wakes the workers that wait for more streams. The caller holds mu.
+// signal wakes the workers that are waiting for more streams. The caller must hold q.mu.
 func (q *Scheduler) signal() {
 	if q.changed != nil {
 		close(q.changed)
@@ -156,7 +160,8 @@ func (q *Scheduler) feed(s *Stream, p []byte) {
 
 func divideUp(a, b int) int { return (a + b - 1) / b }
 
-// workersWanted is how many workers the busy streams need. The caller holds mu.
+// workersWanted returns the number of workers that the busy streams need. The caller must hold
+// q.mu.
 func (q *Scheduler) workersWanted() int {
 	if q.kernel == scalar {
 		return q.busy
@@ -185,11 +190,12 @@ func (q *Scheduler) work() {
 		}
 	}
 	q.workers--
-	q.signal() // a worker that waits may have to take over
+	q.signal() // a waiting worker may have to take over the queue
 	clear(memory.data[:])
 }
 
-// delay is how long the queue may wait for more streams. The caller holds mu.
+// delay returns how long the queued streams may wait for more streams to fill the lanes. The caller
+// must hold q.mu.
 func (q *Scheduler) delay() time.Duration {
 	if q.kernel == scalar || q.open <= q.cores || q.busy >= min(q.open, lanesWanted*q.cores) {
 		return 0
@@ -197,7 +203,7 @@ func (q *Scheduler) delay() time.Duration {
 	return time.Until(slices.MinFunc(q.queue, func(a, b *Stream) int { return a.due.Compare(b.due) }).due)
 }
 
-// waitForStreams waits at most d for a change. It releases mu meanwhile.
+// waitForStreams waits for a signal, but no longer than d. It releases q.mu while it waits.
 func (q *Scheduler) waitForStreams(d time.Duration) {
 	if q.changed == nil {
 		q.changed = make(chan struct{})
@@ -212,7 +218,8 @@ func (q *Scheduler) waitForStreams(d time.Duration) {
 	q.mu.Lock()
 }
 
-// step hashes some bytes of the first n streams of the queue. It releases mu meanwhile.
+// step hashes up to stepBytes of each of the first n queued streams. It releases q.mu while it
+// hashes.
 func (q *Scheduler) step(memory *scratch, n int) {
 	var (
 		streams [lanes]*Stream

@@ -20,8 +20,9 @@ func randomBytes(n int) []byte {
 	return data
 }
 
-// FuzzKernels compares each kernel of this processor with crypto/md5. Each pair of bytes in cuts is
-// one lane: the length that is hashed beforehand, and the offset of its message in data.
+// FuzzKernels compares each kernel that this processor supports with crypto/md5. Each pair of bytes
+// in cuts describes one lane: the number of bytes that are hashed beforehand, and the offset of the
+// lane's message in data.
 func FuzzKernels(f *testing.F) {
 	f.Add([]byte("abc"), []byte{0, 0, 1, 1})
 	f.Add(randomBytes(128), []byte{0, 0, 63, 0, 64, 1})
@@ -37,7 +38,7 @@ func FuzzKernels(f *testing.F) {
 				want[i].Write(before)
 				want[i].Write(message)
 			}
-			for range 2 * lanes { // two calls finish at least one lane
+			for range 2 * lanes { // every two calls of write finish at least one lane
 				k.write(new(scratch), hashes, pieces)
 			}
 			for i, h := range hashes {
@@ -97,7 +98,8 @@ func TestConcurrentStreams(t *testing.T) {
 	}
 }
 
-// gatedHash blocks in Write, and has no state that a kernel could use.
+// gatedHash is a hash whose Write blocks until all hashes that share the WaitGroup are in Write. It
+// has no MD5 state, so it cannot be used in a SIMD kernel.
 type gatedHash struct {
 	hash.Hash
 	writing *sync.WaitGroup
@@ -109,9 +111,10 @@ func (h gatedHash) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// With enough cores, all streams are in crypto/md5 at the same time, as without lanes.
+// With enough cores, each stream has its own worker, and all call their hash's Write concurrently
+// instead of sharing SIMD lanes.
 func TestStreamsDoNotShareWhileCoresAreFree(t *testing.T) {
-	synctest.Test(t, func(*testing.T) { // which fails if the streams block each other
+	synctest.Test(t, func(*testing.T) { // synctest fails the test if the streams deadlock
 		const cores = 16
 		q := &Scheduler{kernel: avx2, cores: cores}
 		var writing, wg sync.WaitGroup
@@ -152,7 +155,7 @@ func TestDelays(t *testing.T) {
 		require.Zero(t, time.Since(begin), "the owner needs the result")
 
 		require.False(t, hashedAtOnce(b))
-		time.Sleep(b.Delay) // of the bubble
+		time.Sleep(b.Delay) // on synctest's fake clock
 		require.True(t, idle(), "the delay is over")
 
 		b.Delay = 0

@@ -45,7 +45,8 @@ type instructions struct {
 	rotate      func(a vector, bits uint8)
 }
 
-// avx2 uses b as late as possible, because b is the result of the previous step.
+// avx2 implements the two operations with AVX2. It uses the state word b as late as possible,
+// because b is the result of the previous step.
 var avx2 = instructions{
 	addFunction: func(round int, a, b, c, d vector) {
 		switch round {
@@ -141,7 +142,7 @@ func kernel(name string, set instructions, sines operand.Mem) {
 // transpose stores word j of the next block of all eight streams as the vector words[j].
 func transpose(data [lanes]operand.Mem, words operand.Mem) {
 	for j := 0; j < 16; j += 4 {
-		for i := range rows { // four words of stream i, and four of stream i+4
+		for i := range rows { // load four words each of stream i and stream i+4
 			build.VMOVDQU(data[i].Offset(4*j), rows[i].AsX())
 			build.VINSERTI128(operand.U8(1), data[i+4].Offset(4*j), rows[i], rows[i])
 		}
