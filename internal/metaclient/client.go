@@ -16,8 +16,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Coordinator is what the client talks to: coordinator.Coordinator in process, later a gRPC client
-// that finds the leader.
+// Coordinator sends commands and queries to the leader, either in this process or over RPC.
 type Coordinator interface {
 	Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error)
 	Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
@@ -31,37 +30,44 @@ const (
 	layoutRetry        = time.Second // after a failed refresh
 	backoffMin         = 5 * time.Millisecond
 	backoffMax         = 250 * time.Millisecond
-	sessionAttemptsMax = 3 // sessions that one never-proposed command may go through
+	sessionAttemptsMax = 3 // the most sessions in which one command is tried
 )
 
-// Config of a Client; the zero value works.
+// Config configures a Client. The zero value is valid.
 type Config struct {
-	Log         *zap.Logger
-	RetryFor    time.Duration // how long a command or query is tried, within its context; 0: 10 s
-	RenewEvery  time.Duration // 0: 30 min, half of the default epoch
-	LayoutEvery time.Duration // 0: 30 s
-	// OutageCertain is how long there may be no leader before requests are refused at once; 0: 5.5 s,
-	// more than a failover takes.
+	Log *zap.Logger
+	// RetryFor is how long a command or query is retried, unless its context ends first. The default
+	// is 10 s.
+	RetryFor time.Duration
+	// RenewEvery is the interval at which the session is renewed. The default is 30 min, half of the
+	// default epoch.
+	RenewEvery time.Duration
+	// LayoutEvery is the interval at which the layout is refreshed. The default is 30 s.
+	LayoutEvery time.Duration
+	// OutageCertain is how long the cluster may have no leader before requests fail quickly instead of
+	// waiting. The default is 5.5 s, which is longer than a failover takes.
 	OutageCertain time.Duration
-	// MajorityUp says that enough coordinators answer to elect a leader. Then an outage is certain
-	// only after RetryFor: on busy machines an election may need several rounds. nil: never.
+	// MajorityUp, if not nil, reports whether enough coordinators respond to elect a leader. While it
+	// returns true, requests wait for RetryFor instead of OutageCertain, because an election on busy
+	// machines may need several rounds.
 	MajorityUp func() bool
 }
 
-// Client implements the gateway's Metadata. For concurrent use.
+// Client proposes commands and runs queries for a gateway. It implements gateway/metadata.Store,
+// and is safe for concurrent use.
 type Client struct {
 	coord  Coordinator
 	cfg    Config
 	layout atomic.Pointer[layoutAt]
 	outage outage
 
-	unresolved atomic.Int64 // commands that were given up and may still be proposed late
+	unresolved atomic.Int64 // abandoned commands whose delayed attempts are not refused yet
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // the renewing goroutine, and those that settle sessions
+	wg     sync.WaitGroup // the goroutines that run maintain and settle
 
-	mu      sync.Mutex // guards session and opening, and what is added to wg
+	mu      sync.Mutex // guards session, opening, and additions to wg
 	session *session
 	opening chan struct{} // closed when the running attempt to open a session is over
 }
@@ -113,7 +119,8 @@ func setDefault[T comparable](v *T, d T) {
 	}
 }
 
-// Close ends the client and its goroutines. Commands on their way end as unknown.
+// Close stops the client and waits for its goroutines. Commands in flight are no longer retried, so
+// their outcome may remain unknown.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.outage.mu.Lock()
@@ -125,8 +132,9 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// maintain renews the session and the layout. It repeats a failed refresh of the layout without
-// waiting for the next regular one, because writes in an epoch below the horizon are refused.
+// maintain periodically renews the session and refreshes the layout. It repeats a failed refresh
+// without waiting for the next regular one, because writes in an epoch below the horizon are
+// refused.
 func (c *Client) maintain() {
 	renew, layout := time.NewTicker(c.cfg.RenewEvery), time.NewTicker(c.cfg.LayoutEvery)
 	defer renew.Stop()
@@ -158,11 +166,11 @@ func (c *Client) maintain() {
 	}
 }
 
-// Unresolved are the commands whose callers were told that the outcome is not known, until what
-// comes late of them is refused.
+// Unresolved returns the number of commands that failed with errs.IndeterminateResult and whose
+// delayed attempts the coordinators do not refuse yet.
 func (c *Client) Unresolved() int { return int(c.unresolved.Load()) }
 
-// Layout is the cached layout; callers do not change it.
+// Layout returns the cached layout. The caller must not modify it.
 func (c *Client) Layout() *metapb.Layout {
 	if l := c.layout.Load(); l != nil {
 		return l.layout
@@ -170,13 +178,14 @@ func (c *Client) Layout() *metapb.Layout {
 	return nil
 }
 
-// layoutAt is a layout and the index of the state that it was read from.
+// layoutAt is a layout and the Raft index of the state that it was read from.
 type layoutAt struct {
 	layout *metapb.Layout
 	index  uint64
 }
 
-// RefreshLayout reads it anew. Of answers that overtake one another the newest stays.
+// RefreshLayout reads the layout from the leader and caches it. If responses arrive out of order,
+// the newest layout is kept.
 func (c *Client) RefreshLayout(ctx context.Context) error {
 	const op = "metaclient.RefreshLayout"
 	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
@@ -198,13 +207,16 @@ func (c *Client) RefreshLayout(ctx context.Context) error {
 	}
 }
 
-// asker says that this gateway heeds the documents of buckets.
+// asker is sent with each query, and states the format level that this gateway supports.
+// Coordinators use it to keep older gateways from reading buckets whose configuration they would
+// ignore.
 var asker = &metapb.Asker{Level: object.LevelChanges}
 
-// Read answers q linearizably, trying again while no coordinator leads. It notes in q who asks.
+// Read runs the query q linearizably, and retries while there is no leader. It sets q.Asker.
 //
-// If the request is made for a caller whose rules have changed since its gateway read them, they
-// are read anew before the answer is given: whatever is decided by it is decided by rules as new.
+// If ctx has a caller whose permissions have changed since the gateway cached them, Read reloads
+// them before it returns. Any authorization that is based on the result thus uses permissions that
+// are at least as new as the result.
 func (c *Client) Read(ctx context.Context, q *metapb.Query) (_ *metapb.Answer, err error) {
 	ctx, span := tracing.Start(ctx, "metadata.read")
 	defer func() { span.Oneof("minikv.query", q.GetQ()).End(err) }()
@@ -226,7 +238,7 @@ func (c *Client) Read(ctx context.Context, q *metapb.Query) (_ *metapb.Answer, e
 	return a, nil
 }
 
-// readWithRetry tries again while no coordinator leads.
+// readWithRetry runs a query, and retries while there is no leader.
 func (c *Client) readWithRetry(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	a, err := c.read(ctx, q)
 	if err == nil || !worthRetrying(errs.KindOf(err)) {
@@ -241,15 +253,16 @@ func (c *Client) readWithRetry(ctx context.Context, q *metapb.Query) (*metapb.An
 	return nil, errs.WrapKind("metaclient.Read", errs.Unavailable, err)
 }
 
-// worthRetrying kinds say that another attempt may find a leader.
+// worthRetrying reports whether an error of kind k means that another attempt may find a leader.
 func worthRetrying(k errs.Kind) bool {
 	return k == errs.NotLeader || k == errs.NotProposed || k == errs.Unavailable
 }
 
-// backoff waits a little longer each time, with jitter.
+// backoff is an exponential backoff with jitter.
 type backoff struct{ last time.Duration }
 
-// sleep is false when the deadline, ctx or the client's own life ends first.
+// sleep waits for the next backoff interval. It returns false if the interval would pass the
+// deadline, or if ctx or clientCtx ends first.
 func (b *backoff) sleep(ctx, clientCtx context.Context, deadline time.Time) bool {
 	b.last = pace.Backoff{First: backoffMin, Max: backoffMax}.Next(b.last)
 	d := pace.Jitter(b.last)
@@ -268,7 +281,7 @@ func (b *backoff) sleep(ctx, clientCtx context.Context, deadline time.Time) bool
 	}
 }
 
-// currentSession is the open session, opened if there is none.
+// currentSession returns the open session, and opens one if there is none.
 func (c *Client) currentSession(ctx context.Context) (*session, error) {
 	for {
 		c.mu.Lock()
@@ -292,7 +305,8 @@ func (c *Client) currentSession(ctx context.Context) (*session, error) {
 	}
 }
 
-// openSession opens a session. A lost answer costs nothing: the id is opened again, or never used.
+// openSession opens a new session. It is safe to retry after a lost response, because opening the
+// same id twice has no effect and an unused session does no harm.
 func (c *Client) openSession(ctx context.Context) (s *session, err error) {
 	defer func() {
 		c.mu.Lock()
@@ -316,14 +330,15 @@ func (c *Client) openSession(ctx context.Context) (s *session, err error) {
 			break
 		}
 		if !wait.sleep(ctx, c.ctx, c.outage.retryDeadline(deadline, c.cfg.RetryFor)) {
-			// The command that wants the session was not proposed itself.
+			// Only OpenSession may have been proposed, not the command that needs the session.
 			return nil, errs.WrapKind("metaclient.open", errs.Unavailable, err)
 		}
 	}
 	return s, err
 }
 
-// dropSession drops a session that the coordinator does not know.
+// dropSession ends a session that the coordinator no longer knows, so that the next command opens a
+// new one.
 func (c *Client) dropSession(s *session) {
 	s.end()
 	c.mu.Lock()
@@ -333,7 +348,8 @@ func (c *Client) dropSession(s *session) {
 	c.mu.Unlock()
 }
 
-// renew keeps the session alive while no commands do.
+// renew keeps the session from expiring while there are no commands, and replaces it if it has
+// expired.
 func (c *Client) renew(ctx context.Context) error {
 	s, err := c.currentSession(ctx)
 	if err != nil {
@@ -346,8 +362,8 @@ func (c *Client) renew(ctx context.Context) error {
 	return err
 }
 
-// renewAt renews s and has the coordinator refuse all sequences below lowest.
-// errs.UnknownSession: it has ended.
+// renewAt renews s, and makes the coordinator refuse all its sequence numbers below lowest. It
+// returns errs.UnknownSession if the session has ended.
 func (c *Client) renewAt(ctx context.Context, s *session, lowest uint64) error {
 	r, err := c.propose(ctx, &metapb.Command{
 		Session: s.id, LowestOutstanding: lowest, Op: &metapb.Command_RenewSession{RenewSession: &metapb.RenewSession{}},
@@ -359,10 +375,11 @@ func (c *Client) renewAt(ctx context.Context, s *session, lowest uint64) error {
 		c.dropSession(s)
 		return resultError("metaclient.renew", r)
 	}
-	return nil // entering the session renewed it, whatever the answer says besides
+	return nil // the coordinator found the session, which renews it whatever the result
 }
 
-// resultError turns a recorded refusal into an error of its kind.
+// resultError returns the refusal in r as an error of the recorded kind, or nil if the command
+// succeeded.
 func resultError(op string, r *metapb.Result) error {
 	if !r.Failed {
 		return nil
@@ -370,7 +387,7 @@ func resultError(op string, r *metapb.Result) error {
 	return errs.E(op, errs.Kind(r.Kind), "%s", r.Message)
 }
 
-// withSession copies cmd's head for one session; the operation is shared.
+// withSession returns a shallow copy of cmd with the session and the sequence number filled in.
 func withSession(cmd *metapb.Command, s *session, sequence uint64) *metapb.Command {
 	return &metapb.Command{
 		Level: cmd.Level, Session: s.id, Sequence: sequence, LowestOutstanding: s.lowestOutstanding(),

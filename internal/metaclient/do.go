@@ -10,20 +10,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Do proposes a command exactly once and gives its result. A refusal by the state machine is an
-// error of the recorded kind, with the result beside it for what it says of the refusal
-// (failed_op). errs.NotProposed: it surely never takes effect. errs.IndeterminateResult: it may or
-// may not (I3), and is not proposed again (S5).
+// Do proposes a command, with retries that take effect at most once, and returns its result. If the
+// state machine refuses the command, Do returns an error of the recorded kind together with the
+// result, which has details such as failed_op.
 //
-// errs.StaleIAM: the caller may do other things than when it was decided. They are known by then;
-// decide again.
+// errs.NotProposed means that the command will never take effect. errs.IndeterminateResult means
+// that it may or may not take effect (I3); it is not proposed again (S5).
+//
+// errs.StaleIAM means that the caller's permissions have changed since the request was authorized.
+// Do has reloaded them by then, and the request must be authorized again.
 func (c *Client) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	caller := object.CallerOf(ctx)
 	if caller == nil || cmd.GetRaiseLevel() != nil {
 		return c.do(ctx, cmd)
 	}
 	rules := caller.Rules()
-	if cmd.Caller == nil { // else it says by which copy it was decided
+	if cmd.Caller == nil { // otherwise it names the permissions that authorized the command
 		cmd.Caller = rules.Ref()
 	}
 	r, err := c.do(ctx, cmd)
@@ -43,7 +45,8 @@ func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result,
 	if cmd.GetRaiseLevel() != nil {
 		return c.raiseLevel(ctx, cmd)
 	}
-	// Old coordinators see by it that they do not know a number in a field that they know.
+	// The level lets an older coordinator detect an unknown value, such as a checksum algorithm, in a
+	// field that it knows.
 	if level := metapb.SurveyOf(cmd).Level; level >= object.LevelChecksums {
 		cmd.Level = level
 	}
@@ -56,7 +59,7 @@ func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result,
 			return nil, errs.WrapKind(op, errs.NotProposed, err)
 		}
 		if a == nil {
-			continue // the session ended before a sequence was taken
+			continue // the session ended before a sequence number was assigned
 		}
 		r, err := a.run(ctx, deadline)
 		if a.needsNewSession {
@@ -70,9 +73,10 @@ func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result,
 	return nil, errs.E(op, errs.NotProposed, "the session keeps expiring")
 }
 
-// raiseLevel proposes once and without a session: raised twice is raised once, and a sequence that
-// is outstanding for as long as a coordinator does not answer would stop all others (S4). A refusal
-// says nothing of whether somebody leads.
+// raiseLevel proposes a RaiseLevel command once, without a session. The command is idempotent, and
+// it blocks while any coordinator is not responding, so an outstanding sequence number would stall
+// all other commands (S4). It bypasses the outage detection, because its failure does not show
+// whether there is a leader.
 func (c *Client) raiseLevel(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	const op = "metaclient.Do"
 	r, err := c.coord.Propose(ctx, cmd)
@@ -82,17 +86,19 @@ func (c *Client) raiseLevel(ctx context.Context, cmd *metapb.Command) (*metapb.R
 	return r, errs.Wrap(op, resultError(op, r))
 }
 
-// attempt is a command under one session and sequence.
+// attempt holds the state of a command's retries under one session and sequence number.
 type attempt struct {
-	c               *Client
-	s               *session
-	sequence        uint64
-	cmd             *metapb.Command
-	maybeProposed   bool // some proposal of it may have entered a log
-	needsNewSession bool // it surely never took effect and its session is gone: another session may try (S2)
+	c             *Client
+	s             *session
+	sequence      uint64
+	cmd           *metapb.Command
+	maybeProposed bool // one of the proposals may have entered a log
+	// needsNewSession is true if the session has ended and the command certainly did not take effect,
+	// so that it may be tried in another session (S2).
+	needsNewSession bool
 }
 
-// begin takes a sequence; nil when the session ended meanwhile.
+// begin assigns a sequence number to cmd. It returns a nil attempt if the session has ended.
 func (c *Client) begin(ctx context.Context, cmd *metapb.Command) (*attempt, error) {
 	s, err := c.currentSession(ctx)
 	if err != nil {
@@ -109,7 +115,8 @@ func (c *Client) begin(ctx context.Context, cmd *metapb.Command) (*attempt, erro
 	return &attempt{c: c, s: s, sequence: sequence, cmd: cmd}, nil
 }
 
-// run proposes until the outcome is known, the deadline has passed or the caller went away.
+// run proposes the command until its outcome is known, the deadline passes or ctx ends. It then
+// releases the sequence number.
 func (a *attempt) run(ctx context.Context, deadline time.Time) (*metapb.Result, error) {
 	r, err := a.try(ctx, deadline)
 	if errs.Is(err, errs.IndeterminateResult) {
@@ -120,7 +127,8 @@ func (a *attempt) run(ctx context.Context, deadline time.Time) (*metapb.Result, 
 	return r, err
 }
 
-// try returns a recorded result, an error that is sure, or errs.IndeterminateResult.
+// try is the retry loop of run. It returns the recorded result, errs.IndeterminateResult, or
+// another error that guarantees that the command was not proposed.
 func (a *attempt) try(ctx context.Context, deadline time.Time) (*metapb.Result, error) {
 	const op = "metaclient.Do"
 	for wait := (backoff{}); ; {
@@ -150,14 +158,14 @@ func (a *attempt) try(ctx context.Context, deadline time.Time) (*metapb.Result, 
 	}
 }
 
-// isFinalRefusal kinds are given before a command is proposed, and another attempt
-// would fare no better.
+// isFinalRefusal reports whether an error of kind k means that the command was refused before it
+// was proposed, and that a retry would be refused too.
 func isFinalRefusal(k errs.Kind) bool {
 	return k == errs.StorageFull || k == errs.LimitExceeded || k == errs.Invalid || k == errs.Unsupported || k == errs.Outdated
 }
 
-// sessionGone decides about a command whose session has ended. This proposal of it did nothing; an
-// earlier one may have.
+// sessionGone returns the outcome of a command whose session has ended. The latest proposal had no
+// effect, but an earlier one may have been applied.
 func (a *attempt) sessionGone() (*metapb.Result, error) {
 	a.c.dropSession(a.s)
 	if a.maybeProposed {

@@ -1,13 +1,20 @@
-// Package metaclient is the gateways' client of the coordinator: a session with sequence numbers,
-// retries that take effect at most once, and a cached layout.
+// Package metaclient is the gateways' client of the coordinator. It numbers commands within a
+// session, so that a retried command takes effect at most once, and it caches the cluster layout.
+//
+// Client is the main type. Begin with Client.Do in do.go, which proposes commands, and Client.Read
+// in client.go. Reports sends bad replicas to the leader in the background.
 //
 // Invariants:
 //
-//	S1  A command keeps its sequence through all its attempts, so that it takes effect at most once; its sequence counts as
-//	    outstanding while its caller waits. RaiseLevel has none: it may take effect again.
-//	S2  A command is proposed anew, under another session, only when no attempt of it can ever have entered a log.
-//	S3  errs.NotProposed is answered only of such commands, errs.IndeterminateResult of all others whose outcome stays unknown.
-//	S4  At most outstandingMax commands are on their way; further ones wait.
-//	S5  Once its caller was told that nobody knows, a command is not proposed again, and coordinators are told to refuse
-//	    what comes late of it. Only an entry that is in a log by then may still decide.
+//	S1  A command keeps its sequence number through all its attempts, so that it takes effect at
+//	    most once. The number counts as outstanding while the caller waits. RaiseLevel has no
+//	    sequence number, and may take effect more than once.
+//	S2  A command is proposed again in another session only if none of its attempts can have
+//	    entered a log.
+//	S3  errs.NotProposed is returned only if no attempt can have entered a log. Every other command
+//	    whose outcome remains unknown fails with errs.IndeterminateResult.
+//	S4  At most outstandingMax commands are in flight. Further commands wait.
+//	S5  After a command has failed with errs.IndeterminateResult, it is not proposed again, and the
+//	    coordinators are instructed to refuse its delayed attempts. Only an entry that is in a log
+//	    by then can still take effect.
 package metaclient

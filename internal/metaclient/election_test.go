@@ -11,8 +11,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestRequestsWaitForSlowElection: while a majority is up, requests wait longer than a usual
-// failover takes. A minority still refuses them sooner (I14).
+// While a majority of the voters is up, requests wait for longer than a usual failover takes. With
+// only a minority, they fail sooner (I14).
 func TestRequestsWaitForSlowElection(t *testing.T) {
 	for _, majority := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

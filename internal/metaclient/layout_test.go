@@ -9,12 +9,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// layoutFake gives layouts whose answers come when the test says so.
+// layoutFake is a fake coordinator that serves a configurable layout, and can hold back its
+// responses.
 type layoutFake struct {
 	*fake
 	cluster byte
 	index   uint64
-	hold    chan struct{} // nil: answers come at once
+	hold    chan struct{} // if not nil, reads block until it is closed
 }
 
 func (f *layoutFake) Read(_ context.Context, _ *metapb.Query) (*metapb.Answer, error) {
@@ -36,8 +37,9 @@ func (f *layoutFake) set(cluster byte, index uint64, hold chan struct{}) {
 	f.cluster, f.index, f.hold = cluster, index, hold
 }
 
-// TestOlderLayoutDoesNotReplaceNewer when an older answer comes after it: who has just heard that
-// the layout is old would place by it again. A restored cluster's is taken whatever its index.
+// A delayed response with an older layout must not replace a newer one, or the gateway would place
+// blobs by a layout that it knows to be stale. The layout of a restored cluster, which has another
+// id, is accepted whatever its index.
 func TestOlderLayoutDoesNotReplaceNewer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &layoutFake{fake: newFake(), cluster: 1, index: 10}

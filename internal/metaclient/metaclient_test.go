@@ -23,15 +23,15 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// fake is a coordinator with sessions and nothing else: a command is applied by counting its
-// key (a tag command's).
+// fake is a coordinator that implements only sessions. It applies a PutTags command by incrementing
+// a counter for the command's key.
 type fake struct {
 	mu       sync.Mutex
 	sessions map[string]*fakeSession
 	applied  map[string]int
 	opened   int
 	index    uint64
-	// before and after may fail an attempt that is not, or that is, in the log.
+	// before and after, if not nil, can fail a proposal before or after it is applied.
 	before func(c *metapb.Command) error
 	after  func(c *metapb.Command) error
 }
@@ -136,8 +136,8 @@ func connect(t testing.TB, f Coordinator, cfg Config) *Client {
 func indeterminate() error { return errs.E("test", errs.IndeterminateResult, "who knows") }
 func notProposed() error   { return errs.E("test", errs.NotProposed, "not now") }
 
-// TestEveryCommandTakesEffectOnce, however attempts are lost, before or after they
-// take effect (I3, S1).
+// Every command takes effect exactly once, whether attempts are lost before or after they are
+// applied (I3, S1).
 func TestEveryCommandTakesEffectOnce(t *testing.T) {
 	f := newFake()
 	lossy := func(errors ...func() error) func(*metapb.Command) error {
@@ -169,7 +169,7 @@ func TestEveryCommandTakesEffectOnce(t *testing.T) {
 	}
 }
 
-// TestRefusalsAreErrors with the recorded kind and message, and the result beside.
+// A refusal is returned as an error with the recorded kind and message, together with the result.
 func TestRefusalsAreErrors(t *testing.T) {
 	c := connect(t, newFake(), Config{})
 	defer c.Close()
@@ -181,8 +181,8 @@ func TestRefusalsAreErrors(t *testing.T) {
 	}
 }
 
-// TestAnEndedSessionIsReplaced when the command surely was not applied, and not when it may have
-// been (S2, I3).
+// When a session has ended, a command is retried in a new session only if it certainly was not
+// applied (S2, I3).
 func TestAnEndedSessionIsReplaced(t *testing.T) {
 	f := newFake()
 	c := connect(t, f, Config{})
@@ -196,7 +196,7 @@ func TestAnEndedSessionIsReplaced(t *testing.T) {
 			return nil
 		}
 		f.fail(nil, nil)
-		f.endAll() // the answer is lost and the session ends
+		f.endAll() // the response is lost, and the session ends
 		return indeterminate()
 	}
 	_, err := c.Do(t.Context(), tags("second"))
@@ -208,7 +208,8 @@ func TestAnEndedSessionIsReplaced(t *testing.T) {
 	}
 }
 
-// TestDoDistinguishesNotProposedFromIndeterminate (S3), and gives its sequence back.
+// Do returns errs.NotProposed only if the command certainly was not proposed (S3). It releases the
+// sequence number after every kind of failure.
 func TestDoDistinguishesNotProposedFromIndeterminate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -246,7 +247,8 @@ func TestDoDistinguishesNotProposedFromIndeterminate(t *testing.T) {
 	})
 }
 
-// TestOutstandingCommandsAreBounded (S4): the one too many waits for the lowest.
+// A command beyond outstandingMax waits until the command with the lowest sequence number has
+// finished (S4).
 func TestOutstandingCommandsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -287,8 +289,8 @@ func TestOutstandingCommandsAreBounded(t *testing.T) {
 	})
 }
 
-// TestRaiseLevelDoesNotBlockOtherCommands: it is refused for as long as a coordinator is away or of
-// an older program, and meanwhile more commands pass than may be outstanding.
+// RaiseLevel fails while a coordinator is down or runs an older release. While it is pending, more
+// than outstandingMax other commands must be able to complete.
 func TestRaiseLevelDoesNotBlockOtherCommands(t *testing.T) {
 	for name, no := range map[string]func() error{"older": notProposed, "away": indeterminate} {
 		t.Run(name, func(t *testing.T) {
@@ -325,7 +327,8 @@ func TestRaiseLevelDoesNotBlockOtherCommands(t *testing.T) {
 	}
 }
 
-// TestSessionAndLayoutAreRenewed.
+// The client renews its session and refreshes the layout at the configured intervals, and replaces
+// a session that has ended.
 func TestSessionAndLayoutAreRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -403,7 +406,7 @@ func TestTheLayoutIsReadSoonAfterAnOutage(t *testing.T) {
 	})
 }
 
-// TestReadsAreRetried while no one leads, and end as unavailable.
+// Reads are retried while there is no leader, and finally fail with errs.Unavailable.
 func TestReadsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &flakyReads{fake: newFake()}
@@ -432,7 +435,8 @@ func (f *flakyReads) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer,
 	return f.fake.Read(ctx, q)
 }
 
-// TestSequencesAreReleasedInAnyOrder against a naive oracle.
+// The session's lowest outstanding sequence number matches a simple model, in whichever order the
+// numbers are released.
 func TestSequencesAreReleasedInAnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSession()

@@ -12,31 +12,31 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A coordinator that dies is replaced within 5 s, and what arrives meanwhile waits: a client sees a
-// pause. When nobody has led for longer than that, no one will soon; then a request is tried for a
-// moment only, so that clients hear "unavailable" at once and turn elsewhere.
+// A leader that dies is replaced within 5 s. Requests that arrive in that time wait, so clients see
+// only a pause. If there has been no leader for longer, a quick recovery is unlikely. Requests are
+// then retried only briefly, so that clients get an error quickly and can try another gateway.
 const (
 	outageCertainDefault = 5500 * time.Millisecond
-	outageTry            = 250 * time.Millisecond // what a request is still tried for
+	outageTry            = 250 * time.Millisecond // how long a request is retried during a long outage
 	outageProbeEvery     = 250 * time.Millisecond
 	outageProbeMax       = 2 * time.Second
 )
 
-// outage knows since when no coordinator has answered. While there is one, a goroutine asks again
-// and again, so that its end is seen whether or not requests come.
+// outage tracks since when no leader has responded. During an outage, a goroutine probes the
+// coordinators, so that its end is noticed even without requests.
 type outage struct {
 	failoverWait func() time.Duration
 	log          *zap.Logger
 	probe        func(ctx context.Context) error
 	ctx          context.Context
 
-	base         time.Time    // of answer
-	lastResponse atomic.Int64 // when a coordinator last answered, in nanoseconds after base
-	down         atomic.Bool  // since is not zero
+	base         time.Time    // the origin of lastResponse
+	lastResponse atomic.Int64 // time of the leader's last response, in nanoseconds after base
+	down         atomic.Bool  // true while since is not zero; readable without mu
 
-	mu       sync.Mutex // guards what follows, and the end of life
-	since    time.Time  // zero: none
-	watching bool       // one goroutine does
+	mu       sync.Mutex // guards the fields below, and is held while ctx is canceled
+	since    time.Time  // start of the current outage, or zero if there is none
+	watching bool       // the watch goroutine is running
 	wg       sync.WaitGroup
 }
 
@@ -48,8 +48,8 @@ func (c *Client) outageCertain() time.Duration {
 	return c.cfg.OutageCertain
 }
 
-// record takes the outcome of an attempt that began at a time; err is nil when a coordinator
-// answered, whatever it said.
+// record notes the outcome of an attempt that started at began. err must be nil if the leader
+// responded, even with an error.
 func (o *outage) record(began time.Time, err error) {
 	if err == nil {
 		o.lastResponse.Store(int64(time.Since(o.base)))
@@ -70,7 +70,8 @@ func (o *outage) record(began time.Time, err error) {
 	if !o.since.IsZero() || o.ctx.Err() != nil {
 		return
 	}
-	// The attempt may have hung at one that is dead while others were answered.
+	// The attempt may have hung on a dead coordinator while other attempts succeeded. The outage
+	// cannot have begun before the last response.
 	if last := o.base.Add(time.Duration(o.lastResponse.Load())); last.After(began) {
 		began = last
 	}
@@ -82,9 +83,9 @@ func (o *outage) record(began time.Time, err error) {
 	}
 }
 
-// watch asks until someone has answered.
+// watch probes the coordinators until the outage is over, and logs a warning for a long outage.
 func (o *outage) watch() {
-	var logged time.Time // the outage that was told of
+	var logged time.Time // start of the outage for which a warning was logged
 	t := time.NewTicker(outageProbeEvery)
 	defer t.Stop()
 	for {
@@ -93,7 +94,7 @@ func (o *outage) watch() {
 		case <-o.ctx.Done():
 			return
 		}
-		if o.stopWatchingIfOver() { // a request saw it first
+		if o.stopWatchingIfOver() { // a probe or a request has reached the leader
 			return
 		}
 		ctx, cancel := context.WithTimeout(o.ctx, outageProbeMax)
@@ -113,7 +114,8 @@ func (o *outage) watch() {
 	}
 }
 
-// stopWatchingIfOver says that there is no outage, and that who watched does so no longer.
+// stopWatchingIfOver reports whether the outage is over. If so, it clears o.watching, and the watch
+// goroutine must return.
 func (o *outage) stopWatchingIfOver() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -121,7 +123,8 @@ func (o *outage) stopWatchingIfOver() bool {
 	return !o.watching
 }
 
-// confirmedSince is since when there is an outage that no failover explains; zero: there is none.
+// confirmedSince returns the start of the current outage if it has lasted longer than a failover,
+// and the zero time otherwise.
 func (o *outage) confirmedSince() time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -131,7 +134,9 @@ func (o *outage) confirmedSince() time.Time {
 	return o.since
 }
 
-// retryDeadline is when a request gives up: at latest, which is so long after it came, or sooner.
+// retryDeadline returns when a request stops retrying. latest is its normal deadline, retryFor
+// after its arrival. During an outage, the request stops once the outage is longer than a failover,
+// but no earlier than outageTry after its arrival and no later than latest.
 func (o *outage) retryDeadline(latest time.Time, retryFor time.Duration) time.Time {
 	o.mu.Lock()
 	since := o.since
@@ -149,12 +154,12 @@ func (o *outage) retryDeadline(latest time.Time, retryFor time.Duration) time.Ti
 	return end
 }
 
-// indicatesOutage kinds say that nobody who decides has answered.
+// indicatesOutage reports whether an error of kind k means that no leader has responded.
 func indicatesOutage(k errs.Kind) bool {
 	return worthRetrying(k) || k == errs.IndeterminateResult || k == errs.Timeout
 }
 
-// read and propose are the coordinator's, watched.
+// read calls the coordinator's Read, and records the outcome for the outage detection.
 func (c *Client) read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	began := time.Now()
 	a, err := c.coord.Read(ctx, q)
@@ -162,6 +167,7 @@ func (c *Client) read(ctx context.Context, q *metapb.Query) (*metapb.Answer, err
 	return a, err
 }
 
+// propose calls the coordinator's Propose, and records the outcome for the outage detection.
 func (c *Client) propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	began := time.Now()
 	r, err := c.coord.Propose(ctx, cmd)
@@ -173,7 +179,7 @@ func (c *Client) recordAttempt(ctx context.Context, began time.Time, err error) 
 	switch {
 	case err == nil:
 		c.outage.record(began, nil)
-	case ctx.Err() != nil || errs.Is(err, errs.Canceled): // a caller who gave up says nothing of the coordinators
+	case ctx.Err() != nil || errs.Is(err, errs.Canceled): // a caller that gave up is no evidence either way
 	case !indicatesOutage(errs.KindOf(err)):
 		c.outage.record(began, nil)
 	default:

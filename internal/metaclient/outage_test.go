@@ -18,7 +18,8 @@ func readLayout(c *Client, t *testing.T) error {
 	return err
 }
 
-// failingFake is a fake whose reads can fail too.
+// failingFake is a fake coordinator whose reads and proposals fail with the error that down
+// returns.
 type failingFake struct {
 	*fake
 	down func() error
@@ -38,8 +39,8 @@ func (r *failingFake) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer
 	return r.fake.Read(ctx, q)
 }
 
-// TestRequestsWaitThroughFailover: requests that arrive while no one leads wait, and none fails,
-// for as long as a failover may take.
+// Requests that arrive while there is no leader wait for as long as a failover may take, and then
+// succeed.
 func TestRequestsWaitThroughFailover(t *testing.T) {
 	for _, kind := range []errs.Kind{errs.NotLeader, errs.NotProposed, errs.Unavailable} {
 		synctest.Test(t, func(t *testing.T) {
@@ -52,7 +53,7 @@ func TestRequestsWaitThroughFailover(t *testing.T) {
 			}}
 			c := connect(t, f, Config{})
 			defer c.Close()
-			for range 3 { // each outage is a new one
+			for range 3 { // each outage is timed separately
 				back.Store(time.Now().Add(5 * time.Second).UnixNano())
 				began := time.Now()
 				if _, err := c.Do(t.Context(), tags("k")); err != nil {
@@ -68,8 +69,9 @@ func TestRequestsWaitThroughFailover(t *testing.T) {
 	}
 }
 
-// TestRequestsFailFastDuringLongOutage: the first requests give up when it is certain, later ones
-// at once, and all is well again when someone leads, even if no request came meanwhile.
+// During a long outage, the first requests fail once it is longer than a failover, and later ones
+// fail quickly. The client recovers when there is a leader again, even if no request arrives in
+// between.
 func TestRequestsFailFastDuringLongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
@@ -94,7 +96,7 @@ func TestRequestsFailFastDuringLongOutage(t *testing.T) {
 			t.Fatalf("%v after %v", err, took)
 		}
 		for range 10 {
-			time.Sleep(10 * time.Second) // of the bubble
+			time.Sleep(10 * time.Second) // fake time
 			for _, do := range []func() error{read, write} {
 				took, err := timed(do)
 				if err == nil || took > 300*time.Millisecond {
@@ -108,7 +110,8 @@ func TestRequestsFailFastDuringLongOutage(t *testing.T) {
 				t.Fatalf("%v after %v", err, took)
 			}
 		}
-		// The end of an outage is seen without requests: the next one is a pause again.
+		// The probe notices the end of an outage without requests, so requests wait through the next
+		// short outage.
 		down.Store(true)
 		_, _ = timed(read)
 		down.Store(false)
@@ -119,14 +122,14 @@ func TestRequestsFailFastDuringLongOutage(t *testing.T) {
 	})
 }
 
-// TestOutageStartsAfterLastResponse: an attempt that hung at a dead coordinator while others
-// were answered says nothing of the time before those answers.
+// If an attempt hangs on a dead coordinator while other attempts succeed, the outage is timed from
+// the last success, not from the start of the hung attempt.
 func TestOutageStartsAfterLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down, hangs atomic.Bool
 		f := &failingFake{newFake(), func() error {
 			if hangs.CompareAndSwap(true, false) {
-				time.Sleep(8 * time.Second) // of the bubble
+				time.Sleep(8 * time.Second) // fake time
 				return errs.E("test", errs.Unavailable, "it does not answer")
 			}
 			if down.Load() {
@@ -143,14 +146,14 @@ func TestOutageStartsAfterLastResponse(t *testing.T) {
 		must(t, readLayout(c, t))
 		down.Store(true)
 		time.AfterFunc(4*time.Second, func() { down.Store(false) })
-		time.Sleep(10 * time.Millisecond) // the slow one has failed
+		time.Sleep(10 * time.Millisecond) // the hung attempt has failed by now
 		_, err := c.Do(t.Context(), tags("k"))
-		must(t, err) // a pause
+		must(t, err) // the write waits through the short outage
 		<-slow
 	})
 }
 
-// TestCanceledRequestDoesNotEndOutage: that a caller went away is no answer of a coordinator.
+// A request that its caller cancels does not count as a response of the leader.
 func TestCanceledRequestDoesNotEndOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
@@ -165,7 +168,7 @@ func TestCanceledRequestDoesNotEndOutage(t *testing.T) {
 		defer c.Close()
 		down.Store(true)
 		_ = readLayout(c, t)
-		time.Sleep(10 * time.Second) // of the bubble
+		time.Sleep(10 * time.Second) // fake time
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(100*time.Millisecond, cancel)
 		hang.next.Store(true)
@@ -180,7 +183,8 @@ func TestCanceledRequestDoesNotEndOutage(t *testing.T) {
 	})
 }
 
-// hangingFake is a coordinator whose next read ends with its context.
+// hangingFake is a fake coordinator. Once next is set, its reads block until their context ends,
+// except for layout and stats queries.
 type hangingFake struct {
 	*failingFake
 	next atomic.Bool
@@ -194,7 +198,7 @@ func (f *hangingFake) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer
 	return f.failingFake.Read(ctx, q)
 }
 
-// TestOutagesUseOneProbeGoroutine, however often they begin and end.
+// At most one probe runs at a time, however often outages begin and end.
 func TestOutagesUseOneProbeGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var probes, most atomic.Int64
@@ -207,7 +211,7 @@ func TestOutagesUseOneProbeGoroutine(t *testing.T) {
 		}
 		for range 1000 {
 			o.record(time.Now(), errs.E("test", errs.NotLeader, "no leader"))
-			time.Sleep(5 * time.Millisecond) // of the bubble
+			time.Sleep(5 * time.Millisecond) // fake time
 			o.record(time.Now(), nil)
 		}
 		o.wg.Wait()

@@ -13,23 +13,24 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Reporter takes what was found wrong with replicas to the leader.
+// Reporter sends reports of missing or damaged replicas to the leader.
 type Reporter interface {
 	Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error)
 }
 
-// Bounds of reports. What does not fit is dropped: the next read of the blob tells of it again.
+// Limits of Reports. Reports beyond a limit are dropped, which is safe because the next read of the
+// blob reports the replica again.
 const (
-	reportsMax     = 1024 // waiting
-	reportedMax    = 8192 // remembered
+	reportsMax     = 1024 // replicas that wait to be reported
+	reportedMax    = 8192 // replicas that are remembered as reported
 	reportInterval = time.Minute
-	reportLinger   = 200 * time.Millisecond // for company
+	reportLinger   = 200 * time.Millisecond // wait for further replicas to send in the same call
 	reportTimeout  = 10 * time.Second
 	reportRetryMax = 3
 )
 
-// Reports tells the leader of replicas that gave a reader damaged bytes or none, each at most once
-// a minute, in the background. One goroutine, ended by Close.
+// Reports notifies the leader of replicas that a reader found damaged or missing. It reports each
+// replica at most once a minute, from a background goroutine that Close stops.
 type Reports struct {
 	to   Reporter
 	log  *zap.Logger
@@ -37,7 +38,7 @@ type Reports struct {
 	stop context.CancelFunc
 	done chan struct{}
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	waiting    []*coordpb.Suspect
 	reportedAt map[suspect]time.Time
 }
@@ -47,7 +48,7 @@ type suspect struct {
 	volume uint32
 }
 
-// NewReports makes one; Close it.
+// NewReports returns a Reports that sends to the given Reporter. The caller must close it.
 func NewReports(to Reporter, log *zap.Logger) *Reports {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Reports{to: to, log: log, wake: make(chan struct{}, 1), stop: cancel, done: make(chan struct{}), reportedAt: map[suspect]time.Time{}}
@@ -55,8 +56,8 @@ func NewReports(to Reporter, log *zap.Logger) *Reports {
 	return r
 }
 
-// Bad tells of a replica that failed with err; only errs.Corrupt and errs.BlobMissing are the
-// replica's fault, others are left out. It never blocks.
+// Bad queues a report that reading blob from volume failed with err. It ignores errors other than
+// errs.Corrupt and errs.BlobMissing, because they do not indicate a bad replica. It never blocks.
 func (r *Reports) Bad(volume uint32, blob object.BlobID, err error) {
 	damaged := errs.Is(err, errs.Corrupt)
 	if !damaged && !errs.Is(err, errs.BlobMissing) {
@@ -81,7 +82,8 @@ func (r *Reports) Bad(volume uint32, blob object.BlobID, err error) {
 	}
 }
 
-// prune makes room: what is old goes, and if nothing is, all.
+// prune removes the expired entries of r.reportedAt, or all entries if that frees no room. The
+// caller must hold r.mu.
 func (r *Reports) prune(now time.Time) {
 	for s, at := range r.reportedAt {
 		if now.Sub(at) >= reportInterval {
@@ -118,17 +120,18 @@ func (r *Reports) run(ctx context.Context) {
 	}
 }
 
-// Flush sends what waits at once, so that a status shows what the last read has found.
+// Flush sends the queued reports immediately, so that a status request shows what the last read has
+// found.
 func (r *Reports) Flush(ctx context.Context) {
 	r.mu.Lock()
-	batch := slices.Clone(r.waiting) // they stay: a report may fail, and may be repeated
+	batch := slices.Clone(r.waiting) // keep them queued, since this call may fail and repeats are harmless
 	r.mu.Unlock()
 	if len(batch) > 0 {
 		_, _ = r.to.Report(ctx, &coordpb.ReportRequest{Suspects: batch})
 	}
 }
 
-// send tries some times; what the leader then has not heard is dropped.
+// send reports a batch to the leader, and drops the batch after reportRetryMax failed attempts.
 func (r *Reports) send(ctx context.Context, batch []*coordpb.Suspect) {
 	for attempt, wait := 1, (backoff{}); ; attempt++ {
 		call, cancel := context.WithTimeout(ctx, reportTimeout)
@@ -144,7 +147,7 @@ func (r *Reports) send(ctx context.Context, batch []*coordpb.Suspect) {
 	}
 }
 
-// Close ends the goroutine; what waits is dropped.
+// Close stops the background goroutine. Queued reports are dropped.
 func (r *Reports) Close() {
 	r.stop()
 	<-r.done

@@ -21,8 +21,8 @@ func (f reportFunc) Report(_ context.Context, r *coordpb.ReportRequest) (*coordp
 	return &coordpb.ReportReply{}, f(r)
 }
 
-// TestReports: only the replica's own faults, once a minute, together, tried again while there is
-// no leader, and never more than fit.
+// Reports sends only damaged and missing replicas, in batches, and each at most once a minute. It
+// retries while there is no leader, and keeps its queue and its history within their limits.
 func TestReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls, got, damaged, fail int

@@ -8,22 +8,23 @@ import (
 	"minikv/internal/errs"
 )
 
-// outstandingMax bounds the sequences between the lowest outstanding and the newest of a session;
-// the state machine refuses more.
+// outstandingMax limits the distance between a session's lowest outstanding sequence number and its
+// newest. The state machine refuses commands beyond it.
 const outstandingMax = 4096
 
-// session numbers commands. A client has one at a time; an ended one lives on until its last
-// command is answered.
+// session assigns sequence numbers to commands. A Client has one current session. An ended session
+// remains in use until its last command has returned.
 type session struct {
 	id []byte // 16 random bytes
 
-	mu        sync.Mutex // guards what follows
-	next      uint64     // the next sequence
-	lowest    uint64     // the lowest outstanding sequence; next when none is
+	mu     sync.Mutex // guards the fields below
+	next   uint64     // the next sequence number to assign
+	lowest uint64     // the lowest outstanding sequence number, or next if there is none
+	// done holds the released sequence numbers above lowest.
 	done      map[uint64]bool
-	freed     chan struct{} // closed when lowest moves
+	freed     chan struct{} // closed and replaced when lowest advances
 	abandoned abandonedCommands
-	ended     bool // unknown to the coordinator
+	ended     bool // the coordinator no longer knows the session
 	endedCh   chan struct{}
 }
 
@@ -33,8 +34,8 @@ func newSession() *session {
 	return s
 }
 
-// acquire takes the next sequence, waiting while too many are outstanding. ok is false when
-// the session has ended.
+// acquire returns the next sequence number, and waits while too many are outstanding. ok is false
+// if the session has ended.
 func (s *session) acquire(ctx context.Context) (sequence uint64, ok bool, err error) {
 	for {
 		s.mu.Lock()
@@ -59,7 +60,7 @@ func (s *session) acquire(ctx context.Context) (sequence uint64, ok bool, err er
 	}
 }
 
-// release says that a sequence will not be proposed again.
+// release records that no command with this sequence number will be proposed again.
 func (s *session) release(sequence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +77,8 @@ func (s *session) release(sequence uint64) {
 	s.freed = make(chan struct{})
 }
 
-// lowestOutstanding goes with every attempt: the coordinator forgets results below it.
+// lowestOutstanding returns the lowest sequence number that is still in use. It is sent with every
+// command, so that the coordinator can discard the results below it.
 func (s *session) lowestOutstanding() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

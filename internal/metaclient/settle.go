@@ -6,17 +6,18 @@ import (
 	"minikv/internal/errs"
 )
 
-// abandonedCommands are the commands of a session that were given up: their callers were told that
-// nobody knows. They are never proposed again. An attempt may still be on its way to a coordinator,
-// so the coordinators are told to refuse their sequences; what is in a log by then decides for
-// itself.
+// abandonedCommands tracks the commands of a session that failed with errs.IndeterminateResult.
+// They are never proposed again, but an attempt may still be in flight, so the client makes the
+// coordinators refuse their sequence numbers. An attempt that is in a log by then can still take
+// effect.
 type abandonedCommands struct {
 	commands int
-	highest  uint64 // of their sequences
-	settling bool   // one goroutine does
+	highest  uint64 // the highest sequence number of an abandoned command
+	settling bool   // a goroutine is running Client.settle
 }
 
-// giveUp ends a command whose outcome is not known.
+// giveUp abandons a command whose outcome is unknown, and starts a goroutine that settles the
+// session if none is running.
 func (c *Client) giveUp(s *session, sequence uint64) {
 	s.release(sequence)
 	c.mu.Lock()
@@ -30,8 +31,9 @@ func (c *Client) giveUp(s *session, sequence uint64) {
 	}
 }
 
-// settle renews the session until a coordinator refuses whatever was given up in it. The sequences
-// below must have ended, which takes no longer than a command is tried for.
+// settle renews the session, which makes the coordinators refuse the sequence numbers of its
+// abandoned commands. It first waits for all commands with lower numbers to finish, which takes no
+// longer than Config.RetryFor.
 func (c *Client) settle(s *session) {
 	for wait := (backoff{}); ; {
 		commands, lowest, passed := s.abandonedState()
@@ -45,7 +47,7 @@ func (c *Client) settle(s *session) {
 			}
 		}
 		err := c.renewAt(c.ctx, s, lowest)
-		if err == nil || errs.Is(err, errs.UnknownSession) { // an ended session takes nothing
+		if err == nil || errs.Is(err, errs.UnknownSession) { // an ended session refuses all commands
 			c.unresolved.Add(-int64(commands))
 			if s.markSettled(commands) {
 				return
@@ -59,7 +61,8 @@ func (c *Client) settle(s *session) {
 	}
 }
 
-// addAbandoned notes a sequence that was given up; true: no goroutine settles them yet.
+// addAbandoned records an abandoned sequence number. It reports whether the caller must start
+// Client.settle.
 func (s *session) addAbandoned(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,8 +73,9 @@ func (s *session) addAbandoned(sequence uint64) bool {
 	return first
 }
 
-// abandonedState are the commands that were given up, and the lowest outstanding sequence; passed
-// is not nil while that is not above theirs, and closed when it moves.
+// abandonedState returns the number of abandoned commands and the lowest outstanding sequence
+// number. If that number is not yet above all abandoned ones, passed is a channel that is closed
+// when it advances. Otherwise, passed is nil.
 func (s *session) abandonedState() (commands int, lowest uint64, passed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +85,8 @@ func (s *session) abandonedState() (commands int, lowest uint64, passed <-chan s
 	return s.abandoned.commands, s.lowest, passed
 }
 
-// markSettled takes commands out of doubt; true: there are no others, and the goroutine ends.
+// markSettled subtracts commands from the count of abandoned commands. It returns true if none
+// remain, and Client.settle must then return.
 func (s *session) markSettled(commands int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
