@@ -124,7 +124,7 @@ func TestFilesArePrivateAndNeverOverwritten(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, p.Cert, b)
 
-	// A certificate that is in the way leaves no lone key.
+	// If the certificate file already exists, SaveNode leaves no key file behind.
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "n2.crt"), nil, 0o600))
 	require.True(t, errs.Is(SaveNode(dir, "n2", p), errs.Conflict))
 	require.NoFileExists(t, filepath.Join(dir, "n2.key"))

@@ -12,18 +12,20 @@ import (
 	"minikv/internal/saved"
 )
 
-// expiryWarning is how long before its end a certificate is worth a word. Those of short life are
-// renewed late, by programs: they are in their last quarter.
+// expiryWarning is how long before a certificate expires that warnings begin. For a short-lived
+// certificate, which is typically renewed late and automatically, they begin only in the last
+// quarter of its lifetime.
 const expiryWarning = 30 * 24 * time.Hour
 
-// Expiry is when the certificate of a file ends, and from when on that is worth a word.
+// Expiry describes when the certificate in a file expires. Warnings about it should begin at Soon.
 type Expiry struct {
 	File     string
 	NotAfter time.Time
 	Soon     time.Time
 }
 
-// ServerExpiry is that of a pair of files that clients are shown.
+// ServerExpiry returns the Expiry of a certificate that a server presents to its clients. cert and
+// key are file names.
 func ServerExpiry(cert, key string) (Expiry, error) {
 	leaf, err := leafOf(cert, key)
 	if err != nil {
@@ -32,8 +34,8 @@ func ServerExpiry(cert, key string) (Expiry, error) {
 	return expiry(cert, leaf), nil
 }
 
-// NodeExpiries are those of a node's files in the folder of a cluster: its own certificate, and the
-// authority's that signed it.
+// NodeExpiries returns the Expiry of a node's certificate in the cluster's certificate directory,
+// followed by that of the CA certificate that signed it, if ca.crt contains one.
 func NodeExpiries(dir, node string) ([]Expiry, error) {
 	cert, key := NodeFiles(dir, node)
 	leaf, err := leafOf(cert, key)
@@ -65,8 +67,8 @@ func leafOf(cert, key string) (*x509.Certificate, error) {
 	return pair.Leaf, errs.WrapKind("certs.leafOf", errs.Invalid, err)
 }
 
-// findSigner is the certificate that signed leaf and lives longest; while an authority is replaced,
-// the file holds the old one too.
+// findSigner returns the longest-lived certificate in the PEM bundle that signed leaf, or nil.
+// While a CA is being replaced, the bundle holds both the old and the new one.
 func findSigner(bundle []byte, leaf *x509.Certificate) (best *x509.Certificate) {
 	for {
 		var b *pem.Block
@@ -80,7 +82,7 @@ func findSigner(bundle []byte, leaf *x509.Certificate) (best *x509.Certificate) 
 	}
 }
 
-// Left is a time for people: "12 days", "5 hours", "3 minutes".
+// Left formats a remaining time for messages, such as "12 days", "5 hours" or "3 minutes".
 func Left(d time.Duration) string {
 	for _, unit := range []struct {
 		name   string

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// While an authority is replaced, its file holds both; the one that signed the node's certificate
-// counts.
+// While a CA is being replaced, ca.crt holds both certificates. NodeExpiries must report the one
+// that signed the node's certificate.
 func TestNodeExpiriesUseSigningCA(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	old, err := NewCA("old", now, time.Hour)

@@ -12,7 +12,7 @@ import (
 	"minikv/internal/saved"
 )
 
-// Files of a certificate folder. All are readable by their owner only.
+// The names of the files in a certificate directory. All are readable only by their owner.
 const (
 	CACertFile = "ca.crt"
 	CAKeyFile  = "ca.key" // stays with the operator; nodes do not need it
@@ -20,13 +20,13 @@ const (
 	keySuffix  = ".key"
 )
 
-// SaveCA writes ca.crt and ca.key into the folder, which it makes. Existing files are
-// kept: errs.Conflict.
+// SaveCA writes ca.crt and ca.key to dir, which it creates if necessary. It returns errs.Conflict
+// instead of overwriting a file.
 func SaveCA(dir string, ca *CA) error {
 	return save("certs.SaveCA", dir, CACertFile, CAKeyFile, ca.Pair())
 }
 
-// LoadCA reads what SaveCA wrote.
+// LoadCA reads the CA that SaveCA wrote to dir.
 func LoadCA(dir string) (*CA, error) {
 	const op = "certs.LoadCA"
 	var p Pair
@@ -40,7 +40,8 @@ func LoadCA(dir string) (*CA, error) {
 	return ParseCA(p)
 }
 
-// LoadPair is tls.LoadX509KeyPair, also for files that an editor saved with a byte-order mark.
+// LoadPair is like tls.LoadX509KeyPair, but also accepts files that an editor saved with a
+// byte-order mark.
 func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := os.ReadFile(certFile)
 	if err != nil {
@@ -53,8 +54,8 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(saved.Text(cert), saved.Text(key))
 }
 
-// SaveNode writes <node>.crt and <node>.key into the folder. Existing files are kept:
-// errs.Conflict.
+// SaveNode writes <node>.crt and <node>.key to dir. It returns errs.Conflict instead of overwriting
+// a file.
 func SaveNode(dir, node string, p Pair) error {
 	const op = "certs.SaveNode"
 	if err := CheckNode(node); err != nil {
@@ -66,15 +67,15 @@ func SaveNode(dir, node string, p Pair) error {
 	return save(op, dir, node+certSuffix, node+keySuffix, p)
 }
 
-// RenewNode puts a pair in the place of the node's files. A running node takes the new ones by
-// itself.
+// RenewNode replaces the node's certificate and key in dir with p. A running node reloads them
+// automatically.
 func RenewNode(dir, node string, p Pair) error {
 	const op = "certs.RenewNode"
 	cert, key := NodeFiles(dir, node)
 	for _, f := range []struct {
 		name  string
 		bytes []byte
-	}{{key, p.Key}, {cert, p.Cert}} { // a pair that does not match yet leaves the old one in force
+	}{{key, p.Key}, {cert, p.Cert}} { // a node keeps its old pair until both files match
 		tmp := f.name + ".new"
 		if err := os.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return errs.Wrap(op, err)
@@ -89,17 +90,18 @@ func RenewNode(dir, node string, p Pair) error {
 	return nil
 }
 
-// LoadNode reads a node's certificate, to make another like it.
+// LoadNode reads a node's certificate from dir, as a template for its renewal.
 func LoadNode(dir, node string) (*x509.Certificate, error) {
 	return leafOf(NodeFiles(dir, node))
 }
 
-// NodeFiles are the paths that SaveNode writes.
+// NodeFiles returns the paths that SaveNode writes.
 func NodeFiles(dir, node string) (cert, key string) {
 	return filepath.Join(dir, node+certSuffix), filepath.Join(dir, node+keySuffix)
 }
 
-// save writes the key first, so that a certificate is never found without it.
+// save writes a pair to two new files. It writes the key first, so that a certificate never exists
+// without its key.
 func save(op, dir, certName, keyName string, p Pair) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return errs.Wrap(op, err)

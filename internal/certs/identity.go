@@ -8,10 +8,11 @@ import (
 	"minikv/internal/errs"
 )
 
-// Role is what a node may act as. Methods of internal RPCs list the roles that may call them.
+// Role is one role of a node: gateway, coordinator or volume. Each internal RPC method lists the
+// roles that may call it.
 type Role uint8
 
-// The roles, bits of a set. Their numbers travel in handshakes: append only.
+// The roles, as bits of a set. Their values are sent in handshakes, and must never change.
 const (
 	Gateway     Role = 1 << 0
 	Coordinator Role = 1 << 1
@@ -21,10 +22,10 @@ const (
 // Roles is a set of roles.
 type Roles uint8
 
-// AllRoles is every role there is: a node that does everything.
+// AllRoles is the set of all roles.
 const AllRoles = Roles(Gateway | Coordinator | Volume)
 
-// RolesOf is the set of the given roles.
+// RolesOf returns the set of the given roles.
 func RolesOf(roles ...Role) Roles {
 	var s Roles
 	for _, r := range roles {
@@ -38,16 +39,16 @@ var roleNames = []struct {
 	name string
 }{{Gateway, "gateway"}, {Coordinator, "coordinator"}, {Volume, "volume"}}
 
-// Has says whether the role is in the set.
+// Has reports whether r is in the set.
 func (s Roles) Has(r Role) bool { return s&Roles(r) != 0 }
 
-// Any says whether the sets share a role.
+// Any reports whether the two sets have a role in common.
 func (s Roles) Any(other Roles) bool { return s&other != 0 }
 
-// Valid says whether the set has at least one role and none that is unknown.
+// Valid reports whether the set has at least one role and no unknown roles.
 func (s Roles) Valid() bool { return s != 0 && s&^AllRoles == 0 }
 
-// Names lists the roles in a fixed order.
+// Names returns the names of the roles in a fixed order.
 func (s Roles) Names() []string {
 	var out []string
 	for _, r := range roleNames {
@@ -62,7 +63,7 @@ func (s Roles) String() string { return strings.Join(s.Names(), ",") }
 
 func (r Role) String() string { return Roles(r).String() }
 
-// ParseRole reads a role's name.
+// ParseRole parses the name of a role.
 func ParseRole(name string) (Role, error) {
 	for _, r := range roleNames {
 		if r.name == name {
@@ -72,7 +73,7 @@ func ParseRole(name string) (Role, error) {
 	return 0, errs.E("certs.ParseRole", errs.Invalid, "unknown role %q: use gateway, coordinator or volume", name)
 }
 
-// ParseRoles reads names separated by commas.
+// ParseRoles parses a comma-separated list of role names.
 func ParseRoles(list string) (Roles, error) {
 	var s Roles
 	for name := range strings.SplitSeq(list, ",") {
@@ -85,10 +86,11 @@ func ParseRoles(list string) (Roles, error) {
 	return s, nil
 }
 
-// NodeMax is the longest name of a node, in bytes: a DNS label.
+// NodeMax is the maximum length of a node name in bytes, which is that of a DNS label.
 const NodeMax = 63
 
-// CheckNode refuses names that are not 1 to 63 letters, digits, '.', '_' and '-'.
+// CheckNode returns errs.Invalid unless name consists of 1 to 63 letters, digits, '.', '_' and '-',
+// and not only of dots.
 func CheckNode(name string) error {
 	const plain = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 	if name == "" || len(name) > NodeMax || strings.Trim(name, plain) != "" || strings.Trim(name, ".") == "" {
@@ -97,7 +99,7 @@ func CheckNode(name string) error {
 	return nil
 }
 
-// Identity is who a node is: its name and what it may act as.
+// Identity is a node's name and roles.
 type Identity struct {
 	Node  string
 	Roles Roles
@@ -110,8 +112,8 @@ const (
 	uriHost   = "role"
 )
 
-// URIs are the names that a certificate carries for the identity:
-// minikv://role/<role>/<node>, one for each role.
+// URIs returns the subject alternative names that encode the identity in a certificate. There is
+// one minikv://role/<role>/<node> for each role.
 func (id Identity) URIs() []*url.URL {
 	var out []*url.URL
 	for _, name := range id.Roles.Names() {
@@ -120,8 +122,8 @@ func (id Identity) URIs() []*url.URL {
 	return out
 }
 
-// IdentityOf reads the identity from a certificate that was verified already. Certificates without
-// a role, with an unknown one or with two node names are refused with errs.AccessDenied.
+// IdentityOf returns the identity in a certificate, which the caller must have verified. It returns
+// errs.AccessDenied if the certificate has no role, an unknown role or two node names.
 func IdentityOf(c *x509.Certificate) (Identity, error) {
 	const op = "certs.IdentityOf"
 	var id Identity

@@ -16,14 +16,14 @@ import (
 	"minikv/internal/saved"
 )
 
-// Validity of what is made here, unless told otherwise.
+// The default validity periods of new certificates.
 const (
 	caValidity   = 10 * 365 * 24 * time.Hour
 	nodeValidity = 2 * 365 * 24 * time.Hour
-	backdate     = time.Hour // clocks of nodes differ
+	backdate     = time.Hour // NotBefore lies this far in the past, since the clocks of nodes differ
 )
 
-// Pair is a certificate with its private key, both PEM (PKCS #8).
+// Pair is a certificate and its private key (PKCS #8), both PEM-encoded.
 type Pair struct {
 	Cert []byte
 	Key  []byte
@@ -36,10 +36,11 @@ type CA struct {
 	pair Pair
 }
 
-// Pair is the CA's own certificate and key.
+// Pair returns the CA's own certificate and key.
 func (ca *CA) Pair() Pair { return ca.pair }
 
-// NewCA makes a certificate authority with an ECDSA P-256 key. A zero validity is 10 years.
+// NewCA creates a certificate authority with an ECDSA P-256 key. If validity is zero, it is valid
+// for 10 years.
 func NewCA(name string, now time.Time, validity time.Duration) (*CA, error) {
 	const op = "certs.NewCA"
 	if name == "" {
@@ -92,15 +93,16 @@ func ParseCA(p Pair) (*CA, error) {
 	return &CA{Cert: cert, key: key, pair: p}, nil
 }
 
-// Request asks for a node's certificate.
+// Request describes the node certificate that CA.Issue creates.
 type Request struct {
 	Identity
-	Hosts    []string      // DNS names and IP addresses, for clients that look at those
-	Now      time.Time     // zero: the clock's
-	Validity time.Duration // 0: 2 years
+	Hosts    []string      // DNS names and IP addresses, for clients that verify host names
+	Now      time.Time     // if zero, the current time is used
+	Validity time.Duration // 2 years if zero
 }
 
-// Issue makes a node's key and certificate, good for both ends of a connection.
+// Issue creates a node's key and certificate. The certificate is valid for both TLS clients and
+// servers.
 func (ca *CA) Issue(r Request) (Pair, error) {
 	const op = "certs.Issue"
 	if err := CheckNode(r.Node); err != nil {
@@ -161,7 +163,8 @@ func sign(t, parent *x509.Certificate, key *ecdsa.PrivateKey, signer crypto.Sign
 	}, nil
 }
 
-// newSerial draws 127 bits (RFC 5280, section 4.1.2.2: positive, at most 20 bytes).
+// newSerial returns a random serial number of 127 bits. RFC 5280, section 4.1.2.2, requires a
+// positive number of at most 20 bytes.
 func newSerial() (*big.Int, error) {
 	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 }

@@ -10,22 +10,22 @@ import (
 	"minikv/internal/errs"
 )
 
-// reloadEvery is how often the files of a Reloader are looked at, at most.
+// reloadEvery is the minimum interval at which a Reloader checks its files for changes.
 const reloadEvery = time.Second
 
-// Reloader holds a server's certificate chain and key from two PEM files, and notices when they
-// change: the files are looked at when a handshake begins. A pair that can't be used leaves the old
-// one in force, and is tried again. Safe for concurrent use.
+// Reloader provides a server's certificate chain and key from two PEM files. It checks for changed
+// files when a handshake begins. If the new pair is unusable, it keeps the old one and tries again
+// later. It is safe for concurrent use.
 type Reloader struct {
 	certFile, keyFile string
 	onReload          func(*x509.Certificate, error)
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	now       func() time.Time
 	lastCheck time.Time
 	stamps    [2]fileStamp
 	pair      *tls.Certificate
-	lastErr   string // what was told last
+	lastErr   string // the last error passed to onReload
 }
 
 type fileStamp struct {
@@ -33,8 +33,8 @@ type fileStamp struct {
 	size int64
 }
 
-// OpenReloader reads the pair. told hears of later changes, once each: the new leaf, or why the
-// changed files can't be used. nil: no one does.
+// OpenReloader loads the pair. onReload, if not nil, is called once for each later change, with
+// either the new leaf certificate or the reason why the changed files are unusable.
 func OpenReloader(certFile, keyFile string, onReload func(leaf *x509.Certificate, err error)) (*Reloader, error) {
 	r := &Reloader{certFile: certFile, keyFile: keyFile, onReload: onReload, now: time.Now}
 	if r.onReload == nil {
@@ -49,7 +49,8 @@ func OpenReloader(certFile, keyFile string, onReload func(leaf *x509.Certificate
 	return r, nil
 }
 
-// GetCertificate is for tls.Config, which must have no Certificates besides.
+// GetCertificate implements tls.Config.GetCertificate. The Certificates field of that tls.Config
+// must be empty.
 func (r *Reloader) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -60,8 +61,8 @@ func (r *Reloader) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error
 	return r.pair, nil
 }
 
-// refresh takes a changed pair. The stamps are those from before the reading, so that a change in
-// between is seen the next time.
+// refresh reloads the pair if the files have changed. It records their stamps from before the read,
+// so that a change during the read is noticed the next time.
 func (r *Reloader) refresh() {
 	st := r.stat()
 	if st == r.stamps {
@@ -72,7 +73,7 @@ func (r *Reloader) refresh() {
 	case err == nil:
 		r.pair, r.stamps, r.lastErr = pair, st, ""
 		r.onReload(pair.Leaf, nil)
-	case err.Error() != r.lastErr: // the certificate may be there before its key: tried again at the next look
+	case err.Error() != r.lastErr: // the next check tries again, since the key may not be written yet
 		r.lastErr = err.Error()
 		r.onReload(nil, err)
 	}
@@ -87,7 +88,7 @@ func (r *Reloader) stat() (out [2]fileStamp) {
 	return out
 }
 
-// load reads the pair and refuses one that no client would accept any more.
+// load reads the pair. It refuses an expired certificate while the one in use is still valid.
 func (r *Reloader) load() (*tls.Certificate, error) {
 	const op = "certs.Reloader"
 	pair, err := LoadPair(r.certFile, r.keyFile)

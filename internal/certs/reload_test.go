@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// reloaderRig makes certificates of one CA and writes them where a Reloader looks.
+// reloaderRig issues certificates from one CA and writes them to the files of a Reloader.
 type reloaderRig struct {
 	t          *testing.T
 	ca         *CA
@@ -41,7 +41,8 @@ func (p *reloaderRig) issue(validity time.Duration) Pair {
 	return pair
 }
 
-// put writes a file with a time of its own, as file systems with coarse clocks need.
+// put writes a file with a distinct modification time, so that the change is visible on file
+// systems with coarse timestamps.
 func (p *reloaderRig) put(name string, b []byte) {
 	require.NoError(p.t, os.WriteFile(name, b, 0o600))
 	p.generation++
@@ -54,7 +55,7 @@ func (p *reloaderRig) write(pair Pair) {
 	p.put(p.key, pair.Key)
 }
 
-// served is the certificate that a handshake shows.
+// served returns the certificate that the Reloader presents in a TLS handshake.
 func (p *reloaderRig) served() *x509.Certificate {
 	p.t.Helper()
 	a, b := net.Pipe()
@@ -66,13 +67,13 @@ func (p *reloaderRig) served() *x509.Certificate {
 	return c.ConnectionState().PeerCertificates[0]
 }
 
-// A changed pair is in the next handshake; one that can't be used is told once, and the old one
-// stays.
+// A changed pair is used for the next handshake. An unusable pair is reported once, and the old one
+// stays in use.
 func TestReloaderLoadsChangedPairs(t *testing.T) {
 	p := newReloaderRig(t)
 	old := p.served()
 	next := p.issue(0)
-	p.put(p.cert, next.Cert) // the key does not fit yet
+	p.put(p.cert, next.Cert) // the key does not match yet
 	require.Equal(t, old.Raw, p.served().Raw, "not looked at again so soon")
 	require.Empty(t, p.reported)
 	for range 3 {
@@ -113,7 +114,7 @@ func TestReloaderAcceptsByteOrderMark(t *testing.T) {
 	require.NoError(t, p.reported[0])
 }
 
-// A pair that is out of date already does not replace one that clients still accept.
+// An expired certificate does not replace one that is still valid.
 func TestReloaderKeepsTheValidPair(t *testing.T) {
 	p := newReloaderRig(t)
 	old := p.served()
