@@ -6,7 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCloneKeepsUnsyncedState: a power cut after kill -9 can lose what the killed process wrote.
+// Data that is unsynced before Clone stays unsynced, because a power failure after kill -9 can lose
+// what the killed process wrote.
 func TestCloneKeepsUnsyncedState(t *testing.T) {
 	m := NewMem()
 	require.NoError(t, AtomicWriteFile(m, "/synced", []byte("old"), 0o600))

@@ -6,21 +6,24 @@ import (
 	"slices"
 )
 
-// Survival says what of the unsynced state a crash leaves.
+// Survival describes how much of the unsynced state survives a simulated crash.
 type Survival struct {
-	Percent int    // chance of each unsynced 4 KiB block and each unsynced change of a folder: 0, 50, 100
-	Torn    bool   // blocks break at sectors of 512 bytes, each with that chance
-	Seed    uint64 // of the choices
+	// Percent is the chance, from 0 to 100, that an unsynced 4 KiB block or an unsynced change of a
+	// directory survives.
+	Percent int
+	// If Torn is set, the chance applies to each sector of 512 bytes instead of whole blocks.
+	Torn bool
+	Seed uint64 // seeds the random choices
 }
 
-// Survivals are the rules that a crash test goes through.
+// Survivals are the kinds of crash that a crash test should cover.
 var Survivals = []Survival{{Percent: 0}, {Percent: 50}, {Percent: 100}, {Percent: 50, Torn: true}}
 
 const memSector = 512
 
-// CrashClone is the file system as a crash at this moment would leave it: everything synced, and of
-// the rest what s lets survive. With 100 percent it equals the present state, as after kill -9. No
-// lock is held in the clone.
+// CrashClone returns a copy of the file system as a crash at this moment would leave it. The copy
+// has everything that was synced, and as much of the rest as s allows. With 100 percent it equals
+// the current state, as after kill -9. No file is locked in the copy.
 func (m *Mem) CrashClone(s Survival) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,7 +78,7 @@ func (c *cloner) cloneDir(n, out *memNode) {
 		}
 	}
 	out.children = make(map[string]*memNode, len(names))
-	for _, name := range slices.Sorted(maps.Keys(names)) { // in order: a seed repeats its choices
+	for _, name := range slices.Sorted(maps.Keys(names)) { // sorted, so that the same seed makes the same choices
 		out.children[name] = c.clone(names[name])
 	}
 	out.syncedChildren = make(map[string]*memNode, len(names))
@@ -109,8 +112,8 @@ func (c *cloner) cloneFile(n, out *memNode) {
 	out.syncedBlocks, out.syncedSize = append([][]byte(nil), blocks...), size
 }
 
-// survivingBlock mixes the synced and the present content of a block; end is where the last
-// surviving present byte ends.
+// survivingBlock returns the content of a block after the crash, as a mix of its synced content old
+// and its current content. end is the offset just past the last byte that was taken from current.
 func (c *cloner) survivingBlock(old, current []byte) (kept []byte, end int) {
 	if !c.Torn {
 		if c.survives() {
@@ -129,9 +132,9 @@ func (c *cloner) survivingBlock(old, current []byte) (kept []byte, end int) {
 	return kept, end
 }
 
-// Clone returns an independent copy in which everything that is not synced here is not synced
-// either. It is what the next process finds after kill -9: a later CrashClone can still lose what
-// the killed one wrote. No lock is held in the clone.
+// Clone returns an independent copy in which unsynced data remains unsynced. This is the state that
+// the next process finds after kill -9: a later CrashClone can still lose what the killed process
+// wrote. No file is locked in the copy.
 func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -4,8 +4,8 @@ import (
 	"unsafe"
 )
 
-// DirectAlign is the alignment in bytes of offset, length and address of direct I/O: the largest
-// logical block size in use.
+// DirectAlign is the alignment in bytes that direct I/O needs for offsets, lengths and buffer
+// addresses. It is the largest logical block size in common use.
 const DirectAlign = 4096
 
 // AlignedBuffer returns n bytes whose address is a multiple of DirectAlign.
@@ -18,7 +18,7 @@ func AlignedBuffer(n int) []byte {
 	return b[shift : shift+n : shift+n]
 }
 
-// IsAligned says whether b and off fit direct I/O.
+// IsAligned reports whether b and off are aligned for direct I/O.
 func IsAligned(b []byte, off int64) bool {
 	if off%DirectAlign != 0 || len(b)%DirectAlign != 0 {
 		return false

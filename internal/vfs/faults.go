@@ -10,15 +10,17 @@ import (
 	"time"
 )
 
-// faultFile in the environment names a file that says which operations wait, and may change at any
-// time. A line is a rule:
+// faultFile is the environment variable that names a file of rules for delaying operations. The
+// file may change at any time. Each line is a rule:
 //
-//	PART KINDS LEAST MOST    operations on paths that contain PART wait for LEAST to MOST; KINDS: names of OpKind with commas, or changes: all that change the disk
+//	PART KINDS LEAST MOST
 //
-// An operation that waits goes on at once when its rule is gone.
+// An operation whose path contains PART and whose kind is in KINDS waits for a random duration
+// between LEAST and MOST. KINDS is a comma-separated list of OpKind names, or "changes" for all
+// kinds that modify the disk. A waiting operation continues as soon as its rule is removed.
 const faultFile = "FAULTS_OF_MINIKV_DISK"
 
-// disturbed makes operations wait as the file says.
+// disturbed wraps fs so that operations are delayed by the rules in the fault file, if one is set.
 func disturbed(fs FS) FS {
 	name := os.Getenv(faultFile)
 	if name == "" {
@@ -30,9 +32,10 @@ func disturbed(fs FS) FS {
 	}})
 }
 
+// faultLook is the interval at which a delayed operation checks whether its rule still exists.
 const faultLook = 20 * time.Millisecond
 
-// slowed waits as long as the rule asks for, or until it is gone.
+// slowed sleeps for the duration that the rule for op demands, or until the rule is removed.
 func slowed(name string, op Op) {
 	least, most, ok := faultOf(name, op)
 	if !ok {
@@ -45,11 +48,12 @@ func slowed(name string, op Op) {
 	}
 }
 
+// meant reports whether the KINDS field of a rule includes k.
 func meant(kinds string, k OpKind) bool {
 	return kinds == "changes" && k.Changes() || slices.Contains(strings.Split(kinds, ","), k.String())
 }
 
-// faultOf is the first rule for an operation.
+// faultOf returns the delay range of the first rule in the file name that matches op.
 func faultOf(name string, op Op) (least, most time.Duration, ok bool) {
 	text, err := os.ReadFile(name)
 	if err != nil {

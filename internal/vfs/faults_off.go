@@ -2,5 +2,5 @@
 
 package vfs
 
-// disturbed is fs: only the builds of the fault suite disturb it.
+// disturbed returns fs unchanged. Only builds with the faults tag inject delays.
 func disturbed(fs FS) FS { return fs }

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// OpKind is what an operation does.
+// OpKind is the kind of a file system operation.
 type OpKind uint8
 
-// The kinds of operations that an Inject wrapper sees. Reads are those that leave the disk as it
-// is.
+// The kinds of operations that an Inject wrapper distinguishes. OpKind.Changes depends on their
+// order.
 const (
-	OpCreate OpKind = iota // Create, and OpenFile or OpenReadWrite of a file that was not there
+	OpCreate OpKind = iota // Create, and OpenFile or OpenReadWrite of a file that did not exist
 	OpOpen
 	OpLink
 	OpRemove
@@ -34,33 +34,34 @@ var opNames = [opKinds]string{"create", "open", "link", "remove", "rename", "mkd
 
 func (k OpKind) String() string { return opNames[k] }
 
-// Changes says whether the operation can change what a crash would leave.
+// Changes reports whether the operation can change the state that a crash would leave.
 func (k OpKind) Changes() bool { return k <= OpSyncDir && k != OpOpen }
 
 // Op is one operation on a file system.
 type Op struct {
-	N    int64 // its number, from 1, counting all operations of the wrapper
+	N    int64 // position among all operations of the Inject, starting at 1
 	Kind OpKind
 	Path string
-	Off  int64 // of reads and writes, in bytes
-	Len  int   // of reads and writes, in bytes
+	Off  int64 // offset of a read or write in bytes; -1 for Read and Write
+	Len  int   // length of a read or write in bytes
 }
 
-// Fault is what happens to an operation; the zero value lets it be.
+// Fault describes how an operation is disturbed. The zero value lets it run normally.
 type Fault struct {
-	Err   error         // it fails with this and is not done, apart from Short
-	Short int           // with Err: bytes of a write that are written first
-	Delay time.Duration // it waits so long first
+	// If Err is not nil, the operation fails with it and has no effect, except as set by Short.
+	Err   error
+	Short int           // bytes that a write stores before it fails with Err
+	Delay time.Duration // sleep before the operation
 }
 
-// Hooks watch and disturb operations. Either may be nil. They are called without locks, from
-// whichever goroutine operates.
+// Hooks observe operations and inject faults. Either function may be nil. They are called without
+// locks, on the goroutine that performs the operation.
 type Hooks struct {
 	Before func(Op) Fault
 	After  func(Op, error)
 }
 
-// Inject is a file system that shows every operation to its hooks.
+// Inject is a file system wrapper that passes every operation to its Hooks.
 type Inject struct {
 	FS
 	hooks atomic.Pointer[Hooks]
@@ -72,7 +73,7 @@ var _ interface {
 	Opener
 } = (*Inject)(nil)
 
-// NewInject wraps fs.
+// NewInject returns an Inject that wraps fs and calls the hooks h.
 func NewInject(fs FS, h Hooks) *Inject {
 	in := &Inject{FS: fs}
 	in.SetHooks(h)
@@ -82,10 +83,10 @@ func NewInject(fs FS, h Hooks) *Inject {
 // SetHooks replaces the hooks from the next operation on.
 func (in *Inject) SetHooks(h Hooks) { in.hooks.Store(&h) }
 
-// Ops is the number of operations seen.
+// Ops returns the number of operations so far.
 func (in *Inject) Ops() int64 { return in.ops.Load() }
 
-// Unwrap is the file system below.
+// Unwrap returns the wrapped file system.
 func (in *Inject) Unwrap() FS { return in.FS }
 
 func (in *Inject) do(op Op, act func(Fault) error) error {
@@ -142,7 +143,7 @@ func (in *Inject) OpenReadWrite(name string, c Category, opts ...openOption) (Fi
 	return in.file(in.createOrOpen(name), name, func() (File, error) { return in.FS.OpenReadWrite(name, c, opts...) })
 }
 
-// OpenFile passes on to the file system below; see Opener.
+// OpenFile implements Opener by calling OpenFile on the wrapped file system.
 func (in *Inject) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	kind := OpOpen
 	if flag&os.O_CREATE != 0 {
@@ -293,7 +294,7 @@ func (f *injectFile) Preallocate(off, length int64) error {
 	return f.in.do(Op{Kind: OpPreallocate, Path: f.path, Off: off, Len: int(length)}, func(Fault) error { return f.File.Preallocate(off, length) })
 }
 
-// Fallocate passes on to the file below; see Preallocate.
+// Fallocate calls the package's Preallocate function on the wrapped file.
 func (f *injectFile) Fallocate(length int64) error {
 	return f.in.do(Op{Kind: OpPreallocate, Path: f.path, Len: int(length)}, func(Fault) error { return Preallocate(f.File, length) })
 }

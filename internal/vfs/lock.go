@@ -11,20 +11,24 @@ import (
 	"minikv/internal/errs"
 )
 
-// LockName is the file in a data folder that its owner keeps locked. It tells who that is.
+// LockName is the file that the owner of a data directory keeps locked. Its content identifies the
+// owner.
 const LockName = "LOCK"
 
 var errHeld = errors.New("held")
 
-// LockDir takes the folder for this process. A folder in use is refused with errs.Conflict and the
-// holder's process id, host and start time. Closing gives it back; so does the end of the process,
-// however it ends: a holder that is being killed is waited for, 10 s at most, since the kernel
-// gives its lock back only after its memory.
+// LockDir locks the directory for this process. If another holder has the lock, it returns
+// errs.Conflict with the holder's process id, host and start time. The lock is released by Close,
+// or when the process ends in any way.
+//
+// If the holder is being killed, LockDir waits for up to 10 s, because the kernel releases the lock
+// only after it has freed the holder's memory.
 func LockDir(fs FS, dir string) (io.Closer, error) {
 	const op = "vfs.LockDir"
 	name := fs.PathJoin(dir, LockName)
 	f, held, err := lockOS(fs, name)
-	// Twice: between taking its signal and beginning to exit a process looks alive.
+	// The holder must look alive twice in a row, because a process also looks alive between receiving
+	// its signal and beginning to exit.
 	for alive, end := 0, time.Now().Add(dyingTimeout); errors.Is(err, errHeld) && alive < 2 && time.Now().Before(end); {
 		alive++
 		if holderDying(fs, name) {
@@ -48,23 +52,25 @@ func LockDir(fs FS, dir string) (io.Closer, error) {
 	return held, nil
 }
 
-// lockTextLen is the fixed length of a lock file, so that a shorter text covers a longer one.
+// lockTextLen is the length to which a lock file is padded, so that a shorter text completely
+// overwrites a longer one.
 const lockTextLen = 256
 
 func rewrite(f File, text string) error {
 	b := []byte(text + strings.Repeat("\n", max(0, lockTextLen-len(text))))
-	_, err := f.WriteAt(b, 0) // not synced: after a crash nobody holds it
+	_, err := f.WriteAt(b, 0) // no sync is needed, because a crash releases the lock
 	return err
 }
 
-// How long the end of a holder that is being killed is waited for, and how often its lock is tried.
+// LockDir waits up to dyingTimeout for a holder that is being killed, and tries the lock every
+// dyingPoll.
 const (
 	dyingTimeout = 10 * time.Second
 	dyingPoll    = 5 * time.Millisecond
 )
 
-// holderDying tells whether the process that the lock file names is of this machine and about to
-// end, or gone already.
+// holderDying reports whether the process that the lock file names is on this machine, and is
+// exiting or has exited.
 func holderDying(fs FS, name string) bool {
 	var pid int
 	var host string
@@ -83,8 +89,8 @@ func holder(fs FS, name string) string {
 	return "another process"
 }
 
-// lockNamed locks by the FS's own means, under a name beside the one that tells the holder (Pebble
-// empties what it locks).
+// lockNamed takes the lock with fs.Lock. It locks a second file next to name, because Pebble
+// truncates the file that it locks, which would erase the holder's description.
 func lockNamed(fs FS, name string, f File) (File, io.Closer, error) {
 	l, err := fs.Lock(name + ".held")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// lockOS takes the flock(2) of name; the lock goes with the descriptor, whatever other descriptors
-// of the file are closed.
+// lockOS opens name and locks it with flock(2). Such a lock belongs to the descriptor, so closing
+// other descriptors of the file does not release it.
 func lockOS(fs FS, name string) (File, io.Closer, error) {
 	f, err := OpenFile(fs, name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -31,8 +31,9 @@ func lockOS(fs FS, name string) (File, io.Closer, error) {
 	return f, f, nil
 }
 
-// dying reads /proc (proc_pid_status(5), proc_pid_stat(5)): gone, dead, a zombie whose other
-// threads may still exit, exiting, or with a SIGKILL that waits for it.
+// dying reports whether a process has exited or is about to: it no longer exists, is dead, is a
+// zombie whose other threads may still be exiting, is exiting, or has a pending SIGKILL. It reads
+// /proc; see proc_pid_status(5) and proc_pid_stat(5).
 func dying(pid int) bool {
 	f, err := os.Open(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
@@ -56,11 +57,11 @@ func dying(pid int) bool {
 	return exiting(pid)
 }
 
-// exiting reads the flag PF_EXITING of the process's first thread.
+// exiting reports whether the main thread of the process has the flag PF_EXITING.
 func exiting(pid int) bool {
 	const pfExiting = 0x4
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	_, rest, ok := strings.Cut(string(b), ") ") // behind the name, which may hold anything
+	_, rest, ok := strings.Cut(string(b), ") ") // skip the command name, which may contain spaces
 	fields := strings.Fields(rest)
 	if err != nil || !ok || len(fields) < 7 {
 		return false

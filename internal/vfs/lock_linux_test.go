@@ -20,8 +20,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// holdForever takes the lock and much memory, which makes its end slow, tells so and waits, on its
-// standard input, to be killed.
+// holdForever runs in a child process. It locks dir, allocates enough memory to make its exit slow,
+// prints "held", and blocks on standard input until it is killed.
 func holdForever(dir string) {
 	if _, err := vfs.LockDir(vfs.OS(), dir); err != nil {
 		fmt.Println(err)
@@ -38,9 +38,8 @@ func holdForever(dir string) {
 	_, _ = os.Stdin.Read(make([]byte, 1))
 }
 
-// TestLockDirWaitsForKilledHolder: kill -9 and start again at once, as supervisors do. The dead
-// process's lock outlives the signal, even its first thread: the folder is taken as soon as it
-// is free, and not refused.
+// Supervisors restart a process immediately after kill -9, when its lock outlives the signal and
+// even its main thread. LockDir must wait for that lock instead of failing.
 func TestLockDirWaitsForKilledHolder(t *testing.T) {
 	dir := t.TempDir()
 	for range 10 {

@@ -7,14 +7,15 @@ import (
 	"runtime/debug"
 )
 
-// mapper is a File whose bytes can be looked at in place.
+// mapper is a File that can be mapped into memory.
 type mapper interface {
 	Map(length int64) (b []byte, unmap func() error, err error)
 }
 
-// Map gives the first length bytes of f for reading, mapped where the file system can, else read
-// into memory. f may be closed before unmap, after which b is gone. Touching mapped bytes that the
-// disk cannot give is a fault: see Guard.
+// Map returns the first length bytes of f for reading. It maps them if the file system supports
+// that, and otherwise reads them into memory. f may be closed before unmap is called, but b is
+// invalid after unmap. Accessing mapped bytes that the disk cannot read causes a memory fault; see
+// Guard.
 func Map(f File, length int64) (b []byte, unmap func() error, err error) {
 	if m, ok := f.(mapper); ok && length > 0 {
 		return m.Map(length)
@@ -29,9 +30,9 @@ func Map(f File, length int64) (b []byte, unmap func() error, err error) {
 	return b, func() error { return nil }, nil
 }
 
-// MapShared is Map of a file that is still written to, and read at random places: what is
-// written later is seen, too, and a page that is not in memory comes alone. b is nil where
-// files cannot be mapped.
+// MapShared is like Map, for a file that is still being written and is read at random offsets.
+// Later writes are visible in b, and page faults cause no readahead. b is nil if the file cannot be
+// mapped.
 func MapShared(f File, length int64) (b []byte, unmap func() error, err error) {
 	m, ok := f.(mapper)
 	if !ok || length <= 0 {
@@ -43,8 +44,8 @@ func MapShared(f File, length int64) (b []byte, unmap func() error, err error) {
 	return b, unmap, err
 }
 
-// Guard calls look, which touches mapped bytes; a fault in it (an I/O error, a file cut short) is
-// the returned error and not the end of the process.
+// Guard calls read, which accesses mapped bytes. If that causes a memory fault, because of an I/O
+// error or a truncated file, Guard returns an error instead of letting the process crash.
 func Guard(read func()) (err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {
@@ -55,8 +56,8 @@ func Guard(read func()) (err error) {
 	return nil
 }
 
-// FaultError makes an error of a recovered panic that is a memory fault, for who guards without
-// Guard; any other goes on.
+// FaultError converts the result of recover into an error if it is a memory fault, and panics again
+// with any other non-nil value. It is for code that handles faults without Guard.
 func FaultError(recovered any) error {
 	if recovered == nil {
 		return nil

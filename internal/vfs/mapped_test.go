@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestMapFault: a mapped file that is cut short gives an error, not a crash.
+// Accessing a mapped file that was truncated returns an error from Guard instead of crashing.
 func TestMapFault(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	want := bytes.Repeat([]byte("mapped"), 4096)
@@ -48,7 +48,7 @@ func TestMapFault(t *testing.T) {
 	}
 }
 
-// TestMapFallsBackToReading: what cannot be mapped is read; too short is an error.
+// Map reads a file that cannot be mapped, and returns an error if the file is too short.
 func TestMapFallsBackToReading(t *testing.T) {
 	fs := NewMem()
 	if err := AtomicWriteFile(fs, "/f", []byte("bytes"), 0o600); err != nil {

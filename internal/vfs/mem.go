@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory that knows what a crash would leave of it. Data is kept in blocks
-// of 4 KiB, copied on write, so that a clone costs one pointer per block. The zero value is not
-// usable; see NewMem. All methods may be called concurrently.
+// Mem is an in-memory file system that tracks which data is synced, so that it can simulate
+// crashes. It stores data in copy-on-write blocks of 4 KiB, so a clone costs one pointer per block.
+// Use NewMem to create one. It is safe for concurrent use.
 type Mem struct {
-	mu       sync.RWMutex // guards all nodes too
+	mu       sync.RWMutex // guards the fields below and all nodes
 	root     *memNode
 	locked   map[string]bool
-	capacity int64 // bytes; 0: unbounded
+	capacity int64 // in bytes; 0 means unlimited
 	used     int64 // bytes in allocated blocks
 }
 
@@ -26,20 +26,21 @@ var _ interface {
 	Opener
 } = (*Mem)(nil)
 
-// NewMem is an empty file system of unbounded size.
+// NewMem returns an empty file system of unlimited size.
 func NewMem() *Mem {
 	return &Mem{root: newDirNode(), locked: map[string]bool{}}
 }
 
-// SetCapacity bounds the file system: blocks beyond so many bytes are refused with ENOSPC. 0
-// takes the bound away.
+// SetCapacity limits the size of the file system. Allocations beyond it fail with ENOSPC. A
+// capacity of 0 removes the limit.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacity = bytes
 }
 
-// walk finds the folder of name and name's last element ("" for the root itself). The lock is held.
+// walk returns the parent directory of name and the last element of name, which is "" for the root.
+// The caller must hold m.mu.
 func (m *Mem) walk(op, name string) (dir *memNode, base string, err error) {
 	dir = m.root
 	parts := strings.FieldsFunc(name, func(r rune) bool { return r == '/' })
@@ -62,7 +63,7 @@ func (m *Mem) walk(op, name string) (dir *memNode, base string, err error) {
 	return dir, "", nil
 }
 
-// lookup finds the node of name. The lock is held.
+// lookup returns the node with the given path. The caller must hold m.mu.
 func (m *Mem) lookup(op, name string) (*memNode, error) {
 	dir, base, err := m.walk(op, name)
 	if err != nil {
@@ -78,8 +79,8 @@ func (m *Mem) lookup(op, name string) (*memNode, error) {
 	return n, nil
 }
 
-// OpenFile is os.OpenFile; files opened with ODirect refuse unaligned reads and writes with
-// EINVAL as Linux does.
+// OpenFile is like os.OpenFile. As on Linux, files that are opened with ODirect refuse unaligned
+// reads and writes with EINVAL.
 func (m *Mem) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +112,7 @@ func (m *Mem) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	return &memFile{fs: m, name: base, n: n, write: writable, direct: flag&ODirect != 0 && ODirect != 0}, nil
 }
 
-// Create makes a new file in place of whatever had the name.
+// Create creates an empty file, and replaces any file with the same name.
 func (m *Mem) Create(name string, _ Category) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -129,20 +130,20 @@ func (m *Mem) Create(name string, _ Category) (File, error) {
 	return &memFile{fs: m, name: base, n: n, write: true}, nil
 }
 
-// Open opens for reading.
+// Open opens a file for reading.
 func (m *Mem) Open(name string, opts ...openOption) (File, error) {
 	return m.OpenFile(name, os.O_RDONLY, 0)
 }
 
-// OpenReadWrite opens, or creates, for reading and writing.
+// OpenReadWrite opens a file for reading and writing, and creates it if necessary.
 func (m *Mem) OpenReadWrite(name string, _ Category, opts ...openOption) (File, error) {
 	return m.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666)
 }
 
-// OpenDir opens a folder for syncing.
+// OpenDir opens a directory for syncing.
 func (m *Mem) OpenDir(name string) (File, error) { return m.OpenFile(name, os.O_RDONLY, 0) }
 
-// Link gives a file a second name.
+// Link creates newname as a hard link to the file oldname.
 func (m *Mem) Link(oldname, newname string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -165,7 +166,7 @@ func (m *Mem) Link(oldname, newname string) error {
 	return nil
 }
 
-// Remove removes a file or an empty folder.
+// Remove removes a file or an empty directory.
 func (m *Mem) Remove(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -185,7 +186,7 @@ func (m *Mem) Remove(name string) error {
 	return nil
 }
 
-// RemoveAll removes a name and all below it.
+// RemoveAll removes name and everything that it contains.
 func (m *Mem) RemoveAll(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -203,7 +204,8 @@ func (m *Mem) RemoveAll(name string) error {
 	return nil
 }
 
-// unlinked gives back the space of a node that lost a name. Open files of it stay readable.
+// unlinked records that n has lost a name, and frees its space if that was the last one. Open files
+// remain readable.
 func (m *Mem) unlinked(n *memNode) {
 	if n == nil {
 		return
@@ -217,8 +219,8 @@ func (m *Mem) unlinked(n *memNode) {
 	}
 }
 
-// Rename gives a file or directory another name. As with os.Rename, only a file can be replaced,
-// and only by a file.
+// Rename renames a file or directory. As with os.Rename, only a file can be replaced, and only by a
+// file.
 func (m *Mem) Rename(oldname, newname string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -248,7 +250,7 @@ func (m *Mem) Rename(oldname, newname string) error {
 	return nil
 }
 
-// ReuseForWrite renames and opens without truncation.
+// ReuseForWrite renames a file and opens it for writing without truncating it.
 func (m *Mem) ReuseForWrite(oldname, newname string, c Category) (File, error) {
 	if err := m.Rename(oldname, newname); err != nil {
 		return nil, err
@@ -256,7 +258,7 @@ func (m *Mem) ReuseForWrite(oldname, newname string, c Category) (File, error) {
 	return m.OpenReadWrite(newname, c)
 }
 
-// MkdirAll makes a folder and its parents.
+// MkdirAll creates a directory and any missing parents.
 func (m *Mem) MkdirAll(name string, perm os.FileMode) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -278,7 +280,7 @@ func (m *Mem) MkdirAll(name string, perm os.FileMode) error {
 	return nil
 }
 
-// Lock takes a name for exclusive use until the closer is closed.
+// Lock locks name exclusively until the returned closer is closed.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	f, err := m.OpenReadWrite(name, CategoryUnspecified)
 	if err != nil {
@@ -306,7 +308,7 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-// List gives the names in a folder, unordered.
+// List returns the names in a directory, in no particular order.
 func (m *Mem) List(name string) ([]string, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -324,7 +326,7 @@ func (m *Mem) List(name string) ([]string, error) {
 	return names, nil
 }
 
-// Stat describes a file or folder.
+// Stat describes a file or directory.
 func (m *Mem) Stat(name string) (FileInfo, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -335,16 +337,17 @@ func (m *Mem) Stat(name string) (FileInfo, error) {
 	return n.info(m.PathBase(name)), nil
 }
 
-// PathBase, PathJoin and PathDir are those of slash-separated paths.
+// PathBase returns the last element of a slash-separated path.
 func (m *Mem) PathBase(p string) string { return pathBase(p) }
 
 // PathJoin joins elements with slashes.
 func (m *Mem) PathJoin(elem ...string) string { return pathJoin(elem...) }
 
-// PathDir is all but the last element.
+// PathDir returns all but the last element of a slash-separated path.
 func (m *Mem) PathDir(p string) string { return pathDir(p) }
 
-// GetDiskUsage tells the capacity (1 TiB when unbounded) and what is used of it.
+// GetDiskUsage returns the capacity and the used space. An unlimited file system reports a capacity
+// of 1 TiB.
 func (m *Mem) GetDiskUsage(string) (DiskUsage, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -355,5 +358,5 @@ func (m *Mem) GetDiskUsage(string) (DiskUsage, error) {
 	return DiskUsage{AvailBytes: uint64(max(0, total-m.used)), TotalBytes: uint64(total), UsedBytes: uint64(m.used)}, nil
 }
 
-// Unwrap is nil: Mem is no wrapper.
+// Unwrap returns nil, because Mem wraps no other file system.
 func (m *Mem) Unwrap() FS { return nil }

@@ -17,16 +17,16 @@ func pathDir(p string) string  { return path.Dir(p) }
 
 const memBlock = 4096
 
-// memNode is a file or folder. Blocks are immutable once they are shared with the synced state or
-// with a clone; owned says which are not.
+// memNode is a file or directory of a Mem. A block is immutable once it is shared with the synced
+// state or with a clone. Only the blocks in owned may be modified in place.
 type memNode struct {
 	isDir   bool
 	mode    os.FileMode
 	modTime time.Time
-	links   int  // names beyond the first; below 0 the node has none
-	freed   bool // its space was given back
+	links   int  // number of names minus one; negative if the node has no name
+	freed   bool // the node's space no longer counts in Mem.used
 
-	blocks [][]byte // nil: a hole
+	blocks [][]byte // a nil block is a hole
 	size   int64
 	dirty  map[int]struct{} // blocks written since the last sync
 	owned  map[int]struct{} // blocks that only this node refers to
@@ -36,12 +36,13 @@ type memNode struct {
 
 	children       map[string]*memNode
 	syncedChildren map[string]*memNode
-	pending        []*dirOp // since the last sync of the folder, in order
+	pending        []*dirOp // changes since the last sync of the directory, in order
 }
 
-// dirOp is one change of one or two names. A rename within a folder survives or is lost as a whole.
+// dirOp is an atomic change of one or two names in a directory. A rename within a directory thus
+// survives a crash completely or not at all.
 type dirOp struct {
-	set map[string]*memNode // nil: the name goes
+	set map[string]*memNode // a nil node removes the name
 }
 
 func newDirNode() *memNode {
@@ -76,7 +77,7 @@ func renameNode(from *memNode, oldbase string, to *memNode, newbase string, n *m
 	from.set(oldbase, nil)
 }
 
-// allocated is the space of the node's blocks in bytes.
+// allocated returns the size of the node's allocated blocks in bytes.
 func (n *memNode) allocated() int64 {
 	var sum int64
 	for _, b := range n.blocks {
@@ -87,7 +88,7 @@ func (n *memNode) allocated() int64 {
 	return sum
 }
 
-// truncate empties a file and returns the change of space, in bytes.
+// truncate empties a file, and returns the resulting change of used space in bytes.
 func (n *memNode) truncate() int64 {
 	freed := n.allocated()
 	for i := range n.blocks {
@@ -104,7 +105,7 @@ func (n *memNode) markDirty(i int) {
 	n.dirty[i] = struct{}{}
 }
 
-// writableBlock makes block i writable; full says that all of it will be overwritten.
+// writableBlock marks block i as dirty and returns it, after copying it if it is shared.
 func (n *memNode) writableBlock(i int) []byte {
 	for len(n.blocks) <= i {
 		n.blocks = append(n.blocks, nil)
@@ -123,7 +124,7 @@ func (n *memNode) writableBlock(i int) []byte {
 	return b
 }
 
-// sync makes the present content the one that survives.
+// sync makes the node's current content survive a crash.
 func (n *memNode) sync() {
 	if n.isDir {
 		for _, op := range n.pending {
@@ -174,7 +175,7 @@ type memFile struct {
 	write  bool
 	direct bool
 	closed bool  // guarded by fs.mu
-	pos    int64 // of Read and Write; guarded by fs.mu
+	pos    int64 // offset for Read and Write; guarded by fs.mu
 }
 
 var _ File = (*memFile)(nil)
@@ -286,7 +287,7 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	return done, nil
 }
 
-// reserve accounts for block i, or says that there is no room for it.
+// reserve accounts for the space of block i. It returns false if the file system is full.
 func (f *memFile) reserve(i int) bool {
 	if i < len(f.n.blocks) && f.n.blocks[i] != nil {
 		return true
@@ -303,7 +304,8 @@ func (f *memFile) reserve(i int) bool {
 
 var zeroBlock = make([]byte, memBlock)
 
-// Fallocate reserves the first length bytes and extends the file to them; see Preallocate.
+// Fallocate reserves the first length bytes, and extends the file to that size. The package's
+// Preallocate function uses it.
 func (f *memFile) Fallocate(length int64) error {
 	if err := f.Preallocate(0, length); err != nil {
 		return err
@@ -316,7 +318,7 @@ func (f *memFile) Fallocate(length int64) error {
 	return nil
 }
 
-// Preallocate reserves space and keeps the size.
+// Preallocate reserves space without changing the file's size.
 func (f *memFile) Preallocate(off, length int64) error {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
@@ -324,7 +326,7 @@ func (f *memFile) Preallocate(off, length int64) error {
 		return err
 	}
 	if f.fs.capacity == 0 {
-		return nil // nothing to reserve
+		return nil // an unlimited file system needs no reservation
 	}
 	for i := int(off / memBlock); int64(i)*memBlock < off+length; i++ {
 		for len(f.n.blocks) <= i {
@@ -359,7 +361,8 @@ func (f *memFile) Sync() error {
 
 func (f *memFile) SyncData() error { return f.Sync() }
 
-// SyncTo promises nothing, as Pebble's contract allows, so that whoever relies on it is found out.
+// SyncTo syncs nothing, as Pebble's contract allows, so that crash tests expose code that relies on
+// it.
 func (f *memFile) SyncTo(int64) (bool, error) { return false, nil }
 
 func (f *memFile) Prefetch(int64, int64) error { return nil }

@@ -6,7 +6,8 @@ import (
 	pvfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// OS is the operating system's file system. It is Pebble's default body with OpenFile added.
+// OS returns the operating system's file system. It is Pebble's default implementation with
+// OpenFile added.
 func OS() FS { return disturbed(osFS{pvfs.Default}) }
 
 type osFS struct{ FS }
@@ -16,7 +17,7 @@ var _ interface {
 	Opener
 } = osFS{}
 
-// OpenFile is os.OpenFile; see Opener.
+// OpenFile implements Opener with os.OpenFile.
 func (osFS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	f, err := os.OpenFile(name, flag, perm)
 	if err != nil {
@@ -27,7 +28,8 @@ func (osFS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 
 func (osFS) Unwrap() FS { return nil }
 
-// osFile is an *os.File as a File. Platform files add SyncData and Preallocate.
+// osFile adapts an *os.File to File. The platform-specific types that embed it add methods such as
+// SyncData and Preallocate.
 type osFile struct {
 	*os.File
 }
@@ -42,5 +44,6 @@ func (f osFile) Stat() (FileInfo, error) {
 
 type fileInfo struct{ os.FileInfo }
 
-// DeviceID is unknown here; Pebble, which uses it, stats by name through its own body.
+// DeviceID returns a zero id. Pebble uses the id, but gets it from FS.Stat, which its own
+// implementation serves.
 func (fileInfo) DeviceID() pvfs.DeviceID { return pvfs.DeviceID{} }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ODirect is the flag of direct I/O for OpenFile; 0 where there is none.
+// ODirect is the OpenFile flag for direct I/O. It is 0 on systems that do not support it.
 const ODirect = syscall.O_DIRECT
 
 func newOSFile(f *os.File) File { return linuxFile{osFile{f}} }
@@ -20,8 +20,8 @@ func (f linuxFile) SyncData() error {
 	return retry(func() error { return unix.Fdatasync(int(f.Fd())) })
 }
 
-// StartSync is sync_file_range(2). Where that is unknown, or a filter of system calls keeps it
-// away, nothing is begun.
+// StartSync calls sync_file_range(2). It does nothing if that call is unsupported or blocked by a
+// system call filter.
 func (f linuxFile) StartSync(off, length int64) error {
 	err := retry(func() error { return unix.SyncFileRange(int(f.Fd()), off, length, unix.SYNC_FILE_RANGE_WRITE) })
 	switch err {
@@ -31,7 +31,7 @@ func (f linuxFile) StartSync(off, length int64) error {
 	return err
 }
 
-// SyncTo makes everything durable: callers of this package want guarantees, not hints.
+// SyncTo syncs the whole file, because the users of this package need guarantees, not hints.
 func (f linuxFile) SyncTo(int64) (bool, error) { return true, f.SyncData() }
 
 func (f linuxFile) Preallocate(off, length int64) error {
@@ -42,15 +42,15 @@ func (f linuxFile) Prefetch(off, length int64) error {
 	return unix.Fadvise(int(f.Fd()), off, length, unix.FADV_WILLNEED)
 }
 
-// Fallocate reserves the first length bytes and extends the file to them.
+// Fallocate reserves the first length bytes, and extends the file to that size.
 func (f linuxFile) Fallocate(length int64) error {
 	return retry(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, length) })
 }
 
-// vectorMax is how many buffers one system call takes (IOV_MAX).
+// vectorMax is the maximum number of buffers in one system call (IOV_MAX).
 const vectorMax = 1024
 
-// WriteVAt is pwritev(2), until all is written.
+// WriteVAt calls pwritev(2) until all buffers are written.
 func (f linuxFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	total, rest := 0, consumeBuffers(slices.Clone(bufs), 0)
 	for len(rest) > 0 {
@@ -71,7 +71,7 @@ func (f linuxFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	return total, nil
 }
 
-// consumeBuffers takes n bytes, and what is empty, off the begin.
+// consumeBuffers removes the first n bytes from bufs, and any empty buffers that then come first.
 func consumeBuffers(bufs [][]byte, n int) [][]byte {
 	for len(bufs) > 0 && n >= len(bufs[0]) {
 		n -= len(bufs[0])
@@ -106,18 +106,19 @@ func (f linuxFile) Map(length int64) ([]byte, func() error, error) {
 	return b, func() error { return unix.Munmap(b) }, nil
 }
 
-// readSingly has the kernel read no pages around one that is needed.
-func readSingly(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_RANDOM) } // without it they come, too
+// readSingly disables readahead for a mapping, so that a page fault reads only the page that is
+// needed.
+func readSingly(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_RANDOM) } // a failure only leaves readahead on
 
-// ReadCached is preadv2(2) with RWF_NOWAIT.
+// ReadCached calls preadv2(2) with RWF_NOWAIT.
 func (f linuxFile) ReadCached(p []byte, off int64) (n int) {
-	if c, err := f.SyscallConn(); err == nil { // which keeps the descriptor open
+	if c, err := f.SyscallConn(); err == nil { // Control keeps the descriptor open during the call
 		_ = c.Control(func(fd uintptr) { n, _ = unix.Preadv2(int(fd), [][]byte{p}, off, unix.RWF_NOWAIT) })
 	}
 	return max(n, 0)
 }
 
-// DropCache is posix_fadvise(2) with POSIX_FADV_DONTNEED.
+// DropCache calls posix_fadvise(2) with POSIX_FADV_DONTNEED.
 func (f linuxFile) DropCache() {
 	if c, err := f.SyscallConn(); err == nil {
 		_ = c.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED) })

@@ -4,7 +4,7 @@ package vfs
 
 import "os"
 
-// ODirect is the flag of direct I/O for OpenFile; 0 where there is none.
+// ODirect is the OpenFile flag for direct I/O. It is 0 on systems that do not support it.
 const ODirect = 0
 
 func newOSFile(f *os.File) File { return plainFile{osFile{f}} }

@@ -10,7 +10,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestPebbleOnMem cuts the power under Pebble: every batch it acknowledged as synced is there.
+// TestPebbleOnMem simulates power failures under Pebble. Every write that Pebble acknowledged as
+// synced must survive.
 func TestPebbleOnMem(t *testing.T) {
 	mem := vfs.NewMem()
 	db, err := pebble.Open("/db", &pebble.Options{FS: mem, MemTableSize: 64 << 10, Logger: quietLogger{}})

@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// Match picks operations.
+// Match selects the operations that a fault applies to.
 type Match func(Op) bool
 
-// Kinds matches operations of the kinds; none given: all that change the disk.
+// Kinds matches operations of the given kinds. Without arguments, it matches all operations that
+// change the disk.
 func Kinds(kinds ...OpKind) Match {
 	return func(op Op) bool {
 		if len(kinds) == 0 {
@@ -20,7 +21,8 @@ func Kinds(kinds ...OpKind) Match {
 	}
 }
 
-// OnPath matches operations on files whose last path element matches the pattern of path.Match.
+// OnPath matches the operations that m matches and whose last path element matches pattern, in the
+// syntax of path.Match.
 func OnPath(pattern string, m Match) Match {
 	return func(op Op) bool {
 		ok, _ := path.Match(pattern, path.Base(op.Path))
@@ -28,8 +30,8 @@ func OnPath(pattern string, m Match) Match {
 	}
 }
 
-// FailNth makes the nth matching operation (from 1) fail with err, after short bytes if it is a
-// write.
+// FailNth returns a Before hook that fails the nth matching operation, counting from 1, with err.
+// If that operation is a write, it stores short bytes first.
 func FailNth(n int64, m Match, err error, short int) func(Op) Fault {
 	var seen atomic.Int64
 	return func(op Op) Fault {
@@ -40,7 +42,7 @@ func FailNth(n int64, m Match, err error, short int) func(Op) Fault {
 	}
 }
 
-// FailFrom makes the nth matching operation and all later ones fail with err.
+// FailFrom returns a Before hook that fails the nth matching operation and all later ones with err.
 func FailFrom(n int64, m Match, err error) func(Op) Fault {
 	var seen atomic.Int64
 	return func(op Op) Fault {
@@ -51,7 +53,7 @@ func FailFrom(n int64, m Match, err error) func(Op) Fault {
 	}
 }
 
-// Slow makes matching operations wait first.
+// Slow returns a Before hook that delays each matching operation by d.
 func Slow(m Match, d time.Duration) func(Op) Fault {
 	return func(op Op) Fault {
 		if m(op) {

@@ -1,13 +1,13 @@
 package vfs
 
-// syncStarter is a File that can begin to write what is in the page cache.
+// syncStarter is a File that can start the writeback of dirty pages without waiting for it.
 type syncStarter interface {
 	StartSync(off, length int64) error
 }
 
-// StartSync begins to write length bytes at off to the disk, where the system can, without waiting
-// for them: a sync that follows, which alone makes them durable, finds them on their way. An error
-// is as bad as one of that sync.
+// StartSync starts writing length bytes at off to the disk, if the system supports that, and does
+// not wait. It shortens a later sync, but only that sync makes the data durable. An error must be
+// treated like a failed sync.
 func StartSync(f File, off, length int64) error {
 	if s, ok := f.(syncStarter); ok {
 		return s.StartSync(off, length)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestStartSync: what was begun is there to be read and synced in every body, and through the
-// wrapper it can be seen and made to fail.
+// After StartSync, data can be read and synced as usual on every file system. Inject passes the
+// operation to its hooks, which can make it fail.
 func TestStartSync(t *testing.T) {
 	broken := errors.New("broken")
 	for name, fs := range map[string]FS{"os": OS(), "memory": NewMem()} {
@@ -55,7 +55,7 @@ func TestStartSync(t *testing.T) {
 	}
 }
 
-// TestStartSyncDoesNotMakeDataDurable: a crash after it may lose all.
+// A crash after StartSync can still lose all unsynced data.
 func TestStartSyncDoesNotMakeDataDurable(t *testing.T) {
 	fs := NewMem()
 	f, err := OpenFile(fs, "/file", os.O_RDWR|os.O_CREATE, 0o600)

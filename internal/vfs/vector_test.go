@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestWriteVAt: the same bytes come of many buffers, empty ones and more than one system call takes
-// included, in every body.
+// WriteVAt writes the same bytes on every file system, even with empty buffers and with more
+// buffers than one system call accepts.
 func TestWriteVAt(t *testing.T) {
 	var bufs [][]byte
 	var want []byte
@@ -44,7 +44,7 @@ func TestWriteVAt(t *testing.T) {
 	}
 }
 
-// TestWriteVAtFails: what an error stops is told.
+// After an error, WriteVAt returns the number of bytes that it has written.
 func TestWriteVAtFails(t *testing.T) {
 	broken := errors.New("broken")
 	in := NewInject(NewMem(), Hooks{Before: FailNth(2, Kinds(OpWrite), broken, 1)})

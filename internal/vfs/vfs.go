@@ -1,22 +1,27 @@
-// Package vfs is the virtual file system through which minikv accesses all files: volumes, the Raft
-// log, snapshots and Pebble share one FS, so that one crash clone or one injected fault covers them
-// together.
+// Package vfs is the virtual file system through which minikv accesses all files. Volumes, the Raft
+// log, snapshots and Pebble share one FS, so that one simulated crash or one injected fault covers
+// them all.
 //
-// FS and File are Pebble's interfaces (github.com/cockroachdb/pebble/v2/vfs). Three
-// bodies satisfy them:
+// FS and File are Pebble's interfaces (github.com/cockroachdb/pebble/v2/vfs). There are three
+// implementations:
 //
-//   - OS: the operating system's file system;
-//   - Mem: memory that clones the disk as a crash would leave it (Mem.CrashClone) and can be of bounded size;
-//   - Inject: a wrapper that sees every operation before and after it happens and may make it fail, fall short or wait.
+//   - OS returns the operating system's file system.
+//   - Mem is an in-memory file system. It can simulate a crash (Mem.CrashClone) and a full disk.
+//   - Inject is a wrapper that calls hooks before and after every operation. They can make the
+//     operation fail, write only a part, or wait.
 //
-// What Pebble's interface lacks (exclusive creation, modes, O_DIRECT) is the optional interface
-// Opener; OpenFile uses it through any wrapper of this package.
+// The optional interface Opener adds what Pebble's interface lacks: exclusive creation, file modes
+// and O_DIRECT. The function OpenFile uses it, through any wrapper of this package. Begin with
+// OpenFile, SyncDir and AtomicWriteFile in vfs.go.
 //
 // Invariants:
 //
-//  1. A file is durable when its bytes were synced (SyncData, Sync) and its name was (SyncDir on its folder), in that order.
-//  2. After AtomicWriteFile returns nil, a crash shows the new content; before, the old or the new one, never a mixture.
-//  3. A crash clone never holds bytes that were not written, apart from zeros in a file's unsynced growth.
+//  1. A file is durable once its data (SyncData or Sync) and then its name (SyncDir on its
+//     directory) have been synced.
+//  2. After AtomicWriteFile returns nil, a crash leaves the new content. An earlier crash leaves
+//     the old or the new content, never a mixture.
+//  3. A crash clone never contains bytes that were not written, except for zeros where a file has
+//     grown since its last sync.
 package vfs
 
 import (
@@ -32,39 +37,40 @@ import (
 	"minikv/internal/errs"
 )
 
-// FS is a file system: Pebble's vfs.FS.
+// FS is a file system. It is Pebble's vfs.FS.
 type FS = pvfs.FS
 
-// File is an open file: Pebble's vfs.File. Unlike Pebble's own bodies, files opened by OpenFile
-// take WriteAt whenever the flags allow writing.
+// File is an open file. It is Pebble's vfs.File. Unlike the files of Pebble's own implementations,
+// files from OpenFile support WriteAt whenever the flags allow writing.
 type File = pvfs.File
 
 // FileInfo describes a file.
 type FileInfo = pvfs.FileInfo
 
-// DiskUsage is the space of a file system, in bytes.
+// DiskUsage is the total, used and available space of a file system, in bytes.
 type DiskUsage = pvfs.DiskUsage
 
 // OpenOption is a hint for opening a file.
 type OpenOption = pvfs.OpenOption
 
-// InvalidFd is the descriptor of a file that has none.
+// InvalidFd is what File.Fd returns for a file that has no descriptor.
 const InvalidFd = pvfs.InvalidFd
 
 // Category labels writes in statistics.
 type Category = pvfs.DiskWriteCategory
 
-// CategoryUnspecified is that of writes without another one.
+// CategoryUnspecified is the Category of writes that have no specific one.
 const CategoryUnspecified Category = pvfs.WriteCategoryUnspecified
 
-// Opener is what the bodies of this package offer beyond FS: os.OpenFile with its flags (os.O_RDWR,
-// os.O_CREATE, os.O_EXCL, os.O_TRUNC and ODirect) and permission bits.
+// Opener is an optional interface of an FS, which all implementations in this package have. It
+// provides os.OpenFile with its flags (os.O_RDWR, os.O_CREATE, os.O_EXCL, os.O_TRUNC and ODirect)
+// and permission bits.
 type Opener interface {
 	OpenFile(name string, flag int, perm os.FileMode) (File, error)
 }
 
-// OpenFile opens name as os.OpenFile does. On an FS that is no Opener, perm and ODirect are ignored
-// and O_EXCL is a Stat before the creation.
+// OpenFile opens name as os.OpenFile does. If fs does not implement Opener, perm and ODirect are
+// ignored, and O_EXCL is emulated with a Stat before the file is created.
 func OpenFile(fs FS, name string, flag int, perm os.FileMode) (File, error) {
 	if o, ok := fs.(Opener); ok {
 		return o.OpenFile(name, flag, perm)
@@ -84,9 +90,9 @@ func OpenFile(fs FS, name string, flag int, perm os.FileMode) (File, error) {
 	return fs.OpenReadWrite(name, CategoryUnspecified)
 }
 
-// OpenDirect opens name for reading and writing past the page cache (O_DIRECT): offsets, lengths
-// and buffer addresses must be multiples of DirectAlign (see AlignedBuffer). Where the file system
-// refuses, the file is opened buffered and direct is false.
+// OpenDirect opens name for direct I/O (O_DIRECT), which bypasses the page cache. Offsets, lengths
+// and buffer addresses must be multiples of DirectAlign; see AlignedBuffer. If the file system does
+// not support direct I/O, the file is opened normally and direct is false.
 func OpenDirect(fs FS, name string, flag int, perm os.FileMode) (f File, direct bool, err error) {
 	if ODirect != 0 {
 		f, err = OpenFile(fs, name, flag|ODirect, perm)
@@ -113,9 +119,9 @@ func SyncDir(fs FS, dir string) error {
 	return err
 }
 
-// MkdirAll creates dir and its missing parents durably: every folder in which a name appeared is
-// synced. So is the parent of a dir that is there already, since an earlier attempt may have ended
-// before its sync; a parent that may not be opened is left out.
+// MkdirAll creates dir and its missing parents durably, by syncing every directory that gained an
+// entry. It syncs the parent of dir even if dir already exists, because an earlier attempt may have
+// ended before its sync. It skips a parent that it has no permission to open.
 func MkdirAll(fs FS, dir string, perm os.FileMode) error {
 	made := []string{dir}
 	for d := dir; ; d = fs.PathDir(d) {
@@ -142,7 +148,8 @@ func MkdirAll(fs FS, dir string, perm os.FileMode) error {
 	return nil
 }
 
-// ReadFile reads a whole file of at most limit bytes.
+// ReadFile reads a whole file. It returns errs.LimitExceeded if the file is longer than limit
+// bytes.
 func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -167,9 +174,9 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	return b[:n], err
 }
 
-// AtomicWriteFile replaces the content of name durably and in one step: temporary file beside it,
-// sync, rename, sync of the folder. The file has the permission bits of mode from its first moment.
-// Left-over temporary files are overwritten.
+// AtomicWriteFile replaces the content of name atomically and durably. It writes and syncs a
+// temporary file next to name, renames it, and syncs the directory. The file has the permission
+// bits of mode from its creation on. A leftover temporary file is replaced.
 func AtomicWriteFile(fs FS, name string, data []byte, mode os.FileMode) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fs, tmp, data, mode); err != nil {
@@ -190,7 +197,7 @@ func writeSynced(fs FS, name string, data []byte, mode os.FileMode) error {
 	if err != nil {
 		return err
 	}
-	// Pebble's contract lets Write change the slice; the caller keeps ownership.
+	// Copy data, because Pebble's contract allows a write to modify the slice.
 	_, err = f.WriteAt(append([]byte(nil), data...), 0)
 	if err == nil {
 		err = f.Sync()
@@ -199,16 +206,17 @@ func writeSynced(fs FS, name string, data []byte, mode os.FileMode) error {
 	return err
 }
 
-// IsNotExist says that a file or folder was not there.
+// IsNotExist reports whether err means that a file or directory does not exist.
 func IsNotExist(err error) bool { return errors.Is(err, os.ErrNotExist) }
 
-// IsNoSpace says that the file system, or the quota, is full.
+// IsNoSpace reports whether err means that the file system is full or a disk quota is exceeded.
 func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// Preallocate reserves length bytes for f from its beginning and sets its size, as far as the file
-// system can; the bytes read as zeros. An error is only returned when there is no room.
+// Preallocate reserves the first length bytes of f and extends the file to that size, as far as the
+// file system supports this. The new bytes read as zeros. It returns an error only if there is not
+// enough space.
 func Preallocate(f File, length int64) error {
 	var err error
 	if a, ok := f.(allocator); ok {
@@ -222,15 +230,16 @@ func Preallocate(f File, length int64) error {
 	return err
 }
 
-// allocator is a File that can reserve space and extend itself to it, as fallocate(2) does.
+// allocator is a File that can reserve space and grow to that size, as with fallocate(2).
 type allocator interface{ Fallocate(length int64) error }
 
-// zeros may be written past the page cache.
+// zeros is aligned, so that it can be written with direct I/O.
 var zeros = AlignedBuffer(256 << 10)
 
-// ZeroFill writes zeros from off up to end and syncs, so that later writes there allocate nothing:
-// on ext4 an fdatasync into written blocks takes half the time of one into reserved, unwritten
-// ones. Check stop, if not nil, between steps of 1 MiB; it ends the filling with its error.
+// ZeroFill writes zeros from off up to end and syncs them, so that later writes to that range
+// allocate nothing. On ext4, fdatasync is much faster for blocks that were written before than for
+// blocks that are only reserved. If stop is not nil, ZeroFill calls it before each MiB, and returns
+// its error if there is one.
 func ZeroFill(f File, off, end int64, stop func() error) error {
 	for off < end {
 		if stop != nil {
@@ -262,7 +271,7 @@ func WriteZeros(f File, off, end int64) error {
 	return nil
 }
 
-// pathJoin is the joining of slash-separated names in memory.
+// pathJoin joins the elements of a slash-separated path, for Mem.
 func pathJoin(elem ...string) string { return path.Join(elem...) }
 
 // DifferentFiles reports whether a and b are known to describe different files of one file system.

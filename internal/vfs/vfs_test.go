@@ -16,7 +16,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// forEachFS runs a test on every body and through the wrapper; all must behave alike.
+// forEachFS runs test on OS, Mem and Inject, which must all behave alike.
 func forEachFS(t *testing.T, test func(t *testing.T, fs vfs.FS, dir string)) {
 	t.Run("os", func(t *testing.T) { test(t, vfs.OS(), t.TempDir()) })
 	t.Run("mem", func(t *testing.T) {
@@ -158,8 +158,8 @@ func TestAtomicWriteFile(t *testing.T) {
 	})
 }
 
-// TestAtomicWriteFileCrash cuts the power after every operation: the file is old or new, and new
-// once the call has returned.
+// TestAtomicWriteFileCrash simulates a power failure after every operation. The file must have its
+// old or its new content, and the new one once AtomicWriteFile has returned.
 func TestAtomicWriteFileCrash(t *testing.T) {
 	mem := vfs.NewMem()
 	must(t, vfs.AtomicWriteFile(mem, "/f", []byte("old"), 0o600))
@@ -237,7 +237,7 @@ func TestCrashCloneRules(t *testing.T) {
 	if _, _, x := count(vfs.Survival{Percent: 50, Torn: true}); x < 50 {
 		t.Fatal(x)
 	}
-	// A clone is independent of what follows.
+	// Later writes do not affect a clone.
 	c := m.CrashClone(vfs.Survival{Percent: 100})
 	_, err = f.WriteAt([]byte{9}, 0)
 	must(t, err)
