@@ -1,9 +1,9 @@
 // Package walfs adapts a vfs.FS for the write-ahead log github.com/hashicorp/raft-wal, so that
-// crash clones and fault injection also cover the Raft log.
+// simulated crashes and injected faults also cover the Raft log. Its only entry point is RaftWAL.
 //
-// It behaves as raft-wal's own fs package: Create refuses a name in use and preallocates; the name
-// of a new file is made durable by the first Sync of the file (and not by later ones); Delete is
-// durable when it returns.
+// It behaves like raft-wal's own fs package. Create refuses an existing name and preallocates the
+// file. The first Sync of a new file also makes its name durable. Delete is durable when it
+// returns.
 package walfs
 
 import (
@@ -18,12 +18,12 @@ import (
 	"minikv/internal/vfs"
 )
 
-// RaftWAL is fs as raft-wal wants it. Files are created with permission bits 0600.
+// RaftWAL adapts fs to raft-wal's VFS interface. Files are created with permission bits 0600.
 func RaftWAL(fs vfs.FS) types.VFS { return walFS{fs} }
 
 type walFS struct{ fs vfs.FS }
 
-// ListDir lists the files in dir in order; folders are left out.
+// ListDir returns the sorted names of the files in dir, without subdirectories.
 func (w walFS) ListDir(dir string) ([]string, error) {
 	names, err := w.fs.List(dir)
 	if err != nil {
@@ -46,7 +46,7 @@ func (w walFS) ListDir(dir string) ([]string, error) {
 	return files, nil
 }
 
-// Create makes a new file of size bytes.
+// Create creates a new file and preallocates size bytes.
 func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	if size > math.MaxInt32 {
 		return nil, fmt.Errorf("a segment has at most %d bytes, not %d", math.MaxInt32, size)
@@ -66,7 +66,7 @@ func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	return &file{File: f, fs: w.fs, dir: dir}, nil
 }
 
-// Delete removes a file for good.
+// Delete removes a file and syncs its directory.
 func (w walFS) Delete(dir, name string) error {
 	if err := w.fs.Remove(w.fs.PathJoin(dir, name)); err != nil {
 		return err
@@ -74,13 +74,13 @@ func (w walFS) Delete(dir, name string) error {
 	return vfs.SyncDir(w.fs, dir)
 }
 
-// OpenReader opens for reading.
+// OpenReader opens a file for reading.
 func (w walFS) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return w.fs.Open(w.fs.PathJoin(dir, name))
 }
 
-// OpenWriter opens an existing file for reading and writing. Its name may not be durable yet, after
-// a crash of the process between Create and Sync, so its first Sync syncs the folder too.
+// OpenWriter opens an existing file for reading and writing. If the process crashed between Create
+// and Sync, the file's name may not be durable yet, so the first Sync also syncs the directory.
 func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := vfs.OpenFile(w.fs, w.fs.PathJoin(dir, name), os.O_RDWR, 0)
 	if err != nil {
@@ -89,12 +89,12 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	return &file{File: f, fs: w.fs, dir: dir}, nil
 }
 
-// file syncs its folder with its first Sync.
+// file is a writable file whose first successful Sync also syncs its directory.
 type file struct {
 	vfs.File
 	fs    vfs.FS
 	dir   string
-	named atomic.Bool // the name is durable
+	named atomic.Bool // the file's directory entry is durable
 }
 
 func (f *file) Sync() error {

@@ -15,7 +15,8 @@ import (
 	"minikv/internal/vfs/walfs"
 )
 
-// meta keeps raft-wal's state; a real one stands on the same file system.
+// meta keeps raft-wal's metadata in memory. In production, it is stored on the same file system as
+// the log.
 type meta struct{ state types.PersistentState }
 
 func (m *meta) Load(string) (types.PersistentState, error) { return m.state, nil }
@@ -38,7 +39,8 @@ func open(t *testing.T, fs vfs.FS, dir string, m meta) *wal.WAL {
 	return w
 }
 
-// TestAcknowledgedEntriesSurvive cuts the power after every 10 entries; segments rotate meanwhile.
+// TestAcknowledgedEntriesSurvive simulates a power failure after every 10 entries, across several
+// segment rotations.
 func TestAcknowledgedEntriesSurvive(t *testing.T) {
 	mem := vfs.NewMem()
 	must(t, vfs.MkdirAll(mem, "/wal", 0o755))
