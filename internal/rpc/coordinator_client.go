@@ -277,8 +277,8 @@ func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb
 	return a, nil
 }
 
-// isWrongIncarnation reports whether the Raft configuration in a lists another incarnation for addr
-// than the coordinator that sent a.
+// isWrongIncarnation reports whether a status reply came from a different incarnation than the one
+// that its own Raft configuration lists for addr.
 func isWrongIncarnation(a *coordpb.StatusReply, addr string) bool {
 	return slices.ContainsFunc(a.Servers, func(s *coordpb.Server) bool { return s.Address == addr && s.Incarnation != a.Incarnation })
 }

@@ -74,7 +74,7 @@ const (
 // dataRequest is a decoded request of a data connection.
 type dataRequest struct {
 	kind   byte
-	traced bool // version 2
+	traced bool // a trace context follows the request (version 2)
 	millis uint32
 	ref    VolumeRef
 	length uint32

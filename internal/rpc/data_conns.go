@@ -135,9 +135,9 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 	return c, true
 }
 
-// backOff suspends dialing for no less than least. The pause grows with each failure until a call
-// succeeds or the gRPC connection is lost, because the peer may run a release that does not support
-// data connections and logs each attempt. The caller must hold d.mu.
+// backOff suspends dialing for a pause of least or longer. The pause grows with each failure until
+// a call succeeds or the gRPC connection is lost, because the peer may run a release that does not
+// support data connections and logs each attempt. The caller must hold d.mu.
 func (d *dataConns) backOff(least time.Duration) {
 	if now := d.now(); !now.Before(d.nextDial) {
 		d.pause = pace.Backoff{First: least, Max: dataPauseMax}.Next(d.pause)

@@ -162,8 +162,8 @@ func (r *findRound) deposed(addr string) bool {
 	return claimed && r.leader != addr && (!leads || oldTerm < newTerm)
 }
 
-// move replaces the unresponsive leader at the address from with the leader at to, unless a third
-// address has been cached in the meantime.
+// move caches to as the leader's address, in place of the unresponsive leader from. It does nothing
+// if a third address has been cached in the meantime.
 func (f *leaderFinder) move(from, to string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -19,11 +19,11 @@ type VolumeAt struct {
 type Care interface {
 	// Fetch copies blobs from other volumes. Each blob has its own outcome.
 	Fetch(ctx context.Context, wants []object.Want, sources []VolumeAt) ([]object.Fetched, error)
-	// Check reports for each blob whether the volume has an intact copy.
+	// Check returns a verdict on the volume's copy of each blob, such as good or damaged.
 	Check(ctx context.Context, c object.Check) (object.Checked, error)
 	// Digests returns a digest of the volume's blobs in each shard. shards is the number of shards.
 	Digests(ctx context.Context, shards uint32) ([]object.ShardDigest, error)
-	// Compact rewrites the segments in which at least the fraction dead of the data is deleted.
+	// Compact rewrites the segments whose fraction of deleted data is at least dead.
 	Compact(ctx context.Context, dead float64) (object.Compacted, error)
 }
 
@@ -157,8 +157,8 @@ func (s *volumeServer) check(ctx context.Context, m *volumepb.CheckRequest) (*vo
 	return reply, nil
 }
 
-// Check reports for each blob whether the volume has an intact copy. A call is limited to
-// object.CheckBlobsMax blobs, and a deep check also to object.CareBytesMax bytes.
+// Check returns a verdict on the volume's copy of each blob, such as good or damaged. A call is
+// limited to object.CheckBlobsMax blobs, and a deep check also to object.CareBytesMax bytes.
 func (c *VolumeClient) Check(ctx context.Context, q object.Check) (object.Checked, error) {
 	var reply volumepb.CheckReply
 	req := &volumepb.CheckRequest{Packed: packIDs(q.IDs), Lengths: q.Lengths, Deep: q.Deep, Algorithm: uint32(q.Algorithm), Acknowledge: q.Acknowledge}
@@ -226,8 +226,8 @@ func (s *volumeServer) compact(ctx context.Context, m *volumepb.CompactRequest) 
 	return &volumepb.CompactReply{Segments: uint64(r.Segments), CopiedBytes: uint64(r.CopiedBytes), FreedBytes: uint64(r.FreedBytes)}, nil
 }
 
-// Compact rewrites the segments in which at least the fraction dead (0 to 1) of the data is
-// deleted.
+// Compact rewrites the segments whose fraction of deleted data is at least dead, which ranges from
+// 0 to 1.
 func (c *VolumeClient) Compact(ctx context.Context, dead float64) (object.Compacted, error) {
 	var r volumepb.CompactReply
 	if _, err := c.peer.unary(c.ref.outgoing(ctx), methodCompact, &volumepb.CompactRequest{Dead: dead}, &r); err != nil {
