@@ -110,7 +110,7 @@ func TestAttacksOnHeader(t *testing.T) {
 	}
 }
 
-func TestEveryByteOfTheSignatureCounts(t *testing.T) {
+func TestChangingAnySignatureByteFails(t *testing.T) {
 	v := exampleVerifier()
 	for i := range 64 {
 		r := signedPut(t)

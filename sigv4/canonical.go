@@ -9,13 +9,13 @@ import (
 
 // toSign is everything that goes into one request signature besides the request.
 type toSign struct {
-	key       SigningKey
-	time      string // YYYYMMDDTHHMMSSZ
-	scope     Scope
-	signed    []string // lower case, ascending
-	payload   string   // the payload line
-	presigned bool     // leaves X-Amz-Signature out of the query
-	identity  bool     // signs "identity" for the accept-encoding header that a CDN rewrote
+	key              SigningKey
+	time             string // YYYYMMDDTHHMMSSZ
+	scope            Scope
+	signed           []string // lower case, ascending
+	payload          string   // the payload line
+	presigned        bool     // leaves X-Amz-Signature out of the query
+	identityEncoding bool     // signs "identity" for the accept-encoding header that a CDN rewrote
 }
 
 // scratch holds the buffers of one signature; reused through scratchPool.
@@ -78,7 +78,7 @@ func (s *scratch) buildCanonical(r *Request, t *toSign) (missing string) {
 		}
 		b = append(b, name...)
 		b = append(b, ':')
-		if t.identity && name == acceptEncoding {
+		if t.identityEncoding && name == acceptEncoding {
 			b = append(b, "identity"...)
 		} else {
 			b = appendHeaderValues(b, values)

@@ -206,7 +206,7 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 	}
 }
 
-func TestEveryByteOfASignedBodyCounts(t *testing.T) {
+func TestChangingAnyByteOfSignedBodyFails(t *testing.T) {
 	for _, mode := range framedModes[:2] {
 		b := encodeChunks(t, mode, threeChunks, 16)
 		whole := []byte(b.String())
@@ -261,7 +261,7 @@ func TestChunkedSourceErrorIsTheCause(t *testing.T) {
 	}
 }
 
-func TestChunkedReaderWants(t *testing.T) {
+func TestNewChunkedReaderRejectsInvalidArguments(t *testing.T) {
 	for _, p := range []Payload{
 		{Mode: PayloadUnsigned, DecodedLength: 1}, {Mode: PayloadHash, DecodedLength: 1}, {},
 	} {

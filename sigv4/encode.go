@@ -26,7 +26,7 @@ func EncodeQuery(decoded string) string { return encode(decoded, false) }
 func encode(s string, keepSlash bool) string {
 	n := 0
 	for i := 0; i < len(s); i++ {
-		if !keeps(s[i], keepSlash) {
+		if !isLiteral(s[i], keepSlash) {
 			n++
 		}
 	}
@@ -35,7 +35,7 @@ func encode(s string, keepSlash bool) string {
 	}
 	out := make([]byte, 0, len(s)+2*n)
 	for i := 0; i < len(s); i++ {
-		if c := s[i]; keeps(c, keepSlash) {
+		if c := s[i]; isLiteral(c, keepSlash) {
 			out = append(out, c)
 		} else {
 			out = append(out, '%', upperHex[c>>4], upperHex[c&15])
@@ -44,7 +44,7 @@ func encode(s string, keepSlash bool) string {
 	return string(out)
 }
 
-func keeps(c byte, keepSlash bool) bool { return unreserved[c] || keepSlash && c == '/' }
+func isLiteral(c byte, keepSlash bool) bool { return unreserved[c] || keepSlash && c == '/' }
 
 // decode undoes percent-encoding once. plusIsSpace is for queries. It reports false for a bad
 // escape or bytes that are not UTF-8.
@@ -101,7 +101,7 @@ func reencode(raw string, isQuery bool) (decoded, strict string, ok bool) {
 // encoding leave it as it is.
 func isStrict(s string, keepSlash bool) bool {
 	for i := 0; i < len(s); i++ {
-		if !keeps(s[i], keepSlash) {
+		if !isLiteral(s[i], keepSlash) {
 			return false
 		}
 	}

@@ -127,7 +127,7 @@ func TestHeaderValuesForSigning(t *testing.T) {
 }
 
 // Go's server keeps some headers outside of http.Header; signing them must work all the same.
-func TestHeadersGoKeepsElsewhere(t *testing.T) {
+func TestHeadersOutsideHeaderMapAreSigned(t *testing.T) {
 	hr, err := http.NewRequest("PUT", "http://"+exampleHost+"/k", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -158,7 +158,7 @@ func TestHeadersGoKeepsElsewhere(t *testing.T) {
 	}
 }
 
-func TestNewRequestReadsTheWire(t *testing.T) {
+func TestNewRequestParsesRawTarget(t *testing.T) {
 	hr := httptest.NewRequest("GET", "/b/a%2Fb//c%20d?x=1+2&acl", nil)
 	r, err := NewRequest(hr)
 	if err != nil {

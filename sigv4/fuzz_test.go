@@ -127,7 +127,7 @@ func FuzzChunkedReader(f *testing.F) {
 			b.payload.Trailers = []string{sampleTrailer.Name}
 		}
 		got, _, err := decodeChunks(b, bytes.NewReader(body))
-		small, _, errSmall := decodeChunks(b, oneByOne{bytes.NewReader(body)})
+		small, _, errSmall := decodeChunks(b, oneByteReader{bytes.NewReader(body)})
 		if (err == nil) != (errSmall == nil) || err == nil && got != small {
 			t.Fatalf("large reads: %q, %v; small reads: %q, %v", got, err, small, errSmall)
 		}
@@ -143,7 +143,7 @@ func FuzzChunkedReader(f *testing.F) {
 	})
 }
 
-// oneByOne hides all methods but Read and reads single bytes.
-type oneByOne struct{ r io.Reader }
+// oneByteReader hides all methods but Read and reads single bytes.
+type oneByteReader struct{ r io.Reader }
 
-func (o oneByOne) Read(p []byte) (int, error) { return o.r.Read(p[:min(1, len(p))]) }
+func (o oneByteReader) Read(p []byte) (int, error) { return o.r.Read(p[:min(1, len(p))]) }

@@ -80,7 +80,7 @@ func parsePayload(r *Request, extra http.Header, fallback string) (Payload, erro
 		return Payload{}, newError(CodeInvalidArgument, "x-amz-content-sha256 is given twice.").
 			with("ArgumentName", paramContentSHA256)
 	}
-	line, ok := r.amz(paramContentSHA256, extra)
+	line, ok := r.headerOrQuery(paramContentSHA256, extra)
 	if !ok {
 		line = fallback
 	}
@@ -121,7 +121,7 @@ func payloadMode(line string, sum *[32]byte) (PayloadMode, error) {
 // since some clients omit Content-Encoding; under UNSIGNED-PAYLOAD the Java SDK shows framing by
 // aws-chunked and the decoded length.
 func (p *Payload) parseFraming(r *Request, extra http.Header) error {
-	decoded, hasDecoded := r.amz(headerDecodedLength, extra)
+	decoded, hasDecoded := r.headerOrQuery(headerDecodedLength, extra)
 	if p.Mode == PayloadUnsigned {
 		if hasDecoded != isAWSChunked(r.Header) {
 			return newError(CodeInvalidRequest, messageHalfFramed)

@@ -110,7 +110,7 @@ func (v *Verifier) postFormV4(r *Request) (*Result, error) {
 	case !ok:
 		return nil, errMismatch(c.accessKey, provided, policy, "")
 	case !cached:
-		v.keep(r, &id, key)
+		v.cacheSigningKey(r, &id, key)
 	}
 	res := v.formResult()
 	res.AccessKey, res.Scope = c.accessKey, c.scope

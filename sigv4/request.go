@@ -115,8 +115,9 @@ func (r *Request) headerValues(name string, one *[1]string) ([]string, bool) {
 	return nil, false
 }
 
-// amz returns a request header that may also travel as a query parameter of a presigned URL.
-func (r *Request) amz(name string, extra http.Header) (string, bool) {
+// headerOrQuery returns a request header that may also travel as a query parameter of a presigned
+// URL.
+func (r *Request) headerOrQuery(name string, extra http.Header) (string, bool) {
 	key := canonicalName(name)
 	if v := r.Header[key]; len(v) > 0 {
 		return v[0], true

@@ -67,7 +67,7 @@ func (v *Verifier) presignedV2(r *Request, service string) (*Result, error) {
 		return nil, err
 	}
 	return v.verifyV2(r, &credentialsV2{
-		accessKey: r.Query.Get(paramV2Key), signature: r.Query.Get(paramV2Signature), when: r.Query.Get(paramV2Expires), query: r.Query,
+		accessKey: r.Query.Get(paramV2Key), signature: r.Query.Get(paramV2Signature), dateLine: r.Query.Get(paramV2Expires), query: r.Query,
 	}, &Result{Identity: Identity{Type: AuthPresignedV2}, Time: v.now(), QueryHeaders: withContentV2(headers, r)})
 }
 
@@ -86,7 +86,7 @@ func (v *Verifier) headerV2(r *Request, service string) (*Result, error) {
 	}
 	dates := r.Header["X-Amz-Date"] // signed among the x-amz-* headers, and Date is signed as empty
 	if len(dates) == 0 {
-		dates, c.when = r.Header["Date"], r.Header.Get("Date")
+		dates, c.dateLine = r.Header["Date"], r.Header.Get("Date")
 	}
 	if len(dates) != 1 {
 		return nil, newErrorDate()
@@ -114,7 +114,7 @@ func splitAuthorizationV2(authorization string) (accessKey, signature string) {
 // credentialsV2 are what a request claims.
 type credentialsV2 struct {
 	accessKey, signature string
-	when                 string // the line of Expires or Date in the string to sign
+	dateLine             string // the line of Expires or Date in the string to sign
 	query                Query  // whose x-amz-* parameters act as headers; nil unless presigned
 }
 
@@ -217,7 +217,7 @@ func withContentV2(headers http.Header, r *Request) http.Header {
 //	method \n Content-MD5 \n Content-Type \n Expires or Date \n (x-amz-name ":" value \n)* path ?signed=parameters
 //
 // more stands behind the path.
-func stringToSignV2(r *Request, c *credentialsV2, extra http.Header, more string) string {
+func stringToSignV2(r *Request, c *credentialsV2, extra http.Header, pathSuffix string) string {
 	var b strings.Builder
 	b.WriteString(r.Method + "\n")
 	for _, name := range []string{"Content-Md5", "Content-Type"} {
@@ -230,7 +230,7 @@ func stringToSignV2(r *Request, c *credentialsV2, extra http.Header, more string
 		}
 		b.WriteByte('\n')
 	}
-	b.WriteString(c.when + "\n")
+	b.WriteString(c.dateLine + "\n")
 	for _, line := range amzLinesV2(r.Header, c.query) {
 		b.WriteString(line + "\n")
 	}
@@ -238,7 +238,7 @@ func stringToSignV2(r *Request, c *credentialsV2, extra http.Header, more string
 		b.WriteString("/" + r.HostBucket)
 	}
 	b.WriteString(r.rawPath)
-	b.WriteString(more)
+	b.WriteString(pathSuffix)
 	for i, p := range signedParamsV2(r.Query) {
 		b.WriteByte("?&"[min(i, 1)])
 		b.WriteString(p.Name)

@@ -294,7 +294,7 @@ func (v *Verifier) verify(r *Request, c *credentials, res *Result) (*Result, err
 		return nil, errMismatch(c.accessKey, c.signature, s.stringToSign(), string(s.canonical))
 	}
 	if !cached {
-		v.keep(r, &id, key)
+		v.cacheSigningKey(r, &id, key)
 	}
 	res.AccessKey, res.Scope, res.SignedHeaders, res.Time = c.accessKey, c.scope, c.signed, c.time
 	res.seed = Seed{Signature: c.signature, Time: t.time, Scope: c.scope, key: key}
@@ -315,7 +315,7 @@ func (s *scratch) check(r *Request, t *toSign, provided string) bool {
 	retry := scratchPool.Get().(*scratch)
 	defer retry.release()
 	second := *t
-	second.identity = true
+	second.identityEncoding = true
 	sig, missing = retry.sign(r, &second)
 	return sig.matches(provided) && (missing == "" || missing == acceptEncoding)
 }
@@ -344,8 +344,8 @@ func (v *Verifier) signingKey(r *Request, c *credentials) (id cacheKey, key Sign
 	return id, key, known, false
 }
 
-// keep has a key that verified a request at hand for the next.
-func (v *Verifier) keep(r *Request, id *cacheKey, key SigningKey) {
+// cacheSigningKey has a key that verified a request at hand for the next.
+func (v *Verifier) cacheSigningKey(r *Request, id *cacheKey, key SigningKey) {
 	if d := r.derived(id.accessKey); d != nil {
 		d.put(id.scope, key)
 		return

@@ -55,7 +55,7 @@ func TestDispatchTableIsComplete(t *testing.T) {
 }
 
 // A credential field in any place or spelling is never anonymous (V2).
-func TestNoCredentialFieldIsAnonymous(t *testing.T) {
+func TestCredentialFieldIsNeverAnonymous(t *testing.T) {
 	for _, p := range authParams {
 		for _, name := range []string{p, strings.ToLower(p), strings.ToUpper(p)} {
 			if got := Classify(request(t, "GET", "/k?"+name, header())); got != AuthPresignedV4 {
