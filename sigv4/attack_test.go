@@ -7,16 +7,17 @@ import (
 	"time"
 )
 
-const helloHash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824" // "hello"
+const helloHash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824" // SHA-256 of "hello"
 
-// replaceAuth edits the Authorization header.
+// replaceAuth returns a function that replaces old with new in a request's Authorization header.
 func replaceAuth(old, new string) func(*Request) {
 	return func(r *Request) {
 		r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), old, new, 1))
 	}
 }
 
-// attacksOnHeader start from a good signed PUT with body "hello" and must each be refused.
+// attacksOnHeader lists modifications of a correctly signed PUT with the body "hello". Each must
+// cause the request to be refused.
 var attacksOnHeader = []struct {
 	name   string
 	attack func(*Request)
@@ -35,7 +36,7 @@ var attacksOnHeader = []struct {
 	{"signed header removed", func(r *Request) { r.Header.Del("X-Amz-Acl") }, CodeSignatureDoesNotMatch, 403},
 	{"payload hash", func(r *Request) { r.Header.Set("X-Amz-Content-Sha256", UnsignedPayload) }, CodeSignatureDoesNotMatch, 403},
 	{"payload hash removed", func(r *Request) { r.Header.Del("X-Amz-Content-Sha256"); r.ContentLength = 0 }, CodeSignatureDoesNotMatch, 403},
-	// 3.3
+	// These cases have a wrong scope or algorithm, unsigned headers, or a bad payload hash or date.
 	{"region", replaceAuth("/us-east-1/", "/eu-west-1/"), CodeAuthorizationHeader, 400},
 	{"service", replaceAuth("/s3/", "/sts/"), CodeAuthorizationHeader, 400},
 	{"scope date", replaceAuth("/20130524/", "/20130523/"), CodeAuthorizationHeader, 400},
@@ -61,7 +62,7 @@ var attacksOnHeader = []struct {
 	{"bad date", func(r *Request) { r.Header.Set("X-Amz-Date", "Fri, 24 May 2013 00:00:00 GMT") }, CodeAccessDenied, 403},
 	{"date with fraction", func(r *Request) { r.Header.Set("X-Amz-Date", "20130524T000000.5Z") }, CodeAccessDenied, 403},
 	{"two dates", func(r *Request) { r.Header.Add("X-Amz-Date", "20130524T000000Z") }, CodeAccessDenied, 403},
-	// 3.4
+	// These cases have conflicting credentials or malformed fields.
 	{"two authorizations", func(r *Request) { r.Header.Add("Authorization", r.Header.Get("Authorization")) }, CodeInvalidArgument, 400},
 	{"query algorithm too", func(r *Request) { r.Query, _ = ParseQuery("X-Amz-Algorithm=AWS4-HMAC-SHA256") }, CodeInvalidArgument, 400},
 	{"query credential too", func(r *Request) { r.Query, _ = ParseQuery("x-amz-credential=a") }, CodeInvalidArgument, 400},
@@ -168,8 +169,8 @@ func TestDateHeaderInsteadOfAmzDate(t *testing.T) {
 	}
 }
 
-// presign returns the target of a good presigned PUT of /k, with extra query
-// parameters signed along.
+// presign returns a valid presigned URL for a PUT of /k, which also signs the query parameters in
+// extra and the headers in h.
 func presign(t testing.TB, extra string, h http.Header) string {
 	t.Helper()
 	url, err := exampleSigner().Presign("PUT", "http://"+exampleHost+"/k?"+extra, h, time.Hour, exampleTime)

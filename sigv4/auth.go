@@ -2,20 +2,21 @@ package sigv4
 
 import "strings"
 
-// AuthType is how a request claims to be authenticated. The zero value is refused.
+// AuthType is the authentication mechanism that a request uses. Requests with the zero value are
+// refused.
 type AuthType uint8
 
-// The authentication types, as found by Classify from which credential fields are present, not from
-// whether they are right.
+// The authentication types. Classify determines the type from which credential fields are present,
+// without checking that they are valid.
 const (
-	AuthUnknown     AuthType = iota // an Authorization of another scheme, or a stray security token: 400
-	AuthAnonymous                   // no credential field at all, in header or query
+	AuthUnknown     AuthType = iota // unsupported Authorization scheme, or a security token alone; refused
+	AuthAnonymous                   // no credential field in the headers or the query
 	AuthHeaderV4                    // Authorization: AWS4-HMAC-SHA256 ...
-	AuthPresignedV4                 // any X-Amz-Algorithm, -Credential, -Signature ... query parameter
+	AuthPresignedV4                 // a query parameter such as X-Amz-Credential or X-Amz-Signature
 	AuthHeaderV2                    // Authorization: AWS KEY:SIGNATURE
 	AuthPresignedV2                 // AWSAccessKeyId or Signature query parameter
-	AuthPostForm                    // POST multipart/form-data, credentials are form fields
-	AuthConflict                    // several mechanisms, or several Authorization headers: 400
+	AuthPostForm                    // a multipart/form-data POST; any credentials are form fields
+	AuthConflict                    // several mechanisms, or several Authorization headers; refused
 	authTypes
 )
 
@@ -23,7 +24,7 @@ var authTypeNames = [authTypes]string{
 	"unknown", "anonymous", "header-v4", "presigned-v4", "header-v2", "presigned-v2", "post-form", "conflict",
 }
 
-// String names the type for logs.
+// String returns the name of the type for logs.
 func (t AuthType) String() string {
 	if t < authTypes {
 		return authTypeNames[t]
@@ -31,7 +32,8 @@ func (t AuthType) String() string {
 	return "invalid"
 }
 
-// AuthTypes lists every type, so that a test can walk a dispatch table.
+// AuthTypes returns all authentication types, so that tests can check a dispatch table for
+// completeness.
 func AuthTypes() []AuthType {
 	all := make([]AuthType, authTypes)
 	for i := range all {
@@ -40,7 +42,7 @@ func AuthTypes() []AuthType {
 	return all
 }
 
-// Classify finds the authentication type of a request by its credential fields.
+// Classify returns the authentication type of a request, based on which credential fields it has.
 func Classify(r *Request) AuthType {
 	authorization := r.Header["Authorization"]
 	v4, v2 := credentialParams(r.Query)
@@ -71,9 +73,10 @@ func classifyScheme(authorization string) AuthType {
 	return AuthUnknown
 }
 
-// credentialParams reports which mechanisms' parameters a query has. SigV4 names are matched in any
-// case, so that a misspelt credential is refused later and never taken for anonymous. A session
-// token goes with either.
+// credentialParams reports whether a query has credential parameters of Signature Version 4 and of
+// Version 2. Version 4 names match in any case, so that a request with a miscapitalized name is
+// refused later instead of being treated as anonymous. A session token can accompany either
+// version, and counts as Version 4 if it is alone.
 func credentialParams(q Query) (v4, v2 bool) {
 	token := false
 	for i := range q {

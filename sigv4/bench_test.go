@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A PUT as the Go SDK sends it, with a cached signing key.
+// BenchmarkSigV4Verify verifies a PUT like those of the Go SDK, with a cached signing key.
 func BenchmarkSigV4Verify(b *testing.B) {
 	hr, err := http.NewRequest("PUT", "http://127.0.0.1:9000/bucket/photos/2013/05/24/img_0001.jpg?x-id=PutObject", nil)
 	if err != nil {
@@ -80,7 +80,7 @@ func BenchmarkSign(b *testing.B) {
 	}
 }
 
-// One operation is one chunk of 64 KiB; 0 allocations.
+// BenchmarkChunkedReader reads one chunk of 64 KiB in each iteration. It should not allocate.
 func BenchmarkChunkedReader(b *testing.B) {
 	const chunk, chunks = 64 << 10, 64
 	for _, mode := range framedModes {

@@ -7,18 +7,18 @@ import (
 	"sync"
 )
 
-// toSign is everything that goes into one request signature besides the request.
+// toSign holds the inputs of a request signature, other than the request itself.
 type toSign struct {
 	key              SigningKey
 	time             string // YYYYMMDDTHHMMSSZ
 	scope            Scope
-	signed           []string // lower case, ascending
-	payload          string   // the payload line
-	presigned        bool     // leaves X-Amz-Signature out of the query
-	identityEncoding bool     // signs "identity" for the accept-encoding header that a CDN rewrote
+	signed           []string // names of the signed headers, in lower case and sorted
+	payload          string   // last line of the canonical request, such as the body's hash
+	presigned        bool     // omit X-Amz-Signature from the canonical query
+	identityEncoding bool     // sign Accept-Encoding as "identity", in case a CDN rewrote it
 }
 
-// scratch holds the buffers of one signature; reused through scratchPool.
+// scratch holds the buffers for computing one signature. It is reused through scratchPool.
 type scratch struct {
 	canonical []byte
 	mac       mac // mac.inner holds the string to sign
@@ -28,7 +28,8 @@ type scratch struct {
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
 
-// scratchKeepMax is the largest canonical request whose buffer is worth keeping, bytes.
+// scratchKeepMax is the capacity in bytes above which a canonical request's buffer is not returned
+// to the pool.
 const scratchKeepMax = 16 << 10
 
 func (s *scratch) release() {
@@ -37,7 +38,8 @@ func (s *scratch) release() {
 	}
 }
 
-// sign computes the signature. missing names a signed header that the request lacks, or is empty.
+// sign computes the signature of r. missing is the name of a signed header that the request lacks,
+// or "" if it has them all.
 func (s *scratch) sign(r *Request, t *toSign) (sig signature, missing string) {
 	missing = s.buildCanonical(r, t)
 	sum := sha256.Sum256(s.canonical)
@@ -51,7 +53,7 @@ func (s *scratch) sign(r *Request, t *toSign) (sig signature, missing string) {
 	return s.mac.signature(), missing
 }
 
-// stringToSign returns what sign has signed.
+// stringToSign returns the string to sign from the last call of sign.
 func (s *scratch) stringToSign() string { return string(s.mac.inner[sha256.BlockSize:]) }
 
 // buildCanonical writes the canonical request into s.canonical:
@@ -99,8 +101,9 @@ func (s *scratch) buildCanonical(r *Request, t *toSign) (missing string) {
 
 const acceptEncoding = "accept-encoding"
 
-// appendHeaderValues joins values by comma, each trimmed and with runs of spaces collapsed to one.
-// For signing only: stored values keep their spaces.
+// appendHeaderValues appends the canonical form of a header's values: joined by commas, each
+// trimmed, and with consecutive spaces collapsed to one. This applies only to the signature; stored
+// header values keep their spaces.
 func appendHeaderValues(b []byte, values []string) []byte {
 	for i, v := range values {
 		if i > 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/minio/sha256-simd"
 )
 
-// The aws-chunked body (all lines end in CRLF; a chunk may be as long as the whole body):
+// An aws-chunked body has this format. All lines end in CRLF, and a chunk may be as long as the
+// whole body.
 //
 //	hex(size) [;chunk-signature=64 hex]   header line
 //	size bytes                            then CRLF
@@ -23,20 +24,20 @@ import (
 //	[x-amz-trailer-signature:64 hex]      signed trailers only
 //	                                      empty line
 //
-// Each signature covers the one before it, so that chunks cannot be reordered, dropped or
+// Each signature covers the previous signature, so that chunks cannot be reordered, dropped or
 // taken from another body.
 const (
-	chunkLineMax    = 4 << 10  // bytes of a header or trailer line, CRLF included
-	trailerBytesMax = 16 << 10 // bytes after the zero chunk
+	chunkLineMax    = 4 << 10  // maximum bytes in a chunk header or trailer line, including CRLF
+	trailerBytesMax = 16 << 10 // maximum bytes after the zero chunk
 	chunkPayload    = algorithm + "-PAYLOAD\n"
 	chunkTrailer    = algorithm + "-TRAILER\n"
 	chunkExtension  = "chunk-signature="
 )
 
-// Seed is what a verified or signed request hands to its body: the first signature of the chain,
-// and what the chunks are signed with.
+// Seed holds the values from a request's signature that are needed to sign or verify the chunks of
+// its body: the seed signature that starts the chain, and the time, scope and signing key.
 type Seed struct {
-	Signature string // of the request, hex
+	Signature string // the request's signature, in hex
 	Time      string // YYYYMMDDTHHMMSSZ
 	Scope     Scope
 
@@ -46,19 +47,19 @@ type Seed struct {
 // chain computes the signatures of chunks and trailers. It does not allocate after its first use.
 type chain struct {
 	mac    mac
-	suffix string // time and scope, each with its newline
+	suffix string // the time and scope lines of the string to sign
 	last   signature
 }
 
-// init starts a chain. It reports false when the seed's signature is not one.
+// init starts a chain from a seed. It returns false if the seed's signature has the wrong length.
 func (c *chain) init(seed *Seed) bool {
 	c.mac.init(seed.key[:])
 	c.suffix = seed.Time + "\n" + seed.Scope.String() + "\n"
 	return copy(c.last[:], seed.Signature) == len(c.last) && len(seed.Signature) == len(c.last)
 }
 
-// next signs a chunk (or, with kind chunkTrailer, the trailer section) of the given SHA-256
-// and moves the chain on.
+// next computes the next signature of the chain, for data with the SHA-256 sum. kind is
+// chunkPayload for a chunk, or chunkTrailer for the trailer section.
 func (c *chain) next(kind string, sum []byte) *signature {
 	c.mac.reset()
 	b := append(c.mac.inner, kind...)
@@ -73,30 +74,31 @@ func (c *chain) next(kind string, sum []byte) *signature {
 	return &c.last
 }
 
-// ChunkedReader removes and verifies aws-chunked framing. Its bytes count only once Read has
-// returned io.EOF (V5): a chunk is handed out while it arrives, and its signature is checked with
-// its last byte. Reads may be of any size; those of 4 KiB and more go past the internal buffer.
+// ChunkedReader decodes and verifies an aws-chunked body. The data must not be trusted until Read
+// has returned io.EOF (V5), because a chunk is returned as it arrives, and its signature is checked
+// only with its last byte. Reads may have any size; those of 4 KiB or more bypass the internal
+// buffer.
 type ChunkedReader struct {
 	src      *bufio.Reader
 	mode     PayloadMode
 	declared []string
 
-	left      int64 // decoded bytes still to come, by x-amz-decoded-content-length, or
-	unsized   bool  // that was not said, and left is only a bound
-	chunkLeft int64 // of which in this chunk
-	inBody    bool  // a chunk's data was read, its CRLF not yet
+	left      int64 // decoded bytes still expected, from x-amz-decoded-content-length
+	unsized   bool  // no decoded length was declared, so left is only an upper limit
+	chunkLeft int64 // bytes remaining in the current chunk
+	inBody    bool  // the CRLF after the current chunk's data has not been read yet
 
 	chain    chain
-	hash     hash.Hash // of the chunk, signed modes only
+	hash     hash.Hash // SHA-256 of the current chunk; nil in unsigned modes
 	sum      [sha256.Size]byte
-	provided signature // the chunk's, from its header line
+	provided signature // the signature from the current chunk's header line
 
 	trailers []Field
-	err      error // sticky
+	err      error // once set, every later Read returns it
 }
 
-// NewChunkedReader reads src, the raw body, as payload says. The seed may be zero for
-// PayloadChunkedUnsignedTrailer.
+// NewChunkedReader returns a reader that decodes the raw body src as payload describes. The seed
+// may be zero for PayloadChunkedUnsignedTrailer.
 func NewChunkedReader(src io.Reader, payload Payload, seed Seed) (*ChunkedReader, error) {
 	if !payload.Mode.Framed() {
 		return nil, newError(CodeInvalidRequest, "The body is not aws-chunked.")
@@ -117,8 +119,8 @@ func NewChunkedReader(src io.Reader, payload Payload, seed Seed) (*ChunkedReader
 	return r, nil
 }
 
-// Read implements io.Reader. Errors besides io.EOF are *Error; one of the source is the Cause
-// of an IncompleteBody.
+// Read implements io.Reader. Every error other than io.EOF is an *Error. An error from the
+// underlying reader becomes the Cause of an IncompleteBody error.
 func (r *ChunkedReader) Read(p []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err
@@ -134,8 +136,8 @@ func (r *ChunkedReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Trailers returns the declared trailers in the order they came, names in lower case; nil before
-// io.EOF.
+// Trailers returns the declared trailers in the order in which they arrived, with lower-case names.
+// It returns nil until Read has returned io.EOF.
 func (r *ChunkedReader) Trailers() []Field {
 	if r.err != io.EOF {
 		return nil
@@ -174,8 +176,8 @@ func (r *ChunkedReader) read(p []byte) (int, error) {
 	return n, nil
 }
 
-// nextChunk reads up to the next chunk's data. At the zero chunk it reads to the end and returns
-// io.EOF.
+// nextChunk reads up to the start of the next chunk's data. At the zero chunk, it reads the rest of
+// the body and returns io.EOF.
 func (r *ChunkedReader) nextChunk() error {
 	if r.inBody {
 		if err := r.expectCRLF(); err != nil {
@@ -212,7 +214,8 @@ func (r *ChunkedReader) nextChunk() error {
 	return io.EOF
 }
 
-// line returns the next header line without CRLF; valid until the next read.
+// line returns the next chunk header line without its CRLF. The result is valid until the next
+// read.
 func (r *ChunkedReader) line() ([]byte, error) {
 	line, err := r.src.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -240,8 +243,8 @@ func (r *ChunkedReader) expectCRLF() error {
 	return nil
 }
 
-// parseHeader parses size and, in signed modes, exactly one chunk-signature. Unsigned modes ignore
-// extensions (RFC 9112, section 7.1.1).
+// parseHeader parses a chunk's header line: the size and, in signed modes, exactly one
+// chunk-signature. Unsigned modes ignore chunk extensions (RFC 9112, section 7.1.1).
 func (r *ChunkedReader) parseHeader(line []byte) (size int64, err error) {
 	digits := 0
 	for digits < len(line) && isHex(line[digits]) {
@@ -260,8 +263,8 @@ func (r *ChunkedReader) parseHeader(line []byte) (size int64, err error) {
 	case len(rest) <= len(chunkExtension) || string(rest[1:len(chunkExtension)+1]) != chunkExtension:
 		return 0, errChunkHeader()
 	}
-	// A value of another length is a wrong signature: it leaves zero bytes, which no hex signature
-	// equals.
+	// A signature of the wrong length is treated as a mismatch. It leaves r.provided as zero bytes,
+	// which no hex signature equals.
 	r.provided = signature{}
 	if value := rest[len(chunkExtension)+1:]; len(value) == len(r.provided) {
 		copy(r.provided[:], value)
@@ -269,7 +272,8 @@ func (r *ChunkedReader) parseHeader(line []byte) (size int64, err error) {
 	return size, nil
 }
 
-// verifyChunk compares the signature of the chunk just hashed and starts the next hash.
+// verifyChunk checks the signature of the chunk that was just hashed, and resets the hash for the
+// next chunk.
 func (r *ChunkedReader) verifyChunk() error {
 	r.hash.Sum(r.sum[:0])
 	r.hash.Reset()
@@ -279,11 +283,11 @@ func (r *ChunkedReader) verifyChunk() error {
 	return nil
 }
 
-// readTrailers reads everything after the zero chunk. Lines may end in LF alone, and empty lines
-// may separate them: minio-go writes LF after a trailer and an empty line before the signature. The
-// last line must be empty.
+// readTrailers reads everything after the zero chunk. Lines may end in a bare LF, and empty lines
+// may separate them, because minio-go writes LF after a trailer and an empty line before the
+// signature. The last line must be empty.
 func (r *ChunkedReader) readTrailers() error {
-	var signed []byte // name:value LF, as the trailer signature covers it
+	var signed []byte // the "name:value\n" lines that the trailer signature covers
 	var provided string
 	total, ended := 0, false
 	for {
@@ -318,8 +322,9 @@ func (r *ChunkedReader) readTrailers() error {
 	return r.checkTrailers(signed, provided)
 }
 
-// parseTrailer parses one line and checks that the name was declared and is new. last: the
-// signature has come already.
+// parseTrailer parses one trailer line, and checks that its name was declared and has not appeared
+// yet. last is true if the trailer signature has already been read, after which no trailer may
+// follow.
 func (r *ChunkedReader) parseTrailer(text string, last bool) (name, value string, err error) {
 	name, value, ok := strings.Cut(text, ":")
 	name, value = strings.ToLower(name), strings.Trim(value, " \t")

@@ -17,12 +17,12 @@ var framedModes = []PayloadMode{PayloadChunked, PayloadChunkedTrailer, PayloadCh
 
 var sampleTrailer = Field{"x-amz-checksum-crc32", "NhCmhg=="}
 
-// chunkedBody is a body in its parts: each chunk with its framing, the zero chunk, the trailer
-// section.
+// chunkedBody is an aws-chunked body, split so that tests can modify it: the framed chunks, the
+// zero chunk, and the trailer section.
 type chunkedBody struct {
 	payload Payload
 	seed    Seed
-	chunks  []string // header line, data, CRLF
+	chunks  []string // each has its header line, data and CRLF
 	zero    string   // the zero chunk's line
 	tail    string   // trailers and the empty line
 }
@@ -34,7 +34,8 @@ func sampleSeed() Seed {
 	return Seed{Signature: EmptySHA256, Time: "20130524T000000Z", Scope: scope, key: DeriveKey(exampleSecret, scope)}
 }
 
-// encodeChunks writes data in chunks of size; with trailers in the modes that have them.
+// encodeChunks encodes data in chunks of size bytes. It adds sampleTrailer in the modes that have
+// trailers.
 func encodeChunks(t testing.TB, mode PayloadMode, data string, size int) chunkedBody {
 	t.Helper()
 	b := chunkedBody{payload: Payload{Mode: mode, DecodedLength: int64(len(data))}, seed: sampleSeed()}
@@ -109,8 +110,8 @@ func TestChunkedRoundTrip(t *testing.T) {
 	}
 }
 
-// attacksOnChunks must each end in an error, whatever was read before it (V5). Bodies hold
-// three chunks of 16 bytes.
+// attacksOnChunks lists modifications of an aws-chunked body that has three chunks of 16 bytes.
+// Reading each must end in an error, even if some data was returned first (V5).
 var attacksOnChunks = []struct {
 	name   string
 	modes  []PayloadMode
@@ -220,11 +221,12 @@ func TestChangingAnyByteOfSignedBodyFails(t *testing.T) {
 	}
 }
 
-// What clients write that differs from the examples.
+// The reader accepts the ways in which clients' aws-chunked bodies differ from AWS's examples.
 func TestChunkedVariants(t *testing.T) {
 	signed := encodeChunks(t, PayloadChunkedTrailer, threeChunks, 16)
 	unsigned := encodeChunks(t, PayloadChunkedUnsignedTrailer, threeChunks, 16)
-	minio := signed // LF after the trailer, an empty line before the signature
+	// minio-go ends a trailer with LF, and adds an empty line before the signature
+	minio := signed
 	minio.tail = strings.Replace(signed.tail, "\r\n", "\n\r\n", 1)
 	lf := signed
 	lf.tail = strings.ReplaceAll(signed.tail, "\r\n", "\n")
@@ -274,7 +276,8 @@ func TestNewChunkedReaderRejectsInvalidArguments(t *testing.T) {
 	}
 }
 
-// The Go SDK sends one chunk as long as the body: it is streamed, not gathered (V6).
+// The Go SDK sends a whole body as one chunk, so the reader must stream a chunk instead of
+// buffering it (V6).
 func TestOneLongChunkAllocatesLittle(t *testing.T) {
 	const size = 64 << 20
 	head := fmt.Sprintf("%x\r\n", size)
@@ -330,7 +333,7 @@ func TestHashReader(t *testing.T) {
 	}
 }
 
-// A signed chunk costs hardly an allocation once the reader is warm.
+// Reading a signed chunk needs at most two allocations on average.
 func TestSignedChunksAllocateLittle(t *testing.T) {
 	const size, chunks = 1024, 200
 	b := encodeChunks(t, PayloadChunked, string(make([]byte, size*chunks)), size)

@@ -8,21 +8,21 @@ import (
 	"github.com/minio/sha256-simd"
 )
 
-// ChunkedWriter writes an aws-chunked body in any of the three framed modes. Close writes the zero
-// chunk and the trailers.
+// ChunkedWriter writes an aws-chunked body, in any of the three modes for which PayloadMode.Framed
+// is true. Close writes the zero chunk and the trailers.
 type ChunkedWriter struct {
 	dst   io.Writer
 	mode  PayloadMode
 	chain chain
 	buf   []byte // the chunk being filled
 	line  []byte
-	err   error // sticky
+	err   error // once set, every later call returns it
 }
 
 var errWriterClosed = errors.New("sigv4: chunked writer is closed")
 
-// NewChunkedWriter writes chunks of chunkBytes, the last one shorter, to dst. The seed comes from
-// Signer.Sign; it may be zero for PayloadChunkedUnsignedTrailer.
+// NewChunkedWriter returns a writer that writes chunks of chunkBytes to dst; the last chunk may be
+// shorter. The seed comes from Signer.Sign, and may be zero for PayloadChunkedUnsignedTrailer.
 func NewChunkedWriter(dst io.Writer, mode PayloadMode, seed Seed, chunkBytes int) (*ChunkedWriter, error) {
 	w := &ChunkedWriter{dst: dst, mode: mode}
 	if !mode.Framed() || chunkBytes <= 0 || mode.signed() && !w.chain.init(&seed) {
@@ -101,8 +101,8 @@ func (w *ChunkedWriter) write(p []byte) {
 	}
 }
 
-// ChunkedLength returns the bytes that a ChunkedWriter makes of decoded bytes: the
-// Content-Length of such a request.
+// ChunkedLength returns the number of bytes that a ChunkedWriter writes for a body of decoded
+// bytes. That is the Content-Length of the request.
 func ChunkedLength(mode PayloadMode, decoded int64, chunkBytes int, trailers ...Field) int64 {
 	perChunk := int64(len("\r\n\r\n"))
 	end := int64(len("0\r\n\r\n"))

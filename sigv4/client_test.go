@@ -22,7 +22,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// verified is what one request of a client turned out to be.
+// verified records the result of verifying one request from a client.
 type verified struct {
 	path     string
 	auth     AuthType
@@ -87,7 +87,7 @@ func (got *verified) verify(hr *http.Request) error {
 	return err
 }
 
-// last returns the last request seen, which must have verified.
+// last returns the most recent request, and fails the test unless it passed verification.
 func (e *echoServer) last(t *testing.T) verified {
 	t.Helper()
 	e.mu.Lock()
@@ -102,7 +102,7 @@ func (e *echoServer) last(t *testing.T) verified {
 	return got
 }
 
-// oddKeys survive every client's idea of escaping.
+// oddKeys are object keys with characters that clients tend to escape differently.
 var oddKeys = []string{"plain.txt", "a b+c%d/ü?x#y", "dir//../k", "'quoted' (1)*!~=&;,:@$"}
 
 func TestGoSDKRequestsVerify(t *testing.T) {
@@ -181,7 +181,8 @@ func TestMinioGoRequestsVerify(t *testing.T) {
 	}
 }
 
-// Our own signer and chunked writer over a real connection, in every mode.
+// Requests from this package's Signer and ChunkedWriter verify over a real connection, in every
+// aws-chunked mode.
 func TestOwnClientVerifies(t *testing.T) {
 	e := newEchoServer(t, false)
 	data := strings.Repeat("0123456789", 30000)
@@ -242,7 +243,7 @@ func send(t *testing.T, e *echoServer, method, target string, h http.Header, bod
 	resp.Body.Close()
 }
 
-// curl has its own implementation of Signature Version 4.
+// Requests from curl, which has its own implementation of Signature Version 4, pass verification.
 func TestCurlRequestsVerify(t *testing.T) {
 	testenv.Need(t, "curl")
 	e := newEchoServer(t, false)

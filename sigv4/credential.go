@@ -12,17 +12,19 @@ const (
 	timeFormat = "20060102T150405Z" // ISO 8601 basic, UTC
 	dateFormat = "20060102"
 
-	signedHeadersMax = 512 // names in one SignedHeaders list; an 8 KiB header section holds fewer that begin with x-amz-
+	// signedHeadersMax is the maximum number of names in a SignedHeaders list. A header section of 8
+	// KiB has room for fewer x-amz-* headers than that.
+	signedHeadersMax = 512
 )
 
-// Scope is what a signing key is good for.
+// Scope is the credential scope: the date, region and service for which a signing key is valid.
 type Scope struct {
 	Date    string // YYYYMMDD, UTC
 	Region  string
 	Service string
 }
 
-// String formats the scope as in strings to sign: date/region/service/aws4_request.
+// String formats the scope as in a string to sign: date/region/service/aws4_request.
 func (s Scope) String() string {
 	return s.Date + "/" + s.Region + "/" + s.Service + "/" + terminator
 }
@@ -42,17 +44,17 @@ type credentials struct {
 	kind      credentialKind
 	accessKey string
 	scope     Scope
-	signed    []string // lower case, ascending
-	signature string   // as sent: a wrong length or alphabet is a mismatch, not a syntax error
+	signed    []string // names of the signed headers, in lower case and sorted
+	signature string   // not validated; a malformed signature is reported as a mismatch
 
 	time    time.Time
-	timeRaw string        // as sent, for error documents
-	expires time.Duration // presigned only
+	timeRaw string        // the time as the client sent it, for error responses
+	expires time.Duration // set only for presigned URLs
 }
 
-// parseAuthorization parses "AWS4-HMAC-SHA256 Credential=..., SignedHeaders=...,
-// Signature=...". The three fields may come in any order, each exactly once, and no other;
-// spaces around commas are optional.
+// parseAuthorization parses "AWS4-HMAC-SHA256 Credential=..., SignedHeaders=..., Signature=...".
+// Each of the three fields must appear exactly once, in any order, and no others are allowed.
+// Spaces around the commas are optional.
 func parseAuthorization(header string) (c credentials, err error) {
 	fields, ok := strings.CutPrefix(header, algorithm+" ")
 	if !ok {
@@ -85,7 +87,8 @@ func parseAuthorization(header string) (c credentials, err error) {
 	return c, c.parse(inHeader, credential, signed)
 }
 
-// parse fills the fields that header and query share.
+// parse parses the Credential and SignedHeaders values, which have the same format in the
+// Authorization header and in a presigned query.
 func (c *credentials) parse(kind credentialKind, credential, signed string) error {
 	if err := c.parseCredential(kind, credential); err != nil {
 		return err
@@ -96,7 +99,7 @@ func (c *credentials) parse(kind credentialKind, credential, signed string) erro
 
 func (c *credentials) parseCredential(kind credentialKind, credential string) error {
 	c.kind = kind
-	part := strings.Split(credential, "/") // the region may be empty, as MinIO's admin client leaves it
+	part := strings.Split(credential, "/") // the region may be empty, because MinIO's admin client omits it
 	if len(part) != 5 || part[0] == "" || part[1] == "" || part[3] == "" {
 		return kind.errorf("the Credential is mal-formed; expecting \"<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/%s\".", terminator)
 	}
@@ -111,8 +114,8 @@ func (c *credentials) parseCredential(kind credentialKind, credential string) er
 	return nil
 }
 
-// isScopeDate reports whether s is eight digits; whether they are the right ones shows in
-// comparison with the time.
+// isScopeDate reports whether s consists of eight digits. checkScope later compares the date with
+// the request's time.
 func isScopeDate(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if s[i] < '0' || s[i] > '9' {
@@ -122,7 +125,8 @@ func isScopeDate(s string) bool {
 	return len(s) == len(dateFormat)
 }
 
-// checkSignedHeaders wants lower-case field names in ascending order, each once.
+// checkSignedHeaders checks that names are lower-case header names, in ascending order and without
+// duplicates.
 func checkSignedHeaders(kind credentialKind, names []string) error {
 	if len(names) > signedHeadersMax {
 		return kind.errorf("more than %d signed headers.", signedHeadersMax)
@@ -151,8 +155,8 @@ func isLowerToken(s string) bool {
 	return s != ""
 }
 
-// checkScope compares the scope with what this server signs for and with the request's own date.
-// Without regions any is right.
+// checkScope checks the credential scope against the server's regions and service, and against the
+// request's date. If regions is empty, any region is accepted.
 func (c *credentials) checkScope(regions []string, service string) error {
 	if len(regions) > 0 && !slices.Contains(regions, c.scope.Region) {
 		format := "the region '%s' is wrong; expecting '%s'"

@@ -16,11 +16,12 @@ var unreserved = func() (t [256]bool) {
 	return t
 }()
 
-// EncodePath percent-encodes all of a decoded path but unreserved characters and '/', as
-// in S3's canonical URI.
+// EncodePath percent-encodes a decoded path as in S3's canonical URI. It encodes every byte except
+// unreserved characters and '/'.
 func EncodePath(decoded string) string { return encode(decoded, true) }
 
-// EncodeQuery percent-encodes all of a decoded query name or value but unreserved characters.
+// EncodeQuery percent-encodes a decoded query name or value. It encodes every byte except
+// unreserved characters.
 func EncodeQuery(decoded string) string { return encode(decoded, false) }
 
 func encode(s string, keepSlash bool) string {
@@ -46,8 +47,8 @@ func encode(s string, keepSlash bool) string {
 
 func isLiteral(c byte, keepSlash bool) bool { return unreserved[c] || keepSlash && c == '/' }
 
-// decode undoes percent-encoding once. plusIsSpace is for queries. It reports false for a bad
-// escape or bytes that are not UTF-8.
+// decode removes one level of percent-encoding. If plusIsSpace is true, as in queries, '+' decodes
+// to a space. It returns false for an invalid escape, or if the result is not valid UTF-8.
 func decode(s string, plusIsSpace bool) (string, bool) {
 	if strings.IndexByte(s, '%') < 0 && (!plusIsSpace || strings.IndexByte(s, '+') < 0) {
 		return s, utf8.ValidString(s)
@@ -84,8 +85,8 @@ func unhex(c byte) byte {
 	return c - 'a' + 10
 }
 
-// reencode returns the decoded and the strict form of a wire component, sharing memory with
-// raw where they agree.
+// reencode decodes a path or a query component as the client sent it, and also returns the strict
+// encoding that the canonical request uses. It does not allocate if raw needs no encoding.
 func reencode(raw string, isQuery bool) (decoded, strict string, ok bool) {
 	if isStrict(raw, !isQuery) {
 		return raw, raw, true
@@ -97,8 +98,8 @@ func reencode(raw string, isQuery bool) (decoded, strict string, ok bool) {
 	return decoded, encode(decoded, !isQuery), true
 }
 
-// isStrict reports whether s holds only bytes that are never encoded, so that decoding and
-// encoding leave it as it is.
+// isStrict reports whether s contains only bytes that are never encoded, so that decoding and
+// encoding leave it unchanged.
 func isStrict(s string, keepSlash bool) bool {
 	for i := 0; i < len(s); i++ {
 		if !isLiteral(s[i], keepSlash) {

@@ -95,7 +95,8 @@ func TestQueryAccessors(t *testing.T) {
 	}
 }
 
-// Decoding what was encoded gives the same string, and encoding is a fixed point (V1).
+// Decoding an encoded string returns the original, and encoding that again gives the same encoding
+// (V1).
 func TestEncodingRoundTrips(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.String().Draw(t, "s")
@@ -126,7 +127,7 @@ func TestHeaderValuesForSigning(t *testing.T) {
 	}
 }
 
-// Go's server keeps some headers outside of http.Header; signing them must work all the same.
+// Go's HTTP server keeps some headers outside of http.Header. A signature must still cover them.
 func TestHeadersOutsideHeaderMapAreSigned(t *testing.T) {
 	hr, err := http.NewRequest("PUT", "http://"+exampleHost+"/k", nil)
 	if err != nil {

@@ -28,25 +28,25 @@ const (
 	CodeXAmzContentSHA256Mismatch = "XAmzContentSHA256Mismatch"
 )
 
-// Field is one more element of an S3 error document, such as AWSAccessKeyId; or, in trailers,
-// a name and its value.
+// Field is a name and a value: an additional element of an S3 error document, such as
+// AWSAccessKeyId, or a trailer of an aws-chunked body.
 type Field struct {
 	Name  string
 	Value string
 }
 
-// Error is a refusal in S3's terms. Fields carries the further elements that AWS puts into the
-// error document, in order.
+// Error is an S3 error. Fields holds the additional elements that AWS puts into the error document,
+// in order.
 type Error struct {
 	Code    string
 	Message string
 
-	// Region is the region the client should have signed for; set only when the scope named a wrong
-	// one. The answer then also carries x-amz-bucket-region.
+	// Region is the region that the client should have signed for. It is set only if the credential
+	// scope has the wrong region. The response then also carries x-amz-bucket-region.
 	Region string
 
-	// CanonicalRequest and StringToSign are what the server computed; set only for
-	// SignatureDoesNotMatch of a request.
+	// CanonicalRequest and StringToSign are the values that the server computed. They are set only
+	// when a request's signature does not match.
 	CanonicalRequest string
 	StringToSign     string
 
@@ -56,7 +56,7 @@ type Error struct {
 	Cause error
 }
 
-// Error names the code and the message.
+// Error returns the code, the message and any cause.
 func (e *Error) Error() string {
 	if e.Cause != nil {
 		return "sigv4: " + e.Code + ": " + e.Message + ": " + e.Cause.Error()
@@ -67,7 +67,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Status returns the HTTP status of the code.
+// Status returns the HTTP status for the error's code.
 func (e *Error) Status() int {
 	switch e.Code {
 	case CodeAccessDenied, CodeInvalidAccessKeyID, CodeRequestTimeTooSkewed, CodeSignatureDoesNotMatch:
@@ -90,7 +90,8 @@ func (e *Error) with(name, value string) *Error {
 	return e
 }
 
-// credentialKind says which carrier an error is about, since AWS gives them different codes.
+// credentialKind is the part of the request that carries the credentials. AWS uses different error
+// codes for each.
 type credentialKind uint8
 
 const (
@@ -120,7 +121,7 @@ func errV2() *Error {
 		"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 }
 
-// ErrExpiredToken refuses a session token whose time is over.
+// ErrExpiredToken returns the error for a session token that has expired.
 func ErrExpiredToken() error { return newError("ExpiredToken", "The provided token has expired.") }
 
 func errToken() *Error {
@@ -148,8 +149,9 @@ func errSkewed(requestTime string, now time.Time) *Error {
 const messageMismatch = "The request signature we calculated does not match the signature you provided. " +
 	"Check your key and signing method."
 
-// errMismatch describes a wrong request signature; AWS returns both strings and their bytes in hex.
-// Version 2 has no canonical request.
+// errMismatch returns the error for a wrong request signature. As on AWS, it includes the string to
+// sign and the canonical request, as text and in hex. canonicalRequest is empty for Signature
+// Version 2 and for forms, which have none.
 func errMismatch(accessKey, provided, stringToSign, canonicalRequest string) *Error {
 	e := newError(CodeSignatureDoesNotMatch, messageMismatch).
 		with("AWSAccessKeyId", accessKey).

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Whatever target parses is UTF-8, strictly encoded in its canonical form, and parses to
-// the same again (V1).
+// FuzzCanonicalRequest checks that any target that parses has a valid UTF-8 path and a strictly
+// encoded canonical form, and that parsing the canonical form gives the same signature (V1).
 func FuzzCanonicalRequest(f *testing.F) {
 	for _, s := range []string{"/test$file.text", "/?lifecycle", "/?max-keys=2&prefix=J", "/b/%2F//../%c3%bc?a=b+c&a&=", "http://h/p?q", "*", "/%zz", "/?a;b"} {
 		f.Add("GET", s, exampleHost, " a  b ")
@@ -44,8 +44,8 @@ func FuzzCanonicalRequest(f *testing.F) {
 	})
 }
 
-// Whatever Authorization parses has sound fields, and formats back to a header that parses to the
-// same.
+// FuzzAuthorizationHeader checks that an Authorization header that parses has the same fields after
+// being formatted and parsed again, and that no input verifies a request that was never signed.
 func FuzzAuthorizationHeader(f *testing.F) {
 	for _, a := range attacksOnHeader {
 		r := signedPut(f)
@@ -72,7 +72,8 @@ func FuzzAuthorizationHeader(f *testing.F) {
 	})
 }
 
-// No query that was not signed verifies, and none with a credential field is anonymous (V2).
+// FuzzPresignedQuery checks that only the signed query verifies, and that a query with a credential
+// field is never anonymous (V2).
 func FuzzPresignedQuery(f *testing.F) {
 	good := presign(f, "x-amz-acl=private", nil)
 	_, goodQuery := SplitTarget(good)
@@ -107,8 +108,8 @@ func FuzzPresignedQuery(f *testing.F) {
 	})
 }
 
-// A signed body that decodes is the one that was signed, and one decoded in small reads decodes
-// alike in large ones.
+// FuzzChunkedReader checks that a signed body decodes only to the data that was signed, and that
+// the result does not depend on how the input is split into reads.
 func FuzzChunkedReader(f *testing.F) {
 	for i, mode := range framedModes {
 		f.Add([]byte(encodeChunks(f, mode, threeChunks, 16).String()), byte(i), int64(len(threeChunks)))
@@ -143,7 +144,7 @@ func FuzzChunkedReader(f *testing.F) {
 	})
 }
 
-// oneByteReader hides all methods but Read and reads single bytes.
+// oneByteReader reads one byte at a time from r, and hides r's other methods.
 type oneByteReader struct{ r io.Reader }
 
 func (o oneByteReader) Read(p []byte) (int, error) { return o.r.Read(p[:min(1, len(p))]) }

@@ -51,7 +51,7 @@ func TestGoldenAuthorizationHeader(t *testing.T) {
 			if got := r.Header.Get("Authorization"); got != want {
 				t.Errorf("signer:\n got %s\nwant %s", got, want)
 			}
-			// The page prints the header without spaces after the commas.
+			// AWS's example has no spaces after the commas in the Authorization header.
 			r.Header.Set("Authorization", strings.ReplaceAll(want, ", ", ","))
 			res := mustVerify(t, exampleVerifier(), r)
 			if res.AccessKey != exampleKey || res.Type != AuthHeaderV4 || !res.Time.Equal(exampleTime) {
@@ -100,7 +100,8 @@ date;host;x-amz-content-sha256;x-amz-date;x-amz-storage-class
 	}
 }
 
-// "Authenticating Requests: Using Query Parameters", Amazon S3 API Reference.
+// The test uses the example in "Authenticating Requests: Using Query Parameters", Amazon S3 API
+// Reference.
 func TestGoldenPresigned(t *testing.T) {
 	const want = "https://examplebucket.s3.amazonaws.com/test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256" +
 		"&X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F20130524%2Fus-east-1%2Fs3%2Faws4_request&X-Amz-Date=20130524T000000Z" +
@@ -117,9 +118,9 @@ func TestGoldenPresigned(t *testing.T) {
 	}
 }
 
-// goldenChunks describes the two examples of "Signature Calculations for the Authorization Header:
-// Transferring Payload in Multiple Chunks (Chunked Upload)" and its sibling with trailing headers:
-// 65 KiB of 'a' in chunks of 64 KiB.
+// goldenChunks holds the examples of "Signature Calculations for the Authorization Header:
+// Transferring Payload in Multiple Chunks (Chunked Upload)" and of the related page on trailing
+// headers. Each uploads 65 KiB of 'a' in chunks of 64 KiB.
 var goldenChunks = []struct {
 	name     string
 	mode     PayloadMode
@@ -222,7 +223,7 @@ func TestGoldenChunkedUpload(t *testing.T) {
 	}
 }
 
-// The signing key example of "Deriving the signing key" in the AWS General Reference.
+// The test uses the example in "Deriving the signing key", AWS General Reference.
 func TestGoldenSigningKey(t *testing.T) {
 	key := DeriveKey("wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", Scope{"20150830", "us-east-1", "iam"})
 	const want = "c4afb1cc5771d871763a393e44b703571b55cc28424d1a5e86da6ed3c154a4b9"

@@ -8,24 +8,25 @@ import (
 	"github.com/minio/sha256-simd"
 )
 
-// HashReader passes a body through and compares its SHA-256 with the signed one at the
-// end. Its bytes count only once Read has returned io.EOF (V5), so read to the end even
-// when the length is known.
+// HashReader reads a body and, at its end, compares the body's SHA-256 with the signed hash. The
+// data must not be trusted until Read has returned io.EOF (V5), so read to the end even when the
+// length is known.
 type HashReader struct {
 	src  io.Reader
 	hash hash.Hash
 	want [sha256.Size]byte
 	sum  [sha256.Size]byte
-	err  error // sticky
+	err  error // once set, every later Read returns it
 }
 
-// NewHashReader reads src, whose SHA-256 must be want.
+// NewHashReader returns a reader for src, whose SHA-256 must be want.
 func NewHashReader(src io.Reader, want [sha256.Size]byte) *HashReader {
 	return &HashReader{src: src, hash: sha256.New(), want: want}
 }
 
-// Read implements io.Reader. At the end of a body with another hash the error is
-// XAmzContentSHA256Mismatch; errors of the source come as they are.
+// Read implements io.Reader. If the body's hash does not match, it returns
+// XAmzContentSHA256Mismatch instead of io.EOF. Errors of the underlying reader are returned
+// unchanged.
 func (r *HashReader) Read(p []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err
@@ -42,11 +43,12 @@ func (r *HashReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Sum returns the SHA-256 of the body, and whether it was read to the end and is right.
+// Sum returns the SHA-256 of the body. ok is true if the body was read to the end and its hash
+// matched.
 func (r *HashReader) Sum() (sum [sha256.Size]byte, ok bool) { return r.sum, r.err == io.EOF }
 
-// BodyReader returns the reader that checks the body of the verified request: a *HashReader, a
-// *ChunkedReader, or src itself when nothing is signed.
+// BodyReader returns a reader that verifies the request's body: a *HashReader, a *ChunkedReader, or
+// src itself if the body is neither signed nor aws-chunked.
 func (res *Result) BodyReader(src io.Reader) (io.Reader, error) {
 	switch {
 	case res.Payload.Mode == PayloadHash:

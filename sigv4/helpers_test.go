@@ -29,7 +29,7 @@ func exampleSigner() Signer {
 	return Signer{AccessKey: exampleKey, SecretKey: exampleSecret, Region: "us-east-1"}
 }
 
-// verifierAt verifies the example keys at a fixed time.
+// verifierAt returns a Verifier that knows the example keys, and whose clock is fixed at now.
 func verifierAt(now time.Time) *Verifier {
 	return NewVerifier(Options{
 		Keys:   mapKeys{exampleKey: exampleSecret, "OTHER": "other secret"},
@@ -40,7 +40,7 @@ func verifierAt(now time.Time) *Verifier {
 
 func exampleVerifier() *Verifier { return verifierAt(exampleTime) }
 
-// header builds canonical headers of pairs.
+// header builds an http.Header from alternating names and values.
 func header(pairs ...string) http.Header {
 	h := make(http.Header)
 	for i := 0; i < len(pairs); i += 2 {
@@ -81,7 +81,7 @@ func signedBy(t testing.TB, s Signer, method, target, payload string, h http.Hea
 	return request(t, method, target, hr.Header)
 }
 
-// wantCode fails unless err is an *Error of that code and status.
+// wantCode fails the test unless err is an *Error with the given code and status.
 func wantCode(t testing.TB, err error, code string, status int) *Error {
 	t.Helper()
 	var e *Error
@@ -94,7 +94,7 @@ func wantCode(t testing.TB, err error, code string, status int) *Error {
 	return e
 }
 
-// mustVerify verifies an S3 request that is right.
+// mustVerify verifies an S3 request, and fails the test if it is refused.
 func mustVerify(t testing.TB, v *Verifier, r *Request) *Result {
 	t.Helper()
 	res, err := v.Verify(r, ServiceS3)
@@ -104,7 +104,7 @@ func mustVerify(t testing.TB, v *Verifier, r *Request) *Result {
 	return res
 }
 
-// readBody reads a body of a verified request to its end.
+// readBody reads the whole body of a verified request through Result.BodyReader.
 func readBody(t testing.TB, res *Result, body []byte) ([]byte, io.Reader, error) {
 	t.Helper()
 	r, err := res.BodyReader(bytes.NewReader(body))

@@ -9,17 +9,18 @@ import (
 	"sync/atomic"
 )
 
-// SigningKey is a secret derived for one scope. It never formats itself (V7).
+// SigningKey is the key that is derived from a secret for one scope. Formatting it does not reveal
+// the key (V7).
 type SigningKey [32]byte
 
-// String hides the key.
+// String returns a placeholder instead of the key.
 func (SigningKey) String() string { return "[signing key]" }
 
-// GoString hides the key.
+// GoString returns a placeholder instead of the key.
 func (SigningKey) GoString() string { return "[signing key]" }
 
-// DeriveKey computes the signing key of a scope: HMAC over date, region, service and terminator in
-// turn.
+// DeriveKey computes the signing key for a scope, as a chain of HMACs over the date, the region,
+// the service and "aws4_request".
 func DeriveKey(secret string, scope Scope) SigningKey {
 	var m mac
 	key := []byte("AWS4" + secret)
@@ -32,9 +33,9 @@ func DeriveKey(secret string, scope Scope) SigningKey {
 	return SigningKey(key)
 }
 
-// mac is HMAC-SHA256 (RFC 2104) over messages built in place: append to inner, then sum.
-// It allocates only to grow. Messages are short, so that the standard library's one-shot
-// hash is the fastest.
+// mac computes HMAC-SHA256 (RFC 2104) over a message that is built in place: append the message to
+// inner, and then call sum. It allocates only when inner grows. The messages are short, so the
+// standard library's one-shot sha256.Sum256 is the fastest way to hash them.
 type mac struct {
 	inner []byte                               // key XOR ipad, then the message
 	outer [sha256.BlockSize + sha256.Size]byte // key XOR opad, then the inner hash
@@ -64,7 +65,7 @@ func (m *mac) sum() [sha256.Size]byte {
 	return sha256.Sum256(m.outer[:])
 }
 
-// signature is a sum in hex.
+// signature is an HMAC-SHA256 in lower-case hex.
 type signature [2 * sha256.Size]byte
 
 func (m *mac) signature() (s signature) {
@@ -73,7 +74,8 @@ func (m *mac) signature() (s signature) {
 	return s
 }
 
-// matches compares in constant time (V4). Another length is no match.
+// matches reports whether provided equals s, in constant time (V4). A string of a different length
+// does not match.
 func (s *signature) matches(provided string) bool {
 	var p signature
 	copy(p[:], provided)
@@ -85,8 +87,9 @@ func (s *signature) equal(provided *signature) bool {
 	return subtle.ConstantTimeCompare(s[:], provided[:]) == 1
 }
 
-// clone is a scope that does not keep a request's header alive. Keys that are used on one day share
-// it, so that it is in the processor's cache.
+// clone returns a copy of the scope whose strings do not keep a request's header from being garbage
+// collected. Consecutive calls with an equal scope share one copy, which therefore tends to stay in
+// the CPU cache.
 func (s Scope) clone() Scope {
 	if last := lastScope.Load(); last != nil && *last == s {
 		return *last
@@ -98,9 +101,10 @@ func (s Scope) clone() Scope {
 
 var lastScope atomic.Pointer[Scope]
 
-// keyCache holds signing keys in two generations: when the young one is full it becomes the old
-// one. So it is bounded, and what is in use survives. Only keys of requests that verified are put,
-// so that callers without a secret cannot evict anything.
+// keyCache holds signing keys in two generations. When the young generation is full, it replaces
+// the old one, and a hit in the old generation copies the key to the young one. The cache is thus
+// bounded, and keys in use survive. A real key is added only after it has verified a request.
+// Requests with unknown access keys add only the keys of dummySecret, one for each scope.
 type keyCache struct {
 	generationMax int
 
@@ -109,7 +113,8 @@ type keyCache struct {
 	old   map[cacheKey]SigningKey
 }
 
-// cacheKey holds a hash of the secret, so that a changed secret misses.
+// cacheKey identifies a cached signing key. It includes a hash of the secret, so that a changed
+// secret misses the cache.
 type cacheKey struct {
 	accessKey string
 	scope     Scope
@@ -136,7 +141,7 @@ func (c *keyCache) get(k *cacheKey) (SigningKey, bool) {
 }
 
 func (c *keyCache) put(k *cacheKey, key SigningKey) {
-	own := *k // the strings are parts of a request's header: do not keep it alive
+	own := *k // copy the strings, so that the cache does not retain the request's header
 	own.accessKey = strings.Clone(k.accessKey)
 	own.scope = k.scope.clone()
 	c.mu.Lock()

@@ -11,17 +11,18 @@ import (
 // PayloadMode is how the body is authenticated and framed. The zero value is invalid.
 type PayloadMode uint8
 
-// The payload modes, by the value of x-amz-content-sha256.
+// The payload modes, each with the value of x-amz-content-sha256 that selects it.
 const (
 	payloadInvalid                PayloadMode = iota
 	PayloadHash                               // 64 hex digits: the body's SHA-256
 	PayloadUnsigned                           // UNSIGNED-PAYLOAD
 	PayloadChunked                            // STREAMING-AWS4-HMAC-SHA256-PAYLOAD
 	PayloadChunkedTrailer                     // STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER
-	PayloadChunkedUnsignedTrailer             // STREAMING-UNSIGNED-PAYLOAD-TRAILER, or Java's aws-chunked UNSIGNED-PAYLOAD
+	PayloadChunkedUnsignedTrailer             // STREAMING-UNSIGNED-PAYLOAD-TRAILER, or aws-chunked UNSIGNED-PAYLOAD
 )
 
-// The payload lines that are not a hash.
+// Special values of x-amz-content-sha256, and the header names, limits and messages for parsing
+// payloads.
 const (
 	UnsignedPayload              = "UNSIGNED-PAYLOAD"
 	StreamingPayload             = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
@@ -32,7 +33,7 @@ const (
 	headerDecodedLength          = "x-amz-decoded-content-length"
 	headerTrailer                = "x-amz-trailer"
 	trailerSignature             = "x-amz-trailer-signature"
-	trailersMax                  = 16 // names in x-amz-trailer; S3 defines one checksum per request
+	trailersMax                  = 16 // names in x-amz-trailer; S3 itself uses only one checksum trailer
 	messageMissingContentSHA256  = "Missing required header for this request: x-amz-content-sha256"
 	messageBadContentSHA256      = "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 value."
 	messageMissingDecodedLength  = "You must provide the x-amz-decoded-content-length HTTP header."
@@ -40,7 +41,8 @@ const (
 	messageStreamingNotSupported = "A header you provided implies functionality that is not implemented"
 )
 
-// String returns the value of x-amz-content-sha256 that stands for the mode; "sha256" for a hash.
+// String returns the value of x-amz-content-sha256 that selects the mode, or "sha256" for
+// PayloadHash.
 func (m PayloadMode) String() string {
 	switch m {
 	case PayloadHash:
@@ -66,15 +68,15 @@ func (m PayloadMode) signed() bool { return m == PayloadChunked || m == PayloadC
 // Payload describes the body of a request.
 type Payload struct {
 	Mode PayloadMode
-	Line string // the payload line of the canonical request
+	Line string // the payload line: the last line of the canonical request
 
-	SHA256        [32]byte // of the body, for PayloadHash
-	DecodedLength int64    // bytes without framing, for framed modes; else, or if only their end tells, -1
-	Trailers      []string // lower-case names declared in x-amz-trailer, for framed modes
+	SHA256        [32]byte // the body's expected hash; set for PayloadHash
+	DecodedLength int64    // length without aws-chunked framing; -1 if unknown or not framed
+	Trailers      []string // lower-case names declared in x-amz-trailer; set for framed modes
 }
 
-// parsePayload reads the payload headers; extra are query parameters that act as headers. fallback
-// is the payload line of a request without x-amz-content-sha256.
+// parsePayload parses the headers that describe the body. extra holds the query parameters that act
+// as headers. fallback is the payload line to use if the request has no x-amz-content-sha256.
 func parsePayload(r *Request, extra http.Header, fallback string) (Payload, error) {
 	if len(r.Header["X-Amz-Content-Sha256"]) > 1 {
 		return Payload{}, newError(CodeInvalidArgument, "x-amz-content-sha256 is given twice.").
@@ -117,9 +119,9 @@ func payloadMode(line string, sum *[32]byte) (PayloadMode, error) {
 		with("ArgumentName", paramContentSHA256).with("ArgumentValue", line)
 }
 
-// parseFraming fills DecodedLength and Trailers. STREAMING-* alone decides that a body is framed,
-// since some clients omit Content-Encoding; under UNSIGNED-PAYLOAD the Java SDK shows framing by
-// aws-chunked and the decoded length.
+// parseFraming sets DecodedLength and Trailers. A STREAMING-* payload mode is enough to mark a body
+// as aws-chunked, because some clients omit Content-Encoding. The Java SDK instead sends
+// UNSIGNED-PAYLOAD together with Content-Encoding: aws-chunked and the decoded length.
 func (p *Payload) parseFraming(r *Request, extra http.Header) error {
 	decoded, hasDecoded := r.headerOrQuery(headerDecodedLength, extra)
 	if p.Mode == PayloadUnsigned {
@@ -141,7 +143,7 @@ func (p *Payload) parseFraming(r *Request, extra http.Header) error {
 				with("ArgumentName", headerDecodedLength).with("ArgumentValue", decoded)
 		}
 		p.DecodedLength = int64(n)
-	case r.ContentLength >= 0: // else the Go SDK sends a stream
+	case r.ContentLength >= 0: // the Go SDK omits both lengths for a stream of unknown size
 		return newError(CodeMissingContentLength, messageMissingDecodedLength)
 	}
 	var err error

@@ -1,7 +1,7 @@
 package sigv4
 
-// Form uploads (POST Object) have their credentials in fields, and sign the policy as it was sent.
-// What the policy says is the caller's to check.
+// Form uploads (POST Object) carry their credentials in form fields, and sign the policy field
+// exactly as it was sent. The caller must check the conditions and the expiration in the policy.
 //
 // Sources: "Authenticating requests in browser-based uploads using POST (AWS signature version 4)"
 // and "HTML forms (AWS signature version 2)", Amazon S3 API Reference.
@@ -18,13 +18,13 @@ var (
 	formFieldsV2 = []string{fieldPolicy, paramV2Key, paramV2Signature}
 )
 
-// formField looks up a field, whatever the case of its name.
+// formField looks up a form field, ignoring the case of its name.
 func (r *Request) formField(name string) (string, bool) {
 	v, ok := r.Form[lowerName(name)]
 	return v, ok
 }
 
-// hasFormField says whether one of the fields is there, other than the policy.
+// hasFormField reports whether the form has any of the named fields, not counting the policy.
 func (r *Request) hasFormField(names []string) bool {
 	for _, name := range names {
 		if _, ok := r.formField(name); ok && name != fieldPolicy {
@@ -34,8 +34,8 @@ func (r *Request) hasFormField(names []string) bool {
 	return false
 }
 
-// postForm verifies a form. One without any credential field is anonymous: its Result has no
-// AccessKey.
+// postForm verifies a form upload. A form without any credential field is anonymous, and its Result
+// has no AccessKey.
 func (v *Verifier) postForm(r *Request, service string) (*Result, error) {
 	if service != ServiceS3 {
 		return nil, newError(CodeAccessDenied, "Access Denied")
@@ -64,7 +64,7 @@ func (v *Verifier) formResult() *Result {
 	}
 }
 
-// formValues are the values of the fields, all of which must be there.
+// formValues returns the values of the named form fields, or an error if one is missing or empty.
 func (r *Request) formValues(names []string) ([]string, error) {
 	values := make([]string, len(names))
 	for i, name := range names {

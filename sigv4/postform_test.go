@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// The policy of "Example: Browser-based upload using HTTP POST", Amazon S3 API Reference, whose
-// lines end in CRLF.
+// examplePolicy is the policy in "Example: Browser-based upload using HTTP POST", Amazon S3 API
+// Reference. Its lines end in CRLF.
 var examplePolicy = base64.StdEncoding.EncodeToString([]byte(strings.ReplaceAll(`{ "expiration": "2015-12-30T12:00:00.000Z",
   "conditions": [
     {"bucket": "sigv4examplebucket"},
@@ -66,7 +66,7 @@ func TestAttacksOnPostForm(t *testing.T) {
 		name  string
 		form  map[string]string
 		field string
-		value string // "": the field is missing
+		value string // if empty, the field is removed
 		code  string
 	}{
 		{"policy", formV4(), "policy", "e30=", CodeSignatureDoesNotMatch},
@@ -105,5 +105,5 @@ func TestAttacksOnPostForm(t *testing.T) {
 		})
 	}
 	_, err := verifyForm(t, NewVerifier(Options{Keys: mapKeys{exampleKey: exampleSecret}}), formV2())
-	wantCode(t, err, CodeInvalidRequest, 400) // where nobody asked for version 2
+	wantCode(t, err, CodeInvalidRequest, 400) // this verifier does not have Signature Version 2 enabled
 }

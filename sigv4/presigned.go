@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// expiresMax is the longest life of a presigned URL, seven days.
+// expiresMax is the maximum lifetime of a presigned URL, seven days.
 const expiresMax = 604800 * time.Second
 
 // authParams are the query parameters of a presigned URL that carry credentials. Each may occur
-// once.
+// only once.
 var authParams = [...]string{
 	"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature",
 	paramToken,
@@ -20,10 +20,10 @@ var authParams = [...]string{
 const (
 	paramSignature     = "X-Amz-Signature"
 	paramToken         = "X-Amz-Security-Token"
-	paramContentSHA256 = "x-amz-content-sha256" // any case
+	paramContentSHA256 = "x-amz-content-sha256" // matched in any case
 )
 
-// isAuthParam matches the names of authParams in any case.
+// isAuthParam reports whether name is one of authParams, ignoring case.
 func isAuthParam(name string) bool {
 	if len(name) < len("x-amz-date") || !hasPrefixFold(name, "x-amz-") {
 		return false
@@ -40,8 +40,8 @@ func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
-// parsePresigned parses the credential parameters of a presigned URL. Errors:
-// AuthorizationQueryParametersError, and InvalidToken when there is a security token.
+// parsePresigned parses the credential parameters of a presigned URL. It returns
+// AuthorizationQueryParametersError if one is missing, repeated or malformed.
 func parsePresigned(q Query) (c credentials, err error) {
 	var value [len(authParams)]string
 	for i, name := range authParams {
@@ -70,7 +70,7 @@ func parsePresigned(q Query) (c credentials, err error) {
 	return c, c.parse(inQuery, value[1], value[4])
 }
 
-// parseExpires wants 1 to 604,800 seconds in decimal.
+// parseExpires parses X-Amz-Expires, which must be a decimal number of seconds from 1 to 604,800.
 func parseExpires(s string) (time.Duration, error) {
 	seconds, err := strconv.ParseInt(s, 10, 64)
 	switch {
@@ -85,8 +85,8 @@ func parseExpires(s string) (time.Duration, error) {
 	return time.Duration(seconds) * time.Second, nil
 }
 
-// checkTime refuses a URL that is not valid yet (the clocks may differ by 15 minutes)
-// or not valid any more.
+// checkPresignedTime refuses a presigned URL that has expired, or that is not valid yet. For the
+// start of the validity, it allows 15 minutes of clock skew.
 func (c *credentials) checkPresignedTime(now time.Time) error {
 	if c.time.After(now.Add(skewMax)) {
 		return newError(CodeAccessDenied, "Request is not yet valid").
@@ -102,10 +102,11 @@ func (c *credentials) checkPresignedTime(now time.Time) error {
 	return nil
 }
 
-// queryHeaders collects the x-amz-* query parameters of a presigned URL that act as headers.
-// Credentials are left out, and so are x-amz-checksum-* and x-amz-sdk-checksum-algorithm: SDKs put
-// the empty body's checksum there. The same name in header and query is InvalidArgument, unless
-// both say the same, as in the URLs of the AWS SDK for JavaScript v2.
+// queryHeaders collects the x-amz-* query parameters of a presigned URL that act as headers. It
+// omits the credentials. It also omits x-amz-checksum-* and x-amz-sdk-checksum-algorithm, because
+// SDKs put the checksum of an empty body there. A name that is both a header and a parameter causes
+// InvalidArgument, unless both have the same value, as in the URLs of the AWS SDK for JavaScript
+// v2.
 func queryHeaders(q Query, header http.Header) (http.Header, error) {
 	var out http.Header
 	for i := range q {

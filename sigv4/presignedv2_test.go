@@ -12,7 +12,7 @@ import (
 
 const exampleExpires = "1369357200" // one hour after exampleTime
 
-// signV2 is the query that signs a request without headers.
+// signV2 returns the Signature Version 2 query parameters that sign a request without headers.
 func signV2(method, resource string) string {
 	m := hmac.New(sha1.New, []byte(exampleSecret))
 	m.Write([]byte(method + "\n\n\n" + exampleExpires + "\n" + resource))
@@ -20,8 +20,8 @@ func signV2(method, resource string) string {
 		"&Signature=" + url.QueryEscape(base64.StdEncoding.EncodeToString(m.Sum(nil)))
 }
 
-// The example of "Query string request authentication alternative", Amazon S3 API Reference, whose
-// key and host are these.
+// The test uses the example in "Query string request authentication alternative", Amazon S3 API
+// Reference, with its access key and host.
 func TestGoldenPresignedV2(t *testing.T) {
 	r, err := ParseRequest("GET", "/photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE"+
 		"&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620", "johnsmith.s3.amazonaws.com", http.Header{}, 0, nil)
@@ -39,7 +39,8 @@ func TestGoldenPresignedV2(t *testing.T) {
 	}
 }
 
-// Clients differ in what they sign behind a bucket alone.
+// For a request to a bucket without a key, clients sign different suffixes after the path, and all
+// of them must verify.
 func TestPresignedV2OfABucket(t *testing.T) {
 	for _, signed := range []string{"/b", "/b/", "/b?list-type=2"} {
 		mustVerify(t, exampleVerifier(), request(t, "GET", "/b?list-type=2&prefix=a&"+signV2("GET", signed), header()))
@@ -49,7 +50,7 @@ func TestPresignedV2OfABucket(t *testing.T) {
 	wantCode(t, err, CodeSignatureDoesNotMatch, 403)
 }
 
-// TestPresignedV2WithAToken: botocore signs the token as the header that it stands for.
+// botocore puts the session token into the query, but signs it as an x-amz-security-token header.
 func TestPresignedV2WithAToken(t *testing.T) {
 	target := "/b/k?x-amz-security-token=t&" + signV2("GET", "x-amz-security-token:t\n/b/k")
 	r := request(t, "GET", target, header())
@@ -103,5 +104,5 @@ func TestAttacksOnPresignedV2(t *testing.T) {
 		})
 	}
 	_, err := NewVerifier(Options{Keys: mapKeys{exampleKey: exampleSecret}}).Verify(request(t, "PUT", good, header()), ServiceS3)
-	wantCode(t, err, CodeInvalidRequest, 400) // where nobody asked for it
+	wantCode(t, err, CodeInvalidRequest, 400) // this verifier does not have Signature Version 2 enabled
 }

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// queryParamsMax bounds the parameters of one query; S3 operations have at most about 30.
+// queryParamsMax is the maximum number of parameters in a query. S3 operations have at most about
+// 30.
 const queryParamsMax = 256
 
 // Param is one query parameter, decoded. A parameter without '=' has HasValue false and an empty
@@ -21,12 +22,13 @@ type Param struct {
 	encValue string // strict encoding of Value
 }
 
-// Query is a parsed query string in wire order, duplicates kept.
+// Query is a parsed query string. It keeps the parameters in the order in which they were sent,
+// including duplicates.
 type Query []Param
 
-// ParseQuery parses the raw query of a request target, without '?'. '+' is a space, ';' a character
-// like others. A bad escape, bytes that are not UTF-8 and more than 256 parameters are InvalidURI:
-// nothing is ever dropped silently, as net/url does.
+// ParseQuery parses the raw query of a request target, without the '?'. '+' means a space, and ';'
+// is an ordinary character. It returns InvalidURI for an invalid escape, invalid UTF-8, or more
+// than 256 parameters. Unlike url.URL.Query, it never silently drops a parameter.
 func ParseQuery(raw string) (Query, error) {
 	if raw == "" {
 		return nil, nil
@@ -75,8 +77,9 @@ func (q Query) Lookup(name string) (string, bool) {
 	return "", false
 }
 
-// asHeader returns the parameter that stands for a signed header which was not sent. URLs of the
-// AWS SDK for JavaScript v2 have both, and S3 lets their users leave out the header.
+// asHeader returns the value of the x-amz-* query parameter that substitutes for a signed header
+// that was not sent. The AWS SDK for JavaScript v2 signs such a name as both a header and a
+// parameter, and S3 lets the users of its URLs omit the header.
 func (q Query) asHeader(lower string, one *[1]string) ([]string, bool) {
 	if !strings.HasPrefix(lower, "x-amz-") {
 		return nil, false
@@ -110,13 +113,15 @@ func (q Query) Values() url.Values {
 	return v
 }
 
-// appendCanonical appends the canonical query string: strictly encoded, sorted by encoded name,
-// then encoded value, the parameter named skip left out. order is scratch, returned for reuse.
+// appendCanonical appends the canonical query string to dst. The parameters are strictly encoded,
+// and sorted by encoded name and then by encoded value. The parameter named skip is omitted. order
+// is scratch space, which is returned for reuse.
 func (q Query) appendCanonical(dst []byte, skip string, order []int) ([]byte, []int) {
 	return q.appendSorted(dst, skip, order, true)
 }
 
-// appendSorted is appendCanonical. Without byValue, the values of one name keep their order.
+// appendSorted implements appendCanonical. If byValue is false, the values of a repeated name keep
+// their original order.
 func (q Query) appendSorted(dst []byte, skip string, order []int, byValue bool) ([]byte, []int) {
 	order = order[:0]
 	for i := range q {

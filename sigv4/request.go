@@ -6,49 +6,53 @@ import (
 	"strings"
 )
 
-// Request is what verification needs of an HTTP request, taken from its wire form.
+// Request holds the parts of an HTTP request that verification needs, parsed from their wire form.
 type Request struct {
 	Method string
-	Host   string      // as the client sent it, port included
-	Header http.Header // canonical names; Go keeps Host, Transfer-Encoding and sometimes Content-Length elsewhere
+	Host   string // as the client sent it, including any port
+	// Header has canonical names. net/http keeps Host, Transfer-Encoding and sometimes Content-Length
+	// outside of it, so they have their own fields.
+	Header http.Header
 
-	ContentLength    int64 // bytes; -1 when unknown
+	ContentLength    int64 // in bytes, or -1 if unknown
 	TransferEncoding []string
 
-	Path  string // decoded once; "/" at least
-	Query Query  // what callers must read instead of url.URL.Query
+	Path  string // percent-decoded once; never empty
+	Query Query  // callers must use this instead of url.URL.Query (V1)
 
-	// BodySHA256 is the lower-case hex hash of the body. It is the payload line when the request has
-	// no x-amz-content-sha256, as STS and IAM form requests have none. Leave it empty for S3.
+	// BodySHA256 is the SHA-256 of the body in lower-case hex. It is used as the payload line of the
+	// canonical request if there is no x-amz-content-sha256, as in the form requests of STS and IAM.
+	// Leave it empty for S3.
 	BodySHA256 string
 
-	// HostBucket is the bucket that the host names in virtual-host style; only signature version 2
-	// has it apart.
+	// HostBucket is the bucket that the host names in a virtual-hosted-style request. Only Signature
+	// Version 2 needs it, because it signs the bucket as part of the path.
 	HostBucket string
 
-	// Form has the fields of a form upload, by name in lower case. nil: the request has none.
+	// Form holds the fields of a form upload, by lower-case name. It is nil for other requests.
 	Form map[string]string
 
-	// Key is what was looked up of the key that Named gives; it counts before
-	// Options.Keys. nil: nothing.
+	// Key, if not nil, holds the credentials that the caller has looked up for the access key that
+	// Named returns. It takes precedence over Options.Keys.
 	Key *Key
 
-	// RepeatedUnsorted says that the values of a repeated query parameter were signed in the order in
-	// which they were sent, as minio-go does, and not in the sorted order.
+	// RepeatedUnsorted means that the values of a repeated query parameter were signed in the order in
+	// which they were sent, as minio-go does, instead of in sorted order.
 	RepeatedUnsorted bool
 
 	rawPath       string
 	canonicalPath string
 }
 
-// NewRequest takes a server's request. It reads RequestURI, never URL, which has lost
-// escapes. Errors: InvalidURI.
+// NewRequest converts an incoming server request to a Request. It parses RequestURI instead of URL,
+// which has lost the original escapes. It returns InvalidURI if the target is malformed.
 func NewRequest(r *http.Request) (*Request, error) {
 	return ParseRequest(r.Method, r.RequestURI, r.Host, r.Header, r.ContentLength, r.TransferEncoding)
 }
 
-// ParseRequest builds a Request of its parts: target is the request target as sent, in origin or
-// absolute form; length is in bytes, -1 for unknown. Errors: InvalidURI.
+// ParseRequest builds a Request from its parts. target is the request target as it was sent, in
+// origin or absolute form. length is in bytes, or -1 if unknown. ParseRequest returns InvalidURI if
+// the target is malformed.
 func ParseRequest(method, target, host string, header http.Header, length int64, encodings []string) (*Request, error) {
 	rawPath, rawQuery := SplitTarget(target)
 	path, canonical, ok := reencode(rawPath, false)
@@ -66,8 +70,8 @@ func ParseRequest(method, target, host string, header http.Header, length int64,
 	}, nil
 }
 
-// SplitTarget splits a request target into raw path and raw query (without '?'). Of an absolute
-// form, scheme and authority are dropped; an empty path is "/".
+// SplitTarget splits a request target into the raw path and the raw query, without the '?'. It
+// drops the scheme and authority of a target in absolute form. An empty path becomes "/".
 func SplitTarget(target string) (path, query string) {
 	if !strings.HasPrefix(target, "/") {
 		if _, rest, ok := strings.Cut(target, "://"); ok {
@@ -88,8 +92,8 @@ func SplitTarget(target string) (path, query string) {
 // CanonicalPath returns the strictly encoded path, the canonical URI.
 func (r *Request) CanonicalPath() string { return r.canonicalPath }
 
-// headerValues returns the values of the lower-case name, and whether the request carries it. Where
-// Go keeps a header outside of http.Header, the value is rebuilt.
+// headerValues returns the values of the header with the given lower-case name, and whether the
+// request has it. It reconstructs the headers that net/http keeps outside of http.Header.
 func (r *Request) headerValues(name string, one *[1]string) ([]string, bool) {
 	switch name {
 	case "host":
@@ -108,15 +112,16 @@ func (r *Request) headerValues(name string, one *[1]string) ([]string, bool) {
 		one[0] = strconv.FormatInt(r.ContentLength, 10)
 		return one[:], true
 	case name == "expect":
-		// The HTTP/2 server answers and removes it; no other value is allowed.
+		// Go's HTTP/2 server handles the Expect header and removes it. Its only valid value is
+		// 100-continue.
 		one[0] = "100-continue"
 		return one[:], true
 	}
 	return nil, false
 }
 
-// headerOrQuery returns a request header that may also travel as a query parameter of a presigned
-// URL.
+// headerOrQuery returns the first value of a header, from the request's headers or else from extra,
+// the query parameters of a presigned URL that act as headers.
 func (r *Request) headerOrQuery(name string, extra http.Header) (string, bool) {
 	key := canonicalName(name)
 	if v := r.Header[key]; len(v) > 0 {
@@ -154,7 +159,7 @@ var canonicalNames = func() map[string]string {
 	return m
 }()
 
-// lowerName undoes canonicalName.
+// lowerName is the inverse of canonicalName.
 func lowerName(canonical string) string {
 	if l, ok := lowerNames[canonical]; ok {
 		return l

@@ -5,17 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// Key is an access key that was looked up for one request.
+// Key holds the credentials that the caller has looked up for one request; see Request.Key.
 type Key struct {
 	AccessKey string
 	Secret    string
-	Token     string // that requests with the key must carry; "": none
-	// Derived keeps the signing key for further requests with the same secret. nil: nothing does but
-	// the verifier's cache, where it takes longer to find.
+	Token     string // the session token that requests must carry, or "" if none
+	// Derived, if not nil, caches the signing key for later requests with the same secret. Otherwise
+	// the Verifier's shared cache is used, which is slower.
 	Derived *Derived
 }
 
-// Derived is the signing key that was last derived from a secret. The zero value has none.
+// Derived caches the signing key that was most recently derived from one secret. The zero value is
+// an empty cache.
 type Derived struct{ last atomic.Pointer[derived] }
 
 type derived struct {
@@ -34,7 +35,8 @@ func (d *Derived) put(scope Scope, key SigningKey) {
 	d.last.Store(&derived{scope.clone(), key})
 }
 
-// derived is what keeps the signing key of the access key; nil: only the verifier's cache does.
+// derived returns the signing key cache that r.Key provides for the access key, or nil if there is
+// none.
 func (r *Request) derived(accessKey string) *Derived {
 	if r.Key != nil && r.Key.AccessKey == accessKey {
 		return r.Key.Derived
@@ -42,8 +44,8 @@ func (r *Request) derived(accessKey string) *Derived {
 	return nil
 }
 
-// Named gives the access key that the request names, and its session token. Nothing of it is
-// verified; "": it names none that could be right.
+// Named returns the access key and the session token that the request claims to use, without
+// verifying anything. accessKey is "" if the request has no usable credentials.
 func (r *Request) Named() (accessKey, token string) {
 	var credential string
 	switch Classify(r) {
@@ -71,7 +73,7 @@ func (r *Request) Named() (accessKey, token string) {
 	return accessKey, token
 }
 
-// secret finds the secret of an access key.
+// secret returns the secret of an access key, from r.Key or else from the verifier's Keys.
 func (v *Verifier) secret(r *Request, accessKey string) (string, bool) {
 	if r.Key != nil && r.Key.AccessKey == accessKey {
 		return r.Key.Secret, true
@@ -79,7 +81,8 @@ func (v *Verifier) secret(r *Request, accessKey string) (string, bool) {
 	return v.keys.Secret(accessKey)
 }
 
-// checkToken wants the token that belongs to the request's key.
+// checkToken checks that token is the session token of r.Key, or is absent if the key has none.
+// given is true if the request has a token field, even an empty one.
 func (r *Request) checkToken(token string, given bool) error {
 	want := ""
 	if r.Key != nil {

@@ -16,12 +16,12 @@ import (
 
 var sdkCredentials = aws.Credentials{AccessKeyID: exampleKey, SecretAccessKey: exampleSecret}
 
-// sdkSigner signs as the S3 client of aws-sdk-go-v2 does.
+// sdkSigner returns a signer that is configured like that of aws-sdk-go-v2's S3 client.
 func sdkSigner() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 }
 
-// drawRequest makes a request with odd keys, queries and headers.
+// drawRequest generates a random request with special characters in its key, query and headers.
 func drawRequest(t *rapid.T) *http.Request {
 	key := rapid.StringOf(rapid.RuneFrom([]rune("abz09-._~ /+%?#&=;,:'\"()*!@$ü€𝄞"))).Draw(t, "key")
 	u := url.URL{Scheme: "https", Host: exampleHost, Path: "/bucket/" + key, RawPath: "/bucket/" + EncodePath(key)}
@@ -42,7 +42,8 @@ func drawRequest(t *rapid.T) *http.Request {
 	return r
 }
 
-// The signer's Authorization equals the SDK's, byte for byte, and verifies.
+// Signer produces exactly the same Authorization header as the AWS SDK, and the SDK's header
+// verifies.
 func TestSignerAgainstSDK(t *testing.T) {
 	v := exampleVerifier()
 	rapid.Check(t, func(t *rapid.T) {
@@ -68,7 +69,8 @@ func TestSignerAgainstSDK(t *testing.T) {
 	})
 }
 
-// URLs presigned by the SDK verify, with the headers it hoists into the query; and so do ours.
+// URLs that the AWS SDK presigns verify, including the headers that it moves into the query. So do
+// the URLs from Signer.Presign.
 func TestPresignAgainstSDK(t *testing.T) {
 	v := exampleVerifier()
 	rapid.Check(t, func(t *rapid.T) {

@@ -17,16 +17,18 @@ type Signer struct {
 	Service   string // "s3" if empty
 }
 
-// unsignedByClients are headers that proxies and libraries change; they are never signed.
+// unsignedByClients are the headers that a Signer never signs, because proxies and HTTP libraries
+// may change them.
 var unsignedByClients = map[string]bool{
 	"accept-encoding": true, "authorization": true, "connection": true, "expect": true, "transfer-encoding": true,
 	"user-agent": true, "x-amzn-trace-id": true,
 }
 
-// Sign adds X-Amz-Date, X-Amz-Content-Sha256 and Authorization to r. payload is the payload line: a
-// hex hash, UnsignedPayload or one of the streaming values; for these the returned Seed starts the
-// body. Host, every header but those that proxies change, and a positive ContentLength are signed.
-// Errors: a URL that is not valid percent-encoding.
+// Sign adds X-Amz-Date, X-Amz-Content-Sha256 and Authorization to r. payload is the value for
+// X-Amz-Content-Sha256: a hash in hex, UnsignedPayload or one of the streaming values. For a
+// streaming value, pass the returned Seed to NewChunkedWriter. The signature covers Host, a
+// positive ContentLength, and every header except those that proxies may change. Sign fails only if
+// the URL is not validly encoded.
 func (s Signer) Sign(r *http.Request, payload string, at time.Time) (Seed, error) {
 	t := s.toSign(payload, at)
 	r.Header.Set("X-Amz-Date", t.time)
@@ -42,9 +44,9 @@ func (s Signer) Sign(r *http.Request, payload string, at time.Time) (Seed, error
 	return Seed{Signature: sig, Time: t.time, Scope: t.scope, key: t.key}, nil
 }
 
-// Presign returns rawURL with a signature that is valid for expires from at on. header are the
-// headers that the user of the URL must send as they are; nil for none. The payload is unsigned
-// unless header has X-Amz-Content-Sha256.
+// Presign returns rawURL with a signature that is valid for the duration expires, starting at the
+// time at. header holds the headers that the user of the URL must send unchanged, and may be nil.
+// The payload is unsigned unless header has X-Amz-Content-Sha256.
 func (s Signer) Presign(method, rawURL string, header http.Header, expires time.Duration, at time.Time) (string, error) {
 	u, err := url.Parse(rawURL)
 	if err != nil {
@@ -93,7 +95,7 @@ func signOnce(r *Request, t *toSign) string {
 	return string(sig[:])
 }
 
-// clientHost is what net/http's client sends as Host.
+// clientHost returns the Host header that net/http's client sends for r.
 func clientHost(r *http.Request) string {
 	if r.Host != "" {
 		return r.Host

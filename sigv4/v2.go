@@ -12,18 +12,20 @@ import (
 	"time"
 )
 
-// Signature version 2: in presigned URLs, which boto3 makes for a custom endpoint by default, and
-// in the Authorization header of older clients. Source: "Signing and authenticating REST requests
-// (AWS signature version 2)", Amazon S3 API Reference.
+// This file verifies Signature Version 2. boto3 uses it by default in presigned URLs for a custom
+// endpoint, and older clients use it in the Authorization header.
+//
+// Source: "Signing and authenticating REST requests (AWS signature version 2)", Amazon S3 API
+// Reference.
 
 const (
 	paramV2Key       = "AWSAccessKeyId"
-	paramV2Expires   = "Expires" // seconds since 1970, without an upper limit
+	paramV2Expires   = "Expires" // a Unix time in seconds, without an upper limit
 	paramV2Signature = "Signature"
 )
 
-// signedV2 are the query parameters that version 2 signs. All others can be changed by whoever has
-// the URL.
+// signedV2 is the set of query parameters that Signature Version 2 signs as part of the resource.
+// Anyone who has a URL can change its other parameters, except those that act as signed headers.
 var signedV2 = func() map[string]bool {
 	m := make(map[string]bool)
 	for _, name := range []string{
@@ -39,8 +41,8 @@ var signedV2 = func() map[string]bool {
 	return m
 }()
 
-// SignedByV2 says whether signature version 2 covers a query parameter. What decides about the
-// meaning of a request must be covered.
+// SignedByV2 reports whether Signature Version 2 covers a query parameter. Every parameter that
+// determines which operation a request performs must be covered.
 func SignedByV2(param string) bool { return signedV2[param] }
 
 func (v *Verifier) presignedV2(r *Request, service string) (*Result, error) {
@@ -84,7 +86,9 @@ func (v *Verifier) headerV2(r *Request, service string) (*Result, error) {
 	if err := r.checkHeaderToken(); err != nil {
 		return nil, err
 	}
-	dates := r.Header["X-Amz-Date"] // signed among the x-amz-* headers, and Date is signed as empty
+	// If X-Amz-Date is present, it is signed with the other x-amz-* headers, and the Date line of the
+	// string to sign is empty.
+	dates := r.Header["X-Amz-Date"]
 	if len(dates) == 0 {
 		dates, c.dateLine = r.Header["Date"], r.Header.Get("Date")
 	}
@@ -104,18 +108,19 @@ func (v *Verifier) headerV2(r *Request, service string) (*Result, error) {
 	return v.verifyV2(r, &c, &Result{Identity: Identity{Type: AuthHeaderV2}, Time: at.UTC()})
 }
 
-// splitAuthorizationV2 splits at the last colon: an access key may contain one, base64 does not.
+// splitAuthorizationV2 returns the access key and the signature in an Authorization header. It
+// splits at the last colon, because an access key may contain one but base64 cannot.
 func splitAuthorizationV2(authorization string) (accessKey, signature string) {
 	rest := strings.Trim(strings.TrimPrefix(authorization, "AWS"), " \t")
 	i := strings.LastIndexByte(rest, ':')
 	return rest[:max(i, 0)], rest[i+1:]
 }
 
-// credentialsV2 are what a request claims.
+// credentialsV2 holds the unverified credentials of a Signature Version 2 request.
 type credentialsV2 struct {
 	accessKey, signature string
-	dateLine             string // the line of Expires or Date in the string to sign
-	query                Query  // whose x-amz-* parameters act as headers; nil unless presigned
+	dateLine             string // the Expires or Date line of the string to sign
+	query                Query  // source of x-amz-* parameters that act as headers; nil unless presigned
 }
 
 // verifyV2 checks the signature and completes the result.
@@ -145,9 +150,10 @@ func (v *Verifier) verifyV2(r *Request, c *credentialsV2, res *Result) (_ *Resul
 	return res, nil
 }
 
-// pathSuffixesV2 are what some clients sign after the path and do not send there. Most sign a
-// bucket alone with a slash. boto3 1.26 signs the parameter that selects the operation, which it
-// then signs again if it is one of signedV2.
+// pathSuffixesV2 returns the suffixes that some clients append to the path in the string to sign,
+// but do not send in the path. Most clients sign a path that names only a bucket with a trailing
+// slash. boto3 1.26 appends the query parameter that selects the operation, and then signs it a
+// second time if it is in signedV2.
 func pathSuffixesV2(r *Request) (suffixes []string) {
 	if r.HostBucket == "" && len(r.rawPath) > 1 && strings.LastIndexByte(r.rawPath, '/') == 0 {
 		suffixes = append(suffixes, "/", "?list-type="+r.Query.Get("list-type"))
@@ -166,12 +172,13 @@ func matchesV2(secret, text, provided string) bool {
 
 func isToken(p Param) bool { return strings.EqualFold(p.Name, paramToken) }
 
-// tokenV2 is the session token, whose name botocore writes in lower case.
+// tokenV2 returns the session token in a query. It ignores the case of the name, because botocore
+// writes it in lower case.
 func tokenV2(q Query) (token string, given bool) {
 	for i := range q {
 		if isToken(q[i]) {
 			if given {
-				return "", true // two of them: neither counts
+				return "", true // a repeated token is invalid; checkToken refuses this result
 			}
 			token, given = q[i].Value, true
 		}
@@ -192,8 +199,8 @@ func checkExpiresV2(s string, now time.Time) error {
 	return nil
 }
 
-// withContentV2 lets content-type and content-md5 of the query act as the headers that the request
-// lacks: botocore puts there what it has signed.
+// withContentV2 adds the content-type and content-md5 query parameters to headers, if the request
+// lacks those headers. botocore puts the values that it has signed into the query.
 func withContentV2(headers http.Header, r *Request) http.Header {
 	for i := range r.Query {
 		name := strings.ToLower(r.Query[i].Name)
@@ -212,11 +219,11 @@ func withContentV2(headers http.Header, r *Request) http.Header {
 	return headers
 }
 
-// stringToSignV2 is:
+// stringToSignV2 returns the string to sign of Signature Version 2:
 //
 //	method \n Content-MD5 \n Content-Type \n Expires or Date \n (x-amz-name ":" value \n)* path ?signed=parameters
 //
-// more stands behind the path.
+// pathSuffix is inserted after the path.
 func stringToSignV2(r *Request, c *credentialsV2, extra http.Header, pathSuffix string) string {
 	var b strings.Builder
 	b.WriteString(r.Method + "\n")
@@ -249,7 +256,8 @@ func stringToSignV2(r *Request, c *credentialsV2, extra http.Header, pathSuffix 
 	return b.String()
 }
 
-// amzLinesV2 are all x-amz-* headers in order, also those that the query stands for.
+// amzLinesV2 returns a "name:value" line for each x-amz-* header, and for each query parameter that
+// acts as one, sorted by name.
 func amzLinesV2(h http.Header, q Query) []string {
 	values := make(map[string]string)
 	for i := range q {
@@ -257,8 +265,8 @@ func amzLinesV2(h http.Header, q Query) []string {
 			values[strings.ToLower(q[i].Name)] = strings.Trim(q[i].Value, " \t")
 		}
 	}
-	for name, lines := range h { // where both are there they say the same
-		if lower := lowerName(name); strings.HasPrefix(lower, "x-amz-") && lower != "x-amz-cf-id" { // that one a CDN adds
+	for name, lines := range h { // a name that is also in the query has the same value there
+		if lower := lowerName(name); strings.HasPrefix(lower, "x-amz-") && lower != "x-amz-cf-id" { // a CDN adds x-amz-cf-id after signing
 			trimmed := make([]string, len(lines))
 			for i := range lines {
 				trimmed[i] = strings.Trim(lines[i], " \t")
@@ -270,7 +278,7 @@ func amzLinesV2(h http.Header, q Query) []string {
 	for name, value := range values {
 		lines = append(lines, name+":"+value)
 	}
-	slices.SortFunc(lines, func(a, b string) int { // by name: ':' sorts behind '-'
+	slices.SortFunc(lines, func(a, b string) int { // compare only the names, because ':' sorts after '-'
 		a, _, _ = strings.Cut(a, ":")
 		b, _, _ = strings.Cut(b, ":")
 		return strings.Compare(a, b)

@@ -16,7 +16,7 @@ const (
 )
 
 const (
-	defaultRegion    = "us-east-1" // accepted by every server, since clients without configuration sign for it
+	defaultRegion    = "us-east-1" // always accepted, because unconfigured clients sign for this region
 	skewMax          = 15 * time.Minute
 	cachedKeysMax    = 4096 // 4096 keys of about 200 bytes: under 1 MiB
 	dummySecret      = "an unknown access key costs the same work"
@@ -25,29 +25,33 @@ const (
 
 // Keys looks up secret keys.
 type Keys interface {
-	// Secret returns the secret key of an access key, and whether it exists and is
+	// Secret returns the secret key of an access key, and whether the access key exists and is
 	// enabled. It must not block.
 	Secret(accessKey string) (secret string, ok bool)
 }
 
 // Options configures a Verifier. Keys is required.
 type Options struct {
-	Keys          Keys
-	Region        string           // that requests must be signed for, or for us-east-1; empty: any
+	Keys Keys
+	// Region is the region that requests must be signed for; us-east-1 is also accepted. If it is
+	// empty, any region is accepted.
+	Region        string
 	Clock         func() time.Time // time.Now if nil
-	CachedKeysMax int              // signing keys kept; 4,096 if zero
+	CachedKeysMax int              // maximum number of cached signing keys; 4,096 if zero
 
-	// PresignedV2 accepts presigned URLs and forms of signature version 2 for S3. The caller must see
-	// to it that SignedByV2 covers every parameter that decides what a request means.
+	// PresignedV2 accepts presigned URLs and forms with Signature Version 2 for S3. The caller must
+	// ensure that SignedByV2 covers every query parameter that determines which operation a request
+	// performs.
 	PresignedV2 bool
-	// HeaderV2 accepts Authorization headers of signature version 2 for S3, on the same condition.
+	// HeaderV2 accepts Authorization headers with Signature Version 2 for S3, on the same condition as
+	// PresignedV2.
 	HeaderV2 bool
 }
 
 // Verifier verifies requests. It is safe for concurrent use.
 type Verifier struct {
 	keys      Keys
-	regions   []string // empty: any
+	regions   []string // the accepted regions; empty means any
 	v2        bool
 	headersV2 bool
 	now       func() time.Time
@@ -73,28 +77,29 @@ func NewVerifier(o Options) *Verifier {
 	return v
 }
 
-// Identity is who made a request, as far as the signature proves it.
+// Identity is the sender of a request, as far as the signature proves it.
 type Identity struct {
 	Type          AuthType
-	AccessKey     string   // empty for anonymous, also of a form without credentials
-	Scope         Scope    // zero for anonymous
-	SignedHeaders []string // lower case, ascending
+	AccessKey     string   // empty for anonymous requests, including forms without credentials
+	Scope         Scope    // zero for anonymous requests and for Signature Version 2
+	SignedHeaders []string // in lower case and sorted
 }
 
 // Result is a verified request.
 type Result struct {
 	Identity
 	Payload Payload
-	Time    time.Time // the request's own; that of verification where it has none
+	Time    time.Time // the time in the request or, if it has none, of the verification
 
-	// QueryHeaders are the query parameters of a presigned URL that act as headers, under canonical
-	// names; nil for others. None of them is also in the request's header.
+	// QueryHeaders holds the query parameters of a presigned URL that act as headers, under canonical
+	// names. It is nil for other requests. None of the names is also among the request's headers.
 	QueryHeaders http.Header
 
 	seed Seed
 }
 
-// verifiers is the dispatch table; a type without an entry is refused.
+// verifiers maps each authentication type to its verification function. A type without an entry is
+// refused.
 var verifiers = [authTypes]func(v *Verifier, r *Request, service string) (*Result, error){
 	AuthUnknown:     refuseUnknown,
 	AuthAnonymous:   (*Verifier).anonymous,
@@ -106,9 +111,9 @@ var verifiers = [authTypes]func(v *Verifier, r *Request, service string) (*Resul
 	AuthConflict:    refuseConflict,
 }
 
-// Verify authenticates a request for a service ("s3", "sts", "iam"). A nil error means that the
-// request is anonymous (Result.Type is AuthAnonymous) or that its signature is right; the body is
-// checked while it is read, see Result.BodyReader. Every error is an *Error.
+// Verify authenticates a request for a service ("s3", "sts" or "iam"). A nil error means that the
+// signature is correct, or that the request is anonymous, in which case Result.AccessKey is empty.
+// The body is verified later, while it is read; see Result.BodyReader. Every error is an *Error.
 func (v *Verifier) Verify(r *Request, service string) (*Result, error) {
 	t := Classify(r)
 	if t >= authTypes || verifiers[t] == nil {
@@ -173,8 +178,9 @@ func (v *Verifier) header(r *Request, service string) (*Result, error) {
 	return v.verify(r, &c, &Result{Identity: Identity{Type: AuthHeaderV4}, Payload: payload})
 }
 
-// headerPayload: without x-amz-content-sha256 the payload line is the hash of the body that the
-// caller has read (STS, IAM), else of no body, and then there must be none.
+// headerPayload parses the payload of a request that is signed in the Authorization header. If
+// there is no x-amz-content-sha256, the payload line is r.BodySHA256 (for STS and IAM). If that is
+// not set either, it is the hash of an empty body, and the request must not have a body.
 func headerPayload(r *Request) (Payload, error) {
 	fallback := r.BodySHA256
 	if fallback == "" {
@@ -220,7 +226,7 @@ func (v *Verifier) presigned(r *Request, service string) (*Result, error) {
 	return v.verify(r, &c, &Result{Identity: Identity{Type: AuthPresignedV4}, Payload: payload, QueryHeaders: headers})
 }
 
-// readTime takes the request's time from x-amz-date, else from Date.
+// readTime sets the request's time from x-amz-date or, if that is absent, from Date.
 func (c *credentials) readTime(h http.Header) error {
 	values, isAmz := h["X-Amz-Date"], true
 	if len(values) == 0 {
@@ -241,8 +247,8 @@ func (c *credentials) readTime(h http.Header) error {
 	return nil
 }
 
-// parseHTTPDate parses the date formats of HTTP, and those of RFC 2822 that SDKs send instead:
-// botocore ends with "-0000", others with "+0000", their own offset, or "UTC".
+// parseHTTPDate parses the date formats of HTTP, and the RFC 2822 formats that SDKs send instead.
+// botocore ends a date with "-0000", and other SDKs with "+0000", their local offset, or "UTC".
 func parseHTTPDate(s string) (time.Time, error) {
 	for _, zone := range []string{"GMT", "-0700", "UTC"} {
 		if t, err := time.Parse("Mon, 2 Jan 2006 15:04:05 "+zone, s); err == nil {
@@ -256,7 +262,7 @@ func newErrorDate() error {
 	return newError(CodeAccessDenied, "AWS authentication requires a valid Date or x-amz-date header")
 }
 
-// signTime is the time as it stands in the string to sign.
+// signTime returns the request's time as it appears in the string to sign.
 func (c *credentials) signTime() string {
 	if len(c.timeRaw) == len(timeFormat) {
 		return c.timeRaw
@@ -264,8 +270,8 @@ func (c *credentials) signTime() string {
 	return c.time.Format(timeFormat)
 }
 
-// parseTime parses YYYYMMDDTHHMMSSZ and nothing else: time.Parse alone would let fractions
-// of a second through.
+// parseTime parses exactly the format YYYYMMDDTHHMMSSZ. It checks the length because time.Parse
+// alone would accept fractional seconds.
 func parseTime(s string) (time.Time, error) {
 	if len(s) != len(timeFormat) {
 		return time.Time{}, newErrorDate()
@@ -301,9 +307,9 @@ func (v *Verifier) verify(r *Request, c *credentials, res *Result) (*Result, err
 	return res, nil
 }
 
-// check compares the request's signature. When a signed Accept-Encoding does not verify, a
-// CDN may have rewritten it: it is tried once more as "identity". The strings of the first
-// try are the ones reported.
+// check reports whether provided is the request's signature. If it is not and Accept-Encoding is
+// signed, a CDN may have rewritten that header, so check tries again with the value "identity". s
+// keeps the strings of the first try, for the error response.
 func (s *scratch) check(r *Request, t *toSign, provided string) bool {
 	sig, missing := s.sign(r, t)
 	if sig.matches(provided) && missing == "" {
@@ -320,8 +326,8 @@ func (s *scratch) check(r *Request, t *toSign, provided string) bool {
 	return sig.matches(provided) && (missing == "" || missing == acceptEncoding)
 }
 
-// signingKey returns the key for the scope. For an unknown access key the same is done
-// with a dummy secret.
+// signingKey returns the signing key for the request's access key and scope. For an unknown access
+// key, it does the same work with a dummy secret (V4), and known is false.
 func (v *Verifier) signingKey(r *Request, c *credentials) (id cacheKey, key SigningKey, known, cached bool) {
 	if d := r.derived(c.accessKey); d != nil {
 		if key, cached = d.get(c.scope); cached {
@@ -338,13 +344,15 @@ func (v *Verifier) signingKey(r *Request, c *credentials) (id cacheKey, key Sign
 		return id, key, known, true
 	}
 	key = DeriveKey(secret, c.scope)
-	if !known && (len(v.regions) > 0 || c.scope.Region == defaultRegion) { // strangers may name any region
+	// If any region is accepted, cache the dummy key only for the default region, so that
+	// unauthenticated clients cannot fill the cache with made-up regions.
+	if !known && (len(v.regions) > 0 || c.scope.Region == defaultRegion) {
 		v.cache.put(&id, key)
 	}
 	return id, key, known, false
 }
 
-// cacheSigningKey has a key that verified a request at hand for the next.
+// cacheSigningKey caches a signing key that has verified a request.
 func (v *Verifier) cacheSigningKey(r *Request, id *cacheKey, key SigningKey) {
 	if d := r.derived(id.accessKey); d != nil {
 		d.put(id.scope, key)
@@ -353,13 +361,13 @@ func (v *Verifier) cacheSigningKey(r *Request, id *cacheKey, key SigningKey) {
 	v.cache.put(id, key)
 }
 
-// hashSecret hashes without allocation for secrets of usual length.
+// hashSecret returns the SHA-256 of a secret, without allocating for secrets of usual length.
 func hashSecret(secret string) [sha256.Size]byte {
 	var buf [secretScratchMax]byte
 	return sha256.Sum256(append(buf[:0], secret...))
 }
 
-// unsignedHeaders names the headers that must be signed and are not (V3).
+// unsignedHeaders returns the names of the headers that must be signed but are not (V3).
 func unsignedHeaders(r *Request, signed []string) (names []string) {
 	if !isSigned(signed, "host") {
 		names = append(names, "host")

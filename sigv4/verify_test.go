@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Every authentication type has exactly one answer, and no type but the two that verify
-// yields an access key (V2).
+// Every authentication type has an entry in the dispatch table, and only a request with a correct
+// signature yields an access key (V2).
 func TestDispatchTableIsComplete(t *testing.T) {
 	samples := map[AuthType]*Request{
 		AuthUnknown:     request(t, "GET", "/k", header("Authorization", "Bearer x")),
@@ -54,7 +54,7 @@ func TestDispatchTableIsComplete(t *testing.T) {
 	}
 }
 
-// A credential field in any place or spelling is never anonymous (V2).
+// A request with a credential field, in any place and any letter case, is never anonymous (V2).
 func TestCredentialFieldIsNeverAnonymous(t *testing.T) {
 	for _, p := range authParams {
 		for _, name := range []string{p, strings.ToLower(p), strings.ToUpper(p)} {
@@ -102,7 +102,7 @@ func TestRegions(t *testing.T) {
 	}
 }
 
-// A signing key verified for one service is no good for another.
+// A request that is signed for one service does not verify for another.
 func TestServices(t *testing.T) {
 	s := exampleSigner()
 	for _, signedFor := range []string{ServiceS3, ServiceSTS, ServiceIAM} {
@@ -116,7 +116,8 @@ func TestServices(t *testing.T) {
 	}
 }
 
-// STS and IAM clients send a form and no x-amz-content-sha256: the payload line is the body's hash.
+// STS and IAM clients send a form without x-amz-content-sha256, so the payload line of the
+// canonical request is the hash of the body.
 func TestFormBodyHashIsThePayloadLine(t *testing.T) {
 	s := exampleSigner()
 	s.Service = ServiceSTS
@@ -198,7 +199,7 @@ func TestSigningKeyCache(t *testing.T) {
 		t.Errorf("%d cached keys, want 1", n)
 	}
 
-	// A changed secret misses; the old signature fails at once.
+	// A changed secret misses the cache, so the old signature fails immediately.
 	keys[exampleKey] = "new secret"
 	_, err := v.Verify(good, ServiceS3)
 	wantCode(t, err, CodeSignatureDoesNotMatch, 403)
@@ -206,11 +207,11 @@ func TestSigningKeyCache(t *testing.T) {
 		t.Errorf("a failed verification was cached: %d keys", n)
 	}
 
-	// A removed key is unknown although its signing key is cached.
+	// A removed access key is refused although its signing key is still cached.
 	delete(keys, exampleKey)
 	_, err = v.Verify(good, ServiceS3)
 	wantCode(t, err, CodeInvalidAccessKeyID, 403)
-	if n := v.cache.len(); n != 2 { // it costs the same work (V4)
+	if n := v.cache.len(); n != 2 { // a dummy key is derived, so an unknown key costs the same work (V4)
 		t.Errorf("%d cached keys, want another one derived for the unknown key", n)
 	}
 
