@@ -1,7 +1,8 @@
 package transfer
 
-// The value of an ACL is its sorted grants, one "PERMISSION KIND GRANTEE" on each line. Grants to
-// the owner are left out, because the copy has another owner. So a private ACL is "".
+// This package represents an ACL as its sorted grants, with one "PERMISSION KIND GRANTEE" on each
+// line. Grants to the owner are left out, because the copy has a different owner. A private ACL is
+// therefore the empty string.
 
 import (
 	"context"
@@ -18,16 +19,19 @@ const (
 	authenticatedUsers = "URI http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 )
 
-// cannedACLs can be written together with the object. Other ACLs need a further request.
+// cannedACLs maps the ACLs that can be sent with an object's upload to their canned names. Any
+// other ACL needs a separate request.
 var cannedACLs = map[string]types.ObjectCannedACL{
 	"READ " + allUsers:                         types.ObjectCannedACLPublicRead,
 	"READ " + allUsers + "\nWRITE " + allUsers: types.ObjectCannedACLPublicReadWrite,
 	"READ " + authenticatedUsers:               types.ObjectCannedACLAuthenticatedRead,
 }
 
-// granteeTypes maps the element that names a grantee to the grantee's type.
+// granteeTypes maps the XML element that identifies a grantee to the grantee's xsi:type.
 var granteeTypes = map[string]string{"ID": "CanonicalUser", "URI": "Group", "EmailAddress": "AmazonCustomerByEmail"}
 
+// grantsOf converts an AccessControlPolicy document to one grant per line. It omits the grants to
+// the document's owner and to bucketOwner.
 func grantsOf(doc *element, bucketOwner string) string {
 	var grants []string
 	for _, g := range doc.child("AccessControlList").Children {
@@ -73,7 +77,8 @@ func (s *S3) writeBucketACL(ctx context.Context, bucket, grants string) error {
 	return s.writeACL(ctx, bucket, new(Object), grants)
 }
 
-// writeACL replaces the ACL of an object, or of the bucket if the object has no key.
+// writeACL replaces the ACL of the object o, or that of the bucket if o has no key. The owner at
+// the target keeps full control.
 func (s *S3) writeACL(ctx context.Context, bucket string, o *Object, grants string) error {
 	doc, err := s.document(ctx, bucket, o, "acl", "AccessControlPolicy")
 	if err != nil {
@@ -90,10 +95,14 @@ func (s *S3) writeACL(ctx context.Context, bucket string, o *Object, grants stri
 	return s.put(ctx, bucket, o.Key, s3client.VersionQuery("acl", o.Version), document("AccessControlPolicy", body), nil)
 }
 
-// aclObstacle holds grants back while the target lacks a setting that limits them at the source.
+// aclObstacle returns the reason why an ACL cannot be written to the target, or "". Grants are
+// withheld while the target lacks a public access block or a Deny statement that may restrict them
+// at the source.
 func (r *run) aclObstacle(p *pair, _ string) string {
 	to, ok := r.to.(*S3)
-	if ok && !p.settled && !r.readOnly() && (p.lacksBlock || p.lacksDeny) { // the setting may follow the objects
+	// The missing setting may still be written after the objects, so another pass has to retry the
+	// ACL.
+	if ok && !p.settled && !r.readOnly() && (p.lacksBlock || p.lacksDeny) {
 		p.deferred.Store(true)
 	}
 	switch {

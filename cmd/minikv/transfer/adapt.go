@@ -1,6 +1,7 @@
 package transfer
 
-// How single settings are translated for the target, and what of them precedes the objects.
+// This file translates individual bucket settings for the target. It also has the interim forms of
+// the settings that are written before the objects.
 
 import "context"
 
@@ -8,7 +9,8 @@ func versioningDocument(status string) string {
 	return document("VersioningConfiguration", leaf("Status", status))
 }
 
-// adaptVersioning keeps the status. MFA delete and MinIO's excluded prefixes exist only there.
+// adaptVersioning reduces a versioning configuration to its status. Anything else, such as MFA
+// delete or MinIO's excluded prefixes, is specific to the source and is reported as lost.
 func (r *run) adaptVersioning(_ context.Context, _ *pair, text string) (adapted, lost string) {
 	doc := parseXML(text)
 	if rest := without("Status")(doc); canonicalXML(rest.document()) != "" {
@@ -20,7 +22,9 @@ func (r *run) adaptVersioning(_ context.Context, _ *pair, text string) (adapted,
 	return adapted, lost
 }
 
-// earlyVersioning keeps versioning on until the older versions of a suspended bucket are copied.
+// earlyVersioning returns the versioning configuration to use while objects are copied. With
+// Options.Versions it enables versioning even if the source has suspended it, so that older
+// versions can be copied.
 func (r *run) earlyVersioning(text string) string {
 	if r.Versions {
 		return versioningDocument("Enabled")
@@ -28,7 +32,9 @@ func (r *run) earlyVersioning(text string) string {
 	return text
 }
 
-// earlyAccessBlock closes the bucket, but still lets the source's policy and ACLs be written.
+// earlyAccessBlock returns the public access block to use while objects are copied. It turns off
+// BlockPublicAcls and BlockPublicPolicy, so that the source's policy and ACLs can still be written,
+// and keeps the other restrictions.
 func earlyAccessBlock(_ *run, text string) string {
 	doc := parseXML(text)
 	if doc.child("BlockPublicAcls").Text != "true" && doc.child("BlockPublicPolicy").Text != "true" {
@@ -38,7 +44,8 @@ func earlyAccessBlock(_ *run, text string) string {
 	return doc.document()
 }
 
-// adaptLogging sends the logs to the copy of the source's log bucket.
+// adaptLogging replaces the bucket that receives access logs with its name in the target, if the
+// run copies that bucket too.
 func (r *run) adaptLogging(_ context.Context, _ *pair, text string) (adapted, lost string) {
 	doc := parseXML(text)
 	bucket := doc.child("LoggingEnabled").child("TargetBucket")

@@ -10,8 +10,8 @@ import (
 	hashes "minikv/internal/digest"
 )
 
-// Checksums are those that an object's server gave: the server that takes the copy compares them
-// with its bytes and keeps them.
+// Checksums holds the checksums that the source reported for an object. The target server verifies
+// the copy against them and stores them.
 type Checksums struct {
 	Type      types.ChecksumType `json:"type,omitempty"`
 	CRC32     *string            `json:"crc32,omitempty"`
@@ -36,7 +36,7 @@ func (c *Checksums) byHeader() map[string]**string {
 	}
 }
 
-// header returns the checksums as a request has them.
+// header returns the checksums as HTTP request headers.
 func (c Checksums) header() http.Header {
 	h := http.Header{}
 	for name, field := range c.byHeader() {
@@ -47,7 +47,7 @@ func (c Checksums) header() http.Header {
 	return h
 }
 
-// algorithm is the one for an upload in parts.
+// algorithm returns the checksum algorithm to use for a multipart upload, or "" if c has no CRC.
 func (c Checksums) algorithm() types.ChecksumAlgorithm {
 	switch {
 	case c.CRC64NVME != nil:
@@ -60,10 +60,11 @@ func (c Checksums) algorithm() types.ChecksumAlgorithm {
 	return ""
 }
 
-// isFullObject says that the checksum is that of all bytes, and not one of the parts' checksums.
+// isFullObject reports whether the checksum covers all bytes of the object, as opposed to being
+// composed of the checksums of its parts.
 func (c Checksums) isFullObject() bool { return c.Type == types.ChecksumTypeFullObject }
 
-// fullObjectChecksums returns the checksums that cover all bytes of the object, as headers.
+// fullObjectChecksums returns the checksums that cover all bytes of the object, as HTTP headers.
 func (o *Object) fullObjectChecksums() http.Header {
 	if c := o.Checksums; c.isFullObject() || c.Type == "" && o.parts() == 0 {
 		return c.header()
@@ -76,10 +77,11 @@ var errChecksum = errors.New("its bytes do not match the checksum that the sourc
 // verifyChecksums compares data with the checksums that cover all bytes of the object.
 func (o *Object) verifyChecksums(data io.ReaderAt) error {
 	for name, values := range o.fullObjectChecksums() {
-		algorithm, _ := hashes.AlgorithmOfHeader(name) // byHeader has only such names
+		// The lookup cannot fail, because byHeader has only valid checksum headers.
+		algorithm, _ := hashes.AlgorithmOfHeader(name)
 		want, err := hashes.Parse(algorithm, values[0])
 		if err != nil {
-			continue // the server has sent a value that is no checksum
+			continue // The server sent a malformed checksum.
 		}
 		h := hashes.NewHasher(hashes.Options{Checksums: hashes.SetOf(algorithm)})
 		_, err = io.Copy(h, io.NewSectionReader(data, 0, o.Size))

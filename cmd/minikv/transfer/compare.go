@@ -6,12 +6,14 @@ import (
 	"time"
 )
 
-// compare says how the bytes of an object here differ from those of the one there. It also returns
-// the object here, unless that is missing.
+// compare determines how the content of the target's object differs from that of the source's. The
+// entries from and to come from the two listings, and to is nil if the target did not list the key.
+// It also returns the target's object, unless that is missing.
 func (r *run) compare(ctx context.Context, p *pair, from Entry, to *Entry) (difference, *Object, error) {
 	switch {
 	case to == nil && r.verifying && !p.absent:
-		to = &Entry{Key: from.Key} // a list that is out of order may have hidden it
+		// Check the key with a request of its own, because an unsorted listing may have hidden it.
+		to = &Entry{Key: from.Key}
 	case to == nil:
 		return missing, nil, nil
 	}
@@ -29,13 +31,19 @@ func (r *run) compare(ctx context.Context, p *pair, from Entry, to *Entry) (diff
 	case r.readThrough && sameSize && sameSecond(dst.Modified, from.Modified):
 		return equal, dst, nil
 	case dst.Odd && dst.file == "" && m.text == "" && sameSize && dst.Modified.Equal(from.Modified.Truncate(time.Second)):
-		return equal, dst, nil // read-through has copied it, with its time in whole seconds and a random ETag
+		// Read-through copied the object, which gave it the source's time in whole seconds and a random
+		// ETag.
+		return equal, dst, nil
 	case sameSize && (from.ETag == "" || dst.ETag == "") && !from.Modified.After(dst.Modified):
-		return equal, dst, nil // as aws s3 sync has it
+		// Without both ETags, size and time decide, as they do in "aws s3 sync".
+		return equal, dst, nil
 	case sameSize && from.ETag == "" && dst.originalTime().Equal(from.Modified.Truncate(time.Millisecond)):
-		return equal, dst, nil // a file that was copied in the second in which it was written
+		// The source is a file that was copied in the same second in which it was modified. The copy's
+		// mtime metadata has the precise time.
+		return equal, dst, nil
 	case sameSize && from.ETag != "" && m.etag == from.ETag && (m.source() == "" || r.isIntactCopy(p, dst)):
-		return equal, dst, nil // its ETag could not be kept
+		// The copy could not keep the source's ETag, but its mark records that ETag.
+		return equal, dst, nil
 	case r.isReplaceableCopy(p, dst), from.Modified.After(dst.Modified):
 		return outdated, dst, nil
 	}
@@ -46,7 +54,8 @@ func (r *run) compare(ctx context.Context, p *pair, from Entry, to *Entry) (diff
 // trust their times. It covers the duration of the copy and differences between clocks.
 const settleTime = time.Minute
 
-// unchangedListing reports that the listings give no hint of a change to a key since it was copied.
+// unchangedListing reports whether the listings of the source and the target suggest that a key has
+// not changed since it was copied.
 func unchangedListing(src, dst []Entry) bool {
 	if len(dst) < len(src) {
 		return false
@@ -60,13 +69,16 @@ func unchangedListing(src, dst []Entry) bool {
 	return true
 }
 
-// difference of an object here from the one there.
+// difference describes how an object in the target differs from the source's.
 type difference string
 
 const (
-	equal           difference = "equal"
-	missing         difference = "missing"
-	outdated        difference = "differs"      // the copy of an older one, or written before
-	changedByClient difference = "changed here" // by a client, later
-	updated         difference = "updated"      // it was just copied again
+	equal   difference = "equal"
+	missing difference = "missing"
+	// outdated means that the target has a copy of an older source object, or an object that was
+	// written before the source's.
+	outdated difference = "differs"
+	// changedByClient means that a client wrote to the target's object later.
+	changedByClient difference = "changed here"
+	updated         difference = "updated" // the object has just been copied again
 )

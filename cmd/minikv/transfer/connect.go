@@ -13,34 +13,37 @@ import (
 	"minikv/internal/s3client"
 )
 
-// S3Config says where an S3 server is, and who we are there.
+// S3Config holds the address of an S3 server and the settings for connecting to it.
 type S3Config struct {
 	URL         string
 	Credentials aws.CredentialsProvider
 	TLS         *tls.Config
-	Connections int // that may wait for a next request
+	// Connections is the expected number of concurrent requests. It sizes the pool of idle
+	// connections, and limits how many parts are uploaded concurrently.
+	Connections int
 }
 
-// S3 is an S3 server.
+// S3 is a Store that is backed by an S3 server.
 type S3 struct {
 	client      *s3client.Client
 	http        *http.Client
 	credentials aws.CredentialsProvider
 	url         *url.URL
 
-	detectedProduct atomic.Uint32 // its product
-	buckets         sync.Map      // *s3client.Bucket, by name
-	owners          sync.Map      // canonical ids, by bucket
-	keyNames        sync.Map      // of KMS keys, by their ids
+	detectedProduct atomic.Uint32 // a product value, or 0 until it is recognized
+	buckets         sync.Map      // bucket name to *s3client.Bucket
+	owners          sync.Map      // bucket name to the canonical ID of its owner
+	keyNames        sync.Map      // KMS key ID to key name
 
-	// What the server turned out not to take.
+	// noConditions and noChecksums are set once the server has rejected a conditional write or a
+	// checksum as unsupported.
 	noConditions, noChecksums atomic.Bool
-	noClasses                 sync.Map // by storage class
+	noClasses                 sync.Map // the set of storage classes that the server has rejected
 
-	partSlots chan struct{} // bounds the parts that are written at once
+	partSlots chan struct{} // semaphore that limits concurrent part uploads
 }
 
-// ErrURL is for an address that can't be one.
+// ErrURL is returned for an invalid server URL.
 var ErrURL = s3client.ErrURL
 
 // OpenS3 connects to a server and finds out its region and how buckets are addressed there.

@@ -9,12 +9,14 @@ import (
 	"sync/atomic"
 )
 
-// etagMismatchMax is how many objects of a bucket in a row must have unexplained ETags before the
-// source is taken to give no others.
+// etagMismatchMax is how many consecutive objects of a bucket may have an ETag that cannot be
+// reproduced. After that, the run assumes that the same holds for the rest of the bucket and stops
+// trying.
 const etagMismatchMax = 3
 
-// copyObject copies an object in place of an older one, and gives its ETag here. It fails with
-// errChanged if somebody else wrote the key, here or there.
+// copyObject copies the object e to the target, where it replaces old, and returns the ETag of the
+// copy. If old is nil, the key must not exist in the target. It returns errChanged if the key was
+// written concurrently on either side.
 func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, progress *keyProgress) (etag string, err error) {
 	o, body, err := r.from.Open(ctx, p.from, e)
 	if err != nil {
@@ -40,7 +42,8 @@ func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, prog
 		return countingReader{b, progress}, nil
 	}
 	etag, err = r.write(ctx, p, o, old, read)
-	if errors.Is(err, errChanged) { // an attempt whose answer was lost may have done it
+	// The condition may have failed because an earlier attempt succeeded and its response was lost.
+	if errors.Is(err, errChanged) {
 		if dst, serr := r.to.Stat(ctx, p.to, e.Key); serr == nil && o.mark != "" && dst.Metadata[markName] == o.mark {
 			etag, err = dst.ETag, nil
 		}
@@ -69,8 +72,8 @@ func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, prog
 	return etag, nil
 }
 
-// fitToTarget reads all properties of an object, and leaves out those that cannot be written with
-// it. The next pass sets or reports them.
+// fitToTarget reads all properties of a source object, and clears those that cannot be sent with
+// its upload. The next pass sets them or reports them as losses.
 func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 	if err := readProperties(ctx, r.from, p.from, o, p.sourceLocks, allProperties); err != nil {
 		return err
@@ -86,7 +89,9 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 		o.Lock = Lock{}
 	}
 	want := o.Encryption
-	if want.Algorithm == "" && p.defaultsToKMS { // it is older than the default, which would change its ETag
+	// The unencrypted object predates the bucket's SSE-KMS default, which would change its ETag.
+	// SSE-S3 does not.
+	if want.Algorithm == "" && p.defaultsToKMS {
 		want.Algorithm = algorithmS3
 	}
 	got, err := r.encryptionFor(ctx, p, want)
@@ -98,12 +103,13 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 		return errCannotEncrypt
 	}
 	o.Encryption = got.Encryption
-	o.Odd = o.Odd || got.kms() && o.parts() > 0 // the ETags of the parts are random
+	o.Odd = o.Odd || got.kms() && o.parts() > 0 // With SSE-KMS, the ETags of the parts are random.
 	return nil
 }
 
-// write tries the layouts of an object until one gives its ETag. If none does, it writes the object
-// unchecked, unless it is an exported file: their ETags are always those of their bytes.
+// write uploads an object, trying its possible part layouts until one reproduces its ETag. If none
+// does, it uploads the object without checking the ETag. An exported file must always match its
+// recorded ETag, so write returns an error if the file is damaged.
 func (r *run) write(ctx context.Context, p *pair, o *Object, old *Entry, read Reader) (etag string, err error) {
 	exported, mismatches := *o, &p.etagMismatches[min(o.parts(), 1)]
 	if !o.Odd && (mismatches.Load() < etagMismatchMax || o.file != "") {
@@ -127,12 +133,14 @@ func (r *run) write(ctx context.Context, p *pair, o *Object, old *Entry, read Re
 	return r.to.Write(ctx, p.to, o, old, read)
 }
 
+// layouts yields the lists of part sizes to try for an object. A nil list means a single-part
+// upload.
 func (r *run) layouts(ctx context.Context, p *pair, o *Object) iter.Seq[[]int64] {
 	if o.parts() > 0 {
 		return r.from.Layouts(ctx, p.from, o)
 	}
 	return func(yield func([]int64) bool) {
-		for range 2 { // bytes may also be damaged on their way
+		for range 2 { // Try twice, because the bytes may have been corrupted in transit.
 			if !yield(nil) {
 				return
 			}
@@ -140,7 +148,8 @@ func (r *run) layouts(ctx context.Context, p *pair, o *Object) iter.Seq[[]int64]
 	}
 }
 
-// onceBody is a body that is read once, by whoever comes first.
+// onceBody holds the body that Store.Open returned, so that only the first reader takes it. Close
+// closes the body if it was never taken.
 type onceBody struct {
 	body   io.ReadCloser
 	length int64

@@ -13,16 +13,18 @@ import (
 	"minikv/internal/s3client"
 )
 
-// Keys are credentials of an S3 server.
+// Keys are static credentials for an S3 server.
 type Keys struct{ AccessKey, SecretKey, SessionToken string }
 
-// Provider gives these keys, or nobody's.
+// Provider returns a provider of these keys, or of anonymous credentials if the access key is
+// empty.
 func (k Keys) Provider() aws.CredentialsProvider {
 	return s3client.Static(k.AccessKey, k.SecretKey, k.SessionToken)
 }
 
-// FromAWS finds credentials where the tools of AWS have them: the environment, else a profile;
-// nobody's if there are none. A machine's metadata service is not asked.
+// FromAWS looks for credentials as the AWS CLI does, in the environment and in profiles. It never
+// queries the EC2 instance metadata service. If it finds none, it returns anonymous credentials, or
+// an error if a profile was named.
 func FromAWS(ctx context.Context, profile string) (aws.CredentialsProvider, error) {
 	options := []func(*config.LoadOptions) error{config.WithEC2IMDSClientEnableState(imds.ClientDisabled)}
 	if profile != "" {

@@ -16,10 +16,11 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// Encryption is how a server encrypts an object. The zero value means that it does not.
+// Encryption describes the server-side encryption of an object. The zero value means that the
+// object is not encrypted.
 type Encryption struct {
 	Algorithm string `json:"algorithm,omitempty"` // AES256 or aws:kms
-	Key       string `json:"key,omitempty"`       // name of the KMS key; "" for the server's own
+	Key       string `json:"key,omitempty"`       // name of the KMS key; empty for the server's default key
 }
 
 const (
@@ -29,11 +30,11 @@ const (
 
 func (e Encryption) kms() bool { return strings.HasPrefix(e.Algorithm, algorithmKMS) }
 
-// kmsKeyPath is the admin call by which minikv describes a KMS key.
+// kmsKeyPath is the path of minikv's admin call that describes a KMS key.
 const kmsKeyPath = "minikv-kms-key"
 
-// keyName returns the name of the KMS key that an ARN, alias or id stands for. Names are all that
-// two servers can have in common.
+// keyName returns the name of the KMS key that an ARN, alias or ID refers to. Keys are matched by
+// name, because ARNs and IDs differ between servers.
 func (s *S3) keyName(ctx context.Context, key string) string {
 	name := bareKey(key)
 	if name == "" || s.product() != productMinikv {
@@ -45,12 +46,15 @@ func (s *S3) keyName(ctx context.Context, key string) string {
 	var found struct{ KeyMetadata struct{ Name string } }
 	err := s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: kmsKeyPath, Query: url.Values{"id": {name}}}, &found)
 	id, name := name, cmp.Or(found.KeyMetadata.Name, name)
-	if err == nil || adminUnavailable(err) { // such as a key of a Vault, whose id is its name
+	// Also cache a key that the server cannot describe, such as a Vault key, whose ID is its name.
+	if err == nil || adminUnavailable(err) {
 		s.keyNames.Store(id, name)
 	}
 	return name
 }
 
+// bareKey strips the ARN prefix and "key/" or "alias/" from a reference to a KMS key. It returns ""
+// for AWS's default key, aws/s3.
 func bareKey(key string) string {
 	if strings.HasPrefix(key, "arn:") {
 		key = key[strings.LastIndexByte(key, ':')+1:]
@@ -61,14 +65,15 @@ func bareKey(key string) string {
 	return key
 }
 
-// encryptionChoice is the closest that the target has to an encryption of the source.
+// encryptionChoice is the target's closest match for an encryption that the source uses.
 type encryptionChoice struct {
-	Encryption       // the zero value: the target cannot encrypt
-	refusal    error // of the first choice
+	Encryption       // zero if the target cannot encrypt
+	refusal    error // why the target refused the preferred encryption, if it did
 }
 
-// encryptionFor finds out how the target can encrypt: with the key of the same name, else with its
-// own key. It starts and aborts an upload for that. A run that writes nothing assumes the best.
+// encryptionFor finds out how the target can encrypt an object. It prefers the KMS key of the same
+// name, and falls back to the target's default key. It tests each candidate by starting and
+// aborting a multipart upload. A read-only run assumes that the target supports want.
 func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (encryptionChoice, error) {
 	to, ok := r.to.(*S3)
 	p.encryptionsMu.Lock()
@@ -117,7 +122,8 @@ func (s *S3) tryEncryption(ctx context.Context, bucket, key string, e Encryption
 	return err
 }
 
-// keyID is how the server wants a key to be named. AWS takes only UUIDs and aliases.
+// keyID returns the KMS key of e in the form that the server expects, or nil for the default key.
+// AWS accepts only UUIDs and aliases.
 func (s *S3) keyID(e Encryption) *string {
 	if s.client.IsAWS() && e.Key != "" && strings.Count(e.Key, "-") != 4 {
 		return aws.String("alias/" + e.Key)
@@ -153,7 +159,8 @@ func (r *run) missingKey(name string, got encryptionChoice) string {
 	return reason
 }
 
-// adaptEncryption replaces the key of a bucket's default by one that the target has.
+// adaptEncryption replaces the KMS key in a bucket's default encryption with a key that the target
+// has.
 func (r *run) adaptEncryption(ctx context.Context, p *pair, text string) (adapted, lost string) {
 	doc := parseXML(text)
 	by := doc.child("Rule").child("ApplyServerSideEncryptionByDefault")
@@ -166,7 +173,8 @@ func (r *run) adaptEncryption(ctx context.Context, p *pair, text string) (adapte
 	}
 	got, err := r.encryptionFor(ctx, p, want)
 	if err != nil || got.Algorithm == "" {
-		got.Encryption = want // writing the setting fails, too, and gives the reason
+		// Keep the source's encryption. Writing the setting then fails too, and reports the reason.
+		got.Encryption = want
 	}
 	by.Children = []*element{newElement("SSEAlgorithm", got.Algorithm)}
 	if got.Key != "" {

@@ -13,10 +13,11 @@ import (
 	"minikv/internal/s3client"
 )
 
-// Status is the HTTP status that came with an error, else 0.
+// Status returns the HTTP status code of an error, or 0 if it has none.
 func Status(err error) int { return s3client.Status(err) }
 
-// isFatal says that an error would meet every other object too.
+// isFatal reports whether an error would affect every other object too, so that the run should
+// stop.
 func isFatal(err error) bool {
 	switch s3client.Code(err) {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "InvalidToken", "ExpiredToken",
@@ -26,7 +27,8 @@ func isFatal(err error) bool {
 	return Status(err) == http.StatusInsufficientStorage || errors.Is(err, context.Canceled)
 }
 
-// isRefusal reports that a server refuses this request for good, while it serves others.
+// isRefusal reports whether an error means that the server permanently refuses this particular
+// request, while other requests can still succeed.
 func isRefusal(err error) bool {
 	if errors.Is(err, errUnsupported) || errors.Is(err, errNoCredentials) {
 		return !errors.Is(err, context.Canceled)
@@ -40,7 +42,7 @@ func isRefusal(err error) bool {
 	return false
 }
 
-// Plain is the text of an error without what only developers of the SDK understand.
+// Plain returns the message of an error without the internal details that the AWS SDK adds.
 func Plain(err error) string {
 	text := err.Error()
 	var op *smithy.OperationError
@@ -50,7 +52,8 @@ func Plain(err error) string {
 	short := op.Err.Error()
 	var api smithy.APIError
 	if errors.As(op, &api) {
-		short = fmt.Sprintf("%s (%d %s)", cmp.Or(api.ErrorMessage(), http.StatusText(Status(op))), Status(op), api.ErrorCode()) // HEAD has no message
+		// The status text is the fallback, because a response to HEAD has no error message.
+		short = fmt.Sprintf("%s (%d %s)", cmp.Or(api.ErrorMessage(), http.StatusText(Status(op))), Status(op), api.ErrorCode())
 	} else if cause := errors.Unwrap(errors.Unwrap(op.Err)); cause != nil {
 		short = cause.Error()
 	}

@@ -18,27 +18,29 @@ import (
 	"minikv/internal/saved"
 )
 
-// Folder is a folder with a folder for each bucket, as export writes it. It can also be one such
-// bucket, or any folder, whose files are then objects of the bucket that somebody names.
+// Folder is a Store in the local file system. Its root is one of three kinds of directory: an
+// export with a subdirectory for each bucket, a single exported bucket, or a plain directory, whose
+// files become the objects of a bucket that the user names.
 type Folder struct {
 	root         string
-	singleBucket bool // the root is the bucket
-	plain        bool // and names are keys as they stand
+	singleBucket bool // root itself is the directory of the bucket
+	plain        bool // root is not an export, so file paths are used as keys unchanged
 	buckets      []string
 }
 
-// manifest is the file manifestName.
+// manifest is the content of the file manifestName, which describes an exported bucket.
 type manifest struct {
 	Format int    `json:"format"`
 	Bucket string `json:"bucket"`
 
-	Settings map[string]string `json:"settings,omitempty"` // documents by the names of properties
+	Settings map[string]string `json:"settings,omitempty"` // the document of each setting, by property name
 	Record   json.RawMessage   `json:"record,omitempty"`
 }
 
 const exportFormat = 1
 
-// sidecar are a file's metaSuffix. They hold while size and time are those of the file.
+// sidecar is the content of the file NAME%meta, which holds the properties of the exported file
+// NAME. Its ETag, parts and checksums are valid only while Size and Modified match that file.
 type sidecar struct {
 	Size     int64             `json:"size"`
 	Modified time.Time         `json:"modified"`
@@ -51,7 +53,7 @@ type sidecar struct {
 	Checksums  Checksums  `json:"checksums,omitzero"`
 	Lock       Lock       `json:"lock,omitzero"`
 	ACL        string     `json:"acl,omitempty"`
-	Encryption Encryption `json:"encryption,omitzero"` // at the source; the file is not encrypted
+	Encryption Encryption `json:"encryption,omitzero"` // at the source; the exported file is not encrypted
 }
 
 func sidecarOf(o *Object) sidecar {
@@ -61,7 +63,7 @@ func sidecarOf(o *Object) sidecar {
 	}
 }
 
-// save writes the details of a file.
+// save writes the sidecar next to the given exported file.
 func (d sidecar) save(file string) error {
 	text, err := json.Marshal(d)
 	if err != nil {
@@ -70,7 +72,8 @@ func (d sidecar) save(file string) error {
 	return replaceFile(file+metaSuffix, append(text, '\n'))
 }
 
-// OpenFolder reads a folder, of whatever kind it is.
+// OpenFolder opens a directory as a source, and detects whether it is an export, a single exported
+// bucket or a plain directory. It refuses the data directory of a MinIO server.
 func OpenFolder(path string) (*Folder, error) {
 	f := &Folder{root: path}
 	entries, err := os.ReadDir(path)
@@ -101,7 +104,7 @@ func OpenFolder(path string) (*Folder, error) {
 	return f, nil
 }
 
-// CreateFolder is a folder to write buckets into.
+// CreateFolder returns a Folder to export buckets to. It creates the directory if necessary.
 func CreateFolder(path string) (*Folder, error) {
 	return &Folder{root: path}, os.MkdirAll(path, 0o777)
 }
@@ -113,6 +116,8 @@ func (a *manifest) name() string {
 	return a.Bucket
 }
 
+// readManifest reads the manifest of dir. It returns nil and no error if dir has no readable
+// manifest.
 func (*Folder) readManifest(dir string) (*manifest, error) {
 	name := filepath.Join(dir, manifestName)
 	b, err := os.ReadFile(name)
@@ -128,7 +133,7 @@ func (*Folder) readManifest(dir string) (*manifest, error) {
 
 func (f *Folder) String() string { return f.root }
 
-// Buckets are those that were exported there.
+// Buckets returns the names of the exported buckets. It returns an error for a plain directory.
 func (f *Folder) Buckets(context.Context) ([]string, error) {
 	if f.plain {
 		return nil, errors.New("its files are of no bucket yet")
@@ -143,7 +148,8 @@ func (f *Folder) dir(bucket string) string {
 	return filepath.Join(f.root, bucket)
 }
 
-// Make makes a bucket's folder.
+// Make creates the directory and the manifest of a bucket, unless they exist. It refuses a
+// directory that has other files and no manifest.
 func (f *Folder) Make(_ context.Context, bucket string, _ Bucket) error {
 	dir := f.dir(bucket)
 	if err := os.MkdirAll(dir, 0o777); err != nil {
@@ -158,7 +164,7 @@ func (f *Folder) Make(_ context.Context, bucket string, _ Bucket) error {
 	return errors.Join(f.updateManifest(bucket, func(*manifest) {}), syncDir(f.root))
 }
 
-// Stat looks at the file of a key.
+// Stat returns the object that the file of a key represents.
 func (f *Folder) Stat(_ context.Context, bucket, key string) (*Object, error) {
 	file, err := f.pathOf(bucket, key)
 	if err != nil {
@@ -167,7 +173,8 @@ func (f *Folder) Stat(_ context.Context, bucket, key string) (*Object, error) {
 	return f.statFile(file, key)
 }
 
-// statFile reads what is known of a file.
+// statFile builds an Object from a file's size, modification time and sidecar. It returns
+// errNotFound if the path is not a regular file.
 func (f *Folder) statFile(file, key string) (*Object, error) {
 	st, err := os.Stat(file)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !st.Mode().IsRegular() {
@@ -184,7 +191,7 @@ func (f *Folder) statFile(file, key string) (*Object, error) {
 	var d sidecar
 	text, err := os.ReadFile(file + metaSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
-		return o, nil // a file that somebody put there
+		return o, nil // Without a sidecar, the file was added by hand.
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &d)
@@ -195,7 +202,7 @@ func (f *Folder) statFile(file, key string) (*Object, error) {
 	}
 	o.Headers, o.Metadata, o.Tags, o.Lock, o.ACL, o.Encryption, o.bare = d.Headers, d.Metadata, d.Tags, d.Lock, d.ACL, d.Encryption, false
 	switch {
-	case !d.Modified.Equal(o.Modified): // somebody has edited it
+	case !d.Modified.Equal(o.Modified): // The file was edited, so the recorded ETag does not apply.
 	case d.Size != o.Size:
 		o.damage = damagedFileError(file, fmt.Sprintf("it has %d bytes, and export wrote %d", o.Size, d.Size))
 	default:
@@ -224,7 +231,7 @@ func (f *Folder) Open(_ context.Context, bucket string, e Entry) (*Object, io.Re
 	return o, file, err
 }
 
-// Read opens a range of a file.
+// Read opens a byte range of the file of a key.
 func (f *Folder) Read(_ context.Context, bucket string, e Entry, from, length int64) (io.ReadCloser, error) {
 	name, err := f.pathOf(bucket, e.Key)
 	if err != nil {
@@ -240,7 +247,7 @@ func (f *Folder) Read(_ context.Context, bucket string, e Entry, from, length in
 	}{io.NewSectionReader(file, from, length), file}, nil
 }
 
-// Layouts are known, or do not matter.
+// Layouts yields the part sizes that the export recorded or, if there are none, guesses.
 func (*Folder) Layouts(_ context.Context, _ string, o *Object) iter.Seq[[]int64] {
 	if len(o.Parts) == 0 {
 		return guessLayouts(o.Size, o.parts())
@@ -248,7 +255,7 @@ func (*Folder) Layouts(_ context.Context, _ string, o *Object) iter.Seq[[]int64]
 	return func(yield func([]int64) bool) { yield(o.Parts) }
 }
 
-// pathOf is the path of a key's file, whether there is one or not.
+// pathOf returns the path of the file of a key, whether or not the file exists.
 func (f *Folder) pathOf(bucket, key string) (string, error) {
 	path := f.dir(bucket)
 	if f.plain {

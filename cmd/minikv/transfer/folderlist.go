@@ -10,14 +10,17 @@ import (
 	"strings"
 )
 
-// dirEntry is an entry of a folder: a file, or a folder with the beginning of keys.
+// dirEntry is a file or a subdirectory, with the part of a key that its name stands for.
 type dirEntry struct {
-	key   string // from the folder on; ends with a slash for a folder
+	// key is relative to the parent directory. For a subdirectory it ends with a slash, unless the
+	// name is only the beginning of a long segment.
+	key   string
 	path  string
 	isDir bool
 }
 
-// List walks through the files in the order of their keys. A folder is held in memory as a whole.
+// List yields the files of a bucket in key order. It reads all entries of a directory into memory
+// to sort them.
 func (f *Folder) List(ctx context.Context, bucket, prefix string, _ bool) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) { f.walk(ctx, f.dir(bucket), "", prefix, yield) }
 }
@@ -42,7 +45,7 @@ func (f *Folder) walk(ctx context.Context, dir, dirKey, prefix string, yield fun
 			continue
 		}
 		o, err := f.statFile(c.path, key)
-		if err == errNotFound { // gone since, or a device
+		if err == errNotFound { // The file has been deleted, or is not a regular file.
 			continue
 		}
 		if err != nil {
@@ -82,8 +85,8 @@ func (f *Folder) children(dir string) (all []dirEntry, err error) {
 	return all, nil
 }
 
-// findMinIOFile returns the first file or folder below dir that only MinIO's drives have, or "".
-// It passes over folders that it cannot read: the listing reports those.
+// findMinIOFile returns the first path below dir that is specific to a MinIO drive, or "". It skips
+// unreadable directories, because the listing reports those.
 func (f *Folder) findMinIOFile(dir string) string {
 	children, _ := f.children(dir)
 	for _, c := range children {
@@ -105,6 +108,6 @@ func beginsWith(name, magic string) bool {
 		return false
 	}
 	defer file.Close()
-	start, _ := io.ReadAll(io.LimitReader(file, int64(len(magic)))) // a short read differs too
+	start, _ := io.ReadAll(io.LimitReader(file, int64(len(magic)))) // After an error, the comparison fails.
 	return string(start) == magic
 }

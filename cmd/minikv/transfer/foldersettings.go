@@ -1,6 +1,7 @@
 package transfer
 
-// How a folder keeps the properties of objects and the settings of buckets.
+// This file implements propertyStore for Folder. The properties of an object are in its sidecar
+// file, and the settings of a bucket are in its manifest.
 
 import (
 	"context"
@@ -71,7 +72,8 @@ func (f *Folder) updateManifest(bucket string, change func(*manifest)) error {
 	return replaceFile(filepath.Join(f.dir(bucket), manifestName), append(text, '\n'))
 }
 
-// absolutePath is the path of a bucket's folder, however it was named.
+// absolutePath returns the absolute path of a bucket's directory, with symbolic links resolved, so
+// that different spellings give the same path.
 func (f *Folder) absolutePath(bucket string) string {
 	path, err := filepath.Abs(f.dir(bucket))
 	if err != nil {
@@ -83,13 +85,13 @@ func (f *Folder) absolutePath(bucket string) string {
 	return path
 }
 
-// replaceFile writes a file durably, and as a whole or not at all.
+// replaceFile writes a file atomically and durably.
 func replaceFile(name string, text []byte) error {
 	temp, err := createTemp(filepath.Dir(name))
 	if err != nil {
 		return err
 	}
-	defer os.Remove(temp.Name()) // fails after the rename, as it should
+	defer os.Remove(temp.Name()) // This fails harmlessly after the rename.
 	_, err = temp.Write(text)
 	if err = errors.Join(err, temp.Sync(), temp.Close()); err == nil {
 		err = os.Rename(temp.Name(), name)
@@ -110,12 +112,13 @@ func syncDir(path string) error {
 		return err
 	}
 	if err = dir.Sync(); errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		err = nil // some network file systems cannot sync folders
+		err = nil // Some network file systems cannot sync directories.
 	}
 	return errors.Join(err, dir.Close())
 }
 
-// checkFile fails for an exported file that is damaged. Only Verify reads the bytes for that.
+// checkFile returns an error if o is a damaged exported file. It reads the file's data only if
+// Options.Verify is set.
 func (r *run) checkFile(o *Object) error {
 	if o.damage != nil || !r.Verify {
 		return o.damage

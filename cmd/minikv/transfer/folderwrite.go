@@ -13,7 +13,8 @@ import (
 	"syscall"
 )
 
-// Write writes a file, which appears under its name when it is whole.
+// Write stores an object as a file with a sidecar. The file gets its final name only when it is
+// complete.
 func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
 	current, err := f.Stat(ctx, bucket, o.Key)
 	switch {
@@ -31,9 +32,9 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 	if err != nil {
 		return "", err
 	}
-	defer os.Remove(temp.Name()) // fails after the rename, as it should
+	defer os.Remove(temp.Name()) // This fails harmlessly after the rename.
 	etag, err := copyBody(ctx, temp, o, read)
-	if err == nil && o.Odd { // the ETag does not vouch for the bytes
+	if err == nil && o.Odd { // The ETag cannot verify the bytes, so the checksums have to.
 		err = o.verifyChecksums(temp)
 	}
 	if err == nil {
@@ -47,15 +48,17 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 	}
 	d := sidecarOf(o)
 	d.Modified, d.ETag, d.Metadata = o.originalTime(), etag, markedMetadata(o)
-	d.Metadata[markName] = o.mark                    // a file has room for it, however much metadata there is
-	if st, err := os.Stat(temp.Name()); err == nil { // file systems round times
+	// A sidecar has no size limit, so the mark is stored even if it exceeds metadataMax.
+	d.Metadata[markName] = o.mark
+	if st, err := os.Stat(temp.Name()); err == nil { // Record the time as the file system has rounded it.
 		d.Modified = st.ModTime()
 	}
 	name, err := f.pathOf(bucket, o.Key)
 	if err != nil {
 		return "", err
 	}
-	for range 2 { // a folder may take the name meanwhile
+	// A directory may have taken the name concurrently. The second attempt then uses fileSuffix.
+	for range 2 {
 		if err = d.save(name); err != nil {
 			return "", err
 		}
@@ -68,7 +71,8 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 	return etag, errors.Join(err, syncDir(dir))
 }
 
-// copyBody writes the bytes and gives the ETag that they have in these parts.
+// copyBody copies the data of an object to w, and returns the ETag that the data has when it is
+// split into o.Parts.
 func copyBody(ctx context.Context, w io.Writer, o *Object, read Reader) (string, error) {
 	parts := o.Parts
 	if len(parts) == 0 {
@@ -92,7 +96,7 @@ func copyBody(ctx context.Context, w io.Writer, o *Object, read Reader) (string,
 	return multipartETag(etags), nil
 }
 
-// makeDir makes the folders above a key's file.
+// makeDir creates the parent directories of a key's file, and returns the innermost one.
 func (f *Folder) makeDir(bucket, key string) (string, error) {
 	path := f.dir(bucket)
 	parts := strings.Split(key, "/")
@@ -123,7 +127,7 @@ func (f *Folder) makeDir(bucket, key string) (string, error) {
 	return path, nil
 }
 
-// Remove deletes a file and what is known of it.
+// Remove deletes the file of a key and its sidecar.
 func (f *Folder) Remove(_ context.Context, bucket string, old Entry) error {
 	name, err := f.pathOf(bucket, old.Key)
 	if err != nil {

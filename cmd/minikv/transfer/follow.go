@@ -11,18 +11,21 @@ import (
 )
 
 const (
-	followPause          = time.Second      // the shortest time between two passes
-	followReportInterval = 30 * time.Second // and between two that say the same
+	followPause          = time.Second      // minimum time between two passes
+	followReportInterval = 30 * time.Second // minimum time between repeated "in step" events
 )
 
-// follow repeats passes until the context ends.
+// follow repeats passes until ctx is done.
 //
-// A full pass compares every property of every object, which takes several requests for each. So
-// after a long one, quick passes follow for the same time. They compare settings, users and
-// listings. Only a full pass that found nothing to do shows that both sides are in step. That is
-// repeated now and then: whoever has stopped the writers waits for a later time.
+// A full pass compares every property of every object, which takes several requests per object.
+// After a full pass, quick passes therefore run for as long as the full pass took. They compare
+// only settings, users and listings.
+//
+// Only a full pass that finds nothing to do shows that both sides are in sync. The "in step" event
+// is repeated periodically, because an operator who has stopped the writers waits for an event with
+// a later time.
 func (r *run) follow(ctx context.Context) error {
-	var lastReport, fullDue time.Time // told is zero while the sides are not in step
+	var lastReport, fullDue time.Time // lastReport is zero while the sides are not in sync.
 	for attempt := 1; ; {
 		began := time.Now()
 		full := !began.Before(fullDue)
@@ -44,7 +47,7 @@ func (r *run) follow(ctx context.Context) error {
 		}
 		attempt = 1
 		took := time.Since(began)
-		wait := max(took, followPause) // at most half of the time goes into listings
+		wait := max(took, followPause) // Spend at most half of the time on listings.
 		if full {
 			fullDue, wait = time.Now().Add(took), min(wait, followReportInterval)
 		}
@@ -55,7 +58,8 @@ func (r *run) follow(ctx context.Context) error {
 		switch {
 		case !idle:
 			lastReport = time.Time{}
-		case !full && lastReport.IsZero(): // the writers may have stopped
+		// The writers may have stopped, so run a full pass next to find out.
+		case !full && lastReport.IsZero():
 			fullDue = time.Time{}
 		case full && time.Since(lastReport) >= followReportInterval:
 			r.reportInSync(began, clientChanges)
@@ -67,7 +71,8 @@ func (r *run) follow(ctx context.Context) error {
 	}
 }
 
-// reportInSync reports that a pass found nothing to do, and then what is lost nevertheless.
+// reportInSync emits the "in step" event for a pass that found nothing to do, followed by an event
+// for each loss.
 func (r *run) reportInSync(began time.Time, clientChanges int64) {
 	losses, text := r.losses(), "both sides are equal as of "
 	if len(losses) > 0 {

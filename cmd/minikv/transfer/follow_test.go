@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFollowRepeatsInStepEvent: who stops the writers must see that what they wrote last was
-// copied, too.
+// TestFollowRepeatsInStepEvent checks that the "in step" event is repeated with a later time. An
+// operator who has stopped the writers needs it to see that the last writes were copied too.
 func TestFollowRepeatsInStepEvent(t *testing.T) {
 	there, here := t.TempDir(), t.TempDir()
 	from, err := OpenFolder(there)

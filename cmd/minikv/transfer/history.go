@@ -10,25 +10,28 @@ import (
 // nullVersion is the id of a version that was written while versioning was off.
 const nullVersion = "null"
 
-// targetVersion is a version or a delete marker of the target.
+// targetVersion is a version or a delete marker in the target, with what is known about its origin.
 type targetVersion struct {
 	Entry
-	object    *Object // nil for a delete marker
+	object    *Object // nil for a delete marker, or if the version was not inspected
 	mark      provenance
-	copied    bool // a transfer wrote it, so it is no client's work
-	deletable bool // and it came from this source
+	copied    bool // a transfer wrote the version, not a client
+	deletable bool // the version is an unmodified copy from this run's source
 }
 
-// isCopyOf reports that the version is the copy of one of the source.
+// isCopyOf reports whether v is a copy of the source's version e.
 func (v targetVersion) isCopyOf(e Entry) bool {
 	if id := v.mark.fields.Get(fieldVersion); v.deletable && id != "" && id != digest(e.Version) {
-		return false // another version with the same bytes
+		return false // The mark names a different source version.
 	}
-	unknown := v.mark.text != "" && v.mark.source() == "" // whether a client has replaced the bytes
+	// The mark of an older release has no source, and does not show whether a client has replaced the
+	// bytes.
+	unknown := v.mark.text != "" && v.mark.source() == ""
 	return v.sameContent(e) || !e.Marker && (v.copied || unknown) && v.mark.etag == e.ETag && v.Size == e.Size
 }
 
-// targetVersions finds out where the target's versions of a key came from. They are oldest first.
+// targetVersions determines the origin of each version of a key in the target. Both listed and the
+// result are ordered oldest first.
 func (r *run) targetVersions(ctx context.Context, p *pair, listed []Entry) ([]targetVersion, error) {
 	all, seen := make([]targetVersion, len(listed)), map[string]bool{}
 	_, inspectsVersions := r.to.(propertyStore)
@@ -50,7 +53,9 @@ func (r *run) targetVersions(ctx context.Context, p *pair, listed []Entry) ([]ta
 			return nil, err
 		}
 		v.mark = markOf(v.object)
-		if !seen[v.mark.text] || v.mark.source() == "" { // else a client has restored an older version
+		// If a mark occurs a second time, a client has restored an older version, and that does not count
+		// as a copy.
+		if !seen[v.mark.text] || v.mark.source() == "" {
 			v.copied, v.deletable = r.isReplaceableCopy(p, v.object), r.isDeletableCopy(p, v.object)
 		}
 		seen[v.mark.text] = true
@@ -58,8 +63,9 @@ func (r *run) targetVersions(ctx context.Context, p *pair, listed []Entry) ([]ta
 	return all, nil
 }
 
-// syncVersions copies those versions and delete markers of a key that the target lacks, in their
-// order. Both lists have the newest first.
+// syncVersions copies the versions and delete markers of a key that the target lacks, oldest first.
+// src is the source's listing of the key and listed is the target's, both with the newest version
+// first.
 func (r *run) syncVersions(ctx context.Context, p *pair, src, listed []Entry, progress *keyProgress) error {
 	key := src[0].Key
 	slices.Reverse(src)
@@ -92,10 +98,11 @@ func (r *run) syncVersions(ctx context.Context, p *pair, src, listed []Entry, pr
 		r.countDifference(p, d, key)
 		return nil
 	}
-	if len(dst) > n { // the next pass may remove what the source does not have
+	// The target has extra versions, which the next pass may be able to remove.
+	if len(dst) > n {
 		p.deferred.Store(true)
 	}
-	if n == len(src) { // the source has removed its newest versions or delete markers
+	if n == len(src) { // The source has removed its newest versions or delete markers.
 		if !slices.ContainsFunc(above, func(v targetVersion) bool { return !v.deletable || !v.Marker && !r.prunes(p) }) {
 			if gone, err := r.removeVersions(ctx, p, above, count); gone || err != nil {
 				return err
@@ -103,7 +110,8 @@ func (r *run) syncVersions(ctx context.Context, p *pair, src, listed []Entry, pr
 		}
 		n--
 	}
-	if p.targetSuspended && len(src)-n > 1 { // each would replace the one before
+	// While versioning is suspended, each copy would replace the previous one.
+	if p.targetSuspended && len(src)-n > 1 {
 		if p.ownsVersioning {
 			p.blocked.Store(true)
 			return errChanged
@@ -135,8 +143,9 @@ func (r *run) syncVersions(ctx context.Context, p *pair, src, listed []Entry, pr
 	return nil
 }
 
-// passWithVersioning repeats a pass that suspended versioning has blocked. It enables versioning in
-// the target meanwhile. If the run ends before versioning is suspended again, the next run does it.
+// passWithVersioning repeats a pass that could not copy versions because versioning is suspended in
+// the target. It enables versioning for the duration of the pass. If the run ends before versioning
+// is suspended again, the next run suspends it.
 func (r *run) passWithVersioning(ctx context.Context, p *pair, full bool) error {
 	s := &settingSync{run: r, p: p, prop: propertyNamed(propertyVersioning), to: r.to.(propertyStore), interim: true}
 	if err := s.write(ctx, versioningDocument("Enabled")); err != nil {
@@ -151,8 +160,8 @@ func (r *run) passWithVersioning(ctx context.Context, p *pair, full bool) error 
 	return r.syncSettings(ctx, p, afterObjects)
 }
 
-// reconcileVersions is for a key of which the target has all versions. It compares their
-// properties, and removes the copies of what the source has removed.
+// reconcileVersions handles a key for which the target has all of the source's versions. It
+// compares their properties, and removes the copies of versions that the source has deleted.
 func (r *run) reconcileVersions(ctx context.Context, p *pair, src []Entry, copies, surplus []targetVersion, count int, progress *keyProgress) error {
 	state := equal
 	for i, v := range copies {
@@ -169,7 +178,8 @@ func (r *run) reconcileVersions(ctx context.Context, p *pair, src []Entry, copie
 	}
 	r.countDifference(p, state, src[0].Key)
 	surplus = slices.DeleteFunc(surplus, func(v targetVersion) bool {
-		return !v.deletable || !r.prunes(p) && !v.Marker && !slices.ContainsFunc(src, v.isCopyOf) // a duplicate may always go
+		// A duplicate copy may be deleted even if the run does not prune versions.
+		return !v.deletable || !r.prunes(p) && !v.Marker && !slices.ContainsFunc(src, v.isCopyOf)
 	})
 	if r.readOnly() {
 		return nil
@@ -178,11 +188,12 @@ func (r *run) reconcileVersions(ctx context.Context, p *pair, src []Entry, copie
 	return err
 }
 
-// prunes reports that the copies of versions go when the source has removed them.
+// prunes reports whether the run deletes the copies of versions that the source has deleted.
 func (r *run) prunes(p *pair) bool { return r.Versions && r.deletes() && p.sourceVersions }
 
-// removeVersions permanently deletes versions of one key, and reports whether all are gone. It
-// first confirms that the source has count versions: a listing may be out of order.
+// removeVersions permanently deletes the given versions of one key from the target, and reports
+// whether it deleted all of them. Because a listing may be out of order, it first lists the key at
+// the source again, and returns errChanged unless the key has count versions there.
 func (r *run) removeVersions(ctx context.Context, p *pair, all []targetVersion, count int) (gone bool, err error) {
 	to, ok := r.to.(*S3)
 	if !ok || len(all) == 0 {
@@ -211,7 +222,8 @@ func (r *run) removeVersions(ctx context.Context, p *pair, all []targetVersion, 
 	return gone, nil
 }
 
-// withoutRedundantMarkers leaves out delete markers that hide nothing, which MinIO does not make.
+// withoutRedundantMarkers drops the delete markers that do not directly follow an object version,
+// because MinIO does not create such markers. The list is ordered oldest first.
 func withoutRedundantMarkers(all []Entry) (some []Entry) {
 	for _, e := range all {
 		if n := len(some); !e.Marker || n > 0 && !some[n-1].Marker {
@@ -221,8 +233,9 @@ func withoutRedundantMarkers(all []Entry) (some []Entry) {
 	return some
 }
 
-// align finds the copy of each version of the source, in order and with the newest on top. The
-// target may have more versions.
+// align matches each source version with its copy in the target. It succeeds if the copies are in
+// the same order and the newest versions of both sides match. The target's other versions are
+// returned as surplus. src and dst are ordered oldest first.
 func align(src []Entry, dst []targetVersion) (copies, surplus []targetVersion, ok bool) {
 	n := len(src)
 	if len(dst) == 0 || !dst[len(dst)-1].isCopyOf(src[n-1]) {
@@ -240,8 +253,8 @@ func align(src []Entry, dst []targetVersion) (copies, surplus []targetVersion, o
 	return copies, surplus, n == 0
 }
 
-// commonPrefix returns how many of the source's oldest versions the target has in order, and what
-// the target has on top of those.
+// commonPrefix returns how many of the source's oldest versions the target has in the same order,
+// and the target's versions that are newer than the last of those copies.
 func commonPrefix(src []Entry, dst []targetVersion) (n int, above []targetVersion) {
 	above = dst
 	for i, v := range dst {
@@ -252,7 +265,8 @@ func commonPrefix(src []Entry, dst []targetVersion) (n int, above []targetVersio
 	return n, above
 }
 
-// reportOlderVersions reports the versions that a run without Options.Versions leaves behind.
+// reportOlderVersions records a loss for the noncurrent versions that are not copied because
+// Options.Versions is off.
 func (r *run) reportOlderVersions(ctx context.Context, p *pair) error {
 	if _, server := r.from.(*S3); !server || !p.mayHaveVersions {
 		return nil

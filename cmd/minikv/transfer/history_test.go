@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeTarget is a target that has versions of one key, oldest first, and keeps what is written.
+// fakeTarget is a Store with the versions of one key, oldest first. Write appends a version.
 type fakeTarget struct {
 	Store
 	versions []Entry
@@ -28,7 +28,7 @@ func (r *fakeTarget) Stat(context.Context, string, string) (*Object, error) {
 	return &Object{Entry: last, Metadata: map[string]string{markName: markPrefix(last)}}, nil
 }
 
-// fakeSource is a source of objects without bytes.
+// fakeSource is a Store whose objects are all empty.
 type fakeSource struct{ Store }
 
 func (fakeSource) Open(_ context.Context, _ string, e Entry) (*Object, io.ReadCloser, error) {
@@ -39,8 +39,8 @@ func (fakeSource) Layouts(context.Context, string, *Object) iter.Seq[[]int64] {
 	return func(yield func([]int64) bool) { yield(nil) }
 }
 
-// A source may also lose versions in the middle, or replace the newest one: what is here already
-// is not copied again.
+// The source may also have deleted versions in the middle of a key's history, or replaced the
+// newest one. Versions that the target already has must not be copied again.
 func TestSyncVersionsCopiesOnlyMissingVersions(t *testing.T) {
 	for _, c := range []struct{ here, there, want string }{
 		{"", "ab", "ab"},

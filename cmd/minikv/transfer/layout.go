@@ -10,14 +10,15 @@ import (
 
 const mib = 1 << 20
 
-// commonPartSizes are the lengths of parts that clients use, in MiB: aws and boto3, SDKs and
-// rclone, mc, s3cmd, and others.
+// commonPartSizes lists the part sizes that popular clients use, in MiB. The first four are the
+// defaults of the AWS CLI and boto3, the AWS SDKs and rclone, mc, and s3cmd.
 var commonPartSizes = []int64{8, 5, 16, 15, 64, 10, 128, 32, 100, 50, 25, 20, 12, 6, 7, 48, 256, 512, 1024}
 
-// guessesMax bounds how often an object is read because nobody tells the lengths of its parts.
+// guessesMax limits the number of guessed layouts for an object whose part sizes the source does
+// not report. Each guess reads the object again.
 const guessesMax = 4
 
-// evenLayout cuts a size into parts of one length, of which the last may be shorter.
+// evenLayout splits size into parts of the given length. The last part may be shorter.
 func evenLayout(size, length int64) []int64 {
 	var parts []int64
 	for ; size > length; size -= length {
@@ -26,12 +27,14 @@ func evenLayout(size, length int64) []int64 {
 	return append(parts, size)
 }
 
-// givesPartCount says that parts of this length make so many of a size.
+// givesPartCount reports whether splitting size into parts of the given length results in that
+// number of parts.
 func givesPartCount(size, length int64, parts int) bool {
 	return length > 0 && (size+length-1)/length == int64(parts)
 }
 
-// guessLayouts are even layouts that give a number of parts.
+// guessLayouts yields up to guessesMax likely lists of part sizes for an object with the given size
+// and number of parts.
 func guessLayouts(size int64, parts int) iter.Seq[[]int64] {
 	return func(yield func([]int64) bool) {
 		tried := []int64{}
@@ -56,26 +59,28 @@ func guessLayouts(size int64, parts int) iter.Seq[[]int64] {
 	}
 }
 
-// multipartETag gives the ETag of an object from those of its parts.
+// multipartETag computes the ETag of a multipart object from the ETags of its parts.
 func multipartETag(parts []string) string {
 	h := md5.New()
 	for _, p := range parts {
 		sum, err := hex.DecodeString(p)
 		if err != nil {
-			return "" // no server of which that can be said
+			return "" // The part's ETag is not an MD5 digest.
 		}
 		h.Write(sum)
 	}
 	return fmt.Sprintf("%x-%d", h.Sum(nil), len(parts))
 }
 
-// Limits of S3.
+// partsMax is S3's limit on the number of parts of an upload. defaultPartSize is the smallest part
+// size of defaultLayout.
 const (
 	partsMax        = 10_000
 	defaultPartSize = 64 * mib
 )
 
-// defaultLayout is for an object whose parts nobody knows; none: it goes in one piece.
+// defaultLayout returns the part sizes for an object whose ETag cannot be preserved. It returns nil
+// if the object is small enough for a single request.
 func defaultLayout(size int64) []int64 {
 	if size <= defaultPartSize {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"minikv/internal/s3client"
 )
 
-// Buckets lists those of the credentials' owner.
+// Buckets returns the names of the buckets that the server lists for the credentials.
 func (s *S3) Buckets(ctx context.Context) ([]string, error) { return s.client.Buckets(ctx) }
 
 // List lists the current objects of a bucket, or all versions.

@@ -8,17 +8,18 @@ import (
 	"sync"
 )
 
-// Loss is a property that the target does not have as the source has it.
+// Loss describes a property that could not be copied, or that differs between the source and the
+// target.
 type Loss struct {
-	Bucket   string `json:"bucket,omitempty"` // of the target; empty for users
-	Property string `json:"property"`         // one of Properties
-	Count    int64  `json:"count,omitempty"`  // of objects or identities; 0 for a setting
+	Bucket   string `json:"bucket,omitempty"` // name in the target; empty for identities
+	Property string `json:"property"`         // a name that Properties returns
+	Count    int64  `json:"count,omitempty"`  // number of affected objects or identities; 0 for a setting
 	Example  string `json:"example,omitempty"`
-	Reason   string `json:"reason"` // of the example
+	Reason   string `json:"reason"` // why the property was lost for Example, or for the setting
 	Accepted bool   `json:"accepted"`
 }
 
-// Event returns the line that reports the loss.
+// Event returns the Event that reports the loss.
 func (l Loss) Event() Event {
 	e := Event{Kind: "not copied", Bucket: l.Bucket, Property: l.Property, Text: l.Reason}
 	if l.Accepted {
@@ -39,7 +40,8 @@ type losses struct {
 	all map[string]Loss
 }
 
-// add counts an object or identity that lacks a property. The example of a setting is "".
+// add records that a property was lost for the object or identity named example. For a bucket
+// setting, example is "".
 func (l *losses) add(property, example, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +69,8 @@ func (l *losses) reset() {
 
 func (r *run) accepts(property string) bool { return slices.Contains(r.Accept, property) }
 
-// losses returns those of all buckets and users, in the order of the table.
+// losses returns the losses of all buckets and then those of identities, each in the order of the
+// properties table.
 func (r *run) losses() []Loss {
 	all := []Loss{}
 	add := func(bucket string, sets ...*losses) {
@@ -91,7 +94,8 @@ func (r *run) losses() []Loss {
 	return all
 }
 
-// Reasons that objects and settings share.
+// The following functions format the reasons for losses of both object properties and bucket
+// settings.
 
 func unreadableReason(prop *property, side string, err error) string {
 	return fmt.Sprintf("cannot read %s at the %s: %s", prop.title, side, Plain(err))

@@ -10,31 +10,36 @@ import (
 	"strings"
 )
 
-// Names of the metadata that a copy has in addition to its own.
+// These are the names of the user metadata entries that a transfer adds to each copy.
 const (
 	markName = "minikv-import"
-	timeName = "mtime" // as rclone has it: seconds since 1970
+	timeName = "mtime" // original modification time in Unix seconds, as rclone stores it
 )
 
-// metadataMax is what S3 takes, in bytes of names and values.
+// metadataMax is S3's limit on user metadata, counted in bytes of names and values.
 const metadataMax = 2048
 
-// A mark is the value of markName: "ETAG KEY FIELDS". ETAG is that of the source, and KEY a hash of
-// the key, because a client's copy of the object carries the mark along. FIELDS is a query string
-// with the fields below and, under its code, a digest of each property as it was written. Marks
-// written by earlier versions have no FIELDS, so their source is unknown.
+// A mark records the origin of a copy. It is the value of the metadata entry markName, and has the
+// form "ETAG KEY FIELDS". ETAG is the ETag of the source object. KEY is a hash of the object key,
+// which invalidates the mark when a client copies the object and its metadata to another key.
+// FIELDS is a query string with the fields below, and with a digest of each property as it was
+// written, under the property's code. Marks written by earlier releases have no FIELDS, so their
+// source is unknown.
 const (
-	fieldSource  = "S" // see sourceID
+	fieldSource  = "S" // the sourceID of the source bucket
 	fieldVersion = "V" // digest of the version id at the source
 	fieldSize    = "N"
-	fieldETag    = "E" // digest of the ETag that the copy gets; absent if that cannot be predicted
-	fieldNonce   = "U" // differs for each copy
+	// fieldETag is a digest of the ETag that the copy is expected to get. It is absent if that ETag
+	// cannot be predicted.
+	fieldETag  = "E"
+	fieldNonce = "U" // random value that distinguishes repeated copies
 )
 
-// noETag stands for the ETag of a file that has none.
+// noETag takes the place of the ETag in the mark of a file that has no ETag.
 const noETag = "-"
 
-// provenance is a parsed mark. The zero value means that the object was not copied to this key.
+// provenance is a parsed mark, the metadata entry that records the origin of a copy. The zero value
+// means that no transfer copied the object to this key.
 type provenance struct {
 	text, etag string
 	fields     url.Values
@@ -42,7 +47,8 @@ type provenance struct {
 
 func (m provenance) source() string { return m.fields.Get(fieldSource) }
 
-// digest is a short hash of a value, or "" for "". 48 bits make an accidental match negligible.
+// digest returns a short hash of a value, or "" for "". Its 48 bits make an accidental match
+// negligible.
 func digest(value string) string {
 	if value == "" {
 		return ""
@@ -51,12 +57,14 @@ func digest(value string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }
 
-// markPrefix returns the first two parts of a mark.
+// markPrefix returns the first two parts of a mark: the ETag and the hash of the key.
 func markPrefix(e Entry) string {
 	sum := sha256.Sum256([]byte(e.Key))
 	return e.ETag + " " + hex.EncodeToString(sum[:8])
 }
 
+// markOf parses the mark of an object. It returns the zero value if the mark is missing, malformed
+// or for another key.
 func markOf(o *Object) provenance {
 	text := o.Metadata[markName]
 	etag, _, _ := strings.Cut(text, " ")
@@ -71,8 +79,9 @@ func markOf(o *Object) provenance {
 	return provenance{text, etag, fields}
 }
 
-// markedMetadata returns the metadata to write: the object's own, its time and its mark, as far as
-// they fit. It also stores the mark in o.mark.
+// markedMetadata returns the user metadata for the copy of o. It adds the modification time and the
+// mark to the object's own entries, as far as they fit into metadataMax. It also stores the mark in
+// o.mark.
 func markedMetadata(o *Object) map[string]string {
 	m, size := map[string]string{}, 0
 	maps.Copy(m, o.Metadata)
@@ -117,13 +126,13 @@ func markedMetadata(o *Object) map[string]string {
 	return m
 }
 
-// sourceID identifies a bucket of a store in marks and records.
+// sourceID returns the short hash that identifies a source bucket in marks and records.
 func sourceID(s Store, bucket string) string {
 	if f, ok := s.(*Folder); ok {
 		return digest(f.absolutePath(bucket))
 	}
 	address := strings.ToLower(s.String())
-	if server, ok := s.(*S3); ok && server.client.IsAWS() { // each region's address reaches the same bucket
+	if server, ok := s.(*S3); ok && server.client.IsAWS() { // All regional endpoints of AWS share one bucket namespace.
 		address = "amazonaws.com"
 	}
 	address = strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://")
@@ -131,8 +140,9 @@ func sourceID(s Store, bucket string) string {
 	return digest(address + "/" + bucket)
 }
 
-// isIntactCopy reports that an object of the target still has the bytes that a transfer wrote. A
-// client may have replaced them and kept the metadata.
+// isIntactCopy reports whether an object in the target still has the bytes that a transfer wrote.
+// The mark alone does not prove that, because a client may have replaced the bytes and kept the
+// metadata.
 func (r *run) isIntactCopy(p *pair, dst *Object) bool {
 	m := markOf(dst)
 	switch {
@@ -152,15 +162,15 @@ func (r *run) isIntactCopy(p *pair, dst *Object) bool {
 	return !m.fields.Has(fieldETag) || dst.Odd || ok && to.product() != productMinikv
 }
 
-// isReplaceableCopy reports that an object of the target is an intact copy that this run may
+// isReplaceableCopy reports whether an object in the target is an intact copy that this run may
 // replace.
 func (r *run) isReplaceableCopy(p *pair, dst *Object) bool {
 	source := markOf(dst).source()
 	return r.isIntactCopy(p, dst) && (source == p.source || source == "" || dst.file != "")
 }
 
-// isDeletableCopy reports that an object of the target was copied from this source, and that no
-// client has written it since.
+// isDeletableCopy reports whether an object in the target was copied from this source, and no
+// client has changed its data, user metadata or headers since.
 func (r *run) isDeletableCopy(p *pair, dst *Object) bool {
 	m := markOf(dst)
 	for _, prop := range properties {

@@ -7,15 +7,16 @@ import (
 	"unicode/utf8"
 )
 
-// Names of files for keys. What a file can't be named stands as %XX, as in a URL. Further names
-// begin their last part with a percent sign and no such digits, so that no key can have them:
+// An export derives file names from keys. Bytes that are not valid in a file name are escaped as
+// %XX, as in a URL. The special names below have a percent sign that is not followed by two hex
+// digits, so they cannot collide with an escaped key:
 //
-//	%             the empty name, as in a//b and a/
-//	NAME%+        the folder NAME, where a file has that name
-//	NAME%=        the file NAME, where a folder has that name
-//	NAME%~        the beginning of names that are too long for one
-//	NAME%meta     what is known of the file beside its bytes
-//	%minikv.json  says that names are to be read like this
+//	%             the empty segment, as in a//b and a/
+//	NAME%+        the directory NAME, if a file already has that name
+//	NAME%=        the file NAME, if a directory already has that name
+//	NAME%~        a directory for the segments that begin with NAME and are too long for one name
+//	NAME%meta     the sidecar with the properties of the file NAME
+//	%minikv.json  the manifest, which marks a directory as an exported bucket
 const (
 	emptyName    = "%"
 	dirSuffix    = "%+"
@@ -26,10 +27,12 @@ const (
 	tempPrefix   = "%temp-"
 )
 
-// nameMax leaves room for suffixes in the 255 bytes that file systems take.
+// nameMax is the length at which a file name is split. It leaves room for suffixes within the 255
+// bytes that file systems allow.
 const nameMax = 200
 
-// escapeName gives the names of one part of a key: nearly always one.
+// escapeName converts one slash-separated segment of a key to a file name. A very long segment
+// becomes several names, of which all but the last are directories.
 func escapeName(part string) (names []string) {
 	var b strings.Builder
 	for i := 0; i < len(part); {
@@ -39,7 +42,9 @@ func escapeName(part string) (names []string) {
 			piece = fmt.Sprintf("%%%02X", part[i])
 		}
 		b.WriteString(piece)
-		if b.Len() >= nameMax { // so all keys that begin like this are in one folder, in their order
+		// The split point depends only on the bytes so far, so all keys with this prefix share one
+		// directory and are listed in order.
+		if b.Len() >= nameMax {
 			names = append(names, b.String()+longSuffix)
 			b.Reset()
 		}
@@ -55,7 +60,8 @@ func escapeName(part string) (names []string) {
 	return append(names, last)
 }
 
-// unescapeName is the inverse for one name; ends says that its part of the key ends with it.
+// unescapeName converts one file name back to a segment of a key. ends is false if the segment is a
+// long one that continues in the next name.
 func unescapeName(name string) (part string, ends bool, err error) {
 	ends = true
 	for _, suffix := range []string{dirSuffix, fileSuffix, longSuffix} {

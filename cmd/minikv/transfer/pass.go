@@ -13,8 +13,8 @@ import (
 	"minikv/internal/s3client"
 )
 
-// pass compares a bucket on both sides, key after key, and does something about each difference.
-// Unless it is full, it skips the keys whose listings show no change.
+// pass compares a bucket in the source and the target key by key, and resolves or reports each
+// difference. Unless full is set, it skips the keys whose listings show no change.
 func (r *run) pass(ctx context.Context, p *pair, full bool) error {
 	r.current.Store(p)
 	p.beginPass()
@@ -29,7 +29,9 @@ func (r *run) pass(ctx context.Context, p *pair, full bool) error {
 		g.Go(func() error { return r.recordOutcome(gctx, p, key, f()) })
 	}
 	extra := func(dst []Entry) {
-		if r.readThrough || dst[0].Marker && (!r.prunes(p) || r.readOnly()) { // newest first
+		// Skip a key whose newest version is a delete marker, unless the run prunes versions.
+		// Read-through skips all extra keys.
+		if r.readThrough || dst[0].Marker && (!r.prunes(p) || r.readOnly()) {
 			return
 		}
 		do(dst[0].Key, func() error { return r.syncExtraKey(gctx, p, dst) })
@@ -65,7 +67,7 @@ func (r *run) pass(ctx context.Context, p *pair, full bool) error {
 		}
 	})
 	if gerr := g.Wait(); gerr != nil {
-		err = gerr // what ended the list
+		err = gerr // A worker's error is what canceled the listing.
 	}
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
@@ -76,9 +78,9 @@ func (r *run) pass(ctx context.Context, p *pair, full bool) error {
 	return err
 }
 
-// mergeListings gives each key of the source, with what the target has under it; extra gets what
-// only the target has. Both lists are read side by side, so that a bucket may have any number of
-// keys.
+// mergeListings calls each for every key of the source, with the key's entries in the source and in
+// the target. It calls extra for every key that only the target has. It streams both listings side
+// by side, so that a bucket may have any number of keys.
 func (r *run) mergeListings(ctx context.Context, p *pair, versions bool, extra func([]Entry), each func(src, dst []Entry)) error {
 	next, stop := iter.Pull2(groupByKey(prefetch(ctx, func(ctx context.Context) iter.Seq2[Entry, error] {
 		return r.to.List(ctx, p.to, p.prefix, versions && (r.Versions || !p.targetUnversioned))
@@ -96,7 +98,8 @@ func (r *run) mergeListings(ctx context.Context, p *pair, versions bool, extra f
 			return ferr
 		}
 		key := src[0].Key
-		if key < last { // a list that is out of order: this key may have been passed over
+		// The source's listing is out of order, so the target's listing may already be past this key.
+		if key < last {
 			found, err := listKey(ctx, r.to, p.to, key, versions)
 			if err != nil && !p.absent {
 				return err
@@ -123,16 +126,16 @@ func (r *run) mergeListings(ctx context.Context, p *pair, versions bool, extra f
 	return err
 }
 
-// listKey is what a store has under a key.
+// listKey returns the entries of a single key, or nil if the store does not have the key.
 func listKey(ctx context.Context, s Store, bucket, key string, versions bool) ([]Entry, error) {
 	group, err := firstOf(groupByKey(s.List(ctx, bucket, key, versions)))
-	if err != nil || len(group) == 0 || group[0].Key != key { // it comes before all that it begins
+	if err != nil || len(group) == 0 || group[0].Key != key { // A key sorts before all longer keys that begin with it.
 		return nil, err
 	}
 	return group, nil
 }
 
-// firstOf is the first of a list; the zero value: it is empty.
+// firstOf returns the first element of a sequence, or the zero value if the sequence is empty.
 func firstOf[T any](list iter.Seq2[T, error]) (T, error) {
 	next, stop := iter.Pull2(list)
 	defer stop()
@@ -140,7 +143,7 @@ func firstOf[T any](list iter.Seq2[T, error]) (T, error) {
 	return v, err
 }
 
-// groupByKey puts the versions of a key together.
+// groupByKey groups the consecutive entries of a listing that have the same key.
 func groupByKey(list iter.Seq2[Entry, error]) iter.Seq2[[]Entry, error] {
 	return func(yield func([]Entry, error) bool) {
 		var group []Entry
@@ -163,10 +166,13 @@ func groupByKey(list iter.Seq2[Entry, error]) iter.Seq2[[]Entry, error] {
 	}
 }
 
-// syncObject compares one object, and copies it if it may.
+// syncObject compares one object with the target's. It copies the object or updates its properties
+// if that is needed and allowed.
 func (r *run) syncObject(ctx context.Context, p *pair, e Entry, old *Entry, progress *keyProgress) error {
 	d, dst, err := r.compare(ctx, p, e, old)
-	if err != nil || r.readThrough && d != equal { // clients are using the bucket
+	// With read-through, clients are already using the target bucket, so differences in content are
+	// left alone.
+	if err != nil || r.readThrough && d != equal {
 		return err
 	}
 	if d == changedByClient && r.Overwrite && !r.readOnly() {
@@ -190,7 +196,8 @@ func (r *run) syncObject(ctx context.Context, p *pair, e Entry, old *Entry, prog
 	return err
 }
 
-// syncExtraKey is for a key that only the target has. Its newest version comes first.
+// syncExtraKey handles a key that only the target has: it deletes the key if the options allow
+// that, and otherwise counts it. listed has the newest version first.
 func (r *run) syncExtraKey(ctx context.Context, p *pair, listed []Entry) error {
 	if r.readOnly() || !r.deletes() {
 		p.updateSums(func(s *Sums) { s.OnlyHere++ })
@@ -208,7 +215,8 @@ func (r *run) syncExtraKey(ctx context.Context, p *pair, listed []Entry) error {
 	if err != nil {
 		return err
 	}
-	if !r.Delete && !r.isDeletableCopy(p, dst) { // a client's, changed by one, or from another source
+	// The object was written or changed by a client, or was copied from another source.
+	if !r.Delete && !r.isDeletableCopy(p, dst) {
 		if m := markOf(dst); m.text != "" && m.source() == "" {
 			r.note("%s: objects that the source does not have stay, because an earlier version of minikv copied them "+
 				"without noting their source; --delete removes all objects that the source does not have", p.to)
@@ -217,7 +225,7 @@ func (r *run) syncExtraKey(ctx context.Context, p *pair, listed []Entry) error {
 		return nil
 	}
 	if _, err := r.from.Stat(ctx, p.from, dst.Key); !errors.Is(err, errNotFound) {
-		return err // it is there again, or nobody can tell
+		return err // The source has the key again, or the check failed.
 	}
 	if err := r.remove(ctx, p, dst.Entry); err != nil {
 		return err
@@ -226,11 +234,12 @@ func (r *run) syncExtraKey(ctx context.Context, p *pair, listed []Entry) error {
 	return nil
 }
 
-// removeExtraVersions removes the copies of all versions of a key. It reports false if the newest
-// stays.
+// removeExtraVersions deletes the copied versions of a key that the source does not have. It
+// returns false if versions remain, so that the caller has to handle the newest one.
 func (r *run) removeExtraVersions(ctx context.Context, p *pair, listed []Entry) (done bool, err error) {
 	if src, err := listKey(ctx, r.from, p.from, listed[0].Key, true); len(src) > 0 || err != nil {
-		return true, err // the source lists its keys in another order
+		// The source has the key after all and only listed it out of order, or the check failed.
+		return true, err
 	}
 	slices.Reverse(listed)
 	dst, err := r.targetVersions(ctx, p, listed)
@@ -248,7 +257,8 @@ func (r *run) removeExtraVersions(ctx context.Context, p *pair, listed []Entry) 
 	return r.removeVersions(ctx, p, slices.DeleteFunc(dst, func(v targetVersion) bool { return !v.Marker || !v.deletable }), 0)
 }
 
-// remove deletes the newest version of a key in the target, and records the delete marker.
+// remove deletes the newest version of a key in the target. If that creates a delete marker, it
+// notes the marker's origin in the bucket's record.
 func (r *run) remove(ctx context.Context, p *pair, old Entry) error {
 	to, ok := r.to.(*S3)
 	if !ok {

@@ -22,11 +22,13 @@ func (s *S3) readPolicy(ctx context.Context, bucket string) (string, error) {
 	return "", s.client.Garbled("a bucket policy", body)
 }
 
-// statementsOf parses a policy. Changes to the statements change the policy.
+// statementsOf parses a policy. The statements share memory with the policy, so editing a statement
+// edits the policy.
 func statementsOf(text string) (policy map[string]any, statements []map[string]any) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
-	_ = d.Decode(&policy) // a policy that cannot be read has no statements, and the target refuses it
+	// The error is ignored. A malformed policy has no statements, and the target refuses it.
+	_ = d.Decode(&policy)
 	for _, s := range listOf(policy["Statement"]) {
 		if statement, ok := s.(map[string]any); ok {
 			statements = append(statements, statement)
@@ -35,7 +37,8 @@ func statementsOf(text string) (policy map[string]any, statements []map[string]a
 	return policy, statements
 }
 
-// listOf returns a list, or the one value that may stand in its place as a list.
+// listOf returns a JSON value as a list. Policies allow a single value in place of a list with one
+// element.
 func listOf(v any) []any {
 	if list, ok := v.([]any); ok || v == nil {
 		return list
@@ -48,7 +51,8 @@ func hasDeny(text string) bool {
 	return slices.ContainsFunc(statements, func(s map[string]any) bool { return s["Effect"] == "Deny" })
 }
 
-// canonicalPolicy ignores order and spelling: MinIO returns the entries of lists in any order.
+// canonicalPolicy returns a form of a policy that is independent of order and of equivalent
+// spellings, because MinIO returns the elements of lists in any order.
 func canonicalPolicy(text string) string {
 	policy, statements := statementsOf(text)
 	if policy == nil {
@@ -89,7 +93,8 @@ func canonicalJSON(v any) string {
 	return "(" + strings.Join(parts, ",") + ")"
 }
 
-// adaptPolicy makes a policy mean at the target what it means at the source.
+// adaptPolicy rewrites a bucket policy so that it has the same effect in the target as in the
+// source. It renames the bucket in resources, and accounts for MinIO's handling of Deny statements.
 func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, lost string) {
 	policy, statements := statementsOf(text)
 	edited := false
@@ -105,7 +110,7 @@ func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, los
 		}
 		switch from, to := isMinIO(r.from), isMinIO(r.to); {
 		case s["Effect"] != "Deny" || from == to:
-		case from: // MinIO applies a bucket policy only to requests without a signature
+		case from: // MinIO applies a bucket policy only to anonymous requests.
 			member(member(s, "Condition"), "StringEquals")["aws:PrincipalType"], edited = "Anonymous", true
 		default:
 			lost = "MinIO applies the Deny statements of a bucket policy only to anonymous requests"
@@ -117,7 +122,7 @@ func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, los
 	return text, lost
 }
 
-// member returns the JSON object of a name, which it adds if it is missing.
+// member returns the JSON object parent[name], which it creates if necessary.
 func member(parent map[string]any, name string) map[string]any {
 	c, ok := parent[name].(map[string]any)
 	if !ok {

@@ -5,11 +5,11 @@ import (
 	"iter"
 )
 
-// prefetchMax is how many entries of a list are read ahead: some two pages.
+// prefetchMax is the number of listing entries that prefetch buffers, which is about two pages.
 const prefetchMax = 2000
 
-// prefetch reads a list while its beginning is used, so that the two sides are asked at the same
-// time.
+// prefetch reads a listing in a goroutine, ahead of its consumer, so that the source and the target
+// are listed concurrently.
 func prefetch(ctx context.Context, list func(context.Context) iter.Seq2[Entry, error]) iter.Seq2[Entry, error] {
 	type item struct {
 		e   Entry
@@ -30,7 +30,7 @@ func prefetch(ctx context.Context, list func(context.Context) iter.Seq2[Entry, e
 		}()
 		defer func() {
 			stop()
-			for range items { // until the list has ended
+			for range items { // Drain the channel to wait for the goroutine.
 			}
 		}()
 		for i := range items {
@@ -38,7 +38,8 @@ func prefetch(ctx context.Context, list func(context.Context) iter.Seq2[Entry, e
 				return
 			}
 		}
-		if err := ctx.Err(); err != nil { // a list that was cut off must not look like a short one
+		// A canceled listing must not look like a complete one.
+		if err := ctx.Err(); err != nil {
 			yield(Entry{}, err)
 		}
 	}

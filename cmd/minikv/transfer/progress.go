@@ -6,17 +6,17 @@ import (
 	"sync/atomic"
 )
 
-// Progress is how far a run is.
+// Progress describes how far a run has advanced.
 type Progress struct {
 	Bucket         string
-	Comparing      bool  // and not copying
-	Listed, Copied int64 // objects of all buckets
-	Done           int64 // bytes of this pass that were copied, or need not be
-	Total          int64 // bytes that the source has, as far as Count got
-	Counted        bool  // it got to the end
+	Comparing      bool  // the run is only comparing, not copying
+	Listed, Copied int64 // numbers of objects, summed over all buckets
+	Done           int64 // bytes that the current pass has copied or skipped
+	Total          int64 // bytes in the source, as far as Count has listed it
+	Counted        bool  // Count has finished, so Total is complete
 }
 
-// Progress may be asked while Run runs.
+// Progress returns the current progress. It may be called concurrently with Run.
 func (t *Transfer) Progress() Progress {
 	r := t.r
 	a := Progress{Comparing: r.Verify || r.DryRun || r.comparing.Load(), Done: r.done.Load(), Counted: r.counted.Load()}
@@ -30,8 +30,9 @@ func (t *Transfer) Progress() Progress {
 	return a
 }
 
-// Count lists the source beside Run, which is never far ahead of what it copies, so that Progress
-// has a total. What is wrong with the lists, Run says.
+// Count lists the source to compute Progress.Total. It is meant to run concurrently with Run, whose
+// own listing is never far ahead of the copying. Count stops silently at an error, because Run
+// reports listing errors.
 func (t *Transfer) Count(ctx context.Context) {
 	for _, p := range t.r.buckets() {
 		for e, err := range t.r.from.List(ctx, p.from, p.prefix, t.r.Versions) {
@@ -46,7 +47,8 @@ func (t *Transfer) Count(ctx context.Context) {
 	t.r.counted.Store(ctx.Err() == nil)
 }
 
-// keyProgress is what a key has of the bytes that are to be done. Bytes may be read more than once.
+// keyProgress adds the bytes of one key to the run's progress. It adds no more than the size of the
+// key's objects, even if they are read more than once.
 type keyProgress struct {
 	done *atomic.Int64
 	left atomic.Int64
@@ -72,10 +74,10 @@ func (s *keyProgress) add(n int64) {
 	}
 }
 
-// end counts what did not have to be read.
+// end adds the key's remaining bytes, which did not have to be read, to the progress.
 func (s *keyProgress) end() { s.done.Add(s.left.Swap(0)) }
 
-// countingReader adds up what is read.
+// countingReader adds the bytes that are read from it to a keyProgress.
 type countingReader struct {
 	io.ReadCloser
 	progress *keyProgress

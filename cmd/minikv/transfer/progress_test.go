@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestProgress: what is there already counts as done, so that a later run begins where the last one
-// was.
+// TestProgress checks that objects that the target already has count as done, so that the progress
+// of a repeated run continues where the previous run stopped.
 func TestProgress(t *testing.T) {
 	there, here := t.TempDir(), t.TempDir()
 	for name, size := range map[string]int{"photos/a": 10, "photos/b/c": 70_000} {

@@ -5,72 +5,82 @@ import (
 	"strings"
 )
 
-// property is something that an object, a bucket or a user has besides its name and bytes. Each
+// property is an attribute of an object, a setting of a bucket, or a kind of identity. Each
 // property is either copied and compared, or reported as a Loss.
 type property struct {
-	name  string // in reports, and for Options.Accept
-	title string // in sentences
+	name  string // identifies the property in reports and in Options.Accept
+	title string // describes the property in messages
 
-	// At most one of these three is set.
-	object   *objectProperty
-	setting  *setting
-	identity string // the kind of Identity; the target compares and updates these, see users.go
+	// At most one of object, setting and identity is set.
+	object  *objectProperty
+	setting *setting
+	// identity is an Identity.Kind. The target compares and updates identities itself; see users.go.
+	identity string
 
-	// lacks lists the products that do not have the property, whatever they answer.
+	// lacks is the set of server products that do not implement the property, regardless of how they
+	// respond to requests for it.
 	lacks product
 }
 
-// objectProperty says how a property of an object is read, compared and updated.
+// objectProperty defines how a property of an object is read, compared and updated. In the
+// signatures of its functions, there is the source's object and here is the copy in the target.
 type objectProperty struct {
-	// code names the property in marks, which are stored: never change or reuse one.
+	// code identifies the property in marks. Marks are stored with the copies, so a code must never be
+	// changed or reused.
 	code string
-	// value is the canonical text of the property; "" means that the object does not have it.
+	// value returns the canonical text of the property, or "" if the object does not have it.
 	value func(*Object) string
 	// assign copies the property from one object to another. It is set together with write.
 	assign func(to, from *Object)
 	// read fetches the property if the response to HEAD or GET may leave it out.
 	read func(s *S3, ctx context.Context, bucket string, o *Object) error
-	// write updates a stored object. If it is nil, the object has to be copied again.
+	// write updates the property of a stored object. If write is nil, a change requires copying the
+	// object again.
 	write func(s *S3, ctx context.Context, bucket string, here, there *Object) error
-	// obstacle says why the target cannot take the source's value, or returns "".
+	// obstacle returns the reason why the target cannot accept the source's value, or "".
 	obstacle func(r *run, ctx context.Context, p *pair, there *Object) string
-	// stricter reports that the source's value protects the object at least as well as the copy's.
+	// stricter reports whether the source's value protects the object at least as well as the copy's.
 	stricter func(there, here *Object) bool
-	// check returns a loss that equal values do not rule out, or "".
+	// check looks for a loss that comparing the values does not reveal. It returns the reason, or "".
 	check func(there, here *Object) string
 	// optional means that the copy may have a value where the source has none, such as a default.
 	optional bool
-	// keepIfRemoved means that an optional value is kept when the source removes its own.
+	// keepIfRemoved means that the copy keeps an optional value when the source no longer has one.
 	keepIfRemoved bool
 	// lock means that only buckets with object lock have the property.
 	lock bool
 }
 
-// setting says how a part of a bucket's configuration is read, compared and written.
+// setting defines how a part of a bucket's configuration is read, compared and written.
 type setting struct {
 	query, root string // the subresource, and the root element of its XML document
-	// read and write replace the plain GET and PUT of the subresource.
+	// read and write, if not nil, replace the plain GET and PUT of the subresource.
 	read  func(s *S3, ctx context.Context, bucket string) (string, error)
 	write func(s *S3, ctx context.Context, bucket, document string) error
 	// extract returns the part of the subresource's document that is this setting, or nil.
 	extract func(*element) *element
-	// canonical replaces canonicalXML.
+	// canonical, if not nil, is used instead of canonicalXML to normalize documents for comparison.
 	canonical func(document string) string
-	// adapt translates the source's document for the target. It also returns what is lost by that.
+	// adapt translates the source's document for the target. It also describes anything that is lost
+	// in the translation.
 	adapt func(r *run, ctx context.Context, p *pair, document string) (adapted, lost string)
-	// obstacle says why the document must not be written, or returns "".
+	// obstacle returns the reason why the document must not be written, or "".
 	obstacle func(r *run, p *pair, document string) string
-	// early returns what the bucket needs before the objects are copied. Other settings wait for
-	// the objects, because they could refuse, lock or expire the copies.
+	// early returns the form of the document to write before the objects are copied. Settings without
+	// this function are written after the objects, because they could refuse, lock or expire the
+	// copies.
 	early func(r *run, document string) string
-	// reset is the document that turns the setting off. If it is empty, DELETE does that.
+	// reset is the document that turns the setting off. If it is empty, a DELETE request turns the
+	// setting off.
 	reset string
-	// rules means that the target may take some rules of the document and refuse others.
+	// rules means that the target may accept some rules of the document and refuse others.
 	rules bool
-	// afterReadThrough means that the setting also waits for the objects with read-through.
+	// afterReadThrough means that the setting is written after the objects even in a read-through
+	// migration, which writes all other settings first.
 	afterReadThrough bool
-	// admin means that the setting is not part of S3, and only administrators can read it. For other
-	// credentials that gives a note and not a loss, or each of their transfers would have one.
+	// admin means that the setting is not part of S3, and only administrators can read it. With other
+	// credentials the run emits a note instead of a loss, because otherwise every such transfer would
+	// report a loss.
 	admin bool
 }
 
@@ -89,13 +99,16 @@ const (
 	propertyBucketACL         = "bucket-acl"
 )
 
-// properties drives copy, follow and verify. Settings are written in this order.
+// properties is the table of all properties that a transfer copies, compares or reports. Settings
+// are written in this order.
 var properties []*property
 
-func init() { // the functions in the table use the table
+// The table is built in init to avoid an initialization cycle, because its functions refer to the
+// table.
+func init() {
 	properties = []*property{
 		{name: propertyVersions, title: "older versions"},                                               // see history.go
-		{name: "changes", title: "objects that the source replaced after read-through had copied them"}, // the server finds these
+		{name: "changes", title: "objects that the source replaced after read-through had copied them"}, // the server detects these; see gateway/origin
 
 		{name: propertyMetadata, title: "the metadata", object: &objectProperty{code: "m", value: metadataOf}},
 		{name: "mtime", title: "the metadata mtime", object: &objectProperty{code: "d", value: mtimeOf, optional: true, keepIfRemoved: true}},
@@ -197,8 +210,8 @@ func init() { // the functions in the table use the table
 	}
 }
 
-// uncopyable returns a setting that refers to services of the source, so no other server can take
-// it.
+// uncopyable returns the property for a setting that refers to services of the source. Such a
+// setting is never written to another server.
 func uncopyable(name, title, root string, lacks product) *property {
 	return &property{name: name, title: title, lacks: lacks, setting: &setting{
 		query: name, root: root,
@@ -227,16 +240,18 @@ func Properties() (names []string) {
 	return names
 }
 
-// propertyStore is a Store that can read and update single properties. S3 and Folder are both one.
+// propertyStore is a Store that can read and update individual properties. Both S3 and Folder
+// implement it.
 type propertyStore interface {
-	// inspect is Stat for one version.
+	// inspect is like Stat, but for the version that e names.
 	inspect(ctx context.Context, bucket string, e Entry) (*Object, error)
-	// update gives a stored object the value that the source has of a property with a write function.
+	// update sets a property of the stored object here to the value of the source's object there. The
+	// property must have a write function.
 	update(ctx context.Context, bucket string, prop *property, here, there *Object) error
 
-	// setting returns a bucket's document, or "" if it has none.
+	// setting returns the document of a bucket's setting, or "" if it is not set.
 	setting(ctx context.Context, bucket string, prop *property) (string, error)
-	// configure stores a document; "" removes it.
+	// configure stores the document of a bucket's setting. An empty document removes the setting.
 	configure(ctx context.Context, bucket string, prop *property, document string) error
 
 	// loadRecord returns nil if the bucket has no record.

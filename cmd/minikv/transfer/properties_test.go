@@ -50,7 +50,7 @@ func TestMarksNameTheirSource(t *testing.T) {
 	}
 
 	earlier := copyFrom("")
-	earlier.Metadata[markName] = "abc 8254c329a92850f6" // as released versions wrote it
+	earlier.Metadata[markName] = "abc 8254c329a92850f6" // a mark without fields, as earlier releases wrote it
 	require.True(t, r.isReplaceableCopy(p, earlier))
 	require.False(t, r.isDeletableCopy(p, earlier), "its source is unknown")
 }
@@ -78,7 +78,7 @@ func TestQuickPassSkipsOnlyUnchangedKeys(t *testing.T) {
 	}{
 		{Entry{ETag: "a", Size: 1, Modified: at.Add(time.Second)}, true},
 		{Entry{ETag: "random", Size: 1, Modified: at.Add(time.Hour)}, true},
-		{Entry{ETag: "a", Size: 1, Modified: at.Add(-time.Second)}, false}, // its metadata was replaced
+		{Entry{ETag: "a", Size: 1, Modified: at.Add(-time.Second)}, false}, // the source's metadata was replaced after the copy
 		{Entry{ETag: "b", Size: 1, Modified: at.Add(time.Second)}, false},
 		{Entry{ETag: "b", Size: 2, Modified: at.Add(time.Hour)}, false},
 		{Entry{Marker: true, Modified: at.Add(time.Hour)}, false},

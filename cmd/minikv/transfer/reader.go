@@ -7,17 +7,19 @@ import (
 	"minikv/internal/s3client"
 )
 
-// resumingReader reads a range and goes on where it was when the connection breaks.
+// resumingReader reads a byte range of an object. If the connection breaks, it opens the rest of
+// the range and continues.
 type resumingReader struct {
 	ctx        context.Context
 	open       Reader
 	body       io.ReadCloser
 	from, left int64
-	failed     int   // since bytes came last
-	err        error // that ended it
+	failed     int   // failed attempts since the last successful read
+	err        error // the error that made the reader give up
 }
 
-// cause is why a request failed that sent the bytes: the source, or err.
+// cause returns the underlying reason for err, the error of a request whose body was r. If reading
+// the source failed, it returns that error instead, marked as not retryable.
 func (r *resumingReader) cause(err error) error {
 	if err != nil && r.err != nil {
 		return s3client.Final{Err: r.err}

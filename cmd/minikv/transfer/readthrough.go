@@ -7,8 +7,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// Prepare makes the buckets of a run that are missing, copies users and the settings that clients
-// need, and returns all buckets. It is the first step of read-through.
+// Prepare is the first step of a read-through migration. It creates the missing target buckets,
+// copies the users and the settings that clients need, and returns all bucket pairs.
 func (t *Transfer) Prepare(ctx context.Context) (all []Pair, err error) {
 	r := t.r
 	r.readThrough = true
@@ -30,11 +30,12 @@ func (t *Transfer) Prepare(ctx context.Context) (all []Pair, err error) {
 	return all, nil
 }
 
-// Losses returns those that are known so far. After Prepare, Run copies no objects: it adds the
-// properties that the server's copies lack, and compares them.
+// Losses returns the losses that are known so far. After Prepare, the server copies the objects,
+// and Run only adds the properties that those copies lack and compares them.
 func (t *Transfer) Losses() []Loss { return t.r.losses() }
 
-// Postponed returns the settings that Prepare has left to Run. They are lost if Run fails.
+// Postponed returns the settings that Prepare has left for Run to write. They are losses if Run
+// fails.
 func (t *Transfer) Postponed() (all []Loss) {
 	for _, p := range t.r.buckets() {
 		for _, loss := range p.postponed.all {
@@ -45,13 +46,13 @@ func (t *Transfer) Postponed() (all []Loss) {
 	return all
 }
 
-// Reached says how a bucket is reached, for another one who is to read it.
+// Reached holds the endpoint, region and credentials with which another process can read a bucket.
 type Reached struct {
 	URL, Region string
-	Keys        // none: it is open to all
+	Keys        // empty for anonymous access
 }
 
-// Reached finds that out.
+// Reached returns the endpoint, region and credentials that s uses for a bucket.
 func (s *S3) Reached(ctx context.Context, bucket string) (Reached, error) {
 	o, region := s.client.SDK.Options(), s.client.RegionOf(ctx, bucket)
 	r := Reached{URL: s.client.Endpoint(region), Region: region}

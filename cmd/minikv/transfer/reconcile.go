@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// statTarget returns a version of the target with its mark.
+// statTarget returns an object version of the target. If the object's mark did not fit into its
+// metadata, statTarget restores it from the bucket's record.
 func (r *run) statTarget(ctx context.Context, p *pair, e Entry) (dst *Object, err error) {
 	if to, ok := r.to.(propertyStore); ok {
 		dst, err = to.inspect(ctx, p.to, e)
@@ -20,7 +21,7 @@ func (r *run) statTarget(ctx context.Context, p *pair, e Entry) (dst *Object, er
 		return nil, err
 	}
 	if dst.ETag == e.ETag && dst.Modified.Equal(e.Modified.Truncate(time.Second)) {
-		dst.Modified = e.Modified // listings have fractions of seconds
+		dst.Modified = e.Modified // Unlike HEAD, listings report fractions of a second.
 	}
 	if text, known := p.record.recall(dst.Key, dst.ETag, factMark); known && dst.Metadata[markName] == "" && dst.Metadata != nil {
 		dst.Metadata[markName] = text
@@ -28,8 +29,9 @@ func (r *run) statTarget(ctx context.Context, p *pair, e Entry) (dst *Object, er
 	return dst, nil
 }
 
-// readProperties fetches the properties of an object that need a request of their own. Those that
-// the credentials may not read are listed in o.unread. locks says that the bucket may have locks.
+// readProperties fetches the wanted properties of an object that need a separate request. Those
+// that the credentials may not read are listed in o.unread. locks is true if the bucket may have
+// object lock.
 func readProperties(ctx context.Context, store Store, bucket string, o *Object, locks bool, wanted func(*property) bool) error {
 	s, ok := store.(*S3)
 	if !ok {
@@ -53,16 +55,20 @@ func readProperties(ctx context.Context, store Store, bucket string, o *Object, 
 
 func allProperties(*property) bool { return true }
 
-// propertyDiff is what becomes of one property of a copy.
+// propertyDiff describes a property in which an object and its copy differ, or that could not be
+// compared.
 type propertyDiff struct {
-	prop   *property
-	state  difference // older: it is to be updated; changed: a client changed it; "": neither
+	prop *property
+	// state is outdated if the copy has to be updated, and changedByClient if a client changed the
+	// property. It is empty if the difference can only be reported as a loss.
+	state  difference
 	reason string
 }
 
 // reconcile compares the properties of an object and its copy, which have the same bytes. It
-// updates those that the source has changed, and reports the other differences. Only the newest
-// version can be copied again.
+// updates the properties that have changed at the source, and reports the other differences. A
+// property that cannot be updated in place requires a new copy, which is possible only for the
+// newest version.
 func (r *run) reconcile(ctx context.Context, p *pair, e Entry, dst *Object, newest bool, progress *keyProgress) (difference, error) {
 	from, ok := r.from.(propertyStore)
 	to, both := r.to.(propertyStore)
@@ -128,7 +134,8 @@ func (r *run) readBoth(ctx context.Context, p *pair, src, dst *Object) error {
 			return true
 		}
 		base, _ := r.lastWrittenDigest(p, src, dst, prop)
-		return base != "" || prop.object.value(src) != "" // the response headers show the others
+		// If the source has no value and no transfer wrote one, the response headers are enough.
+		return base != "" || prop.object.value(src) != ""
 	})
 }
 
@@ -179,27 +186,31 @@ func (r *run) diffProperties(ctx context.Context, p *pair, e Entry, src, dst *Ob
 // If the copy has another value, a client has changed it.
 func (r *run) lastWrittenDigest(p *pair, src, dst *Object, prop *property) (base string, known bool) {
 	of, m := prop.object, markOf(dst)
-	if dst.file != "" { // nobody else writes what is known of an exported file
+	if dst.file != "" { // Only export writes the sidecar of a file.
 		return digest(of.value(dst)), dst.ETag != ""
 	}
 	if base, known = p.record.recall(dst.Key, dst.identity(), of.code); known {
 		return base, true
 	}
 	switch {
-	case r.readThrough: // the server copied the object, with its time but not with all properties
+	// With read-through, the server copied the object. It kept the modification time, but not all
+	// properties.
+	case r.readThrough:
 		return "", sameSecond(dst.Modified, src.Modified) && prop.name != propertyTags
 	case m.source() != "":
 		return m.fields.Get(of.code), m.source() == p.source
 	case m.text != "" && of.write == nil && src.Modified.After(dst.Modified):
-		return digest(of.value(dst)), true // the source replaced its metadata after the copy
+		return digest(of.value(dst)), true // The source's metadata was replaced after the copy.
 	}
-	return "", m.text != "" // an earlier version made the copy, and may have left the property out
+	// If there is a mark, an earlier release made the copy, and may have left the property out.
+	return "", m.text != ""
 }
 
 func sameSecond(a, b time.Time) bool { return a.Unix() == b.Unix() }
 
-// copyAgain replaces a copy whose metadata is outdated. In a bucket with versions, it removes the
-// old copy if the source has no such version, or if that copy is not encrypted as it should be.
+// copyAgain replaces a copy whose properties cannot be updated in place. In a versioned bucket it
+// then deletes the old copy in two cases: with Options.Versions, because the source has no such
+// version, and if plaintext is set, which means that the old copy should have been encrypted.
 func (r *run) copyAgain(ctx context.Context, p *pair, e Entry, dst *Object, plaintext bool, progress *keyProgress) error {
 	if _, err := r.copyObject(ctx, p, e, &dst.Entry, progress); err != nil {
 		return err
@@ -210,7 +221,7 @@ func (r *run) copyAgain(ctx context.Context, p *pair, e Entry, dst *Object, plai
 	}
 	now, err := to.Stat(ctx, p.to, dst.Key)
 	if err != nil || now.storedVersion == "" || now.storedVersion == cmp.Or(dst.storedVersion, nullVersion) {
-		return wrapReadConflict(err) // the new copy has replaced the old one
+		return wrapReadConflict(err) // Unless Stat failed, the new copy has overwritten the old one.
 	}
 	err = to.removeVersion(ctx, p.to, dst.Key, cmp.Or(dst.storedVersion, nullVersion))
 	if isRefusal(err) && plaintext {

@@ -13,50 +13,60 @@ import (
 	"time"
 )
 
-// record says what transfers have written to a bucket of the target, where no mark can: its
-// settings, delete markers, and properties that were updated after the copy. If an entry is lost,
-// the thing counts as changed by a client: it is left alone, and a difference is reported.
+// record tracks what transfers have written to a target bucket in the cases that the marks on
+// objects cannot cover: settings, delete markers, and properties that were updated after the copy.
+// If an entry is lost, the item counts as changed by a client, so it is left alone and a difference
+// is reported.
 type record struct {
-	mu       sync.Mutex
-	source   string // of the settings; "" if the bucket was in use before the first transfer
+	mu sync.Mutex
+	// source is the sourceID of the source that owns the bucket's settings. It is empty if the bucket
+	// was in use before the first transfer.
+	source   string
 	settings map[string]appliedSetting
-	facts    map[string]fact // about objects
-	clock    int
-	dirty    bool
+	facts    map[string]fact // facts about objects, by factKey
+	// counts the facts that were added, to order them by age
+	clock int
+	dirty bool
 }
 
-// appliedSetting is a setting that a transfer wrote, as digests of canonical documents.
+// appliedSetting records a setting that a transfer wrote. Want and Here are digests of canonical
+// documents.
 type appliedSetting struct {
-	Want    string `json:"want,omitempty"` // what the source had
-	Here    string `json:"here,omitempty"` // what the target made of it
-	Interim bool   `json:"interim,omitempty"`
+	Want string `json:"want,omitempty"` // the document that was sent to the target
+	Here string `json:"here,omitempty"` // the document that the target returned afterwards
+	// the document is temporary, for copying the objects
+	Interim bool `json:"interim,omitempty"`
 }
 
+// fact is one piece of information about an object version in the target. Its clock is the value of
+// record.clock when it was added.
 type fact struct {
 	value string
 	clock int
 }
 
-// Kinds of facts, besides the codes of properties.
+// These are the kinds of facts in a record. The code of an object property is also a kind.
 const (
-	factETag   = "etag"   // of a copy, if its mark could not predict it
-	factMark   = "mark"   // that did not fit into the metadata
-	factMarker = "marker" // the source of a delete marker
+	factETag   = "etag"   // digest of a copy's ETag that its mark could not predict
+	factMark   = "mark"   // a mark that did not fit into the object's metadata
+	factMarker = "marker" // the sourceID of a copied delete marker
 )
 
 const (
-	factsMax      = 1 << 20   // in memory, about 100 MiB
-	factsBytesMax = 200 << 10 // stored, about 8,000 facts: a bucket's document has at most 256 KiB
+	factsMax = 1 << 20 // number of facts in memory, about 100 MiB
+	// factsBytesMax limits the stored facts to about 8,000, because minikv stores the record as a
+	// bucket document of at most 256 KiB.
+	factsBytesMax = 200 << 10
 )
 
-// storedRecord is the format of a record.
+// storedRecord is the JSON format of a record.
 type storedRecord struct {
 	Source   string                    `json:"source,omitempty"`
 	Settings map[string]appliedSetting `json:"settings,omitempty"`
 	Facts    []string                  `json:"facts,omitempty"` // KEY=VALUE, newest first
 }
 
-// parseRecord returns an empty record for a text that it cannot read.
+// parseRecord parses a stored record. It returns an empty record if text is empty or malformed.
 func parseRecord(text []byte) *record {
 	var s storedRecord
 	if json.Unmarshal(text, &s) != nil {
@@ -71,6 +81,7 @@ func parseRecord(text []byte) *record {
 	return rec
 }
 
+// text encodes the record as JSON, with as many of the newest facts as fit into factsBytesMax.
 func (rec *record) text() ([]byte, error) {
 	s, size := storedRecord{Source: rec.source, Settings: rec.settings}, 0
 	newest := slices.SortedFunc(maps.Keys(rec.facts), func(a, b string) int { return cmp.Compare(rec.facts[b].clock, rec.facts[a].clock) })
@@ -89,7 +100,7 @@ func factKey(key, version, kind string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:9])
 }
 
-// recall returns a fact about a version of a key. A nil record knows none.
+// recall returns a fact about a version of a key. A nil record has no facts.
 func (rec *record) recall(key, version, kind string) (value string, known bool) {
 	if rec == nil {
 		return "", false
@@ -113,10 +124,11 @@ func (rec *record) remember(key, version, kind, value string) {
 	rec.facts[factKey(key, version, kind)], rec.dirty = fact{value, rec.clock}, true
 }
 
-// saveTimeout bounds the saving of a record, which goes on when the run is interrupted.
+// saveTimeout limits the time for saving a record, which continues even if the run is interrupted.
 const saveTimeout = 10 * time.Second
 
-// flushRecord stores the record of a bucket if it has changed. No pass may be running.
+// flushRecord stores the record of a bucket if it has changed. It must not run concurrently with a
+// pass.
 func (r *run) flushRecord(ctx context.Context, p *pair) {
 	to, ok := r.to.(propertyStore)
 	if !ok || p.record == nil || !p.record.dirty {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Sums are those of a bucket. What was done adds up; the rest is what the last pass saw.
+// Sums holds the counters of one bucket. The fields from Copied to OtherETag accumulate over the
+// whole run. The others describe the last pass.
 type Sums struct {
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -15,65 +16,74 @@ type Sums struct {
 	Copied      int64 `json:"copied"`
 	CopiedBytes int64 `json:"copied_bytes"`
 	Deleted     int64 `json:"deleted"`
-	Updated     int64 `json:"updated"`    // properties of copies, and delete markers
-	OtherETag   int64 `json:"other_etag"` // copied, but their ETags could not be kept
+	Updated     int64 `json:"updated"`    // updated properties and copied delete markers
+	OtherETag   int64 `json:"other_etag"` // copies that could not keep the source's ETag
 
-	Objects  int64 `json:"objects"` // of the source; versions, if these are copied
+	Objects  int64 `json:"objects"` // objects in the source, or versions with Options.Versions
 	Bytes    int64 `json:"bytes"`
-	Equal    int64 `json:"equal"` // keys
+	Equal    int64 `json:"equal"` // number of keys that are equal on both sides
 	Missing  int64 `json:"missing"`
 	Differ   int64 `json:"differ"`
 	Changed  int64 `json:"changed_here"`
 	OnlyHere int64 `json:"only_here"`
 	Failed   int64 `json:"failed"`
 
-	changing, doneBefore int64 // changed while they were copied; what was done when the pass began
+	// changing counts the keys that changed while the pass handled them. doneBefore is
+	// Copied+Deleted+Updated at the start of the pass.
+	changing, doneBefore int64
 }
 
-// Report is how a run ended.
+// Report is the result of a run.
 type Report struct {
-	Equal   bool    `json:"equal"` // everything that the source has, except for accepted losses
+	// Equal is true if the target has everything that the source has, except for accepted losses.
+	Equal   bool    `json:"equal"`
 	Seconds float64 `json:"seconds"`
 	Buckets []Sums  `json:"buckets"`
 	Losses  []Loss  `json:"losses"`
 }
 
-// pair is a bucket on both sides.
+// pair holds the state of the transfer of one source bucket to one target bucket.
 type pair struct {
 	from, to, prefix string
 
 	mu   sync.Mutex
 	sums Sums
 
-	objectLosses  losses // that the last pass saw
-	writeLosses   losses // that the target refused in the last pass that wrote
+	objectLosses  losses // found by the last pass
+	writeLosses   losses // from failed writes in the last pass that was not read-only
 	settingLosses losses
-	postponed     losses // settings that read-through copies after the objects
+	postponed     losses // settings that read-through writes after the objects
 
-	source string // see sourceID
+	source string // the sourceID of the source bucket
 	record *record
 
 	prepared  bool
-	settled   bool        // the settings that wait for the objects are written
+	settled   bool        // the settings that are written after the objects are in place
 	confirmed bool        // the final comparison is done
 	absent    bool        // the target bucket does not exist
-	deferred  atomic.Bool // the pass has left something to the next one
-	blocked   atomic.Bool // the pass has left versions, because versioning is suspended in the target
+	deferred  atomic.Bool // the last pass left work for another pass
+	// blocked is set if the last pass skipped versions because versioning is suspended in the target.
+	blocked atomic.Bool
 
-	// What the settings showed; see settingSync.learn.
+	// settingSync.updatePair derives the following fields from the settings of both buckets.
 	sourceVersions, mayHaveVersions, targetUnversioned bool
 	targetSuspended, ownsVersioning, defaultsToKMS     bool
 	sourceLocks, targetLocks                           bool // the bucket may have object lock
-	lacksBlock, lacksDeny                              bool // the target lacks what limits access at the source
+	// lacksBlock and lacksDeny are true if the target lacks a public access block or a Deny statement
+	// that may restrict access at the source.
+	lacksBlock, lacksDeny bool
 
-	partial        map[string]partialSetting // by name of the property
-	etagMismatches [2]atomic.Int64           // see etagMismatchMax: of objects in one piece, and of those in parts
+	partial map[string]partialSetting // by property name
+	// etagMismatches counts consecutive objects whose ETag could not be reproduced, at index 0 for
+	// single-part objects and at index 1 for multipart objects. See etagMismatchMax.
+	etagMismatches [2]atomic.Int64
 
 	encryptionsMu sync.Mutex
 	encryptions   map[Encryption]encryptionChoice
 }
 
-// partialSetting is a setting of which the target has stored only a part. It is not written again.
+// partialSetting describes a setting of which the target has stored only a part. The run does not
+// write the same document again.
 type partialSetting struct{ want, reason string }
 
 func (p *pair) updateSums(f func(*Sums)) {
@@ -82,7 +92,7 @@ func (p *pair) updateSums(f func(*Sums)) {
 	f(&p.sums)
 }
 
-// beginPass forgets what the last pass saw.
+// beginPass resets the counters and losses that describe a single pass.
 func (p *pair) beginPass() {
 	p.objectLosses.reset()
 	p.updateSums(func(s *Sums) {
@@ -93,12 +103,12 @@ func (p *pair) beginPass() {
 	})
 }
 
-// idle says that the pass had nothing to do.
+// idle reports whether the last pass found nothing to do and had no failures.
 func (s *Sums) idle() bool {
 	return s.Copied+s.Deleted+s.Updated == s.doneBefore && s.changing+s.Failed == 0
 }
 
-// inSync says that the target has what the source has.
+// inSync reports whether the last pass counted no missing, differing, changed or failed keys.
 func (s *Sums) inSync() bool { return s.Missing+s.Differ+s.Changed+s.Failed+s.changing == 0 }
 
 func (r *run) result(took time.Duration) *Report {

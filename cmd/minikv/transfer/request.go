@@ -1,6 +1,7 @@
 package transfer
 
-// Requests that bypass the SDK, which accepts any XML as an empty result.
+// This file has the requests that bypass the AWS SDK. The SDK would accept any XML, such as an
+// error page, as an empty result.
 
 import (
 	"context"
@@ -27,13 +28,14 @@ func (s *S3) properties(bucket string, o *Object) s3client.Properties {
 	return s.bucket(bucket).Properties(of, nil)
 }
 
-// document reads a subresource that is XML. It returns an empty element if that is not set.
+// document reads an XML subresource of an object, or of the bucket if o is nil. It returns an
+// element without children if the subresource is not set.
 func (s *S3) document(ctx context.Context, bucket string, o *Object, name, root string) (*element, error) {
 	doc := new(element)
 	if err := s.properties(bucket, o).Decode(ctx, name, root, doc); err != nil {
 		return nil, err
 	}
-	doc.XMLName.Local = root // servers differ in the names of roots
+	doc.XMLName.Local = root // Servers differ in the name of the root element.
 	return doc, nil
 }
 
@@ -42,7 +44,8 @@ func (s *S3) put(ctx context.Context, bucket, key string, query url.Values, body
 	return err
 }
 
-// Admin is a client of MinIO's admin API, which this store has, too.
+// Admin returns a client for the server's MinIO admin API, which minikv also implements. It returns
+// an error if s has no credentials.
 func (s *S3) Admin(ctx context.Context) (*minioadmin.Client, error) {
 	keys, err := s.credentials.Retrieve(ctx)
 	if err != nil || !keys.HasKeys() {
@@ -53,7 +56,7 @@ func (s *S3) Admin(ctx context.Context) (*minioadmin.Client, error) {
 	}, nil
 }
 
-// admin makes a call of the admin API, and repeats it after temporary errors.
+// admin calls the admin API, and retries after temporary errors.
 func (s *S3) admin(ctx context.Context, call minioadmin.Call, into any) error {
 	client, err := s.Admin(ctx)
 	if err != nil {
@@ -62,7 +65,7 @@ func (s *S3) admin(ctx context.Context, call minioadmin.Call, into any) error {
 	return s3client.Retry(ctx, func() error { return client.Do(ctx, call, into) })
 }
 
-// product is a kind of S3 server, or a set of them.
+// product is a bit mask that identifies an S3 server implementation, or a set of them.
 type product uint32
 
 const (
@@ -71,7 +74,7 @@ const (
 	productMinikv
 )
 
-// recognize learns from a response which product a server is.
+// recognize detects the server's product from the Server header of a response.
 func (s *S3) recognize(h http.Header) {
 	for _, name := range h.Values("Server") {
 		if name == "minikv" {
@@ -82,8 +85,8 @@ func (s *S3) recognize(h http.Header) {
 	}
 }
 
-// identify recognizes MinIO and minikv behind a proxy that replaces the Server header, by how they
-// answer an admin call that only minikv has.
+// identify recognizes MinIO and minikv behind a proxy that replaces the Server header. It uses
+// their responses to an admin call that only minikv implements.
 func (s *S3) identify(ctx context.Context) {
 	if s.client.IsAWS() || s.product() != productOther {
 		return
@@ -95,14 +98,16 @@ func (s *S3) identify(ctx context.Context) {
 	switch code := s3client.Code(err); {
 	case strings.HasPrefix(code, "XMinio"):
 		s.detectedProduct.Store(uint32(productMinIO))
-	case code == "NoSuchEntity", code == "NotFoundException", code == "AccessDenied": // other servers answer in XML, which gives no code here
+	// These errors come from minikv. Other S3 servers respond with XML, from which the admin client
+	// extracts no error code.
+	case code == "NoSuchEntity", code == "NotFoundException", code == "AccessDenied":
 		s.detectedProduct.Store(uint32(productMinikv))
 	}
 }
 
 func (s *S3) product() product { return max(product(s.detectedProduct.Load()), productOther) }
 
-// lacks reports that the server is known not to have a property.
+// lacks reports whether the server's product is known not to support a property.
 func (s *S3) lacks(prop *property) bool {
 	return prop.lacks&s.product() != 0
 }

@@ -17,19 +17,20 @@ import (
 	"minikv/internal/s3client"
 )
 
-// pendingUpload is an upload that was begun. A file in the user's cache remembers each one while it
-// lasts, so that after a kill the next run sends only the parts that are missing.
+// pendingUpload describes a multipart upload that is in progress. It is saved in the user's cache
+// directory until the upload ends, so that the run after a killed one sends only the missing parts.
 type pendingUpload struct {
 	Upload   string    `json:"upload"`
 	ETag     string    `json:"etag"`
 	Modified time.Time `json:"modified"`
 	Parts    []int64   `json:"parts"`
-	Mark     string    `json:"mark"` // shows the properties with which the upload was begun
+	Mark     string    `json:"mark"` // the object's mark, which covers the properties of the upload
 
-	file string // "" if it can't be remembered
+	file string // path of the cache file; empty if it could not be saved
 }
 
-// cacheFile is the path of a file in the user's cache, or "" if the user has no cache.
+// cacheFile returns the path of a file in the user's cache directory, or "" if the user has no such
+// directory.
 func (s *S3) cacheFile(kind, bucket, key string) string {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -39,8 +40,9 @@ func (s *S3) cacheFile(kind, bucket, key string) string {
 	return filepath.Join(dir, "minikv", kind, hex.EncodeToString(sum[:16]))
 }
 
-// resume finds the upload of an object that an earlier run began, and the ETags of its parts by
-// their index.
+// resume returns the multipart upload that an earlier run began for the object, and the ETags of
+// its uploaded parts by index. It returns nil if there is no such upload, and aborts an upload that
+// no longer matches the object.
 func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*pendingUpload, map[int]string) {
 	u := &pendingUpload{file: s.cacheFile("uploads", bucket, o.Key)}
 	b, err := os.ReadFile(u.file)
@@ -59,7 +61,7 @@ func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*pendingUplo
 	pages := s3.NewListPartsPaginator(s.client.SDK, &s3.ListPartsInput{Bucket: &bucket, Key: &o.Key, UploadId: &u.Upload})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx, s.client.At(ctx, bucket))
-		if err != nil { // it is gone
+		if err != nil { // Assume that the upload no longer exists.
 			u.forget()
 			return nil, nil
 		}
@@ -72,7 +74,8 @@ func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*pendingUplo
 	return u, parts
 }
 
-// remember is best effort: without it a kill costs the parts that were sent.
+// remember saves a new upload in the cache directory. It ignores errors, whose only effect is that
+// a killed run has to send all parts again.
 func (s *S3) remember(bucket string, o *Object, upload string) *pendingUpload {
 	u := &pendingUpload{Upload: upload, ETag: o.ETag, Modified: o.Modified, Parts: o.Parts, Mark: o.mark, file: s.cacheFile("uploads", bucket, o.Key)}
 	b, err := json.Marshal(u)
@@ -87,7 +90,7 @@ func (s *S3) remember(bucket string, o *Object, upload string) *pendingUpload {
 
 func (u *pendingUpload) forget() { _ = os.Remove(u.file) }
 
-// abandon gives the space of an upload back.
+// abandon aborts a multipart upload to free its space, and removes its cache file.
 func (s *S3) abandon(ctx context.Context, bucket, key string, u *pendingUpload) {
 	_ = s.bucket(bucket).Abort(ctx, &s3client.Upload{Key: key}, u.Upload)
 	u.forget()

@@ -10,37 +10,43 @@ import (
 	"time"
 )
 
-// Options of a run.
+// Options configures a Transfer.
 type Options struct {
-	Buckets   []Pair // none: all that the source lists
+	Buckets   []Pair // if empty, all buckets that the source lists
 	Prefix    string
-	Versions  bool // older versions and delete markers too
-	DryRun    bool // only say what differs
-	Verify    bool // only compare
-	Overwrite bool // also what clients changed in the target
-	Delete    bool // in the target, what the source does not have
-	Follow    bool // again and again, until the context ends; then one final pass
-	Users     bool // also users, groups, policies and access keys; both sides must be servers
-	Parallel  int  // objects at once
+	Versions  bool // also copy noncurrent versions and delete markers
+	DryRun    bool // only report what would be copied
+	Verify    bool // only compare the two sides
+	Overwrite bool // also replace what clients have changed in the target
+	Delete    bool // delete objects from the target that the source does not have
+	Follow    bool // repeat passes until the context is done, then run a final pass
+	// Users also copies users, groups, policies and access keys. Both sides must be S3 servers.
+	Users    bool
+	Parallel int // number of objects that are handled concurrently
 
 	Accept []string // properties whose loss leaves Report.Equal true
 
-	Tell func(Event) // of what people should know; one call at a time
+	// Tell, if not nil, is called with each Event of the run. The calls are never concurrent.
+	Tell func(Event)
 }
 
-// Pair names a bucket on both sides.
+// Pair holds the names of a bucket in the source and in the target.
 type Pair struct{ From, To string }
 
-// Event is a line for people or programs.
+// Event is a message about a run, which the command prints as a line of text or JSON.
 type Event struct {
-	Kind   string `json:"kind"` // missing, differs, changed here, failed, note, in step, not copied, accepted loss
+	// Kind is "missing", "differs", "changed here", "failed", "note", "in step", "not copied" or
+	// "accepted loss". Events about identities have the kinds "made", "updated", "removed" and "not
+	// taken".
+	Kind   string `json:"kind"`
 	Bucket string `json:"bucket,omitempty"`
 	Key    string `json:"key,omitempty"`
 	Text   string `json:"text,omitempty"`
 
-	Property string `json:"property,omitempty"` // of a loss
+	Property string `json:"property,omitempty"` // set only for a loss
 }
 
+// run holds the state of a Transfer.
 type run struct {
 	Options
 	from, to Store
@@ -49,30 +55,33 @@ type run struct {
 	pairs []*pair // grows when the source gets new buckets
 
 	eventMu sync.Mutex
-	noted   map[string]bool // what was told once
+	noted   map[string]bool // texts that emitOnce has already emitted
 
 	userLosses  losses
 	usersSynced bool
 
-	current     atomic.Pointer[pair] // the bucket that is being gone through
-	done        atomic.Int64         // see Progress
-	total       atomic.Int64
-	counted     atomic.Bool
-	comparing   atomic.Bool // only the last comparison is left
-	verifying   bool
-	readThrough bool // the server copies the objects, and clients already use them
+	current   atomic.Pointer[pair] // the bucket of the current pass
+	done      atomic.Int64         // see Progress.Done
+	total     atomic.Int64
+	counted   atomic.Bool
+	comparing atomic.Bool // only the final comparison remains
+	verifying bool
+	// readThrough is set for a read-through migration, in which the server copies the objects while
+	// clients already use the bucket.
+	readThrough bool
 }
 
-// readOnly says that nothing is to be written.
+// readOnly reports whether the run must not write to the target.
 func (r *run) readOnly() bool { return r.DryRun || r.verifying }
 
-// deletes says that copies go when the source has deleted them.
+// deletes reports whether the run deletes the copies of objects that the source has deleted.
 func (r *run) deletes() bool { return r.Delete || r.Follow }
 
-// Transfer is a run that is going on.
+// Transfer copies or compares the buckets of two Stores. New creates one, and Run executes it.
 type Transfer struct{ r *run }
 
-// New finds the buckets of a run.
+// New returns a Transfer from one Store to another. It lists the source's buckets unless o.Buckets
+// names some.
 func New(ctx context.Context, from, to Store, o Options) (*Transfer, error) {
 	o.Parallel = max(o.Parallel, 1)
 	r := &run{Options: o, from: from, to: to, noted: map[string]bool{}, verifying: o.Verify}
@@ -84,8 +93,8 @@ func New(ctx context.Context, from, to Store, o Options) (*Transfer, error) {
 	return &Transfer{r}, r.findBuckets(ctx)
 }
 
-// Run copies, and then compares everything once more. With Options.Follow, the end of the context
-// starts the final pass, which cannot be canceled.
+// Run copies the buckets and then compares both sides once more. With Options.Follow, it keeps
+// copying until ctx is done, and then runs a final pass that cannot be canceled.
 func (t *Transfer) Run(ctx context.Context) (*Report, error) {
 	began := time.Now()
 	err := t.r.copyAndConfirm(ctx)
@@ -122,7 +131,8 @@ func (r *run) buckets() []*pair {
 	return slices.Clone(r.pairs)
 }
 
-// copyAndConfirm goes through the buckets: once to copy, and once more to compare what has changed.
+// copyAndConfirm goes through the buckets twice: once to copy, and once more to compare those that
+// had changes or differences.
 func (r *run) copyAndConfirm(ctx context.Context) error {
 	if r.Follow {
 		if err := r.follow(ctx); err != nil {
@@ -145,7 +155,8 @@ func (r *run) copyAndConfirm(ctx context.Context) error {
 	return nil
 }
 
-// confirm compares a bucket once more, unless its last pass had nothing to do or to report.
+// confirm compares a bucket once more without writing, unless its last pass had nothing to do or to
+// report.
 func (r *run) confirm(ctx context.Context, p *pair) error {
 	compared, size := p.confirmed, int64(0)
 	p.updateSums(func(s *Sums) { compared, size = compared || s.idle() && s.inSync(), s.Bytes })
@@ -163,7 +174,8 @@ func (r *run) confirm(ctx context.Context, p *pair) error {
 	return nil
 }
 
-// syncOnce brings users, settings and objects in step once. See follow for full.
+// syncOnce synchronizes the users, and the settings and objects of all buckets, once. See follow
+// for the difference between full and quick passes.
 func (r *run) syncOnce(ctx context.Context, full bool) error {
 	r.done.Store(0)
 	if err := r.syncUsers(ctx); err != nil {
@@ -190,9 +202,11 @@ func (r *run) syncOnce(ctx context.Context, full bool) error {
 			return fmt.Errorf("bucket %s: %w", p.from, err)
 		}
 	}
-	for _, p := range r.buckets() { // after all buckets: access logs name another one
+	// The remaining settings are written after all buckets exist, because an access logging
+	// configuration refers to another bucket.
+	for _, p := range r.buckets() {
 		if !p.settled && !r.readOnly() {
-			if !r.Follow && !p.deferred.Load() { // the policy may forbid the comparison
+			if !r.Follow && !p.deferred.Load() { // Compare first, because the bucket policy may deny the reads.
 				if err := r.confirm(ctx, p); err != nil {
 					return err
 				}
@@ -212,10 +226,11 @@ func (r *run) syncOnce(ctx context.Context, full bool) error {
 	return nil
 }
 
-// failuresMax is how many objects may fail before it is plain that none can be copied.
+// failuresMax is how many objects of a bucket may fail, with none copied, before the run gives up.
 const failuresMax = 1000
 
-// recordOutcome records how an object went. Only what would meet all others too ends the pass.
+// recordOutcome counts and reports the error of one key. It returns an error, which ends the pass,
+// only if the other keys would fail too.
 func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error) error {
 	switch {
 	case err == nil:
@@ -224,7 +239,7 @@ func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error)
 		return context.Cause(ctx)
 	case isFatal(err):
 		return fmt.Errorf("%s: %w", key, err)
-	case errors.Is(err, errChanged): // the next pass sees how it is then
+	case errors.Is(err, errChanged): // The next pass sees the key's new state.
 		p.updateSums(func(s *Sums) { s.changing++ })
 		return nil
 	}
@@ -237,7 +252,8 @@ func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error)
 	return nil
 }
 
-// countDifference counts a difference, and tells it unless it is about to be mended.
+// countDifference counts the result of comparing a key. It emits an event for a difference only in
+// a read-only pass, because a pass that writes is followed by a comparison.
 func (r *run) countDifference(p *pair, d difference, key string) {
 	p.updateSums(func(s *Sums) {
 		switch d {
@@ -264,7 +280,7 @@ func (r *run) emit(e Event) {
 	}
 }
 
-// note reports something once, whatever bucket it is about.
+// note emits a "note" event, unless the run has already emitted the same text.
 func (r *run) note(format string, args ...any) {
 	r.emitOnce(Event{Kind: "note", Text: fmt.Sprintf(format, args...)})
 }

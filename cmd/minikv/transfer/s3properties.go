@@ -1,6 +1,6 @@
 package transfer
 
-// How an S3 server reads and updates the properties of objects.
+// This file reads and updates the properties of objects on an S3 server.
 
 import (
 	"context"
@@ -28,7 +28,7 @@ func (s *S3) inspect(ctx context.Context, bucket string, e Entry) (*Object, erro
 	return s.objectFromHeaders(ctx, entryOf(found.Entry), found.Header), nil
 }
 
-// parseHeaders takes the properties of an object from the headers of a response to GET or HEAD.
+// parseHeaders sets the properties of an object from the headers of a response to GET or HEAD.
 func parseHeaders(o *Object, h http.Header) {
 	o.Metadata, o.Checksums = map[string]string{}, checksumsOf(h)
 	for name, values := range h {
@@ -47,11 +47,12 @@ func parseHeaders(o *Object, h http.Header) {
 		o.Headers.ExpiresText = h.Get("Expires")
 	}
 	o.Lock = Lock{Mode: h.Get("X-Amz-Object-Lock-Mode"), Hold: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"}
-	o.Lock.Until, _ = smithytime.ParseDateTime(h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // else readRetention asks
+	// If the date is missing or invalid, readRetention requests the retention separately.
+	o.Lock.Until, _ = smithytime.ParseDateTime(h.Get("X-Amz-Object-Lock-Retain-Until-Date"))
 	o.Encryption = Encryption{Algorithm: h.Get("X-Amz-Server-Side-Encryption"), Key: h.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id")}
 	o.Odd = o.Encryption.kms() || h.Get("X-Amz-Server-Side-Encryption-Customer-Algorithm") != ""
 	o.storedVersion = h.Get("X-Amz-Version-Id")
-	_, _ = fmt.Sscan(h.Get("X-Amz-Tagging-Count"), &o.tagCount) // absent means 0
+	_, _ = fmt.Sscan(h.Get("X-Amz-Tagging-Count"), &o.tagCount) // A missing header means 0.
 	if n := h.Get("X-Amz-Missing-Meta"); n != "" && n != "0" {
 		o.cannotRead(propertyMetadata, fmt.Errorf("%s entries cannot be sent as HTTP headers", n))
 	}
@@ -61,7 +62,8 @@ func (s *S3) update(ctx context.Context, bucket string, prop *property, dst, src
 	return prop.object.write(s, ctx, bucket, dst, src)
 }
 
-// readTags always asks: servers leave the tag count out for callers who may not read tags.
+// readTags fetches the tags of an object. It sends a request even if the tag count is 0, because
+// servers omit the count for callers that may not read tags.
 func (s *S3) readTags(ctx context.Context, bucket string, o *Object) error {
 	tags, err := s.properties(bucket, o).Tags(ctx)
 	if errors.Is(err, errUnsupported) && o.tagCount > 0 {
@@ -81,7 +83,7 @@ func (s *S3) readTags(ctx context.Context, bucket string, o *Object) error {
 
 func (s *S3) writeTags(ctx context.Context, bucket string, dst, src *Object) error {
 	var tags []s3client.Tag
-	for pair := range strings.SplitSeq(src.Tags, "&") { // in the source's order
+	for pair := range strings.SplitSeq(src.Tags, "&") { // Keep the source's order of tags.
 		one, err := url.ParseQuery(pair)
 		if err != nil {
 			return err
@@ -93,8 +95,8 @@ func (s *S3) writeTags(ctx context.Context, bucket string, dst, src *Object) err
 	return s.properties(bucket, dst).SetTags(ctx, tags)
 }
 
-// readRetention asks if the headers show no retention: they also lack it if the caller may not
-// read it.
+// readRetention fetches the retention of an object if the response headers showed none. Servers
+// also omit those headers if the caller may not read the retention.
 func (s *S3) readRetention(ctx context.Context, bucket string, o *Object) error {
 	if !o.Lock.Until.IsZero() {
 		return nil

@@ -12,11 +12,12 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// recordPath is the call by which minikv keeps a record with its bucket. For other servers, and if
-// minikv refuses the call, the record is a file in the user's cache.
+// recordPath is the path of the admin call with which minikv stores a bucket's record. For other
+// servers, and if minikv refuses the call, the record is a file in the user's cache directory.
 const recordPath = "minikv-import-record"
 
-// adminUnavailable reports that a server does not have an admin call, or refuses it to this caller.
+// adminUnavailable reports whether an error means that the server does not implement an admin call,
+// or refuses it to this caller.
 func adminUnavailable(err error) bool {
 	status := Status(err)
 	return errors.Is(err, errNoCredentials) || status == http.StatusNotImplemented || status >= 400 && status < 500
@@ -40,7 +41,7 @@ func (s *S3) saveRecord(ctx context.Context, bucket string, text []byte) error {
 	if s.product() == productMinikv {
 		err := s.admin(ctx, minioadmin.Call{Method: http.MethodPut, Path: recordPath, Query: url.Values{"bucket": {bucket}}, Body: text}, nil)
 		if err == nil {
-			_ = os.Remove(file) // there is one only if the server once refused
+			_ = os.Remove(file) // The file exists only if the server refused an earlier call.
 		}
 		if !adminUnavailable(err) {
 			return err

@@ -1,6 +1,6 @@
 package transfer
 
-// How an S3 server creates buckets, and reads and writes their settings.
+// This file creates buckets on an S3 server, and reads and writes their settings.
 
 import (
 	"cmp"
@@ -19,7 +19,8 @@ import (
 	"minikv/internal/s3client"
 )
 
-// settingTimeout bounds the writing of one setting, which an interrupt does not end.
+// settingTimeout limits the time for writing one setting, which continues even if the run is
+// interrupted.
 const settingTimeout = 3 * time.Minute
 
 func (s *S3) headBucket(ctx context.Context, bucket string) error {
@@ -27,7 +28,7 @@ func (s *S3) headBucket(ctx context.Context, bucket string) error {
 	return err
 }
 
-// Make makes a bucket.
+// Make creates a bucket. It succeeds if the caller already owns the bucket.
 func (s *S3) Make(ctx context.Context, bucket string, like Bucket) error {
 	_, err := s.client.SDK.CreateBucket(ctx, s.createInput(bucket, like))
 	if s3client.Code(err) == "BucketAlreadyOwnedByYou" {
@@ -93,7 +94,8 @@ func (s *S3) configure(ctx context.Context, bucket string, prop *property, text 
 	return err
 }
 
-// quota is that of a bucket in MinIO's admin API. Only minikv has one for objects.
+// quota is a bucket quota in the format of MinIO's admin API. Only minikv supports the Objects
+// field.
 type quota struct {
 	Quota   uint64 `json:"quota"`
 	Size    uint64 `json:"size,omitempty"`
@@ -125,7 +127,8 @@ func (s *S3) readStorageRules(ctx context.Context, bucket string) (string, error
 	var text []byte
 	err := s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: storageRulesPath, Query: url.Values{"bucket": {bucket}}}, &text)
 	switch {
-	case Status(err) == http.StatusNotImplemented, errors.Is(err, errNoCredentials): // an older version does not tell them
+	// Older minikv releases do not report storage rules, and reading them requires credentials.
+	case Status(err) == http.StatusNotImplemented, errors.Is(err, errNoCredentials):
 		return "", errUnsupported
 	case err != nil || string(text) == "[]":
 		return "", err

@@ -18,12 +18,13 @@ import (
 	"minikv/internal/s3client"
 )
 
-// Stat asks for a key's newest version.
+// Stat returns the newest version of a key.
 func (s *S3) Stat(ctx context.Context, bucket, key string) (*Object, error) {
 	return s.inspect(ctx, bucket, Entry{Key: key})
 }
 
-// objectFromHeaders returns an object with the properties that a response to GET or HEAD shows.
+// objectFromHeaders returns an Object with the properties in the headers of a response to GET or
+// HEAD.
 func (s *S3) objectFromHeaders(ctx context.Context, e Entry, h http.Header) *Object {
 	o := &Object{Entry: e}
 	parseHeaders(o, h)
@@ -40,19 +41,20 @@ func (s *S3) Open(ctx context.Context, bucket string, e Entry) (*Object, io.Read
 	}
 	out, err := s.client.SDK.GetObject(ctx, in, s.client.At(ctx, bucket))
 	if in.PartNumber != nil && (Status(err) == 416 || Status(err) == 400 || Status(err) == 501) {
-		in.PartNumber = nil // a number that it does not have, or parts that nobody can ask for
+		// The object has no part 1, or the server does not support reading by part number.
+		in.PartNumber = nil
 		out, err = s.client.SDK.GetObject(ctx, in, s.client.At(ctx, bucket))
 	}
 	if err != nil {
 		return nil, nil, wrapReadConflict(err)
 	}
 	if etag := s3client.PlainETag(aws.ToString(out.ETag)); etag != "" && e.Version != "" {
-		e.ETag = etag // SeaweedFS lists some versions with another one
+		e.ETag = etag // SeaweedFS lists some versions with a different ETag.
 	}
 	o := s.objectFromHeaders(ctx, e, awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response).Header)
 	o.First = aws.ToInt64(out.ContentLength)
-	if in.PartNumber != nil { // then the checksum may be that of the part
-		o.Checksums = Checksums{} // without any, the ETag vouches for the copy
+	if in.PartNumber != nil { // The checksum in the response may be that of the part.
+		o.Checksums = Checksums{} // If HEAD fails, only the ETag verifies the copy.
 		if whole, err := s.inspect(ctx, bucket, e); err == nil && whole.ETag == e.ETag {
 			o.Checksums = whole.Checksums
 		}
@@ -60,7 +62,8 @@ func (s *S3) Open(ctx context.Context, bucket string, e Entry) (*Object, io.Read
 	return o, out.Body, nil
 }
 
-// getInput asks for an object as it was listed.
+// getInput returns a GetObject request that matches only the listed object, by its version ID or
+// else by its ETag.
 func (*S3) getInput(bucket string, e Entry) *s3.GetObjectInput {
 	in := &s3.GetObjectInput{Bucket: &bucket, Key: &e.Key}
 	if e.Version != "" {
@@ -71,7 +74,8 @@ func (*S3) getInput(bucket string, e Entry) *s3.GetObjectInput {
 	return in
 }
 
-// wrapReadConflict tells that an object is not any more what a listing showed.
+// wrapReadConflict adds errChanged to a 404 or 412 error, which means that the object was deleted
+// or replaced after it was listed.
 func wrapReadConflict(err error) error {
 	if status := Status(err); status == 412 || status == 404 {
 		return fmt.Errorf("%w (%w)", errChanged, err)
@@ -79,7 +83,7 @@ func wrapReadConflict(err error) error {
 	return err
 }
 
-// Read reads a range.
+// Read opens a byte range of an object.
 func (s *S3) Read(ctx context.Context, bucket string, e Entry, from, length int64) (io.ReadCloser, error) {
 	in := s.getInput(bucket, e)
 	if from > 0 || length < e.Size {
@@ -96,8 +100,9 @@ func (s *S3) Read(ctx context.Context, bucket string, e Entry, from, length int6
 	return out.Body, nil
 }
 
-// Layouts are found out by the first part, else by asking for each, else they are guessed, because
-// some servers do not know parts.
+// Layouts yields the possible part sizes of an object. It first assumes that all parts have the
+// size of the first one, and then requests the size of each part. Finally it guesses, because some
+// servers do not report part sizes.
 func (s *S3) Layouts(ctx context.Context, bucket string, o *Object) iter.Seq[[]int64] {
 	parts := o.parts()
 	return func(yield func([]int64) bool) {
@@ -113,13 +118,13 @@ func (s *S3) Layouts(ctx context.Context, bucket string, o *Object) iter.Seq[[]i
 
 var errNoParts = errors.New("the parts do not make the object")
 
-// partSizes asks for the length of every part.
+// partSizes requests the size of every part of an object.
 func (s *S3) partSizes(ctx context.Context, bucket string, o *Object, parts int) (lengths []int64, err error) {
 	var sum int64
 	for n := 1; len(lengths) < parts && sum <= o.Size; n++ {
 		part, err := s.bucket(bucket).Stat(ctx, o.Key, o.Version, n)
 		switch status := Status(err); {
-		case (status == 416 || status == 400) && n < partsMax: // uploads may leave numbers out
+		case (status == 416 || status == 400) && n < partsMax: // An upload may skip part numbers.
 			continue
 		case err != nil:
 			return nil, err

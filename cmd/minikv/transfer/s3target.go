@@ -17,10 +17,13 @@ import (
 	"minikv/internal/s3client"
 )
 
-// copiedClasses can be read at once, and mean nothing here but their name. Others are left out.
+// copiedClasses lists the storage classes that a copy keeps. Objects of these classes can be read
+// without a restore, and minikv treats the class only as a label. Any other class is not sent to
+// the target.
 var copiedClasses = []string{"STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "REDUCED_REDUNDANCY"}
 
-// Write stores an object in one piece, or in its parts.
+// Write uploads an object with a single request, or in parts if o.Parts is set. If the server
+// rejects an optional feature, Write retries without it.
 func (s *S3) Write(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (etag string, err error) {
 	if o.Lock.Until.Before(time.Now()) {
 		o.Lock.Mode, o.Lock.Until = "", time.Time{}
@@ -38,20 +41,22 @@ func (s *S3) Write(ctx context.Context, bucket string, o *Object, old *Entry, re
 	}
 }
 
-// writeFeatures are the parts of a write that it can do without.
+// writeFeatures records which optional features a write request used.
 type writeFeatures struct {
 	conditions, checksums bool
 	class                 string
 }
 
-// dropUnsupported reports that a write is to be repeated without something that it had. Another
-// write may have found that out meanwhile.
+// dropUnsupported disables the optional feature that err rejects, and reports whether the write
+// should be retried. It checks sent instead of the flags in s, because a concurrent write may
+// already have disabled the feature.
 func (s *S3) dropUnsupported(err error, o *Object, sent writeFeatures) bool {
 	switch code := s3client.Code(err); {
 	case code == "InvalidStorageClass" && sent.class != "":
 		s.noClasses.Store(sent.class, true)
 	case cannedACLs[o.ACL] != "" && isRefusal(err):
-		o.ACL = "" // it is tried again by itself, which gives the reason
+		// A later pass sets the ACL with a separate request, and reports the reason if that fails too.
+		o.ACL = ""
 	case Status(err) == 501 && sent.conditions:
 		s.noConditions.Store(true)
 	case (Status(err) == 501 || code == "InvalidRequest" && len(o.Parts) > 0) && sent.checksums && o.Checksums != Checksums{}:
@@ -62,7 +67,8 @@ func (s *S3) dropUnsupported(err error, o *Object, sent writeFeatures) bool {
 	return true
 }
 
-// wrapWriteConflict tells that a condition is false: somebody else wrote the key.
+// wrapWriteConflict adds errChanged to a 409 or 412 error, which means that another client wrote
+// the key.
 func wrapWriteConflict(err error) error {
 	if status := Status(err); status == 412 || status == 409 {
 		return fmt.Errorf("%w (%w)", errChanged, err)
@@ -70,7 +76,8 @@ func wrapWriteConflict(err error) error {
 	return err
 }
 
-// condition has a write replace only what is known.
+// condition returns the precondition that lets a write replace only old, or only create the key if
+// old is nil or a delete marker. It is empty if the server does not support conditional writes.
 func (s *S3) condition(old *Entry) s3client.Condition {
 	switch {
 	case s.noConditions.Load():
@@ -140,17 +147,17 @@ func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entr
 	done, err := s.bucket(bucket).Upload(ctx, u)
 	if s3client.Code(err) == "BadDigest" {
 		err = errLayout
-		if o.Odd { // the request had no Content-MD5
+		if o.Odd { // The request had no Content-MD5, so a checksum failed.
 			err = errChecksum
 		}
 	}
 	return done.ETag, err
 }
 
-// writeParts uploads an object in its parts. If they do not give the ETag that the object has, the
-// upload is given up before anybody sees it.
+// writeParts uploads an object in the parts o.Parts. If they do not reproduce the object's ETag, it
+// aborts the upload before the object becomes visible, and returns errLayout.
 func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
-	begun, have := s.resume(ctx, bucket, o) // it may give the object the mark of an earlier run
+	begun, have := s.resume(ctx, bucket, o) // This may give o the mark of an earlier run's upload.
 	u := s.upload(o, old, read)
 	if sums := o.Checksums; !s.noChecksums.Load() && sums.isFullObject() && sums.algorithm() != "" {
 		u.ChecksumAlgorithm, u.ChecksumType, u.Digests = string(sums.algorithm()), string(sums.Type), sums.header()
@@ -177,7 +184,8 @@ func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entr
 	switch {
 	case err == nil:
 		begun.forget()
-	case begun.file == "" || ctx.Err() == nil && !s3client.Temporary(err): // else the next run goes on with it
+	// Abort the upload unless the next run can resume it.
+	case begun.file == "" || ctx.Err() == nil && !s3client.Temporary(err):
 		s.abandon(ctx, bucket, o.Key, begun)
 	}
 	if s3client.Code(err) == "EntityTooSmall" {
@@ -207,13 +215,14 @@ func (s *S3) class(o *Object) string {
 	return o.Headers.StorageClass
 }
 
-// Remove deletes the newest version of a key if it is still the one that is known.
+// Remove deletes the newest version of a key, provided that it is still old.
 func (s *S3) Remove(ctx context.Context, bucket string, old Entry) error {
 	_, err := s.remove(ctx, bucket, old)
 	return err
 }
 
-// remove also returns the version id of the delete marker, if the bucket has made one.
+// remove is like Remove, but also returns the version ID of the delete marker, if the server
+// created one.
 func (s *S3) remove(ctx context.Context, bucket string, old Entry) (marker string, err error) {
 	var c s3client.Condition
 	if !old.Marker {

@@ -1,6 +1,6 @@
 package transfer
 
-// Tests against servers that answer in ways that minikv does not.
+// These tests use mock S3 servers that behave differently from minikv.
 
 import (
 	"crypto/md5"
@@ -19,7 +19,8 @@ import (
 	hashes "minikv/internal/digest"
 )
 
-// mock is a server with the bucket "b". first may answer before it, and reports whether it has.
+// mock is a minimal S3 server with the bucket "b". If intercept is not nil, it sees each request
+// first, and reports whether it has responded.
 type mock struct {
 	mu        sync.Mutex
 	objects   map[string]string
@@ -72,7 +73,8 @@ func (m *mock) open(t *testing.T) *S3 {
 	return s
 }
 
-// mockWithResponse is a mock that answers requests with a query parameter with a text.
+// mockWithResponse returns a mock that responds with text to every request that has the given query
+// parameter.
 func mockWithResponse(parameter, text string) *mock {
 	return &mock{objects: map[string]string{}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Has(parameter) {
@@ -117,7 +119,8 @@ func TestTargetWithoutConditionalWrites(t *testing.T) {
 	for i := range 8 {
 		from.objects[fmt.Sprint(i)] = "x"
 	}
-	var all sync.WaitGroup // every write is under way before the first one is refused
+	// The barrier ensures that every write is in flight before the first one is refused.
+	var all sync.WaitGroup
 	all.Add(len(from.objects))
 	to := &mock{objects: map[string]string{}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Header.Get("If-None-Match") == "" {
@@ -149,7 +152,7 @@ func TestSettingsUnsupportedBySourceAreNotLosses(t *testing.T) {
 	require.Equal(t, "notification", report.Losses[0].Property)
 }
 
-// SeaweedFS lists some versions with another ETag than that of GET.
+// SeaweedFS lists some versions with a different ETag than GET returns.
 func TestOpenPrefersETagOfGetToListedETag(t *testing.T) {
 	o, body, err := (&mock{objects: map[string]string{"a": "x"}}).open(t).Open(t.Context(), "b", Entry{Key: "a", Version: "1", Size: 1, ETag: "other-2"})
 	require.NoError(t, err)
@@ -157,7 +160,7 @@ func TestOpenPrefersETagOfGetToListedETag(t *testing.T) {
 	require.Equal(t, fmt.Sprintf("%x", md5.Sum([]byte("x"))), o.ETag)
 }
 
-// If an ETag is no MD5, only the checksum shows that the source has sent wrong bytes.
+// If an ETag is not an MD5 digest, only the checksum reveals that the source has sent wrong bytes.
 func TestExportVerifiesChecksumIfETagIsNotMD5(t *testing.T) {
 	const etag = "0123456789abcdef0123456789abcdef"
 	for body, exported := range map[string]bool{"right": true, "wrong": false} {

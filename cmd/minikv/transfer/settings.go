@@ -10,17 +10,22 @@ import (
 	"minikv/internal/s3client"
 )
 
-// phase says which settings are written.
+// phase is the stage of a transfer, which determines the settings that syncSettings writes.
 type phase int
 
 const (
-	beforeObjects phase = iota // only those with setting.early, and those that an earlier run wrote
-	beforeOrigin               // all but those with setting.last
-	afterObjects               // all
+	// beforeObjects writes only the settings that have setting.early, and those that an earlier run
+	// has already written.
+	beforeObjects phase = iota
+	// beforeOrigin precedes a read-through migration. It writes all settings except those with
+	// setting.afterReadThrough.
+	beforeOrigin
+	afterObjects // writes all settings
 )
 
-// prepare creates the target bucket if it is missing, and loads its record. A bucket that is
-// missing or completely empty takes its settings from this source from then on.
+// prepare creates the target bucket if it is missing, loads its record, and writes the settings
+// that precede the objects. If the bucket was missing or completely empty, this source owns its
+// settings from then on.
 func (r *run) prepare(ctx context.Context, p *pair) error {
 	p.source, p.sourceLocks, p.targetLocks = sourceID(r.from, p.from), true, true
 	from, ok := r.from.(propertyStore)
@@ -44,12 +49,13 @@ func (r *run) prepare(ctx context.Context, p *pair) error {
 		return err
 	}
 	if _, folder := r.to.(*Folder); p.absent || folder {
-		lock, _ := from.setting(ctx, p.from, propertyNamed(propertyLock)) // syncSettings reports an error
+		lock, _ := from.setting(ctx, p.from, propertyNamed(propertyLock)) // If this fails, syncSettings reports the error.
 		if err := r.to.Make(ctx, p.to, Bucket{Lock: lock != ""}); err != nil {
 			return err
 		}
 	}
-	if _, folder := r.to.(*Folder); p.record.source == "" || folder { // only export writes the settings of a folder
+	// Only export writes the settings of a folder, so the current source always owns them.
+	if _, folder := r.to.(*Folder); p.record.source == "" || folder {
 		if err := r.adopt(ctx, to, p); err != nil {
 			return err
 		}
@@ -78,7 +84,8 @@ func (r *run) recordOf(ctx context.Context, to propertyStore, p *pair) (*record,
 	return parseRecord(text), err
 }
 
-// adopt makes this source the owner of the settings of a bucket that is not in use.
+// adopt makes this source the owner of the target bucket's settings, unless the bucket is on a
+// server and is already in use.
 func (r *run) adopt(ctx context.Context, to propertyStore, p *pair) error {
 	if _, folder := r.to.(*Folder); !p.absent && !folder {
 		versioning, err := to.setting(ctx, p.to, propertyNamed(propertyVersioning))
@@ -95,7 +102,8 @@ func (r *run) adopt(ctx context.Context, to propertyStore, p *pair) error {
 		if prop.setting == nil || !p.absent {
 			continue
 		}
-		// What the server gives to a new bucket is nobody's choice, so it may be replaced.
+		// The settings of a new bucket are the server's defaults and not a user's choice, so they may be
+		// replaced.
 		if text, err := to.setting(ctx, p.to, prop); err == nil && text != "" {
 			p.record.settings[prop.name] = appliedSetting{Here: digest(prop.setting.canonicalize(text))}
 		}
@@ -103,6 +111,7 @@ func (r *run) adopt(ctx context.Context, to propertyStore, p *pair) error {
 	return nil
 }
 
+// canonicalize returns the form of a document that is used for comparisons.
 func (s *setting) canonicalize(text string) string {
 	if s.canonical != nil && text != "" {
 		return s.canonical(text)
@@ -110,7 +119,8 @@ func (s *setting) canonicalize(text string) string {
 	return canonicalXML(text)
 }
 
-// syncSettings compares all settings of a bucket, writes those that it may, and reports the rest.
+// syncSettings compares all settings of a bucket, writes those that it is allowed to, and reports
+// the other differences as losses.
 func (r *run) syncSettings(ctx context.Context, p *pair, when phase) error {
 	from, ok := r.from.(propertyStore)
 	to, both := r.to.(propertyStore)
@@ -118,8 +128,8 @@ func (r *run) syncSettings(ctx context.Context, p *pair, when phase) error {
 		return nil
 	}
 	defer r.flushRecord(ctx, p)
-	// One setting can be in the way of another. So a public access block that refuses public
-	// policies is written in a second round, and what the target has refused is tried again.
+	// One setting can block another, so there are up to two rounds. The second round writes a public
+	// access block that refuses public policies, and retries the settings that the target refused.
 	for round := range 2 {
 		p.settingLosses.reset()
 		p.postponed.reset()
@@ -148,7 +158,7 @@ func (r *run) syncSettings(ctx context.Context, p *pair, when phase) error {
 	return nil
 }
 
-// settingSync brings one setting of one bucket in step.
+// settingSync synchronizes one setting of one bucket.
 type settingSync struct {
 	*run
 	p    *pair
@@ -156,13 +166,16 @@ type settingSync struct {
 	when phase
 	to   propertyStore
 
-	want, have             string // the documents; want is adapted to the target
+	// want is the source's document, adapted for the target. have is the target's document.
+	want, have             string
 	wantUnread, haveUnread bool
 	wrote, interim         bool
 }
 
 func (s *settingSync) addLoss(reason string) { s.p.settingLosses.add(s.prop.name, "", reason) }
 
+// sync reads the setting on both sides. It writes the source's document only if this source owns
+// the target's setting and nobody has changed it since. It reports other differences as losses.
 func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) {
 	p, prop, of := s.p, s.prop, s.prop.setting
 	if s.want, err = from.setting(ctx, p.from, prop); isRefusal(err) {
@@ -218,7 +231,7 @@ func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) 
 		if created && owned && last.Here == has && !s.readOnly() {
 			s.remember(appliedSetting{wanted, has, s.interim})
 		}
-	case wanted == "" && (last.Want == "" || !owned): // the source has nothing that could be lost
+	case wanted == "" && (last.Want == "" || !owned): // The source has no setting that could be lost.
 		if !s.interim && (prop.name == propertyPolicy || prop.name == propertyBucketACL) {
 			s.note("%s: %s of the target stays; the source has none", p.to, strings.TrimPrefix(prop.title, "the "))
 		}
@@ -260,7 +273,8 @@ func (s *settingSync) write(ctx context.Context, want string) error {
 		s.addLoss(differsReason(prop, ""))
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settingTimeout) // an interrupt must not separate write and record
+	// An interrupt must not come between writing the setting and recording it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settingTimeout)
 	defer cancel()
 	reason, err := "the target stores only a part of "+prop.title, s.to.configure(ctx, p.to, prop, want)
 	if isRefusal(err) && of.rules && want != "" {
@@ -288,12 +302,13 @@ func (s *settingSync) write(ctx context.Context, want string) error {
 	return nil
 }
 
-// readBack returns what the target has stored. AWS may answer with the old document for a moment.
+// readBack returns the document that the target has stored after a write. It retries on AWS, which
+// may briefly return the old document.
 func (s *settingSync) readBack(ctx context.Context, want string) (string, error) {
 	of := s.prop.setting
 	for attempt := 1; ; attempt++ {
 		have, err := s.to.setting(ctx, s.p.to, s.prop)
-		if isRefusal(err) { // by the policy that was just written
+		if isRefusal(err) { // The policy that was just written may deny the read.
 			return want, nil
 		}
 		server, ok := s.to.(*S3)
@@ -303,7 +318,8 @@ func (s *settingSync) readBack(ctx context.Context, want string) (string, error)
 	}
 }
 
-// writeRules writes those rules of a refused document that the target takes, and names the others.
+// writeRules retries a refused document rule by rule, and keeps the rules that the target accepts.
+// The returned reason lists the refused rules.
 func (s *settingSync) writeRules(ctx context.Context, doc *element, refusal error) (reason string, err error) {
 	taken, left := without("Rule")(doc), []string(nil)
 	base := len(taken.Children)
@@ -320,7 +336,8 @@ func (s *settingSync) writeRules(ctx context.Context, doc *element, refusal erro
 			return "", err
 		}
 	}
-	if len(taken.Children) == base && s.have != "" { // the source no longer has the rules that are here
+	// No rule was accepted, so remove the target's old rules, which the source no longer has.
+	if len(taken.Children) == base && s.have != "" {
 		if err := s.to.configure(ctx, s.p.to, s.prop, ""); err != nil {
 			return "", errors.Join(refusal, err)
 		}
@@ -328,7 +345,8 @@ func (s *settingSync) writeRules(ctx context.Context, doc *element, refusal erro
 	return fmt.Sprintf("the target refuses %d of %s: %s", len(left), s.prop.title, strings.Join(left, "; ")), nil
 }
 
-// updatePair notes what the handling of objects and of later settings depends on.
+// updatePair stores in the pair those facts about this setting on which the handling of objects and
+// of later settings depends.
 func (s *settingSync) updatePair() {
 	_, server := s.to.(*S3)
 	switch p := s.p; s.prop.name {

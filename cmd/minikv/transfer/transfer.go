@@ -1,10 +1,14 @@
-// Package transfer copies buckets between S3 stores, and between a store and folders.
+// Package transfer copies buckets between S3 servers, and between a server and a local directory.
+// It implements "minikv import" and "minikv export".
 //
-// A pass reads the listings of both sides in the order of keys and copies what differs, so a killed
-// run goes on where it was. The table in properties.go lists what is copied besides bytes; what
-// cannot be copied is a Loss. Each copy names its source in its metadata (see mark.go), and each
-// bucket has a record (see record.go). A later run learns from both what clients have changed
-// since, and leaves that alone.
+// A Transfer copies from one Store to another, and a Store is either an S3 or a Folder. Each pass
+// reads the listings of both sides in key order and copies what differs, so a run that was killed
+// can simply be repeated. Begin reading at Transfer.Run in run.go, and continue with pass.go.
+//
+// The table in properties.go lists the properties that are copied besides the data. A property that
+// cannot be copied is reported as a Loss. Each copy has a mark, a metadata entry that names its
+// source (mark.go), and each target bucket has a record of other writes (record.go). A later run
+// uses both to detect changes by clients, and leaves those alone.
 package transfer
 
 import (
@@ -14,42 +18,47 @@ import (
 	"iter"
 )
 
-// Store is a place with buckets: an S3 server or a folder.
+// Store is the source or the target of a transfer: an S3 server or a Folder.
 type Store interface {
 	String() string
-	// Buckets are the names of those that can be listed.
+	// Buckets returns the names of the buckets that can be listed.
 	Buckets(ctx context.Context) ([]string, error)
-	// List gives the objects whose keys begin with a prefix, nearly always in the order of keys; with
-	// versions also older ones and delete markers, the newest of a key first.
+	// List yields the objects whose keys begin with prefix. They are in key order, except on a few
+	// servers. If versions is set, List also yields noncurrent versions and delete markers, with the
+	// newest of each key first.
 	List(ctx context.Context, bucket, prefix string, versions bool) iter.Seq2[Entry, error]
-	// Stat gives the newest version of a key; errNotFound: there is none, or a delete marker.
+	// Stat returns the newest version of a key. It returns errNotFound if there is none, or if the
+	// newest version is a delete marker.
 	Stat(ctx context.Context, bucket, key string) (*Object, error)
 
-	// Open reads an object. Its body may end after the first part of a multipart object: Object.First.
+	// Open starts reading an object. The body may end after the first part of a multipart object, and
+	// Object.First is its length.
 	Open(ctx context.Context, bucket string, e Entry) (*Object, io.ReadCloser, error)
-	// Read reads a range of an object, which must still be the one of the entry.
+	// Read opens a byte range of an object, which must not have changed since e was listed.
 	Read(ctx context.Context, bucket string, e Entry, from, length int64) (io.ReadCloser, error)
-	// Layouts are the lengths of parts that an object may have been uploaded in, likely ones first.
+	// Layouts yields the lists of part sizes in which an object may have been uploaded, the most
+	// likely first.
 	Layouts(ctx context.Context, bucket string, o *Object) iter.Seq[[]int64]
 
-	// Make makes a bucket that is missing.
+	// Make creates a bucket if it does not exist.
 	Make(ctx context.Context, bucket string, like Bucket) error
-	// Write stores an object in place of an older one, nil: of none. It fails with errChanged
-	// if another one is there by then, and with errLayout, having written nothing, if the
-	// bytes give another ETag.
+	// Write stores an object in place of old, which is nil if the key must not exist yet. It returns
+	// errChanged if the key has a different object by then. It returns errLayout, and stores nothing,
+	// if the data does not reproduce the object's ETag.
 	Write(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (etag string, err error)
-	// Remove deletes the newest version of a key if it is still this one.
+	// Remove deletes the newest version of a key, provided that it is still old.
 	Remove(ctx context.Context, bucket string, old Entry) error
 }
 
-// Reader opens a range of the object that is written.
+// Reader opens a byte range of the source object that is being copied.
 type Reader func(from, length int64) (io.ReadCloser, error)
 
-// Bucket is what a bucket must be made with, since nobody can change it later.
+// Bucket holds the settings with which Store.Make creates a bucket.
 type Bucket struct {
-	Lock      bool // object lock
+	Lock bool // enable object lock
+	// enable versioning
 	Versions  bool
-	Suspended bool // it has older versions, and makes no more
+	Suspended bool // versioning is suspended; neither S3 nor Folder uses this
 }
 
 var (

@@ -12,23 +12,26 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// Identity is a policy, group, user or access key of the source, and what became of it in the
-// target.
+// Identity describes a policy, group, user or access key of the source, and the result of copying
+// it to the target.
 type Identity struct {
 	Kind, Name       string
 	Made             bool
-	Updated, Removed bool   // as at the source
-	Why              string // it is not there as it is here; "": it is
+	Updated, Removed bool // to match a change at the source
+	// Why explains why the identity is missing or different in the target. It is empty if both sides
+	// match.
+	Why string
 }
 
-// Users copies users with their secrets, groups, policies and access keys from a MinIO server, or
-// another store like this one.
+// Users copies users with their secret keys, groups, policies and access keys from a MinIO or
+// minikv server to a minikv server.
 func Users(ctx context.Context, from, to *S3) ([]Identity, error) {
 	return transferUsers(ctx, from, to, false)
 }
 
-// transferUsers has the target compare its identities with those of the source and, unless dryRun
-// is set, update them. Only the target can compare secrets, and knows what it has imported.
+// transferUsers sends the source's identities to the target, which compares them with its own and,
+// unless dryRun is set, updates them. The target has to do that, because only it can compare secret
+// keys and knows which identities it has imported.
 func transferUsers(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, error) {
 	source, err := from.Admin(ctx)
 	if err != nil {
@@ -51,7 +54,9 @@ func transferUsers(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, 
 	}}
 	var a struct{ Taken []Identity }
 	if err = to.admin(ctx, call, &a); Status(err) == http.StatusNotImplemented && !dryRun {
-		call.Path = "import-iam-v2" // an earlier version, which creates what is missing and reports the rest
+		// Older minikv releases have only this call, which creates missing identities and reports the
+		// rest.
+		call.Path = "import-iam-v2"
 		err = to.admin(ctx, call, &a)
 	}
 	if err != nil {
@@ -65,7 +70,7 @@ func transferUsers(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, 
 	return a.Taken, nil
 }
 
-// syncUsers copies or compares the identities, if the run is to.
+// syncUsers copies or compares the identities if Options.Users is set.
 func (r *run) syncUsers(ctx context.Context) error {
 	if !r.Users {
 		return nil
@@ -95,7 +100,7 @@ func (r *run) syncUsers(ctx context.Context) error {
 			continue
 		}
 		r.emitOnce(Event{Kind: "not taken", Text: what + ": " + i.Why})
-		name := "users" // also for a kind that only a newer server knows
+		name := "users" // This is the fallback for a kind that only a newer server knows.
 		for _, prop := range properties {
 			if prop.identity == i.Kind {
 				name = prop.name
@@ -110,8 +115,9 @@ func (r *run) syncUsers(ctx context.Context) error {
 	return nil
 }
 
-// rootOf is the name of a server's root, if the access key is root's or one of his; else it is
-// one that owns no key.
+// rootOf returns the name of the user that accessKey belongs to, which the target takes for the
+// source's root user. The result is the real root only if accessKey is root's own key or one that
+// root has created.
 func rootOf(all *minioadmin.Identities, accessKey string) string {
 	if key, ok := all.Keys[accessKey]; ok {
 		accessKey = key.Parent

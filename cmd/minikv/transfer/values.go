@@ -1,6 +1,7 @@
 package transfer
 
-// The canonical values of object properties. Servers return one value in different spellings.
+// This file computes the canonical values of object properties, because servers return the same
+// value in different spellings.
 
 import (
 	"fmt"
@@ -30,7 +31,7 @@ func mtimeOf(o *Object) string { return o.Metadata[timeName] }
 func headersOf(o *Object) string {
 	h := o.Headers
 	if h.ContentType == "binary/octet-stream" || h.ContentType == "application/octet-stream" {
-		h.ContentType = "" // the defaults of servers
+		h.ContentType = "" // Servers use these types when the client sets none.
 	}
 	encodings := strings.FieldsFunc(h.ContentEncoding, func(r rune) bool { return r == ',' || r == ' ' })
 	encodings = slices.DeleteFunc(encodings, func(e string) bool { return strings.EqualFold(e, "aws-chunked") })
@@ -49,7 +50,8 @@ func classOf(o *Object) string {
 	return o.Headers.StorageClass
 }
 
-// encryptedOf ignores the method: a target may offer only one of SSE-S3 and SSE-KMS.
+// encryptedOf returns "encrypted" or "". It ignores the algorithm, because a target may support
+// only one of SSE-S3 and SSE-KMS.
 func encryptedOf(o *Object) string {
 	if o.Encryption.Algorithm == "" {
 		return ""
@@ -65,7 +67,8 @@ func tagsOf(o *Object) string {
 	return tags.Encode()
 }
 
-// retentionOf ignores a retention that has ended: no server takes a date in the past.
+// retentionOf returns the mode and the end of an object's retention, or "" if there is none. It
+// ignores an expired retention, because no server accepts a date in the past.
 func retentionOf(o *Object) string {
 	if o.Lock.Mode == "" || o.Lock.Until.Before(time.Now()) {
 		return ""
@@ -73,6 +76,8 @@ func retentionOf(o *Object) string {
 	return fmt.Sprint(o.Lock.Mode, " ", o.Lock.Until.Unix())
 }
 
+// retainsLonger reports whether the retention of src is at least as long and as strict as that of
+// dst.
 func retainsLonger(src, dst *Object) bool {
 	if retentionOf(src) == "" || retentionOf(dst) == "" {
 		return retentionOf(dst) == ""
@@ -87,8 +92,9 @@ func checkPlaintext(src, dst *Object) string {
 	return ""
 }
 
-// checkETag reports a new ETag unless the source's is random: that of an encrypted object, or of
-// one that was uploaded in one piece and is not the MD5 of its bytes.
+// checkETag returns the reason for a loss if the copy has a different ETag than the source. It
+// accepts the difference if the source's ETag is random, which is the case for an encrypted object
+// and for a single-part object whose ETag is not its MD5.
 func checkETag(src, dst *Object) string {
 	m := markOf(dst)
 	switch {
@@ -102,7 +108,8 @@ func checkETag(src, dst *Object) string {
 	return ""
 }
 
-// checkChecksums compares the checksums of all bytes that both sides have.
+// checkChecksums compares the full-object checksums that both sides have. It returns the reason for
+// a loss, or "".
 func checkChecksums(src, dst *Object) string {
 	a, b := src.Checksums, dst.Checksums
 	if !a.isFullObject() && (a.Type != "" || src.parts() > 0) || !b.isFullObject() && (b.Type != "" || dst.parts() > 0) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// element is an XML element. Settings travel as such trees and not as the types of the SDK, which
-// would silently drop the elements that they do not know.
+// element is a generic XML element. Settings are handled as trees of elements because the AWS SDK's
+// types would silently drop the elements that they do not know.
 type element struct {
 	XMLName  xml.Name
 	Text     string     `xml:",chardata"`
@@ -18,18 +18,20 @@ func newElement(name, text string) *element {
 	return &element{XMLName: xml.Name{Local: name}, Text: text}
 }
 
-// parseXML reads a document that this package has produced. "" gives an empty element.
+// parseXML parses a document that this package has produced. It returns an element without children
+// if text is empty or malformed.
 func parseXML(text string) *element {
 	e := new(element)
 	if xml.Unmarshal([]byte(text), e) != nil {
-		return newElement("Malformed", text) // a damaged export: the target will refuse it
+		// The document may come from a damaged export, and the target will refuse it.
+		return newElement("Malformed", text)
 	}
 	return e
 }
 
 func (e *element) name() string { return e.XMLName.Local }
 
-// child returns the first child of a name, or an empty element.
+// child returns the first child with the given name, or an empty element.
 func (e *element) child(name string) *element {
 	for _, c := range e.Children {
 		if c.name() == name {
@@ -42,7 +44,7 @@ func (e *element) child(name string) *element {
 func (e *element) inner() string {
 	var b strings.Builder
 	if len(e.Children) == 0 {
-		_ = xml.EscapeText(&b, []byte(e.Text)) // a Builder never fails
+		_ = xml.EscapeText(&b, []byte(e.Text)) // Writing to a strings.Builder never fails.
 	}
 	for _, c := range e.Children {
 		b.WriteString("<" + c.name() + ">" + c.inner() + "</" + c.name() + ">")
@@ -60,7 +62,8 @@ func leaf(name, text string) string {
 	return "<" + name + ">" + newElement(name, text).inner() + "</" + name + ">"
 }
 
-// canonicalXML is equal for documents that mean the same, and "" for one that sets nothing.
+// canonicalXML returns a string that is equal for equivalent documents. It returns "" for a
+// document that sets nothing.
 func canonicalXML(text string) string {
 	if text == "" {
 		return ""
@@ -75,9 +78,9 @@ func canonicalXML(text string) string {
 func (e *element) canonical() string {
 	name, value := e.name(), e.Text
 	switch {
-	case name == "EventBridgeConfiguration", name == "ReplaceKeyPrefixWith": // these count when empty
+	case name == "EventBridgeConfiguration", name == "ReplaceKeyPrefixWith": // These elements have an effect even when empty.
 		return name + "=" + value
-	case name == "BucketKeyEnabled": // it changes only what AWS charges
+	case name == "BucketKeyEnabled": // This setting affects only what AWS charges.
 		return ""
 	case name == "KMSMasterKeyID":
 		value = bareKey(value)
@@ -93,7 +96,8 @@ func (e *element) canonical() string {
 				parts = append(parts, part)
 			}
 		}
-		if name != "CORSConfiguration" && name != "RoutingRules" { // there the first matching rule wins
+		// The order of CORS and routing rules matters, because the first matching rule wins.
+		if name != "CORSConfiguration" && name != "RoutingRules" {
 			slices.Sort(parts)
 		}
 		value = strings.Join(parts, "\x00")
@@ -104,7 +108,8 @@ func (e *element) canonical() string {
 	return name + "(" + value + ")"
 }
 
-// canonicalLifecycle ignores the ids of rules, which servers add, and how a filter is nested.
+// canonicalLifecycle is like canonicalXML for a lifecycle configuration. It also ignores the IDs of
+// rules, which servers add, and how a filter is nested.
 func canonicalLifecycle(text string) string {
 	if text == "" {
 		return ""
@@ -125,7 +130,8 @@ func without(names ...string) func(*element) *element {
 	}
 }
 
-// ifHasChild returns a function that passes on only elements with such a child.
+// ifHasChild returns a function that returns its argument if that has a non-empty child with the
+// given name, and otherwise nil.
 func ifHasChild(name string) func(*element) *element {
 	return func(e *element) *element {
 		if e.child(name).canonical() == "" {
@@ -135,7 +141,8 @@ func ifHasChild(name string) func(*element) *element {
 	}
 }
 
-// ifChildEquals returns a function that passes on only elements whose child has this text.
+// ifChildEquals returns a function that returns its argument if the named child has the given text,
+// and otherwise nil.
 func ifChildEquals(name, text string) func(*element) *element {
 	return func(e *element) *element {
 		if e.child(name).Text != text {
