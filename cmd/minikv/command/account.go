@@ -9,6 +9,8 @@ import (
 	"minikv/gateway/identity"
 )
 
+// accessKeyResult is the response of the IAM actions that create an access key. Account is nil for
+// the key of a user.
 type accessKeyResult struct {
 	Account   *identity.Account
 	AccessKey *identity.AccessKey

@@ -46,7 +46,8 @@ func newAssume(e *env) *cobra.Command {
 	return c
 }
 
-// userName is that of this machine, as sessions may be called.
+// userName returns the name of the local user as the default role session name. It returns "minikv"
+// if that name is unknown, too short, or contains a slash, backslash or space.
 func userName() string {
 	u, err := user.Current()
 	if err != nil || len(u.Username) < 2 || strings.ContainsAny(u.Username, `\/ `) {
@@ -55,7 +56,7 @@ func userName() string {
 	return u.Username
 }
 
-// callSTS has the server do a verb of STS.
+// callSTS calls an STS action through the REST API and returns the decoded response.
 func callSTS[A any](ctx context.Context, cl *client.Client, verb string, q request) (A, error) {
 	var a A
 	text, err := json.Marshal(q)

@@ -57,7 +57,7 @@ func newBackup(e *env) *cobra.Command {
 			return err
 		}
 		if e.json {
-			h.Outer = nil // for restore alone
+			h.Outer = nil // only a restore needs these encrypted keys
 			return printJSON(e.out, h)
 		}
 		_, err = fmt.Fprintf(e.out, "%s: %d objects in %d buckets as of entry %d of cluster %s; %s\n", args[0], h.Objects, h.Buckets, h.Index, h.Cluster, bytesText(size))
@@ -66,6 +66,7 @@ func newBackup(e *env) *cobra.Command {
 	return c
 }
 
+// chunkWriter is an ops.Sink that writes the bytes of a response to w and ignores events.
 type chunkWriter struct{ w io.Writer }
 
 func (*chunkWriter) Event([]byte) error { return nil }
@@ -75,8 +76,8 @@ func (c *chunkWriter) Chunk(b []byte) error {
 	return err
 }
 
-// checkedBackup passes a backup on while it reads it itself, so that one that was cut short or
-// changed on the way is an error.
+// checkedBackup calls fetch to write a backup to w, and returns the backup's header. It parses the
+// stream while it is written, so a backup that was truncated or corrupted in transit is an error.
 func checkedBackup(w io.Writer, fetch func(io.Writer) error) (h backup.Header, err error) {
 	r, in := io.Pipe()
 	read := make(chan error, 1)
@@ -86,7 +87,7 @@ func checkedBackup(w io.Writer, fetch func(io.Writer) error) (h backup.Header, e
 			h = b.Header
 			_, err = io.Copy(io.Discard, b)
 		}
-		r.CloseWithError(err) // who writes hears of it
+		r.CloseWithError(err) // makes further writes by fetch fail
 		read <- err
 	}()
 	err = fetch(io.MultiWriter(w, in))
@@ -98,7 +99,8 @@ func checkedBackup(w io.Writer, fetch func(io.Writer) error) (h backup.Header, e
 	return h, err
 }
 
-// backupTo writes a temporary file and gives it its name when it is whole and durable.
+// backupTo writes a backup to a temporary file, and renames that file to name once the backup is
+// verified and synced.
 func backupTo(name string, fetch func(io.Writer) error) (h backup.Header, size uint64, err error) {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
 	if err != nil {
@@ -121,7 +123,7 @@ func backupTo(name string, fetch func(io.Writer) error) (h backup.Header, size u
 		err = os.Rename(f.Name(), name)
 	}
 	if err == nil {
-		err = vfs.SyncDir(vfs.OS(), filepath.Dir(name)) // or a power cut takes the name
+		err = vfs.SyncDir(vfs.OS(), filepath.Dir(name)) // makes the rename survive a power failure
 	}
 	return h, size, err
 }
@@ -209,7 +211,7 @@ func newRestore(e *env) *cobra.Command {
 	return c
 }
 
-// contextReader reads as long as ctx lives.
+// contextReader is a reader whose reads fail once ctx is done.
 type contextReader struct {
 	ctx context.Context
 	r   io.Reader
@@ -223,9 +225,11 @@ func (u contextReader) Read(p []byte) (int, error) {
 	return u.r.Read(p)
 }
 
-// printRestored tells what was restored. lacks are keys that are missing, as was said before.
+// printRestored prints the result of a restore into the directory data. missingKeys describes the
+// encryption keys that are unavailable. It appears only in JSON output, because
+// keyCheck.reportMissing has already printed it as text.
 func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) error {
-	r.Outer = nil // for restore alone
+	r.Outer = nil // only the restore itself needs these encrypted keys
 	if e.json {
 		return printJSON(e.out, struct {
 			*coordinator.Restored
@@ -240,7 +244,7 @@ func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) er
 	fmt.Fprintf(e.out, "restored %d objects in %d buckets as of %s into %s, as cluster %s\n", r.Objects, r.Buckets, made, data, r.NewCluster)
 	for _, v := range r.Volumes {
 		of := ""
-		if v.Node != "" { // a process alone has no name
+		if v.Node != "" { // a standalone server has no node name
 			of = ", of node " + v.Node
 		}
 		fmt.Fprintf(e.out, "their data is on volume %d, %s%s\n", v.Number, v.ID, of)

@@ -50,7 +50,7 @@ second server uses the AWS credentials, or those of the first server if there ar
 
 Exits with 8 if requests failed or the cleanup was incomplete.`
 
-// benchFlags are what the command line says, before it is understood.
+// benchFlags holds the flags of minikv bench. The parse method validates them and completes cfg.
 type benchFlags struct {
 	cfg                       bench.Config
 	conn                      connection
@@ -124,7 +124,7 @@ func operationNames() (names []string) {
 	return names
 }
 
-// parse checks the flags and completes the configuration.
+// parse validates the flags and the operation names in args, and completes b.cfg.
 func (b *benchFlags) parse(ctx context.Context, args []string) error {
 	cfg := &b.cfg
 	for _, a := range args {
@@ -182,7 +182,7 @@ func (b *benchFlags) parse(ctx context.Context, args []string) error {
 
 // checkBatches checks the flags of batch-put and batch-get.
 func (b *benchFlags) checkBatches() error {
-	const operationsMax, bytesMax = 5000, 32 << 20 // of a batch in the REST API
+	const operationsMax, bytesMax = 5000, 32 << 20 // limits of one batch in the REST API
 	cfg := &b.cfg
 	switch batches := slices.ContainsFunc(cfg.Ops, bench.Op.IsBatch); {
 	case cfg.BatchSize < 1 || cfg.BatchSize > operationsMax:
@@ -202,7 +202,8 @@ func (b *benchFlags) checkBatches() error {
 	return nil
 }
 
-// addServers finds the endpoints, and who to be there.
+// addServers resolves the endpoint and the credentials of the server under test, and of the second
+// server if --against is set, and adds them to b.cfg.
 func (b *benchFlags) addServers(ctx context.Context) error {
 	file, err := b.conn.readConfig()
 	if err != nil {
@@ -215,7 +216,9 @@ func (b *benchFlags) addServers(ctx context.Context) error {
 		return err
 	}
 	keys := transfer.Keys{AccessKey: own.AccessKey, SecretKey: own.SecretKey, SessionToken: own.SessionToken}
-	if b.profile != "" || cmp.Or(b.conn.accessKey, os.Getenv("MINIKV_ACCESS_KEY"), file["access_key"]) == "" { // what else there may be is root's
+	// Without an explicit minikv access key, keys holds at most the root credentials of a local
+	// server. The AWS credentials take precedence over those.
+	if b.profile != "" || cmp.Or(b.conn.accessKey, os.Getenv("MINIKV_ACCESS_KEY"), file["access_key"]) == "" {
 		if keys, err = awsCredentials(ctx, b.profile, keys); err != nil {
 			return err
 		}
@@ -237,7 +240,8 @@ func (b *benchFlags) addServers(ctx context.Context) error {
 	return b.addServer("--against", b.against, cmp.Or(own.CACert, os.Getenv("AWS_CA_BUNDLE")), keys)
 }
 
-// awsCredentials are those that the AWS CLI would take; if it has none, others.
+// awsCredentials returns the credentials that the AWS CLI would use with profile, or fallback if
+// there are none.
 func awsCredentials(ctx context.Context, profile string, fallback transfer.Keys) (transfer.Keys, error) {
 	provider, err := transfer.FromAWS(ctx, profile)
 	if err != nil {
@@ -280,7 +284,8 @@ func benchState(p bench.Progress) progress.State {
 	return progress.State{What: what, Done: p.Requests, Unit: "requests", Left: p.Left}
 }
 
-// finishBench shows what was measured, and says how it went.
+// finishBench prints the results, if there are any, and converts the error of the run and its
+// failed requests into an error with the right exit code.
 func finishBench(e *env, report bench.Report, err error) error {
 	if len(report.Results) > 0 {
 		show := func() error { return report.Print(e.out) }
@@ -317,13 +322,13 @@ func finishBench(e *env, report bench.Report, err error) error {
 	return err
 }
 
-// benchError ends the command with a code of its own.
+// benchError is an error of minikv bench that carries its exit code.
 type benchError struct {
 	error
 	code int
 }
 
-// hint is what to do about it.
+// hint returns advice on how to fix the error, or "" if there is none.
 func (e benchError) hint() string {
 	var unknown x509.UnknownAuthorityError
 	switch {

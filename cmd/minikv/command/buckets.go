@@ -41,7 +41,8 @@ func newBuckets(e *env) *cobra.Command {
 
 func accessText(a identity.Access) string { return wordsIf("list read write", a.List, a.Read, a.Write) }
 
-// wordsIf joins the words whose conditions are true.
+// wordsIf returns a comma-separated list of the space-separated words whose corresponding
+// conditions are true, or "-" if none is true.
 func wordsIf(words string, conditions ...bool) string {
 	var kept []string
 	for i, word := range strings.Fields(words) {

@@ -43,7 +43,8 @@ func newGroupCan(e *env) *cobra.Command {
 	})
 }
 
-// newCan asks about a user, a group or a role, whose ARN find finds.
+// newCan returns the "can" subcommand for users, groups or roles, as noun says. findARN looks up
+// the ARN for the NAME argument. policiesHelp and sample are inserted into the help text.
 func newCan(e *env, noun, policiesHelp, sample string, findARN func(ctx context.Context, cl *client.Client, name string) (string, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use: "can NAME ACTION RESOURCE", Short: "Check whether a " + noun + " is allowed an action, and by which policy",
@@ -90,7 +91,8 @@ func newCan(e *env, noun, policiesHelp, sample string, findARN func(ctx context.
 		}
 		x := &a.EvaluationResults[0]
 		warnOfMissing(e, args[1], x.MissingContextValues)
-		if e.json && x.EvalDecision != "allowed" { // the exit code is that of the words
+		// A denial has the same error and exit code with --json as without.
+		if e.json && x.EvalDecision != "allowed" {
 			return nil, errors.Join(printJSON(e.out, x), printEvaluation(e, x))
 		}
 		return x, nil
@@ -98,6 +100,8 @@ func newCan(e *env, noun, policiesHelp, sample string, findARN func(ctx context.
 	return c
 }
 
+// printEvaluation prints the reason if the action is allowed. If the action is denied, it returns
+// an AccessDenied error with the reason instead.
 func printEvaluation(e *env, x *identity.Evaluation) error {
 	by := "nothing allows it"
 	for _, m := range x.MatchedStatements {

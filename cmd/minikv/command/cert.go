@@ -27,7 +27,7 @@ func newCert(e *env) *cobra.Command {
 	return c
 }
 
-// certFiles are the files of a new certificate.
+// certFiles is the JSON output of minikv cert: the paths of a new certificate and its key.
 type certFiles struct {
 	Certificate string `json:"certificate"`
 	Key         string `json:"key"`
@@ -113,8 +113,8 @@ func newCertNode(e *env) *cobra.Command {
 	return c
 }
 
-// inheritFromExisting takes roles and hosts, unless they were given, from the certificate that is
-// there.
+// inheritFromExisting copies the roles and hosts of the node's current certificate in dir into r,
+// for a renewal. If roles or hosts is true, the user has set that flag, and its value in r is kept.
 func inheritFromExisting(r *certs.Request, dir string, roles, hosts bool) error {
 	old, err := certs.LoadNode(dir, r.Node)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 
 const withHelp = "value of a condition key, as KEY=VALUE; may be repeated"
 
-// newCheck builds a question from the values of --with.
+// newCheck builds a permission check for an action on a resource. with holds the KEY=VALUE
+// condition keys from the --with flags.
 func newCheck(action, resource string, with []string) (identity.Check, error) {
 	c := identity.Check{Action: action, Resource: resource, Context: map[string][]string{}}
 	for _, w := range with {
@@ -29,7 +30,8 @@ func newCheck(action, resource string, with []string) (identity.Check, error) {
 	return c, nil
 }
 
-// printCheck prints a decision that allows, and returns one that does not as an error.
+// printCheck prints the reason if the check allowed the request. Otherwise it returns an
+// AccessDenied error with the reason.
 func printCheck(w io.Writer, r *identity.CheckResult) error {
 	reason := r.Reason
 	if r.Line > 0 {

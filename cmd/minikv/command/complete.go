@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	completionTimeout = time.Second // or whoever pressed Tab believes that the shell hangs
+	completionTimeout = time.Second // longer would make the shell seem to hang
 	completionsMax    = 100
 )
 
-// lister gives names that the server knows; those that do not begin with prefix are left out later.
+// lister fetches names from the server for shell completion. It may ignore prefix, because its
+// caller filters the result.
 type lister func(ctx context.Context, cl *client.Client, prefix string) ([]string, error)
 
-// listers are by what usage lines call an argument, or by the name of a flag.
+// listers maps an argument's placeholder in a usage line, or a flag's name in upper case, to the
+// lister that completes it.
 var listers = map[string]lister{
 	"KEY": listKeys, "BUCKET": listBuckets, "NODE": listNodes, "MEMBER": listMembers,
 	"USER":    listNames("ListUsers", "Users", func(u identity.User) string { return u.UserName }),
@@ -32,13 +34,15 @@ var listers = map[string]lister{
 	"ACCOUNT": listNames("ListAccounts", "Accounts", func(a identity.Account) string { return a.AccountName }),
 }
 
-// completeNames has shells complete names that the server knows, in the arguments and flags of all
-// commands that ask one.
+// completeNames sets up shell completion of keys, buckets, users and other names on the server, for
+// the arguments and flags of c and all its subcommands.
 func completeNames(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		completeNames(sub)
 	}
-	if c.Flag("endpoint") == nil || c.Flag("config") == nil || c.ValidArgs != nil { // no connection of ours
+	// Skip the commands that lack the standard connection flags, and those that have a fixed list of
+	// arguments.
+	if c.Flag("endpoint") == nil || c.Flag("config") == nil || c.ValidArgs != nil {
 		return
 	}
 	names := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.Use))[1:]
@@ -60,12 +64,14 @@ func completeNames(c *cobra.Command) {
 		if f := c.Flags().Lookup(name); f != nil && describeFlag(f).Type != "path" {
 			_ = c.RegisterFlagCompletionFunc(name, func(cmd *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
 				return completions(cmd, listers[strings.ToUpper(name)], begun)
-			}) // it is registered once
+			}) // fails only if the flag is registered twice
 		}
 	}
 }
 
-// listerFor knows that the name of a new thing is nobody's, and that a key may be an access key.
+// listerFor returns the lister for an argument of c, or nil if there is none. NAME stands for the
+// kind of thing that the parent command manages, except in "add", where the name is new. Under
+// minikv key, KEY is an access key, so object keys must not be offered.
 func listerFor(c *cobra.Command, argument string) lister {
 	of := strings.ToUpper(c.Parent().Name())
 	switch {
@@ -77,6 +83,8 @@ func listerFor(c *cobra.Command, argument string) lister {
 	return listers[argument]
 }
 
+// completions connects with the flags of c and returns the names from list that begin with prefix.
+// After any error, it offers no completions.
 func completions(c *cobra.Command, list lister, prefix string) ([]string, cobra.ShellCompDirective) {
 	const none = cobra.ShellCompDirectiveNoFileComp
 	if list == nil {
@@ -86,7 +94,7 @@ func completions(c *cobra.Command, list lister, prefix string) ([]string, cobra.
 	for name, value := range map[string]*string{
 		"endpoint": &conn.endpoint, "access-key": &conn.accessKey, "secret-key": &conn.secretKey, "ca-cert": &conn.caCert, "config": &conn.config, "data": &conn.data,
 	} {
-		*value, _ = c.Flags().GetString(name) // all of them are texts
+		*value, _ = c.Flags().GetString(name) // all of these are string flags
 	}
 	cl, err := conn.open()
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/term"
 )
 
-// interactive reports whether a person can answer a question.
+// interactive reports whether standard input and standard error are both terminals, so that the
+// user can be prompted.
 func (e *env) interactive() bool {
 	for _, stream := range []any{e.in, e.err} {
 		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
@@ -21,11 +22,12 @@ func (e *env) interactive() bool {
 	return true
 }
 
-// confirm says what is about to happen, and returns an error unless the user agrees.
+// confirm prints what as a yes/no prompt, and returns an error unless the user agrees.
 func (e *env) confirm(ctx context.Context, what string) error {
 	fmt.Fprintf(e.err, "%s Continue? [y/N] ", what)
 	answer := make(chan string, 1)
-	go func() { // a read of the terminal cannot be canceled
+	// Read in a goroutine, because a read from the terminal cannot be canceled.
+	go func() {
 		line, _ := bufio.NewReader(e.in).ReadString('\n')
 		answer <- strings.ToLower(strings.TrimSpace(line))
 	}()

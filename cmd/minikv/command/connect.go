@@ -20,18 +20,20 @@ import (
 const (
 	endpointDefault = "http://127.0.0.1:5000"
 	dataDefault     = "./data"
-	serviceDataDir  = "/var/lib/minikv" // see deploy/minikv.service; only root and its user can read it
+	// serviceDataDir is the data directory of the systemd unit deploy/minikv.service. Only root and
+	// the service's user can read it.
+	serviceDataDir = "/var/lib/minikv"
 )
 
-// connection is how a command finds the server and who it is there.
+// connection holds the flags with which a client command selects a server and its credentials.
 type connection struct {
 	endpoint, accessKey, secretKey, caCert, config, data string
 
 	env        *env   // for warnings and hints
-	configPath string // name of the configuration file that was read
+	configPath string // the configuration file that was read, if any
 }
 
-// add adds the flags that all client commands have.
+// add registers the flags that all client commands share on cmd, including --json.
 func (c *connection) add(cmd *cobra.Command, e *env) {
 	c.env = e
 	f := cmd.Flags()
@@ -48,9 +50,9 @@ func (c *connection) add(cmd *cobra.Command, e *env) {
 	f.BoolVar(&e.json, "json", false, "print JSON")
 }
 
-// open makes the client: each setting from the flag, else the environment, else the file.
-// Credentials may at last be root's, from the environment or the data directory, but those are only
-// shown to this machine.
+// open creates the REST API client. Each setting comes from its flag, or else from the environment,
+// or else from the configuration file. As a last resort, the root credentials from the environment
+// or the data directory are used, but only for a loopback endpoint.
 func (c *connection) open() (*client.Client, error) {
 	file, err := c.readConfig()
 	if err != nil {
@@ -77,7 +79,8 @@ func (c *connection) open() (*client.Client, error) {
 // keyPair is an access key and its secret, with their source for messages.
 type keyPair struct{ access, secret, source string }
 
-// resolve finds who we are at an endpoint.
+// resolve returns the client configuration for endpoint: the CA certificate and the first
+// credentials that are set. file holds the values from readConfig.
 func (c *connection) resolve(endpoint string, file map[string]string) (client.Config, error) {
 	cfg := client.Config{Endpoint: endpoint, CACert: cmp.Or(c.caCert, os.Getenv("MINIKV_CA_CERT"), file["ca_cert"])}
 	pairs := []keyPair{
@@ -112,7 +115,8 @@ func (c *connection) resolve(endpoint string, file map[string]string) (client.Co
 		}
 		if p.access != "" {
 			cfg.AccessKey, cfg.SecretKey, c.env.keysFrom = p.access, p.secret, p.source
-			if i < 2 { // other keys have none
+			// MINIKV_SESSION_TOKEN applies only to keys from the flags or from MINIKV_ACCESS_KEY.
+			if i < 2 {
 				cfg.SessionToken = os.Getenv("MINIKV_SESSION_TOKEN")
 			}
 			break
@@ -124,13 +128,14 @@ func (c *connection) resolve(endpoint string, file map[string]string) (client.Co
 	return cfg, nil
 }
 
-// readConfig reads the client's configuration file.
+// readConfig reads the client's configuration file. It returns nil if --config is not set and the
+// default file does not exist.
 func (c *connection) readConfig() (map[string]string, error) {
 	name := c.config
 	if name == "" {
 		dir, err := os.UserConfigDir()
 		if err != nil {
-			return nil, nil // no home: no file
+			return nil, nil // without a home directory, there is no default file
 		}
 		name = filepath.Join(dir, "minikv", "client.yaml")
 	}

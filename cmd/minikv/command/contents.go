@@ -11,12 +11,14 @@ import (
 	"minikv/internal/ops"
 )
 
-// contentsResult is what became of reading the objects; nil: nobody asked for it.
+// contentsResult is the result of the phase of minikv verify --deep that reads every object. A nil
+// *contentsResult means that this phase did not run.
 type contentsResult struct {
-	answer *ops.ContentsAnswer // nil: the node has no gateway
+	answer *ops.ContentsAnswer // nil if the node at the endpoint has no gateway
 }
 
-// readContents has the node that is asked read objects, and prints what is wrong and the sums.
+// readContents has the gateway at the endpoint read and verify objects. It prints each wrong object
+// and then the totals.
 func (j *jobPrinter) readContents(ctx context.Context, cl *client.Client, q *ops.ContentsRequest) (*contentsResult, error) {
 	if q.Bucket == "" {
 		j.totalBytes = int64(j.counts.Bytes)
@@ -29,7 +31,8 @@ func (j *jobPrinter) readContents(ctx context.Context, cl *client.Client, q *ops
 	case err != nil:
 		return nil, err
 	}
-	if j.e.json && q.Bucket == "" { // it is part of the answer
+	// printVerifyResult includes these totals in its JSON output.
+	if j.e.json && q.Bucket == "" {
 		return &contentsResult{a}, nil
 	}
 	sealed := ""
@@ -54,6 +57,8 @@ func (j *jobPrinter) contentsEvent(line json.RawMessage) error {
 	return nil
 }
 
+// verdict returns nil if all objects were intact or the phase did not run, and otherwise the
+// healthError that sets the exit code.
 func (c *contentsResult) verdict() error {
 	switch {
 	case c == nil:
@@ -66,7 +71,7 @@ func (c *contentsResult) verdict() error {
 	return nil
 }
 
-// hasErrors says that bytes of objects are, or could not be had.
+// hasErrors reports whether any object had wrong contents or could not be read.
 func (c *contentsResult) hasErrors() bool {
 	return c != nil && c.answer != nil && c.answer.Wrong+c.answer.Unread > 0
 }

@@ -16,14 +16,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// All commands behave alike: --json; 2 for a wrong flag or argument; and what asks a server (it has
-// --endpoint) ends with 5 when there is none, 6 when it denies access, 3 when it has no such thing.
-// Only what differs, and what cannot be guessed from a command's usage, stands here.
+// commandExceptions lists, by command, the exceptions to the conventions of the CLI, and the
+// arguments that the test cannot derive from a usage line. The conventions are that every command
+// has --json, and exits with 2 for a wrong flag or argument. A command with --endpoint exits with 5
+// if the server is unreachable, with 6 if access is denied, and with 3 if something is not found.
 var commandExceptions = map[string]struct {
-	add  []string // arguments and flags that it needs besides those of its usage line
-	json string   // why it has no --json
+	add  []string // required arguments and flags that the usage line lacks
+	json string   // the reason why the command has no --json
 
-	ends map[int]int // with another code than these, because of
+	// ends maps a conventional exit code to the code that the command uses instead, and why gives the
+	// reason.
+	ends map[int]int
 	why  string
 }{
 	"serve":         {json: "it is the server: --log-format json"},
@@ -43,7 +46,8 @@ var commandExceptions = map[string]struct {
 	"replicate skip": {add: []string{"--all"}},
 }
 
-// sampleArgs are arguments by their names in usage lines; others are x.
+// sampleArgs returns valid arguments for the placeholders in usage lines. The test uses "x" for all
+// other placeholders.
 func sampleArgs(t *testing.T) map[string]string {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, []byte("{}"), 0o600))
@@ -69,7 +73,8 @@ func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 	}
 	nobody := httptest.NewServer(nil)
 	nobody.Close()
-	t.Setenv("MINIKV_ENDPOINT", nobody.URL) // a command that misses a usage error must not find a real store
+	// A command that fails to detect a usage error must not connect to a real store.
+	t.Setenv("MINIKV_ENDPOINT", nobody.URL)
 	servers := map[int]string{ExitUnavailable: nobody.URL, ExitDenied: answer(403, "AccessDenied"), ExitNotFound: answer(404, "NotFound")}
 	samples := sampleArgs(t)
 	for path, c := range leafCommands(newRoot(&env{})) {
@@ -109,7 +114,8 @@ func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 	}
 }
 
-// TestHelpFitsTerminalWidth: help is read in terminals that nobody has made wider.
+// TestHelpFitsTerminalWidth checks that no line of any command's help is wider than a default
+// terminal.
 func TestHelpFitsTerminalWidth(t *testing.T) {
 	for path := range leafCommands(newRoot(&env{})) {
 		code, text := runCommand(append(strings.Fields(path), "--help")...)
@@ -122,11 +128,12 @@ func TestHelpFitsTerminalWidth(t *testing.T) {
 	}
 }
 
-// leafCommands are the commands that do something, by their names.
+// leafCommands returns the commands below c that have no subcommands, keyed by their path, such as
+// "user add".
 func leafCommands(c *cobra.Command) map[string]*cobra.Command {
 	all := map[string]*cobra.Command{}
 	for _, sub := range c.Commands() {
-		if sub.Name() == "completion" || sub.Name() == "help" { // cobra's own
+		if sub.Name() == "completion" || sub.Name() == "help" { // cobra's built-in commands
 			continue
 		}
 		if !sub.HasSubCommands() {
@@ -140,7 +147,8 @@ func leafCommands(c *cobra.Command) map[string]*cobra.Command {
 	return all
 }
 
-// runCommand gives the exit code, and what a command has said.
+// runCommand runs a command line, and returns the exit code and the combined output, including the
+// error message.
 func runCommand(args ...string) (int, string) {
 	var out bytes.Buffer
 	e := &env{in: strings.NewReader(""), out: &out, err: &out}

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Every command and flag that the docs name exists.
+// TestDocumentedCommandsAndFlagsExist checks every `minikv ...` code span in the docs and the
+// README against the tree of commands.
 func TestDocumentedCommandsAndFlagsExist(t *testing.T) {
 	root := newRoot(&env{})
 	pages, err := filepath.Glob("../../../docs/*.md")

@@ -119,7 +119,8 @@ func printCAS(e *env, r doctor.Report) error {
 	for _, v := range r.Violations {
 		fmt.Fprintln(e.out, v)
 	}
-	if r.Generations == 0 { // nothing to count: the error says it all
+	// No generation finished, so there are no totals to print. The caller reports the error.
+	if r.Generations == 0 {
 		return nil
 	}
 	_, err := fmt.Fprintf(e.out, "%d generations of %d writers in %.1f s: %d writes succeeded, %d were refused, %d without an answer; %d violations\n",
@@ -127,5 +128,5 @@ func printCAS(e *env, r doctor.Report) error {
 	return err
 }
 
-// doctorUnavailable says that the doctor could not look.
+// doctorUnavailable reports whether err means that minikv doctor could not complete its check.
 func doctorUnavailable(err error) bool { return errors.Is(err, doctor.ErrUnavailable) }

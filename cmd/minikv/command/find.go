@@ -79,7 +79,8 @@ func sizeFlag(name, text string) (uint64, error) {
 	return uint64(n), nil
 }
 
-// timeFlag reads a date (UTC), a time or an age. "" is the zero time.
+// timeFlag parses the value of a flag as an RFC 3339 time, a date in UTC, or an age such as 7d. It
+// returns the zero time for an empty value.
 func timeFlag(name, text string) (time.Time, error) {
 	for _, layout := range []string{time.RFC3339, time.DateOnly} {
 		if t, err := time.Parse(layout, text); err == nil || text == "" {
@@ -93,7 +94,8 @@ func timeFlag(name, text string) (time.Time, error) {
 	return time.Now().Add(-age), nil
 }
 
-// runFind does all steps of a search. In the order of keys, it prints each step at once.
+// runFind requests all pages of a search. If the results are sorted by key, it prints each page as
+// it arrives. In any other order, it keeps the top results and prints them at the end.
 func runFind(ctx context.Context, e *env, cl *client.Client, q bulk.FindRequest, limit int) error {
 	var best []bulk.FoundObject
 	var count, size uint64

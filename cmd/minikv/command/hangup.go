@@ -8,17 +8,18 @@ import (
 	"time"
 )
 
-// hangupGrace is how long a terminal that hangs up may still seem to be there.
+// hangupGrace is how long to wait after SIGHUP before checking for the terminal, because a terminal
+// that is hanging up may briefly still appear to exist.
 const hangupGrace = 100 * time.Millisecond
 
-// handleSIGHUP makes of SIGHUP what a server needs: a wish to read its settings again. Only when
-// the terminal that it was started in has gone, and the signal was not ignored at the start
-// (nohup), does it end the context.
+// handleSIGHUP returns a channel that receives a value when SIGHUP requests a reload of the
+// settings. SIGHUP cancels the returned context instead if the terminal in which the server was
+// started has been closed, unless the signal was ignored at startup (nohup).
 func handleSIGHUP(ctx context.Context) (context.Context, <-chan struct{}) {
 	keepRunning := signal.Ignored(syscall.SIGHUP) || !hasTerminal()
 	signals, reloads := make(chan os.Signal, 1), make(chan struct{}, 1)
 	signal.Notify(signals, syscall.SIGHUP)
-	signal.Ignore(syscall.SIGPIPE) // who read the log may be gone as well
+	signal.Ignore(syscall.SIGPIPE) // the reader of the log may have exited too
 	ctx, end := context.WithCancel(ctx)
 	go func() {
 		defer end()
@@ -36,14 +37,14 @@ func handleSIGHUP(ctx context.Context) (context.Context, <-chan struct{}) {
 			}
 			select {
 			case reloads <- struct{}{}:
-			default: // one is due
+			default: // a reload is already pending
 			}
 		}
 	}()
 	return ctx, reloads
 }
 
-// hasTerminal says whether this process has a controlling terminal.
+// hasTerminal reports whether this process has a controlling terminal.
 func hasTerminal() bool {
 	f, err := os.Open("/dev/tty")
 	if err != nil {

@@ -23,7 +23,8 @@ import (
 	"minikv/internal/node"
 )
 
-// healthTimeout is shorter than what containers and probes usually wait.
+// healthTimeout limits the health request. It is shorter than the usual timeouts of container
+// health checks.
 const healthTimeout = 5 * time.Second
 
 func newHealthcheck(e *env) *cobra.Command {
@@ -51,7 +52,9 @@ func newHealthcheck(e *env) *cobra.Command {
 			flags = first
 		}
 		cfg, err := config.Load(flags, os.Environ())
-		if cfg == nil { // one that is only not valid as a whole may have been changed since the node started
+		// Ignore an error that comes with a configuration. It only means that validation failed, and the
+		// settings may have been edited since the node started.
+		if cfg == nil {
 			return usageError{err}
 		}
 		status, err := probeHealth(cmd.Context(), cfg, path)
@@ -67,14 +70,15 @@ func newHealthcheck(e *env) *cobra.Command {
 	return c
 }
 
+// anyChangedExcept reports whether the command line sets any flag other than those named in but.
 func anyChangedExcept(flags *pflag.FlagSet, but ...string) (any bool) {
 	flags.Visit(func(f *pflag.Flag) { any = any || !slices.Contains(but, f.Name) })
 	return any
 }
 
-// servingFlags are the flags of a process that is `minikv serve`, as /proc tells it;
-// nil: it is another. The first process of a container is, and who asks for its health
-// does not know its flags.
+// servingFlags parses a /proc/PID/cmdline file and returns the flags of that process if it is
+// minikv serve, or nil otherwise. In a container, the server is the first process, and the health
+// check does not otherwise know the flags that it was started with.
 func servingFlags(cmdline string) *pflag.FlagSet {
 	text, err := os.ReadFile(cmdline)
 	self, selfErr := os.Executable()
@@ -96,7 +100,8 @@ func servingFlags(cmdline string) *pflag.FlagSet {
 	return flags
 }
 
-// probeHealth gives the status in a word, or an error that says why there is none.
+// probeHealth requests a health endpoint of the local node and returns the one-word status. It
+// returns an error if the node is unreachable or does not respond with 200.
 func probeHealth(ctx context.Context, cfg *config.Config, path string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
@@ -108,7 +113,8 @@ func probeHealth(ctx context.Context, cfg *config.Config, path string) (string, 
 	if err != nil {
 		return "", usageError{err}
 	}
-	// The certificate has the name by which others call this machine. Nothing secret is sent.
+	// Skip certificate verification, because the certificate is for the host names that other machines
+	// use. The request contains no secrets.
 	t := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: t}).Do(req)
 	if errors.Is(err, syscall.ECONNREFUSED) {

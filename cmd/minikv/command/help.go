@@ -10,18 +10,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// helpWidth is that of a terminal which nobody has made wider.
+// helpWidth is the width of the help text in columns, the default width of a terminal.
 const helpWidth = 80
 
-// setWrappedHelp sets the help function of root and all its subcommands. The help is wrapped to the
-// width of a terminal, except for lines that start with a space.
+// setWrappedHelp sets the help function of root and all its subcommands. The help is wrapped to
+// helpWidth, except for indented lines such as examples.
 func setWrappedHelp(root *cobra.Command) {
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
-		fmt.Fprint(c.OutOrStdout(), wrapDescriptions(wrapParagraphs(cmp.Or(c.Long, c.Short))+"\n\n"+usageText(c))) // nothing can be done about an error
+		fmt.Fprint(c.OutOrStdout(), wrapDescriptions(wrapParagraphs(cmp.Or(c.Long, c.Short))+"\n\n"+usageText(c))) // a write error cannot be reported
 	})
 }
 
-// wrapParagraphs puts the words of each paragraph into lines.
+// wrapParagraphs reflows each paragraph of text to helpWidth. Empty and indented lines are kept as
+// they are.
 func wrapParagraphs(text string) string {
 	var out []string
 	paragraph := false
@@ -42,10 +43,12 @@ func wrapParagraphs(text string) string {
 	return strings.Join(out, "\n")
 }
 
-// descriptionLine is a flag or a command with its description.
+// descriptionLine matches an indented line of the help that has a flag or a command, two or more
+// spaces, and a description.
 var descriptionLine = regexp.MustCompile(`^( +\S.*? {2,})(\S.*)$`)
 
-// wrapDescriptions goes on with descriptions that are too long below their begin.
+// wrapDescriptions wraps the descriptions of flags and commands that exceed helpWidth, with a
+// hanging indent at the column where the description begins.
 func wrapDescriptions(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {

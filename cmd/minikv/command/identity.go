@@ -14,17 +14,19 @@ import (
 	"minikv/gateway/identity"
 )
 
-// parentCommand is a command that only has others.
+// parentCommand returns a command that only groups subcommands. Run on its own, it prints its help.
 func parentCommand(use, short, long string, children ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(children...)
 	return c
 }
 
-// request is one of a verb of IAM, as its JSON has it.
+// request holds the parameters of an IAM, STS or other admin action, which are sent as a JSON
+// object.
 type request map[string]any
 
-// callIAM has the server do a verb; see gateway/identity.
+// callIAM calls an IAM action through the REST API and returns the decoded response. Package
+// gateway/identity defines the actions.
 func callIAM[A any](ctx context.Context, cl *client.Client, verb string, q request) (A, error) {
 	var a A
 	text, err := json.Marshal(q)
@@ -34,8 +36,9 @@ func callIAM[A any](ctx context.Context, cl *client.Client, verb string, q reque
 	return a, err
 }
 
-// createIdentity makes a user, group or role with managed policies and what more gives it, or
-// leaves nothing: a second try would find the first one in its way.
+// createIdentity creates a user, group or role, as noun says, attaches the managed policies, and
+// calls finish if it is not nil. If one of the later steps fails, it deletes the new identity, so
+// that a retry does not fail because the name is taken.
 func createIdentity(ctx context.Context, cl *client.Client, noun string, q request, policies []string, finish func() error) error {
 	name := noun + "Name"
 	if _, err := callIAM[noResult](ctx, cl, "Create"+noun, q); err != nil {
@@ -56,12 +59,13 @@ func createIdentity(ctx context.Context, cl *client.Client, noun string, q reque
 	return err
 }
 
-// noResult is the answer of verbs that give none.
+// noResult is the response type of actions that return no data.
 type noResult struct{}
 
 func printNothing(noResult) error { return nil }
 
-// listIAM reads all pages of a list.
+// listIAM calls a paginated IAM action until its last page, and returns all elements of the
+// response field named list.
 func listIAM[T any](ctx context.Context, cl *client.Client, verb, list string, q request) ([]T, error) {
 	all := []T{}
 	for {
@@ -75,7 +79,7 @@ func listIAM[T any](ctx context.Context, cl *client.Client, verb, list string, q
 			return nil, fmt.Errorf("%s: cannot parse the response: %w", verb, err)
 		}
 		all = append(all, some...)
-		_ = json.Unmarshal(a["IsTruncated"], &page.IsTruncated) // absent: the last page
+		_ = json.Unmarshal(a["IsTruncated"], &page.IsTruncated) // absent on the last page
 		_ = json.Unmarshal(a["Marker"], &page.Marker)
 		if !page.IsTruncated {
 			return all, nil
@@ -84,7 +88,7 @@ func listIAM[T any](ctx context.Context, cl *client.Client, verb, list string, q
 	}
 }
 
-// optionalArg takes at most one argument.
+// optionalArg accepts at most one argument. kind names the argument in the error message.
 func optionalArg(kind string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
@@ -101,7 +105,7 @@ func firstOf(args []string) string {
 	return args[0]
 }
 
-// showKey prints a new key with its secret, which is shown only now.
+// showKey prints a new access key and its secret, which cannot be retrieved later.
 func showKey(e *env, k *identity.AccessKey) error {
 	_, err := fmt.Fprintf(e.out, "access key  %s\nsecret key  %s\n", k.AccessKeyId, k.SecretAccessKey)
 	if err == nil {
@@ -110,7 +114,8 @@ func showKey(e *env, k *identity.AccessKey) error {
 	return err
 }
 
-// policyFile reads a policy from a file (-: standard input), and warns of its mistakes.
+// policyFile reads a policy from a file, or from standard input if name is "-", and prints warnings
+// about mistakes in the policy.
 func policyFile(e *env, name string) (string, error) {
 	content, err := readPolicy(e.in, name)
 	text := strings.TrimPrefix(string(content), "\ufeff")

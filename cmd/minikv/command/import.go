@@ -140,9 +140,10 @@ func newExport(e *env) *cobra.Command {
 	return c
 }
 
-// parallelMax bounds connections.
+// parallelMax is the largest value of --parallel, which limits the number of connections.
 const parallelMax = 1000
 
+// addTransfer registers the flags that minikv import and minikv export share, and their validation.
 func addTransfer(c *cobra.Command, o *transfer.Options, names *[]string, other *otherStore) {
 	f := c.Flags()
 	f.StringArrayVar(names, "bucket", nil, "bucket to copy, or NAME=NEWNAME to rename it in the target; may be repeated (default: all buckets)")
@@ -170,7 +171,8 @@ func addTransfer(c *cobra.Command, o *transfer.Options, names *[]string, other *
 	}
 }
 
-// parseBucketPairs reads NAME and NAME=OTHER.
+// parseBucketPairs parses the values of --bucket. Each is NAME, or NAME=OTHER to rename the bucket
+// in the target.
 func parseBucketPairs(names []string) (all []transfer.Pair, err error) {
 	for _, n := range names {
 		from, to, other := strings.Cut(n, "=")
@@ -185,10 +187,11 @@ func parseBucketPairs(names []string) (all []transfer.Pair, err error) {
 	return all, nil
 }
 
-// differsError is how a transfer ends whose sides are not equal.
+// differsError reports that source and target are not equal at the end of an import or export.
 type differsError struct {
+	// number of keys that differ
 	keys int64
-	lost []string // properties, unless their loss is accepted
+	lost []string // lost properties that --accept-loss does not name
 }
 
 func (e differsError) Error() string {
@@ -205,7 +208,8 @@ func (e differsError) Error() string {
 	return strings.Join(parts, "; ")
 }
 
-// differences returns the error for a report; nil if both sides are equal.
+// differences returns a differsError for a transfer's report, or nil if source and target are
+// equal.
 func differences(report *transfer.Report) error {
 	if report.Equal {
 		return nil
@@ -222,12 +226,13 @@ func differences(report *transfer.Report) error {
 	return differ
 }
 
-// signalDebounce is the time in which repeated signals count as one: timeout(1) and wrappers such
-// as sudo signal both the process and its group.
+// signalDebounce is the period in which repeated signals count as one, because timeout(1) and
+// wrappers such as sudo signal both the process and its process group.
 const signalDebounce = 50 * time.Millisecond
 
-// exitOnSecondSignal ends the process during the final pass of --follow. The default action of the
-// signal would not: a shell starts background jobs with SIGINT ignored.
+// exitOnSecondSignal makes a second SIGINT or SIGTERM exit the process during the final pass of
+// --follow. The signal's default action is not enough, because a shell starts background jobs with
+// SIGINT ignored.
 func exitOnSecondSignal(e *env) (stop func()) {
 	signals, done := make(chan os.Signal, 2), make(chan struct{})
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

@@ -15,8 +15,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// restoreListTimeout bounds the wait for the restore jobs. They need a leader, and the others do
-// not.
+// restoreListTimeout limits the wait for the list of restore jobs. That list needs a leader, while
+// the other jobs can be listed without one.
 const restoreListTimeout = 5 * time.Second
 
 // jobList is the output of minikv job list.
@@ -52,7 +52,8 @@ func newJobList(e *env) *cobra.Command {
 	return c
 }
 
-// readRestoreJobs returns the restore jobs with these IDs, or all, newest first.
+// readRestoreJobs returns the restore jobs with the given IDs, or all of them if ids is empty,
+// newest first.
 func readRestoreJobs(ctx context.Context, cl *client.Client, ids ...string) ([]ops.RestoreJob, error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreListTimeout)
 	defer cancel()
@@ -64,7 +65,7 @@ func readRestoreJobs(ctx context.Context, cl *client.Client, ids ...string) ([]o
 	return a.Jobs, nil
 }
 
-// rows merges both kinds of jobs, newest first.
+// rows merges the background jobs and the restore jobs into table rows, newest first.
 func (l jobList) rows() [][]string {
 	var rows [][]string
 	for jobs, restores := l.Jobs, l.Restores; len(jobs)+len(restores) > 0; {
@@ -82,8 +83,8 @@ func (l jobList) rows() [][]string {
 	return rows
 }
 
-// explainRestoreID names the right commands if err says that a job was not found, and id is that of
-// a restore job.
+// explainRestoreID returns err. If err means that a background job was not found and id belongs to
+// a restore job, it first rewrites the message to name the commands for restore jobs.
 func explainRestoreID(ctx context.Context, cl *client.Client, id string, err error) error {
 	answer, fromServer := errors.AsType[*client.Error](err)
 	if !fromServer || exitCode(err) != ExitNotFound {

@@ -59,7 +59,8 @@ func newJobStart(e *env) *cobra.Command {
 		Example: "  minikv job start verify --deep --limit 100MiB\n  minikv job start compact --wait",
 		Args:    noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	// add adds a subcommand. request returns the operation's request once the flags are parsed.
+	// add registers a subcommand that starts op as a job. request builds the operation's request after
+	// the flags are parsed.
 	add := func(use, short string, op ops.Spec, request func(args []string) (any, error)) *cobra.Command {
 		c := &cobra.Command{Use: use, Short: short, Args: noArgs, Long: short + ", in the background. Prints the job's ID."}
 		wait := c.Flags().Bool("wait", false, "wait for the job and show it, as minikv job wait does")
@@ -173,7 +174,7 @@ func (e *env) awaitJob(ctx context.Context, cl *client.Client, id string) error 
 	}
 }
 
-// jobOutcome is the error of a job that has ended without success.
+// jobOutcome returns an error if a job has not finished or has found problems, and nil otherwise.
 func jobOutcome(j *ops.JobInfo) error {
 	switch {
 	case j.State != ops.JobFinished:
@@ -218,7 +219,7 @@ func (e *env) printJob(j *ops.JobInfo) error {
 	return err
 }
 
-// jobSummary describes a job's latest totals.
+// jobSummary formats the latest progress totals of a job as one line.
 func jobSummary(j *ops.JobInfo) string {
 	switch j.Operation {
 	case ops.Verify.Name:

@@ -32,7 +32,8 @@ func newKeys(e *env) *cobra.Command {
 		newKeyChange(e, "disable", "Disable an access key", "UpdateAccessKey", "Inactive"), newKeyChange(e, "enable", "Enable a disabled access key", "UpdateAccessKey", "Active"))
 }
 
-// keyStatusText is the status of a key in the words of the commands that change it.
+// keyStatusText returns the status of an access key as "active", "disabled" or "ended" (expired).
+// It writes IAM's "Inactive" as "disabled" to match minikv key disable.
 func keyStatusText(k *identity.AccessKey) string {
 	switch {
 	case k.Status == "Inactive":
@@ -72,7 +73,8 @@ func newKeyAdd(e *env) *cobra.Command {
 	return c
 }
 
-// newKeyChange is a command on one key, whosever it is.
+// newKeyChange returns a command that calls the IAM action verb on one access key. The command
+// looks up the user of the key first, so the user need not be named.
 func newKeyChange(e *env, use, short, verb, status string) *cobra.Command {
 	c := &cobra.Command{Use: use + " KEY", Short: short, Args: oneArg("access key")}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {

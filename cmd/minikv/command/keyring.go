@@ -61,7 +61,8 @@ func newKeyring(e *env) *cobra.Command {
 			"that are stored in the metadata. These commands require root credentials.", status, rotate, unlock)
 }
 
-// formerSecretMax is more than any secret or ring.key has.
+// formerSecretMax limits the bytes read by minikv keyring unlock. It exceeds the size of any
+// cluster secret or ring.key file.
 const formerSecretMax = 4096
 
 func formerSecret(e *env, name string) (string, error) {

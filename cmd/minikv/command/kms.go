@@ -9,7 +9,7 @@ import (
 	"minikv/gateway/identity"
 )
 
-// newKMS manages the keys that clients name for SSE-KMS.
+// newKMS returns the minikv kms command, which manages the keys that clients name for SSE-KMS.
 func newKMS(e *env) *cobra.Command {
 	type answer struct{ KeyMetadata identity.MasterKey }
 	show := func(all ...identity.MasterKey) error {

@@ -54,7 +54,8 @@ func newMetrics(e *env) *cobra.Command {
 	return c
 }
 
-// historyRows leaves out the time before the first sample.
+// historyRows formats the metrics history as table rows. It omits the empty rows before the first
+// sample.
 func historyRows(a *ops.HistoryAnswer) (rows [][]string) {
 	number := func(format string) func(float64) string {
 		return func(v float64) string { return fmt.Sprintf(format, v) }

@@ -10,8 +10,8 @@ import (
 	minioenv "minikv/cmd/minikv/minio/env"
 )
 
-// installedAsMinIO reports whether this binary is also the `minio` beside it, as in the image that
-// takes MinIO's place.
+// installedAsMinIO reports whether the file named minio in this executable's directory is the
+// executable itself, as in the container image that replaces MinIO's.
 func installedAsMinIO() bool {
 	self, err := os.Executable()
 	if err != nil {
@@ -22,12 +22,12 @@ func installedAsMinIO() bool {
 	return err == nil && linkErr == nil && os.SameFile(own, link)
 }
 
-// minioKeys returns root's credentials for a server on this machine that was started as `minio`.
-// They are empty if the environment does not point to such a server.
+// minioKeys returns the root credentials of a local server that was started as minio. They are
+// empty if the environment does not point to such a server.
 func minioKeys(cfg client.Config) keyPair {
 	vars, err := minioenv.Read(os.Environ())
 	if err != nil {
-		return keyPair{} // the server reports it
+		return keyPair{} // the server reports this error when it starts
 	}
 	user, password, err := vars.Credentials()
 	installed := installedAsMinIO()
@@ -38,7 +38,8 @@ func minioKeys(cfg client.Config) keyPair {
 	case user.Value == "":
 		keys = keyPair{access: minioenv.DefaultUser, secret: minioenv.DefaultPassword, source: "MinIO's defaults"}
 	}
-	// The variables may be meant for another server than this one, which runs with --dev.
+	// If the local server runs with --dev and needs no credentials, do not use MinIO's variables,
+	// which may be meant for another server.
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if cl, err := client.New(cfg); err == nil && !installed && cl.Open(ctx) {
@@ -47,14 +48,15 @@ func minioKeys(cfg client.Config) keyPair {
 	return keys
 }
 
-// minioCertificate returns the file of the certificate that a server on this machine presents if it
-// was started as `minio`, or "".
+// minioCertificate returns the path of the TLS certificate of a local server that was started as
+// minio, or "" if there is none.
 func minioCertificate() string {
 	vars, err := minioenv.Read(os.Environ())
 	if err != nil || !installedAsMinIO() {
 		return ""
 	}
-	if dir, _ := vars.Certificates(""); dir != "" { // the server reports an error
+	// An error is ignored here, because the server reports it when it starts.
+	if dir, _ := vars.Certificates(""); dir != "" {
 		return filepath.Join(dir, minioenv.CertFile)
 	}
 	return ""

@@ -12,15 +12,17 @@ import (
 	"minikv/internal/ops"
 )
 
-// missingHelp ends the help of the commands that ask all nodes.
+// missingHelp is the last paragraph of the help of commands that query all nodes.
 const missingHelp = "A node that does not answer is named on standard error, and the command exits with 8."
 
-// incompleteError says that a result is incomplete, or reports problems.
+// incompleteError reports that a command's result is incomplete or contains problems. It causes the
+// exit code ExitDegraded.
 type incompleteError string
 
 func (e incompleteError) Error() string { return string(e) }
 
-// missingNodesError returns the error for an answer that lacks some nodes, or nil.
+// missingNodesError returns an incompleteError that names the nodes that did not respond, or nil if
+// missing is empty.
 func missingNodesError(missing []ops.MissingNode) error {
 	if len(missing) == 0 {
 		return nil
@@ -36,7 +38,8 @@ func missingText(missing []ops.MissingNode) string {
 	return strings.Join(parts, "; ")
 }
 
-// runClient makes a command of a function that needs a client.
+// runClient adds the connection flags to c, and makes c call run with a REST API client. Unlike
+// runCall, it leaves all output to run.
 func runClient(e *env, c *cobra.Command, run func(ctx context.Context, cl *client.Client, args []string) error) {
 	var conn connection
 	conn.add(c, e)
@@ -49,10 +52,11 @@ func runClient(e *env, c *cobra.Command, run func(ctx context.Context, cl *clien
 	}
 }
 
-// streamState reports the nodes and the losses of a live stream on standard error.
+// streamState tracks the gaps in the live stream of minikv log, trace or top: nodes that do not
+// respond and lines that were dropped.
 type streamState struct {
 	e       *env
-	missing []ops.MissingNode // at present
+	missing []ops.MissingNode // nodes that are currently missing
 	missed  []string          // names of the nodes that were missing at any time
 	dropped uint64
 }
@@ -66,6 +70,8 @@ func (s *streamState) setMissing(missing []ops.MissingNode) {
 	}
 }
 
+// report records a change of the watched nodes or a count of dropped lines, and prints it to
+// standard error. Either argument may be nil.
 func (s *streamState) report(nodes *ops.StreamNodes, dropped *ops.StreamDropped) {
 	if nodes != nil {
 		s.setMissing(nodes.Missing)
@@ -81,7 +87,8 @@ func (s *streamState) report(nodes *ops.StreamNodes, dropped *ops.StreamDropped)
 	}
 }
 
-// end returns the result of the command. Ctrl-C is the normal end of a stream.
+// end returns the command's error after the stream has ended with err. Ctrl-C is the normal end of
+// a stream and is not an error. If the stream had gaps, end returns an incompleteError.
 func (s *streamState) end(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() == nil {
 		return err
@@ -104,7 +111,7 @@ func (s *streamState) end(ctx context.Context, err error) error {
 	return incompleteError("the result is incomplete: " + strings.Join(gaps, "; "))
 }
 
-// millisText shows a duration with about three digits.
+// millisText formats a duration in milliseconds with about three significant digits.
 func millisText(ms float64) string {
 	switch {
 	case ms < 10:

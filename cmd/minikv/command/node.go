@@ -53,7 +53,7 @@ func newNode(e *env) *cobra.Command {
 	return c
 }
 
-// newNodeWeight changes shares.
+// newNodeWeight returns the minikv node set-weight command.
 func newNodeWeight(e *env) *cobra.Command {
 	var weight *uint64
 	c := nodeCommand(e, "set-weight NODE WEIGHT", "Change a node's share of the shards",
@@ -91,6 +91,8 @@ var nodeExamples = map[string]string{
 	"set-weight": "  minikv node set-weight n4 8TiB\n  minikv node set-weight n4 auto",
 }
 
+// nodeCommand returns a subcommand of minikv node that calls do and prints the resulting list of
+// nodes. The usage line use determines its argument and its extra flags.
 func nodeCommand(e *env, use, short, long string, do func(context.Context, *client.Client, *ops.NodeRequest) (*ops.NodeListAnswer, error)) *cobra.Command {
 	var conn connection
 	var r ops.NodeRequest
@@ -163,7 +165,8 @@ func printNodes(e *env, a *ops.NodeListAnswer) error {
 	return nil
 }
 
-// weightText is a volume's share, and what it was set to.
+// weightText formats a volume's share of the shards as a percentage, followed by its weight if one
+// was set explicitly.
 func weightText(v *ops.NodeVolume) string {
 	share := fmt.Sprintf("%.1f%%", 100*v.Weight)
 	if v.WeightSet == nil {
@@ -175,8 +178,8 @@ func weightText(v *ops.NodeVolume) string {
 	return share + " (" + number(*v.WeightSet) + ")"
 }
 
-// runCall makes a command of one call to a running cluster, and shows its answer: as JSON if
-// asked, otherwise by show.
+// runCall adds the connection flags to c, and makes c call do with a REST API client. The command
+// prints the result as JSON if --json is set, and with show otherwise.
 func runCall[A any](e *env, c *cobra.Command, do func(ctx context.Context, cl *client.Client, args []string) (A, error), show func(A) error) {
 	var conn connection
 	conn.add(c, e)

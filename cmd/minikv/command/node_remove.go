@@ -11,8 +11,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// removeNode forgets a node in all of its roles: its volumes, and its coordinator. They are two
-// operations, so that it works with older servers.
+// removeNode returns the function behind minikv node remove, which removes first the node's volumes
+// and then its coordinator. It uses two separate operations, so that it also works with servers of
+// older releases.
 func removeNode(e *env) func(context.Context, *client.Client, *ops.NodeRequest) (*ops.NodeListAnswer, error) {
 	return func(ctx context.Context, cl *client.Client, r *ops.NodeRequest) (*ops.NodeListAnswer, error) {
 		a, err := ops.Call(ctx, cl, ops.NodeRemove, r, nil)
@@ -42,7 +43,8 @@ func removeNode(e *env) func(context.Context, *client.Client, *ops.NodeRequest) 
 	}
 }
 
-// coordinatorOf is the member of the Raft group on a node; nil: none, or a process alone.
+// coordinatorOf returns the member of the Raft group that runs on a node. It returns nil if there
+// is none, or if the members cannot be listed.
 func coordinatorOf(ctx context.Context, cl *client.Client, node string) *ops.RaftMember {
 	m, err := ops.Call(ctx, cl, ops.RaftList, &ops.None{}, nil)
 	if err != nil {
@@ -52,7 +54,8 @@ func coordinatorOf(ctx context.Context, cl *client.Client, node string) *ops.Raf
 	if n := nodeNamed(ctx, cl, node); n != nil {
 		address = n.Address
 	}
-	for _, r := range m.Members { // one that is down may be known by its address only
+	// A member that is down may be known only by its address.
+	for _, r := range m.Members {
 		if r.Node == node || address != "" && r.Address == address {
 			return &r
 		}
@@ -60,7 +63,8 @@ func coordinatorOf(ctx context.Context, cl *client.Client, node string) *ops.Raf
 	return nil
 }
 
-// nodeNamed is a node as the leader knows it; nil: it never heard of it, or forgot it.
+// nodeNamed returns the leader's record of the node with this name. It returns nil if the leader
+// does not know the node, or if the nodes cannot be listed.
 func nodeNamed(ctx context.Context, cl *client.Client, name string) *ops.StatusNode {
 	a, err := ops.Call(ctx, cl, ops.NodeList, &ops.None{}, nil)
 	if err != nil {

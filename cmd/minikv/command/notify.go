@@ -82,7 +82,7 @@ func newNotifyStatus(e *env) *cobra.Command {
 				(time.Duration(w.LagSeconds) * time.Second).String(), fmt.Sprint(w.Lost), fmt.Sprint(w.Skipped), orDash(printable(w.Error)),
 			})
 		}
-		var out strings.Builder // its writes do not fail
+		var out strings.Builder // writes to a Builder cannot fail
 		if targets == nil {
 			out.WriteString("no targets are defined; see the setting notify.targets\n")
 		} else {
@@ -166,7 +166,9 @@ func findNotifyWorker(ctx context.Context, cl *client.Client, bucket, target str
 	return notifyWorkerPrefix + id, nil
 }
 
-// usedTarget finds the ID of a worker's target, which no gateway may have any longer.
+// usedTarget returns the ID of the notification target that text names by ID, name or ARN. It
+// searches the bucket's workers instead of the gateways' targets, because a target that is still in
+// use may no longer be defined on any gateway.
 func (s *notifyStatus) usedTarget(text string) (string, error) {
 	var used, found []string
 	for _, w := range s.Workers {

@@ -83,7 +83,8 @@ func conditions(ifMatch, ifNoneMatch string) http.Header {
 	return h
 }
 
-// openInput opens a file, or standard input for "-"; size is -1 when it is not known.
+// openInput opens a file, or standard input for "-", and returns its size. The size is -1 if it is
+// unknown.
 func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, error) {
 	if name == "-" {
 		return cancelableReader(ctx, e.in), -1, nil
@@ -107,7 +108,8 @@ func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, 
 	return f, st.Size(), nil
 }
 
-// cancelableReader reads r as long as ctx lives, though a read of a terminal may never end.
+// cancelableReader returns a reader of r whose reads fail once ctx is done, even if a read of r
+// blocks forever, as it can on a terminal.
 func cancelableReader(ctx context.Context, r io.Reader) io.ReadCloser {
 	out, in := io.Pipe()
 	go func() {
@@ -170,7 +172,8 @@ func newGet(e *env) *cobra.Command {
 	return c
 }
 
-// isByteRange takes 0-99, 100- and -50. The server gives the whole object for 99-0.
+// isByteRange reports whether s is a byte range such as 0-99, 100- or -50. It rejects a reversed
+// range such as 99-0, for which the server would return the whole object.
 func isByteRange(s string) bool {
 	first, last, ok := strings.Cut(s, "-")
 	if !ok || first == "" && last == "" || strings.Trim(first+last, "0123456789") != "" {
@@ -181,7 +184,8 @@ func isByteRange(s string) bool {
 	return err != nil || err2 != nil || from <= to
 }
 
-// lastModified is the time of an object as listings have it.
+// lastModified returns the Last-Modified header in the time format of listings, or "" if the header
+// is invalid.
 func lastModified(h http.Header) string {
 	t, err := http.ParseTime(h.Get("Last-Modified"))
 	if err != nil {
@@ -190,7 +194,8 @@ func lastModified(h http.Header) string {
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// saveObject writes an object to standard output or, through a temporary file, to a name.
+// saveObject writes the body of obj to the file output, or to standard output for "-". A regular
+// file is written under a temporary name and renamed when it is complete.
 func saveObject(e *env, key, output string, obj *client.Object) (int64, error) {
 	if output != "-" {
 		e.interrupted = output + " is unchanged"
@@ -201,7 +206,7 @@ func saveObject(e *env, key, output string, obj *client.Object) (int64, error) {
 	if output == "-" {
 		return io.Copy(e.out, body)
 	}
-	if st, err := os.Stat(output); err == nil && !st.Mode().IsRegular() { // /dev/null, a pipe
+	if st, err := os.Stat(output); err == nil && !st.Mode().IsRegular() { // such as /dev/null or a pipe
 		f, err := os.OpenFile(output, os.O_WRONLY, 0)
 		if err != nil {
 			return 0, err
@@ -213,7 +218,7 @@ func saveObject(e *env, key, output string, obj *client.Object) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(f.Name()) // fails after the rename, as it should
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	n, err := io.Copy(f, body)
 	if err == nil && obj.Size >= 0 && n != obj.Size {
 		err = io.ErrUnexpectedEOF

@@ -91,7 +91,8 @@ func addOriginLosses(c *cobra.Command) *[]string {
 	return names
 }
 
-// checkLosses refuses values of --accept-loss that no loss has.
+// checkLosses returns a usage error if a value of --accept-loss is not the name of a property that
+// can be lost.
 func checkLosses(names []string) error {
 	known := append(transfer.Properties(), origin.LostChanges)
 	for _, name := range names {
@@ -102,13 +103,14 @@ func checkLosses(names []string) error {
 	return nil
 }
 
-// originLossError says that a bucket lacks properties of its origin.
+// originLossError reports that the objects copied from a bucket's origin lack properties, and that
+// --accept-loss does not name all of them.
 type originLossError string
 
 func (e originLossError) Error() string { return string(e) }
 
-// copyFromOrigin copies the objects that are still at an origin. If some of them fail, it returns
-// both the answer and an error.
+// copyFromOrigin has the server copy the objects that exist only at a bucket's origin. If some
+// objects fail, it returns both the totals and an error.
 func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket string) (*ops.OriginCopied, error) {
 	e.interrupted = "copied objects are kept; repeat the command to resume"
 	j := newJobPrinter(e)
@@ -137,7 +139,8 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 	return a, err
 }
 
-// reportOriginLosses prints the losses of a bucket, and returns an error unless all are accepted.
+// reportOriginLosses prints the properties that were not copied from a bucket's origin. It returns
+// an error unless each of these losses is accepted.
 func reportOriginLosses(e *env, bucket string, all []ops.OriginLoss, accepted []string) error {
 	var refused []string
 	for _, l := range all {

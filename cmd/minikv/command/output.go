@@ -13,7 +13,8 @@ import (
 	"minikv/cmd/minikv/progress"
 )
 
-// progress is the line of a long command: on standard error, if that is a terminal.
+// progress returns the progress line for a long-running command. The line is shown on standard
+// error if that is a terminal and --json is not set.
 func (e *env) progress() *progress.Line { return progress.On(e.err, e.json) }
 
 func printJSON(w io.Writer, v any) error {
@@ -22,7 +23,8 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// printable quotes a key that would confuse a terminal or a script that splits lines and tabs.
+// printable returns key, quoted if it begins with a quote or has unprintable characters, which
+// would confuse a terminal or a script that splits at newlines and tabs.
 func printable(key string) string {
 	if strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) }) || strings.HasPrefix(key, `"`) {
 		return strconv.Quote(key)
@@ -30,7 +32,7 @@ func printable(key string) string {
 	return key
 }
 
-// printTree prints nested values as lines "a.b.c: value", sorted.
+// printTree prints nested maps as lines of the form "a.b.c: value", sorted by name.
 func printTree(w io.Writer, path string, v any) error {
 	m, ok := v.(map[string]any)
 	if !ok {
@@ -45,7 +47,8 @@ func printTree(w io.Writer, path string, v any) error {
 	return nil
 }
 
-// scalar shows whole numbers without an exponent.
+// scalar converts a float64 that is a whole number to int64, so that it is printed without an
+// exponent.
 func scalar(v any) any {
 	if f, ok := v.(float64); ok && f == float64(int64(f)) {
 		return int64(f)

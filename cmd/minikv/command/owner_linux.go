@@ -10,9 +10,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// actAsOwner makes root, for the rest of the process, the user to whom all files of a folder
-// belong: the server that runs as that user could not read what root writes there. Where some
-// belong to root or another one, the server is taken to be root's.
+// actAsOwner permanently switches a process that runs as root to the user who owns all files in
+// dir, because a server that runs as that user could not read files that root creates there. If any
+// file belongs to root, or the files have different owners, it assumes that the server runs as root
+// and does nothing.
 func actAsOwner(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -50,9 +51,9 @@ func actAsOwner(dir string) error {
 	return nil
 }
 
-// giveToOwner gives root's files in a data directory or a coordinator's folder to the owner of that
-// folder, as whom the server runs. Other folders are left alone: a mistyped path must not give
-// anything away.
+// giveToOwner changes the owner of root's files in dir to the owner of dir, who is the user that
+// the server runs as. It acts only if the process runs as root and dir is a data directory or a
+// coordinator's directory, so that a mistyped path does not hand other files to that user.
 func giveToOwner(e *env, dir string) {
 	if os.Geteuid() != 0 || e.fs != nil || !exists(vfs.OS(), filepath.Join(dir, "minikv.json")) && !exists(vfs.OS(), filepath.Join(dir, "NODE")) {
 		return
@@ -63,7 +64,8 @@ func giveToOwner(e *env, dir string) {
 }
 
 func chownToOwner(dir string) error {
-	root, err := os.OpenRoot(dir) // the owner's symbolic links cannot lead out of it
+	// os.Root keeps the owner's symbolic links from leading out of dir.
+	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}

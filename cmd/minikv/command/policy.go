@@ -84,8 +84,8 @@ func newPolicyTest(e *env) *cobra.Command {
 	return c
 }
 
-// readPolicy reads a policy from a file or standard input, as an editor may have saved it: also in
-// UTF-16, or with empty lines at the start.
+// readPolicy reads a policy from a file, or from in if name is "-". It accepts what text editors
+// may write: a byte-order mark, UTF-16, and leading white space.
 func readPolicy(in io.Reader, name string) (text []byte, err error) {
 	if name == "-" {
 		text, err = io.ReadAll(io.LimitReader(in, 2*policy.BytesMax+4))
@@ -123,15 +123,15 @@ func policyRequest(simulation *facts.Simulation, action, on, as, ownerID string,
 	return r, nil
 }
 
-// warnOfPolicy prints the mistakes of a policy that do not keep it from being stored.
+// warnOfPolicy prints warnings about mistakes in a policy that do not prevent it from being stored.
 func warnOfPolicy(e *env, text string) {
 	for _, p := range identity.LintPolicy(text) {
 		fmt.Fprintln(e.err, "minikv: warning:", printable(p.Message))
 	}
 }
 
-// warnOfMissing names the condition keys that had no value in a simulated request. A real request
-// may have them, and get another answer.
+// warnOfMissing prints the condition keys that had no value in a simulated request. A real request
+// may have values for them, and so get a different decision.
 func warnOfMissing(e *env, action string, keys []string) {
 	for _, key := range keys {
 		if policy.Defines(action, policy.KeyName(key)) {
@@ -144,12 +144,12 @@ func warnOfMissing(e *env, action string, keys []string) {
 
 var accountID = regexp.MustCompile(`^[0-9]{12}$`)
 
-// decision is that of a policy test as JSON.
+// decision is the JSON output of minikv policy test.
 type decision struct {
 	Allowed bool   `json:"allowed"`
 	Why     string `json:"why"`
-	Sid     string `json:"sid,omitempty"` // of the statement that decides
-	// Missing are the condition keys that the policy asked for and that had no value.
+	Sid     string `json:"sid,omitempty"` // Sid of the deciding statement
+	// Missing lists the condition keys that the policy refers to and that had no value.
 	Missing []string `json:"missing,omitempty"`
 }
 

@@ -11,7 +11,8 @@ import (
 	"minikv/gateway/identity"
 )
 
-// policyCommands manage the policies that users, groups and roles can share.
+// policyCommands returns the subcommands of minikv policy for managed policies, which users, groups
+// and roles can share.
 func policyCommands(e *env) []*cobra.Command {
 	add := &cobra.Command{
 		Use: "add NAME FILE", Short: "Create a managed policy, or update it with a new version", Args: twoArgs("a name and a file (-: standard input)"),

@@ -121,7 +121,7 @@ func newPoolRemove(e *env) *cobra.Command {
 	return c
 }
 
-// poolRun makes a command of what asks for pools, and shows them.
+// poolRun makes c call do, and print the warnings and the list of pools in the response.
 func poolRun(e *env, c *cobra.Command, do func(ctx context.Context, cl *client.Client, args []string) (*ops.PoolListAnswer, error)) {
 	runCall(e, c, do, func(a *ops.PoolListAnswer) error {
 		for _, w := range a.Warnings {
@@ -155,7 +155,7 @@ func printPools(e *env, a *ops.PoolListAnswer) error {
 		err = table(e.out, "CODE GROUPS BLOBS DATA DEGRADED MOVING KEPT", coded)
 	}
 	for _, p := range a.Pools {
-		if p.Code == "" { // from an older server
+		if p.Code == "" { // servers of older releases do not report a code
 			continue
 		}
 		fmt.Fprintf(e.out, "\n%s%s: %.3g raw bytes for each byte of data; about %s of usable space is left\n",

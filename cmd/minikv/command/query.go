@@ -14,7 +14,7 @@ import (
 	"minikv/cmd/minikv/client"
 )
 
-// item is an object in a range.
+// item is one object or version in the response to GET /range.
 type item struct {
 	Key         string  `json:"key"`
 	Size        int64   `json:"size"`
@@ -89,7 +89,8 @@ func newRange(e *env) *cobra.Command {
 	return c
 }
 
-// forEachItem visits the items of all pages, at most limit; 0 is all.
+// forEachItem calls visit for the items on all pages of the range query q. It stops after limit
+// items, unless limit is 0.
 func forEachItem(ctx context.Context, cl *client.Client, q url.Values, limit int, visit func(*item) error) error {
 	for seen := 0; ; {
 		n := 1000
@@ -117,7 +118,8 @@ func forEachItem(ctx context.Context, cl *client.Client, q url.Values, limit int
 	}
 }
 
-// state is what a version is to its key.
+// state returns "deleted" for a delete marker, "latest" for the current version of a key, and "old"
+// for a noncurrent version.
 func (it *item) state() string {
 	switch {
 	case it.Deleted:
@@ -157,7 +159,7 @@ func printItem(e *env, it *item, values bool) error {
 	return err
 }
 
-// batchBytesMax is the server's bound.
+// batchBytesMax is the server's limit on the body of a batch request.
 const batchBytesMax = 32 << 20
 
 type batchResult struct {
@@ -165,7 +167,7 @@ type batchResult struct {
 	Key   string `json:"key"`
 	Found *bool  `json:"found,omitempty"`
 
-	// of a put, and of a get that found something
+	// The remaining fields are set for a put, and for a get that found its key.
 	Size        *int64  `json:"size,omitempty"`
 	ETag        string  `json:"etag,omitempty"`
 	Modified    string  `json:"modified,omitempty"`

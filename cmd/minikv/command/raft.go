@@ -24,7 +24,7 @@ func newRaft(e *env) *cobra.Command {
 	return c
 }
 
-// oneArg checks that there is one argument, which usage names.
+// oneArg accepts exactly one non-empty argument. name describes the argument in the error message.
 func oneArg(name string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
@@ -103,7 +103,8 @@ func newRaftAdd(e *env) *cobra.Command {
 	return c
 }
 
-// awaitVote asks until the member at an address votes.
+// awaitVote polls the members of the Raft group until the member at addr is a voter, or until the
+// timeout most has passed.
 func awaitVote(ctx context.Context, cl *client.Client, addr string, most time.Duration) (*ops.RaftMembers, error) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -141,7 +142,9 @@ func newRaftRemove(e *env) *cobra.Command {
 			return err
 		}
 		m, err := ops.Call(cmd.Context(), cl, ops.RaftRemove, &ops.RaftRemoveRequest{Member: args[0]}, nil)
-		if exitCode(err) == ExitNotFound && nodeNamed(cmd.Context(), cl, args[0]) != nil { // node remove took it out before
+		// The node exists but has no coordinator in the group, for example because minikv node remove has
+		// already removed it. That is not an error.
+		if exitCode(err) == ExitNotFound && nodeNamed(cmd.Context(), cl, args[0]) != nil {
 			fmt.Fprintf(e.err, "minikv: no coordinator of %s is in the group\n", args[0])
 			m, err = ops.Call(cmd.Context(), cl, ops.RaftList, &ops.None{}, nil)
 		}

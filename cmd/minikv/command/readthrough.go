@@ -16,8 +16,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// readThrough lets clients use buckets at once: they show what the source has, which
-// is copied behind them.
+// readThrough implements minikv import --read-through. It makes each source bucket the origin of
+// its target bucket, so that clients can switch immediately, and then copies the objects while the
+// buckets are in use.
 func readThrough(ctx context.Context, e *env, conn *connection, from, to *transfer.S3, o transfer.Options) error {
 	cl, err := conn.openRESTFromS3()
 	if err != nil {
@@ -34,7 +35,8 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 	if err != nil {
 		return storeError{err}
 	}
-	if err := j.printLosses(t.Losses()); err != nil { // before anybody points clients here
+	// Print the known losses before the user switches clients to this store.
+	if err := j.printLosses(t.Losses()); err != nil {
 		return err
 	}
 	for _, p := range all {
@@ -70,7 +72,8 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 			}
 		}
 	}
-	report, err := t.Run(ctx) // adds ACLs and the last settings, and compares
+	// The final transfer copies the ACLs and the remaining settings, and compares both sides.
+	report, err := t.Run(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -101,16 +104,18 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 	return differences(report)
 }
 
-// unrepairedLosses are the losses of the server's copies that a transfer neither repairs nor sees,
-// since it cannot distinguish them from changes by clients.
+// unrepairedLosses lists the losses in objects copied by the server that the final transfer neither
+// repairs nor detects, because it cannot distinguish them from changes by clients.
 var unrepairedLosses = []string{origin.LostTags, origin.LostMetadata, origin.LostChanges}
 
-// recordLosses stores those of the losses that belong to a bucket, for minikv origin end. They
-// replace the recorded losses of the same and of the repaired properties.
+// recordLosses stores the losses in all that belong to bucket on the server, where minikv origin
+// end checks them. They replace the recorded losses of the same properties and of the properties in
+// repaired.
 func recordLosses(ctx context.Context, cl *client.Client, bucket string, all []transfer.Loss, repaired []string) error {
 	q := ops.OriginRecordRequest{Bucket: bucket, Repaired: slices.Clone(repaired)}
 	for _, l := range all {
-		// A later change at the origin is another loss, so that one is never accepted in advance.
+		// LostChanges is never recorded as accepted in advance, because each later change at the origin
+		// is a new loss.
 		if l.Bucket == bucket && l.Property != origin.LostChanges {
 			q.Losses = append(q.Losses, ops.OriginLoss{Property: l.Property, Reason: l.Event().Text, Accepted: l.Accepted})
 			q.Repaired = append(q.Repaired, l.Property)
@@ -121,12 +126,14 @@ func recordLosses(ctx context.Context, cl *client.Client, bucket string, all []t
 	}
 	_, err := ops.Call(ctx, cl, ops.OriginRecord, &q, nil)
 	if refusal := (*client.Error)(nil); errors.As(err, &refusal) && refusal.Code == "NoSuchOperation" {
-		return nil // a gateway of an older release keeps no record; the report still names the losses
+		// A gateway of an older release cannot record losses. The command's report still names them.
+		return nil
 	}
 	return err
 }
 
-// openRESTFromS3 is open for a command whose --endpoint is that of S3.
+// openRESTFromS3 creates a REST API client for a command whose --endpoint is the S3 API. Unless a
+// REST endpoint is configured, it uses port 5000 of the S3 endpoint's host.
 func (c *connection) openRESTFromS3() (*client.Client, error) {
 	file, err := c.readConfig()
 	if err != nil {

@@ -140,7 +140,7 @@ func printRebalancePlan(w io.Writer, a *ops.RebalancePlanAnswer) error {
 	return tableIfAny(w, "SHARD FROM TO BYTES REASON", moves)
 }
 
-// tableIfAny prints an empty line and a table, unless it has no rows.
+// tableIfAny prints an empty line and a table. It prints nothing if there are no rows.
 func tableIfAny(w io.Writer, head string, rows [][]string) error {
 	if len(rows) == 0 {
 		return nil

@@ -20,7 +20,8 @@ const remoteHelp = "URL is https://HOST[:PORT][/BUCKET]; without a bucket, the o
 	"and MINIKV_REMOTE_SECRET_KEY, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The store keeps them " +
 	"encrypted. A private address must be listed in the server's setting reach.allow."
 
-// remoteFlags are the flags that describe a remote.
+// remoteFlags holds the flags that describe a remote, the bucket on another server that replication
+// writes to.
 type remoteFlags struct {
 	ops.RemoteSettings
 	secretKey, bandwidth, caFile string
@@ -31,7 +32,8 @@ func (r *remoteFlags) add(c *cobra.Command, isNew bool) {
 	c.Flags().BoolVar(&r.AllowUnversioned, "allow-unversioned", false, "accept a remote bucket without versioning, which keeps only current objects")
 }
 
-// addConnection adds the flags that the other site of a pair has too.
+// addConnection registers the flags that apply both to a remote and to the other site of a
+// primary-standby pair.
 func (r *remoteFlags) addConnection(c *cobra.Command, isNew bool) {
 	f := c.Flags()
 	if isNew {
@@ -46,7 +48,8 @@ func (r *remoteFlags) addConnection(c *cobra.Command, isNew bool) {
 	f.BoolVar(&r.AllowUnencrypted, "allow-unencrypted", false, "send encrypted objects without TLS, and to a server that cannot encrypt them")
 }
 
-// read converts the flags that are no settings as they are.
+// read completes r.RemoteSettings and the secret key: it parses --bandwidth, reads the file of
+// --remote-ca-cert, and checks that the access key and the secret key are set together.
 func (r *remoteFlags) read() (err error) {
 	if r.bandwidth != "" {
 		if r.Bandwidth, err = units.ParseSize(strings.TrimSuffix(r.bandwidth, "/s")); err != nil {
@@ -69,7 +72,7 @@ func (r *remoteFlags) read() (err error) {
 	return nil
 }
 
-// request describes a new remote of a bucket.
+// request builds the request that adds the remote with the URL address to bucket.
 func (r *remoteFlags) request(bucket, address string) (*ops.RemoteAddRequest, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || strings.Contains(strings.Trim(u.Path, "/"), "/") {
@@ -153,7 +156,7 @@ func newRemoteSet(e *env) *cobra.Command {
 	return c
 }
 
-// ifChanged returns the value of a flag if the command line has it.
+// ifChanged returns a pointer to value if the flag is set on the command line, and nil otherwise.
 func ifChanged[T any](c *cobra.Command, flag string, value T) *T {
 	if !c.Flags().Changed(flag) {
 		return nil

@@ -15,26 +15,28 @@ import (
 	"minikv/internal/units"
 )
 
-// jobPrinter is an operation that tells lines as it goes.
+// jobPrinter prints the findings and the progress line of a long-running command, such as minikv
+// verify or minikv import.
 type jobPrinter struct {
 	e    *env
 	line *progress.Line
 
-	counts     ops.StatusCounts // what the store holds; empty: not known
-	totalBytes int64            // that are to be read of objects; 0: not known
+	counts     ops.StatusCounts // the store's totals; zero if unknown
+	totalBytes int64            // object bytes to be read; 0 if unknown
 }
 
 func newJobPrinter(e *env) *jobPrinter { return &jobPrinter{e: e, line: e.progress()} }
 
-// progress says what is being done, where no figure could be a bar.
+// progress shows a text in the progress line, for work that has no measurable progress.
 func (j *jobPrinter) progress(format string, args ...any) {
 	j.line.Show(progress.State{What: fmt.Sprintf(format, args...)})
 }
 
-// end takes the line away.
+// end erases the progress line.
 func (j *jobPrinter) end() { j.line.End() }
 
-// fetchCounts asks how much there is to go through, if somebody sees it.
+// fetchCounts requests the store's totals, which the progress bar needs. It does nothing if the
+// progress line is not shown, and it ignores errors.
 func (j *jobPrinter) fetchCounts(ctx context.Context, cl *client.Client) {
 	if !j.line.Live() {
 		return
@@ -44,7 +46,7 @@ func (j *jobPrinter) fetchCounts(ctx context.Context, cl *client.Client) {
 	}
 }
 
-// print writes a line that stays.
+// print writes a permanent line of output above the progress line, or v as JSON if --json is set.
 func (j *jobPrinter) print(v any, format string, args ...any) error {
 	if j.e.json {
 		return printJSON(j.e.out, v)
@@ -132,8 +134,8 @@ func (j *jobPrinter) verifyEvent(line json.RawMessage) error {
 	return nil
 }
 
-// verifyState is how far a verification is: it goes through the objects, their replicas, and what
-// volumes hold besides.
+// verifyState converts the progress of a verification for the progress line. The unit follows the
+// three phases: objects, then their replicas, then all blobs on the volumes.
 func (j *jobPrinter) verifyState(p *ops.VerifyAnswer) progress.State {
 	s := progress.State{What: "verifying " + p.Phase, Done: p.Objects, Unit: "objects", More: fmt.Sprintf("%d bad", p.Bad+p.Dangling)}
 	switch {
@@ -146,6 +148,8 @@ func (j *jobPrinter) verifyState(p *ops.VerifyAnswer) progress.State {
 	return s
 }
 
+// printVerifyResult prints the summary of minikv verify, and returns the error that sets the exit
+// code. read is nil if the contents of objects were not checked.
 func (j *jobPrinter) printVerifyResult(a *ops.VerifyAnswer, read *contentsResult) error {
 	verdict := "sound"
 	err := read.verdict()
@@ -244,8 +248,8 @@ func (j *jobPrinter) repairEvent(line json.RawMessage) error {
 	return nil
 }
 
-// deadShare returns the request's value for --dead. In a request, 0 means the default, so the
-// flag's 0 becomes less than one byte of any segment.
+// deadShare converts the --dead flag to its value in a request. In a request, 0 selects the
+// default, so a flag of 0 becomes a fraction that is less than one byte of any segment.
 func deadShare(flag float64) float64 { return cmp.Or(flag, 1e-12) }
 
 func newCompact(e *env) *cobra.Command {

@@ -17,7 +17,8 @@ import (
 const replicationRights = "These commands require the root credentials of the bucket's account, or admin:SetBucketTarget; " +
 	"admin:GetBucketTarget allows ls, status and wait."
 
-// replicationError says that a remote or a notification target lacks something, or differs.
+// replicationError reports that a remote or a notification target is not in sync, or that a command
+// with --all did not succeed for all buckets. It causes the exit code ExitDegraded.
 type replicationError string
 
 func (e replicationError) Error() string { return string(e) }
@@ -37,7 +38,7 @@ func newReplicate(e *env) *cobra.Command {
 		}, standbyCommands(e)...)...)
 }
 
-// addRemoteFlag lets a command be limited to one remote.
+// addRemoteFlag registers --remote, which limits a command to one remote.
 func addRemoteFlag(c *cobra.Command, scope *ops.ReplicationScope) {
 	c.Flags().StringVar(&scope.Remote, "remote", "", "only the remote with this `name`")
 }

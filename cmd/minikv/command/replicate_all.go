@@ -20,21 +20,22 @@ import (
 	"minikv/internal/pace"
 )
 
-// bucketCommand is a command of minikv replicate whose first argument is a bucket, and that takes
-// --all in its place.
+// bucketCommand describes a subcommand of minikv replicate that takes either a bucket as its first
+// argument or the flag --all.
 type bucketCommand struct {
-	allHelp string // the buckets that --all means, for the help
-	// extraArgs is the number of arguments after the bucket. check is called with them before any
-	// request, and may be nil.
+	allHelp string // describes the buckets that --all selects
+	// extraArgs is the number of arguments after the bucket. check, if not nil, validates them before
+	// any request is sent.
 	extraArgs int
 	check     func(args []string, all bool) error
-	// buckets returns the buckets that --all means.
+	// buckets returns the buckets that --all selects.
 	buckets func(context.Context, *client.Client) ([]string, error)
-	// run is called for several buckets at the same time.
+	// run does the work for one bucket. With --all, it is called concurrently.
 	run func(context.Context, *bucketRun) error
 }
 
-// parallelBuckets leaves some of the admin requests that a gateway serves at a time to others.
+// parallelBuckets is the number of buckets that --all processes concurrently. It is below a
+// gateway's limit on concurrent admin operations, to leave room for other clients.
 const parallelBuckets = 24
 
 func (b bucketCommand) add(e *env, c *cobra.Command) {
@@ -67,7 +68,7 @@ func (b bucketCommand) add(e *env, c *cobra.Command) {
 	}
 }
 
-// allSummary is the last line of a command with --all.
+// allSummary is the last line of the output of a command with --all.
 type allSummary struct {
 	Buckets   int             `json:"buckets"`
 	Succeeded int             `json:"succeeded"`
@@ -107,7 +108,7 @@ func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *jobPrin
 			return nil
 		})
 	}
-	_ = group.Wait() // the summary has the errors
+	_ = group.Wait() // the errors are collected in summary
 	slices.SortFunc(summary.Failed, func(a, b bucketFailure) int { return strings.Compare(a.Bucket, b.Bucket) })
 	var text strings.Builder
 	for _, f := range summary.Failed {
@@ -120,7 +121,8 @@ func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *jobPrin
 	return err
 }
 
-// retryWhileBusy repeats work for up to a minute while the gateway refuses to begin it.
+// retryWhileBusy calls work, and retries it for up to a minute while the gateway rejects it with
+// SlowDown.
 func retryWhileBusy(ctx context.Context, work func() error) error {
 	for late := time.Now().Add(time.Minute); ; {
 		err := work()
@@ -130,7 +132,8 @@ func retryWhileBusy(ctx context.Context, work func() error) error {
 	}
 }
 
-// replicatedBuckets returns a function that lists the buckets with a selected replication.
+// replicatedBuckets returns a function that lists the buckets that have a replication for which
+// selected returns true.
 func replicatedBuckets(selected func(*ops.Replication) bool) func(context.Context, *client.Client) ([]string, error) {
 	return func(ctx context.Context, cl *client.Client) (names []string, err error) {
 		a, err := ops.Call(ctx, cl, ops.ReplicateStatus, new(ops.ReplicationScope), nil)
@@ -146,11 +149,11 @@ func replicatedBuckets(selected func(*ops.Replication) bool) func(context.Contex
 	}
 }
 
-// bucketRun is the work of a bucketCommand on one bucket.
+// bucketRun is the state of a bucketCommand while it works on one bucket.
 type bucketRun struct {
 	client    *client.Client
 	bucket    string
-	oneOfMany bool // the command has --all, so its output names the bucket
+	oneOfMany bool // --all is set, so the output must name the bucket
 
 	job      *jobPrinter
 	printing *sync.Mutex

@@ -21,7 +21,8 @@ import (
 	"minikv/internal/s3client"
 )
 
-// standbyCommands are the subcommands of minikv replicate for a bucket and its standby.
+// standbyCommands returns the subcommands of minikv replicate that manage a primary bucket and its
+// standby.
 func standbyCommands(e *env) []*cobra.Command {
 	return []*cobra.Command{
 		newReplicateStandby(e), newReplicatePrimary(e), newReplicateSwitch(e), newReplicatePromote(e), newReplicateRejoin(e), newReplicateUnpair(e),
@@ -43,7 +44,8 @@ func noteLines(notes []string) (lines []string) {
 	return lines
 }
 
-// otherSite is the URL argument and the flags with which a pair is set up.
+// otherSite holds the URL argument and the flags that identify the other site of a primary-standby
+// pair.
 type otherSite struct {
 	remoteFlags
 	remote *ops.RemoteAddRequest
@@ -62,15 +64,16 @@ func (o *otherSite) requestFor(bucket string) *ops.RemoteAddRequest {
 	return &q
 }
 
-// buckets lists the buckets of the other site from this machine. Like primary --all, it leaves out
-// the bucket of the native API while that is empty.
+// buckets lists the buckets of the other site, by connecting to it from this machine. Like minikv
+// replicate primary --all, it omits the REST API's default bucket if that is empty.
 func (o *otherSite) buckets(ctx context.Context, _ *client.Client) ([]string, error) {
 	trust := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.remote.CACert != "" {
 		if trust.RootCAs, _ = x509.SystemCertPool(); trust.RootCAs == nil {
 			trust.RootCAs = x509.NewCertPool()
 		}
-		trust.RootCAs.AppendCertsFromPEM([]byte(o.remote.CACert)) // the server refuses a file that is no PEM
+		// The result is ignored, because the server rejects a CA certificate that is not PEM.
+		trust.RootCAs.AppendCertsFromPEM([]byte(o.remote.CACert))
 	}
 	there := s3client.New(s3client.Config{
 		URL: o.remote.Endpoint, Region: o.remote.Region, Credentials: s3client.Static(o.remote.AccessKey, o.remote.SecretKey, ""), HTTP: s3client.NewHTTP(trust, 1).Do,
@@ -273,7 +276,7 @@ func newReplicateRejoin(e *env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.Writes = []ops.LostWrite{} // they were printed
+			a.Writes = []ops.LostWrite{} // already printed as they arrived
 			return b.printResult(a, rejoinLines(a)...)
 		},
 	}.add(e, c)
@@ -324,7 +327,8 @@ func newReplicateUnpair(e *env) *cobra.Command {
 	return c
 }
 
-// printPairs lists the roles of buckets that have or are a standby.
+// printPairs prints a table with the role of each bucket that is a primary or a standby. It skips
+// nil pairs.
 func printPairs(w io.Writer, pairs []*ops.Pair) error {
 	var rows [][]string
 	for _, p := range pairs {
@@ -344,7 +348,7 @@ func printPairs(w io.Writer, pairs []*ops.Pair) error {
 	return table(w, "BUCKET ROLE TERM SINCE NOTE", rows)
 }
 
-// withoutStandbyMax bounds the names in the note about buckets without a standby.
+// withoutStandbyMax is the maximum number of names in the note about buckets without a standby.
 const withoutStandbyMax = 20
 
 func printWithoutStandby(w io.Writer, buckets []string) error {

@@ -16,7 +16,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// runReplicationState is runCall for a command whose exit code depends on the states in its answer.
+// runReplicationState is like runCall for a command that prints replications. The command exits
+// with ExitDegraded if bad returns true for the state of any replication, or if the named bucket is
+// not replicated.
 func runReplicationState(e *env, c *cobra.Command, do func(context.Context, *client.Client, []string) (*ops.ReplicationAnswer, error), bad func(state string) bool) {
 	var answer *ops.ReplicationAnswer
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (_ *ops.ReplicationAnswer, err error) {

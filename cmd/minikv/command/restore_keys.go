@@ -22,17 +22,21 @@ import (
 	"minikv/internal/node/datadir"
 )
 
-// vaultTimeout bounds how long a restore waits for a Vault.
+// vaultTimeout limits how long a restore waits for Vault.
 const vaultTimeout = 15 * time.Second
 
-// keyCheck looks for the keys that a backup does not have.
+// keyCheck checks whether the secrets that unlock a backup's encrypted data are available. They are
+// not part of the backup: they are ring.key, the cluster secret and the keys in Vault.
 type keyCheck struct {
-	data    string         // the directory that is restored into
-	flags   *pflag.FlagSet // and the environment have the settings of its node
-	missing string         // which are missing, after tell
+	data string // the data directory that is being restored
+	// flags and the environment supply the settings of the node that will serve the store.
+	flags *pflag.FlagSet
+	// missing describes the unavailable keys. reportMissing sets it.
+	missing string
 }
 
-// reportMissing says which keys are missing, before anything is restored.
+// reportMissing prints a warning if the key ring or the Vault keys of the backup with header h
+// cannot be unlocked here. It is called before anything is restored.
 func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Line, h backup.Header) error {
 	ring, vault, err := coordinator.OuterKeys(h)
 	if err != nil || len(ring)+len(vault) == 0 {
@@ -42,7 +46,8 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	if cfg == nil && o.flags.Changed("config") {
 		return usageError{err}
 	}
-	if cfg == nil { // what is only not valid as a whole says enough
+	// A configuration that was loaded but failed validation is good enough to find the keys.
+	if cfg == nil {
 		if err := line.Print(e.err, "minikv: cannot load the settings to check for encryption keys: %s\n", err); err != nil {
 			return err
 		}
@@ -76,8 +81,9 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	return nil
 }
 
-// peekHeader gives the header of a backup, and all of it to be read. A header that can't be read is
-// empty: who restores it says what is wrong.
+// peekHeader returns the header of a backup and a reader for the whole backup, including the
+// header. If the header cannot be parsed, it returns an empty one and leaves the error to the
+// restore.
 func peekHeader(in io.Reader) (h backup.Header, whole io.Reader) {
 	var read bytes.Buffer
 	if b, err := backup.NewReader(io.TeeReader(in, &read)); err == nil {

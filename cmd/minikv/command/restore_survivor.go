@@ -14,14 +14,17 @@ import (
 	"minikv/internal/vfs"
 )
 
-// survivor is a stopped coordinator of which a store is to be made.
+// survivor is the stopped coordinator from which minikv restore --from-coordinator rebuilds a
+// store.
 type survivor struct {
 	coordinatorDir string
-	dir            *datadir.Dir // that it is in, locked; nil: the folder lies alone
+	// dir is the locked data directory that contains coordinatorDir. It is nil if the coordinator's
+	// directory is not inside a data directory.
+	dir *datadir.Dir
 }
 
-// openSurvivor finds the coordinator's folder in path, which may be it, and takes its data
-// directory.
+// openSurvivor finds the coordinator at path, which is a data directory or the coordinator's own
+// directory. It opens and locks the data directory, if there is one.
 func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return s, err
@@ -39,7 +42,8 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 	}
 	if exists(to.fs, filepath.Join(root, "minikv.json")) {
 		paths := []string{root}
-		for _, other := range to.paths { // whose paths may have changed
+		// Also open the other disks named by --data, because their paths may have changed.
+		for _, other := range to.paths {
 			if abs, err := filepath.Abs(other); err == nil && abs != root && len(to.paths) > 1 && datadir.OneOfSeveral(to.fs, root) {
 				paths = append(paths, abs)
 			}
@@ -63,15 +67,16 @@ func (s survivor) close() error {
 	return s.dir.Close()
 }
 
-// restoreSurvivor says what a stopped coordinator has and, with yes, makes the
-// coordinator of data of it.
+// restoreSurvivor implements minikv restore --from-coordinator. It reports the state of the stopped
+// coordinator at from and what may be lost. If yes is true, it then restores that metadata into the
+// target to.
 func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget, yes bool, lost []uint32, keys *keyCheck) (err error) {
 	data := to.paths[0]
 	s, err := openSurvivor(from, to)
 	if err != nil {
 		return err
 	}
-	defer giveToOwner(e, s.coordinatorDir) // reading it can create files in it
+	defer giveToOwner(e, s.coordinatorDir) // reading a coordinator can create files
 	defer func() { err = errors.Join(err, s.close()) }()
 	h, loss, err := coordinator.SalvageDamaged(to.fs, s.coordinatorDir, io.Discard)
 	if err != nil {
@@ -101,7 +106,7 @@ same way, and take the one with the highest term, and among those the one with t
 		return err
 	}
 	r, w := io.Pipe()
-	closed := make(chan struct{}) // the old folder is
+	closed := make(chan struct{}) // closed when Salvage has released the old directory
 	go func() {
 		defer close(closed)
 		_, err := coordinator.Salvage(to.fs, s.coordinatorDir, w)
@@ -121,7 +126,7 @@ same way, and take the one with the highest term, and among those the one with t
 		return printRestored(e, restored, data, keys.missing)
 	}
 	next := s.dir.Coordinator() + ".restored"
-	if err := to.fs.RemoveAll(next); err != nil { // of an earlier attempt
+	if err := to.fs.RemoveAll(next); err != nil { // left by an earlier attempt
 		return err
 	}
 	restored, err := coordinator.Restore(to.fs, next, in, lost...)
@@ -141,7 +146,8 @@ same way, and take the one with the highest term, and among those the one with t
 	return printRestored(e, restored, data, keys.missing)
 }
 
-// printLoss says what the damage in a coordinator's directory costs.
+// printLoss prints the damage in a coordinator's directory, and the writes and objects that are
+// lost because of it.
 func printLoss(w io.Writer, loss *consensus.Loss) {
 	for _, f := range loss.Damage {
 		fmt.Fprintf(w, "damaged: %s\n", f)

@@ -40,10 +40,11 @@ func newResume(e *env) *cobra.Command {
 	return c
 }
 
-// pausedAfterRestore is what every restore says.
+// pausedAfterRestore is the notice in the help and the output of minikv restore.
 const pausedAfterRestore = "Nothing expires (lifecycle rules, TTLs, incomplete uploads) and no unreferenced blob is deleted until you run minikv resume."
 
-// printRevived lists what the operator has to check before minikv resume.
+// printRevived prints the items that a restore brings back from the backup, such as access keys and
+// lifecycle rules. The operator has to check them before running minikv resume.
 func printRevived(w io.Writer, r meta.Revived) {
 	fmt.Fprintf(w, `
 %s

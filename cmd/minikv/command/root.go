@@ -1,4 +1,13 @@
-// Package command implements the command-line interface (CLI) of minikv.
+// Package command implements the command-line interface (CLI) of minikv with cobra.
+//
+// Begin reading in root.go: [Run] executes a command line, newRoot assembles the tree of commands,
+// and exitCode maps errors to exit codes. Most other files define one command or a family of
+// commands. Every command receives an env, which holds its input and output. A command that talks
+// to a server gets its endpoint and credentials from a connection (connect.go), usually through
+// runCall or runClient.
+//
+// [Tree], [CommandGroups] and [FlagGroups] expose the commands to the generators of man pages and
+// documentation.
 package command
 
 import (
@@ -32,35 +41,43 @@ const (
 	ExitError        = 1 // any other failure
 	ExitUsage        = 2 // the command line, the environment or a configuration file is wrong
 	ExitNotFound     = 3 // no such key, bucket, user, ...
-	ExitPrecondition = 4 // a condition is false
-	ExitUnavailable  = 5 // no connection, or the server cannot answer now: try again
-	ExitDenied       = 6 // credentials are missing or wrong, or not enough
+	ExitPrecondition = 4 // the condition of a conditional request is false
+	ExitUnavailable  = 5 // no connection, or the server is unavailable; try again
+	ExitDenied       = 6 // credentials are missing or wrong, or lack a permission
 	ExitFull         = 7 // the store has no room, or a quota is reached
-	ExitDegraded     = 8 // status: something is down, missing or full, and all requests are served; verify and others: something is bad
+	// ExitDegraded means that the command ran, but found problems or left work undone. For minikv
+	// status, something is down, missing or full, but all requests are served.
+	ExitDegraded = 8
 )
 
 const exitHelp = `
 Exit codes: 0 done, 1 failed, 2 usage or configuration, 3 not found, 4 a condition is false,
 5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export).`
 
-// usageError is what the caller of the command got wrong.
+// usageError is an error in the command line, the environment or a configuration file. It causes
+// the exit code ExitUsage.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// env is where a command gets its input and leaves its output.
+// env holds the input, the output and the shared state of one run of the command line.
 type env struct {
 	in       io.Reader
 	out, err io.Writer
-	json     bool
+	// the value of --json
+	json bool
 
 	fs        vfs.FS            // see Machine
 	transport http.RoundTripper // see Machine
 
-	keysFrom    string // where the credentials came from; empty: there are none
-	interrupted string // what became, or becomes, of what a signal ended; empty: nothing is to be said
+	// keysFrom names the source of the credentials, for error messages. It is empty if there are no
+	// credentials.
+	keysFrom string
+	// interrupted, if not empty, is printed when a signal interrupts the command. It describes the
+	// state in which the interruption leaves the work.
+	interrupted string
 }
 
 // files returns the file system of the data directories.
@@ -71,7 +88,8 @@ func (e *env) files() vfs.FS {
 	return e.fs
 }
 
-// Main runs the command line and gives the exit code.
+// Main runs the command line with the process's standard streams and returns the exit code. SIGINT
+// and SIGTERM cancel the command.
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -79,7 +97,8 @@ func Main(args []string) int {
 	return Run(ctx, Machine{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, args)
 }
 
-// Machine is what a command sees of the machine that it runs on. The simulator replaces it.
+// Machine holds the standard streams, the file system and the network that a command uses. The
+// simulator supplies its own.
 type Machine struct {
 	In       io.Reader
 	Out, Err io.Writer
@@ -157,7 +176,9 @@ func newRoot(e *env) *cobra.Command {
 	setWrappedHelp(root)
 	completeNames(root)
 	root.InitDefaultCompletionCmd()
-	if c, _, err := root.Find([]string{"completion"}); err == nil { // which shows its help whatever it is asked
+	// By default, cobra's completion command prints its help for any argument. Make an unknown
+	// argument a usage error.
+	if c, _, err := root.Find([]string{"completion"}); err == nil {
 		c.Args, c.RunE = noArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	}
 	return root
@@ -218,13 +239,15 @@ func oneKey(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// credentialsRejected reports whether the REST API refused the credentials themselves.
+// credentialsRejected reports whether the REST API rejected the credentials themselves, as opposed
+// to denying a permission.
 func credentialsRejected(err error) bool {
 	answer, ok := errors.AsType[*client.Error](err)
 	return ok && (answer.Status == 401 || answer.Code == "InvalidAccessKeyId" || answer.Code == "SignatureDoesNotMatch")
 }
 
-// hint is what the caller may do about an error whose text cannot know it; empty for most.
+// hint returns advice on how to fix err in terms of the CLI's flags and variables, which the
+// error's own text does not mention. It returns "" for most errors.
 func hint(err error) string {
 	var (
 		answer  *client.Error
@@ -234,13 +257,15 @@ func hint(err error) string {
 		store   storeError
 	)
 	switch {
-	case doctorUnavailable(err), errors.As(err, &store): // of an S3 server, perhaps another's
+	// These errors come from an S3 server that may not be minikv, so the hints below do not apply.
+	case doctorUnavailable(err), errors.As(err, &store):
 		return ""
 	case errors.As(err, &load):
 		return load.hint()
 	case errors.As(err, &answer) && answer.Message == client.NeedsTLS:
 		return "the server requires TLS: set --endpoint (MINIKV_ENDPOINT) to https://HOST:PORT"
-	case errors.As(err, &answer) && strings.Contains(answer.Message, "no quorum of replicas"): // from the leader of an older version
+	// A leader of an older release sends this message.
+	case errors.As(err, &answer) && strings.Contains(answer.Message, "no quorum of replicas"):
 		return "start the other volumes of those shards; if they are permanently lost, run minikv restore --lost-volumes"
 	case errors.As(err, &unknown):
 		return "pass the server's certificate, or the CA that signed it, with --ca-cert FILE (MINIKV_CA_CERT)"
@@ -258,7 +283,7 @@ func hint(err error) string {
 	return ""
 }
 
-// exitCode finds the code of an error.
+// exitCode returns the exit code for the error of a command.
 func exitCode(err error) int {
 	var (
 		usage  usageError
@@ -300,8 +325,8 @@ func exitCode(err error) int {
 	return ExitError
 }
 
-// noSuchVolume is how servers say that there is no such node or volume, with the status 400:
-// commands of earlier versions rely on that.
+// noSuchVolume matches the messages with which a server reports an unknown node or volume. The
+// status of that response is 400 instead of 404, because the CLI of earlier releases relies on it.
 var noSuchVolume = regexp.MustCompile(`^(no volume is on a node |there is no volume )`)
 
 func statusCode(status int) int {

@@ -20,8 +20,8 @@ func TestHintForLostVolumes(t *testing.T) {
 	require.Contains(t, hint(err), "restore --lost-volumes")
 }
 
-// Settings that name root leave the credentials of the first start behind, which
-// commands still find.
+// When root-user is set, the server ignores the credentials.json that its first start created, but
+// the CLI still finds that file. The hint must explain this.
 func TestHintForStaleStoredCredentials(t *testing.T) {
 	require.Contains(t, hint(&client.Error{Status: 403, Code: "InvalidAccessKeyId"}), "credentials.json in the data directory is ignored")
 }
@@ -32,14 +32,15 @@ func TestExitCodeOfAMissingNode(t *testing.T) {
 	}
 }
 
-// A transfer that does not say where to is wrong usage.
+// An import without --from and an export without --to are usage errors.
 func TestImportAndExportRequireOtherStore(t *testing.T) {
 	for _, command := range []string{"import", "export"} {
 		require.Equal(t, ExitUsage, Main([]string{command}), command)
 	}
 }
 
-// Who gave the server a certificate is told what the commands need for it.
+// When the server uses TLS, the hint must name the client's mistake: an http:// endpoint, an
+// untrusted CA, or a host name that is not in the certificate.
 func TestHintsForTLSErrors(t *testing.T) {
 	s := httptest.NewTLSServer(nil)
 	defer s.Close()

@@ -17,16 +17,18 @@ import (
 	"minikv/cmd/minikv/transfer"
 )
 
-// s3Port is the default of the setting s3.
+// s3Port is the default port of the S3 API (the setting s3).
 const s3Port = "9000"
 
-// describeS3Endpoint has --endpoint name the S3 port instead of that of REST.
+// describeS3Endpoint changes the help of --endpoint for a command that connects to the S3 API
+// instead of the REST API.
 func (*connection) describeS3Endpoint(cmd *cobra.Command) {
 	cmd.Flag("endpoint").Usage = "URL of this store's S3 API (MINIKV_S3_ENDPOINT) (default: port " + s3Port + " of the host in " +
 		"MINIKV_ENDPOINT, or of this machine)"
 }
 
-// openS3 connects to the S3 port of this store, with the credentials of all client commands.
+// openS3 connects to the S3 API of this store. It finds the credentials in the same way as all
+// other client commands.
 func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, error) {
 	file, err := c.readConfig()
 	if err != nil {
@@ -41,7 +43,8 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	return openS3(ctx, endpoint, keys.Provider(), cfg.CACert, parallel)
 }
 
-// defaultS3Endpoint is the default S3 port of the machine that has a REST port.
+// defaultS3Endpoint returns the URL of a REST endpoint with its port replaced by the default S3
+// port.
 func defaultS3Endpoint(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" {
@@ -69,7 +72,8 @@ func openS3(ctx context.Context, endpoint string, keys aws.CredentialsProvider, 
 	return s, nil
 }
 
-// otherStore is the other side of a transfer.
+// otherStore holds the flags that describe the source of an import or the target of an export: an
+// S3 server or a directory.
 type otherStore struct {
 	where, accessKey, secretKey, profile, caCert string
 
@@ -102,7 +106,8 @@ func (s *otherStore) open(ctx context.Context, parallel int) (*transfer.S3, erro
 	return openS3(ctx, s.where, keys, s.caCert, parallel)
 }
 
-// storeError comes from an S3 server, perhaps another's.
+// storeError wraps an error of an import or export. It comes from an S3 server, which may not be
+// minikv, or from a directory.
 type storeError struct{ error }
 
 func (e storeError) Error() string { return transfer.Plain(e.error) }

@@ -71,7 +71,8 @@ func newServe(e *env) *cobra.Command {
 	return c
 }
 
-// groupSettings gives the flags of the settings their types and groups, in the order of the table.
+// groupSettings assigns each flag of minikv serve its type and its section in the help, and keeps
+// the flags in the order of config.Settings.
 func groupSettings(c *cobra.Command) {
 	c.Flags().SortFlags = false
 	settings := config.Settings()
@@ -85,7 +86,7 @@ func groupSettings(c *cobra.Command) {
 	}
 }
 
-// secretSettings lists the settings that have no flag.
+// secretSettings returns the help lines for the secret settings, which have no flag.
 func secretSettings() string {
 	var b strings.Builder
 	for _, s := range config.Settings() {

@@ -50,7 +50,8 @@ func newSettings(e *env) *cobra.Command {
 	return c
 }
 
-// settingRows has one row for the nodes that agree on a value and its source.
+// settingRows formats the settings as table rows. Nodes that have the same value of a setting, from
+// the same source, share a row.
 func settingRows(a *ops.SettingsAnswer) (rows [][]string) {
 	for _, s := range a.Settings {
 		for rest := slices.Clone(s.Values); len(rest) > 0; {

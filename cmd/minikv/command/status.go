@@ -13,7 +13,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// healthError is a status that is not healthy; it was shown.
+// healthError sets the exit code of a command that found the store degraded or unavailable. The
+// command has already printed the details.
 type healthError struct{ health ops.Health }
 
 func (e healthError) Error() string { return "the store is " + string(e.health) }
@@ -111,7 +112,8 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 	return cmp.Or(printStatusWorkers(w, st.BucketWorkers), printWithoutStandby(w, st.WithoutStandby))
 }
 
-// inlineText tells of the objects whose bytes are on no volume, if there are some.
+// inlineText formats the number and size of the objects that are stored inline in the metadata. It
+// returns "" if there are none.
 func inlineText(n *ops.StatusCounts) string {
 	if n.InlineObjects == 0 {
 		return ""
@@ -119,7 +121,8 @@ func inlineText(n *ops.StatusCounts) string {
 	return fmt.Sprintf(", %d of them (%s) in the metadata", n.InlineObjects, bytesText(n.InlineBytes))
 }
 
-// uploadsText tells what unfinished uploads hold: " (1.5 GiB, the oldest of 3d4h ago)".
+// uploadsText formats the size and the age of incomplete multipart uploads, such as " (1.5 GiB, the
+// oldest of 3d4h ago)". It returns "" if there are none.
 func uploadsText(n *ops.StatusCounts, now time.Time) string {
 	if n.UploadOldestMs == 0 {
 		return ""
@@ -127,7 +130,8 @@ func uploadsText(n *ops.StatusCounts, now time.Time) string {
 	return fmt.Sprintf(" (%s%s, the oldest of %s ago)", atLeastPrefix(n), bytesText(n.UploadBytes), durationText(now.Sub(time.UnixMilli(n.UploadOldestMs)).Seconds()))
 }
 
-// queuedText tells how much room comes back and when: " (572.0 MiB, by 23:36 UTC)".
+// queuedText formats the size of the deletion queue and the time by which that space is freed, such
+// as " (572.0 MiB, by 23:36 UTC)". It returns "" if the queue holds no bytes.
 func queuedText(n *ops.StatusCounts) string {
 	if n.QueuedBytes == 0 {
 		return ""
@@ -135,8 +139,9 @@ func queuedText(n *ops.StatusCounts) string {
 	return fmt.Sprintf(" (%s%s, by %s)", atLeastPrefix(n), bytesText(n.QueuedBytes), time.UnixMilli(n.QueuedDueMs).UTC().Format("15:04 MST"))
 }
 
-// lifecycleText tells what went by itself: "3 objects, 2 versions, 0 markers, 1 uploads (5 MiB); by
-// rules at bucket b, since 2026-01-02 00:00 UTC".
+// lifecycleText formats the totals of expired objects and the state of the lifecycle scan, such as
+// "3 objects, 2 versions, 0 markers, 1 uploads (5 MiB); rules are at bucket b, since 2026-01-02
+// 00:00 UTC".
 func lifecycleText(l *ops.StatusLifecycle) string {
 	e := &l.All
 	s := fmt.Sprintf("%d objects, %d versions, %d markers, %d uploads (%s)", e.Objects, e.Versions, e.Markers, e.Uploads, bytesText(e.Bytes))
@@ -157,8 +162,8 @@ func atLeastPrefix(n *ops.StatusCounts) string {
 	return ""
 }
 
-// inDoubtText tells of blobs and commands of which it is not known, or not yet, what becomes of
-// them.
+// inDoubtText formats the numbers of prepared blobs and of proposed commands whose outcome is not
+// yet known.
 func inDoubtText(d *ops.StatusInDoubt) string {
 	s := fmt.Sprintf("%d prepared blobs", d.Blobs)
 	if d.Blobs > 0 {
@@ -171,7 +176,7 @@ func inDoubtText(d *ops.StatusInDoubt) string {
 	return s
 }
 
-// printNodeTable shows nodes, and below what is to be known of some.
+// printNodeTable prints a table of nodes, followed by the notes about them.
 func printNodeTable(w io.Writer, nodes []ops.StatusNode) error {
 	var rows [][]string
 	for _, n := range nodes {
@@ -197,7 +202,8 @@ func printNodeTable(w io.Writer, nodes []ops.StatusNode) error {
 	return nil
 }
 
-// durationText is a number of seconds for people: "42s", "3h12m", "12d4h".
+// durationText formats a number of seconds with at most two units, such as "42s", "3h12m" or
+// "12d4h".
 func durationText(s float64) string {
 	d := time.Duration(s * float64(time.Second)).Truncate(time.Second)
 	switch day := 24 * time.Hour; {

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// table prints rows under a header, in columns.
+// table prints rows in aligned columns. header holds the column names, separated by spaces.
 func table(w io.Writer, header string, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.ReplaceAll(header, " ", "\t"))
@@ -21,7 +21,7 @@ func table(w io.Writer, header string, rows [][]string) error {
 
 func bytesText(n uint64) string { return ops.BytesText(n) }
 
-// orDash shows that there is nothing.
+// orDash returns s, or "-" if s is empty.
 func orDash(s string) string {
 	if s == "" {
 		return "-"

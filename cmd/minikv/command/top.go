@@ -90,7 +90,7 @@ func printTop(w io.Writer, ev *ops.TopEvent) {
 	section("BUCKET", ev.Buckets, printable)
 	section("CALLER", ev.Callers, callerText)
 	section("GATEWAY", ev.Nodes, printable)
-	_ = t.Flush() // w is a buffer
+	_ = t.Flush() // w is a buffer, so writes cannot fail
 	fmt.Fprintf(w, "\nrunning requests: %d\n", ev.RunningCount)
 	var rows [][]string
 	for _, r := range ev.Running {

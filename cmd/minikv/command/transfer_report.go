@@ -24,7 +24,7 @@ func (j *jobPrinter) transferEvent(ev transfer.Event) error {
 	return j.print(ev, "%s", text)
 }
 
-// showTransferProgress shows how far a transfer is, until stop is called.
+// showTransferProgress updates the progress line with the progress of t until stop is called.
 func (j *jobPrinter) showTransferProgress(ctx context.Context, t *transfer.Transfer) (stop func()) {
 	if !j.line.Live() {
 		return func() {}
@@ -58,7 +58,7 @@ func (j *jobPrinter) showTransferProgress(ctx context.Context, t *transfer.Trans
 	}
 }
 
-// printTransferReport prints the report.
+// printTransferReport prints the final report of an import or export.
 func (j *jobPrinter) printTransferReport(r *transfer.Report) error {
 	if j.e.json {
 		return printJSON(j.e.out, r)

@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// umask is the process's; it has to be set to be read.
+// umask returns the umask of the process. The only way to read it is to set it, so it is briefly
+// changed.
 func umask() os.FileMode {
 	m := syscall.Umask(0o077)
 	syscall.Umask(m)

@@ -22,7 +22,7 @@ const (
 		"beginning of its second."
 )
 
-// argsOf accepts from least to most arguments, none of them empty.
+// argsOf accepts between least and most arguments, none of which may be empty.
 func argsOf(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most || slices.Contains(args, "") {
@@ -32,7 +32,7 @@ func argsOf(least, most int) cobra.PositionalArgs {
 	}
 }
 
-// argAt returns an optional argument, or the empty string.
+// argAt returns args[i], or "" if there is no such argument.
 func argAt(args []string, i int) string {
 	if i < len(args) {
 		return args[i]
@@ -40,7 +40,7 @@ func argAt(args []string, i int) string {
 	return ""
 }
 
-// bucketArg accepts a bucket also as s3://BUCKET/.
+// bucketArg returns the bucket name in an argument of the form BUCKET or s3://BUCKET/.
 func bucketArg(arg string) string {
 	return cmp.Or(strings.TrimSuffix(strings.TrimPrefix(arg, "s3://"), "/"), arg)
 }
@@ -186,7 +186,8 @@ func newUndoSet(e *env) *cobra.Command {
 	return c
 }
 
-// confirmPeriod asks the user before a period gets shorter.
+// confirmPeriod does a dry run of q, and prompts the user for confirmation if q would shorten a
+// soft delete period.
 func confirmPeriod(ctx context.Context, e *env, cl *client.Client, q ops.UndoSetRequest) error {
 	q.DryRun = true
 	a, err := ops.Call(ctx, cl, ops.UndoSet, &q, nil)

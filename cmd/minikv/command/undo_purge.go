@@ -14,7 +14,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// purgeOutput is the output of undo purge.
+// purgeOutput is the output of minikv undo purge.
 type purgeOutput struct {
 	*ops.UndoPurgeAnswer
 	Erase *ops.UndoEraseAnswer `json:"erase,omitempty"`
@@ -79,7 +79,8 @@ func newUndoPurge(e *env) *cobra.Command {
 	return c
 }
 
-// purgeAndErase purges nothing unless the caller and the store can erase.
+// purgeAndErase implements minikv undo purge --erase. It begins with a dry run of the erasure, so
+// that nothing is purged unless the caller has the permission to erase and the store is able to.
 func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPurgeRequest, gone bool) (a purgeOutput, err error) {
 	j := newJobPrinter(e)
 	defer j.end()
@@ -117,7 +118,8 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 		return err
 	})
 	if err != nil {
-		for _, text := range slices.Concat(a.Notes, before.Shared) { // a second run no longer finds the copies
+		// Print the objects that share the purged data, because a second run cannot find them any more.
+		for _, text := range slices.Concat(a.Notes, before.Shared) {
 			fmt.Fprintf(e.err, "note: %s\n", text)
 		}
 		return a, fmt.Errorf("purged %d objects, but the erasure is not complete; run the command again: %w", a.Objects, err)
@@ -126,7 +128,8 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	return a, nil
 }
 
-// responseStatus returns the HTTP status of a refusal, or 0.
+// responseStatus returns the HTTP status of the server's error response in err, or 0 if err is not
+// such a response.
 func responseStatus(err error) int {
 	if answer, ok := errors.AsType[*client.Error](err); ok {
 		return answer.Status

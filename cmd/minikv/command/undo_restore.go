@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	planLinesMax = 20 // changes of a bucket that a plan prints
+	planLinesMax = 20 // changes printed for each bucket in a plan
+	// interval for polling the restore jobs
 	restoreEvery = 200 * time.Millisecond
 )
 
@@ -26,12 +27,13 @@ const restoreHelp = "Without --yes, the command prints a plan and changes nothin
 	"that survives crashes, and the command waits for it. The exit code is 8 if keys, settings or buckets were " +
 	"left out, or if --key, --user or --lifecycle selects no change."
 
-// leftOutError says that a restore or a purge has not done all that was asked.
+// leftOutError reports that a restore or a purge did only part of what was requested. It causes the
+// exit code ExitDegraded.
 type leftOutError struct{ what string }
 
 func (e leftOutError) Error() string { return e.what }
 
-// cutBucket splits BUCKET/PREFIX, which may begin with s3://.
+// cutBucket splits an argument of the form BUCKET/PREFIX, which may begin with s3://.
 func cutBucket(arg string) (bucket, prefix string, err error) {
 	if bucket, prefix, _ = strings.Cut(strings.TrimPrefix(arg, "s3://"), "/"); bucket == "" && arg != "" {
 		err = usagef("%q names no bucket; write BUCKET or BUCKET/PREFIX", arg)
@@ -68,7 +70,8 @@ func newUndoRestore(e *env) *cobra.Command {
 	return c
 }
 
-// runRestore makes c print the plan of a restore, or carry it out.
+// runRestore adds the flags that minikv undelete and minikv undo restore share to c. It makes c
+// print the plan of the restore q, or run the restore if --yes is set.
 func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	var conn connection
 	var yes, detach bool
@@ -81,7 +84,8 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
 	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
 	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		for _, name := range []string{"to", "since", "until", "key", "user"} { // an unset variable must not widen a restore
+		// Reject empty values, so that an unset shell variable cannot widen the restore.
+		for _, name := range []string{"to", "since", "until", "key", "user"} {
 			if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 				return usagef("--%s is empty", name)
 			}
@@ -170,8 +174,8 @@ func actorText(c ops.Change) string {
 	return printable(orDash(c.AccessKey))
 }
 
-// printRestoreReport prints what a plan or a restore says besides its objects. verb is for the
-// settings that it reverts.
+// printRestoreReport prints the part of a restore or its plan that is not about objects: settings,
+// notes, skipped buckets and callers. verb, "revert" or "reverted", precedes each reverted setting.
 func printRestoreReport(e *env, r ops.RestoreReport, verb string) {
 	for _, s := range r.Settings {
 		what := fmt.Sprintf("the setting %s of %s", printable(s.Setting), s.Bucket)
@@ -200,7 +204,7 @@ func printRestoreReport(e *env, r ops.RestoreReport, verb string) {
 	}
 }
 
-// selectorText shows a caller as the flags that select it.
+// selectorText formats a caller as the flags that would select that caller's changes for a restore.
 func selectorText(c ops.ChangingCaller) string {
 	switch {
 	case c.Lifecycle:
@@ -222,7 +226,7 @@ func unmatchedError(r ops.RestoreReport) error {
 	return nil
 }
 
-// awaitRestore updates the jobs until none of them is running.
+// awaitRestore polls the restore jobs in a, and updates a.Jobs, until none of them is running.
 func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.RestoreJobs) error {
 	e.interrupted = "the restore continues in the background; see minikv undo jobs"
 	line, q := e.progress(), new(ops.RestoreJobsRequest)

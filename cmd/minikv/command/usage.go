@@ -15,7 +15,7 @@ import (
 	"minikv/internal/units"
 )
 
-// usageOutput is what minikv usage has found.
+// usageOutput is the output of minikv usage.
 type usageOutput struct {
 	Buckets []identity.BucketUsage
 	Account *identity.Holds `json:",omitempty"`
@@ -82,7 +82,7 @@ func quotaText(h identity.Holds) string {
 	return "-"
 }
 
-// callAdmin has the server do a verb below /admin/v1/.
+// callAdmin posts q as JSON to a path below /admin/v1/, and decodes the response into into.
 func callAdmin(ctx context.Context, cl *client.Client, path string, q, into any) error {
 	text, err := json.Marshal(q)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// rootGroups are the sections of `minikv --help`. A command that none of them names is listed under
-// "Other".
+// rootGroups lists the sections of minikv --help and their commands. A command that is in no
+// section is listed under "Other".
 var rootGroups = []struct{ title, commands string }{
 	{"Server", "serve status healthcheck"},
 	{"Object", "put get delete range batch buckets find zip presign"},
@@ -56,7 +56,7 @@ func CommandGroups(c *cobra.Command) []CommandGroup {
 	return append(groups, CommandGroup{"Other", rest})
 }
 
-// Annotations of flags.
+// Keys of the flag annotations that groupFlags and typeFlags set.
 const (
 	groupAnnotation = "minikv_group"
 	typeAnnotation  = "minikv_type"
@@ -70,7 +70,8 @@ func groupFlags(c *cobra.Command, title string, names ...string) {
 	annotate(c, groupAnnotation, title, names)
 }
 
-// typeFlags shows a more specific type than string, such as size or path, for the named flags.
+// typeFlags makes the help show typ, such as size or path, instead of string as the type of the
+// named flags.
 func typeFlags(c *cobra.Command, typ string, names ...string) {
 	annotate(c, typeAnnotation, typ, names)
 }
@@ -126,7 +127,8 @@ func describeFlag(f *pflag.Flag) Flag {
 	return d
 }
 
-// usageText is the part of the help that follows the description.
+// usageText returns the part of a command's help that follows the description: usage, examples,
+// subcommands and flags.
 func usageText(c *cobra.Command) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Usage:\n  %s\n", c.UseLine())

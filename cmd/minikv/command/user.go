@@ -63,7 +63,7 @@ func userStatusText(u *identity.User) string {
 	return "active"
 }
 
-// userDetails is what there is to know of a user.
+// userDetails is the output of minikv user show.
 type userDetails struct {
 	User     *identity.User
 	Groups   []string
@@ -101,7 +101,8 @@ func newUserShow(e *env) *cobra.Command {
 	return c
 }
 
-// policiesOf are the names of the policies of a user, group or role: managed ones, then its own.
+// policiesOf returns the policy names of a user, group or role: first the attached managed
+// policies, then the inline policies.
 func policiesOf(ctx context.Context, cl *client.Client, noun, name string) ([]string, error) {
 	type attached struct{ PolicyName string }
 	managed, err := listIAM[attached](ctx, cl, "ListAttached"+noun+"Policies", "AttachedPolicies", request{noun + "Name": name})

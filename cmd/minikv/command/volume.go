@@ -19,7 +19,8 @@ import (
 	"minikv/volume/store"
 )
 
-// newVolume are the tools for a volume that no process has open.
+// newVolume returns the minikv volume command, whose subcommands work offline on a volume that no
+// process has open.
 func newVolume(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "volume", Short: "Inspect, verify or compact a stopped volume",
@@ -36,7 +37,8 @@ func newVolume(e *env) *cobra.Command {
 	return c
 }
 
-// volumeCommand is a command on one folder, which it opens and closes again.
+// volumeCommand returns a subcommand that opens the volume in its DIR argument, calls run, closes
+// the volume, and prints the report. run may add fields to the report.
 func volumeCommand(e *env, name, short string, run func(ctx context.Context, st *store.Store, l *progress.Line, report map[string]any) error) *cobra.Command {
 	c := &cobra.Command{Use: name + " DIR", Short: short}
 	c.Flags().BoolVar(&e.json, "json", false, "print JSON")
@@ -70,7 +72,7 @@ func volumeCommand(e *env, name, short string, run func(ctx context.Context, st 
 	return c
 }
 
-// openStopped opens the volume in a folder; it does not make one.
+// openStopped opens the existing volume in dir. It never creates a volume.
 func openStopped(e *env, line *progress.Line, dir string) (*store.Store, error) {
 	if err := checkVolumeDir(dir); err != nil {
 		return nil, err
@@ -79,12 +81,13 @@ func openStopped(e *env, line *progress.Line, dir string) (*store.Store, error) 
 		return nil, err
 	}
 	return store.Open(dir, stoppedOptions(dir, func(format string, args ...any) {
-		_ = line.Print(e.err, format+"\n", args...) // what else could be done
+		_ = line.Print(e.err, format+"\n", args...) // a failure to log cannot be reported
 	}))
 }
 
-// stoppedOptions let nothing be done that was not asked for. The ballast that is there may be given
-// up, as by the server: on a full disk a volume could not be recovered without.
+// stoppedOptions returns store options that disable background work, rate limits and the space
+// reserve. They create no ballast, but let the store release an existing one as the server would,
+// because a volume on a full disk could not be recovered otherwise.
 func stoppedOptions(dir string, logf func(format string, args ...any)) store.Options {
 	o := store.Options{
 		Tidy: -1, CompactDead: -1, CompactRate: -1, ScrubRate: -1, ScrubNowRate: -1, Reserve: -1, Ballast: -1, Logf: logf,
@@ -95,7 +98,8 @@ func stoppedOptions(dir string, logf func(format string, args ...any)) store.Opt
 	return o
 }
 
-// checkVolumeDir looks for the file that every volume has. Of a data directory it names the volume.
+// checkVolumeDir returns an error unless dir contains the VOLUME file that every volume has. If dir
+// is a data directory, the error names the volume inside it.
 func checkVolumeDir(dir string) error {
 	has := func(dir string) error {
 		_, err := os.Stat(filepath.Join(dir, "VOLUME"))
@@ -117,7 +121,7 @@ func checkVolumeDir(dir string) error {
 	return usagef("%s is not a volume: it has no VOLUME file", dir)
 }
 
-// describeVolume says what the volume holds.
+// describeVolume adds the volume's ID, statistics and known damage to report.
 func describeVolume(st *store.Store, report map[string]any) {
 	s, id := st.Stats(), st.ID()
 	report["volume"] = hex.EncodeToString(id[:])
@@ -168,7 +172,8 @@ func newVolumeInspect(e *env) *cobra.Command {
 	return volumeCommand(e, "inspect", "Show the contents of a stopped volume", func(context.Context, *store.Store, *progress.Line, map[string]any) error { return nil })
 }
 
-// damagedError is how many pieces of a volume failed; they were shown.
+// damagedError is the number of damaged items that minikv volume verify found. The command has
+// already printed them.
 type damagedError int64
 
 func (e damagedError) Error() string {
@@ -200,7 +205,9 @@ func newVolumeCompact(e *env) *cobra.Command {
 			l.Show(progress.State{What: "compacting", Done: p.Done, Total: p.Total, Left: p.ETA, More: p.Segment})
 		})
 		after := st.Stats()
-		report["returned_bytes"] = after.Returned - done.Copied // new segments reserve more than they hold, so sizes before and after say little
+		// Report the size of the removed segments minus the copied bytes. Comparing the volume's size
+		// before and after would mislead, because new segments preallocate more space than they use.
+		report["returned_bytes"] = after.Returned - done.Copied
 		report["copied_bytes"], report["removed_segments"] = done.Copied, after.SegmentRemoved
 		return err
 	})

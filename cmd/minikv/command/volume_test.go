@@ -15,8 +15,8 @@ import (
 	"minikv/volume/store"
 )
 
-// TestVolumeTools: a stopped volume is inspected, verified and compacted; one in use, and a folder
-// that is none, are refused.
+// TestVolumeTools checks that a stopped volume can be inspected, verified and compacted, and that a
+// volume in use and a directory that is not a volume are rejected.
 func TestVolumeTools(t *testing.T) {
 	ctx, dir := context.Background(), filepath.Join(t.TempDir(), "v")
 	st, err := store.Open(dir, store.Options{Ballast: -1, Reserve: -1})
@@ -83,7 +83,8 @@ func TestVolumeTools(t *testing.T) {
 	}
 }
 
-// TestStoppedVolumeUsesOnlyExistingBallast that is there, whatever its size, and makes none.
+// TestStoppedVolumeUsesOnlyExistingBallast checks that the offline commands adopt an existing
+// ballast file of any size, so that they can release it, and never create one.
 func TestStoppedVolumeUsesOnlyExistingBallast(t *testing.T) {
 	dir := t.TempDir()
 	if o := stoppedOptions(dir, t.Logf); o.Ballast != -1 {
@@ -97,7 +98,8 @@ func TestStoppedVolumeUsesOnlyExistingBallast(t *testing.T) {
 	}
 }
 
-// TestCompactReportsReclaimedBytes, though what it writes to reserves more space than there was.
+// TestCompactReportsReclaimedBytes checks that returned_bytes is the size of the removed segments
+// minus the copied bytes, regardless of the space that new segments preallocate.
 func TestCompactReportsReclaimedBytes(t *testing.T) {
 	ctx, dir := context.Background(), filepath.Join(t.TempDir(), "v")
 	st, err := store.Open(dir, store.Options{Ballast: -1, Reserve: -1, CompactDead: -1, SmallSegment: 512 << 10, GroupBytes: 300 << 10})

@@ -13,13 +13,15 @@ import (
 )
 
 const (
-	waitHelp       = "wait until all shard moves have finished, including paused and blocked ones"
-	waitEvery      = time.Second
-	unavailableMax = time.Minute // without an answer, as while another coordinator becomes the leader
+	waitHelp  = "wait until all shard moves have finished, including paused and blocked ones"
+	waitEvery = time.Second
+	// unavailableMax is how long a command that waits for background work tolerates an unavailable
+	// server, for example during a leader election.
+	unavailableMax = time.Minute
 )
 
-// callAfterMoves waits until nothing is left to move, shows how far that is, and asks for the
-// outcome.
+// callAfterMoves waits until no shard moves are left, and then calls the operation outcome and
+// returns its response. While it waits, it shows a progress line labeled what.
 func callAfterMoves[A any](ctx context.Context, e *env, cl *client.Client, what string, outcome ops.Op[ops.None, A]) (*A, error) {
 	if err := awaitMoves(ctx, e, cl, what); err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 	"minikv/internal/pace"
 )
 
-// Pauses before minikv watch connects again.
+// reconnectBackoff sets the pauses before minikv watch reconnects.
 var reconnectBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
 
 func newWatch(e *env) *cobra.Command {
@@ -59,13 +59,15 @@ func newWatch(e *env) *cobra.Command {
 // watcher is the state of minikv watch.
 type watcher struct {
 	e        *env
-	position string // the id of the last change or position
-	began    bool   // a stream was opened
+	position string // ID in the change feed after which to resume
+	began    bool   // at least one event has arrived
 	pause    time.Duration
-	failure  error // of the output
+	failure  error // error from decoding or printing a change
 }
 
-// run watches until ctx ends. Once a stream was open, it survives all that a restart can cause.
+// run prints changes until ctx is done or the server ends the stream. After the first event, it
+// reconnects after connection errors and 5xx responses, so that it survives a restart of the
+// server.
 func (w *watcher) run(ctx context.Context, cl *client.Client, query url.Values) error {
 	for {
 		if w.position != "" {
@@ -84,7 +86,7 @@ func (w *watcher) run(ctx context.Context, cl *client.Client, query url.Values) 
 			fmt.Fprintf(w.e.err, "minikv: the watch was interrupted, connecting again: %s\n", printable(err.Error()))
 		}
 		w.pause = reconnectBackoff.Next(w.pause)
-		_ = pace.Sleep(ctx, w.pause) // the next round looks at ctx
+		_ = pace.Sleep(ctx, w.pause) // the next iteration checks ctx
 	}
 }
 

@@ -58,11 +58,12 @@ func newWorker(e *env) *cobra.Command {
 	return c
 }
 
-// workerFinder returns the name of the bucket's worker that an argument stands for.
+// workerFinder returns the name of the worker of bucket that the command-line argument arg refers
+// to.
 type workerFinder func(ctx context.Context, cl *client.Client, bucket, arg string) (string, error)
 
-// runSkip makes c give up pending changes of the worker that its two arguments name. summary is the
-// first line of the output.
+// runSkip makes c skip pending changes of a worker, which find selects from the command's two
+// arguments. summary returns the first line of the output.
 func runSkip(e *env, c *cobra.Command, find workerFinder, summary func(changes uint64) string) {
 	all := c.Flags().Bool("all", false, "give up all pending changes")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.WorkersAnswer, error) {
@@ -93,7 +94,8 @@ func changesText(n uint64) string {
 	return strconv.FormatUint(n, 10) + " changes"
 }
 
-// statusWorkerLines bounds the workers that minikv status lists.
+// statusWorkerLines is the maximum number of notification and replication workers that minikv
+// status lists.
 const statusWorkerLines = 20
 
 func printStatusWorkers(w io.Writer, all []ops.BucketWorker) error {
