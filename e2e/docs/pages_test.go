@@ -35,6 +35,15 @@ func TestDocsAreReadable(t *testing.T) {
 	}
 }
 
+// TestChangelogIsEasyToScan checks that the changelog begins with the upgrade steps, and that each
+// entry has one line.
+func TestChangelogIsEasyToScan(t *testing.T) {
+	text, err := os.ReadFile("../../CHANGELOG.md")
+	require.NoError(t, err)
+	require.Equal(t, "## Upgrade steps", regexp.MustCompile(`(?m)^## .*`).FindString(string(text)))
+	require.Empty(t, regexp.MustCompile(`(?m)^ +\S.*`).FindAllString(string(text), -1), "entries that continue on a second line")
+}
+
 // isGenerated reports whether `make docs` wrote the page. Its examples are not run.
 func isGenerated(page []byte) bool { return bytes.HasPrefix(page, []byte("<!-- Generated ")) }
 
@@ -46,5 +55,5 @@ func docPages(t *testing.T) []string {
 		}
 		return err
 	}))
-	return append(pages, "../../README.md", "../../ARCHITECTURE.md", "../../CONTRIBUTING.md", "../../CHANGELOG.md")
+	return append(pages, "../../README.md", "../../ARCHITECTURE.md", "../../CONTRIBUTING.md", "../../CHANGELOG.md", "../../.github/SECURITY.md")
 }
