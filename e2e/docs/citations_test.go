@@ -106,3 +106,39 @@ func walkSource(t *testing.T, end string, f func(path string, text []byte)) {
 		return nil
 	}))
 }
+
+// TestPagesShowTheCurrentFormatLevel checks the sample outputs of a new store, and the statement of
+// the highest supported level.
+func TestPagesShowTheCurrentFormatLevel(t *testing.T) {
+	level := regexp.MustCompile(`(?:fsync always,|current source supports) format level (\d+)`)
+	found := 0
+	for _, page := range docPages(t) {
+		text, err := os.ReadFile(page)
+		require.NoError(t, err)
+		for _, m := range level.FindAllStringSubmatch(string(text), -1) {
+			found++
+			require.Equal(t, fmt.Sprint(meta.Level), m[1], page)
+		}
+	}
+	require.GreaterOrEqual(t, found, 3, "the pattern no longer finds the statements")
+}
+
+// TestCitedPromisesExist checks that pages and comments cite only promises of ARCHITECTURE.md.
+func TestCitedPromisesExist(t *testing.T) {
+	promises, err := os.ReadFile("../../ARCHITECTURE.md")
+	require.NoError(t, err)
+	number := regexp.MustCompile(`[ (](I[1-9]\d?)[ ,.:;)]`)
+	check := func(path string, text []byte) {
+		for _, m := range number.FindAllStringSubmatch(string(text), -1) {
+			if !strings.Contains(string(promises), "- **"+m[1]+"**") {
+				t.Errorf("%s cites %s, which does not exist", path, m[1])
+			}
+		}
+	}
+	walkSource(t, ".go", check)
+	for _, page := range docPages(t) {
+		text, err := os.ReadFile(page)
+		require.NoError(t, err)
+		check(page, text)
+	}
+}
