@@ -1,5 +1,8 @@
-// Command minikv is an S3-compatible object store in one binary, and its command line. Called by
-// the name of one of MinIO's programs, it takes that one's place.
+// Command minikv is an S3-compatible object store and its command-line interface in one binary.
+// Package command implements the subcommands; begin reading at command.Main.
+//
+// If the binary is invoked under the name of a program in MinIO's container image, such as minio or
+// mc, it emulates that program instead. See minio.Program.
 package main
 
 import (

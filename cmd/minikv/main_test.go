@@ -22,10 +22,10 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"minikv": func() { os.Exit(command.Main(os.Args[1:])) }})
 }
 
-// TestScripts runs the real command line. $S3 and $REST are free addresses, $DATA a folder
-// of the script's own.
+// TestScripts runs the real command line with the scripts in testdata/script. In a script, $S3 and
+// $REST are free addresses, and $DATA is the script's own data directory.
 func TestScripts(t *testing.T) {
-	if testing.Short() { // as under the race detector
+	if testing.Short() { // the tests run with -short under the race detector
 		t.Skip("hundreds of processes, each of which starts slowly with the race detector")
 	}
 	testscript.Run(t, testscript.Params{
@@ -58,8 +58,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// freeAddress has a port below those that the kernel gives to outgoing connections, of which one
-// could take it before the server does.
+// freeAddress returns a free loopback address. Its port is below the kernel's ephemeral range, so
+// an outgoing connection cannot take the port before the server does.
 func freeAddress() (string, error) {
 	var last error
 	for range 100 {
@@ -72,7 +72,7 @@ func freeAddress() (string, error) {
 	return "", last
 }
 
-// cmdReady waits until the server of the script is ready.
+// cmdReady implements the script command "ready", which waits until the script's server is ready.
 func cmdReady(ts *testscript.TestScript, _ bool, _ []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -95,7 +95,8 @@ func cmdReady(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 }
 
-// cmdExits CODE COMMAND... wants exactly that exit code.
+// cmdExits implements the script command "exits CODE COMMAND...", which runs a command and requires
+// exactly that exit code.
 func cmdExits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE COMMAND [ARGS]")
@@ -113,7 +114,8 @@ func cmdExits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// cmdSized FILE BYTES makes a file that is not all the same byte.
+// cmdSized implements the script command "sized FILE BYTES", which creates a file of that size with
+// varying bytes.
 func cmdSized(ts *testscript.TestScript, _ bool, args []string) {
 	var n int
 	if _, err := fmt.Sscan(args[1], &n); err != nil {
@@ -126,7 +128,8 @@ func cmdSized(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b, 0o600))
 }
 
-// cmdMode FILE PERMISSIONS compares the permission bits.
+// cmdMode implements the script command "mode FILE PERMISSIONS", which checks the file's permission
+// bits.
 func cmdMode(ts *testscript.TestScript, _ bool, args []string) {
 	st, err := os.Stat(ts.MkAbs(args[0]))
 	ts.Check(err)
@@ -135,7 +138,8 @@ func cmdMode(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// cmdFlip FILE OFFSET changes a bit.
+// cmdFlip implements the script command "flip FILE OFFSET", which inverts one bit of the byte at
+// that offset.
 func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	var off int64
 	_, err := fmt.Sscan(args[1], &off)
@@ -150,7 +154,8 @@ func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 }
 
-// cmdChown FOLDER USER gives a folder and its files to a user, by number.
+// cmdChown implements the script command "chown DIR UID", which recursively changes the owner and
+// the group of a directory.
 func cmdChown(ts *testscript.TestScript, _ bool, args []string) {
 	var uid int
 	_, err := fmt.Sscan(args[1], &uid)
@@ -163,14 +168,15 @@ func cmdChown(ts *testscript.TestScript, _ bool, args []string) {
 	}))
 }
 
-// cmdOwned FOLDER USER wants all files of a folder to be that user's.
+// cmdOwned implements the script command "owned DIR UID", which checks that all entries of a
+// directory belong to that user.
 func cmdOwned(ts *testscript.TestScript, _ bool, args []string) {
 	entries, err := os.ReadDir(ts.MkAbs(args[0]))
 	ts.Check(err)
 	for _, entry := range entries {
 		fi, err := entry.Info()
 		ts.Check(err)
-		// the fields of syscall.Stat_t, which not every system has
+		// Read Uid by reflection, because syscall.Stat_t does not exist on every system.
 		if got := fmt.Sprint(reflect.ValueOf(fi.Sys()).Elem().FieldByName("Uid")); got != args[1] {
 			ts.Fatalf("%s belongs to user %s, not %s", entry.Name(), got, args[1])
 		}
