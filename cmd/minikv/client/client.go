@@ -1,5 +1,9 @@
-// Package client is the REST API client of the command line. Requests are signed (AWS Signature
-// Version 4), so that the secret never travels; bytes are checked against the ETag on both ways.
+// Package client is the REST API client that the command line uses. It signs requests with AWS
+// Signature Version 4, so the secret key is never sent, and it verifies uploaded and downloaded
+// data against the ETag.
+//
+// Begin reading at [New] and [Client]. All requests pass through Client.do, which converts failure
+// responses to [Error]. [Client.Operate] runs admin operations.
 package client
 
 import (
@@ -29,33 +33,34 @@ import (
 	"minikv/internal/saved"
 )
 
-// Config of a Client.
+// Config configures a Client.
 type Config struct {
 	Endpoint  string // http://host:port or https://host:port
-	AccessKey string // empty, with SecretKey: no credentials
+	AccessKey string // if empty, requests are not signed
 	SecretKey string
-	// SessionToken belongs to an access key that ends by itself.
+	// SessionToken is the token of temporary credentials. It is empty for a permanent access key.
 	SessionToken string
-	CACert       string // PEM file to trust besides the system's; https only
-	// ServerCert is a PEM file with the only certificate to accept, whatever names it has: for a
-	// server on this machine, whose certificate is for the names that others use.
+	CACert       string // PEM file with CAs to trust in addition to the system's
+	// ServerCert, if set, is a PEM file with the only server certificate to accept. Host names are not
+	// checked. It is meant for a server on this machine, whose certificate has the names that other
+	// machines use.
 	ServerCert string
 	// Transport, if set, carries the requests in place of this machine's network. CACert and
 	// ServerCert do not apply to it.
 	Transport http.RoundTripper
 }
 
-// Client talks to one endpoint.
+// Client sends requests to one endpoint of the REST API.
 type Client struct {
 	base   *url.URL
 	signer sigv4.Signer
 	token  string
 	http   *http.Client
 
-	version string // of the keys that are read and deleted; empty: the newest
+	version string // version ID for Get and Delete; empty for the latest
 }
 
-// New makes a Client.
+// New returns a Client for cfg. It does not connect to the server.
 func New(cfg Config) (*Client, error) {
 	u, err := url.Parse(cfg.Endpoint)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" || u.User != nil {
@@ -80,7 +85,7 @@ func New(cfg Config) (*Client, error) {
 		ExpectContinueTimeout: time.Second,
 		WriteBufferSize:       256 << 10,
 		ReadBufferSize:        256 << 10,
-		DisableCompression:    true, // bytes are compared with the ETag
+		DisableCompression:    true, // the ETag covers the bytes as stored
 	}
 	if cfg.Transport != nil {
 		t = cfg.Transport
@@ -94,7 +99,7 @@ func New(cfg Config) (*Client, error) {
 	}, nil
 }
 
-// Trust is the system's certificate authorities and those in a PEM file.
+// Trust returns a pool of the system's certificate authorities and those in a PEM file.
 func Trust(file string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(file)
 	if err != nil {
@@ -110,7 +115,7 @@ func Trust(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Loopback says that an endpoint is on this machine: an address of loopback, or localhost.
+// Loopback reports whether the host of an endpoint URL is localhost or a loopback address.
 func Loopback(endpoint string) bool {
 	u, err := url.Parse(endpoint)
 	if err != nil {
@@ -120,15 +125,18 @@ func Loopback(endpoint string) bool {
 	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// Error is what the server answered instead.
+// Error is a failure response from the server.
 type Error struct {
 	Status    int    `json:"status"`
 	Code      string `json:"code"`
 	Message   string `json:"message"`
 	RequestID string `json:"request_id"`
-	Op        *int   `json:"op,omitempty"`
+	// index of the failed operation in a batch
+	Op *int `json:"op,omitempty"`
 
-	Foreign bool `json:"-"` // it is no answer of minikv's REST API
+	// Foreign is true if the response is not in the format of minikv's REST API, for example because
+	// it comes from a proxy or from the S3 port.
+	Foreign bool `json:"-"`
 }
 
 func (e *Error) Error() string {
@@ -146,13 +154,13 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s%s (%d%s%s)", op, e.Message, e.Status, code, request)
 }
 
-// NeedsTLS is the message of a server that speaks only HTTPS and was asked without.
+// NeedsTLS is the Message of the Error that results from sending plain HTTP to an HTTPS server.
 const NeedsTLS = "Client sent an HTTP request to an HTTPS server."
 
-// ErrDamaged: bytes that arrived are not those that were sent.
+// ErrDamaged is returned if uploaded or downloaded data does not match the object's ETag.
 var ErrDamaged = errors.New("the data does not match its ETag")
 
-// escapeKey encodes a key for a path: all but unreserved characters and '/'.
+// escapeKey percent-encodes a key for a URL path. Only unreserved characters and '/' are kept.
 func escapeKey(key string) string {
 	const hexDigits = "0123456789ABCDEF"
 	var b strings.Builder
@@ -176,20 +184,23 @@ func (c *Client) keyURL(key string) *url.URL {
 	return &u
 }
 
-// At is a client whose Get and Delete mean a version of the key; empty: the newest.
+// At returns a copy of c whose Get and Delete address the given version ID. An empty version means
+// the latest one.
 func (c *Client) At(version string) *Client {
 	at := *c
 	at.version = version
 	return &at
 }
 
-// do signs and sends; an answer of 400 and above becomes an *Error.
+// do signs and sends a request. It returns a response with a status of 300 or above as an *Error,
+// and never follows redirects. size is the length of body, or -1 if that is unknown.
 func (c *Client) do(ctx context.Context, method string, u *url.URL, body io.Reader, size int64, header http.Header) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), nil)
 	if err != nil {
 		return nil, err
 	}
-	req.URL = u // as it is: String and Parse may have changed its escapes
+	// Use u itself, because formatting and parsing the URL may have changed its escaping.
+	req.URL = u
 	if header != nil {
 		req.Header = header
 	}
@@ -220,11 +231,11 @@ func (c *Client) do(ctx context.Context, method string, u *url.URL, body io.Read
 	}
 	defer resp.Body.Close()
 	e := &Error{}
-	b, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status alone says enough
+	b, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // after a read error, the status is enough
 	if json.Unmarshal(b, e) != nil || e.Code == "" {
 		e.Code, e.Message = strings.ReplaceAll(http.StatusText(resp.StatusCode), " ", ""), "The server answered "+resp.Status+"."
 		e.Foreign = true
-		if strings.TrimSpace(string(b)) == NeedsTLS { // as net/http has it
+		if strings.TrimSpace(string(b)) == NeedsTLS { // the text that net/http's server sends
 			e.Message = NeedsTLS
 		}
 	}
@@ -240,20 +251,20 @@ func version() string {
 	return v
 }
 
-// Stored is what a put stored.
+// Stored describes the object that Put has stored.
 type Stored struct {
 	Key  string `json:"key"`
 	ETag string `json:"etag"`
 	Size int64  `json:"size"`
 
-	Version string `json:"version,omitempty"` // where the bucket keeps them
+	Version string `json:"version,omitempty"` // empty if the bucket is not versioned
 }
 
-// Put stores size bytes of r, -1 for all there are, and checks the answer's ETag against the
-// bytes that were sent.
+// Put uploads size bytes from r to key, or all of r if size is -1. It returns ErrDamaged if the
+// ETag in the response is not the MD5 of the bytes that were sent.
 func (c *Client) Put(ctx context.Context, key string, r io.Reader, size int64, header http.Header) (*Stored, error) {
 	if size > 0 {
-		r = io.LimitReader(r, size) // a file may have grown
+		r = io.LimitReader(r, size) // a file may have grown since its size was read
 	}
 	sum := &requestBody{hashingReader: hashingReader{r: r, h: md5.New()}, done: make(chan struct{})}
 	resp, err := c.do(ctx, http.MethodPut, c.keyURL(key), sum, size, header)
@@ -275,15 +286,15 @@ func (c *Client) Put(ctx context.Context, key string, r io.Reader, size int64, h
 	return &Stored{key, etag, sum.n, resp.Header.Get("x-amz-version-id")}, nil
 }
 
-// Object is an object being read.
+// Object is the response to a download. The caller must close Body.
 type Object struct {
 	Header http.Header
 	Size   int64 // of the body, in bytes
 	Body   io.ReadCloser
 }
 
-// Get reads an object. The body fails instead of ending when its bytes do not match the ETag of
-// a whole plain object.
+// Get downloads an object. If the response has the whole object and its ETag is a plain MD5, the
+// body returns ErrDamaged instead of io.EOF when the data does not match that ETag.
 func (c *Client) Get(ctx context.Context, key string, header http.Header) (*Object, error) {
 	resp, err := c.do(ctx, http.MethodGet, c.keyURL(key), nil, 0, header)
 	if err != nil {
@@ -297,7 +308,7 @@ func (c *Client) Get(ctx context.Context, key string, header http.Header) (*Obje
 	return o, nil
 }
 
-// Delete removes a key; one that is not there is no error unless the header has a condition.
+// Delete deletes key. A key that does not exist is not an error, unless header has a condition.
 func (c *Client) Delete(ctx context.Context, key string, header http.Header) error {
 	resp, err := c.do(ctx, http.MethodDelete, c.keyURL(key), nil, 0, header)
 	if err != nil {
@@ -306,7 +317,7 @@ func (c *Client) Delete(ctx context.Context, key string, header http.Header) err
 	return resp.Body.Close()
 }
 
-// JSON asks for a JSON answer at a path.
+// JSON sends a request to path and decodes the JSON response into out.
 func (c *Client) JSON(ctx context.Context, method, path string, query url.Values, body io.Reader, size int64, out any) error {
 	u := *c.base
 	u.Path, u.RawQuery = path, query.Encode()
@@ -322,10 +333,11 @@ func (c *Client) JSON(ctx context.Context, method, path string, query url.Values
 	return json.NewDecoder(resp.Body).Decode(out)
 }
 
-// Endpoint is the URL of the REST API.
+// Endpoint returns the URL of the REST API.
 func (c *Client) Endpoint() string { return c.base.String() }
 
-// Download posts a JSON request to a path, and returns the response's body. Close it.
+// Download posts request as JSON to path and returns the response, whose body the caller must
+// close.
 func (c *Client) Download(ctx context.Context, path string, request any) (*Object, error) {
 	text, err := json.Marshal(request)
 	if err != nil {
@@ -340,7 +352,7 @@ func (c *Client) Download(ctx context.Context, path string, request any) (*Objec
 	return &Object{Header: resp.Header, Size: resp.ContentLength, Body: resp.Body}, nil
 }
 
-// hashingReader hashes what passes.
+// hashingReader hashes and counts the bytes that are read from r.
 type hashingReader struct {
 	r io.Reader
 	h hash.Hash
@@ -354,12 +366,13 @@ func (s *hashingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// requestBody is a body that is hashed while it is sent. net/http looks for its end after the last
-// byte, and that may be after the answer: only once it was closed nobody reads it any more.
+// requestBody is a request body that is hashed while it is sent. net/http may still read it after
+// the response has arrived, to find the end of the body, so the hash is only safe to use once the
+// body has been closed.
 type requestBody struct {
 	hashingReader
 	once sync.Once
-	done chan struct{} // closed with the body
+	done chan struct{} // closed by Close
 }
 
 // Close implements io.Closer.
@@ -368,6 +381,8 @@ func (s *requestBody) Close() error {
 	return nil
 }
 
+// verifyingBody is a response body that returns ErrDamaged instead of io.EOF if the MD5 of its data
+// is not etag.
 type verifyingBody struct {
 	hashingReader
 	io.Closer
@@ -382,7 +397,8 @@ func (c *verifyingBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Unreachable says that there was no answer: no connection, or it broke.
+// Unreachable reports whether err means that a request got no response, because the connection
+// could not be established or broke.
 func Unreachable(err error) bool {
 	var u *url.Error
 	return errors.As(err, &u) && !errors.Is(err, context.Canceled)

@@ -43,7 +43,7 @@ func TestPutAndGetDetectETagMismatch(t *testing.T) {
 	}
 }
 
-// lateReader gives the rest once it is time.
+// lateReader returns first immediately, and rest only after release is closed.
 type lateReader struct {
 	first, rest string
 	release     <-chan struct{}
@@ -59,8 +59,9 @@ func (r *lateReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestPutHashesWholeBodyDespiteEarlyResponse: the bytes are compared once all of them were read,
-// also where the answer was there before, and no others.
+// TestPutHashesWholeBodyDespiteEarlyResponse checks that Put compares the ETag with the whole body
+// even if the response arrives before the body has been read, and that it ignores bytes beyond the
+// given size.
 func TestPutHashesWholeBodyDespiteEarlyResponse(t *testing.T) {
 	answered := make(chan struct{})
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {

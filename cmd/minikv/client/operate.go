@@ -13,13 +13,14 @@ import (
 	"minikv/internal/ops"
 )
 
-// ErrCutShort: the answer ended before the operation did. What it was doing may be done or not.
+// ErrCutShort is returned if the response to an operation ends before its result. The operation may
+// or may not have taken effect.
 var ErrCutShort = errors.New("the response ended before the operation finished")
 
 var _ ops.Caller = (*Client)(nil)
 
-// Operate has the server do an operation of internal/ops; see ops.Call. The server's
-// refusals are *Error.
+// Operate runs an admin operation of package internal/ops on the server. It implements ops.Caller,
+// and is normally used through ops.Call. It returns the server's failure responses as *Error.
 func (c *Client) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
 	u := *c.base
 	u.Path = "/admin/v1/" + op.Name
@@ -42,13 +43,14 @@ func (c *Client) Operate(ctx context.Context, op ops.Spec, request []byte, sink 
 	return b, err
 }
 
-// readJob reads lines until one has the result.
+// readJob reads the JSON lines of a streamed response. It passes events to sink, and returns at the
+// line that has the result or an error.
 func readJob(r io.Reader, sink ops.Sink) ([]byte, error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 0, 64<<10), ops.AnswerMax+1024)
 	for lines.Scan() {
 		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
-			continue // a sign of life
+			continue // an empty line is a keep-alive
 		}
 		var l struct {
 			Event  json.RawMessage `json:"event"`

@@ -12,11 +12,13 @@ import (
 	"minikv/internal/changestream"
 )
 
-// watchSilenceMax is after how long without a message a stream counts as broken.
+// watchSilenceMax is how long a watch stream may go without a message before it is considered
+// broken.
 const watchSilenceMax = 3 * changestream.PingEvery
 
-// Watch reads one stream of GET /watch, and calls each for its changes and positions. It returns
-// nil if the server has ended the stream because the query does not follow.
+// Watch opens one stream of GET /watch, and calls each for every change and every position update.
+// It returns nil if the server ends the stream because the query does not ask to follow new
+// changes.
 func (c *Client) Watch(ctx context.Context, query url.Values, each func(changestream.Event) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -33,7 +35,8 @@ func (c *Client) Watch(ctx context.Context, query url.Values, each func(changest
 		return &Error{Status: resp.StatusCode, Message: "The server's response is not an event stream.", Foreign: true}
 	}
 	err = changestream.Read(resp.Body, func(e changestream.Event) error {
-		silence.Stop() // each may wait for a reader of the output
+		// Pause the timer, because the callback may block on a slow reader of the command's output.
+		silence.Stop()
 		defer silence.Reset(watchSilenceMax)
 		switch e.Type {
 		case changestream.EventError:
