@@ -1,4 +1,7 @@
-// Package doctor runs black-box checks of an S3 server's guarantees, such as conditional writes.
+// Package doctor runs black-box checks of an S3 server's guarantees for minikv doctor.
+//
+// Begin reading at [CAS], which checks that conditional writes (compare-and-swap) are atomic. It
+// takes a [Config] and returns a [Report].
 package doctor
 
 import (
@@ -16,38 +19,39 @@ import (
 	"minikv/internal/pace"
 )
 
-// Config of a check.
+// Config configures a check.
 type Config struct {
-	Endpoints            []string // of one store; writers are spread over them
+	Endpoints            []string // URLs of one store; the writers are spread over them
 	AccessKey, SecretKey string
 	Region               string
-	Bucket               string // empty: one is made and removed
+	Bucket               string // if empty, a temporary bucket is used
 	Writers              int
-	Generations          int           // at most
-	Duration             time.Duration // at most; 0: no limit
-	Timeout              time.Duration // of one request
+	Generations          int           // maximum number of generations (rounds of writes)
+	Duration             time.Duration // maximum run time; 0 means no limit
+	Timeout              time.Duration // timeout of one request
 	TLS                  *tls.Config
-	Progress             func(Report) // after each generation; nil: none
+	Progress             func(Report) // if not nil, called after each generation
 }
 
-// Report is what was found. Violations are broken promises; everything else may be as it is.
+// Report is the result of a check. Only Violations indicate a faulty server. Refused writes and
+// writes with an unknown outcome are normal.
 type Report struct {
 	Generations int      `json:"generations"`
 	Writers     int      `json:"writers"`
 	Succeeded   int      `json:"succeeded"` // writes that were acknowledged
-	Refused     int      `json:"refused"`   // because of their condition
-	Unknown     int      `json:"unknown"`   // without an answer that says whether they happened
+	Refused     int      `json:"refused"`   // writes rejected because of their condition
+	Unknown     int      `json:"unknown"`   // writes with an unknown outcome
 	Seconds     float64  `json:"seconds"`
 	Verdict     Verdict  `json:"verdict"`
 	Error       string   `json:"error,omitempty"` // why the verdict is not Sound
 	Violations  []string `json:"violations"`
 }
 
-// Verdict is the outcome in one word.
+// Verdict is the overall outcome of a check.
 type Verdict string
 
-// Verdicts. Sound takes at least one generation in which a writer succeeded; nothing
-// found is not enough.
+// The verdicts. Sound means that the check passed, which requires at least one completed generation
+// and one acknowledged write, in addition to the absence of violations.
 const (
 	Sound      Verdict = "sound"
 	Broken     Verdict = "broken"
@@ -55,27 +59,30 @@ const (
 	NotChecked Verdict = "not checked"
 )
 
-// Errors of CAS.
+// Errors returned by CAS.
 var (
-	// ErrIgnored: the server takes writes whose condition is false.
+	// ErrIgnored means that the server accepts writes whose condition is false.
 	ErrIgnored = errors.New("the server ignores conditions on PUT: it does not support compare-and-swap")
-	// ErrBroken: conditions are looked at, and still not safe to build on.
+	// ErrBroken means that the server evaluates conditions, but violates compare-and-swap under
+	// concurrent writes.
 	ErrBroken = errors.New("compare-and-swap is broken on this server")
-	// ErrUnavailable: the check could not be made.
+	// ErrUnavailable means that the check could not be completed.
 	ErrUnavailable = errors.New("the check could not be completed")
 )
 
-// Bounds.
+// Limits of a check.
 const (
-	violationsMax = 20 // then the check ends
-	stalledMax    = 50 // rounds in a row in which nothing was acknowledged
-	readsMax      = 100
-	createEvery   = 10 // one generation of so many begins with the key absent
+	violationsMax = 20 // the check stops after this many violations
+	stalledMax    = 50 // consecutive rounds in which the key does not change
+	// attempts to read or delete the key
+	readsMax    = 100
+	createEvery = 10 // every Nth generation begins with the key deleted
 )
 
-// CAS runs generations of writers that all try to replace the same version, and looks whether
-// exactly one succeeds and stays. Before, it makes sure that every endpoint is an S3 server of one
-// store that it can write to. Report holds what was done also with an error.
+// CAS checks that compare-and-swap is atomic. In each generation, all writers concurrently try to
+// replace the same version of one key. Exactly one may succeed, and a read must then return its
+// value. CAS first verifies that all endpoints are S3 servers of the same writable store. The
+// Report is valid even if CAS returns an error.
 func CAS(ctx context.Context, cfg Config) (Report, error) {
 	c := &cas{cfg: cfg, report: Report{Writers: cfg.Writers, Violations: []string{}}, key: "minikv-doctor-" + randomHex(), unresolved: map[string]string{}}
 	t := transport(cfg.TLS, cfg.Writers)
@@ -146,16 +153,19 @@ func randomHex() string {
 	return hex.EncodeToString(b[:])
 }
 
+// cas is the state of one run of CAS.
 type cas struct {
 	cfg        Config
 	servers    []*server
-	ownsBucket bool // the bucket
+	ownsBucket bool // the check creates and removes the bucket
 	key        string
 	report     Report
-	unresolved map[string]string // bodies of writes without an answer, and the version that they were to replace
+	// unresolved maps the body of each write with an unknown outcome to the ETag that the write was
+	// meant to replace.
+	unresolved map[string]string
 }
 
-// clean removes what was made, as far as the server answers.
+// clean deletes the test key and, if bucket is true, the bucket. It ignores errors.
 func (c *cas) clean(bucket bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.Timeout)
 	defer cancel()
@@ -204,7 +214,8 @@ func (c *cas) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// remove deletes the key, so that the next generation begins with none: "".
+// remove deletes the test key, so that the next generation creates it. It returns the empty ETag
+// that stands for an absent key.
 func (c *cas) remove(ctx context.Context) (string, error) {
 	for range readsMax {
 		if a := c.serverAt(c.report.Generations).do(ctx, http.MethodDelete, c.key, nil); a.ok() {
@@ -216,8 +227,8 @@ func (c *cas) remove(ctx context.Context) (string, error) {
 	return "", fmt.Errorf("%w: cannot delete the key", ErrUnavailable)
 }
 
-// read reads the key until there is an answer, first at endpoint from, then at the one
-// step further each time.
+// read gets the test key, and retries until the response is a success or 404. It begins at the
+// endpoint with the index from, and advances by step for each retry.
 func (c *cas) read(ctx context.Context, from, step int) (a response) {
 	backoff := pace.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for i := range readsMax {
@@ -225,13 +236,14 @@ func (c *cas) read(ctx context.Context, from, step int) (a response) {
 		if a.ok() || a.err == nil && a.status == http.StatusNotFound || ctx.Err() != nil {
 			break
 		}
-		_ = backoff.Wait(ctx, i+1) // the next round looks at ctx
+		_ = backoff.Wait(ctx, i+1) // the next iteration checks ctx
 	}
 	return a
 }
 
-// generation lets all writers replace the version with this ETag at once, "" for none. moved: one
-// of them did. next is the version that is there now.
+// generation has all writers concurrently try to replace the object whose ETag is version, or to
+// create the key if version is empty. It returns the key's ETag afterwards as next, and reports in
+// moved whether that ETag has changed.
 func (c *cas) generation(ctx context.Context, version string) (next string, moved bool, err error) {
 	bodies, answers := make([]string, c.cfg.Writers), make([]response, c.cfg.Writers)
 	condition := []string{"If-Match", version}
@@ -259,7 +271,8 @@ func (c *cas) generation(ctx context.Context, version string) (next string, move
 	return c.judge(version, bodies, answers, now)
 }
 
-// judge compares what the writers were told with what is there.
+// judge compares the responses that the writers got with now, the result of reading the key after a
+// generation, and records any violation. Its results are those of generation.
 func (c *cas) judge(version string, bodies []string, answers []response, now response) (next string, moved bool, err error) {
 	g := c.report.Generations + 1
 	var won, unsure []int
@@ -300,8 +313,8 @@ func (c *cas) judge(version string, bodies []string, answers []response, now res
 	return now.etag, now.etag != version, nil
 }
 
-// isLateWrite says that a write of an earlier round, which had no answer, took effect now: it was
-// to replace the same version.
+// isLateWrite reports whether the key holds the value of an earlier write with an unknown outcome
+// that was meant to replace the same version. Such a write may legitimately take effect late.
 func (c *cas) isLateWrite(now response, version string) bool {
 	of, ok := c.unresolved[string(now.body)]
 	return now.ok() && ok && of == version

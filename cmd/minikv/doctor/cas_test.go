@@ -15,19 +15,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fake is an S3 server of one key that does as its flags say.
+// fake is an S3 server that stores a single key. Its boolean fields select ways to misbehave.
 type fake struct {
 	mu       sync.Mutex
 	body     *string
-	lastRead *string // what a stale server takes for the body
+	lastRead *string // the body that the last GET returned
 	puts     int
 
-	ignoresConditions    bool // conditions
-	stale                bool // judges conditions by what was read last
-	losesUpdates         bool // reads go back to what was there before
-	rejectsAppliedWrites bool // refuses a write that it did
-	ambiguous            bool // does some writes and says 503, or does not and says so
-	noIfMatch            bool
+	ignoresConditions    bool
+	stale                bool // evaluates conditions against lastRead
+	losesUpdates         bool // a GET reverts the key to lastRead
+	rejectsAppliedWrites bool // applies a write, but responds with 412
+	ambiguous            bool // responds 503 to some writes, and applies half of those
+	// ignores only If-Match
+	noIfMatch bool
 }
 
 func refuse(w http.ResponseWriter, status int, code string) {
@@ -120,7 +121,8 @@ func TestCorrectServerPasses(t *testing.T) {
 	require.Equal(t, Sound, r.Verdict)
 }
 
-// TestWritesWithUnknownOutcomeAreNotViolations, whether they happened or not.
+// TestWritesWithUnknownOutcomeAreNotViolations checks that writes that got a 503 are not
+// violations, whether or not the server applied them.
 func TestWritesWithUnknownOutcomeAreNotViolations(t *testing.T) {
 	r, err := check(t, &fake{ambiguous: true})
 	require.NoError(t, err, "%v", r.Violations)
@@ -150,8 +152,8 @@ func TestBrokenServersAreFound(t *testing.T) {
 	}
 }
 
-// TestNonS3ServerIsRejectedWithoutWrites: it is told why, nothing but a read was asked of it, and
-// nothing sounds like a success.
+// TestNonS3ServerIsRejectedWithoutWrites checks that an endpoint that is not a usable S3 server
+// receives only one GET, that the error explains why, and that the verdict is NotChecked.
 func TestNonS3ServerIsRejectedWithoutWrites(t *testing.T) {
 	answer := func(status int, kind, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
@@ -187,7 +189,8 @@ func TestNonS3ServerIsRejectedWithoutWrites(t *testing.T) {
 	require.ErrorContains(t, err, "ftp://x")
 }
 
-// TestCheckWithoutGenerationsIsNotSuccess: no time, no bucket, no answer.
+// TestCheckWithoutGenerationsIsNotSuccess checks that CAS returns ErrUnavailable if it has no time
+// for a generation or has no bucket.
 func TestCheckWithoutGenerationsIsNotSuccess(t *testing.T) {
 	s := httptest.NewServer(&fake{})
 	defer s.Close()
@@ -201,7 +204,8 @@ func TestCheckWithoutGenerationsIsNotSuccess(t *testing.T) {
 
 	absent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "NoSuchBucket") }))
 	defer absent.Close()
-	for _, bucket := range []string{"", "there"} { // made and refused; named and absent
+	// First the creation of a temporary bucket fails, and then a named bucket does not exist.
+	for _, bucket := range []string{"", "there"} {
 		c := cfg
 		c.Endpoints, c.Bucket = []string{absent.URL}, bucket
 		_, err = CAS(t.Context(), c)
@@ -210,7 +214,8 @@ func TestCheckWithoutGenerationsIsNotSuccess(t *testing.T) {
 	}
 }
 
-// TestEndpointsOfDifferentStoresAreDetected are told apart from a broken store.
+// TestEndpointsOfDifferentStoresAreDetected checks that endpoints of two separate stores cause
+// ErrUnavailable, instead of being reported as one broken store.
 func TestEndpointsOfDifferentStoresAreDetected(t *testing.T) {
 	a, b := httptest.NewServer(&fake{}), httptest.NewServer(&fake{})
 	defer a.Close()

@@ -6,9 +6,10 @@ import (
 	"net/http"
 )
 
-// checkIsS3 asks for a key that is not there: every S3 server says so, or that it does not tell, as
-// an XML error. What answers HTML, JSON or nothing is another server (the REST port of this one, a
-// proxy, a console), and nothing is written to it.
+// checkIsS3 verifies that s is an S3 server before anything is written to it. It requests a key
+// that does not exist, for which an S3 server returns an XML error such as NoSuchKey or
+// AccessDenied. A response with HTML, JSON or no body comes from something else, such as minikv's
+// REST port, a proxy or a web console.
 func (c *cas) checkIsS3(ctx context.Context, s *server) error {
 	a := s.do(ctx, http.MethodGet, c.key, nil)
 	code := a.code
@@ -27,8 +28,8 @@ func (c *cas) checkIsS3(ctx context.Context, s *server) error {
 	return fmt.Errorf("%w: %s is not an S3 server: a GET of a missing key returned %s%s", ErrUnavailable, s.base, a, hint)
 }
 
-// probe makes the key, reads it at every endpoint, and looks whether false conditions are refused
-// at all. It gives the key's ETag.
+// probe creates the test key, reads it at every endpoint, and checks that the server rejects writes
+// with a false condition. It returns the key's ETag.
 func (c *cas) probe(ctx context.Context) (etag string, err error) {
 	s := c.servers[0]
 	first := s.do(ctx, http.MethodPut, c.key, []byte("first"), "If-None-Match", "*")

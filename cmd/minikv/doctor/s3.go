@@ -13,10 +13,10 @@ import (
 	"minikv/internal/s3client"
 )
 
-// responseMax bounds what is read of an answer, in bytes.
+// responseMax is the maximum number of bytes that are read of a response body.
 const responseMax = 64 << 10
 
-// server is an S3 endpoint with a bucket, addressed by path.
+// server is an S3 endpoint and a bucket there, which is addressed in path style.
 type server struct {
 	base   *s3client.Client
 	bucket string
@@ -37,18 +37,18 @@ func transport(c *tls.Config, writers int) *http.Transport {
 	return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c, MaxIdleConnsPerHost: writers, TLSHandshakeTimeout: 10 * time.Second}
 }
 
-// response is what a request got.
+// response is the outcome of one S3 request.
 type response struct {
 	status      int
 	etag        string
-	contentType string // Content-Type
-	code        string // of an S3 error
+	contentType string
+	code        string // the S3 error code, if any
 	body        []byte
-	err         error // no answer, or half of one
+	err         error // set if the response is missing or incomplete
 }
 
-// refused says that the server surely did nothing, since a condition is false or another
-// write was on its way.
+// refused reports whether the server definitely did not apply a write, because its condition was
+// false or it conflicted with a concurrent write.
 func (a response) refused() bool {
 	return a.err == nil && (a.status == http.StatusPreconditionFailed || a.status == http.StatusConflict || a.status == http.StatusNotFound)
 }
@@ -68,7 +68,8 @@ func (a response) String() string {
 	return strconv.Itoa(a.status)
 }
 
-// do sends a request for a key, "" for the bucket. header are name and value pairs.
+// do sends a request for key, or for the bucket if key is empty. header holds alternating header
+// names and values.
 func (s *server) do(ctx context.Context, method, key string, body []byte, header ...string) response {
 	q := s3client.Request{Method: method, Bucket: s.bucket, Key: key, Body: string(body), Header: http.Header{}}
 	for i := 0; i < len(header); i += 2 {
