@@ -1,5 +1,8 @@
-// Package progress shows a command's progress indicator on a terminal: one line, which is erased
-// when the command ends. Where no terminal is, it says nothing.
+// Package progress shows a command's progress on a terminal, as one line that is erased when the
+// command ends. If the output is not a terminal, it prints no progress.
+//
+// Begin reading at [On], which returns a [Line]. The command updates the line by passing a [State]
+// to [Line.Show].
 package progress
 
 import (
@@ -12,27 +15,30 @@ import (
 	"golang.org/x/term"
 )
 
-// Line is the line of a command. All methods may be called by several goroutines.
+// Line is the progress line of a command. Its methods are safe for concurrent use. The zero Line
+// shows no progress.
 type Line struct {
-	w     io.Writer  // nil: nothing is shown
-	width func() int // of the terminal
+	w     io.Writer  // nil if the line is not shown
+	width func() int // returns the width of the terminal
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards state, meter, shown and stop
 	state   State
 	meter   meter
 	shown   bool          // the line is on the screen
-	stop    chan struct{} // ends the drawing; nil: it has not begun
+	stop    chan struct{} // closed to stop drawing; nil while not drawing
 	drawing sync.WaitGroup
 }
 
 const (
 	clearLine = "\r\x1b[K"
-	// firstDrawDelay keeps quick commands from flashing a line.
+	// firstDrawDelay is the time before the line first appears, so that quick commands do not flash a
+	// line.
 	firstDrawDelay = 500 * time.Millisecond
 	drawEvery      = 200 * time.Millisecond
 )
 
-// On is a line on w if that is a terminal. quiet is for commands that print JSON.
+// On returns a Line that is drawn on w. The line is not shown if w is not a terminal or if quiet is
+// true, as it is for commands that print JSON.
 func On(w io.Writer, quiet bool) *Line {
 	f, ok := w.(*os.File)
 	if !ok || quiet || !term.IsTerminal(int(f.Fd())) {
@@ -47,17 +53,18 @@ func On(w io.Writer, quiet bool) *Line {
 	}}
 }
 
-// Live says whether anybody sees the line.
+// Live reports whether the line is shown on a terminal.
 func (l *Line) Live() bool { return l.w != nil }
 
-// Show says how far the command is. It is cheap: the line is drawn some times a second.
+// Show sets the current progress. It is cheap to call often, because a background goroutine redraws
+// the line only a few times per second.
 func (l *Line) Show(s State) {
 	if l.w == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.Unit != l.state.Unit || s.Done < l.state.Done { // something else begins
+	if s.Unit != l.state.Unit || s.Done < l.state.Done { // a new phase begins, so reset the rate
 		l.meter = meter{}
 	}
 	l.state = s
@@ -87,7 +94,8 @@ func (l *Line) draw(stop <-chan struct{}, begun time.Time) {
 	}
 }
 
-// Print writes to out what is to stay, such as a finding, above the line.
+// Print erases the progress line and writes permanent output, such as a finding, to out. The
+// progress line is later redrawn below that output.
 func (l *Line) Print(out io.Writer, format string, args ...any) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +111,7 @@ func (l *Line) clear() {
 	}
 }
 
-// End takes the line away. Show may begin another one.
+// End stops drawing and erases the line. A later call of Show starts a new line.
 func (l *Line) End() {
 	l.mu.Lock()
 	stop := l.stop
@@ -120,7 +128,8 @@ func (l *Line) End() {
 	l.state, l.meter = State{}, meter{}
 }
 
-// Reader shows how much is read of r, of which size bytes are to come; negative: nobody knows.
+// Reader returns a reader that reads from r and shows the bytes read as progress, labeled what.
+// size is the expected total, or negative if that is unknown.
 func (l *Line) Reader(r io.Reader, what string, size int64) io.Reader {
 	if l.w == nil {
 		return r
@@ -128,7 +137,8 @@ func (l *Line) Reader(r io.Reader, what string, size int64) io.Reader {
 	return io.TeeReader(r, l.Counter(what, size))
 }
 
-// Counter shows how much is written to it, as Reader does.
+// Counter returns a writer that discards its input and shows the bytes written as progress. The
+// arguments are the same as for Reader.
 func (l *Line) Counter(what string, size int64) io.Writer {
 	return &counter{l, State{What: what, Total: max(size, 0)}}
 }

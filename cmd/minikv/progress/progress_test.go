@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLine: a long command shows one line, what stays is written above it, and at the end it is
-// gone.
+// TestLine checks that only a slow command shows a progress line, that the line is erased before
+// permanent output, and that it is gone after End.
 func TestLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var screen bytes.Buffer
@@ -44,7 +44,6 @@ func TestStateTextFitsWidth(t *testing.T) {
 	require.Equal(t, "photos  1.0 GiB of at least 8.0 TiB, 1.0 MiB/s, 10s", s.text(1<<20, 10*time.Second, 80))
 }
 
-// TestNoOutputWithoutTerminal: nothing is shown where no terminal is.
 func TestNoOutputWithoutTerminal(t *testing.T) {
 	var out bytes.Buffer
 	l := On(&out, false)

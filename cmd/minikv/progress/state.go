@@ -11,20 +11,20 @@ import (
 	"minikv/internal/ops"
 )
 
-// State is how far something is. What is not known is zero, and not shown.
+// State is the progress of a task. Fields that are unknown are left zero and are not shown.
 type State struct {
-	What  string // is done: "verifying 0000002a.small.seg"
+	What  string // the activity, such as "verifying 0000002a.small.seg"
 	Done  int64
 	Total int64
-	Least bool          // Total is still being counted
-	Unit  string        // of Done and Total, such as "shards"; empty: bytes
-	Left  time.Duration // 0: by the rate so far
-	More  string        // to be known besides, such as "2 bad"
+	Least bool          // Total is a lower bound that is still being counted
+	Unit  string        // unit of Done and Total, such as "shards"; empty for bytes
+	Left  time.Duration // remaining time; if 0, it is estimated from the rate
+	More  string        // extra text at the end of the line, such as "2 bad"
 }
 
 const barWidth = 20
 
-// text is a line of at most width characters:
+// text formats s as a line of at most width characters, such as:
 //
 //	a/b  [========>           ]  42%  1.2 GiB of 2.9 GiB, 120.0 MiB/s, 14s left; 2 bad
 func (s State) text(perSecond float64, elapsed time.Duration, width int) string {
@@ -88,7 +88,8 @@ func (s State) amount(n float64) string {
 	return strconv.FormatFloat(math.Round(n), 'f', 0, 64)
 }
 
-// printable keeps a key from moving the cursor.
+// printable quotes s if it has unprintable characters, so that an object key cannot move the
+// cursor.
 func printable(s string) string {
 	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return strconv.Quote(s)
@@ -96,7 +97,7 @@ func printable(s string) string {
 	return s
 }
 
-// meter is a rate that forgets what was some seconds ago.
+// meter measures the rate of progress as an exponential moving average over the last few seconds.
 type meter struct {
 	perSecond float64
 	done      int64
