@@ -20,10 +20,11 @@ type batchOp struct {
 	Binary *[]byte `json:"value_base64,omitempty"`
 }
 
-// batchResponseMax is above the JSON form of the 32 MiB of values that a batch can return.
+// batchResponseMax limits the size of a batch response. It exceeds the JSON encoding of the 32 MiB
+// of values that a batch can return.
 const batchResponseMax = 256 << 20
 
-// batchSink keeps the response to a batch.
+// batchSink collects the body of a batch response.
 type batchSink []byte
 
 // Take implements wire.Sink.
@@ -31,15 +32,15 @@ func (b *batchSink) Take(p []byte) { *b = append(*b, p[:min(len(p), batchRespons
 
 var errNotFound = errors.New("a batch did not find an object that was written")
 
-// useREST gives the client a second connection, to the REST API at origin.
+// useREST gives the client a second connection, for batches, to the REST API at the URL origin.
 func (c *client) useREST(origin string) {
 	server := *c.server
 	server.Origin = origin
 	c.rest = &client{store: c.store, server: &server}
 }
 
-// checkREST reads an object through the REST API that was written through S3. If the two APIs
-// served different buckets, the cleanup would miss the objects of batches.
+// checkREST verifies that an object written through S3 can be read through the REST API. If the two
+// APIs served different buckets, the cleanup would miss the objects that batches write.
 func (s *store) checkREST(ctx context.Context) error {
 	c := s.clients[0]
 	if c.rest == nil {
@@ -79,7 +80,8 @@ func (c *client) batchPut() (d outcome) {
 	return d
 }
 
-// batchGet reads count objects of the set, from a random position on, and verifies them.
+// batchGet reads count consecutive objects of set in one batch, starting at a random position, and
+// verifies their contents.
 func (c *client) batchGet(set []uint64, count int) (d outcome) {
 	ops, from := make([]batchOp, count), c.rng.IntN(len(set))
 	for i := range ops {

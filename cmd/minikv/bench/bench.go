@@ -1,8 +1,12 @@
-// Package bench is the load generator of `minikv bench`: it benchmarks any S3 server.
+// Package bench is the load generator of minikv bench. It benchmarks any S3 server.
 //
-// Every client has a connection of its own and sends one request at a time. Keys, sizes and bytes
-// of all objects follow from a seed, and what is read is compared with them. Two servers are
-// measured in turns (ABBA), so that slow changes of the machine meet both.
+// Every client has its own connection and sends one request at a time. The keys, sizes and contents
+// of all objects are derived from a seed, and every read is verified against them. Two servers A
+// and B are measured in alternating turns, in the order ABBA, so that gradual changes in the
+// machine's speed affect both equally.
+//
+// Begin reading at [Run], which takes a [Config] and returns a [Report]. A [Session] lets the
+// caller schedule the turns instead. Package wire sends the requests.
 package bench
 
 import (
@@ -18,7 +22,8 @@ import (
 // Op is an operation that is measured.
 type Op string
 
-// The operations. Mixed draws one of the others for each request.
+// The operations. Mixed picks Put, Get, Stat, List or Delete at random for each request, with the
+// weights of Config.Mix.
 const (
 	Put    Op = "put"
 	Get    Op = "get"
@@ -27,58 +32,63 @@ const (
 	Delete Op = "delete"
 	Mixed  Op = "mixed"
 
-	// Batches of minikv's REST API. Only they need Config.REST and Config.BatchSize.
+	// BatchPut and BatchGet send batches to minikv's REST API. They are the only operations that use
+	// Config.REST and Config.BatchSize.
 	BatchPut Op = "batch-put"
 	BatchGet Op = "batch-get"
 )
 
-// Ops are all of them, in the order in which they are measured when none is named.
+// Ops returns all operations.
 func Ops() []Op { return []Op{Put, Get, Stat, List, Delete, Mixed, BatchPut, BatchGet} }
 
 // IsBatch reports whether the operation uses the REST API.
 func (op Op) IsBatch() bool { return op == BatchPut || op == BatchGet }
 
-// Config of a run.
+// Config configures a benchmark run.
 type Config struct {
-	Servers []*wire.Server // one, or two that are compared
-	// Processes of each server, on this machine, whose processor time is measured. nil: it is not.
+	Servers []*wire.Server // one server, or two to compare
+	// Processes holds the IDs of each server's processes on this machine, whose CPU time is measured.
+	// If it is nil, the servers' CPU time is not measured.
 	Processes [][]int
 	Ops       []Op
 	Mix       Mix
 	Sizes     Sizes
 
 	Clients  int
-	Duration time.Duration // of each operation at each server
-	Objects  int64         // instead: so many requests of each operation; 0: Duration
-	WarmUp   time.Duration // before it, not counted
-	Rate     float64       // requests a second on a schedule; 0: each client sends when it has its answer
+	Duration time.Duration // time for each operation on each server
+	Objects  int64         // if not 0, requests per operation, instead of Duration
+	WarmUp   time.Duration // unmeasured load before each operation
+	// Rate is a fixed number of requests per second (open loop). If it is 0, each client sends its
+	// next request when the previous one completes (closed loop).
+	Rate float64
 
-	Bucket   string // made and removed again, unless it is there
-	Prefix   string // of all keys
-	PartSize int64  // larger objects are uploaded in parts of so many bytes
-	Sign     bool   // SHA-256 of bodies in the signature
+	Bucket   string // if it does not exist, it is created and later removed
+	Prefix   string // prefix of all keys
+	PartSize int64  // larger objects use multipart uploads with this part size
+	Sign     bool   // include the SHA-256 of each body in the signature
 	Seed     uint64
-	Shrinks  int // data that compresses to one part in so many; 1: not at all
-	// Range makes each GET read so many bytes of its object, from a multiple of that on. 0: all.
+	Shrinks  int // compression ratio of the data; 1 is incompressible
+	// Range, if not 0, makes each GET read only this many bytes of its object, at a random offset that
+	// is a multiple of Range.
 	Range int64
 
-	REST      []string // origin of the REST API of each of Servers
+	REST      []string // URL of the REST API for each of Servers
 	BatchSize int      // objects in one batch
 
-	Progress func(Progress) // called a few times a second; nil: not
+	Progress func(Progress) // if not nil, called a few times per second
 }
 
-// Progress is what a run does now.
+// Progress describes the current activity of a run.
 type Progress struct {
 	Server   string
-	Op       Op     // empty: before or after all of them
+	Op       Op     // empty before the first and after the last operation
 	Doing    string // "preparing", "warming up", "measuring", "removing"
-	Requests int64  // so far
+	Requests int64  // requests that have succeeded so far
 	Left     time.Duration
 }
 
-// Run measures. The report has what was measured, also when ctx ended before all was; what was
-// written is removed in any case.
+// Run runs the benchmark. If ctx ends early, the report has the results so far. In either case, Run
+// tries to remove the objects that it wrote, and returns a LeftError if that fails.
 func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	r := &run{cfg: cfg, objects: newObjects(cfg)}
 	defer r.reportProgress()()
@@ -86,13 +96,13 @@ func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	defer func() {
 		report.Interrupted = ctx.Err() != nil
 		if report.Interrupted && len(report.Results) > 0 {
-			err = nil // it ended as it was told to
+			err = nil // an interruption with partial results is not an error
 		}
 		err = errors.Join(err, r.clean(context.WithoutCancel(ctx)))
 	}()
 	for i, server := range cfg.Servers {
 		prefix := cfg.Prefix
-		if len(cfg.Servers) > 1 { // both may lead to the same bucket
+		if len(cfg.Servers) > 1 { // both servers may expose the same bucket
 			prefix += string(rune('a'+i)) + "/"
 		}
 		s := newStore(server, cfg, r.objects, prefix)
@@ -128,7 +138,7 @@ func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	return report, nil
 }
 
-// run is a benchmark that is on its way.
+// run is the state of a running benchmark.
 type run struct {
 	cfg     Config
 	objects *objects
@@ -136,10 +146,11 @@ type run struct {
 	status  status
 }
 
-// clean removes what was written.
+// clean removes the objects and buckets that the run created on all servers.
 func (r *run) clean(ctx context.Context) error {
 	var all []error
-	for _, s := range slices.Backward(r.stores) { // the first may have made the bucket for both
+	// Clean in reverse order, because the first store may have created a bucket that both use.
+	for _, s := range slices.Backward(r.stores) {
 		r.status.set(Progress{Server: s.server.Origin, Doing: "removing"}, nil, 0)
 		if err := s.clean(ctx); err != nil {
 			all = append(all, fmt.Errorf("%s: %w", s.server.Origin, err))

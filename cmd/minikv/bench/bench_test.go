@@ -25,8 +25,9 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestObjectContentsAreDeterministicAndVerified: bytes follow from the seed, in whatever pieces
-// they come, and a wrong one is found.
+// TestObjectContentsAreDeterministicAndVerified checks that an object's contents depend only on the
+// seed, however they are split into pieces, and that the verifier detects a changed or missing
+// byte.
 func TestObjectContentsAreDeterministicAndVerified(t *testing.T) {
 	sizes, err := ParseSizes("20MiB")
 	require.NoError(t, err)
@@ -65,8 +66,8 @@ func TestKeysAreCountedInPieces(t *testing.T) {
 	}
 }
 
-// TestCompare names a difference of 3 % among noise and drift of 10 %, and none where there is
-// none.
+// TestCompare checks that Compare detects a difference of 3 % despite 1 % of noise and 10 % of
+// drift, and rarely reports a difference where there is none.
 func TestCompare(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	seen := map[float64]int{}
@@ -91,8 +92,8 @@ func TestCompare(t *testing.T) {
 	require.False(t, ok)
 }
 
-// TestLatencyCountsFromScheduledTime: a request that was due while its client was busy counts from
-// then on.
+// TestLatencyCountsFromScheduledTime checks that the latency of an overdue request is measured from
+// its scheduled time, and that no request starts after the end of the load.
 func TestLatencyCountsFromScheduledTime(t *testing.T) {
 	l := load{rate: 1000, length: time.Hour, begin: time.Now().Add(-time.Second)}
 	at, ok := l.next(t.Context(), 500)
@@ -110,7 +111,7 @@ func TestProcessCPUTime(t *testing.T) {
 	if CheckProcess(self[0]) != nil {
 		t.Skip("this system does not tell")
 	}
-	for before := cpuOf(self); cpuOf(self) == before; { // the loop makes it grow
+	for before := cpuOf(self); cpuOf(self) == before; { // spin until the CPU time grows
 	}
 	require.Error(t, CheckProcess(-1))
 }

@@ -19,24 +19,25 @@ import (
 
 const (
 	cleanTimeout      = 10 * time.Minute
-	deleteKeys        = 1000 // of one request, as S3 allows
+	deleteKeys        = 1000 // keys in one DeleteObjects request, the limit of S3
 	deleteTries       = 5
-	deleteConnections = 8 // connections that delete
+	deleteConnections = 8 // connections that delete concurrently
 )
 
-// The pauses after a failure to remove the bucket, and to delete objects.
+// bucketBackoff and deleteBackoff set the pauses after a failure to remove the bucket and to delete
+// objects, respectively.
 var (
 	bucketBackoff = pace.Backoff{First: time.Second, Max: 16 * time.Second}
 	deleteBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
 )
 
-// LeftError says that something was not removed.
+// LeftError reports that the cleanup could not remove all test objects or the bucket.
 type LeftError struct{ error }
 
-// Unwrap gives the cause.
+// Unwrap returns the underlying error.
 func (e LeftError) Unwrap() error { return e.error }
 
-// clean removes what this run wrote, and the bucket if it made it.
+// clean deletes the objects that this run wrote, and the bucket if this run created it.
 func (s *store) clean(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cleanTimeout)
 	defer cancel()
@@ -47,7 +48,7 @@ func (s *store) clean(ctx context.Context) error {
 	}()
 	var all, doubtful []uint64
 	for _, c := range s.clients {
-		c.disconnect() // an interrupt may have ended it
+		c.disconnect() // an interrupt may have canceled the connection
 		all, doubtful = append(all, c.live...), append(doubtful, c.doubtful...)
 		c.live, c.doubtful = nil, nil
 	}
@@ -61,7 +62,9 @@ func (s *store) clean(ctx context.Context) error {
 		if !errors.As(err, &f) || f.Code != "BucketNotEmpty" || len(doubtful) == 0 {
 			break
 		}
-		_ = bucketBackoff.Wait(ctx, try+1) // a write without an answer may be done only now
+		// The bucket is not empty, possibly because a write that seemed to fail took effect late. Wait,
+		// and delete those objects again.
+		_ = bucketBackoff.Wait(ctx, try+1)
 		err = s.deleteAll(ctx, doubtful)
 	}
 	if err != nil {
@@ -70,7 +73,7 @@ func (s *store) clean(ctx context.Context) error {
 	return nil
 }
 
-// deleteAll deletes objects, a thousand with each request.
+// deleteAll deletes the objects with the given numbers, up to deleteKeys in each request.
 func (s *store) deleteAll(ctx context.Context, all []uint64) error {
 	var (
 		mu    sync.Mutex

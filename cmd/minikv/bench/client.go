@@ -15,20 +15,20 @@ import (
 	"minikv/sigv4"
 )
 
-// client sends one request at a time over a connection of its own.
+// client is one simulated S3 client. It sends one request at a time over its own connection.
 type client struct {
 	store      *store
 	server     *wire.Server
-	rest       *client // its connection to the REST API; nil: none
+	rest       *client // the connection to the REST API; nil without batches
 	conn       *wire.Conn
-	stopCancel func() bool // of the context that ends the connection
-	idleSince  time.Time   // since when
+	stopCancel func() bool // keeps the context from canceling conn
+	idleSince  time.Time   // when conn was last used
 	rng        *rand.Rand
-	overwrite  bool // put overwrites its objects instead of writing new ones
+	overwrite  bool // put overwrites this client's objects instead of adding more
 
-	next     uint64   // number of its next new object
-	live     []uint64 // what it wrote and did not delete
-	doubtful []uint64 // writes without an answer: they may have happened
+	next     uint64   // number of the next object that this client creates
+	live     []uint64 // numbers of the objects that it wrote and has not deleted
+	doubtful []uint64 // objects that may exist because a put or delete failed
 
 	req      wire.Request
 	key      []byte
@@ -43,11 +43,12 @@ func newClient(s *store, i int) *client {
 	}
 }
 
-// idleMax is how long a connection may rest: servers close those that rest longer, which would be
-// counted as an error.
+// idleMax is how long a connection may be idle before the client replaces it. Servers close idle
+// connections, and a request on a closed one would be counted as an error.
 const idleMax = 5 * time.Second
 
-// connect has a connection ready before the clock starts.
+// connect ensures that the client has a usable connection. It is called before a request is timed,
+// so that dialing does not count as latency.
 func (c *client) connect(ctx context.Context) error {
 	if c.rest != nil {
 		if err := c.rest.connect(ctx); err != nil {
@@ -80,16 +81,16 @@ func (c *client) closeConn() {
 	c.conn = nil
 }
 
-// outcome is what came of a request.
+// outcome is the result of one operation.
 type outcome struct {
-	bytes     int64 // of the object; of a listing its keys
-	keys      int64 // of a batch
+	bytes     int64 // object bytes transferred, or the key count of a listing
+	keys      int64 // number of keys in a batch
 	firstByte time.Time
 	err       error
 }
 
-// do does one operation; connect comes first. set are objects that all clients read;
-// nil: those of its own.
+// do performs one operation. The caller must call connect first. set holds the numbers of the
+// objects to read from. If it is nil, the client reads its own objects.
 func (c *client) do(op Op, set []uint64) (d outcome) {
 	switch op {
 	case Put:
@@ -123,7 +124,8 @@ func (c *client) pick(set []uint64) uint64 {
 	return set[c.rng.IntN(len(set))]
 }
 
-// newRequest aims the request at an object.
+// newRequest resets the client's reusable request to address the object with the number n, and
+// returns it.
 func (c *client) newRequest(method string, n uint64) *wire.Request {
 	c.key = c.store.objects.appendKey(append(c.key[:0], c.store.prefixPath...), n)
 	c.req = wire.Request{Method: method, Path: string(c.key)}
@@ -169,7 +171,7 @@ func (c *client) put() (d outcome) {
 	return d
 }
 
-// withBody adds a piece of an object.
+// withBody sets the body of r to length bytes of object n, starting at the offset from.
 func (c *client) withBody(r *wire.Request, n uint64, from, length int64) *wire.Request {
 	c.body = c.store.objects.pieces(c.body[:0], n, from, length)
 	r.Body = c.body
@@ -183,7 +185,8 @@ func (c *client) withBody(r *wire.Request, n uint64, from, length int64) *wire.R
 	return r
 }
 
-// upload sends an object in parts, one after another. first is that of the first answer.
+// upload writes object n as a multipart upload, one part after another. first is the time at which
+// the response to CreateMultipartUpload began.
 func (c *client) upload(n uint64, size, part int64) (first time.Time, err error) {
 	var text textSink
 	r := c.newRequest(http.MethodPost, n)
@@ -219,7 +222,8 @@ func (c *client) upload(n uint64, size, part int64) (first time.Time, err error)
 	r = c.newRequest(http.MethodPost, n)
 	r.Query, r.Body, text = query, [][]byte{[]byte(list.String())}, text[:0]
 	a, err = c.send("complete an upload", r, &text)
-	if code := xmlElement(text, "Code"); err == nil && code != "" { // after a 200 that came early
+	// CompleteMultipartUpload can send the status 200 early, and then report an error in the body.
+	if code := xmlElement(text, "Code"); err == nil && code != "" {
 		err = &Fault{Doing: "complete an upload", Status: a.Status, Code: code, Message: xmlElement(text, "Message")}
 	}
 	return first, err
@@ -242,7 +246,7 @@ func (c *client) get(n uint64) (d outcome) {
 	return d
 }
 
-// list asks for up to 1,000 keys from some object on.
+// list requests up to 1,000 keys that follow the key of object n.
 func (c *client) list(n uint64) (d outcome) {
 	c.keys = keyCount{tail: c.keys.tail[:0]}
 	c.key = c.store.objects.appendKey(append(c.key[:0], c.store.prefix...), n)

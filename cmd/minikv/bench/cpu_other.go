@@ -4,4 +4,5 @@ package bench
 
 import "time"
 
-func cpuTime() time.Duration { return 0 } // not known
+// cpuTime returns 0, because the CPU time of the process is not available on this system.
+func cpuTime() time.Duration { return 0 }

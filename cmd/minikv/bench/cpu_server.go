@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// cpuOf is what processes of this machine have taken of the processors; of those that are gone,
-// nothing.
+// cpuOf returns the total CPU time of the local processes with the given IDs. A process that no
+// longer exists counts as 0.
 func cpuOf(processes []int) (sum time.Duration) {
 	for _, pid := range processes {
 		took, _ := processCPU(pid)
@@ -19,20 +19,21 @@ func cpuOf(processes []int) (sum time.Duration) {
 	return sum
 }
 
-// CheckProcess says why the processor time of a process is not known here. nil: it is.
+// CheckProcess returns an error if the CPU time of the process pid cannot be read on this machine.
 func CheckProcess(pid int) error {
 	_, err := processCPU(pid)
 	return err
 }
 
-// processCPU reads user and system time, in hundredths of a second. Source:
-// proc_pid_stat(5), fields 14 and 15.
+// processCPU returns the user and system CPU time of a process. They are fields 14 and 15 of
+// /proc/PID/stat, in hundredths of a second; see proc_pid_stat(5).
 func processCPU(pid int) (time.Duration, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name before may have spaces
+	// Skip the process name in parentheses, because it may contain spaces.
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 	if len(fields) < 13 {
 		return 0, fmt.Errorf("cannot parse /proc/%d/stat", pid)
 	}

@@ -2,16 +2,17 @@ package bench
 
 import "math"
 
-// Difference says how the second server compares with the first.
+// Difference compares one metric of the second server with that of the first.
 type Difference struct {
-	Operation Op     `json:"operation"`
-	Of        string `json:"of"` // "requests_per_second", "p50", "p99" or "server_cpu" of a request
-	// Change of the second server against the first, as a share: 0.1 is 10 % more. With 99 %
-	// confidence it is between Low and High.
+	Operation Op `json:"operation"`
+	// Of names the metric: "requests_per_second", "p50", "p99" or "server_cpu" (per request).
+	Of string `json:"of"`
+	// Change is the relative change from the first server to the second, so 0.1 means 10 % more. Low
+	// and High are the bounds of its 99 % confidence interval.
 	Change float64 `json:"change"`
 	Low    float64 `json:"low"`
 	High   float64 `json:"high"`
-	Seen   bool    `json:"seen"` // whether it is more than chance
+	Seen   bool    `json:"seen"` // the change is statistically significant
 }
 
 func differences(op Op, a, b *samples, openLoop bool) []Difference {
@@ -25,7 +26,7 @@ func differences(op Op, a, b *samples, openLoop bool) []Difference {
 		{"p99", func(f sliceStats) float64 { return f.p99 }},
 		{"server_cpu", func(f sliceStats) float64 { return f.cpu }},
 	} {
-		if openLoop && f.of == "requests_per_second" { // the schedule sets it
+		if openLoop && f.of == "requests_per_second" { // the schedule fixes the rate in an open loop
 			continue
 		}
 		var as, bs []float64
@@ -43,9 +44,10 @@ func differences(op Op, a, b *samples, openLoop bool) []Difference {
 	return all
 }
 
-// Compare finds the difference between figures that were measured in turns, ABBA. Each block of
-// four gives one ratio, in which a steady drift cancels out; Student's t of their logarithms says
-// how sure their mean is. It needs two blocks.
+// Compare estimates the relative difference between the series a and b, which were measured in the
+// order ABBA. Each block of four turns yields one ratio, in which a steady drift cancels out. The
+// confidence interval comes from Student's t distribution of the logarithms of these ratios. ok is
+// false if there are fewer than two blocks.
 func Compare(a, b []float64) (d Difference, ok bool) {
 	var ratios []float64
 	for i := 0; i+1 < min(len(a), len(b)); i += 2 {
@@ -70,8 +72,9 @@ func Compare(a, b []float64) (d Difference, ok bool) {
 	return d, true
 }
 
-// studentT is the 99.5th percentile of Student's t distribution, for intervals of 99 %.
+// studentT returns the 99.5th percentile of Student's t distribution with the given degrees of
+// freedom, for two-sided 99 % confidence intervals.
 func studentT(degrees int) float64 {
 	t := [...]float64{63.657, 9.925, 5.841, 4.604, 4.032, 3.707, 3.499, 3.355, 3.250, 3.169, 3.106, 3.055, 3.012, 2.977, 2.947}
-	return t[min(degrees, len(t))-1] // wider than it must be, for more blocks
+	return t[min(degrees, len(t))-1] // beyond the table, the interval is a little too wide
 }

@@ -14,20 +14,20 @@ import (
 	"minikv/cmd/minikv/bench/wire"
 )
 
-// Fault is what a server answered instead of doing what it was asked.
+// Fault is an error response from a server.
 type Fault struct {
-	Doing   string // "make the bucket b"
+	Doing   string // the failed action, such as "create the bucket b"
 	Status  int
-	Code    string // of S3; empty when the answer is no error of S3
+	Code    string // empty if the response is not an S3 error
 	Message string
-	Region  string // that the server wants signatures for, if it says so
+	Region  string // the signing region that the server expects, if it names one
 }
 
 func (f *Fault) Error() string {
 	switch {
 	case f.Code != "":
 		return fmt.Sprintf("%s: %s (%d %s)", f.Doing, f.Message, f.Status, f.Code)
-	case strings.HasSuffix(f.Message, "to an HTTPS server."): // as net/http has it
+	case strings.HasSuffix(f.Message, "to an HTTPS server."): // the text that net/http's server sends
 		return fmt.Sprintf("%s: the server requires TLS: use https://host:port", f.Doing)
 	case strings.HasPrefix(f.Message, "{"):
 		return fmt.Sprintf("%s: status %d with a JSON body: not an S3 server; is it the REST port? The S3 API has its own port, 9000 by default", f.Doing, f.Status)
@@ -43,7 +43,8 @@ func faultOf(doing string, a wire.Answer) *Fault {
 	return f
 }
 
-// xmlElement is the text of the first element of that name; empty: there is none.
+// xmlElement returns the text of the first XML element with the given name, or "" if there is none.
+// It does not unescape the text.
 func xmlElement(xml []byte, name string) string {
 	_, rest, ok := bytes.Cut(xml, []byte("<"+name+">"))
 	text, _, closed := bytes.Cut(rest, []byte("</"+name+">"))
@@ -53,10 +54,11 @@ func xmlElement(xml []byte, name string) string {
 	return string(text)
 }
 
-// errWrongContents: bytes that were read are not those that were written.
+// errWrongContents means that a read returned other bytes than those that were written.
 var errWrongContents = errors.New("an object's contents differ from what was written")
 
-// kindOf names an error for counting: the code of S3, the status, or how the connection broke.
+// kindOf returns the label under which an error is counted: the S3 error code, the HTTP status,
+// "wrong bytes", or the kind of connection failure.
 func kindOf(err error) string {
 	var (
 		f       *Fault

@@ -9,19 +9,19 @@ import (
 	"minikv/internal/pace"
 )
 
-// load is what one store gets for a while.
+// load describes the requests that one store receives during one turn or warm-up.
 type load struct {
 	op     Op
-	length time.Duration // 0: until left is used up
-	left   atomic.Int64  // requests that may still begin, if limited
+	length time.Duration // duration; if 0, the load runs until left is used up
+	left   atomic.Int64  // requests that may still start, if limit is true
 	limit  bool
-	rate   float64  // requests a second on a schedule; 0: each client sends when it has its answer
-	set    []uint64 // what is read; nil: each client reads what it wrote
+	rate   float64  // requests per second; 0 for a closed loop (see Config.Rate)
+	set    []uint64 // objects to read; if nil, each client reads its own
 
 	begin time.Time
 }
 
-// run puts a load on the store and waits for the last answer.
+// run applies the load l to the store, records the results in m, and waits for the last response.
 func (s *store) run(ctx context.Context, l *load, m *samples) {
 	cpu, theirs := cpuTime(), cpuOf(s.processes)
 	l.begin = time.Now()
@@ -33,7 +33,7 @@ func (s *store) run(ctx context.Context, l *load, m *samples) {
 	m.endSlice(time.Since(l.begin), cpuTime()-cpu, cpuOf(s.processes)-theirs)
 }
 
-// loop sends one request after another.
+// loop sends requests one after another until the load ends. i is the index of the client.
 func (c *client) loop(ctx context.Context, l *load, m *samples, i int) {
 	failed := 0
 	for sent := 0; ctx.Err() == nil; sent++ {
@@ -52,25 +52,28 @@ func (c *client) loop(ctx context.Context, l *load, m *samples, i int) {
 			d = c.do(op, l.set)
 		}
 		if ctx.Err() != nil {
-			return // the request was cut off
+			return // do not count a request that was canceled
 		}
 		m.add(l, op, d, at, time.Now())
 		failed++
 		if d.err == nil {
 			failed = 0
 		} else {
-			_ = clientBackoff.Wait(ctx, failed) // a server that is gone is not stormed
+			_ = clientBackoff.Wait(ctx, failed) // avoid flooding a server that is down
 		}
 	}
 }
 
-// clientBackoff is how long a client waits after failures in a row.
+// clientBackoff sets how long a client waits after consecutive failures.
 var clientBackoff = pace.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 
-// next waits until a request is due, and gives the time from which it counts. A client that was
-// busy when it was due is late because of the server, and its request counts from then on: so one
-// stall is felt by all requests that it held up (coordinated omission). One that was idle is late
-// only because of this machine's timers.
+// next waits until the nth request is due, and returns the time from which its latency is measured.
+// ok is false if the load has ended.
+//
+// If the request is already overdue, the server has kept the client busy, so latency counts from
+// the scheduled time. A stall is thus charged to every request that it delayed, which avoids
+// coordinated omission. If the client had to wait, any lateness is due to the local timers, so
+// latency counts from the end of the wait.
 func (l *load) next(ctx context.Context, nth int) (at time.Time, ok bool) {
 	if l.limit && l.left.Add(-1) < 0 {
 		return at, false
@@ -91,8 +94,9 @@ func (l *load) next(ctx context.Context, nth int) (at time.Time, ok bool) {
 	return time.Now(), err == nil
 }
 
-// choose draws an operation of a mix. A client that has nothing left to read or delete puts;
-// outside of a mix it is done.
+// choose returns the client's next operation, and false if the client has no objects left for a
+// Delete load. For Mixed, it picks a random operation, but substitutes Put if the client has too
+// few objects to read or delete.
 func (c *client) choose(l *load) (Op, bool) {
 	op := l.op
 	if op == Mixed {

@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// blocks is how many times ABBA is repeated when two servers are compared.
+	// blocks is how many times the sequence of turns ABBA is repeated when two servers are compared.
 	blocks = 8
 
-	// Objects that are written to be read, or deleted: so many, but not many more bytes,
-	// and a few in any case.
+	// These constants limit the objects that fill writes in advance, by count and by approximate total
+	// bytes: setMax and setBytes for reads, and deleteMax and deleteBytes for deletes. The limits in
+	// bytes never reduce the count below objectsMin.
 	setMax, setBytes       = 2000, 256 << 20
 	deleteMax, deleteBytes = 10_000, 1 << 30
 	objectsMin             = 4
@@ -23,9 +24,10 @@ const (
 	fillTries = 5
 )
 
-// measure does one operation at each store; results are in their order, as far as it came.
+// measure prepares, warms up and measures one operation on each store. It returns the samples in
+// the order of r.stores. After an error, they may be partial or nil.
 func (r *run) measure(ctx context.Context, op Op) ([]*samples, error) {
-	sets := make([][]uint64, len(r.stores)) // what all clients of a store read
+	sets := make([][]uint64, len(r.stores)) // for each store, the objects that its clients read
 	results := make([]*samples, len(r.stores))
 	for i, s := range r.stores {
 		results[i] = newSamples()
@@ -45,7 +47,7 @@ func (r *run) measure(ctx context.Context, op Op) ([]*samples, error) {
 			turns = append(turns, 0, 1, 1, 0)
 		}
 	}
-	each := int64(len(turns) / len(r.stores)) // turns of one store
+	each := int64(len(turns) / len(r.stores)) // number of turns of each store
 	for n, i := range turns {
 		if ctx.Err() != nil {
 			break
@@ -56,7 +58,8 @@ func (r *run) measure(ctx context.Context, op Op) ([]*samples, error) {
 			l.length, l.limit = 0, true
 			l.left.Store(max(1, r.cfg.Objects/each))
 		}
-		if op == Delete && each > 1 { // so that some are left for the last turn
+		// Spread the deletes over the remaining turns, so that objects are left for the last one.
+		if op == Delete && each > 1 {
 			l.limit = true
 			l.left.Store(max(1, int64(len(s.liveObjects())/turnsOf(turns[n:], i))))
 		}
@@ -71,7 +74,7 @@ func (r *run) measure(ctx context.Context, op Op) ([]*samples, error) {
 	return results, ctx.Err()
 }
 
-// turnsOf counts those of one store.
+// turnsOf returns how many of the turns belong to the store with the given index.
 func turnsOf(turns []int, store int) (n int) {
 	for _, i := range turns {
 		if i == store {
@@ -81,12 +84,14 @@ func turnsOf(turns []int, store int) (n int) {
 	return n
 }
 
-// warmUp loads a store without counting. If nothing works, there is nothing to measure.
+// warmUp applies an unmeasured load to a store. It returns an error if all requests fail, because
+// there is then no point in measuring.
 func (r *run) warmUp(ctx context.Context, s *store, op Op, set []uint64) error {
 	if r.cfg.WarmUp <= 0 {
 		return nil
 	}
-	if op == Delete { // whose objects are needed
+	// Warm up with Stat instead, because the measurement needs the objects to delete.
+	if op == Delete {
 		op, set = Stat, s.liveObjects()
 	}
 	m := newSamples()
@@ -98,7 +103,8 @@ func (r *run) warmUp(ctx context.Context, s *store, op Op, set []uint64) error {
 	return ctx.Err()
 }
 
-// readSet returns the objects that all clients read in an operation, or nil.
+// readSet returns the objects that all clients share for reading in op. It returns nil for
+// operations in which each client uses only its own objects.
 func (s *store) readSet(op Op) []uint64 {
 	if op == Get || op == Stat || op == List || op == BatchGet {
 		return s.liveObjects()
@@ -106,7 +112,7 @@ func (s *store) readSet(op Op) []uint64 {
 	return nil
 }
 
-// liveObjects are the numbers of the objects that are there.
+// liveObjects returns the numbers of all objects that the clients have written and not deleted.
 func (s *store) liveObjects() []uint64 {
 	var all []uint64
 	for _, c := range s.clients {
@@ -115,7 +121,7 @@ func (s *store) liveObjects() []uint64 {
 	return all
 }
 
-// fill writes what an operation needs, beyond what earlier ones left.
+// fill writes the objects that op needs, in addition to those that earlier operations have left.
 func (s *store) fill(ctx context.Context, op Op) error {
 	n := int64(len(s.clients))
 	most, bytes := int64(setMax), int64(setBytes)
@@ -129,9 +135,9 @@ func (s *store) fill(ctx context.Context, op Op) error {
 	switch op {
 	case Put:
 		return nil
-	case BatchPut: // one object, for checkREST
+	case BatchPut: // checkREST needs one object
 		want = 1
-	case Mixed: // where each client reads its own
+	case Mixed: // each client needs objects of its own
 		want = max(want, 2*n)
 	}
 	errs := make([]error, n)

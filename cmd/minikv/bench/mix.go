@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Mix has the shares of operations in Mixed.
+// Mix holds the weights of the operations in the Mixed workload.
 type Mix struct {
 	ops    []Op
 	shares []float64
 	total  float64
 }
 
-// ParseMix reads "get=45,stat=30,put=15,delete=10".
+// ParseMix parses weights of the form "get=45,stat=30,put=15,delete=10".
 func ParseMix(text string) (Mix, error) {
 	var m Mix
 	for part := range strings.SplitSeq(text, ",") {

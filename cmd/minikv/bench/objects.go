@@ -6,11 +6,12 @@ import (
 	"strconv"
 )
 
-// objects knows each object by its number: its key, but for the prefix, its size and its bytes
-// follow from the seed.
+// objects generates the test objects. Each object has a number, from which, with the seed, its key
+// (without the prefix), its size and its contents are derived.
 //
-// The bytes are those of a ring, from some place on. Its length is a prime, so that even blocks of
-// one large object differ: a store that keeps equal blocks once gains nothing.
+// The contents are read from a ring of random bytes, starting at an offset that depends on the
+// object. The length of the ring is a prime, so that even the blocks of one large object differ,
+// and a store that deduplicates blocks gains nothing.
 type objects struct {
 	seed  uint64
 	sizes Sizes
@@ -33,7 +34,8 @@ func newObjects(cfg Config) *objects {
 	return o
 }
 
-// hash spreads a number over 64 bits, for a purpose (splitmix64).
+// hash derives 64 pseudorandom bits from the seed and the object number n with splitmix64.
+// Different values of purpose give independent results for the key, the size and the contents.
 func (o *objects) hash(n, purpose uint64) uint64 {
 	x := o.seed ^ purpose<<56 + n*0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -41,8 +43,8 @@ func (o *objects) hash(n, purpose uint64) uint64 {
 	return x ^ x>>31
 }
 
-// appendKey writes the key of an object behind its prefix: in one of 256 folders, so that stores
-// that split keys by their beginning see many.
+// appendKey appends the key of object n to b, which holds the prefix. Keys are spread over 256
+// folders, for the benefit of stores that partition keys by prefix.
 func (o *objects) appendKey(b []byte, n uint64) []byte {
 	const digits = "0123456789abcdef"
 	folder := byte(o.hash(n, 1))
@@ -60,7 +62,8 @@ func (o *objects) size(n uint64) int64 {
 	return o.sizes.at(float64(o.hash(n, 2)>>11) / (1 << 53))
 }
 
-// pieces appends the bytes of an object from an offset on, as parts of the ring.
+// pieces appends to the list to the slices of the ring that make up length bytes of object n,
+// starting at the offset from.
 func (o *objects) pieces(to [][]byte, n uint64, from, length int64) [][]byte {
 	at := int((o.hash(n, 3)%ringBytes + uint64(from)) % ringBytes)
 	for length > 0 {
@@ -71,10 +74,10 @@ func (o *objects) pieces(to [][]byte, n uint64, from, length int64) [][]byte {
 	return to
 }
 
-// verifier compares the bytes of an answer with those of an object.
+// verifier is a wire.Sink that compares a response body with the expected contents of an object.
 type verifier struct {
 	objects *objects
-	offset  int // in the ring
+	offset  int // position in the ring of the next expected byte
 	left    int64
 	wrong   bool
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Report is what a run found. Times are in seconds, sizes in bytes. Scripts may rely on the names.
+// Report holds the results of a run. Times are in seconds, and sizes in bytes. Scripts may rely on
+// the JSON field names.
 type Report struct {
 	Started     time.Time    `json:"started"`
 	Servers     []string     `json:"servers"`
@@ -21,28 +22,31 @@ type Report struct {
 	Differences []Difference `json:"differences,omitempty"`
 }
 
-// Result is one operation at one server.
+// Result holds the measurements of one operation on one server.
 type Result struct {
 	Server            string           `json:"server"`
 	Operation         Op               `json:"operation"`
 	Seconds           float64          `json:"seconds"`
-	Requests          int64            `json:"requests"` // that were done
+	Requests          int64            `json:"requests"` // successful requests
 	RequestsPerSecond float64          `json:"requests_per_second"`
-	Bytes             int64            `json:"bytes"` // of objects
+	Bytes             int64            `json:"bytes"` // object bytes transferred
 	BytesPerSecond    float64          `json:"bytes_per_second"`
-	Keys              int64            `json:"keys,omitempty"`       // of listings and batches
-	Time              Times            `json:"time"`                 // of the whole request
-	FirstByte         Times            `json:"first_byte"`           // until the answer begins
-	Errors            map[string]int64 `json:"errors"`               // by code
-	ClientCPU         float64          `json:"client_cpu"`           // seconds of processors that this process took
-	ServerCPU         float64          `json:"server_cpu,omitempty"` // that the server took, if its processes are known
-	PerSecond         []int64          `json:"per_second,omitempty"`
-	Parts             []Result         `json:"parts,omitempty"` // of a mix
+	Keys              int64            `json:"keys,omitempty"`       // keys in listings and batches
+	Time              Times            `json:"time"`                 // latency of the whole request
+	FirstByte         Times            `json:"first_byte"`           // time to the first byte of the response
+	Errors            map[string]int64 `json:"errors"`               // failed requests, by error code or kind
+	ClientCPU         float64          `json:"client_cpu"`           // CPU seconds used by this process
+	ServerCPU         float64          `json:"server_cpu,omitempty"` // CPU seconds used by the server, if known
+	// successful requests in each second
+	PerSecond []int64  `json:"per_second,omitempty"`
+	Parts     []Result `json:"parts,omitempty"` // for Mixed, the result of each operation
 
-	secondServer bool // of two servers, which may have the same name
+	// secondServer marks a result of the second server. Server cannot identify it, because both
+	// servers may have the same URL.
+	secondServer bool
 }
 
-// Times are percentiles, in seconds.
+// Times summarizes a distribution of latencies, in seconds.
 type Times struct {
 	Mean float64 `json:"mean"`
 	P50  float64 `json:"p50"`
@@ -88,7 +92,7 @@ func (t *histogram) times() Times {
 	return Times{Mean: t.sum.Seconds() / float64(n), P50: at(50), P90: at(90), P99: at(99), P999: at(99.9), Max: t.longest.Seconds()}
 }
 
-// Failed is how many requests were not done.
+// Failed returns the total number of failed requests.
 func (r Report) Failed() (n int64) {
 	for _, one := range r.Results {
 		for _, count := range one.Errors {

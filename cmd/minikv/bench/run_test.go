@@ -15,8 +15,8 @@ import (
 	"minikv/sigv4"
 )
 
-// TestRunFollowsRegionAndDetectsWrongContents: one that wants its own region gets it, and bytes
-// that were not written are found.
+// TestRunFollowsRegionAndDetectsWrongContents checks that Run switches to the signing region that a
+// server asks for, and reports reads that return other bytes than were written.
 func TestRunFollowsRegionAndDetectsWrongContents(t *testing.T) {
 	var made, removed atomic.Bool
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -7,28 +7,31 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// samples is what one store did of one operation. It may be added to concurrently: a lock costs
-// less than to merge what each client saw.
+// samples accumulates the measurements of one operation on one store. All clients add to it
+// concurrently, because a lock costs less than merging separate samples for each client.
 type samples struct {
-	mu        sync.Mutex
-	requests  int64 // that were done
-	bytes     int64 // of objects
-	keys      int64 // of listings and batches
+	mu       sync.Mutex
+	requests int64 // successful requests
+	bytes    int64 // object bytes transferred
+	keys     int64 // keys in listings and batches
+	// failed requests, by kindOf
 	errors    map[string]int64
-	firstErr  error // the first
+	firstErr  error
 	latency   *histogram
-	firstByte *histogram    // until the first byte of the answer
-	length    time.Duration // of all slices
-	cpu       time.Duration // that this process took meanwhile
-	serverCPU time.Duration // that the server's took; 0: not known
-	series    []int64       // requests that ended in each second
-	parts     map[Op]*samples
+	firstByte *histogram    // time to the first byte of the response
+	length    time.Duration // total duration of all slices
+	cpu       time.Duration // CPU time of this process
+	serverCPU time.Duration // CPU time of the server; 0 if unknown
+	series    []int64       // successful requests in each second
+	// for Mixed, the samples of each operation
+	parts map[Op]*samples
 
-	slice  *histogram // since the last one ended
+	slice  *histogram // latencies of the current slice
 	slices []sliceStats
 }
 
-// sliceStats of one slice, which is one turn of a store that is compared.
+// sliceStats summarizes one slice, which is one turn of a store. It has the requests per second,
+// two latency percentiles, and the server's CPU time per request. Times are in seconds.
 type sliceStats struct{ rate, p50, p99, cpu float64 }
 
 func newSamples() *samples {
@@ -77,7 +80,8 @@ func (m *samples) count(op Op, d outcome, at, end time.Time) {
 	m.slice.add(end.Sub(at))
 }
 
-// endSlice takes the figures of what was added since the last call.
+// endSlice ends the current slice and summarizes its requests. The arguments are the slice's
+// duration and the CPU times of this process and of the server.
 func (m *samples) endSlice(length, cpu, server time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,14 +97,14 @@ func (m *samples) endSlice(length, cpu, server time.Duration) {
 	}
 }
 
-// completed is how many requests have ended.
+// completed returns the number of requests that have succeeded so far.
 func (m *samples) completed() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.requests
 }
 
-// histogram are durations, to a thousandth of each.
+// histogram records durations with a precision of three significant digits.
 type histogram struct {
 	h            *hdrhistogram.Histogram // in nanoseconds
 	sum, longest time.Duration
@@ -117,7 +121,7 @@ func newHistogram() *histogram {
 
 func (t *histogram) add(d time.Duration) {
 	t.sum, t.longest = t.sum+d, max(t.longest, d)
-	_ = t.h.RecordValue(int64(min(max(d, 0), histogramMax))) // which it takes
+	_ = t.h.RecordValue(int64(min(max(d, 0), histogramMax))) // cannot fail, because the value is clamped
 }
 
 func (t *histogram) percentile(percent float64) time.Duration {

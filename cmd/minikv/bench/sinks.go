@@ -5,10 +5,10 @@ import (
 	"encoding/xml"
 )
 
-// textSink keeps a short answer.
+// textSink collects a response body of up to textMax bytes.
 type textSink []byte
 
-const textMax = 1 << 20 // a page of 1,000 long keys has less
+const textMax = 1 << 20 // in bytes; further data is discarded
 
 // Take implements wire.Sink.
 func (t *textSink) Take(p []byte) { *t = append(*t, p[:min(len(p), textMax-len(*t))]...) }
@@ -21,10 +21,10 @@ func unescape(text string) string {
 	return s
 }
 
-// keyCount counts the keys of a listing.
+// keyCount is a wire.Sink that counts the keys in a listing response.
 type keyCount struct {
 	n    int64
-	tail []byte // the last bytes of the piece before: a tag may be cut
+	tail []byte // end of the previous piece, in case a tag spans two pieces
 }
 
 var keyTag = []byte("<Key>")

@@ -10,27 +10,27 @@ import (
 	"minikv/internal/units"
 )
 
-// Sizes say how large objects are: "4KiB", "1KiB-1MiB", or several of these with shares,
-// "4KiB:90,1MiB-16MiB:10".
+// Sizes is a distribution of object sizes. Its text form is one size ("4KiB"), a range
+// ("1KiB-1MiB"), or a list of these with weights ("4KiB:90,1MiB-16MiB:10").
 type Sizes struct {
 	text  string
 	spans []span
-	total float64 // of all shares
+	total float64 // sum of the shares of all spans
 }
 
-// span is a range of sizes whose logarithms are equally frequent, as sizes of files are rather than
-// the sizes themselves.
+// span is a range of sizes and its weight. Sizes within the range are log-uniformly distributed,
+// which resembles real file sizes more than a uniform distribution does.
 type span struct {
 	from, to int64
 	share    float64
 }
 
-// objectMax is the largest object of S3 with 10,000 parts of 5 GiB, in bytes.
+// objectMax is the size in bytes of the largest S3 object, which has 10,000 parts of 5 GiB.
 const objectMax = 10_000 * 5 << 30
 
 const sizesAllowed = "4KiB, 1KiB-1MiB, or several with shares, 4KiB:90,1MiB:10"
 
-// ParseSizes reads what --size says.
+// ParseSizes parses the value of the --size flag. See Sizes for the syntax.
 func ParseSizes(text string) (Sizes, error) {
 	s := Sizes{text: text}
 	for part := range strings.SplitSeq(text, ",") {
@@ -58,7 +58,8 @@ func ParseSizes(text string) (Sizes, error) {
 	return s, nil
 }
 
-// at gives the size that a share of all objects, 0 to 1, is below.
+// at maps a number from 0 to 1 to a size, so that uniformly distributed numbers yield the
+// distribution s.
 func (s Sizes) at(share float64) int64 {
 	share *= s.total
 	for i, sp := range s.spans {
@@ -76,7 +77,7 @@ func (s Sizes) at(share float64) int64 {
 	return 0
 }
 
-// mean is about that of many objects, in bytes.
+// mean returns the approximate mean object size in bytes.
 func (s Sizes) mean() int64 {
 	const samples = 1000
 	sum := 0.0
@@ -86,7 +87,7 @@ func (s Sizes) mean() int64 {
 	return int64(sum / samples)
 }
 
-// Max is the largest size, in bytes.
+// Max returns the largest size in bytes.
 func (s Sizes) Max() int64 {
 	var most int64
 	for _, sp := range s.spans {
@@ -95,5 +96,5 @@ func (s Sizes) Max() int64 {
 	return most
 }
 
-// String is the text that was parsed.
+// String returns the text that s was parsed from.
 func (s Sizes) String() string { return s.text }

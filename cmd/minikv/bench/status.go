@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// status is what a run does now.
+// status holds the current activity of a run for progress reports. It is safe for concurrent use.
 type status struct {
 	mu       sync.Mutex
 	progress Progress
@@ -13,7 +13,8 @@ type status struct {
 	end      time.Time
 }
 
-// set begins something, which takes about so long; 0: nobody knows.
+// set starts a new activity. m, if not nil, supplies its request count. length is its expected
+// duration, or 0 if that is unknown.
 func (s *status) set(p Progress, m *samples, length time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +39,7 @@ func (s *status) get() Progress {
 
 const progressEvery = 250 * time.Millisecond
 
-// reportProgress tells what a run does until it is ended.
+// reportProgress calls Config.Progress periodically until end is called.
 func (r *run) reportProgress() (end func()) {
 	if r.cfg.Progress == nil {
 		return func() {}

@@ -12,20 +12,20 @@ import (
 	"minikv/sigv4"
 )
 
-// store is a server under load, with what was written to it.
+// store is a server under test, with its clients and the location of its test objects.
 type store struct {
 	server  *wire.Server
 	cfg     Config
 	objects *objects
 	clients []*client
 
-	bucketName string // of the bucket
-	prefix     string // of all keys
-	bucketPath string // path of the bucket
-	prefixPath string // path of a key, up to the prefix
-	ownsBucket bool   // the bucket is ours
+	bucketName string
+	prefix     string // prefix of all keys
+	bucketPath string // URL path of the bucket
+	prefixPath string // URL path of the bucket and the key prefix
+	ownsBucket bool   // this run created the bucket
 
-	processes []int // of the server; nil: not known
+	processes []int // process IDs of the server; nil if unknown
 }
 
 func newStore(server *wire.Server, cfg Config, o *objects, prefix string) *store {
@@ -37,7 +37,8 @@ func newStore(server *wire.Server, cfg Config, o *objects, prefix string) *store
 	return s
 }
 
-// bucketRequest sends one request for the bucket over the first client's connection.
+// bucketRequest sends one request for the bucket over the first client's connection, and returns
+// the response body. doing describes the request in errors.
 func (s *store) bucketRequest(ctx context.Context, doing, method, query, body string) (textSink, error) {
 	var text textSink
 	c := s.clients[0]
@@ -52,8 +53,9 @@ func (s *store) bucketRequest(ctx context.Context, doing, method, query, body st
 	return text, err
 }
 
-// open finds the bucket or makes it. Nothing is written to what is no S3 server, to a prefix that
-// has keys, or to a bucket that keeps versions, since those would stay.
+// open checks the bucket, and creates it if it does not exist. It returns an error if the server is
+// not an S3 server, if keys with the prefix already exist, or if the bucket is versioned, because
+// the cleanup would then leave versions behind.
 func (s *store) open(ctx context.Context) error {
 	list := "list-type=2&max-keys=1&prefix=" + sigv4.EncodeQuery(s.prefix)
 	doing := "check the bucket " + s.bucketName
@@ -79,7 +81,8 @@ func (s *store) open(ctx context.Context) error {
 	return nil
 }
 
-// wantedRegion is the region that a server wants signatures for, if it says so.
+// wantedRegion returns the signing region that the error response err names, if that differs from
+// the current region. Otherwise it returns "".
 func (s *store) wantedRegion(err error) string {
 	var f *Fault
 	if errors.As(err, &f) && f.Region != s.server.Signer.Region {
@@ -101,6 +104,6 @@ func (s *store) createBucket(ctx context.Context) error {
 
 func escapeXML(s string) string {
 	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(s)) // a Builder takes everything
+	_ = xml.EscapeText(&b, []byte(s)) // writes to a Builder cannot fail
 	return b.String()
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Print shows a report to people.
+// Print writes the report to w as human-readable text.
 func (r Report) Print(w io.Writer) error {
 	p := &printer{w: w}
 	servers := r.Servers[0]
@@ -38,10 +38,11 @@ func (r Report) Print(w io.Writer) error {
 	return p.err
 }
 
-// rateReachedShare is the share of a schedule from which on it was kept.
+// rateReachedShare is the fraction of the target request rate below which the report says that the
+// target was not reached.
 const rateReachedShare = 0.95
 
-// loop says what a request's time is.
+// loop describes how requests were scheduled, which determines the meaning of their latency.
 func (r Report) loop() string {
 	if r.Rate > 0 {
 		return fmt.Sprintf("%g requests/s at a fixed rate (latency is measured from each request's scheduled time)", r.Rate)
@@ -60,7 +61,8 @@ func (p *printer) line(format string, args ...any) {
 	}
 }
 
-// table has names at the left, and numbers at the right of their columns.
+// table prints a table whose first column is left-aligned, and whose other columns are
+// right-aligned.
 func (p *printer) table(header string, rows [][]string) {
 	t := tabwriter.NewWriter(p.w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	for _, r := range append([][]string{strings.Fields(header)}, rows...) {
@@ -75,7 +77,8 @@ func (p *printer) results(r Report) {
 	var rows [][]string
 	add := func(one Result, name string) {
 		rows = append(rows, row(name, one))
-		if one.Operation == Get { // whose answers are long
+		// Only GET responses are long enough for the time to the first byte to be of interest.
+		if one.Operation == Get {
 			rows = append(rows, append([]string{"  first byte", "", ""}, timesText(one.FirstByte)...))
 		}
 	}
@@ -130,7 +133,7 @@ func timeText(seconds float64) string {
 	return fmt.Sprintf("%.1fs", seconds)
 }
 
-// number has three digits at least, and no more behind the point than it needs.
+// number formats f with up to two decimals, as few as are needed for three significant digits.
 func number(f float64) string {
 	switch {
 	case f >= 100:
