@@ -9,7 +9,8 @@ import (
 	"minikv/sigv4"
 )
 
-// cannedConn takes requests without the kernel, and has one answer for all.
+// cannedConn is a fake net.Conn that discards requests without system calls, and returns the same
+// response to each.
 type cannedConn struct {
 	net.Conn
 	answer []byte
@@ -27,7 +28,7 @@ func (s *cannedConn) Read(p []byte) (int, error) {
 }
 func (s *cannedConn) SetDeadline(time.Time) error { return nil }
 
-// BenchmarkDo is what a request costs the client besides the kernel's part.
+// BenchmarkDo measures the client's cost of one request, excluding system calls.
 func BenchmarkDo(b *testing.B) {
 	server := &Server{Origin: "http://127.0.0.1:9000", Timeout: time.Minute,
 		Signer: sigv4.Signer{AccessKey: "key", SecretKey: "secret-secret", Region: "us-east-1"}}

@@ -1,6 +1,9 @@
-// Package wire is a minimal HTTP/1.1 client for the load generator: one connection that sends
-// signed S3 requests and reads the responses. net/http's client costs several times as much, often
-// on the same processors as the server that is measured.
+// Package wire is a minimal HTTP/1.1 client for the load generator. It sends signed S3 requests
+// over one connection and reads the responses. The client of net/http needs several times as much
+// CPU time, and the load generator often shares its CPUs with the server that it measures.
+//
+// Begin reading at [Server.Dial], which returns a [Conn], and at [Conn.Do], which sends a [Request]
+// and returns an [Answer].
 package wire
 
 import (
@@ -19,17 +22,17 @@ import (
 	"minikv/sigv4"
 )
 
-// Server is where connections go, and who they are there.
+// Server describes an S3 endpoint and the credentials to use there.
 type Server struct {
 	Origin  string      // http://host:port or https://host:port
-	TLS     *tls.Config // for https; nil: the system's authorities
+	TLS     *tls.Config // for https; if nil, the system's CAs are trusted
 	Signer  sigv4.Signer
-	Token   string        // of a session; empty: none
-	Timeout time.Duration // for one request; 0: none
+	Token   string        // session token of temporary credentials, or empty
+	Timeout time.Duration // timeout of one request; 0 means no timeout
 }
 
-// Conn is a connection that sends one request after another. Only Cancel may be called
-// beside its other methods.
+// Conn is a connection that sends one request at a time. It is not safe for concurrent use, except
+// that Cancel may be called at any time.
 type Conn struct {
 	net        net.Conn
 	server     *Server
@@ -37,24 +40,28 @@ type Conn struct {
 	in         *bufio.Reader
 	signer     signer
 	head       []byte
-	outStorage [][]byte    // behind out
+	outStorage [][]byte    // reusable backing array of out
 	out        net.Buffers // a request's head and body
 	buf        []byte
 
-	deadline time.Time // the deadline that is set
-	closing  bool      // the server closes after this answer, or the answer broke
+	deadline time.Time // the deadline currently set on net
+	closing  bool      // the server announced a close, or a request broke
 	canceled atomic.Bool
 }
 
 const (
 	dialTimeout = 10 * time.Second
-	readerBytes = 4 << 10 // holds the longest line of a head; larger reads go past it
+	// readerBytes is the size of the read buffer, which must hold the longest header line. Larger
+	// reads bypass the buffer.
+	readerBytes = 4 << 10
 	bodyBytes   = 256 << 10
 	shortBytes  = 16 << 10
-	joinedMax   = 16 << 10 // up to here a body is sent in one write with its head, also through TLS
+	// joinedMax is the size of the largest body that is copied behind the request headers, so that
+	// both are sent in one write, even over TLS.
+	joinedMax = 16 << 10
 )
 
-// Dial connects.
+// Dial opens a connection to the server.
 func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	u, err := url.Parse(s.Origin)
 	if err != nil {
@@ -84,31 +91,33 @@ func (s *Server) newConn(c net.Conn, host string) *Conn {
 	return &Conn{net: c, server: s, host: host, in: bufio.NewReaderSize(c, readerBytes)}
 }
 
-// Usable says that another request may be sent.
+// Usable reports whether another request can be sent on the connection.
 func (c *Conn) Usable() bool { return !c.closing }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Conn) Close() error { return c.net.Close() }
 
-// Cancel ends the request that is on its way, and all later ones.
+// Cancel makes the current request and all later ones fail.
 func (c *Conn) Cancel() {
 	c.canceled.Store(true)
 	_ = c.net.SetDeadline(time.Unix(1, 0))
 }
 
-// Request is what Do sends.
+// Request is an S3 request for Conn.Do.
 type Request struct {
-	Method  string
-	Path    string   // encoded as sigv4.EncodePath does
-	Query   string   // without '?', sorted and encoded as sigv4.EncodeQuery does
-	MD5     string   // of the body, in base64; empty: none
-	Range   string   // the Range header, which is not signed; empty: none
-	Body    [][]byte // in pieces
-	Payload string   // the payload line of the signature; empty: sigv4.UnsignedPayload
+	Method string
+	Path   string   // encoded as sigv4.EncodePath does
+	Query  string   // without '?', sorted and encoded as sigv4.EncodeQuery does
+	MD5    string   // Content-MD5 header in base64, or empty
+	Range  string   // Range header, which is not signed, or empty
+	Body   [][]byte // the body as a list of pieces
+	// Payload is the value of x-amz-content-sha256. If it is empty, sigv4.UnsignedPayload is used.
+	Payload string
 }
 
-// Do sends a request and reads its answer. An error means that there was none, or half of one; the
-// connection is of no use then.
+// Do sends a request and reads its response. The body of a successful response is passed to the
+// sink to, which may be nil. An error status is not an error. An error means that the request or
+// the response was not transferred completely, and the connection is then unusable.
 func (c *Conn) Do(r *Request, to Sink) (Answer, error) {
 	length := 0
 	for _, b := range r.Body {
@@ -118,7 +127,9 @@ func (c *Conn) Do(r *Request, to Sink) (Answer, error) {
 	c.extendDeadline()
 	sent := c.send(r.Body, length)
 	a, err := c.readResponse(r.Method, to)
-	if sent != nil && (err != nil || a.Status < 300) { // a server may refuse before it has read everything, and close
+	// A write error is ignored if an error response arrived, because a server may reject a request and
+	// close the connection before it has read the whole body.
+	if sent != nil && (err != nil || a.Status < 300) {
 		c.closing = true
 		return a, fmt.Errorf("%s: %w", r.Method, sent)
 	}
@@ -130,7 +141,7 @@ func (c *Conn) Do(r *Request, to Sink) (Answer, error) {
 	return a, nil
 }
 
-// buildHead makes the head.
+// buildHead writes the request line and the signed headers into c.head.
 func (c *Conn) buildHead(r *Request, length int) {
 	h := append(append(append(c.head[:0], r.Method...), ' '), r.Path...)
 	if r.Query != "" {
@@ -165,8 +176,8 @@ func (c *Conn) send(body [][]byte, length int) error {
 	return err
 }
 
-// extendDeadline moves the deadline when an eighth of the time is gone, since each call costs as
-// much as a signature's hash.
+// extendDeadline renews the connection's deadline, but only after an eighth of the timeout has
+// passed, because setting a deadline costs as much as the hash of a signature.
 func (c *Conn) extendDeadline() {
 	if t := c.server.Timeout; t > 0 {
 		if now := time.Now(); c.deadline.Sub(now) < t-t/8 {
@@ -179,7 +190,8 @@ func (c *Conn) extendDeadline() {
 	}
 }
 
-// CheckOrigin says what is wrong with an endpoint.
+// CheckOrigin returns an error unless origin is a URL of the form http://host:port or
+// https://host:port. The port is optional.
 func CheckOrigin(origin string) error {
 	u, err := url.Parse(origin)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" || u.User != nil || u.RawQuery != "" {

@@ -17,8 +17,8 @@ type textSink struct{ strings.Builder }
 
 func (t *textSink) Take(p []byte) { t.Write(p) }
 
-// TestConnReadsConsecutiveResponses: however a server ends its answer, the next one on the
-// connection is read, too. Every request is signed.
+// TestConnReadsConsecutiveResponses checks that a connection stays usable after each way of framing
+// a response, until the server announces a close, and that every request has a valid signature.
 func TestConnReadsConsecutiveResponses(t *testing.T) {
 	verifier := sigv4.NewVerifier(sigv4.Options{Region: "us-east-1"})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -86,7 +86,8 @@ func TestConnReadsConsecutiveResponses(t *testing.T) {
 	require.False(t, c.Usable())
 }
 
-// TestBrokenResponsesEndConnection are errors, and end the connection.
+// TestBrokenResponsesEndConnection checks that a truncated or malformed response is an error and
+// makes the connection unusable.
 func TestBrokenResponsesEndConnection(t *testing.T) {
 	for _, answer := range []string{
 		"", "HTTP/1.1 200 OK\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfour", "SSH-2.0-OpenSSH_9.2p1\r\n",

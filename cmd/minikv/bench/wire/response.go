@@ -11,19 +11,20 @@ import (
 	"time"
 )
 
-// Answer is what a server said.
+// Answer is an HTTP response, without the body that was passed to the Sink.
 type Answer struct {
 	Status int
-	First  time.Time // when its first byte came
-	Length int64     // of the body, in bytes
-	ETag   string    // of a part or an object that was written
-	Fault  []byte    // the beginning of a body that says what went wrong; until the next request
+	First  time.Time // when the first byte arrived
+	Length int64     // length of the body in bytes
+	ETag   string    // set only for the response to a PUT
+	Fault  []byte    // the start of the body, if Status is 300 or above
 }
 
-// OK says that the request was done.
+// OK reports whether the status is 2xx.
 func (a Answer) OK() bool { return a.Status >= 200 && a.Status < 300 }
 
-// Sink takes the body of an answer piece by piece.
+// Sink receives the body of a successful response in pieces. Take must not retain a piece, because
+// the buffer is reused.
 type Sink interface{ Take(piece []byte) }
 
 const faultMax = 16 << 10
@@ -38,14 +39,15 @@ var (
 	valueClose   = []byte("close")
 )
 
-// readResponse reads an answer, and gives the body to a sink when the request was done.
+// readResponse reads one response. If its status is 2xx and to is not nil, the body is passed to
+// to.
 func (c *Conn) readResponse(method string, to Sink) (a Answer, err error) {
 	if _, err = c.in.Peek(1); err != nil {
 		return a, unexpectedEOF(err)
 	}
 	a.First = time.Now()
 	h, err := c.readHead(method, &a)
-	for err == nil && a.Status < 200 { // 100 Continue
+	for err == nil && a.Status < 200 { // skip interim responses such as 100 Continue
 		h, err = c.readHead(method, &a)
 	}
 	if err != nil {
@@ -57,7 +59,7 @@ func (c *Conn) readResponse(method string, to Sink) (a Answer, err error) {
 	return a, c.readBody(&a, h, to)
 }
 
-// unexpectedEOF names an end that came too early.
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -65,9 +67,9 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// framing is how the end of a body is known.
+// framing describes how the end of a response body is determined.
 type framing struct {
-	length  int64 // -1: by chunks, or by the end of the connection
+	length  int64 // Content-Length, or -1 if the header is absent
 	chunked bool
 }
 
@@ -107,7 +109,8 @@ func (c *Conn) readHead(method string, a *Answer) (f framing, err error) {
 	}
 }
 
-// readBody reads to the end of an answer.
+// readBody reads a response body to its end. It passes the body to the sink to, or keeps its start
+// in a.Fault if the status is 300 or above.
 func (c *Conn) readBody(a *Answer, f framing, to Sink) error {
 	var from io.Reader = c.in
 	switch {
@@ -117,7 +120,8 @@ func (c *Conn) readBody(a *Answer, f framing, to Sink) error {
 		c.closing = true
 	}
 	size := bodyBytes
-	if f.length >= 0 && f.length <= shortBytes { // thousands of clients need not have more
+	// Use a small buffer for short bodies, to save memory with thousands of clients.
+	if f.length >= 0 && f.length <= shortBytes {
 		size = shortBytes
 	}
 	if len(c.buf) < size {
@@ -149,7 +153,7 @@ func (c *Conn) readBody(a *Answer, f framing, to Sink) error {
 	return nil
 }
 
-// readTrailer reads the lines behind the last chunk.
+// readTrailer reads and discards the trailer that follows the last chunk of a chunked body.
 func (c *Conn) readTrailer() error {
 	for {
 		line, err := c.in.ReadSlice('\n')

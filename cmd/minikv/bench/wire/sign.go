@@ -10,13 +10,14 @@ import (
 	"minikv/sigv4"
 )
 
-// signer writes the headers that sign a request. sigv4.Signer does it for any request; this one
-// knows all headers that there are, keeps what stays the same, and takes a sixth of the time.
+// signer writes the Signature Version 4 headers of a request. It is much faster than the general
+// sigv4.Signer, because it supports only a fixed set of headers and caches the timestamp and the
+// signing key.
 type signer struct {
-	second int64 // of time
+	second int64 // the Unix time that the field time was formatted from
 	time   string
 	scope  sigv4.Scope
-	mac    hash.Hash // with the key of the scope
+	mac    hash.Hash // HMAC with the signing key for scope
 
 	text []byte
 	sum  []byte
@@ -30,7 +31,7 @@ const (
 	sessionName = "x-amz-security-token"
 )
 
-// prepare has the signer ready for a time.
+// prepare updates the cached timestamp and signing key for the time now, if they have changed.
 func (g *signer) prepare(now time.Time, by *sigv4.Signer) {
 	if s := now.Unix(); s != g.second || g.time == "" {
 		g.second, g.time = s, now.UTC().Format(timeFormat)
@@ -41,7 +42,8 @@ func (g *signer) prepare(now time.Time, by *sigv4.Signer) {
 	}
 }
 
-// appendHeaders writes the headers to h. The text to sign has them in the order of their names.
+// appendHeaders appends the signed headers and the Authorization header of r to h. The canonical
+// request must list the headers sorted by name.
 func (g *signer) appendHeaders(h []byte, from *Server, host string, r *Request, payload string) []byte {
 	g.prepare(time.Now(), &from.Signer)
 	t := append(append(append(g.text[:0], r.Method...), '\n'), r.Path...)
