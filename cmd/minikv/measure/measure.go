@@ -1,6 +1,8 @@
-// Package measure forwards to the metrics collectors of coordinators and volumes.
+// Package measure forwards to minikv/internal/node/collectors, which collects the metrics of
+// coordinators and volumes.
 //
-// Deprecated: it only keeps programs working that were written against earlier releases.
+// Deprecated: This package exists only so that programs written against earlier releases still
+// compile.
 package measure
 
 import (
@@ -10,11 +12,11 @@ import (
 	"minikv/volume"
 )
 
-// Cluster is deprecated.
+// Cluster forwards to collectors.Cluster.
 func Cluster(c *coordinator.Coordinator) []telemetry.Sample { return collectors.Cluster(c) }
 
-// Coordinator is deprecated.
+// Coordinator forwards to collectors.Coordinator.
 func Coordinator(c *coordinator.Coordinator) []telemetry.Sample { return collectors.Coordinator(c) }
 
-// Volume is deprecated.
+// Volume forwards to collectors.Volume.
 func Volume(v *volume.Server, number uint32) []telemetry.Sample { return collectors.Volume(v, number) }
