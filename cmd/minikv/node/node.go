@@ -1,6 +1,7 @@
-// Package node runs a server, as minikv serve does.
+// Package node runs a server, as minikv serve does. [Run] forwards to minikv/internal/node.
 //
-// Deprecated: it only keeps programs working that were written against earlier releases.
+// Deprecated: This package exists only so that programs written against earlier releases still
+// compile.
 package node
 
 import (
@@ -13,30 +14,36 @@ import (
 	"minikv/internal/node/process"
 )
 
-// The types have moved.
+// These types are aliases of those in internal/node.
 type (
 	Node         = node.Node
 	SettingError = node.SettingError
 )
 
-// Reachable is deprecated.
+// Reachable forwards to Reachable in internal/node.
 func Reachable(addr string) string { return node.Reachable(addr) }
 
-// Vault is deprecated.
+// Vault forwards to Vault in internal/node.
 func Vault(cfg *config.Config) *kms.Vault { return node.Vault(cfg) }
 
-// Options of a Node beyond its configuration.
+// Options holds the parameters of Run that are not part of the configuration.
 type Options struct {
-	Out  io.Writer   // for people: where it listens, credentials made
-	Log  io.Writer   // the log; nil: standard error
-	Exit func(error) // ends the process on a fatal error; nil: print and exit with status 1
+	// Out receives the startup messages for the user, such as the listening addresses and generated
+	// credentials.
+	Out io.Writer
+	Log io.Writer // receives the log; standard error if nil
+	// Exit ends the process after a fatal error. If it is nil, the error is printed and the process
+	// exits with status 1.
+	Exit func(error)
 
-	// Reload reads the configuration again, when Reloads says so; nil: never.
+	// Reload reads the configuration again each time Reloads receives a value. If it is nil, the
+	// configuration is never reloaded.
 	Reload  func() (*config.Config, error)
 	Reloads <-chan struct{}
 }
 
-// Run serves until ctx ends, then drains. A clean shutdown returns nil.
+// Run serves until ctx is done, and then waits for running requests to finish. It returns nil after
+// a clean shutdown.
 func Run(ctx context.Context, cfg *config.Config, opt Options) error {
 	if opt.Exit == nil {
 		opt.Exit = process.Exit
