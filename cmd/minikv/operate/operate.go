@@ -1,6 +1,8 @@
-// Package operate forwards to the admin operations of a node.
+// Package operate forwards to minikv/internal/node/admin, which implements the admin operations of
+// a node. [Gateway] adds the operations that run on a gateway.
 //
-// Deprecated: it only keeps programs working that were written against earlier releases.
+// Deprecated: This package exists only so that programs written against earlier releases still
+// compile.
 package operate
 
 import (
@@ -17,13 +19,13 @@ import (
 	"minikv/internal/ops"
 )
 
-// Alone is deprecated.
+// Alone is an alias of admin.Alone.
 const Alone = admin.Alone
 
-// NodeUp is deprecated.
+// NodeUp is an alias of admin.NodeUp.
 const NodeUp = admin.NodeUp
 
-// The types have moved.
+// These types are aliases of those in internal/node/admin.
 type (
 	Disks   = admin.Disks
 	Parts   = admin.Parts
@@ -31,43 +33,45 @@ type (
 	Volumes = admin.Volumes
 )
 
-// New is deprecated.
+// New forwards to admin.New.
 func New(p Parts) *Operator { return admin.New(p) }
 
-// Operator runs each operation on this node or at the leader.
+// Operator dispatches each admin operation to this node or to the leader.
 type Operator = ops.Dispatcher
 
-// Origins are the origins of buckets, and who owns the buckets that are made for them.
+// Origins holds the store of bucket origins for read-through migration, and the owner and the
+// region of the buckets that are created for origins.
 type Origins struct {
 	Store         *origin.Store
 	Owner, Region string
 }
 
-// Gateway runs the operations of a node's gateway, and passes all others on.
+// Gateway is an ops.Caller that runs a gateway's admin operations itself, and forwards all others
+// to another Caller.
 type Gateway struct {
 	rest    ops.Caller
 	own     ops.Dispatcher
-	objects atomic.Pointer[gateway.ObjectOperations] // nil before Serves
+	objects atomic.Pointer[gateway.ObjectOperations] // nil until Serves is called
 	notes   atomic.Pointer[func() []string]
 }
 
-// NewGateway returns a Gateway that passes operations on to rest.
+// NewGateway returns a Gateway that forwards to rest the operations that do not run on a gateway.
 func NewGateway(rest ops.Caller) *Gateway { return &Gateway{rest: rest} }
 
-// Serves names the parts of the gateway.
+// Serves registers the operations on objects and origins, which use o and from.
 func (g *Gateway) Serves(o *objects.Objects, from Origins) {
 	operations := &gateway.ObjectOperations{Objects: o, Origins: from.Store, Root: from.Owner, Region: from.Region, Now: time.Now}
 	g.own.Add(operations.Handlers()...)
 	g.objects.Store(operations)
 }
 
-// Adds adds the operations that the gateway implements itself.
+// Adds registers handlers for further operations that run on the gateway.
 func (g *Gateway) Adds(handlers []ops.Handler) { g.own.Add(handlers...) }
 
-// Notes names a source of notes for the answers of the status operation.
+// Notes sets a function whose results are appended to the notes of each status response.
 func (g *Gateway) Notes(source func() []string) { g.notes.Store(&source) }
 
-// Operate runs an operation and returns its answer.
+// Operate runs an admin operation and returns its JSON response. It implements ops.Caller.
 func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
 	if op.Place == ops.Gateway {
 		return g.own.Operate(ctx, op, request, sink)
@@ -75,7 +79,8 @@ func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink
 	answer, err := g.rest.Operate(ctx, op, request, sink)
 	o := g.objects.Load()
 	if err == nil && o != nil && op.ChangesLayout {
-		_ = o.Origins.RefreshLayout(ctx) // else the gateway learns of the change later
+		// An error is ignored, because the gateway then learns of the new layout later.
+		_ = o.Origins.RefreshLayout(ctx)
 	}
 	if err != nil || op.Name != ops.Status.Name {
 		return answer, err
