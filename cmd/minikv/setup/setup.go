@@ -1,6 +1,8 @@
-// Package setup forwards to the code that creates the buckets and users of the setup setting.
+// Package setup forwards to minikv/internal/node/setup, which creates the buckets and users that
+// the setting named setup describes.
 //
-// Deprecated: it only keeps programs working that were written against earlier releases.
+// Deprecated: This package exists only so that programs written against earlier releases still
+// compile.
 package setup
 
 import (
@@ -8,7 +10,7 @@ import (
 	"minikv/internal/node/setup"
 )
 
-// The types have moved.
+// These types are aliases of those in internal/node/setup.
 type (
 	Bucket = setup.Bucket
 	Group  = setup.Group
@@ -19,14 +21,14 @@ type (
 	Worker = setup.Worker
 )
 
-// AnonymousPolicy is deprecated.
+// AnonymousPolicy forwards to AnonymousPolicy in internal/node/setup.
 func AnonymousPolicy(bucket, word string) string { return setup.AnonymousPolicy(bucket, word) }
 
-// Of is deprecated.
+// Of forwards to Of in internal/node/setup.
 func Of(c *config.Config) (*Plan, error) { return setup.Of(c) }
 
-// Read is deprecated.
+// Read forwards to Read in internal/node/setup.
 func Read(setting string) (*Plan, error) { return setup.Read(setting) }
 
-// New is deprecated.
+// New forwards to New in internal/node/setup.
 func New(p *Plan, s Store) *Worker { return setup.New(p, s) }
