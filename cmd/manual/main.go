@@ -1,5 +1,6 @@
 // Command manual generates a man page for each minikv command, and shell completions, in a
-// directory laid out like PREFIX/share. The pages bear the day in SOURCE_DATE_EPOCH.
+// directory laid out like PREFIX/share. The pages are dated by the variable SOURCE_DATE_EPOCH, if
+// it is set.
 package main
 
 import (
