@@ -13,28 +13,28 @@ import (
 	"minikv/internal/pace"
 )
 
-const askReadyEvery = 20 * time.Millisecond
+const readyPollInterval = 20 * time.Millisecond
 
 // announce says where the store is once it serves. Tests that start a container wait for these
 // words of MinIO: "MinIO Object Storage Server" and "API: http://".
 func (p *plan) announce(ctx context.Context) {
-	for !p.serves(ctx) {
-		if pace.Sleep(ctx, askReadyEvery) != nil {
+	for !p.isReady(ctx) {
+		if pace.Sleep(ctx, readyPollInterval) != nil {
 			return
 		}
 	}
 	var text strings.Builder
 	text.WriteString("minikv, running as a replacement for the MinIO Object Storage Server\n")
-	fmt.Fprintln(&text, "API:", strings.Join(p.addresses(p.settings["MINIKV_S3"]), "  "))
+	fmt.Fprintln(&text, "API:", strings.Join(p.listenerURLs(p.settings["MINIKV_S3"]), "  "))
 	if address := p.consoleAddress(); address != "" {
-		fmt.Fprintln(&text, "WebUI:", strings.Join(p.addresses(address), "  "))
+		fmt.Fprintln(&text, "WebUI:", strings.Join(p.listenerURLs(address), "  "))
 	}
 	fmt.Fprint(os.Stdout, text.String())
 }
 
-// serves says whether the S3 port answers.
-func (p *plan) serves(ctx context.Context) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.here("/minio/health/ready"), nil)
+// isReady says whether the S3 port answers.
+func (p *plan) isReady(ctx context.Context) bool {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.localURL("/minio/health/ready"), nil)
 	if err != nil {
 		return false
 	}
@@ -54,8 +54,8 @@ func (p *plan) scheme() string {
 	return "http"
 }
 
-// addresses are the URLs by which a listener is reached, the one of this machine last.
-func (p *plan) addresses(listener string) []string {
+// listenerURLs are the URLs by which a listener is reached, the one of this machine last.
+func (p *plan) listenerURLs(listener string) []string {
 	host, port, _ := net.SplitHostPort(listener) // newPlan has checked it
 	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) {
 		return []string{p.scheme() + "://" + listener}

@@ -31,7 +31,7 @@ func (p *plan) translateConsole() {
 	if p.vars["MINIO_BROWSER_REDIRECT"] != "" {
 		p.settings["MINIKV_CONSOLE_REDIRECT"] = strconv.FormatBool(p.vars.On("MINIO_BROWSER_REDIRECT"))
 	}
-	p.byDefault("MINIKV_CONSOLE_PLAINTEXT", "true") // as in MinIO; the page shows a warning
+	p.setDefault("MINIKV_CONSOLE_PLAINTEXT", "true") // as in MinIO; the page shows a warning
 }
 
 // setConsoleAddress takes the value of --console-address, which may be empty.

@@ -16,10 +16,10 @@ import (
 
 const parityVariable = "MINIO_STORAGE_CLASS_STANDARD"
 
-// severalDisks reports whether all folders are to be used. Those on one file system are only if
+// useAllDisks reports whether all folders are to be used. Those on one file system are only if
 // they already are the disks of a store, or if disks.shared allows it. If they only seem to be on
 // one because nothing is mounted, the server gets them all, and refuses to start.
-func (p *plan) severalDisks(paths []string) bool {
+func (p *plan) useAllDisks(paths []string) bool {
 	shared := p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
 	if !exists(filepath.Join(paths[0], "minikv.json")) && anyUnmounted(paths) {
 		return true
@@ -43,7 +43,7 @@ func absolute(path string) string {
 func (p *plan) claimDisks() error {
 	create := !anyUnmounted(p.disks)
 	for i, path := range p.disks {
-		if exists(filepath.Join(path, systemFolder)) {
+		if exists(filepath.Join(path, minioSystemDir)) {
 			return errMinIOData(path)
 		}
 		create = create && !exists(filepath.Join(path, "minikv.json")) && exists(filepath.Dir(path)) &&
@@ -77,12 +77,12 @@ func (p *plan) translateParity() error {
 		return usagef("%s: %q is not allowed; allowed with %d disks: EC:0 to EC:%d", parityVariable, value, n, n/2)
 	case m > 4:
 		p.note("%s: minikv has at most 4 parity pieces, so a new store gets EC:4", parityVariable)
-		p.byDefault("MINIKV_CODE", fmt.Sprintf("%d+4", max(4, min(n-5, 6))))
+		p.setDefault("MINIKV_CODE", fmt.Sprintf("%d+4", max(4, min(n-5, 6))))
 	case m == 0 || k+m > n:
 		p.note("%s: minikv has no such erasure code for %d disks, so a new store keeps replicas", parityVariable, n)
-		p.byDefault("MINIKV_CODE", config.CodeOff)
+		p.setDefault("MINIKV_CODE", config.CodeOff)
 	default:
-		p.byDefault("MINIKV_CODE", code)
+		p.setDefault("MINIKV_CODE", code)
 	}
 	return nil
 }

@@ -11,14 +11,14 @@ import (
 	"minikv/internal/disks"
 )
 
-// folder finds the first data folder, and any further disks, among what MinIO's server was given:
-// folders, URLs of folders on servers, and rows of either.
-func (p *plan) folder(args []string) (string, error) {
+// resolveDataDirs finds the first data folder, and any further disks, among what MinIO's server was
+// given: folders, URLs of folders on servers, and rows of either.
+func (p *plan) resolveDataDirs(args []string) (string, error) {
 	if len(args) == 0 {
 		args = strings.Fields(p.vars["MINIO_VOLUMES"])
 	}
 	if p.vars.On("MINIO_DISTRIBUTED_MODE_ENABLED") {
-		return "", manyNodes(p.vars["MINIO_DISTRIBUTED_NODES"])
+		return "", errDistributed(p.vars["MINIO_DISTRIBUTED_NODES"])
 	}
 	if len(args) == 0 {
 		if exists(dataBitnami) {
@@ -29,14 +29,14 @@ func (p *plan) folder(args []string) (string, error) {
 	var paths []string
 	for _, arg := range args {
 		if strings.Contains(arg, "://") {
-			return "", manyNodes(strings.Join(args, " "))
+			return "", errDistributed(strings.Join(args, " "))
 		}
 		paths = append(paths, expand(arg)...)
 	}
 	if len(paths) == 1 {
 		return paths[0], nil
 	}
-	if p.severalDisks(paths) {
+	if p.useAllDisks(paths) {
 		p.disks = paths
 	} else {
 		p.note("only %s is used: these %d directories are on the same disk. If they should be separate disks, stop the server and mount them", paths[0], len(paths))
@@ -44,20 +44,20 @@ func (p *plan) folder(args []string) (string, error) {
 	return paths[0], nil
 }
 
-func manyNodes(given string) error {
+func errDistributed(given string) error {
 	return usagef("minio server: %s names several servers, but a minikv cluster is configured with --node, --cluster and "+
 		"MINIKV_CLUSTER_SECRET (docs/guides/cluster.md). On Kubernetes, use its Helm chart. For a single server, pass its directories", given)
 }
 
-// row is MinIO's notation for names that are counted: {1...4}, {01...12} and {a...f}, also with two
-// periods, as shells have them.
-var row = regexp.MustCompile(`\{([0-9]+|[a-z])\.{2,3}([0-9]+|[a-z])\}`)
+// rangePattern is MinIO's notation for names that are counted: {1...4}, {01...12} and {a...f}, also
+// with two periods, as shells have them.
+var rangePattern = regexp.MustCompile(`\{([0-9]+|[a-z])\.{2,3}([0-9]+|[a-z])\}`)
 
-const rowMax = 1000
+const rangeMax = 1000
 
 // expand gives all names that a row of them stands for.
 func expand(s string) []string {
-	at := row.FindStringSubmatchIndex(s)
+	at := rangePattern.FindStringSubmatchIndex(s)
 	if at == nil {
 		return []string{s}
 	}
@@ -77,7 +77,7 @@ func expand(s string) []string {
 		}
 	}
 	var all []string
-	for i := first; i <= last && i-first < rowMax; i++ {
+	for i := first; i <= last && i-first < rangeMax; i++ {
 		all = append(all, expand(s[:at[0]]+name(i)+s[at[1]:])...)
 	}
 	if all == nil {

@@ -25,7 +25,7 @@ type plan struct {
 	fromFile map[string]bool   // settings that stay out of the environment, so that SIGHUP can change them
 	notes    []string          // for the log
 
-	authorities string // folder of certificates whose CAs notification targets trust; may be empty
+	caDir string // folder of certificates whose CAs notification targets trust; may be empty
 }
 
 // The paths that images of MinIO keep data in. The second one is there only if
@@ -111,17 +111,17 @@ func newPlan(args, environ []string) (*plan, error) {
 	if *asJSON {
 		p.settings["MINIKV_LOG_FORMAT"] = "json"
 	}
-	if p.data, err = p.folder(paths); err != nil {
+	if p.data, err = p.resolveDataDirs(paths); err != nil {
 		return nil, err
 	}
-	if err := p.listen(*address, *console); err != nil {
+	if err := p.setAddresses(*address, *console); err != nil {
 		return nil, err
 	}
-	if err := p.tls(*certs, *configDir); err != nil {
+	if err := p.setTLS(*certs, *configDir); err != nil {
 		return nil, err
 	}
 	configs, _ := fs.GetStringArray("config") // it is defined above
-	if err := p.root(append(configs, vars["MINIO_CONFIG"])); err != nil {
+	if err := p.setRootCredentials(append(configs, vars["MINIO_CONFIG"])); err != nil {
 		return nil, err
 	}
 	if err := p.translateParity(); err != nil {
@@ -131,8 +131,8 @@ func newPlan(args, environ []string) (*plan, error) {
 	return p, nil
 }
 
-// listen finds the ports. Images of Bitnami name them by their numbers.
-func (p *plan) listen(s3, console string) error {
+// setAddresses finds the ports. Images of Bitnami name them by their numbers.
+func (p *plan) setAddresses(s3, console string) error {
 	number := func(address, variable, otherwise string) string {
 		if port := p.vars[variable]; address == "" && port != "" {
 			return ":" + port
@@ -153,8 +153,8 @@ func (p *plan) listen(s3, console string) error {
 	return nil
 }
 
-// tls uses certificates if they are where MinIO would look for them.
-func (p *plan) tls(certs, configDir string) (err error) {
+// setTLS uses certificates if they are where MinIO would look for them.
+func (p *plan) setTLS(certs, configDir string) (err error) {
 	if certs == "" && configDir != "" {
 		certs = filepath.Join(configDir, "certs")
 	}
@@ -162,9 +162,9 @@ func (p *plan) tls(certs, configDir string) (err error) {
 		return usageError{err}
 	}
 	home, _ := os.UserHomeDir() // there may be none
-	p.authorities = cmp.Or(certs, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
-	if !exists(filepath.Join(p.authorities, "CAs")) {
-		p.authorities = ""
+	p.caDir = cmp.Or(certs, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
+	if !exists(filepath.Join(p.caDir, "CAs")) {
+		p.caDir = ""
 	}
 	if p.certs != "" {
 		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, env.CertFile), filepath.Join(p.certs, env.KeyFile)
@@ -177,8 +177,8 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// byDefault sets a setting that the caller did not ask for, unless the configuration file has it.
-func (p *plan) byDefault(name, value string) {
+// setDefault sets a setting that the caller did not ask for, unless the configuration file has it.
+func (p *plan) setDefault(name, value string) {
 	if _, inFile := p.file[name]; !inFile {
 		p.settings[name] = value
 	}

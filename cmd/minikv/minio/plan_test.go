@@ -58,8 +58,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestNotes: each variable is named once, with what somebody needs to know.
-func TestNotes(t *testing.T) {
+// TestNotesListIgnoredVariables: each variable is named once, with what somebody needs to know.
+func TestNotesListIgnoredVariables(t *testing.T) {
 	p, err := newPlan([]string{"server", "/d"}, strings.Fields("MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=long-secret MINIO_UPDATE=off MINIO_NOTIFY_WEBHOOK_ENABLE=on MINIO_SOMETHING=1 "+
 		"MINIO_PORT=tcp://10.0.0.1:9000 MINIO_PORT_9000_TCP_ADDR=10.0.0.1 MINIO_SERVICE_PORT_API=9000 MINIO_DOMAIN= OTHER=1"))
 	require.NoError(t, err)
@@ -81,8 +81,9 @@ func TestDefaultBuckets(t *testing.T) {
 	require.Error(t, err)
 }
 
-// TestClaim: folders that are wishes for buckets do not make a folder somebody else's; files do.
-func TestClaim(t *testing.T) {
+// TestClaimAcceptsOnlyEmptyDirectories: folders that are wishes for buckets do not make a folder
+// somebody else's; files do.
+func TestClaimAcceptsOnlyEmptyDirectories(t *testing.T) {
 	for _, c := range []struct {
 		there string // names, with a slash for folders
 		want  string

@@ -28,23 +28,23 @@ func Program(path string) func(args []string) int {
 	case "minio":
 		return serve
 	case "mc":
-		return client
+		return runMC
 	case "curl":
 		return curl.Main
 	case "docker-entrypoint.sh":
-		return enter
+		return entrypoint
 	}
 	return nil
 }
 
-// enter is the entry point of the image, which stands for that of the server, whose commands are
-// server and its flags, and for that of mc.
-func enter(args []string) int {
+// entrypoint is the entry point of the image, which stands for that of the server, whose commands
+// are server and its flags, and for that of mc.
+func entrypoint(args []string) int {
 	switch command, afterFlags := commandOf(args); {
 	case command == "" || command == "server" || command == "gateway":
 		return serve(args)
 	case afterFlags || mc.Has(command):
-		return client(args)
+		return runMC(args)
 	}
 	if args[0] == "minio" {
 		return serve(args[1:])

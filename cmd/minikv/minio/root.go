@@ -15,10 +15,11 @@ const (
 	rootPassword = "MINIKV_ROOT_PASSWORD"
 )
 
-// root finds root's credentials: in MinIO's variables, in minikv's, or in minikv's configuration
-// file. The default ones apply only if nobody has tried to set others. Errors name the variable
-// that the caller used. configs are MinIO's configuration files, which minikv does not use.
-func (p *plan) root(configs []string) error {
+// setRootCredentials finds root's credentials: in MinIO's variables, in minikv's, or in minikv's
+// configuration file. The default ones apply only if nobody has tried to set others. Errors name
+// the variable that the caller used. configs are MinIO's configuration files, which minikv does not
+// use.
+func (p *plan) setRootCredentials(configs []string) error {
 	user, password, err := p.vars.Credentials()
 	if err != nil {
 		return usageError{err}

@@ -9,7 +9,7 @@ import (
 )
 
 // Whoever tries to set root's credentials gets them or an error, never the default ones (I16).
-func TestRootNeverFallsBack(t *testing.T) {
+func TestRootCredentialsNeverFallBackToDefaults(t *testing.T) {
 	t.Chdir(t.TempDir())
 	dir, err := os.Getwd()
 	require.NoError(t, err)
@@ -60,7 +60,7 @@ func TestRootNeverFallsBack(t *testing.T) {
 }
 
 // MinIO reads rootUser and rootPassword from the file that --config names. minikv does not.
-func TestRootInAnUnreadConfigFile(t *testing.T) {
+func TestRootCredentialsInMinIOConfigFileAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("with", []byte("version: v1\nrootUser: ann\nrootPassword: long-secret\n"), 0o600))
 	require.NoError(t, os.WriteFile("without", []byte("version: v1\n"), 0o600))

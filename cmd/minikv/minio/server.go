@@ -85,10 +85,10 @@ func (p *plan) prepare() error {
 	if all != nil {
 		p.settings["MINIKV_DEFAULT_BUCKETS"] = strings.Join(all, ",")
 	}
-	p.spare()
+	p.scaleReserves()
 	p.skipBusyConsolePort()
 	if l, err := net.Listen("tcp", "127.0.0.1:5000"); err != nil { // MinIO has no such port
-		p.byDefault("MINIKV_REST", "127.0.0.1:0")
+		p.setDefault("MINIKV_REST", "127.0.0.1:0")
 	} else {
 		_ = l.Close()
 	}
@@ -103,7 +103,7 @@ const (
 	reserveMin      = 16 << 20
 )
 
-func (p *plan) spare() {
+func (p *plan) scaleReserves() {
 	path := p.data
 	for !exists(path) && filepath.Dir(path) != path {
 		path = filepath.Dir(path)
@@ -113,10 +113,10 @@ func (p *plan) spare() {
 		return
 	}
 	if u.TotalBytes < fullReserveFrom {
-		p.byDefault("MINIKV_VOLUME_RESERVE", strconv.FormatUint(max(reserveMin, u.TotalBytes/32), 10))
+		p.setDefault("MINIKV_VOLUME_RESERVE", strconv.FormatUint(max(reserveMin, u.TotalBytes/32), 10))
 	}
 	if u.TotalBytes < fullBallastFrom {
-		p.byDefault("MINIKV_BALLAST_SIZE", strconv.FormatUint(u.TotalBytes/256, 10))
+		p.setDefault("MINIKV_BALLAST_SIZE", strconv.FormatUint(u.TotalBytes/256, 10))
 	}
 }
 
@@ -135,9 +135,9 @@ func (p *plan) run() int {
 	}
 	_ = log.Sync()
 	ctx, cancel := context.WithCancel(context.Background())
-	var beside sync.WaitGroup
-	beside.Go(func() { p.announce(ctx); p.grant(ctx) })
-	defer func() { cancel(); beside.Wait() }()
+	var background sync.WaitGroup
+	background.Go(func() { p.announce(ctx); p.watchBucketDirs(ctx) })
+	defer func() { cancel(); background.Wait() }()
 	args := []string{"serve", "--data", p.data}
 	for i := 1; i < len(p.disks); i++ {
 		args = append(args, "--data", p.disks[i])

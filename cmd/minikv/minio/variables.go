@@ -11,17 +11,18 @@ import (
 	"minikv/internal/object"
 )
 
-// used are the variables that mean something here. Those of package env are among them.
-var used = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
+// usedVariables are the variables that mean something here. Those of package env are among them.
+var usedVariables = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
 	`SERVER_URL|BROWSER_REDIRECT|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION|` +
 	`COMPRESS|COMPRESS(ION)?_(ENABLE|ALLOW_ENCRYPTION))$`)
 
-// links are what Docker and Kubernetes set for a service called minio.
-var links = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
+// serviceLinkVariables are what Docker and Kubernetes set for a service called minio.
+var serviceLinkVariables = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
 
-// missed are settings of MinIO whose effect somebody will miss, with what to do instead.
-var missed = []struct{ prefix, instead string }{
+// unsupportedVariables are settings of MinIO whose effect somebody will miss, with what to do
+// instead.
+var unsupportedVariables = []struct{ prefix, instead string }{
 	{"MINIO_KMS_", "minikv generates its own encryption keys (docs/guides/encryption.md)"},
 	{"MINIO_IDENTITY_OPENID_", "for single sign-on, set MINIKV_CONSOLE_OIDC_ISSUER and create roles (docs/guides/console.md)"},
 	{"MINIO_IDENTITY_", "users and identity providers are configured with `minikv` or `aws iam` (docs/guides/temporary-credentials.md)"},
@@ -31,8 +32,8 @@ var missed = []struct{ prefix, instead string }{
 	{"MINIO_COMPRESS", "minikv has no lists of extensions or MIME types: it detects data that does not compress (docs/guides/compression.md)"},
 }
 
-// idle are settings of MinIO for what minikv has not or does by itself.
-var idle = regexp.MustCompile(`^MINIO_(BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
+// ignoredVariables are settings of MinIO for what minikv has not or does by itself.
+var ignoredVariables = regexp.MustCompile(`^MINIO_(BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
 	`STARTUP_TIMEOUT|DATA_DIR|UID|GID|USERNAME|GROUPNAME|HTTP_TRACE|STORAGE_CLASS_.*|ERASURE_SET_DRIVE_COUNT|API_.*|SCANNER_.*|HEAL_.*|` +
 	`ILM_.*|BATCH_.*|CACHE.*|ETCD_.*|DRIVE_.*|FS_.*|SUBNET_.*|CALLHOME.*|LICENSE|DNS_.*|PUBLIC_IPS|WORM|DISTRIBUTED_.*|` +
 	`APACHE_.*|VERSION|DAEMON_.*|.*_OLD|RELEASE|OPERATOR_.*|ENDPOINTS?|IGNORE_.*|DISABLE_.*|COMPAT.*|ACCESS_KEY_.*)$`)
@@ -46,8 +47,8 @@ func (p *plan) translate() {
 	if v["MINIO_DOMAIN"] != "" {
 		set["MINIKV_DOMAIN"] = v["MINIO_DOMAIN"]
 	}
-	p.byDefault("MINIKV_REST_BUCKET_ON_DEMAND", "true") // MinIO starts without buckets
-	p.byDefault("MINIKV_CORS", "*")                     // as MinIO has it
+	p.setDefault("MINIKV_REST_BUCKET_ON_DEMAND", "true") // MinIO starts without buckets
+	p.setDefault("MINIKV_CORS", "*")                     // as MinIO has it
 	if v["MINIO_API_CORS_ALLOW_ORIGIN"] != "" {
 		set["MINIKV_CORS"] = v["MINIO_API_CORS_ALLOW_ORIGIN"]
 	}
@@ -68,19 +69,19 @@ func (p *plan) translate() {
 	var unused, unknown []string
 	byReason := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(v)) {
-		switch why := insteadOf(name); {
+		switch why := adviceFor(name); {
 		case v[name] == "":
 		case env.Own(name): // it may come from MINIO_CONFIG_ENV_FILE
 			set[name] = v[name]
-		case strings.HasPrefix(name, notifyconfig.MinIOPrefix) && !links.MatchString(name): // the server reads it
+		case strings.HasPrefix(name, notifyconfig.MinIOPrefix) && !serviceLinkVariables.MatchString(name): // the server reads it
 			set[name] = v[name]
-			if p.authorities != "" {
-				set["MINIO_CERTS_DIR"] = p.authorities
+			if p.caDir != "" {
+				set["MINIO_CERTS_DIR"] = p.caDir
 			}
-		case used.MatchString(name), links.MatchString(name):
+		case usedVariables.MatchString(name), serviceLinkVariables.MatchString(name):
 		case why != "":
 			byReason[why] = append(byReason[why], name)
-		case idle.MatchString(name):
+		case ignoredVariables.MatchString(name):
 			unused = append(unused, name)
 		default:
 			unknown = append(unknown, name)
@@ -97,8 +98,8 @@ func (p *plan) translate() {
 	}
 }
 
-func insteadOf(name string) string {
-	for _, m := range missed {
+func adviceFor(name string) string {
+	for _, m := range unsupportedVariables {
 		if strings.HasPrefix(name, m.prefix) {
 			return m.instead
 		}

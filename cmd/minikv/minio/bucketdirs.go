@@ -22,10 +22,10 @@ import (
 // it runs. An empty folder beside the files of minikv is such a wish. It is removed once there is a
 // bucket, or a later start would bring back a bucket that was deleted.
 
-// systemFolder is in every data folder of MinIO.
-const systemFolder = ".minio.sys"
+// minioSystemDir is in every data folder of MinIO.
+const minioSystemDir = ".minio.sys"
 
-const lookEvery = time.Second
+const bucketDirPollInterval = time.Second
 
 // claim makes the data folder ready, and gives the buckets that its folders ask for.
 func (p *plan) claim() ([]string, error) {
@@ -39,23 +39,23 @@ func (p *plan) claim() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: uid %d needs read and write permission on the directory", err, os.Getuid())
 	}
-	if exists(filepath.Join(p.data, systemFolder)) {
+	if exists(filepath.Join(p.data, minioSystemDir)) {
 		return nil, errMinIOData(p.data)
 	}
-	buckets, others := wishes(p.data)
+	buckets, others := emptyDirs(p.data)
 	if exists(filepath.Join(p.data, "minikv.json")) || len(entries) == 0 {
 		return buckets, nil
 	}
 	for _, name := range others {
 		p.note("the directory %s cannot become a bucket: bucket names have 3 to 63 lower-case letters, digits, hyphens and periods", name)
 	}
-	beside := slices.Concat(buckets, others)
+	allowed := slices.Concat(buckets, others)
 	for _, e := range entries { // as .gitkeep, .snapshot
 		if strings.HasPrefix(e.Name(), ".") {
-			beside = append(beside, e.Name())
+			allowed = append(allowed, e.Name())
 		}
 	}
-	return buckets, datadir.Claim(vfs.OS(), p.data, beside)
+	return buckets, datadir.Claim(vfs.OS(), p.data, allowed)
 }
 
 func errMinIOData(path string) error {
@@ -63,9 +63,9 @@ func errMinIOData(path string) error {
 		"this one, give this one an empty directory, and migrate with: minikv import --from http://OLD-SERVER:9000 (docs/guides/migrate-from-minio.md)", path)
 }
 
-// wishes are the empty folders that no part of minikv has made, and those of them that no bucket
+// emptyDirs are the empty folders that no part of minikv has made, and those of them that no bucket
 // can have the name of.
-func wishes(data string) (buckets, others []string) {
+func emptyDirs(data string) (buckets, others []string) {
 	entries, err := os.ReadDir(data)
 	if err != nil {
 		return nil, nil
@@ -86,16 +86,16 @@ func wishes(data string) (buckets, others []string) {
 	return buckets, others
 }
 
-// grant makes buckets of folders, those that come later, too, until the context ends.
-func (p *plan) grant(ctx context.Context) {
+// watchBucketDirs makes buckets of folders, those that come later, too, until the context ends.
+func (p *plan) watchBucketDirs(ctx context.Context) {
 	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) { // any of which may hang or be unmounted
 		return
 	}
 	done := map[string]bool{} // folders that can't be removed, as mounted ones
-	t := time.NewTicker(lookEvery)
+	t := time.NewTicker(bucketDirPollInterval)
 	defer t.Stop()
 	for {
-		buckets, _ := wishes(p.data)
+		buckets, _ := emptyDirs(p.data)
 		for _, name := range buckets {
 			if !done[name] && p.makeBucket(ctx, name) {
 				done[name] = os.Remove(filepath.Join(p.data, name)) != nil
@@ -113,7 +113,7 @@ func (p *plan) grant(ctx context.Context) {
 // bucket.
 func (p *plan) makeBucket(ctx context.Context, name string) bool {
 	root := s3client.Static(p.settings["MINIKV_ROOT_USER"], p.settings["MINIKV_ROOT_PASSWORD"], "")
-	client := s3client.New(s3client.Config{URL: p.here(""), Credentials: root, HTTP: p.client().Do})
+	client := s3client.New(s3client.Config{URL: p.localURL(""), Credentials: root, HTTP: p.client().Do})
 	a, err := client.Send(ctx, s3client.Request{Method: http.MethodPut, Bucket: name})
 	if err != nil {
 		return s3client.Status(err) == http.StatusConflict
@@ -121,8 +121,8 @@ func (p *plan) makeBucket(ctx context.Context, name string) bool {
 	return a.Body.Close() == nil
 }
 
-// here is a URL of the server of this process.
-func (p *plan) here(path string) string {
+// localURL is a URL of the server of this process.
+func (p *plan) localURL(path string) string {
 	host, port, _ := net.SplitHostPort(p.settings["MINIKV_S3"]) // newPlan has checked it
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
