@@ -38,7 +38,7 @@ const (
 const redirectsMax = 50
 
 type options struct {
-	fail, silent, showError, head, follow, insecure, include, verbose, refused bool
+	fail, silent, showError, head, follow, insecure, include, verbose, retryRefused bool
 
 	method, output, format  string
 	seconds, connect, delay float64
@@ -66,7 +66,7 @@ func Main(args []string) int {
 	fs.Float64Var(&o.connect, "connect-timeout", 0, "seconds to connect")
 	fs.IntVar(&o.retries, "retry", 0, "how often to try again")
 	fs.Float64Var(&o.delay, "retry-delay", 0, "seconds between two tries")
-	fs.BoolVar(&o.refused, "retry-connrefused", false, "try again also when nothing listens")
+	fs.BoolVar(&o.retryRefused, "retry-connrefused", false, "try again also when nothing listens")
 	version := fs.BoolP("version", "V", false, "show the version")
 	for _, name := range []string{"noproxy", "retry-max-time"} {
 		_ = fs.String(name, "", "")
@@ -85,29 +85,29 @@ func Main(args []string) int {
 		return exitOK
 	}
 	if err != nil || fs.NArg() != 1 {
-		fmt.Fprintln(os.Stderr, "curl: this is minikv, which asks one address of this machine, for health checks:", first(err, "give one URL"))
+		fmt.Fprintln(os.Stderr, "curl: this is minikv, which asks one address of this machine, for health checks:", errorTextOr(err, "give one URL"))
 		return exitUsage
 	}
 	for _, all := range []string{"fail-with-body", "retry-all-errors"} {
 		on, _ := fs.GetBool(all)
-		o.fail, o.refused = o.fail || on && all == "fail-with-body", o.refused || on && all == "retry-all-errors"
+		o.fail, o.retryRefused = o.fail || on && all == "fail-with-body", o.retryRefused || on && all == "retry-all-errors"
 	}
-	code, err := o.try(fs.Arg(0))
+	code, err := o.requestWithRetries(fs.Arg(0))
 	if err != nil && (!o.silent || o.showError) {
 		fmt.Fprintf(os.Stderr, "curl: (%d) %v\n", code, err)
 	}
 	return code
 }
 
-func first(err error, otherwise string) string {
+func errorTextOr(err error, otherwise string) string {
 	if err != nil {
 		return err.Error()
 	}
 	return otherwise
 }
 
-// try asks, and again as often as it may while that could help.
-func (o *options) try(address string) (code int, err error) {
+// requestWithRetries asks, and again as often as it may while that could help.
+func (o *options) requestWithRetries(address string) (code int, err error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
@@ -119,9 +119,9 @@ func (o *options) try(address string) (code int, err error) {
 	}
 	backoff := pace.Backoff{First: time.Second, Max: 10 * time.Minute}
 	for i := 0; ; i++ {
-		var again bool
-		code, again, err = o.ask(ctx, address)
-		if code == exitOK || !again || i == o.retries || ctx.Err() != nil {
+		var retryable bool
+		code, retryable, err = o.request(ctx, address)
+		if code == exitOK || !retryable || i == o.retries || ctx.Err() != nil {
 			return code, err
 		}
 		wait := backoff.After(i + 1)
@@ -136,8 +136,8 @@ func (o *options) try(address string) (code int, err error) {
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// ask makes one request. again says whether another one may fare better.
-func (o *options) ask(ctx context.Context, address string) (code int, again bool, err error) {
+// request makes one request. again says whether another one may fare better.
+func (o *options) request(ctx context.Context, address string) (code int, retryable bool, err error) {
 	method := http.MethodGet
 	if o.head {
 		method = http.MethodHead
@@ -159,8 +159,8 @@ func (o *options) ask(ctx context.Context, address string) (code int, again bool
 	}
 	a, err := o.client().Do(req)
 	if err != nil {
-		code := codeOf(err)
-		return code, code == exitTimeout || code == exitConnect && o.refused, err
+		code := exitCodeOf(err)
+		return code, code == exitTimeout || code == exitConnect && o.retryRefused, err
 	}
 	defer a.Body.Close()
 	if o.verbose {
@@ -168,21 +168,21 @@ func (o *options) ask(ctx context.Context, address string) (code int, again bool
 	}
 	bad := o.fail && a.StatusCode >= http.StatusBadRequest
 	if !bad {
-		if err := o.show(a); err != nil {
+		if err := o.writeResponse(a); err != nil {
 			return exitWrite, false, err
 		}
 	}
 	if o.format != "" {
 		fmt.Print(strings.NewReplacer(`\n`, "\n", "%{http_code}", fmt.Sprintf("%03d", a.StatusCode), "%{response_code}", fmt.Sprintf("%03d", a.StatusCode)).Replace(o.format))
 	}
-	passing := a.StatusCode == http.StatusRequestTimeout || a.StatusCode == http.StatusTooManyRequests || a.StatusCode >= http.StatusInternalServerError
+	transient := a.StatusCode == http.StatusRequestTimeout || a.StatusCode == http.StatusTooManyRequests || a.StatusCode >= http.StatusInternalServerError
 	if bad {
-		return exitHTTP, passing, fmt.Errorf("The requested URL returned error: %d", a.StatusCode) //nolint:staticcheck // curl's words
+		return exitHTTP, transient, fmt.Errorf("The requested URL returned error: %d", a.StatusCode) //nolint:staticcheck // curl's words
 	}
 	return exitOK, false, nil
 }
 
-func (o *options) show(a *http.Response) error {
+func (o *options) writeResponse(a *http.Response) error {
 	out := io.Writer(os.Stdout)
 	if o.output != "" && o.output != "-" {
 		f, err := os.Create(o.output)
@@ -225,7 +225,7 @@ func (o *options) client() *http.Client {
 
 var errRedirects = errors.New("too many redirects")
 
-func codeOf(err error) int {
+func exitCodeOf(err error) int {
 	var (
 		dns  *net.DNSError
 		cert *tls.CertificateVerificationError
@@ -237,7 +237,7 @@ func codeOf(err error) int {
 		return exitRedirect
 	case errors.As(err, &dns):
 		return exitNoHost
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, errElsewhere):
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, errNotLocal):
 		return exitConnect
 	case errors.As(err, &cert), errors.As(err, &head):
 		return exitTLS

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLocal(t *testing.T) {
+func TestIsLocal(t *testing.T) {
 	_, ours, err := net.ParseCIDR("10.1.0.0/16")
 	require.NoError(t, err)
 	ours.IP = net.IPv4(10, 1, 0, 7)
@@ -22,7 +22,7 @@ func TestLocal(t *testing.T) {
 		"127.0.0.1": true, "127.9.9.9": true, "::1": true, "::ffff:127.0.0.1": true, "0.0.0.0": true, "10.1.0.7": true,
 		"10.1.0.8": false, "192.0.2.1": false, "2001:db8::1": false, "169.254.169.254": false,
 	} {
-		require.Equal(t, want, local(netip.MustParseAddr(ip), own), ip)
+		require.Equal(t, want, isLocal(netip.MustParseAddr(ip), own), ip)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 )
 
-var errElsewhere = errors.New("not an address of this machine; minikv's built-in curl connects only to local addresses: use the real curl from another image")
+var errNotLocal = errors.New("not an address of this machine; minikv's built-in curl connects only to local addresses: use the real curl from another image")
 
 // dialLocal connects to this machine only, by whichever of its names and addresses. What a redirect
 // names passes here, too.
@@ -26,9 +26,9 @@ func dialLocal(ctx context.Context, d *net.Dialer, network, address string) (net
 	if err != nil {
 		return nil, err
 	}
-	err = errElsewhere
+	err = errNotLocal
 	for _, ip := range ips {
-		if !local(ip, own) {
+		if !isLocal(ip, own) {
 			continue
 		}
 		var c net.Conn
@@ -39,8 +39,8 @@ func dialLocal(ctx context.Context, d *net.Dialer, network, address string) (net
 	return nil, err
 }
 
-// local says whether an address is one of this machine's, which has these besides loopback.
-func local(ip netip.Addr, own []net.Addr) bool {
+// isLocal says whether an address is one of this machine's, which has these besides loopback.
+func isLocal(ip netip.Addr, own []net.Addr) bool {
 	ip = ip.Unmap()
 	if ip.IsLoopback() || ip.IsUnspecified() {
 		return true
