@@ -48,7 +48,7 @@ func Read(environ []string) (Vars, error) {
 func Own(name string) bool { return strings.HasPrefix(name, ownPrefix) }
 
 func (v Vars) set(name, value string) {
-	if (strings.HasPrefix(name, prefix) || Own(name)) && (value != "" || v[name] == "" && forRoot.MatchString(name)) {
+	if (strings.HasPrefix(name, prefix) || Own(name)) && (value != "" || v[name] == "" && rootVariable.MatchString(name)) {
 		v[name] = value
 	}
 }

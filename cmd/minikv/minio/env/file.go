@@ -46,7 +46,7 @@ func (v Vars) readLine(line string) error {
 	}
 	name, value := m[1], strings.TrimSpace(m[2])
 	if c := commented.FindStringSubmatch(m[2]); c != nil && unquoted(value) == value {
-		if forRoot.MatchString(name) { // a shell drops such a comment, and MinIO makes it part of the password
+		if rootVariable.MatchString(name) { // a shell drops such a comment, and MinIO makes it part of the password
 			return fmt.Errorf(`%s is followed by " #", which may be a comment or part of the value; move the comment to a line of its own, or put the whole value in quotes`, name)
 		}
 		value = strings.TrimSpace(c[1])

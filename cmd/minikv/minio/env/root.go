@@ -22,8 +22,8 @@ const (
 
 const fileSuffix = "_FILE"
 
-// secrets is where Docker and Kubernetes put files that are named without a folder.
-var secrets = "/run/secrets"
+// secretsDir is where Docker and Kubernetes put files that are named without a folder.
+var secretsDir = "/run/secrets"
 
 // The variables for root's credentials, by precedence. The same index is one pair.
 var (
@@ -31,9 +31,9 @@ var (
 	passwordNames = []string{"MINIKV_ROOT_PASSWORD", "MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY"}
 )
 
-// forRoot matches the variables by which somebody tries to set root's credentials, including
+// rootVariable matches the variables by which somebody tries to set root's credentials, including
 // misspellings such as MINIO_ROOT_USERNAME.
-var forRoot = regexp.MustCompile(`^MINI(O|KV)_ROOT_(USER|PASS|PW)|^MINIO_(ACCESS|SECRET)_KEY(_FILE)?$`)
+var rootVariable = regexp.MustCompile(`^MINI(O|KV)_ROOT_(USER|PASS|PW)|^MINIO_(ACCESS|SECRET)_KEY(_FILE)?$`)
 
 // Credential is root's user name or password.
 type Credential struct {
@@ -71,7 +71,7 @@ func (v Vars) Incomplete(user, password Credential) error {
 	const otherwise = "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or remove it to use the default credentials"
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		switch {
-		case !forRoot.MatchString(name):
+		case !rootVariable.MatchString(name):
 		case v[name] == "":
 			return fmt.Errorf("%s is set, but empty; %s", name, otherwise)
 		default:
@@ -96,14 +96,14 @@ func partner(source string, own, others []string) string {
 
 // credential is the value of the first of these variables, or what is in the file that NAME_FILE
 // names. A Docker secret of the usual name is found without any variable.
-func (v Vars) credential(usual string, names []string) (Credential, error) {
+func (v Vars) credential(secretName string, names []string) (Credential, error) {
 	for _, name := range names {
 		if v[name] != "" {
 			return Credential{v[name], name}, nil
 		}
 		if file := v[name+fileSuffix]; file != "" {
 			if !filepath.IsAbs(file) {
-				file = filepath.Join(secrets, file)
+				file = filepath.Join(secretsDir, file)
 			}
 			value, err := readSecret(file)
 			if err != nil {
@@ -112,7 +112,7 @@ func (v Vars) credential(usual string, names []string) (Credential, error) {
 			return Credential{value, name + fileSuffix}, nil
 		}
 	}
-	file := filepath.Join(secrets, usual)
+	file := filepath.Join(secretsDir, secretName)
 	value, err := readSecret(file)
 	if errors.Is(err, os.ErrNotExist) {
 		return Credential{}, nil
