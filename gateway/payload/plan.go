@@ -36,8 +36,9 @@ type readOp struct {
 	off int64
 	n   int
 
-	blobLen int         // stored length of the whole blob, which determines its stripe's shape
-	frames  *frameRange // set for a compressed run; then only wanted is also used
+	blobLen int // stored length of the whole blob, which determines its stripe's shape
+	// frames is set for a read from a compressed run. Of the other fields, only wanted is then used.
+	frames *frameRange
 
 	// cipher is set if the data is encrypted. The read then covers whole encrypted blocks.
 	cipher      *seal.Cipher

@@ -34,9 +34,9 @@ func (s *Store) SmallMax() int {
 	return int(object.SealableLen(uint64(min(t.pool.BlobSize, chunkSmall))))
 }
 
-// Small is like Write for a body of at most SmallMax bytes that is already in memory. It does not
-// modify body. The body is inline until WriteMany stores it on volumes. Only the Digests and Key
-// fields of opt are used.
+// Small is like Write for a body of at most SmallMax bytes that is already in memory. The Write may
+// retain body, so the caller must not modify it. The body is inline until WriteMany stores it on
+// volumes. Only the Digests and Key fields of opt are used.
 func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
 	w := &Write{s: s, size: uint64(len(body)), inline: body}
 	h := digest.NewHasher(opt.Digests)

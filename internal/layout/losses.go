@@ -5,7 +5,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// MostLosses returns how many volumes the most redundant pool is configured to survive.
+// MostLosses returns the number of lost volumes that the most redundant pool is configured to
+// survive.
 func MostLosses(l *metapb.Layout) (most int) {
 	for _, p := range l.GetPools() {
 		losses := int(p.Replication) - 1

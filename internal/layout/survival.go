@@ -89,7 +89,7 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 		}
 		if spare < 0 {
 			h.Unreadable++
-		} else { // the incomplete members may all lack the same blob, or pieces of the same stripe
+		} else { // at worst, all incomplete members lack the same blob or stripe
 			spare = max(0, spare-incomplete)
 		}
 		h.Survival = h.Min(Survival{spare, tolerated(nodes, spare), tolerated(zones, spare)})

@@ -1,7 +1,7 @@
 package object
 
-// LevelLimits is the format level at which the state machine limits the work of every command and
-// guards its clock.
+// LevelLimits is the format level at which the state machine limits the work of every command, and
+// protects its time against wrong clocks.
 const LevelLimits = 10
 
 // LevelWorkers is the format level of background workers, staged small objects and automatic

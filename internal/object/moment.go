@@ -13,7 +13,7 @@ import (
 const MomentLayout = "20060102t150405z"
 
 const (
-	aliasSuffix     = "-s3alias" // ParseBucket refuses it, so no bucket has the name of an alias
+	aliasSuffix     = "-s3alias" // ParseBucket refuses this suffix, so no bucket is named like an alias
 	aliasSeparator  = "--"
 	stampBytes      = 12
 	snapshotNameMax = 40
@@ -119,8 +119,9 @@ func CutActor(actor string) (accessKey, user string) {
 	return accessKey, user
 }
 
-// IsActor reports whether an Actor has the access key and the user; an empty one matches all. The
-// user is NAME, in any account, or NAME:ACCOUNT. "root" matches the keys that belong to no user.
+// IsActor reports whether an Actor matches a filter by access key and user. An empty accessKey or
+// user matches any value. user is NAME, in any account, or NAME:ACCOUNT. The user "root" matches
+// the access keys that belong to no user.
 func IsActor(actor, accessKey, user string) bool {
 	key, qualified, _ := strings.Cut(actor, " ")
 	if key != "" && qualified == "" && !strings.HasPrefix(key, RestoreActorPrefix) {

@@ -15,7 +15,7 @@ const (
 	PartBytesMax       = 5 << 30                 // for one part or one PUT
 	PartBytesMin       = 5 << 20                 // checked at completion, for every part but the last
 	ObjectBytesMax     = PartsMax * PartBytesMax // 48.8 TiB
-	UserMetadataMax    = 2 << 10                 // names plus values
+	UserMetadataMax    = 2 << 10                 // total of all user metadata names and values
 	TagsMax            = 10                      // tags of one object
 	BucketTagsMax      = 50
 	TagKeyMax          = 128 // in characters

@@ -51,8 +51,9 @@ func TermOf(version []byte) uint32 {
 	return uint32(binary.BigEndian.Uint16(version))
 }
 
-// WithTerm returns a copy of a stamp or version with another term. With term 0, that is the stamp
-// at which the version was written, in the log of the site that wrote it.
+// WithTerm returns a copy of a stamp or version with a different term (see TermOf). With term 0,
+// the result is the position at which the version was written, in the Raft log of the site that
+// wrote it.
 func WithTerm(version []byte, term uint32) []byte {
 	return append(binary.BigEndian.AppendUint16(make([]byte, 0, VersionLen), uint16(term)), version[2:]...)
 }
