@@ -27,7 +27,7 @@ type client struct {
 	overwrite  bool // put overwrites this client's objects instead of adding more
 
 	next     uint64   // number of the next object that this client creates
-	live     []uint64 // numbers of the objects that it wrote and has not deleted
+	live     []uint64 // numbers of this client's existing objects
 	doubtful []uint64 // objects that may exist because a put or delete failed
 
 	req      wire.Request

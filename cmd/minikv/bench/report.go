@@ -37,7 +37,7 @@ type Result struct {
 	Errors            map[string]int64 `json:"errors"`               // failed requests, by error code or kind
 	ClientCPU         float64          `json:"client_cpu"`           // CPU seconds used by this process
 	ServerCPU         float64          `json:"server_cpu,omitempty"` // CPU seconds used by the server, if known
-	// successful requests in each second
+	// PerSecond is the number of successful requests in each second.
 	PerSecond []int64  `json:"per_second,omitempty"`
 	Parts     []Result `json:"parts,omitempty"` // for Mixed, the result of each operation
 

@@ -14,7 +14,7 @@ type samples struct {
 	requests int64 // successful requests
 	bytes    int64 // object bytes transferred
 	keys     int64 // keys in listings and batches
-	// failed requests, by kindOf
+	// errors counts the failed requests by the label that kindOf returns.
 	errors    map[string]int64
 	firstErr  error
 	latency   *histogram
@@ -23,7 +23,7 @@ type samples struct {
 	cpu       time.Duration // CPU time of this process
 	serverCPU time.Duration // CPU time of the server; 0 if unknown
 	series    []int64       // successful requests in each second
-	// for Mixed, the samples of each operation
+	// parts holds the samples of each operation in a Mixed load.
 	parts map[Op]*samples
 
 	slice  *histogram // latencies of the current slice

@@ -131,7 +131,7 @@ type Error struct {
 	Code      string `json:"code"`
 	Message   string `json:"message"`
 	RequestID string `json:"request_id"`
-	// index of the failed operation in a batch
+	// Op is the index of the failed operation in a batch, or nil.
 	Op *int `json:"op,omitempty"`
 
 	// Foreign is true if the response is not in the format of minikv's REST API, for example because
@@ -289,7 +289,7 @@ func (c *Client) Put(ctx context.Context, key string, r io.Reader, size int64, h
 // Object is the response to a download. The caller must close Body.
 type Object struct {
 	Header http.Header
-	Size   int64 // of the body, in bytes
+	Size   int64 // length of Body in bytes, or -1 if unknown
 	Body   io.ReadCloser
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	completionTimeout = time.Second // longer would make the shell seem to hang
+	completionTimeout = time.Second // a longer wait makes the shell seem to hang
 	completionsMax    = 100
 )
 

@@ -79,7 +79,7 @@ func listIAM[T any](ctx context.Context, cl *client.Client, verb, list string, q
 			return nil, fmt.Errorf("%s: cannot parse the response: %w", verb, err)
 		}
 		all = append(all, some...)
-		_ = json.Unmarshal(a["IsTruncated"], &page.IsTruncated) // absent on the last page
+		_ = json.Unmarshal(a["IsTruncated"], &page.IsTruncated) // the field is absent on the last page
 		_ = json.Unmarshal(a["Marker"], &page.Marker)
 		if !page.IsTruncated {
 			return all, nil

@@ -189,7 +189,7 @@ func parseBucketPairs(names []string) (all []transfer.Pair, err error) {
 
 // differsError reports that source and target are not equal at the end of an import or export.
 type differsError struct {
-	// number of keys that differ
+	// keys is the number of keys that differ.
 	keys int64
 	lost []string // lost properties that --accept-loss does not name
 }

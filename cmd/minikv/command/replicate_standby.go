@@ -276,7 +276,7 @@ func newReplicateRejoin(e *env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.Writes = []ops.LostWrite{} // already printed as they arrived
+			a.Writes = []ops.LostWrite{} // the writes were printed as they arrived
 			return b.printResult(a, rejoinLines(a)...)
 		},
 	}.add(e, c)

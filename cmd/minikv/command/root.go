@@ -66,7 +66,7 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 type env struct {
 	in       io.Reader
 	out, err io.Writer
-	// the value of --json
+	// json is the value of the --json flag.
 	json bool
 
 	fs        vfs.FS            // see Machine
@@ -264,7 +264,7 @@ func hint(err error) string {
 		return load.hint()
 	case errors.As(err, &answer) && answer.Message == client.NeedsTLS:
 		return "the server requires TLS: set --endpoint (MINIKV_ENDPOINT) to https://HOST:PORT"
-	// A leader of an older release sends this message.
+	// A leader of an older release refuses to remove a volume with this message.
 	case errors.As(err, &answer) && strings.Contains(answer.Message, "no quorum of replicas"):
 		return "start the other volumes of those shards; if they are permanently lost, run minikv restore --lost-volumes"
 	case errors.As(err, &unknown):

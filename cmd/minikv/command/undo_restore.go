@@ -19,7 +19,7 @@ import (
 
 const (
 	planLinesMax = 20 // changes printed for each bucket in a plan
-	// interval for polling the restore jobs
+	// restoreEvery is the interval at which running restore jobs are polled.
 	restoreEvery = 200 * time.Millisecond
 )
 

@@ -74,7 +74,7 @@ var (
 const (
 	violationsMax = 20 // the check stops after this many violations
 	stalledMax    = 50 // consecutive rounds in which the key does not change
-	// attempts to read or delete the key
+	// readsMax limits the attempts to read or delete the test key.
 	readsMax    = 100
 	createEvery = 10 // every Nth generation begins with the key deleted
 )

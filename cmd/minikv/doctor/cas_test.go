@@ -27,7 +27,7 @@ type fake struct {
 	losesUpdates         bool // a GET reverts the key to lastRead
 	rejectsAppliedWrites bool // applies a write, but responds with 412
 	ambiguous            bool // responds 503 to some writes, and applies half of those
-	// ignores only If-Match
+	// noIfMatch makes the server ignore only the If-Match condition.
 	noIfMatch bool
 }
 

@@ -36,8 +36,8 @@ type Options struct {
 	// exits with status 1.
 	Exit func(error)
 
-	// Reload reads the configuration again each time Reloads receives a value. If it is nil, the
-	// configuration is never reloaded.
+	// Reload reads the configuration again each time Reloads receives a value. It may be nil if
+	// Reloads is nil.
 	Reload  func() (*config.Config, error)
 	Reloads <-chan struct{}
 }
