@@ -25,9 +25,9 @@ type Policy struct {
 }
 
 const (
-	// promptPart is the part of Policy.Delay that a rebalancing waits after a change of the topology,
-	// or for a full disk: enough for volumes that start together to register.
-	promptPart = 20
+	// urgentDelayDivisor is the part of Policy.Delay that a rebalancing waits after a change of the
+	// topology, or for a full disk: enough for volumes that start together to register.
+	urgentDelayDivisor = 20
 	// An overloaded volume loses a step at most once in stepWindows load windows, and regains one
 	// after quietWindows of them. None is lost while a disk is fuller than stepFillMax.
 	stepWindows  = 24
@@ -60,7 +60,7 @@ func (t *trigger) wait(now, delay time.Duration, l *metapb.Layout, p *plan) (lef
 	if topology := topologyOf(l); topology != t.topology {
 		t.topology, t.changed = topology, t.changed || t.topology != ""
 	}
-	prompt := t.changed
+	startSoon := t.changed
 	for i := range p.moves {
 		m := &p.moves[i]
 		if m.Reason.required() {
@@ -70,7 +70,7 @@ func (t *trigger) wait(now, delay time.Duration, l *metapb.Layout, p *plan) (lef
 		if first == nil && (t.changed || urgent || m.gap > startGap) {
 			first = m
 		}
-		prompt = prompt || urgent
+		startSoon = startSoon || urgent
 	}
 	if first == nil {
 		t.uneven, t.changed = false, t.changed && p.blocked+len(p.moves)+len(p.running) > 0
@@ -79,8 +79,8 @@ func (t *trigger) wait(now, delay time.Duration, l *metapb.Layout, p *plan) (lef
 	if !t.uneven {
 		t.uneven, t.since = true, now
 	}
-	if prompt {
-		delay /= promptPart
+	if startSoon {
+		delay /= urgentDelayDivisor
 	}
 	return max(0, t.since+delay-now), first
 }
@@ -133,7 +133,7 @@ func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err
 		case steps > 0 && !policy.Load:
 			steps = 0
 		case overloaded && row.State == meta.VolumeIn:
-			if why := m.keepsShare(f, row); why != "" {
+			if why := m.whyShareIsKept(f, row); why != "" {
 				notes = append(notes, nameOf(row)+" is overloaded; "+why)
 			} else if age >= stepWindows*policy.LoadWindow && !l.GetRebalance().GetRunning() && !slices.ContainsFunc(layout.All(l), meta.Moving) {
 				steps++ // not during moves, which are load themselves
@@ -155,8 +155,8 @@ func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err
 	return notes, nil
 }
 
-// keepsShare returns why an overloaded volume cannot lose a step, or "".
-func (m *Mover) keepsShare(f *facts, row *metapb.VolumeRow) string {
+// whyShareIsKept returns why an overloaded volume cannot lose a step, or "".
+func (m *Mover) whyShareIsKept(f *facts, row *metapb.VolumeRow) string {
 	switch {
 	case !canMove(f.layout):
 		return "no other volume can take its shards: add a node"
@@ -227,7 +227,7 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 
 // observe keeps what a step has read for those who ask between steps, and measures the shards when
 // that is due. It waits for a measurement only briefly.
-func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing counts) {
+func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing missingByShard) {
 	holds := map[uint32]bool{}
 	for _, row := range layout.All(l) {
 		for _, v := range row.Members {
@@ -246,8 +246,8 @@ func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing counts) {
 	idle := p.Planned+p.Moving+p.Blocked == 0
 	m.mu.Unlock()
 
-	minAge := m.cfg.Policy.Delay / promptPart
-	if starting || idle && len(Plan(l, false, always)) > 0 {
+	minAge := m.cfg.Policy.Delay / urgentDelayDivisor
+	if starting || idle && len(Plan(l, false, allUp)) > 0 {
 		minAge = 0
 	} else if !running && (!canMove(l) || idle && !m.cfg.Spread) {
 		return

@@ -53,34 +53,34 @@ func (d *disks) probe(_ context.Context, v uint32) (*volumepb.StatsReply, error)
 	return &volumepb.StatsReply{Load: d.loads[v]}, nil
 }
 
-// stamped gives commands the time of the clock, as a leader does.
-type stamped struct{ *world }
+// timestampedWorld gives commands the time of the clock, as a leader does.
+type timestampedWorld struct{ *world }
 
-func (s stamped) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (s timestampedWorld) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 	c.TimeMs = time.Now().UnixMilli()
 	return s.world.Propose(ctx, c)
 }
 
-// balanced returns a world of four volumes with 36 shards each, and its running mover.
-func balanced(t *testing.T, policy Policy) (*world, *disks, *Mover) {
+// newBalancedWorld returns a world of four volumes with 36 shards each, and its running mover.
+func newBalancedWorld(t *testing.T, policy Policy) (*world, *disks, *Mover) {
 	w := newWorld(t, 48, 3, 4)
 	for _, row := range w.layout().Volumes {
 		w.do(&metapb.Command{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{Id: row.Id, Node: row.Node, Capacity: 1000 * gib}}})
 	}
 	w.do(&metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: meta.Level}}})
 	d := &disks{free: map[uint32]uint64{}, latency: map[uint32]time.Duration{}, loads: map[uint32]*volumepb.DiskLoad{}, began: time.Now()}
-	m := New(stamped{w}, w, Config{Up: always, Spread: true, Policy: policy, Report: d.report, Probe: d.probe})
+	m := New(timestampedWorld{w}, w, Config{Up: allUp, Spread: true, Policy: policy, Report: d.report, Probe: d.probe})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { m.Run(ctx) })
 	t.Cleanup(func() { cancel(); wg.Wait() })
-	time.Sleep(m.cfg.Policy.Delay/promptPart + 5*time.Second)
+	time.Sleep(m.cfg.Policy.Delay/urgentDelayDivisor + 5*time.Second)
 	require.Equal(t, 36, shardsOn(w, 4))
 	return w, d, m
 }
 
 func shardsOn(w *world, v uint32) int {
-	n, _ := holding(w.layout(), v)
+	n, _ := countShards(w.layout(), v)
 	return n
 }
 
@@ -89,7 +89,7 @@ func notesOf(m *Mover) string { return strings.Join(m.Progress().Notes, "\n") }
 // TestFullerVolumeGivesUpShards, but only when the difference has lasted for the delay.
 func TestFullerVolumeGivesUpShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, d, m := balanced(t, Policy{Delay: time.Minute})
+		w, d, m := newBalancedWorld(t, Policy{Delay: time.Minute})
 		d.change(func() { d.free[2] = 700 })
 		time.Sleep(50 * time.Second)
 		require.Contains(t, notesOf(m), "volume 2 on n2 is fuller")
@@ -110,9 +110,9 @@ func TestFullerVolumeGivesUpShards(t *testing.T) {
 // TestFullVolumeIsReleasedEarly; the others keep what has left them until the horizon passes.
 func TestFullVolumeIsReleasedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, d, _ := balanced(t, Policy{})
+		w, d, _ := newBalancedWorld(t, Policy{})
 		keeps := func(v uint32) bool {
-			return slices.ContainsFunc(w.layout().Shards, func(row *metapb.ShardRow) bool { return slices.Contains(gone(row), v) })
+			return slices.ContainsFunc(w.layout().Shards, func(row *metapb.ShardRow) bool { return slices.Contains(formerMembers(row), v) })
 		}
 		require.True(t, keeps(1))
 		d.change(func() { d.free[1] = 90 })
@@ -127,9 +127,9 @@ func TestFullVolumeIsReleasedEarly(t *testing.T) {
 func TestMoveToFullDiskIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := newWorld(t, 4, 3, 4), &disks{free: map[uint32]uint64{4: 90}}
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		w.do(&metapb.Command{Op: &metapb.Command_JoinShard{JoinShard: &metapb.JoinShard{Epoch: 1, Joining: []uint32{4}, Leaving: []uint32{1}}}})
-		m := New(w, w, Config{Up: always, Report: d.report})
+		m := New(w, w, Config{Up: allUp, Report: d.report})
 		require.NoError(t, m.Step(t.Context()))
 		require.Empty(t, w.layout().Shards[0].Joining)
 		require.Contains(t, notesOf(m), "4 shard moves are blocked: they would fill a disk above 90 %")
@@ -140,7 +140,7 @@ func TestMoveToFullDiskIsCanceled(t *testing.T) {
 func TestWaitsForOlderCoordinators(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, old := newWorld(t, 16, 3, 4), errors.New("older")
-		m := New(w, w, Config{Up: always, Spread: true, Upgraded: func(context.Context) error { return old }})
+		m := New(w, w, Config{Up: allUp, Spread: true, Upgraded: func(context.Context) error { return old }})
 		f := m.facts(w.layout())
 		f.layout.Cluster.Level = 10
 		start := func() string {
@@ -160,7 +160,7 @@ func TestWaitsForOlderCoordinators(t *testing.T) {
 // TestSlowVolume is avoided after the window and for five more, and keeps its shards.
 func TestSlowVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, d, m := balanced(t, Policy{LoadWindow: 2 * time.Minute})
+		w, d, m := newBalancedWorld(t, Policy{LoadWindow: 2 * time.Minute})
 		slow := func(volumes ...uint32) {
 			d.change(func() {
 				clear(d.latency)
@@ -192,7 +192,7 @@ func TestSlowVolume(t *testing.T) {
 func TestOverloadedVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = time.Second
-		w, d, _ := balanced(t, Policy{Delay: time.Second, SlowWindow: 6 * window, LoadWindow: window, Load: true})
+		w, d, _ := newBalancedWorld(t, Policy{Delay: time.Second, SlowWindow: 6 * window, LoadWindow: window, Load: true})
 		steps := func() int { return int(w.layout().Volumes[2].LoadSteps) }
 		d.change(func() { d.latency[3], d.free[1] = 200*time.Millisecond, 190 })
 		time.Sleep(20 * window)

@@ -84,9 +84,9 @@ func (p *plan) block(bytes int64, rebuild bool, cause Cause) {
 	}
 }
 
-// unlisted returns why the members of a shard or group that are up cannot tell a move what to
+// listingBlocked returns why the members of a shard or group that are up cannot tell a move what to
 // copy (B2, B8), or false if they can. from is the member that leaves a group.
-func (p *planner) unlisted(shard uint32, from *volume) (Cause, bool) {
+func (p *planner) listingBlocked(shard uint32, from *volume) (Cause, bool) {
 	members := p.members[shard]
 	if layout.IsSlot(shard) {
 		siblings, awaited := 0, false
@@ -120,13 +120,14 @@ func (p *planner) unlisted(shard uint32, from *volume) (Cause, bool) {
 // listsNeeded is the number of members of which one is in every write quorum.
 func listsNeeded(members int) int { return members - meta.Quorum(members) + 1 }
 
-// hindrance returns why a move could start but not finish, or false if nothing is known against it.
-func (p *planner) hindrance(shard uint32, leaving []*volume) (Cause, bool) {
+// moveBlocked returns why a move could start but not finish, or false if nothing is known against
+// it.
+func (p *planner) moveBlocked(shard uint32, leaving []*volume) (Cause, bool) {
 	var from *volume
 	if len(leaving) > 0 {
 		from = leaving[0]
 	}
-	if cause, yes := p.unlisted(shard, from); yes || layout.IsSlot(shard) || from != nil && from.lost() {
+	if cause, yes := p.listingBlocked(shard, from); yes || layout.IsSlot(shard) || from != nil && from.lost() {
 		return cause, yes
 	}
 	return causeDown, slices.ContainsFunc(p.members[shard], func(v *volume) bool { // the flip would wait for its repair
@@ -148,9 +149,9 @@ const (
 
 // failedMove is a move that is to be tried again.
 type failedMove struct {
-	epoch uint64 // of the shard's row
-	again time.Time
-	at    position
+	epoch   uint64 // of the shard's row
+	retryAt time.Time
+	at      position
 
 	leaving  []uint32  // the members that it replaces
 	failures int       // in a row, without progress
@@ -160,23 +161,24 @@ type failedMove struct {
 
 func (f failedMove) blocked() bool { return f.failures >= stallFailures }
 
-// of reports whether the record is that of a planned move, and not of another one of its shard.
-func (f failedMove) of(m Move) bool { return !m.later && slices.Equal(f.leaving, m.Leaving) }
+// matches reports whether the record is that of a planned move, and not of another one of its
+// shard.
+func (f failedMove) matches(m Move) bool { return !m.deferred && slices.Equal(f.leaving, m.Leaving) }
 
-// after returns the record of a move after another one of its jobs has failed.
-func (f failedMove) after(j *job, err error, now time.Time) failedMove {
+// withFailure returns the record of a move after another one of its jobs has failed.
+func (f failedMove) withFailure(j *job, err error, now time.Time) failedMove {
 	resumed := f.epoch == j.row.Epoch
-	if resumed && (j.at.bytes > f.at.bytes || j.at.whole && !f.at.whole) {
+	if resumed && (j.at.bytes > f.at.bytes || j.at.finished && !f.at.finished) {
 		f.failures = 0
 	}
 	if f.failures == 0 || !resumed {
 		f.since = now
 	}
-	f.epoch, f.at, f.again, f.cause = j.row.Epoch, j.at, now.Add(retryAfter), causeOfError(j, err)
+	f.epoch, f.at, f.retryAt, f.cause = j.row.Epoch, j.at, now.Add(retryAfter), causeOfError(j, err)
 	f.leaving = j.leaving()
 	f.failures++
 	if f.blocked() {
-		f.again = now.Add(retryBlocked)
+		f.retryAt = now.Add(retryBlocked)
 	}
 	return f
 }
@@ -191,13 +193,13 @@ func causeOfError(j *job, err error) Cause {
 	return Cause{CauseError, fmt.Sprintf("they fail repeatedly, for example that of shard %s: %s", layout.Name(j.row.Shard), errs.Message(err))}
 }
 
-// setAside counts the moves that keep failing as blocked, and with them the later moves of their
-// shards and groups. It keeps those that can be tried again in p.retries.
-func (p *plan) setAside(failing map[uint32]failedMove) *plan {
+// blockFailing counts the moves that keep failing as blocked, and with them the later moves of
+// their shards and groups. It keeps those that can be tried again in p.retries.
+func (p *plan) blockFailing(failing map[uint32]failedMove) *plan {
 	held := map[uint32]Cause{}
 	blocked := func(m Move) bool {
 		group := layout.GroupOf(m.Shard)
-		if failed, fails := failing[m.Shard]; fails && failed.of(m) {
+		if failed, fails := failing[m.Shard]; fails && failed.matches(m) {
 			held[group], p.retries = failed.cause, append(p.retries, m)
 		}
 		cause, yes := held[group]
@@ -221,21 +223,21 @@ func (m *Mover) dueRetries(f *facts, p *plan) (due []Move, running int) {
 	m.volumeStates = volumes
 	all := slices.Concat(p.running, p.moves, p.retries)
 	for shard, failed := range m.failed {
-		if !slices.ContainsFunc(all, func(x Move) bool { return x.Shard == shard && failed.of(x) }) {
+		if !slices.ContainsFunc(all, func(x Move) bool { return x.Shard == shard && failed.matches(x) }) {
 			delete(m.failed, shard)
 		} else if changed && failed.blocked() {
-			failed.again = now
+			failed.retryAt = now
 			m.failed[shard] = failed
 		}
 	}
 	for _, move := range p.retries {
 		if m.jobs[move.Shard] != nil {
 			running++
-		} else if !now.Before(m.failed[move.Shard].again) {
+		} else if !now.Before(m.failed[move.Shard].retryAt) {
 			due = append(due, move)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b Move) int { return m.failed[a.Shard].again.Compare(m.failed[b.Shard].again) })
+	slices.SortStableFunc(due, func(a, b Move) int { return m.failed[a.Shard].retryAt.Compare(m.failed[b.Shard].retryAt) })
 	return due, running
 }
 

@@ -18,9 +18,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestFailingMovesGiveUpTheirSlots: more moves fail than there are slots, and the others finish all
+// TestFailingMovesDoNotBlockOthers: more moves fail than there are slots, and the others finish all
 // the same. The failing ones are reported with their cause, canceled, and tried again.
-func TestFailingMovesGiveUpTheirSlots(t *testing.T) {
+func TestFailingMovesDoNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const shards, failing = 24, 12
 		w := newWorld(t, shards, 3, 4)
@@ -35,7 +35,7 @@ func TestFailingMovesGiveUpTheirSlots(t *testing.T) {
 			}
 		}
 		damage(true)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		core, logs := observer.New(zap.WarnLevel)
 		m := New(w, w, Config{Up: w.up, Log: zap.New(core)})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -49,7 +49,7 @@ func TestFailingMovesGiveUpTheirSlots(t *testing.T) {
 			inLayout int
 		}{{30 * time.Second, failing}, {time.Minute, 0}} {
 			time.Sleep(step.after)
-			left, moving := holding(w.layout(), 1)
+			left, moving := countShards(w.layout(), 1)
 			require.Equal(t, failing, left)
 			require.Equal(t, step.inLayout, moving)
 			p := m.ProgressOf(w.layout())
@@ -63,28 +63,28 @@ func TestFailingMovesGiveUpTheirSlots(t *testing.T) {
 
 		damage(false)
 		time.Sleep(retryCanceled)
-		left, _ := holding(w.layout(), 1)
+		left, _ := countShards(w.layout(), 1)
 		require.Zero(t, left)
 		require.Zero(t, m.Progress().Blocked)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
-// TestAStuckDrainMakesWayForARebuild: a member that was to stay is lost during the move.
-func TestAStuckDrainMakesWayForARebuild(t *testing.T) {
+// TestStuckDrainIsCanceledForRebuild: a member that was to stay is lost during the move.
+func TestStuckDrainIsCanceledForRebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
 		ids := append(putMany(w, 20), w.put("without 2", 2))
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		p := lead(w, 20*time.Second).Progress()
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		p := runMover(w, 20*time.Second).Progress()
 		require.Len(t, p.Blocks, 1)
 		require.Equal(t, CauseRepair, p.Blocks[0].Kind)
 
 		w.volumes[2].down = true
-		w.state(2, meta.VolumeIn, meta.VolumeOut)
-		lead(w, cancelAfter+15*time.Second)
+		w.setState(2, meta.VolumeIn, meta.VolumeOut)
+		runMover(w, cancelAfter+15*time.Second)
 		require.Equal(t, []uint32{3, 4, 5}, w.layout().Shards[0].Members)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -95,7 +95,7 @@ func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 		l := layoutOf(8, 3, equalVolumes(3, 0)...)
 		l.Volumes = equalVolumes(4, 0)
 		l.Volumes[0].State = state
-		f := factsOf(l, everyone)
+		f := factsOf(l, everyVolumeUp)
 		f.sizes = []int64{12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib}
 		f.volumes[1] = condition{replaced: state == meta.VolumeDraining}
 		m := New(nil, nil, Config{})
@@ -105,7 +105,7 @@ func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 			claimed []uint32
 		}{{112 * gib, 8, nil}, {99 * gib, 8, []uint32{4}}, {112 * gib, 8, []uint32{4}}, {150 * gib, 8, nil}, {90 * gib, 7, []uint32{4}}} {
 			f.volumes[4] = condition{disk: register.Disk{Size: 200 * gib, Free: x.free, Reserve: 3 * gib}}
-			m.planned(f.plan(false), nil)
+			m.recordPlan(f.plan(false), nil)
 			p := m.Progress()
 			require.Equal(t, [2]int{x.moves, 8 - x.moves}, [2]int{p.Rebuilds, p.Blocked})
 			require.Equal(t, x.claimed, m.Claimed())
@@ -116,9 +116,9 @@ func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 	}
 }
 
-// TestASpareWithoutSpaceIsReported before a disk fails.
-func TestASpareWithoutSpaceIsReported(t *testing.T) {
-	f := factsOf(layoutOf(4, 3, equalVolumes(4, 0)...), everyone)
+// TestTooLittleSpaceForRebuildIsReported before a disk fails.
+func TestTooLittleSpaceForRebuildIsReported(t *testing.T) {
+	f := factsOf(layoutOf(4, 3, equalVolumes(4, 0)...), everyVolumeUp)
 	f.sizes = []int64{25 * gib, 25 * gib, 25 * gib, 25 * gib}
 	for free, warns := range map[int64]bool{40 * gib: false, 20 * gib: true} {
 		for v := range f.volumes {
@@ -132,15 +132,15 @@ func TestASpareWithoutSpaceIsReported(t *testing.T) {
 func TestEstimatesCountMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(nil, nil, Config{})
-		m.copied(0, 1) // long ago
+		m.recordCopied(0, 1) // long ago
 		m.work.add(time.Now(), 1)
 		time.Sleep(time.Hour)
-		m.planned(&plan{moves: make([]Move, 300)}, &metapb.RebalanceRow{})
+		m.recordPlan(&plan{moves: make([]Move, 300)}, &metapb.RebalanceRow{})
 		for range 10 { // ten moves a second, of one small blob each
 			time.Sleep(time.Second)
 			for range 10 {
-				m.copied(0, 100)
-				m.ended(t.Context(), &job{row: &metapb.ShardRow{}, at: position{bytes: 100, after: object.BlobID{1}}}, nil)
+				m.recordCopied(0, 100)
+				m.recordOutcome(t.Context(), &job{row: &metapb.ShardRow{}, at: position{bytes: 100, after: object.BlobID{1}}}, nil)
 			}
 		}
 		p := m.Progress()

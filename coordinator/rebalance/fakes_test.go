@@ -22,21 +22,21 @@ const testBlob = 1000 // bytes
 
 // world is a state machine without Raft, and volumes in memory.
 type world struct {
-	t       testing.TB
-	mu      sync.Mutex
-	db      *kv.DB
-	m       *meta.Machine
-	index   uint64
-	runs    int
-	volumes map[uint32]*fakeVolume
-	bucket  *metapb.BucketRef
-	refuse  func(c *metapb.Command) error // before a command is applied
-	copies  int
-	had     int            // blobs that volumes were asked to fetch and had good
-	listed  uint64         // the epoch that lists tell
-	unread  map[uint32]int // blobs listed and not asked for yet, by volume; nil: not counted
-	ahead   int            // the most of them
-	wanted  []object.Want  // that volumes were asked to fetch
+	t           testing.TB
+	mu          sync.Mutex
+	db          *kv.DB
+	m           *meta.Machine
+	index       uint64
+	runs        int
+	volumes     map[uint32]*fakeVolume
+	bucket      *metapb.BucketRef
+	refuse      func(c *metapb.Command) error // before a command is applied
+	copies      int
+	had         int            // blobs that volumes were asked to fetch and had good
+	listedEpoch uint64         // the epoch that lists tell
+	unread      map[uint32]int // blobs listed and not asked for yet, by volume; nil: not counted
+	unreadMax   int            // the most of them
+	wanted      []object.Want  // that volumes were asked to fetch
 }
 
 type fakeVolume struct {
@@ -53,7 +53,7 @@ func newWorld(t testing.TB, shards, replication uint32, volumes int) *world {
 	t.Cleanup(func() { require.NoError(t, db.Close()) })
 	m, err := meta.New(db)
 	require.NoError(t, err)
-	w := &world{t: t, db: db, m: m, volumes: map[uint32]*fakeVolume{}, listed: 1}
+	w := &world{t: t, db: db, m: m, volumes: map[uint32]*fakeVolume{}, listedEpoch: 1}
 	var rows []*metapb.VolumeRow
 	for n := 1; n <= volumes; n++ {
 		w.volumes[uint32(n)] = &fakeVolume{blobs: map[object.BlobID]bool{}, bad: map[object.BlobID]bool{}, fenced: map[uint32]uint64{}}
@@ -131,8 +131,8 @@ func (w *world) missing() []*metapb.MissingRow {
 	return a.GetMissing().GetRows()
 }
 
-// prepared is a new run of one blob on some volumes, for a decision that may come.
-func (w *world) prepared(l *metapb.Layout, on func(row *metapb.ShardRow) []uint32) (*metapb.Written, object.BlobID) {
+// prepare is a new run of one blob on some volumes, for a decision that may come.
+func (w *world) prepare(l *metapb.Layout, on func(row *metapb.ShardRow) []uint32) (*metapb.Written, object.BlobID) {
 	w.runs++
 	var random [12]byte
 	binary.BigEndian.PutUint64(random[:], uint64(w.runs)*0x9E3779B97F4A7C15)
@@ -165,7 +165,7 @@ func members(row *metapb.ShardRow) []uint32 { return append([]uint32(nil), row.M
 // put publishes a blob that all members but those left out have.
 func (w *world) put(key string, without ...uint32) object.BlobID {
 	w.t.Helper()
-	x, id := w.prepared(w.layout(), func(row *metapb.ShardRow) []uint32 {
+	x, id := w.prepare(w.layout(), func(row *metapb.ShardRow) []uint32 {
 		return slices.DeleteFunc(members(row), func(v uint32) bool { return slices.Contains(without, v) })
 	})
 	r := w.publish(key, x)
@@ -173,8 +173,8 @@ func (w *world) put(key string, without ...uint32) object.BlobID {
 	return id
 }
 
-// state changes a volume's state. It goes out as it does after out-after.
-func (w *world) state(volume, from, to uint32) {
+// setState changes a volume's state. It goes out as it does after out-after.
+func (w *world) setState(volume, from, to uint32) {
 	w.t.Helper()
 	set := &metapb.SetVolumeState{Number: volume, From: from, To: to, Silent: to == meta.VolumeOut}
 	w.do(&metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: set}})
@@ -187,7 +187,7 @@ func (w *world) declareLost(volume uint32) {
 	w.do(&metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: set}})
 }
 
-func (w *world) set(s *metapb.SetRebalance) {
+func (w *world) setRebalance(s *metapb.SetRebalance) {
 	w.t.Helper()
 	w.do(&metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: s}})
 }
@@ -198,7 +198,7 @@ func (w *world) up(v uint32) bool {
 	return !w.volumes[v].down
 }
 
-func (w *world) at(v uint32) (*fakeVolume, error) {
+func (w *world) upVolume(v uint32) (*fakeVolume, error) {
 	x := w.volumes[v]
 	if x == nil || x.down {
 		return nil, errs.E("fake", errs.Unavailable, "volume %d is down", v)
@@ -209,7 +209,7 @@ func (w *world) at(v uint32) (*fakeVolume, error) {
 func (w *world) Fence(_ context.Context, v, shard, _ uint32, epoch uint64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	x, err := w.at(v)
+	x, err := w.upVolume(v)
 	if err == nil && x.fenced[shard] > epoch {
 		err = errs.E("fake", errs.StaleShardEpoch, "volume %d is at %d", v, x.fenced[shard])
 	}
@@ -222,7 +222,7 @@ func (w *world) Fence(_ context.Context, v, shard, _ uint32, epoch uint64) error
 func (w *world) ListShard(_ context.Context, v, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	x, err := w.at(v)
+	x, err := w.upVolume(v)
 	if err != nil {
 		return nil, err
 	}
@@ -240,11 +240,11 @@ func (w *world) ListShard(_ context.Context, v, shard, shards uint32, after obje
 	})
 	var out []object.BlobInfo
 	for _, id := range ids[:min(limit, len(ids))] {
-		out = append(out, object.BlobInfo{ID: id, Length: testBlob, Epochs: object.Epochs{Cluster: w.listed}})
+		out = append(out, object.BlobInfo{ID: id, Length: testBlob, Epochs: object.Epochs{Cluster: w.listedEpoch}})
 	}
 	if w.unread != nil {
 		w.unread[v] += len(out)
-		w.ahead = max(w.ahead, w.unread[v])
+		w.unreadMax = max(w.unreadMax, w.unread[v])
 	}
 	return out, nil
 }
@@ -254,7 +254,7 @@ func less(a, b object.BlobID) bool { return a.Hash() < b.Hash() }
 func (w *world) Fetch(ctx context.Context, v uint32, wants []object.Want) ([]object.Fetched, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	x, err := w.at(v)
+	x, err := w.upVolume(v)
 	if err == nil && x.fetch != nil {
 		err = x.fetch()
 	}
@@ -282,7 +282,7 @@ func (w *world) Fetch(ctx context.Context, v uint32, wants []object.Want) ([]obj
 			continue
 		}
 		for _, from := range want.From {
-			if s, err := w.at(from); err == nil && s.blobs[want.ID] && !s.bad[want.ID] {
+			if s, err := w.upVolume(from); err == nil && s.blobs[want.ID] && !s.bad[want.ID] {
 				x.blobs[want.ID], x.bad[want.ID] = true, false
 				out[i] = object.Fetched{Outcome: object.FetchCopied}
 				w.copies++
@@ -298,8 +298,9 @@ func (w *world) shards() int {
 	return len(a.GetLayout().GetShards())
 }
 
-// whole requires that all members of a blob's shard have it, but those with a missing row.
-func (w *world) whole(ids ...object.BlobID) {
+// requireReplicated requires that all members of a blob's shard have it, but those with a missing
+// row.
+func (w *world) requireReplicated(ids ...object.BlobID) {
 	w.t.Helper()
 	lacks := map[string]bool{}
 	for _, x := range w.missing() {

@@ -47,15 +47,15 @@ type job struct {
 // position is how far a move has come. It outlives its job in memory, so that one that
 // failed goes on there (B6).
 type position struct {
-	began time.Time
-	after object.BlobID // blobs up to this one are done
-	bytes int64         // of them
-	whole bool          // there are no others
+	began    time.Time
+	after    object.BlobID // blobs up to this one are done
+	bytes    int64         // of them
+	finished bool          // there are no others
 }
 
 // total estimates the bytes of the shard: hashes are spread evenly, and blobs come in their order.
 func (p *position) total() int64 {
-	if share := float64(p.after.Hash()) / (1 << 64); !p.whole && share > 0 {
+	if share := float64(p.after.Hash()) / (1 << 64); !p.finished && share > 0 {
 		return max(p.bytes, int64(min(float64(p.bytes)/share, math.MaxInt64/2)))
 	}
 	return p.bytes
@@ -76,13 +76,13 @@ func (rows volumeRows) row(volume uint32) *metapb.VolumeRow {
 
 func (rows volumeRows) state(volume uint32) uint32 { return rows.row(volume).State }
 
-// expected reports whether a volume that does not answer may be back soon.
-func (rows volumeRows) expected(volume uint32) bool { return rows.state(volume) < meta.VolumeOut }
+// mayReturn reports whether a volume that does not answer may be back soon.
+func (rows volumeRows) mayReturn(volume uint32) bool { return rows.state(volume) < meta.VolumeOut }
 
 var errPaused = errs.E("rebalance.job", errs.Unavailable, "moves are paused")
 
-// stopped is errPaused when moves are paused.
-func (m *Mover) stopped() error {
+// checkPaused is errPaused when moves are paused.
+func (m *Mover) checkPaused() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.paused {
@@ -95,25 +95,25 @@ func (m *Mover) stopped() error {
 func (j *job) run(ctx context.Context) (err error) {
 	ctx, span := tracing.StartRoot(ctx, "rebalance.move")
 	defer func() { span.Int("minikv.shard", int64(j.row.Shard)).End(err) }()
-	j.enter("waiting for the epoch")
+	j.setPhase("waiting for the epoch")
 	sources, err := j.fence(ctx)
 	if err != nil {
 		return err
 	}
-	if err := j.complete(ctx, sources); err != nil {
+	if err := j.checkSources(ctx, sources); err != nil {
 		return err
 	}
-	j.enter("copying")
+	j.setPhase("copying")
 	if err := j.copyAll(ctx, sources); err != nil {
 		return err
 	}
-	j.enter(phaseEnding)
+	j.setPhase(phaseEnding)
 	j.m.mu.Lock()
 	for _, v := range j.row.Joining { // before the flip, so that every plan counts these bytes
 		j.m.receipts = append(j.m.receipts, receipt{v, j.at.bytes, j.m.cfg.Clock.Now()})
 	}
 	j.m.mu.Unlock()
-	if err := j.steady(); err != nil {
+	if err := j.checkNoRestart(); err != nil {
 		return err
 	}
 	return j.flip(ctx)
@@ -133,15 +133,15 @@ func (j *job) leaving() []uint32 {
 	return slices.DeleteFunc(slices.Clone(j.row.Leaving), func(v uint32) bool { return !slices.Contains(j.row.Members, v) })
 }
 
-func (j *job) enter(phase string) {
+func (j *job) setPhase(phase string) {
 	j.m.mu.Lock()
 	j.phase = phase
 	j.m.mu.Unlock()
 }
 
-// steady refuses to go on when a target has started since the first copy. What it had not synced is
-// gone, so everything must be looked at again.
-func (j *job) steady() error {
+// checkNoRestart refuses to go on when a target has started since the first copy. What it had not
+// synced is gone, so everything must be looked at again.
+func (j *job) checkNoRestart() error {
 	j.m.mu.Lock()
 	defer j.m.mu.Unlock()
 	for _, v := range j.targets() {
@@ -167,7 +167,7 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 			failed[i] = errs.E("rebalance.fence", errs.Unavailable, "volume %d is down", v)
 			continue
 		}
-		wg.Go(func() { failed[i] = j.m.v.Fence(ctx, v, j.row.Shard, j.pool.Shards, j.row.Epoch) })
+		wg.Go(func() { failed[i] = j.m.volumes.Fence(ctx, v, j.row.Shard, j.pool.Shards, j.row.Epoch) })
 	}
 	wg.Wait()
 	var acknowledged []uint32
@@ -186,17 +186,17 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 	if j.slot != nil {
 		return acknowledged, nil
 	}
-	if len(acknowledged) < listsNeeded(len(j.row.Members)) && !j.lastReplicas(acknowledged) || len(acknowledged) > lists.SourcesMax {
+	if len(acknowledged) < listsNeeded(len(j.row.Members)) && !j.othersDeclaredLost(acknowledged) || len(acknowledged) > lists.SourcesMax {
 		return nil, errs.WrapKind("rebalance.fence", errs.Unavailable, worst)
 	}
 	return acknowledged, nil
 }
 
-// complete refuses to copy when a member does not answer and each of the others is known to lack
-// blobs. They may lack the same ones, and then no list names these. Repair brings them once that
-// member is back. A member that lacks nothing lists everything. If no member is left to wait for,
-// the joining volumes get missing rows for the blobs that no list names.
-func (j *job) complete(ctx context.Context, sources []uint32) error {
+// checkSources refuses to copy when a member does not answer and each of the others is known to
+// lack blobs. They may lack the same ones, and then no list names these. Repair brings them once
+// that member is back. A member that lacks nothing lists everything. If no member is left to wait
+// for, the joining volumes get missing rows for the blobs that no list names.
+func (j *job) checkSources(ctx context.Context, sources []uint32) error {
 	if j.slot != nil {
 		return nil
 	}
@@ -208,8 +208,8 @@ func (j *job) complete(ctx context.Context, sources []uint32) error {
 	if slices.ContainsFunc(sources, func(v uint32) bool { return of[v] == 0 }) {
 		return nil
 	}
-	if len(sources) == len(j.row.Members) || j.lastReplicas(sources) {
-		return j.noteUnlisted(ctx, sources)
+	if len(sources) == len(j.row.Members) || j.othersDeclaredLost(sources) {
+		return j.reportUnlisted(ctx, sources)
 	}
 	return errs.E("rebalance.complete", errs.Unavailable, "all reachable replicas lack blobs that the unreachable ones may have")
 }
@@ -217,7 +217,7 @@ func (j *job) complete(ctx context.Context, sources []uint32) error {
 // copyAll brings what the sources list to the targets, page by page and batch by batch, from where
 // an earlier job ended.
 func (j *job) copyAll(ctx context.Context, sources []uint32) error {
-	if j.at.whole {
+	if j.at.finished {
 		return nil
 	}
 	union := lists.New(j.at.after, listPage)
@@ -241,7 +241,7 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 				return err
 			}
 		}
-		j.passed(batch)
+		j.advance(batch)
 		if len(batch) == 0 {
 			return nil
 		}
@@ -265,11 +265,11 @@ func nextBatch(ctx context.Context, union *lists.Merge) (batch []lists.Blob, err
 	return batch, nil
 }
 
-// passed notes that a batch is done; after an empty one nothing is left.
-func (j *job) passed(batch []lists.Blob) {
+// advance notes that a batch is done; after an empty one nothing is left.
+func (j *job) advance(batch []lists.Blob) {
 	j.m.mu.Lock()
 	defer j.m.mu.Unlock()
-	j.at.whole = len(batch) == 0
+	j.at.finished = len(batch) == 0
 	before := j.at.bytes
 	for i := range batch {
 		j.at.after = batch[i].ID
@@ -283,21 +283,21 @@ func (j *job) reader(volume, shard uint32) lists.Read {
 	return func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 		ctx, cancel := context.WithTimeout(ctx, listTimeout)
 		defer cancel()
-		return j.m.v.ListShard(ctx, volume, shard, j.pool.Shards, after, limit)
+		return j.m.volumes.ListShard(ctx, volume, shard, j.pool.Shards, after, limit)
 	}
 }
 
 // copyBatch has a target get the blobs of a batch that are worth it, also those that it lists
 // already: Fetch reads what it has, and replaces what is bad (B1).
 func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch []lists.Blob) error {
-	worth, err := j.worth(ctx, batch)
+	classes, err := j.classify(ctx, batch)
 	if err != nil {
 		return err
 	}
 	size, slow := int64(0), j.m.Slow()
 	var wants []object.Want
 	for i, x := range batch {
-		if worth[i] == useless {
+		if classes[i] == blobDead {
 			continue
 		}
 		size += x.Length
@@ -307,20 +307,20 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 		epochs := object.Epochs{Cluster: max(j.epoch, x.Epoch), Shard: j.row.Epoch}
 		want := object.Want{ID: x.ID, Length: x.Length, Epochs: epochs, Replacing: j.replacing}
 		if j.slot != nil {
-			want.From, want.Siblings = j.copies(x, sources), j.slot.siblings
+			want.From, want.Siblings = j.pieceSources(x, sources), j.slot.siblings
 		} else {
-			want.From = j.from(x, sources, slow)
+			want.From = j.sourcesOf(x, sources, slow)
 		}
 		wants = append(wants, want)
 	}
 	if len(wants) == 0 {
 		return nil
 	}
-	if err := j.m.paceOf(j, sources).Wait(ctx, size, j.m.stopped); err != nil {
+	if err := j.m.paceOf(j, sources).Wait(ctx, size, j.m.checkPaused); err != nil {
 		return err
 	}
 	fctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	got, err := j.m.v.Fetch(fctx, to, wants)
+	got, err := j.m.volumes.Fetch(fctx, to, wants)
 	cancel()
 	if err != nil {
 		return errs.Wrap("rebalance.copy", err)
@@ -328,12 +328,12 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 	if len(got) != len(wants) {
 		return errs.E("rebalance.copy", errs.Other, "%d outcomes of %d blobs", len(got), len(wants))
 	}
-	return j.check(ctx, sources, batch, wants, got)
+	return j.checkFetched(ctx, sources, batch, wants, got)
 }
 
-// from are the volumes that have the blob. Which one comes first depends on the blob, so that load
-// spreads, and it is not a slow one.
-func (j *job) from(x lists.Blob, sources, slow []uint32) []uint32 {
+// sourcesOf are the volumes that have the blob. Which one comes first depends on the blob, so that
+// load spreads, and it is not a slow one.
+func (j *job) sourcesOf(x lists.Blob, sources, slow []uint32) []uint32 {
 	var out []uint32
 	first := int(x.ID.Hash() >> 32 % uint64(len(sources)))
 	for i := range sources {
@@ -348,10 +348,11 @@ func (j *job) from(x lists.Blob, sources, slow []uint32) []uint32 {
 	return out
 }
 
-// check takes the outcomes in. A blob that failed and is still alive keeps the move from ending.
-// One that was undecided does not: if it is decided later, the joining volume gets a missing row.
-// Neither does a piece that cannot be rebuilt, or a blob that the last replicas cannot give.
-func (j *job) check(ctx context.Context, sources []uint32, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
+// checkFetched takes the outcomes in. A blob that failed and is still alive keeps the move from
+// ending. One that was undecided does not: if it is decided later, the joining volume gets a
+// missing row. Neither does a piece that cannot be rebuilt, or a blob that the last replicas cannot
+// give.
+func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
 	var failed []lists.Blob
 	var causes []*object.Fetched
 	copied := int64(0)
@@ -365,19 +366,19 @@ func (j *job) check(ctx context.Context, sources []uint32, batch []lists.Blob, w
 			failed, causes = append(failed, batch[k]), append(causes, &got[i])
 		}
 	}
-	j.m.copied(j.row.Shard, copied)
+	j.m.recordCopied(j.row.Shard, copied)
 	if len(failed) == 0 {
 		return nil
 	}
-	worth, err := j.worth(ctx, failed)
+	worth, err := j.classify(ctx, failed)
 	if err != nil {
 		return err
 	}
 	var hopeless []object.BlobID
 	for i, f := range causes {
 		switch {
-		case worth[i] != needed:
-		case j.hopeless(f, sources):
+		case worth[i] != blobAlive:
+		case j.unrecoverable(f, sources):
 			hopeless = append(hopeless, failed[i].ID)
 		case errs.Is(f.Err, errs.StorageFull):
 			return errs.Wrap("rebalance.copy", f.Err)
@@ -386,31 +387,31 @@ func (j *job) check(ctx context.Context, sources []uint32, batch []lists.Blob, w
 		}
 	}
 	if j.slot != nil {
-		return j.noteMissing(ctx, hopeless, j.row.Joining)
+		return j.reportMissing(ctx, hopeless, j.row.Joining)
 	}
-	return j.noteMissing(ctx, hopeless, slices.Concat(sources, j.row.Joining))
+	return j.reportMissing(ctx, hopeless, slices.Concat(sources, j.row.Joining))
 }
 
-// hopeless reports whether a blob could be neither copied nor rebuilt, and no volume that may have
-// it is worth waiting for (B9, B10).
-func (j *job) hopeless(f *object.Fetched, sources []uint32) bool {
+// unrecoverable reports whether a blob could be neither copied nor rebuilt, and no volume that may
+// have it is worth waiting for (B9, B10).
+func (j *job) unrecoverable(f *object.Fetched, sources []uint32) bool {
 	if j.slot != nil {
-		return !f.Own && !j.slot.silent && !slices.ContainsFunc(f.Away, j.volumes.expected)
+		return !f.Own && !j.slot.silent && !slices.ContainsFunc(f.Away, j.volumes.mayReturn)
 	}
-	return !f.Own && len(f.Away) == 0 && j.replacesLost() && j.lastReplicas(sources)
+	return !f.Own && len(f.Away) == 0 && j.replacesLost() && j.othersDeclaredLost(sources)
 }
 
-// value of a blob to the volume that joins.
-type value uint8
+// blobClass of a blob to the volume that joins.
+type blobClass uint8
 
 const (
-	useless   value = iota // of no run, or of a dying one
-	undecided              // its decision may be on its way
-	needed                 // alive
+	blobDead      blobClass = iota // of no run, or of a dying one
+	blobUndecided                  // its decision may be on its way
+	blobAlive                      // alive
 )
 
-// worth asks what the blobs are worth.
-func (j *job) worth(ctx context.Context, blobs []lists.Blob) ([]value, error) {
+// classify asks what the blobs are worth.
+func (j *job) classify(ctx context.Context, blobs []lists.Blob) ([]blobClass, error) {
 	var bases [][]byte
 	place := map[object.RunBase]int{}
 	for i := range blobs {
@@ -420,7 +421,7 @@ func (j *job) worth(ctx context.Context, blobs []lists.Blob) ([]value, error) {
 			bases = append(bases, base[:])
 		}
 	}
-	a, err := j.m.m.Read(ctx, &metapb.Query{Q: &metapb.Query_RunStates{RunStates: &metapb.RunStatesQuery{Bases: bases}}})
+	a, err := j.m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_RunStates{RunStates: &metapb.RunStatesQuery{Bases: bases}}})
 	if err != nil {
 		return nil, errs.Wrap("rebalance.worth", err)
 	}
@@ -428,15 +429,15 @@ func (j *job) worth(ctx context.Context, blobs []lists.Blob) ([]value, error) {
 	if len(r.GetStates()) != len(bases) {
 		return nil, errs.E("rebalance.worth", errs.Other, "%d states of %d runs", len(r.GetStates()), len(bases))
 	}
-	out := make([]value, len(blobs))
+	out := make([]blobClass, len(blobs))
 	for i := range blobs {
 		s := r.States[place[blobs[i].ID.Run()]]
 		_, of := layout.Position(s.Ranges, blobs[i].ID)
 		switch {
 		case s.State == meta.RunAlive && of:
-			out[i] = needed
+			out[i] = blobAlive
 		case s.State == meta.RunNone && blobs[i].Epoch >= r.Horizon:
-			out[i] = undecided
+			out[i] = blobUndecided
 		}
 	}
 	return out, nil

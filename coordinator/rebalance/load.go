@@ -92,7 +92,7 @@ type volumeLoad struct {
 	quietSince             time.Duration // when it was last overloaded, or first seen
 }
 
-func (v *volumeLoad) take(s sample) {
+func (v *volumeLoad) addSample(s sample) {
 	v.fastest = min(v.fastest, s.took)
 	v.latency[latencyProbe], v.active = s.took-v.fastest, [latencyKinds]bool{latencyProbe: true}
 	old, now := v.last, s.load
@@ -130,7 +130,7 @@ func (all loads) round(now time.Duration, samples map[uint32]sample, policy Poli
 			v = &volumeLoad{fastest: s.took, slowRounds: window{first: now}, busyRounds: window{first: now}, slowUntil: now, quietSince: now}
 			all[n] = v
 		}
-		v.take(s)
+		v.addSample(s)
 		for kind := range latencies {
 			latencies[kind] = append(latencies[kind], v.latency[kind])
 		}

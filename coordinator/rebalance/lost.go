@@ -21,12 +21,12 @@ const carriedMax = 10000
 // replacesLost reports whether the move takes a replicated shard off a volume that is out or
 // removed.
 func (j *job) replacesLost() bool {
-	return j.slot == nil && slices.ContainsFunc(j.leaving(), func(v uint32) bool { return !j.volumes.expected(v) })
+	return j.slot == nil && slices.ContainsFunc(j.leaving(), func(v uint32) bool { return !j.volumes.mayReturn(v) })
 }
 
-// lastReplicas reports whether some members are not among the sources, and an operator has declared
-// each of them lost.
-func (j *job) lastReplicas(sources []uint32) bool {
+// othersDeclaredLost reports whether some members are not among the sources, and an operator has
+// declared each of them lost.
+func (j *job) othersDeclaredLost(sources []uint32) bool {
 	awaited := func(v uint32) bool { return !slices.Contains(sources, v) && !meta.DeclaredLost(j.volumes.row(v)) }
 	return j.slot == nil && len(sources) > 0 && len(sources) < len(j.row.Members) && !slices.ContainsFunc(j.row.Members, awaited)
 }
@@ -41,7 +41,7 @@ func (j *job) eachMissing(ctx context.Context, volumes []uint32, visit func(obje
 		}
 	}
 	for {
-		a, err := j.m.m.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
+		a, err := j.m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
 		if err != nil {
 			return err
 		}
@@ -60,10 +60,10 @@ func (j *job) eachMissing(ctx context.Context, volumes []uint32, visit func(obje
 	}
 }
 
-// noteUnlisted gives the joining volumes missing rows for the blobs that every source lacks, since
-// no list will name those. It must come before the lists are read: if a lost volume returns, repair
-// can clear the sources' rows at any time.
-func (j *job) noteUnlisted(ctx context.Context, sources []uint32) error {
+// reportUnlisted gives the joining volumes missing rows for the blobs that every source lacks,
+// since no list will name those. It must come before the lists are read: if a lost volume returns,
+// repair can clear the sources' rows at any time.
+func (j *job) reportUnlisted(ctx context.Context, sources []uint32) error {
 	var blobs []object.BlobID
 	var last object.BlobID
 	lacking, total := 0, 0
@@ -75,23 +75,23 @@ func (j *job) noteUnlisted(ctx context.Context, sources []uint32) error {
 			blobs, total = append(blobs, id), total+1
 		}
 		if len(blobs) == batchBlobs {
-			blobs, err = nil, j.noteMissing(ctx, blobs, j.row.Joining)
+			blobs, err = nil, j.reportMissing(ctx, blobs, j.row.Joining)
 		}
 		return err
 	})
 	if err == nil {
-		err = j.noteMissing(ctx, blobs, j.row.Joining)
+		err = j.reportMissing(ctx, blobs, j.row.Joining)
 	}
-	if err == nil && total > 0 && j.at.after == (object.BlobID{}) && !j.at.whole {
+	if err == nil && total > 0 && j.at.after == (object.BlobID{}) && !j.at.finished {
 		j.m.cfg.Log.Warn("moving a shard whose replicas all lack some blobs; minikv verify names their objects", zap.Uint32("shard", j.row.Shard),
 			zap.Uint32s("sources", sources), zap.Int("blobs", total))
 	}
 	return errs.Wrap("rebalance.noteUnlisted", err)
 }
 
-// noteMissing writes missing rows for blobs that some volumes cannot get. Repair keeps looking for
-// them.
-func (j *job) noteMissing(ctx context.Context, blobs []object.BlobID, volumes []uint32) error {
+// reportMissing writes missing rows for blobs that some volumes cannot get. Repair keeps looking
+// for them.
+func (j *job) reportMissing(ctx context.Context, blobs []object.BlobID, volumes []uint32) error {
 	report := &metapb.ReportMissing{}
 	for _, id := range blobs {
 		for _, v := range volumes {
@@ -113,7 +113,7 @@ func (j *job) flip(ctx context.Context) error {
 	const op = "rebalance.flip"
 	flip := &metapb.Command{Op: &metapb.Command_FlipShard{FlipShard: &metapb.FlipShard{Shard: j.row.Shard, Epoch: j.row.Epoch}}}
 	_, refusal := j.m.propose(ctx, flip)
-	proposer, ok := j.m.m.(Metadata)
+	proposer, ok := j.m.metadata.(Metadata)
 	if !ok || !errs.Is(refusal, errs.Unavailable) || !j.replacesLost() {
 		return refusal
 	}
@@ -123,7 +123,7 @@ func (j *job) flip(ctx context.Context) error {
 			return refusal
 		}
 		again := &metapb.MissingRow{Blob: row.Blob, Volume: row.Volume, Reason: row.Reason}
-		if slices.Contains(j.row.Joining, row.Volume) { // see noteMissing
+		if slices.Contains(j.row.Joining, row.Volume) { // see reportMissing
 			again.Reason = meta.MissingUnconfirmed
 		}
 		cleared.Rows, written.Rows = append(cleared.Rows, row), append(written.Rows, again)

@@ -34,22 +34,22 @@ func TestALostMajorityNeedsAnOperator(t *testing.T) {
 		unconfirmed, damaged := w.put("unconfirmed", 3), w.put("damaged")
 		w.volumes[3].bad[damaged] = true
 		w.volumes[1].down, w.volumes[2].down = true, true
-		w.state(1, meta.VolumeIn, meta.VolumeOut)
-		w.state(2, meta.VolumeIn, meta.VolumeOut)
+		w.setState(1, meta.VolumeIn, meta.VolumeOut)
+		w.setState(2, meta.VolumeIn, meta.VolumeOut)
 		for _, next := range []uint32{1, 2} {
-			p := lead(w, time.Minute).Progress()
+			p := runMover(w, time.Minute).Progress()
 			require.Equal(t, []Block{{causeUnconfirmed, 1, 1}}, p.Blocks)
 			require.False(t, meta.Moving(w.layout().Shards[0]))
 			w.declareLost(next)
 		}
-		require.Empty(t, lead(w, 10*time.Second).Progress().Blocks)
+		require.Empty(t, runMover(w, 10*time.Second).Progress().Blocks)
 		row := w.layout().Shards[0]
 		require.Equal(t, []uint32{3, 4, 5}, row.Members)
 		require.Equal(t, []uint32{1, 2}, row.Leaving, "repair asks them if they return")
 		require.Equal(t, row.Members, w.lacking(unconfirmed))
 		require.Equal(t, row.Members, w.lacking(damaged))
 		require.Len(t, w.missing(), 6)
-		w.whole(append(ids, unconfirmed, damaged)...)
+		w.requireReplicated(append(ids, unconfirmed, damaged)...)
 	})
 }
 
@@ -63,25 +63,25 @@ func TestOneReplacementForTwoLostReplicas(t *testing.T) {
 			w.volumes[v].down = true
 			w.declareLost(v)
 		}
-		p := lead(w, 10*time.Second).Progress()
+		p := runMover(w, 10*time.Second).Progress()
 		require.Equal(t, []uint32{2, 3, 4}, w.layout().Shards[0].Members)
 		require.Equal(t, []Block{{causeFew, 1, 1}}, p.Blocks)
 		require.Equal(t, []uint32{2}, w.lacking(ids[21]))
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
 // Further replicas cannot join while a lost one lacks blobs, so that one must be replaced first.
-func TestMoreReplicasForAShardWithALostOne(t *testing.T) {
+func TestLostReplicaIsReplacedBeforeRaisingReplication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
 		ids := append(putMany(w, 20), w.put("without 1", 1))
 		w.volumes[1].down = true
 		w.declareLost(1)
-		w.replication(4)
-		require.Empty(t, lead(w, 10*time.Second).Progress().Blocks)
+		w.setReplication(4)
+		require.Empty(t, runMover(w, 10*time.Second).Progress().Blocks)
 		require.ElementsMatch(t, []uint32{2, 3, 4, 5}, w.layout().Shards[0].Members)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -115,7 +115,7 @@ func TestALostVolumeReturnsDuringTheRebuild(t *testing.T) {
 		run()
 		require.Equal(t, []uint32{3, 4, 5}, w.layout().Shards[0].Members)
 		require.Equal(t, []uint32{4, 5}, w.lacking(late))
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -126,11 +126,11 @@ func TestTwoOfFiveReplicasAreRebuilt(t *testing.T) {
 		ids := append(putMany(w, 20), w.put("without both", 1, 2))
 		for _, v := range []uint32{1, 2} {
 			w.volumes[v].down = true
-			w.state(v, meta.VolumeIn, meta.VolumeOut)
+			w.setState(v, meta.VolumeIn, meta.VolumeOut)
 		}
-		lead(w, 10*time.Second)
+		runMover(w, 10*time.Second)
 		require.Equal(t, []uint32{3, 4, 5, 6, 7}, w.layout().Shards[0].Members)
 		require.Empty(t, w.missing())
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }

@@ -85,33 +85,33 @@ const (
 
 // Mover carries out moves while its coordinator leads a term. Make a new one for each term.
 type Mover struct {
-	m   upkeep.Metadata
-	v   Volumes
-	cfg Config
+	metadata upkeep.Metadata
+	volumes  Volumes
+	cfg      Config
 
 	pace *pace.Pace
 	wake chan struct{}
 	wg   sync.WaitGroup // jobs
 
-	mu       sync.Mutex // guards what follows
-	paused   bool
-	jobs     map[uint32]*job
-	failed   map[uint32]failedMove
-	finished map[uint32]uint64 // by shard, the epoch of its last move that has ended
-	progress Progress
-	rate     rate                  // of copied bytes
-	work     rate                  // of what moveCost describes
-	rebuilds map[uint32]*pace.Pace // by the volume that receives them
-	cleared  *metapb.MissingRow    // where clearing goes on
-	measured measurement
-	loads    loads
-	receipts []receipt
-	fresh    map[uint32]bool // volumes that had no shards when the current rebalancing began
+	mu          sync.Mutex // guards what follows
+	paused      bool
+	jobs        map[uint32]*job
+	failed      map[uint32]failedMove
+	finished    map[uint32]uint64 // by shard, the epoch of its last move that has ended
+	progress    Progress
+	rate        rate                  // of copied bytes
+	work        rate                  // of what moveCost describes
+	rebuilds    map[uint32]*pace.Pace // by the volume that receives them
+	clearCursor *metapb.MissingRow    // where clearing goes on
+	measured    measurement
+	loads       loads
+	receipts    []receipt
+	fresh       map[uint32]bool // volumes that had no shards when the current rebalancing began
 	// As of the last step.
 	replaced     []uint32 // see Config.Replaced
 	claimed      []uint32 // see Claimed; replaced, never changed
 	rows         []*metapb.VolumeRow
-	missing      counts
+	missing      missingByShard
 	notes        []string
 	pending      bool // an automatic rebalancing is about to start
 	limit        int64
@@ -141,7 +141,7 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	cfg.Policy.LoadWindow = cmp.Or(cfg.Policy.LoadWindow, time.Hour)
 	return &Mover{
 		rebuilds: map[uint32]*pace.Pace{}, loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
-		m: m, v: v, cfg: cfg, pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1), jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
+		metadata: m, volumes: v, cfg: cfg, pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1), jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
 		finished: map[uint32]uint64{},
 	}
 }
@@ -177,11 +177,11 @@ func (m *Mover) Step(ctx context.Context) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	m.settings(l.GetRebalance())
-	m.healthy(l, counts)
+	m.applySettings(l.GetRebalance())
+	m.countUnderReplicated(l, counts)
 	m.observe(ctx, l, counts)
 	f := m.facts(l)
-	if err := m.endHopeless(ctx, f); err != nil {
+	if err := m.cancelHopeless(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
 	notes, err := m.adjustShares(ctx, f)
@@ -196,22 +196,22 @@ func (m *Mover) Step(ctx context.Context) error {
 		notes = append(notes, waiting)
 	}
 	m.mu.Lock()
-	m.notes, m.pending = append(notes, keptNotes(f)...), waiting != ""
+	m.notes, m.pending = append(notes, delayedReleaseNotes(f)...), waiting != ""
 	m.mu.Unlock()
-	if err := m.begin(ctx, f); err != nil {
+	if err := m.startMoves(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
 	if err := m.release(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
-	return errs.Wrap(op, m.clearStrangers(ctx, l, counts))
+	return errs.Wrap(op, m.clearObsoleteRows(ctx, l, counts))
 }
 
 func limitOf(r *metapb.RebalanceRow) int64 {
 	return int64(min(cmp.Or(r.GetBytesPerSecond(), BytesPerSecondDefault), math.MaxInt64))
 }
 
-func (m *Mover) settings(r *metapb.RebalanceRow) {
+func (m *Mover) applySettings(r *metapb.RebalanceRow) {
 	m.pace.Set(limitOf(r))
 	m.mu.Lock()
 	m.paused, m.limit = r.GetPaused(), limitOf(r)
@@ -222,18 +222,18 @@ func (m *Mover) settings(r *metapb.RebalanceRow) {
 }
 
 func (m *Mover) layout(ctx context.Context) (*metapb.Layout, error) {
-	a, err := m.m.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
+	a, err := m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
 	return a.GetLayout(), err
 }
 
 func (m *Mover) propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
-	return upkeep.Propose(ctx, m.m, "rebalance.Mover", c)
+	return upkeep.Propose(ctx, m.metadata, "rebalance.Mover", c)
 }
 
-// endHopeless gives up moves of which a target is not in or not up, those to a disk that has become
-// too full, those that lead away from the number of replicas that the pool asks for, and those that
-// have been blocked for long.
-func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
+// cancelHopeless gives up moves of which a target is not in or not up, those to a disk that has
+// become too full, those that lead away from the number of replicas that the pool asks for, and
+// those that have been blocked for long.
+func (m *Mover) cancelHopeless(ctx context.Context, f *facts) error {
 	l, usable := f.layout, map[uint32]bool{}
 	for _, v := range l.Volumes {
 		usable[v.Number] = v.State == meta.VolumeIn && !f.volumes[v.Number].down
@@ -259,7 +259,7 @@ func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 			j.cancel()
 		}
 		if failed := m.failed[row.Shard]; failed.blocked() {
-			failed.again = m.cfg.Clock.Now().Add(retryCanceled)
+			failed.retryAt = m.cfg.Clock.Now().Add(retryCanceled)
 			m.failed[row.Shard] = failed
 		}
 		m.mu.Unlock()
@@ -276,20 +276,20 @@ func (m *Mover) stuck(row *metapb.ShardRow, usable map[uint32]bool) bool {
 	if !f.blocked() || f.epoch != row.Epoch || m.paused || m.jobs[row.Shard] != nil || m.cfg.Clock.Now().Sub(f.since) < cancelAfter {
 		return false
 	}
-	return !f.at.whole || slices.ContainsFunc(meta.Next(row), func(v uint32) bool { return !usable[v] })
+	return !f.at.finished || slices.ContainsFunc(meta.Next(row), func(v uint32) bool { return !usable[v] })
 }
 
-// begin goes on with the moves in the layout, and begins planned ones while there is room.
-func (m *Mover) begin(ctx context.Context, f *facts) error {
+// startMoves goes on with the moves in the layout, and begins planned ones while there is room.
+func (m *Mover) startMoves(ctx context.Context, f *facts) error {
 	l := f.layout
 	spread := l.GetRebalance().GetRunning()
-	p := f.plan(spread).setAside(f.failing)
+	p := f.plan(spread).blockFailing(f.failing)
 	for _, move := range p.running {
-		m.start(ctx, l, layout.Shard(l, move.Shard))
+		m.startJob(ctx, l, layout.Shard(l, move.Shard))
 	}
 	moves := p.ready()
 	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(b.lost, a.lost) }) // what is least safe goes first
-	m.planned(p, l.GetRebalance())
+	m.recordPlan(p, l.GetRebalance())
 	m.logBlocks(p.blocks)
 	retries, retrying := m.dueRetries(f, p)
 	if l.GetRebalance().GetPaused() {
@@ -306,7 +306,7 @@ func (m *Mover) begin(ctx context.Context, f *facts) error {
 	var g errgroup.Group // they are of different shards and groups, and share entries of the log
 	for _, move := range first(moves, m.cfg.MovesMax-len(p.running)-retrying) {
 		if row := layout.Shard(l, move.Shard); meta.Moving(row) {
-			m.start(ctx, l, row)
+			m.startJob(ctx, l, row)
 			continue
 		}
 		g.Go(func() error { return m.join(ctx, l, move) })
@@ -326,17 +326,17 @@ func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
 	}
 	m.cfg.Log.Debug("a shard move has started", zap.Uint32("shard", move.Shard), zap.Uint32s("joining", move.Joining),
 		zap.Uint32s("leaving", move.Leaving), zap.String("reason", move.Reason.Detail))
-	m.start(ctx, l, r.GetShard())
+	m.startJob(ctx, l, r.GetShard())
 	return nil
 }
 
-// start runs a job for a shard that moves, unless one runs or it has just failed. The move may also
-// have ended since the layout was read.
-func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow) {
+// startJob runs a job for a shard that moves, unless one runs or it has just failed. The move may
+// also have ended since the layout was read.
+func (m *Mover) startJob(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, failed := m.cfg.Clock.Now(), m.failed[row.Shard]
-	if m.paused || m.jobs[row.Shard] != nil || len(m.jobs) >= m.cfg.MovesMax || now.Before(failed.again) || ctx.Err() != nil {
+	if m.paused || m.jobs[row.Shard] != nil || len(m.jobs) >= m.cfg.MovesMax || now.Before(failed.retryAt) || ctx.Err() != nil {
 		return
 	}
 	if epoch, ok := m.finished[row.Shard]; ok && epoch == row.Epoch {
@@ -355,11 +355,11 @@ func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRo
 	m.wg.Go(func() {
 		defer j.cancel()
 		err := j.run(ctx)
-		m.ended(ctx, j, err)
+		m.recordOutcome(ctx, j, err)
 	})
 }
 
-func (m *Mover) ended(ctx context.Context, j *job, err error) {
+func (m *Mover) recordOutcome(ctx context.Context, j *job, err error) {
 	m.mu.Lock()
 	delete(m.jobs, j.row.Shard)
 	now, failed := m.cfg.Clock.Now(), m.failed[j.row.Shard]
@@ -374,7 +374,7 @@ func (m *Mover) ended(ctx context.Context, j *job, err error) {
 		failed.epoch, failed.leaving, failed.at, failed.since = j.row.Epoch, j.leaving(), j.at, now
 		m.failed[j.row.Shard] = failed
 	default:
-		m.failed[j.row.Shard] = failed.after(j, err, now)
+		m.failed[j.row.Shard] = failed.withFailure(j, err, now)
 	}
 	m.mu.Unlock()
 	switch {
@@ -403,8 +403,8 @@ func replicationOf(l *metapb.Layout, row *metapb.ShardRow) uint32 {
 	return layout.Pool(l, layout.PoolOf(row.Shard)).GetReplication()
 }
 
-// gone are the volumes that left the shard and keep their blobs.
-func gone(row *metapb.ShardRow) (out []uint32) {
+// formerMembers are the volumes that left the shard and keep their blobs.
+func formerMembers(row *metapb.ShardRow) (out []uint32) {
 	for _, v := range row.Leaving {
 		if !slices.Contains(row.Members, v) {
 			out = append(out, v)

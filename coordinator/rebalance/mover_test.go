@@ -16,8 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// lead runs a mover as a leader's term does, for a while.
-func lead(w *world, d time.Duration) *Mover {
+// runMover runs a mover as a leader's term does, for a while.
+func runMover(w *world, d time.Duration) *Mover {
 	w.t.Helper()
 	m := New(w, w, Config{Up: w.up})
 	ctx, cancel := context.WithTimeout(w.t.Context(), d)
@@ -26,8 +26,8 @@ func lead(w *world, d time.Duration) *Mover {
 	return m
 }
 
-// holding counts the shards that a volume is a member of, and those that move.
-func holding(l *metapb.Layout, v uint32) (shards, moving int) {
+// countShards counts the shards that a volume is a member of, and those that move.
+func countShards(l *metapb.Layout, v uint32) (shards, moving int) {
 	for _, row := range l.Shards {
 		for _, m := range row.Members {
 			if m == v {
@@ -41,8 +41,9 @@ func holding(l *metapb.Layout, v uint32) (shards, moving int) {
 	return shards, moving
 }
 
-// TestNewVolumesGetTheirShareUnasked, once, if the mover is told so; not while moves are paused.
-func TestNewVolumesGetTheirShareUnasked(t *testing.T) {
+// TestNewVolumesGetTheirShareAutomatically, once, if the mover is told so; not while moves are
+// paused.
+func TestNewVolumesGetTheirShareAutomatically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 3, 5)
 		ids := putMany(w, 50)
@@ -50,17 +51,17 @@ func TestNewVolumesGetTheirShareUnasked(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			New(w, w, Config{Up: w.up, Spread: true}).Run(ctx)
-			n, _ = holding(w.layout(), 4)
+			n, _ = countShards(w.layout(), 4)
 			return n, w.layout().Rebalance
 		}
-		w.set(&metapb.SetRebalance{Paused: proto.Bool(true)})
+		w.setRebalance(&metapb.SetRebalance{Paused: proto.Bool(true)})
 		n, _ := run()
 		require.Zero(t, n)
-		w.set(&metapb.SetRebalance{Paused: proto.Bool(false)})
+		w.setRebalance(&metapb.SetRebalance{Paused: proto.Bool(false)})
 		n, asked := run()
 		require.NotZero(t, n)
 		require.False(t, asked.Running)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 		_, again := run()
 		require.Equal(t, asked.StartedMs, again.StartedMs, "it is over")
 	})
@@ -79,33 +80,33 @@ func TestSpreadAndDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 3, 5)
 		ids := putMany(w, 200)
-		undecided, undecidedID := w.prepared(w.layout(), members)
-		lead(w, 5*time.Second)
-		n, _ := holding(w.layout(), 4)
+		undecided, undecidedID := w.prepare(w.layout(), members)
+		runMover(w, 5*time.Second)
+		n, _ := countShards(w.layout(), 4)
 		require.Zero(t, n)
-		w.set(&metapb.SetRebalance{Running: proto.Bool(true)})
-		m := lead(w, time.Minute)
+		w.setRebalance(&metapb.SetRebalance{Running: proto.Bool(true)})
+		m := runMover(w, time.Minute)
 		require.False(t, w.layout().Rebalance.Running, "it ends by itself")
 		for v := uint32(1); v <= 5; v++ {
-			n, moving := holding(w.layout(), v)
+			n, moving := countShards(w.layout(), v)
 			require.NotZero(t, n)
 			require.Zero(t, moving)
 		}
 		p := m.Progress()
 		require.EqualValues(t, 100, p.Percent)
 		require.EqualValues(t, w.copies*testBlob, p.CopiedBytes)
-		w.whole(append(ids, undecidedID)...)
+		w.requireReplicated(append(ids, undecidedID)...)
 		r := w.publish("late", undecided)
 		if r.Failed { // its shard has moved: the gateway asks again with what it has
 			require.Equal(t, errs.StaleShardEpoch, errs.Kind(r.Kind))
 		}
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, time.Minute)
-		n, _ = holding(w.layout(), 1)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, time.Minute)
+		n, _ = countShards(w.layout(), 1)
 		require.Zero(t, n)
-		w.whole(ids...)
-		w.state(1, meta.VolumeDraining, meta.VolumeRemoved)
-		lead(w, 5*time.Second)
+		w.requireReplicated(ids...)
+		w.setState(1, meta.VolumeDraining, meta.VolumeRemoved)
+		runMover(w, 5*time.Second)
 		for _, row := range w.layout().Shards {
 			require.NotContains(t, row.Leaving, uint32(1), "released at once")
 		}
@@ -122,28 +123,28 @@ func TestALostVolumeIsReplaced(t *testing.T) {
 			ids = append(ids, w.put(fmt.Sprint("only two", i), uint32(1+i%3)))
 		}
 		w.volumes[3].down = true
-		w.state(3, meta.VolumeIn, meta.VolumeOut)
-		p := lead(w, 30*time.Second).Progress()
-		n, _ := holding(w.layout(), 3)
+		w.setState(3, meta.VolumeIn, meta.VolumeOut)
+		p := runMover(w, 30*time.Second).Progress()
+		n, _ := countShards(w.layout(), 3)
 		require.Equal(t, []Block{{causeIncomplete, n, n}}, p.Blocks, "the shards of which both other members lack blobs")
-		w.whole(ids...)
-		w.repaired()
-		lead(w, 30*time.Second)
-		n, _ = holding(w.layout(), 3)
+		w.requireReplicated(ids...)
+		w.repairAll()
+		runMover(w, 30*time.Second)
+		n, _ = countShards(w.layout(), 3)
 		require.Zero(t, n)
 		require.Empty(t, w.missing())
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
-// TestALeaderGoesOn with the moves of another, which died at any point: before the
+// TestNewLeaderResumesMoves with the moves of another, which died at any point: before the
 // copy, in it, at the flip.
-func TestALeaderGoesOn(t *testing.T) {
+func TestNewLeaderResumesMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, dies := range []string{"copy", "flip"} {
 			w := newWorld(t, 8, 3, 4)
 			ids := putMany(w, 300)
-			w.state(2, meta.VolumeIn, meta.VolumeDraining)
+			w.setState(2, meta.VolumeIn, meta.VolumeDraining)
 			left := 2
 			fail := func() error {
 				if left--; left < 0 {
@@ -161,16 +162,16 @@ func TestALeaderGoesOn(t *testing.T) {
 					return nil
 				}
 			}
-			lead(w, 10*time.Second)
-			n, moving := holding(w.layout(), 2)
+			runMover(w, 10*time.Second)
+			n, moving := countShards(w.layout(), 2)
 			require.NotZero(t, n)
 			require.NotZero(t, moving, "moves are in the rows")
 			w.volumes[4].fetch, w.refuse = nil, nil
-			lead(w, 30*time.Second)
-			n, moving = holding(w.layout(), 2)
+			runMover(w, 30*time.Second)
+			n, moving = countShards(w.layout(), 2)
 			require.Zero(t, n)
 			require.Zero(t, moving)
-			w.whole(ids...)
+			w.requireReplicated(ids...)
 		}
 	})
 }
@@ -181,28 +182,28 @@ func TestAVolumeDiesInAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 5)
 		ids := putMany(w, 100)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		w.volumes[4].fetch = func() error { w.volumes[4].down = true; return errs.E("fake", errs.Unavailable, "it died") }
 		w.volumes[2].down = true
-		lead(w, time.Minute)
+		runMover(w, time.Minute)
 		l := w.layout()
-		n, moving := holding(l, 4)
+		n, moving := countShards(l, 4)
 		require.Zero(t, n+moving)
-		n, _ = holding(l, 1)
+		n, _ = countShards(l, 1)
 		require.Zero(t, n, "all went to volume 5")
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 
 		w.volumes[3].down = true // now only one member of each shard answers: not enough to know of every blob
-		w.state(5, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(5, meta.VolumeIn, meta.VolumeDraining)
 		w.volumes[4].down, w.volumes[4].fetch = false, nil
-		lead(w, 30*time.Second)
-		n, _ = holding(w.layout(), 5)
+		runMover(w, 30*time.Second)
+		n, _ = countShards(w.layout(), 5)
 		require.Equal(t, 8, n)
 		w.volumes[3].down = false
-		lead(w, 30*time.Second)
-		n, _ = holding(w.layout(), 5)
+		runMover(w, 30*time.Second)
+		n, _ = countShards(w.layout(), 5)
 		require.Zero(t, n)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -212,23 +213,23 @@ func TestPauseAndLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 4)
 		ids := putMany(w, 400)
-		w.set(&metapb.SetRebalance{BytesPerSecond: proto.Uint64(10 * testBlob)})
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, 20*time.Second)
+		w.setRebalance(&metapb.SetRebalance{BytesPerSecond: proto.Uint64(10 * testBlob)})
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, 20*time.Second)
 		require.Greater(t, w.copies, 100)
 		// Each of 8 moves may be a batch ahead: bytes are counted before they are copied.
 		require.LessOrEqual(t, w.copies, 20*10+2*batchBlobs)
-		w.set(&metapb.SetRebalance{Paused: proto.Bool(true)})
+		w.setRebalance(&metapb.SetRebalance{Paused: proto.Bool(true)})
 		before, l := w.copies, w.layout()
-		m := lead(w, 20*time.Second)
+		m := runMover(w, 20*time.Second)
 		require.Equal(t, before, w.copies)
 		require.True(t, m.Progress().Paused)
 		require.True(t, proto.Equal(l, w.layout()), "nothing moved")
-		w.set(&metapb.SetRebalance{Paused: proto.Bool(false), BytesPerSecond: proto.Uint64(0)})
-		lead(w, 30*time.Second)
-		n, _ := holding(w.layout(), 1)
+		w.setRebalance(&metapb.SetRebalance{Paused: proto.Bool(false), BytesPerSecond: proto.Uint64(0)})
+		runMover(w, 30*time.Second)
+		n, _ := countShards(w.layout(), 1)
 		require.Zero(t, n)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -238,27 +239,27 @@ func TestWritesDuringAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
 		ids := putMany(w, 10)
-		before, _ := w.prepared(w.layout(), members)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		before, _ := w.prepare(w.layout(), members)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		w.refuse = func(c *metapb.Command) error {
 			if c.GetFlipShard() != nil {
 				return errs.E("fake", errs.NotProposed, "not yet")
 			}
 			return nil
 		}
-		lead(w, 3*time.Second)
+		runMover(w, 3*time.Second)
 		require.Equal(t, []uint32{4}, w.layout().Shards[0].Joining)
 		require.Equal(t, errs.StaleShardEpoch, errs.Kind(w.publish("before", before).Kind))
 		ids = append(ids, w.put("meanwhile"))
 		require.Len(t, w.missing(), 1)
 		w.refuse = nil
-		lead(w, 10*time.Second)
+		runMover(w, 10*time.Second)
 		require.Equal(t, []uint32{4}, w.layout().Shards[0].Joining, "volume 4 lacks a blob by its row")
 		require.True(t, w.volumes[4].blobs[ids[len(ids)-1]], "although it has been copied")
 		w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: w.missing()}}})
-		lead(w, 10*time.Second)
+		runMover(w, 10*time.Second)
 		require.Equal(t, []uint32{2, 3, 4}, w.layout().Shards[0].Members)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -270,16 +271,16 @@ func TestBlobsThatCannotBeCopied(t *testing.T) {
 		kept := w.put("kept")
 		gone := w.put("gone")
 		w.do(&metapb.Command{Op: &metapb.Command_DeleteObjects{DeleteObjects: &metapb.DeleteObjects{Bucket: w.bucket, Keys: []*metapb.DeleteKey{{Key: "gone"}}}}})
-		_, undecided := w.prepared(w.layout(), members)
-		_, coming := w.prepared(w.layout(), members)
+		_, undecided := w.prepare(w.layout(), members)
+		_, coming := w.prepare(w.layout(), members)
 		for v := uint32(1); v <= 3; v++ {
 			w.volumes[v].bad[kept], w.volumes[v].bad[undecided] = true, true
 		}
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, 10*time.Second)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, 10*time.Second)
 		require.Equal(t, []uint32{1, 2, 3}, w.layout().Shards[0].Members)
 		w.volumes[2].bad[kept] = false
-		lead(w, 10*time.Second)
+		runMover(w, 10*time.Second)
 		require.Equal(t, []uint32{2, 3, 4}, w.layout().Shards[0].Members)
 		require.True(t, w.volumes[4].blobs[kept])
 		require.True(t, w.volumes[4].blobs[coming], "its decision may be on its way")
@@ -287,18 +288,18 @@ func TestBlobsThatCannotBeCopied(t *testing.T) {
 	})
 }
 
-// TestRelease waits for the horizon.
-func TestRelease(t *testing.T) {
+// TestReleaseWaitsForHorizon waits for the horizon.
+func TestReleaseWaitsForHorizon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
 		putMany(w, 3)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, 5*time.Second)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, 5*time.Second)
 		require.Equal(t, []uint32{1}, w.layout().Shards[0].Leaving)
 		for range 3 {
 			w.do(&metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: &metapb.TickEpoch{From: w.layout().Cluster.Epoch, HorizonLag: 1}}})
 		}
-		lead(w, 5*time.Second)
+		runMover(w, 5*time.Second)
 		require.Empty(t, w.layout().Shards[0].Leaving)
 	})
 }

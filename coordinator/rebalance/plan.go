@@ -23,7 +23,7 @@ type Move struct {
 
 	lost     int     // of a rebuild: the members of its shard or group that are out or removed
 	restores bool    // it restores redundancy or empties a replaced disk, so it may use all space down to the reserve
-	later    bool    // another move must finish first
+	deferred bool    // another move must finish first
 	gap      float64 // by which share its source is fuller than its target; 0 unless that is why it moves
 }
 
@@ -55,14 +55,14 @@ func Due(l *metapb.Layout, up func(volume uint32) bool) (moves []Move, blocked i
 
 // EvenOut changes the shard table of a cluster that has no data yet, so that it starts balanced.
 func EvenOut(l *metapb.Layout) {
-	for _, m := range factsOf(l, always).plan(true).moves {
+	for _, m := range factsOf(l, allUp).plan(true).moves {
 		row := l.Shards[m.Shard]
 		row.Members = meta.Next(&metapb.ShardRow{Members: row.Members, Joining: m.Joining, Leaving: m.Leaving})
 		slices.Sort(row.Members)
 	}
 }
 
-func always(uint32) bool { return true }
+func allUp(uint32) bool { return true }
 
 // facts are everything that a plan depends on.
 type facts struct {
@@ -70,7 +70,7 @@ type facts struct {
 	volumes map[uint32]condition
 	sizes   []int64          // bytes of each shard; nil: none has any
 	pieces  map[uint32]int64 // bytes of each slot of a group
-	missing counts
+	missing missingByShard
 	failing map[uint32]failedMove // the moves that keep failing
 	// measuring means that the sizes are not known yet. Only required moves are planned.
 	measuring bool
@@ -124,7 +124,7 @@ type plan struct {
 
 // ready returns the moves that can start now.
 func (p *plan) ready() []Move {
-	return slices.DeleteFunc(slices.Clone(p.moves), func(m Move) bool { return m.later })
+	return slices.DeleteFunc(slices.Clone(p.moves), func(m Move) bool { return m.deferred })
 }
 
 // plan returns the required moves, and with even also those that even out the volumes.
@@ -133,13 +133,13 @@ func (f *facts) plan(even bool) *plan {
 		return &plan{}
 	}
 	p := newPlanner(f)
-	p.required()
+	p.planRequired()
 	if !even {
 		return &p.plan
 	}
 	required, cause := len(p.moves), p.obstacle()
 	if cause == (Cause{}) {
-		p.optional()
+		p.planOptional()
 		switch {
 		case len(p.moves) > required:
 			return &p.plan
@@ -157,9 +157,9 @@ func (f *facts) plan(even bool) *plan {
 		ideal.volumes[n] = condition{slow: c.slow || c.down && p.byNumber[n].held == 0, disk: c.disk}
 	}
 	q := newPlanner(ideal)
-	q.required()
+	q.planRequired()
 	required = len(q.moves)
-	q.optional()
+	q.planOptional()
 	for _, m := range q.moves[required:] {
 		p.block(m.Bytes, false, cause)
 	}
@@ -258,7 +258,7 @@ func newPlanner(f *facts) *planner {
 		}
 		for _, v := range p.lookup(row.Members) {
 			p.members[shard] = append(p.members[shard], v)
-			p.give(v, shard)
+			p.addShard(v, shard)
 			v.held, v.heldBytes = v.held+1, v.bytes
 		}
 	}
@@ -280,7 +280,7 @@ func (p *planner) lookup(numbers []uint32) (out []*volume) {
 	return out
 }
 
-func (p *planner) give(v *volume, shard uint32) {
+func (p *planner) addShard(v *volume, shard uint32) {
 	i, _ := slices.BinarySearch(v.shards, shard)
 	v.shards, v.bytes = slices.Insert(v.shards, i, shard), v.bytes+p.size(shard)
 	v.pools[layout.PoolOf(shard)] += p.weightOf(shard)
@@ -296,7 +296,7 @@ func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 		next[slot] = joining[0]
 	}
 	m := Move{
-		Shard: number, Epoch: layout.Shard(p.layout, number).Epoch, Bytes: size * int64(len(joining)), later: p.busy[shard],
+		Shard: number, Epoch: layout.Shard(p.layout, number).Epoch, Bytes: size * int64(len(joining)), deferred: p.busy[shard],
 		Reason: p.reasonOf(shard, joining, leaving), restores: len(joining) > len(leaving) || slices.ContainsFunc(leaving, (*volume).urgent),
 	}
 	for _, v := range members {
@@ -305,7 +305,7 @@ func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 		}
 	}
 	for _, v := range joining {
-		p.give(v, shard)
+		p.addShard(v, shard)
 		v.incoming, v.restoring = v.incoming+size, v.restoring || m.restores
 		m.Joining = append(m.Joining, v.row.Number)
 	}

@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func everyone(uint32) bool { return true }
+func everyVolumeUp(uint32) bool { return true }
 
 // layoutOf places shards on volumes as a new cluster is.
 func layoutOf(shards, replication uint32, rows ...*metapb.VolumeRow) *metapb.Layout {
@@ -47,8 +47,8 @@ func carryOut(l *metapb.Layout, moves []Move) {
 // settle plans and carries out until nothing is left, and counts the replicas that moved.
 func settle(t require.TestingT, l *metapb.Layout, spread bool, check func(row *metapb.ShardRow)) (moved int) {
 	for range 100 {
-		moves := Plan(l, spread, everyone)
-		require.Equal(t, moves, Plan(proto.CloneOf(l), spread, everyone), "it is deterministic")
+		moves := Plan(l, spread, everyVolumeUp)
+		require.Equal(t, moves, Plan(proto.CloneOf(l), spread, everyVolumeUp), "it is deterministic")
 		if len(moves) == 0 {
 			return moved
 		}
@@ -62,9 +62,10 @@ func settle(t require.TestingT, l *metapb.Layout, spread bool, check func(row *m
 	return 0
 }
 
-// TestPlans: for any topology, a plan ends; afterwards no replica is on a volume that is not in,
-// replicas are on different nodes when they were to be spread, and no replica moved that need not.
-func TestPlans(t *testing.T) {
+// TestPlansTerminateWithValidLayout: for any topology, a plan ends; afterwards no replica is on a
+// volume that is not in, replicas are on different nodes when they were to be spread, and no
+// replica moved that need not.
+func TestPlansTerminateWithValidLayout(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replication := uint32(rapid.IntRange(1, 3).Draw(t, "replication"))
 		shards := uint32(rapid.IntRange(1, 40).Draw(t, "shards"))
@@ -127,17 +128,17 @@ func TestPlans(t *testing.T) {
 	})
 }
 
-// TestPlanLeavesAloneWhatItShould: a new volume gets nothing until it is asked for, nothing
+// TestPlanOmitsUnneededAndImpossibleMoves: a new volume gets nothing until it is asked for, nothing
 // moves to a volume that is down, a shard that moves is left alone, and without enough
 // volumes nothing happens.
-func TestPlanLeavesAloneWhatItShould(t *testing.T) {
+func TestPlanOmitsUnneededAndImpossibleMoves(t *testing.T) {
 	row := func(n uint32) *metapb.VolumeRow {
 		return &metapb.VolumeRow{Number: n, Capacity: 1 << 30, Node: fmt.Sprint("n", n)}
 	}
 	l := layoutOf(64, 3, row(1), row(2), row(3))
 	l.Volumes = append(l.Volumes, row(4), row(5))
-	require.Empty(t, Plan(l, false, everyone))
-	moves := Plan(l, true, everyone)
+	require.Empty(t, Plan(l, false, everyVolumeUp))
+	moves := Plan(l, true, everyVolumeUp)
 	require.NotEmpty(t, moves)
 	require.Empty(t, Plan(l, true, func(v uint32) bool { return v < 4 }))
 	for _, m := range Plan(l, true, func(v uint32) bool { return v != 5 }) {
@@ -145,9 +146,9 @@ func TestPlanLeavesAloneWhatItShould(t *testing.T) {
 	}
 	moving := l.Shards[moves[0].Shard]
 	moving.Joining, moving.Leaving = moves[0].Joining, moves[0].Leaving
-	require.False(t, slices.ContainsFunc(Plan(l, true, everyone), func(m Move) bool { return m.Shard == moving.Shard }))
+	require.False(t, slices.ContainsFunc(Plan(l, true, everyVolumeUp), func(m Move) bool { return m.Shard == moving.Shard }))
 
 	l = layoutOf(64, 3, row(1), row(2), row(3))
 	l.Volumes[2].State = meta.VolumeOut
-	require.Empty(t, Plan(l, true, everyone), "there is nowhere to go")
+	require.Empty(t, Plan(l, true, everyVolumeUp), "there is nowhere to go")
 }

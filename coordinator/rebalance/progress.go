@@ -70,29 +70,29 @@ type VolumeProgress struct {
 func (m *Mover) Progress() Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.measure(m.progress)
+	return m.fillProgress(m.progress)
 }
 
 // ProgressOf is taken by what is due in this layout, whether it has been taken up or not.
 func (m *Mover) ProgressOf(l *metapb.Layout) Progress {
 	f := m.facts(l)
-	due := f.plan(l.GetRebalance().GetRunning()).setAside(f.failing)
+	due := f.plan(l.GetRebalance().GetRunning()).blockFailing(f.failing)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.progress
 	idle := p.Planned+p.Moving+p.Blocked == 0
-	p.take(due)
+	p.setPlan(due)
 	p.Planning = l.GetRebalance().GetRunning() && p.started != l.GetRebalance().GetStartedMs() || idle && p.Planned+p.Moving+p.Blocked > 0
 	m.limit = limitOf(l.GetRebalance())
-	return m.measure(p)
+	return m.fillProgress(p)
 }
 
-func (p *Progress) take(due *plan) {
+func (p *Progress) setPlan(due *plan) {
 	p.plan, p.Planned, p.Moving, p.Blocked, p.Blocks = due, len(due.moves), len(due.running), due.blocked, due.blocks
 }
 
-// measure adds what running jobs tell. m.mu is held.
-func (m *Mover) measure(p Progress) Progress {
+// fillProgress adds what running jobs tell. m.mu is held.
+func (m *Mover) fillProgress(p Progress) Progress {
 	now := m.cfg.Clock.Now()
 	p.Paused, p.BytesPerSecond = m.paused, m.rate.at(now)
 	p.Auto, p.Load = m.cfg.Spread, m.cfg.Policy.Load
@@ -109,13 +109,13 @@ func (m *Mover) measure(p Progress) Progress {
 			p.Rebuilds++
 		}
 		j := m.jobs[move.Shard]
-		if j == nil || move.later {
+		if j == nil || move.deferred {
 			p.RemainingBytes += move.Bytes
 			continue
 		}
 		targets := int64(max(1, len(move.Joining)))
 		total := max(j.at.bytes, move.Bytes/targets)
-		if j.at.whole || move.Bytes == 0 {
+		if j.at.finished || move.Bytes == 0 {
 			total = j.at.total()
 		}
 		p.RemainingBytes += (total - j.at.bytes) * targets
@@ -238,12 +238,12 @@ func (m *Mover) notesOf(p *plan) (notes []string) {
 	return append(notes, m.notes...)
 }
 
-// planned notes the moves that are due, and for which rebalance they were found.
-func (m *Mover) planned(due *plan, r *metapb.RebalanceRow) {
+// recordPlan notes the moves that are due, and for which rebalance they were found.
+func (m *Mover) recordPlan(due *plan, r *metapb.RebalanceRow) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := &m.progress
-	p.take(due)
+	p.setPlan(due)
 	p.started = r.GetStartedMs()
 	m.claimed = due.claims(m.claimed)
 	if r.GetPaused() {
@@ -254,8 +254,8 @@ func (m *Mover) planned(due *plan, r *metapb.RebalanceRow) {
 	}
 }
 
-// healthy notes how many shards have all their replicas.
-func (m *Mover) healthy(l *metapb.Layout, missing counts) {
+// countUnderReplicated notes how many shards have all their replicas.
+func (m *Mover) countUnderReplicated(l *metapb.Layout, missing missingByShard) {
 	good := map[uint32]bool{}
 	for _, v := range l.Volumes {
 		good[v.Number] = v.State < meta.VolumeOut && m.cfg.Up(v.Number)
@@ -271,8 +271,8 @@ func (m *Mover) healthy(l *metapb.Layout, missing counts) {
 	m.progress.UnderReplicated = n
 }
 
-// copied counts bytes that a move has copied. A move that copies is not blocked.
-func (m *Mover) copied(shard uint32, n int64) {
+// recordCopied counts bytes that a move has copied. A move that copies is not blocked.
+func (m *Mover) recordCopied(shard uint32, n int64) {
 	now := m.cfg.Clock.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -294,14 +294,14 @@ type rate struct {
 const rateSlots = 16
 
 func (r *rate) add(now time.Time, n int64) {
-	r.move(now)
+	r.advance(now)
 	if r.slots == [rateSlots]int64{} {
 		r.first = now.Unix()
 	}
 	r.slots[now.Unix()%rateSlots] += n
 }
 
-func (r *rate) move(now time.Time) {
+func (r *rate) advance(now time.Time) {
 	s := now.Unix()
 	for at := max(r.last+1, s-rateSlots+1); at <= s; at++ {
 		r.slots[at%rateSlots] = 0
@@ -310,7 +310,7 @@ func (r *rate) move(now time.Time) {
 }
 
 func (r *rate) at(now time.Time) float64 {
-	r.move(now)
+	r.advance(now)
 	total := int64(0)
 	for _, n := range r.slots {
 		total += n

@@ -14,13 +14,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestNothingIsDoneBeforeItIs: work that is due shows from the moment that it is asked for, and 100
-// % only when none is left; work that was done before does not count.
-func TestNothingIsDoneBeforeItIs(t *testing.T) {
+// TestProgressIsCompleteOnlyWhenNoWorkIsLeft: work that is due shows from the moment that it is
+// asked for, and 100 % only when none is left; work that was done before does not count.
+func TestProgressIsCompleteOnlyWhenNoWorkIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 3, 5)
 		putMany(w, 200)
-		m := New(w, w, Config{Up: always}) // w.up would take the lock that fetch is called under
+		m := New(w, w, Config{Up: allUp}) // w.up would take the lock that fetch is called under
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); m.Run(ctx) }()
@@ -39,7 +39,7 @@ func TestNothingIsDoneBeforeItIs(t *testing.T) {
 		for _, v := range w.volumes {
 			v.fetch = look
 		}
-		w.set(&metapb.SetRebalance{Running: proto.Bool(true)})
+		w.setRebalance(&metapb.SetRebalance{Running: proto.Bool(true)})
 		p := m.ProgressOf(w.layout())
 		require.True(t, p.Planning)
 		require.Positive(t, p.Planned)
@@ -51,14 +51,14 @@ func TestNothingIsDoneBeforeItIs(t *testing.T) {
 		require.EqualValues(t, 100, p.Percent)
 		moved := p.Moved
 
-		w.set(&metapb.SetRebalance{Running: proto.Bool(true)}) // there is nothing to do, and nobody has looked yet
+		w.setRebalance(&metapb.SetRebalance{Running: proto.Bool(true)}) // there is nothing to do, and nobody has looked yet
 		p = m.ProgressOf(w.layout())
 		require.True(t, p.Planning)
 		require.Zero(t, p.Percent)
 		time.Sleep(time.Minute)
 		require.EqualValues(t, 100, m.ProgressOf(w.layout()).Percent)
 
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		p = m.ProgressOf(w.layout())
 		require.True(t, p.Planning)
 		require.Zero(t, p.Percent, "what moved before is other work")
@@ -69,14 +69,14 @@ func TestNothingIsDoneBeforeItIs(t *testing.T) {
 	})
 }
 
-// TestBlockedMoves are work that is left.
-func TestBlockedMoves(t *testing.T) {
+// TestBlockedMovesCountAsRemainingWork are work that is left.
+func TestBlockedMovesCountAsRemainingWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 3)
 		putMany(w, 20)
 		w.volumes[3].down = true
-		w.state(3, meta.VolumeIn, meta.VolumeOut)
-		m := lead(w, 5*time.Second)
+		w.setState(3, meta.VolumeIn, meta.VolumeOut)
+		m := runMover(w, 5*time.Second)
 		for _, p := range []Progress{m.Progress(), m.ProgressOf(w.layout())} {
 			require.Equal(t, 8, p.Blocked)
 			require.Zero(t, p.Planned+p.Moving)

@@ -24,7 +24,7 @@ type slotMove struct {
 func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []uint32) error {
 	const op = "rebalance.rebuild"
 	s, own, member := j.slot, layout.SlotOf(j.row.Shard), j.row.Members[0]
-	s.siblings, s.silent = make([]uint32, len(s.group)), len(sources) == 0 && j.volumes.expected(member)
+	s.siblings, s.silent = make([]uint32, len(s.group)), len(sources) == 0 && j.volumes.mayReturn(member)
 	answered, absent := 0, len(sources) == 0 && j.volumes.state(member) != meta.VolumeRemoved
 	for slot, row := range s.group {
 		v := row.Members[0]
@@ -34,7 +34,7 @@ func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []ui
 			s.siblings[slot] = v
 			answered++
 		default:
-			s.silent, absent = s.silent || j.volumes.expected(v), absent || j.volumes.state(v) != meta.VolumeRemoved
+			s.silent, absent = s.silent || j.volumes.mayReturn(v), absent || j.volumes.state(v) != meta.VolumeRemoved
 		}
 	}
 	need := codeOf(j.row.Shard).Data()
@@ -50,16 +50,17 @@ func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []ui
 	return errs.E(op, errs.Unavailable, "%d other slots of the group are reachable, but a rebuild needs %d", answered, need)
 }
 
-// copies are the volumes that may have a piece: the member if it lists it, and former members.
-func (j *job) copies(x lists.Blob, sources []uint32) (from []uint32) {
+// pieceSources are the volumes that may have a piece: the member if it lists it, and former
+// members.
+func (j *job) pieceSources(x lists.Blob, sources []uint32) (from []uint32) {
 	if len(sources) > 0 && x.From&1 != 0 {
 		from = append(from, sources[0])
 	}
-	for _, v := range gone(j.row) {
+	for _, v := range formerMembers(j.row) {
 		if j.m.cfg.Up(v) {
 			from = append(from, v)
 		} else {
-			j.slot.silent = j.slot.silent || j.volumes.expected(v)
+			j.slot.silent = j.slot.silent || j.volumes.mayReturn(v)
 		}
 	}
 	return from

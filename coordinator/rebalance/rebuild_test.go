@@ -66,7 +66,7 @@ func (w codedWorld) Fetch(ctx context.Context, v uint32, wants []object.Want) ([
 	for i := range got {
 		have := 0
 		for slot, n := range wants[i].Siblings {
-			if s, err := w.at(n); err == nil && s.blobs[wants[i].ID.Sibling(slot)] {
+			if s, err := w.upVolume(n); err == nil && s.blobs[wants[i].ID.Sibling(slot)] {
 				have++
 			}
 		}
@@ -77,8 +77,8 @@ func (w codedWorld) Fetch(ctx context.Context, v uint32, wants []object.Want) ([
 	return got, errs.Wrap("fake", err)
 }
 
-// lead runs a mover for a while, and returns the first slot.
-func (w codedWorld) lead() *metapb.ShardRow {
+// runMover runs a mover for a while, and returns the first slot.
+func (w codedWorld) runMover() *metapb.ShardRow {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
 	defer cancel()
 	New(w, w, Config{Up: w.up}).Run(ctx)
@@ -94,15 +94,15 @@ func TestLostSlotIsRebuilt(t *testing.T) {
 		delete(w.volumes[3].blobs, lost.Sibling(1))
 		delete(w.volumes[4].blobs, lost.Sibling(2))
 		w.volumes[2].down, w.volumes[4].down, w.volumes[5].down = true, true, true
-		w.state(2, meta.VolumeIn, meta.VolumeOut)
-		require.Empty(t, w.lead().Joining, "one list is too few")
+		w.setState(2, meta.VolumeIn, meta.VolumeOut)
+		require.Empty(t, w.runMover().Joining, "one list is too few")
 
 		w.volumes[4].down = false
-		require.Equal(t, []uint32{6}, w.lead().Joining, "the volume that is down may have what is needed")
+		require.Equal(t, []uint32{6}, w.runMover().Joining, "the volume that is down may have what is needed")
 		require.Empty(t, w.missing())
 
 		w.volumes[5].down = false
-		require.Equal(t, []uint32{6}, w.lead().Members)
+		require.Equal(t, []uint32{6}, w.runMover().Members)
 		require.Equal(t, map[object.BlobID]bool{whole: true, thin: true}, w.volumes[6].blobs)
 		rows := w.missing()
 		require.Len(t, rows, 1)
@@ -120,8 +120,8 @@ func TestDrainedSlotIsCopied(t *testing.T) {
 			if !alone {
 				delete(w.volumes[2].blobs, id)
 			}
-			w.state(2, meta.VolumeIn, meta.VolumeDraining)
-			require.Equal(t, []uint32{6}, w.lead().Members)
+			w.setState(2, meta.VolumeIn, meta.VolumeDraining)
+			require.Equal(t, []uint32{6}, w.runMover().Members)
 			require.True(t, w.volumes[6].blobs[id])
 		})
 	}

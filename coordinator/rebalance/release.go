@@ -13,15 +13,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// counts is how many blobs replicas lack, by shard and volume.
-type counts map[uint32]map[uint32]uint64
+// missingByShard is how many blobs replicas lack, by shard and volume.
+type missingByShard map[uint32]map[uint32]uint64
 
-func (m *Mover) missingCounts(ctx context.Context) (counts, error) {
-	a, err := m.m.Read(ctx, &metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}})
+func (m *Mover) missingCounts(ctx context.Context) (missingByShard, error) {
+	a, err := m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}})
 	if err != nil {
 		return nil, err
 	}
-	out := counts{}
+	out := missingByShard{}
 	for _, c := range a.GetMissingCounts().GetCounts() {
 		if out[c.Shard] == nil {
 			out[c.Shard] = map[uint32]uint64{}
@@ -42,7 +42,7 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	var g errgroup.Group
 	g.SetLimit(releasesMax)
 	for _, row := range layout.All(l) {
-		volumes := gone(row)
+		volumes := formerMembers(row)
 		if len(volumes) == 0 || meta.Moving(row) {
 			continue
 		}
@@ -69,13 +69,13 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	return g.Wait()
 }
 
-// keptNotes names the volumes that only an older format level keeps from freeing space.
-func keptNotes(f *facts) (notes []string) {
+// delayedReleaseNotes names the volumes that only an older format level keeps from freeing space.
+func delayedReleaseNotes(f *facts) (notes []string) {
 	if f.layout.GetCluster().GetLevel() >= object.LevelWorkers {
 		return nil
 	}
 	for _, v := range f.layout.Volumes {
-		keeps := func(row *metapb.ShardRow) bool { return slices.Contains(gone(row), v.Number) }
+		keeps := func(row *metapb.ShardRow) bool { return slices.Contains(formerMembers(row), v.Number) }
 		if f.volumes[v.Number].disk.Short() && slices.ContainsFunc(f.layout.Shards, keeps) {
 			notes = append(notes, nameOf(v)+" is almost full and keeps the shards that have left it for epoch.lag epochs; "+
 				"after minikv format raise, it deletes them at once")
@@ -84,54 +84,54 @@ func keptNotes(f *facts) (notes []string) {
 	return notes
 }
 
-// stranger says that a volume is no replica of a shard.
-func stranger(l *metapb.Layout, shard, volume uint32) bool {
+// notReplica says that a volume is no replica of a shard.
+func notReplica(l *metapb.Layout, shard, volume uint32) bool {
 	row := layout.Shard(l, shard)
 	return row != nil && !slices.Contains(row.Members, volume) && !slices.Contains(row.Joining, volume)
 }
 
-// ofStrangers are the missing rows of volumes that are no replicas.
-func ofStrangers(l *metapb.Layout, rows []*metapb.MissingRow) (out []*metapb.MissingRow) {
+// obsoleteRows are the missing rows of volumes that are no replicas.
+func obsoleteRows(l *metapb.Layout, rows []*metapb.MissingRow) (out []*metapb.MissingRow) {
 	for _, x := range rows {
-		if id, err := object.BlobIDFrom(x.Blob); err == nil && stranger(l, id.Shard(uint32(len(l.Shards))), x.Volume) {
+		if id, err := object.BlobIDFrom(x.Blob); err == nil && notReplica(l, id.Shard(uint32(len(l.Shards))), x.Volume) {
 			out = append(out, x)
 		}
 	}
 	return out
 }
 
-// clearStrangers forgets missing rows of volumes that are no replicas any more, some pages in each
-// step. The layout must be read after the rows. A volume that joins later gets the blobs copied,
-// since they were decided before. With an older layout, rows of a volume that has joined since
-// would go, and its move must wait for them.
-func (m *Mover) clearStrangers(ctx context.Context, l *metapb.Layout, missing counts) error {
+// clearObsoleteRows forgets missing rows of volumes that are no replicas any more, some pages in
+// each step. The layout must be read after the rows. A volume that joins later gets the blobs
+// copied, since they were decided before. With an older layout, rows of a volume that has joined
+// since would go, and its move must wait for them.
+func (m *Mover) clearObsoleteRows(ctx context.Context, l *metapb.Layout, missing missingByShard) error {
 	some := false
 	for shard, volumes := range missing {
 		for v := range volumes {
-			some = some || stranger(l, shard, v)
+			some = some || notReplica(l, shard, v)
 		}
 	}
 	if !some {
 		return nil
 	}
 	for range clearPages {
-		a, err := m.m.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: &metapb.MissingQuery{After: m.cleared, Limit: clearPage}}})
+		a, err := m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: &metapb.MissingQuery{After: m.clearCursor, Limit: clearPage}}})
 		if err != nil {
 			return err
 		}
-		rows := ofStrangers(l, a.GetMissing().GetRows())
+		rows := obsoleteRows(l, a.GetMissing().GetRows())
 		if len(rows) > 0 {
 			if l, err = m.layout(ctx); err != nil {
 				return err
 			}
-			rows = ofStrangers(l, rows)
+			rows = obsoleteRows(l, rows)
 		}
 		if len(rows) > 0 {
 			if _, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: rows}}}); err != nil {
 				return err
 			}
 		}
-		if m.cleared = a.GetMissing().GetNext(); m.cleared == nil {
+		if m.clearCursor = a.GetMissing().GetNext(); m.clearCursor == nil {
 			return nil
 		}
 	}

@@ -15,21 +15,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// after is a world in which something happens once a command of some kind was applied.
-type after struct {
+// hookedWorld is a world in which something happens once a command of some kind was applied.
+type hookedWorld struct {
 	*world
 	do func(c *metapb.Command)
 }
 
-func (a *after) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (a *hookedWorld) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 	r, err := a.world.Propose(ctx, c)
 	a.do(c)
 	return r, err
 }
 
-// TestRowsOfAVolumeThatHasJustJoinedStay: they say what it lacks of what was decided since, and
+// TestMissingRowsOfJoiningVolumeAreKept: they say what it lacks of what was decided since, and
 // hold its flip up; only those of volumes that are no replicas are cleared.
-func TestRowsOfAVolumeThatHasJustJoinedStay(t *testing.T) {
+func TestMissingRowsOfJoiningVolumeAreKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
 		joined := func(v uint32) uint64 {
@@ -44,8 +44,8 @@ func TestRowsOfAVolumeThatHasJustJoinedStay(t *testing.T) {
 		w.put("a stranger's row")
 		cancel(e)
 		require.Len(t, w.missing(), 1)
-		w.state(5, meta.VolumeIn, meta.VolumeOut)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(5, meta.VolumeIn, meta.VolumeOut)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		w.refuse = func(c *metapb.Command) error {
 			if c.GetFlipShard() != nil {
 				return errs.E("fake", errs.NotProposed, "not yet")
@@ -53,7 +53,7 @@ func TestRowsOfAVolumeThatHasJustJoinedStay(t *testing.T) {
 			return nil
 		}
 		var late object.BlobID
-		a := &after{world: w, do: func(c *metapb.Command) {
+		a := &hookedWorld{world: w, do: func(c *metapb.Command) {
 			if slices.Contains(c.GetJoinShard().GetJoining(), 4) {
 				late = w.put("decided since the join")
 			}
@@ -69,15 +69,15 @@ func TestRowsOfAVolumeThatHasJustJoinedStay(t *testing.T) {
 	})
 }
 
-// TestCopiesAreAsYoungAsTheirWrites: else the horizon passes the copy of an undecided blob before
+// TestCopyKeepsEpochOfNewerWrite: else the horizon passes the copy of an undecided blob before
 // it passes the write.
-func TestCopiesAreAsYoungAsTheirWrites(t *testing.T) {
+func TestCopyKeepsEpochOfNewerWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
-		w.prepared(w.layout(), members)
-		w.listed = 7 // the epoch ticked after the mover had read it
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, 5*time.Second)
+		w.prepare(w.layout(), members)
+		w.listedEpoch = 7 // the epoch ticked after the mover had read it
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, 5*time.Second)
 		require.Len(t, w.wanted, 1)
 		require.EqualValues(t, 7, w.wanted[0].Epochs.Cluster)
 	})

@@ -8,9 +8,9 @@ import (
 	"minikv/internal/layout"
 )
 
-// required plans the moves that need no rebalancing to be running: they give each shard the number
-// of replicas that its pool asks for, on volumes that are in.
-func (p *planner) required() {
+// planRequired plans the moves that need no rebalancing to be running: they give each shard the
+// number of replicas that its pool asks for, on volumes that are in.
+func (p *planner) planRequired() {
 	for _, shard := range p.order {
 		var cause Cause
 		var hindered bool
@@ -18,7 +18,7 @@ func (p *planner) required() {
 			joining, leaving := p.resize(shard)
 			if len(joining)+len(leaving) == 0 {
 				joining, leaving = p.replace(shard)
-			} else if _, waits := p.hindrance(shard, leaving); waits { // perhaps for a member that is lost
+			} else if _, waits := p.moveBlocked(shard, leaving); waits { // perhaps for a member that is lost
 				if to, from := p.replace(shard); len(from) > 0 {
 					joining, leaving = to, from
 				}
@@ -26,7 +26,7 @@ func (p *planner) required() {
 			if len(joining)+len(leaving) == 0 {
 				break
 			}
-			if cause, hindered = p.hindrance(shard, leaving); hindered {
+			if cause, hindered = p.moveBlocked(shard, leaving); hindered {
 				break
 			}
 			p.moves = append(p.moves, p.apply(shard, joining, leaving))
@@ -85,7 +85,7 @@ func (p *planner) staying(shard uint32) []*volume {
 func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
 	lacks := p.width(shard) - len(p.members[shard])
 	if lacks < 0 {
-		return p.lower(shard)
+		return p.lowerReplication(shard)
 	}
 	for range lacks {
 		if v := p.target(shard, append(p.staying(shard), joining...), nil); v != nil {
@@ -95,18 +95,18 @@ func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
 	return joining, nil
 }
 
-// lower lets go of members that are too many: those that are not in or not up, and those that
-// placement would take last. The members that stay are all in and up, since with fewer of them each
-// counts for more. If there are not enough such members, nothing happens.
-func (p *planner) lower(shard uint32) (joining, leaving []*volume) {
-	var sound []placement.Volume
+// lowerReplication lets go of members that are too many: those that are not in or not up, and those
+// that placement would take last. The members that stay are all in and up, since with fewer of them
+// each counts for more. If there are not enough such members, nothing happens.
+func (p *planner) lowerReplication(shard uint32) (joining, leaving []*volume) {
+	var healthy []placement.Volume
 	for _, v := range p.staying(shard) {
 		if !v.down {
-			sound = append(sound, VolumeOf(v.row))
+			healthy = append(healthy, VolumeOf(v.row))
 		}
 	}
-	numbers := placement.Shard(shard, uint32(p.replication), sound)
-	for _, v := range sound { // of weight 0
+	numbers := placement.Shard(shard, uint32(p.replication), healthy)
+	for _, v := range healthy { // of weight 0
 		if len(numbers) < p.replication && !slices.Contains(numbers, v.Number) {
 			numbers = append(numbers, v.Number)
 		}

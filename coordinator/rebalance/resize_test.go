@@ -17,15 +17,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-func (w *world) replication(to uint32) {
+func (w *world) setReplication(to uint32) {
 	w.t.Helper()
 	w.do(&metapb.Command{Op: &metapb.Command_SetReplication{SetReplication: &metapb.SetReplication{
 		From: w.layout().Pools[0].Replication, Replication: to,
 	}}})
 }
 
-// sizes are how many members the shards have, and how many shards move.
-func sizes(l *metapb.Layout) (members map[int]int, moving int) {
+// memberCounts are how many members the shards have, and how many shards move.
+func memberCounts(l *metapb.Layout) (members map[int]int, moving int) {
 	members = map[int]int{}
 	for _, row := range l.Shards {
 		members[len(row.Members)]++
@@ -36,18 +36,18 @@ func sizes(l *metapb.Layout) (members map[int]int, moving int) {
 	return members, moving
 }
 
-func (w *world) settled(replication int) {
+func (w *world) requireSettled(replication int) {
 	w.t.Helper()
-	members, moving := sizes(w.layout())
+	members, moving := memberCounts(w.layout())
 	require.Equal(w.t, map[int]int{replication: len(w.layout().Shards)}, members)
 	require.Zero(w.t, moving)
 }
 
-// onEvery requires that every member has every blob, with no row to excuse it.
-func (w *world) onEvery(ids ...object.BlobID) {
+// requireOnAllMembers requires that every member has every blob, with no row to excuse it.
+func (w *world) requireOnAllMembers(ids ...object.BlobID) {
 	w.t.Helper()
 	require.Empty(w.t, w.missing())
-	w.whole(ids...)
+	w.requireReplicated(ids...)
 }
 
 // TestRaiseAndLower: what is there is copied to those that join, and taken from those that leave
@@ -56,19 +56,19 @@ func TestRaiseAndLower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 1, 5)
 		ids := putMany(w, 200)
-		w.replication(3)
-		m := lead(w, time.Minute)
-		w.settled(3)
+		w.setReplication(3)
+		m := runMover(w, time.Minute)
+		w.requireSettled(3)
 		ids = append(ids, putMany(w, 20)...)
-		w.onEvery(ids...)
+		w.requireOnAllMembers(ids...)
 		require.EqualValues(t, 100, m.Progress().Percent)
 		require.Zero(t, m.Progress().UnderReplicated)
 		require.Equal(t, 400, w.copies, "each blob to two volumes")
 
-		w.replication(2)
-		lead(w, time.Minute)
-		w.settled(2)
-		w.onEvery(ids...)
+		w.setReplication(2)
+		runMover(w, time.Minute)
+		w.requireSettled(2)
+		w.requireOnAllMembers(ids...)
 		require.Equal(t, 400, w.copies, "what is known to be there is not copied")
 		for _, row := range w.layout().Shards {
 			require.Len(t, row.Leaving, 1, "the horizon has not passed")
@@ -76,14 +76,14 @@ func TestRaiseAndLower(t *testing.T) {
 		for range 3 {
 			w.do(&metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: &metapb.TickEpoch{From: w.layout().Cluster.Epoch, HorizonLag: 1}}})
 		}
-		lead(w, 5*time.Second)
+		runMover(w, 5*time.Second)
 		for _, row := range w.layout().Shards {
 			require.Empty(t, row.Leaving)
 		}
-		w.replication(1)
-		lead(w, time.Minute)
-		w.settled(1)
-		w.onEvery(ids...)
+		w.setReplication(1)
+		runMover(w, time.Minute)
+		w.requireSettled(1)
+		w.requireOnAllMembers(ids...)
 	})
 }
 
@@ -102,23 +102,23 @@ func TestLoweringKeepsTheOnlyCopies(t *testing.T) {
 		}
 		noted := w.put("noted", 1)
 		stay := w.layout().Shards[noted.Shard(4)]
-		w.replication(1)
-		lead(w, 10*time.Second)
-		members, moving := sizes(w.layout())
+		w.setReplication(1)
+		runMover(w, 10*time.Second)
+		members, moving := memberCounts(w.layout())
 		if moving > 0 { // volume 1 is the one to stay with the shard of what it is known to lack
 			require.Equal(t, map[int]int{1: 3, 3: 1}, members)
 			require.Equal(t, stay.Members, w.layout().Shards[stay.Shard].Members)
 		}
 		w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: w.missing()}}})
-		lead(w, 10*time.Second)
-		w.settled(1)
-		w.onEvery(append(ids, noted)...)
+		runMover(w, 10*time.Second)
+		w.requireSettled(1)
+		w.requireOnAllMembers(append(ids, noted)...)
 	})
 }
 
-// TestALeaderGoesOnWithANewReplication, which another began and died over: in the copy, at the
+// TestNewLeaderResumesReplicationChange, which another began and died over: in the copy, at the
 // flip.
-func TestALeaderGoesOnWithANewReplication(t *testing.T) {
+func TestNewLeaderResumesReplicationChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, to := range []uint32{1, 3} {
 			for _, dies := range []string{"copy", "flip"} {
@@ -133,20 +133,20 @@ func TestALeaderGoesOnWithANewReplication(t *testing.T) {
 					}
 					return nil
 				}
-				w.replication(to)
-				lead(w, 10*time.Second)
-				members, _ := sizes(w.layout())
+				w.setReplication(to)
+				runMover(w, 10*time.Second)
+				members, _ := memberCounts(w.layout())
 				require.Len(t, members, 2, "some are done: %v", members)
 				ids = append(ids, putMany(w, 20)...)
 				w.refuse = nil
-				lead(w, 10*time.Second)
+				runMover(w, 10*time.Second)
 				for _, x := range w.missing() { // repair
 					w.volumes[x.Volume].blobs[object.BlobID(x.Blob)] = true
 				}
 				w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: w.missing()}}})
-				lead(w, 30*time.Second)
-				w.settled(int(to))
-				w.onEvery(ids...)
+				runMover(w, 30*time.Second)
+				w.requireSettled(int(to))
+				w.requireOnAllMembers(ids...)
 			}
 		}
 	})
@@ -167,9 +167,9 @@ func TestReplicationChangesTwice(t *testing.T) {
 		last := 2
 		for _, to := range []uint32{3, 1, 4, 2, 5, 3} {
 			w.refuse = hold
-			w.replication(to)
-			lead(w, 3*time.Second) // too short for the moves to count as blocked
-			members, moving := sizes(w.layout())
+			w.setReplication(to)
+			runMover(w, 3*time.Second) // too short for the moves to count as blocked
+			members, moving := memberCounts(w.layout())
 			require.Equal(t, map[int]int{last: 12}, members)
 			if to == 2 {
 				require.Zero(t, moving)
@@ -183,9 +183,9 @@ func TestReplicationChangesTwice(t *testing.T) {
 			}
 		}
 		w.refuse = nil
-		lead(w, 30*time.Second)
-		w.settled(3)
-		w.onEvery(ids...)
+		runMover(w, 30*time.Second)
+		w.requireSettled(3)
+		w.requireOnAllMembers(ids...)
 	})
 }
 
@@ -196,20 +196,20 @@ func TestAVolumeIsDownWhileLowering(t *testing.T) {
 		w := newWorld(t, 8, 3, 3)
 		ids := putMany(w, 50)
 		w.volumes[2].down = true
-		w.replication(2)
-		lead(w, 20*time.Second)
-		w.settled(2)
+		w.setReplication(2)
+		runMover(w, 20*time.Second)
+		w.requireSettled(2)
 		for _, row := range w.layout().Shards {
 			require.Equal(t, []uint32{1, 3}, row.Members)
 		}
-		w.onEvery(ids...)
+		w.requireOnAllMembers(ids...)
 
 		w = newWorld(t, 8, 3, 3)
 		ids = putMany(w, 50)
 		w.volumes[1].down, w.volumes[2].down = true, true
-		w.replication(2)
-		lead(w, 20*time.Second)
-		w.settled(3)
+		w.setReplication(2)
+		runMover(w, 20*time.Second)
+		w.requireSettled(3)
 		w.volumes[1].down = false
 		died := false
 		w.refuse = func(c *metapb.Command) error {
@@ -222,17 +222,17 @@ func TestAVolumeIsDownWhileLowering(t *testing.T) {
 			}
 			return nil
 		}
-		lead(w, 10*time.Second)
-		_, moving := sizes(w.layout())
+		runMover(w, 10*time.Second)
+		_, moving := memberCounts(w.layout())
 		require.Zero(t, moving, "given up: no two are there to stay")
 		w.volumes[2].down = false
 		w.refuse = nil
-		lead(w, 20*time.Second)
-		w.settled(2)
+		runMover(w, 20*time.Second)
+		w.requireSettled(2)
 		for _, row := range w.layout().Shards {
 			require.Equal(t, []uint32{1, 2}, row.Members)
 		}
-		w.onEvery(ids...)
+		w.requireOnAllMembers(ids...)
 	})
 }
 
@@ -249,25 +249,25 @@ func TestDrainWhileRaising(t *testing.T) {
 			}
 			return nil
 		}
-		w.replication(3)
-		lead(w, 3*time.Second)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		w.state(2, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, 3*time.Second)
+		w.setReplication(3)
+		runMover(w, 3*time.Second)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(2, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, 3*time.Second)
 		held = false
-		lead(w, time.Minute)
-		w.settled(3)
+		runMover(w, time.Minute)
+		w.requireSettled(3)
 		for _, row := range w.layout().Shards {
 			require.Equal(t, []uint32{3, 4, 5}, row.Members)
 		}
-		w.onEvery(ids...)
+		w.requireOnAllMembers(ids...)
 	})
 }
 
-// TestPlansOfAnotherReplication: for any topology a plan ends with as many members as are
+// TestPlansReachNewReplicationFactor: for any topology a plan ends with as many members as are
 // asked for; replicas that need not move do not; those that stay are up; no two are in one
 // zone while a zone is unused.
-func TestPlansOfAnotherReplication(t *testing.T) {
+func TestPlansReachNewReplicationFactor(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		from, to := rapid.IntRange(1, 4).Draw(t, "from"), rapid.IntRange(1, 4).Draw(t, "to")
 		var rows []*metapb.VolumeRow
@@ -325,25 +325,25 @@ func TestWeights(t *testing.T) {
 		weigh(1, 4<<30)
 		weigh(2, 1<<30)
 		weigh(3, 1<<30)
-		lead(w, 5*time.Second)
-		n, _ := holding(w.layout(), 2)
+		runMover(w, 5*time.Second)
+		n, _ := countShards(w.layout(), 2)
 		require.Equal(t, 64, n, "weights move nothing by themselves")
-		w.set(&metapb.SetRebalance{Running: proto.Bool(true)})
-		lead(w, time.Minute)
+		w.setRebalance(&metapb.SetRebalance{Running: proto.Bool(true)})
+		runMover(w, time.Minute)
 		require.False(t, w.layout().Rebalance.Running)
-		heavy, _ := holding(w.layout(), 1)
-		light, _ := holding(w.layout(), 2)
-		none, _ := holding(w.layout(), 4)
+		heavy, _ := countShards(w.layout(), 1)
+		light, _ := countShards(w.layout(), 2)
+		none, _ := countShards(w.layout(), 4)
 		require.Zero(t, none)
 		require.Greater(t, heavy, light+10)
 
 		weigh(1, 0)
 		weigh(4, 1<<30)
-		w.replication(3)
-		lead(w, time.Minute)
-		w.settled(3)
-		now, _ := holding(w.layout(), 1)
+		w.setReplication(3)
+		runMover(w, time.Minute)
+		w.requireSettled(3)
+		now, _ := countShards(w.layout(), 1)
 		require.Equal(t, heavy, now, "it keeps what it has and gets nothing")
-		w.onEvery(ids...)
+		w.requireOnAllMembers(ids...)
 	})
 }

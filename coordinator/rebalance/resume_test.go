@@ -14,9 +14,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestWhatAJoiningVolumeHasIsRead: a blob that it lists, of an earlier try or an earlier
-// membership, and that has a flipped byte there, is copied anew before the flip (B1).
-func TestWhatAJoiningVolumeHasIsRead(t *testing.T) {
+// TestExistingBlobsOnJoiningVolumeAreVerified: a blob that it lists, of an earlier try or an
+// earlier membership, and that has a flipped byte there, is copied anew before the flip (B1).
+func TestExistingBlobsOnJoiningVolumeAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 3, 4)
 		ids := putMany(w, 100)
@@ -24,13 +24,13 @@ func TestWhatAJoiningVolumeHasIsRead(t *testing.T) {
 			w.volumes[4].blobs[id] = i%2 == 0
 			w.volumes[4].bad[id] = i%4 == 0
 		}
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		lead(w, 10*time.Second)
-		n, _ := holding(w.layout(), 4)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		runMover(w, 10*time.Second)
+		n, _ := countShards(w.layout(), 4)
 		require.Equal(t, 4, n)
 		require.Equal(t, 75, w.copies)
 		require.Equal(t, 25, w.had)
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
@@ -42,20 +42,21 @@ func TestListsAreReadAsTheyAreNeeded(t *testing.T) {
 		w.unread = map[uint32]int{1: 0, 2: 0, 3: 0}
 		l := w.layout()
 		for range 2 * listPage {
-			w.prepared(l, members) // undecided: copied as well
+			w.prepare(l, members) // undecided: copied as well
 		}
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
-		m := lead(w, 10*time.Second)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
+		m := runMover(w, 10*time.Second)
 		require.Equal(t, []uint32{2, 3, 4}, w.layout().Shards[0].Members)
 		require.Equal(t, 2*listPage, w.copies)
-		require.LessOrEqual(t, w.ahead, listPage+batchBlobs)
+		require.LessOrEqual(t, w.unreadMax, listPage+batchBlobs)
 		require.EqualValues(t, 2*listPage*testBlob, m.Progress().CopiedBytes)
 	})
 }
 
-// TestAMoveGoesOn after the last batch when it failed, or was refused at the end, and not from the
-// beginning; unless a joining volume has started meanwhile, or the move is another one.
-func TestAMoveGoesOn(t *testing.T) {
+// TestFailedMoveResumesAfterLastBatch after the last batch when it failed, or was refused at the
+// end, and not from the beginning; unless a joining volume has started meanwhile, or the move is
+// another one.
+func TestFailedMoveResumesAfterLastBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
 		putMany(w, 20*batchBlobs)
@@ -79,7 +80,7 @@ func TestAMoveGoesOn(t *testing.T) {
 			m.Run(ctx)
 		}
 		w.volumes[5].down = true
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		run(time.Minute)
 		require.Equal(t, 20*batchBlobs, w.copies)
 		require.Zero(t, w.had, "no batch twice, and nothing after the last")
@@ -99,9 +100,9 @@ func TestAMoveGoesOn(t *testing.T) {
 	})
 }
 
-// TestAnEarlierMovesPlaceIsNotTaken: a move that was given up says nothing of the next, which may
-// be to another volume.
-func TestAnEarlierMovesPlaceIsNotTaken(t *testing.T) {
+// TestNewMoveIgnoresPositionOfCanceledMove: a move that was given up says nothing of the next,
+// which may be to another volume.
+func TestNewMoveIgnoresPositionOfCanceledMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
 		ids := putMany(w, 3*batchBlobs)
@@ -116,7 +117,7 @@ func TestAnEarlierMovesPlaceIsNotTaken(t *testing.T) {
 			}
 		}
 		w.volumes[4].fetch, w.volumes[5].fetch = fail(4), fail(5)
-		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		m := New(w, w, Config{Up: w.up})
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
@@ -128,12 +129,12 @@ func TestAnEarlierMovesPlaceIsNotTaken(t *testing.T) {
 		defer cancel()
 		m.Run(ctx)
 		require.NotContains(t, w.layout().Shards[0].Members, uint32(1))
-		w.whole(ids...)
+		w.requireReplicated(ids...)
 	})
 }
 
-// TestThePlaceIsAnEstimate of what is left, until all lists have ended.
-func TestThePlaceIsAnEstimate(t *testing.T) {
+// TestPositionEstimatesTotalBytes of what is left, until all lists have ended.
+func TestPositionEstimatesTotalBytes(t *testing.T) {
 	p := position{}
 	require.Zero(t, p.total())
 	for n := range 1000 {
@@ -141,7 +142,7 @@ func TestThePlaceIsAnEstimate(t *testing.T) {
 		id[3], id[4] = byte(n>>8), byte(n)
 		p = position{after: id, bytes: 1 << 40}
 		require.GreaterOrEqual(t, p.total(), p.bytes)
-		p.whole = true
+		p.finished = true
 		require.Equal(t, p.bytes, p.total())
 	}
 }

@@ -16,7 +16,7 @@ import (
 const (
 	measureEvery   = time.Hour // also if the volumes report no change: deletions do not shrink segments
 	measureTimeout = 90 * time.Second
-	measureChange  = 32 // the volumes have changed if their bytes or blobs differ by this part
+	changeDivisor  = 32 // the volumes have changed if their bytes or blobs differ by this part
 )
 
 // measurement is the size of each shard. Volumes read their whole index for it, so it is repeated
@@ -32,7 +32,7 @@ type measurement struct {
 type usage struct{ bytes, blobs uint64 }
 
 func (u usage) near(w usage) bool {
-	near := func(a, b uint64) bool { return max(a, b)-min(a, b) <= a/measureChange }
+	near := func(a, b uint64) bool { return max(a, b)-min(a, b) <= a/changeDivisor }
 	return near(u.bytes, w.bytes) && near(u.blobs, w.blobs)
 }
 

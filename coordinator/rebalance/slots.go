@@ -179,8 +179,8 @@ func Stranded(l *metapb.Layout, leaving []*metapb.VolumeRow) (code object.Code, 
 			drained.Volumes[i].State = meta.VolumeDraining
 		}
 	}
-	p := newPlanner(factsOf(drained, always))
-	p.required()
+	p := newPlanner(factsOf(drained, allUp))
+	p.planRequired()
 	for _, row := range leaving {
 		if v := p.byNumber[row.Number]; len(v.shards) > 0 {
 			return codeOf(v.shards[0]), p.causeOf(v.shards[0], false) == causeZone

@@ -15,8 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// machines are equal volumes, so many on each node.
-func machines(disks ...int) (rows []*metapb.VolumeRow) {
+// volumesOnNodes are equal volumes, so many on each node.
+func volumesOnNodes(disks ...int) (rows []*metapb.VolumeRow) {
 	for node, n := range disks {
 		for range n {
 			rows = append(rows, &metapb.VolumeRow{
@@ -82,7 +82,7 @@ func settleSlots(t require.TestingT, f *facts) (bytes int64) {
 	}
 }
 
-func TestNewPoolsAreEvenAndApart(t *testing.T) {
+func TestNewPoolsAreBalancedAcrossNodes(t *testing.T) {
 	for _, c := range []struct {
 		code  string
 		disks []int
@@ -90,7 +90,7 @@ func TestNewPoolsAreEvenAndApart(t *testing.T) {
 	}{{"2+2", []int{5}, 0}, {"4+2", []int{3, 3, 3}, 1}, {"6+2", []int{3, 3, 3, 3}, 1}, {"4+2", []int{2, 2, 2, 2, 2, 2}, 2}, {"4+2", []int{3, 3, 3, 1}, 1}} {
 		code, err := object.ParseCode(c.code)
 		require.NoError(t, err)
-		l := codedLayout(code, object.Groups, machines(c.disks...))
+		l := codedLayout(code, object.Groups, volumesOnNodes(c.disks...))
 		require.Equal(t, layout.Survival{Volumes: 2, Nodes: c.nodes, Zones: c.nodes}, layout.HealthOf(l, uint32(code), nil, nil).Survival, c)
 		held := map[uint32]int{}
 		for _, row := range l.Slots {
@@ -98,19 +98,19 @@ func TestNewPoolsAreEvenAndApart(t *testing.T) {
 		}
 		counts := slices.Collect(maps.Values(held))
 		require.LessOrEqual(t, slices.Max(counts)-slices.Min(counts), 2, c)
-		_, first := new(trigger).wait(0, 0, l, factsOf(l, everyone).plan(true))
+		_, first := new(trigger).wait(0, 0, l, factsOf(l, everyVolumeUp).plan(true))
 		require.Nil(t, first, "%v starts to rebalance", c)
 	}
 }
 
-// TestSlotsComeToRest: whatever happens to the volumes, the caps hold and the moves end (I28). A
+// TestSlotMovesTerminate: whatever happens to the volumes, the caps hold and the moves end (I28). A
 // slot stays on a volume that is not in only if no other may take it.
-func TestSlotsComeToRest(t *testing.T) {
+func TestSlotMovesTerminate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		k := rapid.IntRange(2, 5).Draw(t, "k")
 		code := object.Code(k<<4 | rapid.IntRange(1, 2).Draw(t, "m"))
 		old := rapid.IntRange(code.Pieces(), 10).Draw(t, "volumes")
-		rows, nodes := machines(old+rapid.IntRange(0, 3).Draw(t, "new")), rapid.IntRange(1, 6).Draw(t, "nodes")
+		rows, nodes := volumesOnNodes(old+rapid.IntRange(0, 3).Draw(t, "new")), rapid.IntRange(1, 6).Draw(t, "nodes")
 		for _, r := range rows {
 			r.Node, r.Capacity = fmt.Sprint("n", rapid.IntRange(1, nodes).Draw(t, "node")), rapid.Uint64Range(100, 400).Draw(t, "capacity")*gib
 		}
@@ -126,7 +126,7 @@ func TestSlotsComeToRest(t *testing.T) {
 				r.Format = 0
 			}
 		}
-		f := factsOf(l, everyone)
+		f := factsOf(l, everyVolumeUp)
 		f.pieces = map[uint32]int64{}
 		for g := range l.Shards {
 			f.pieces[code.Shard(uint32(g), 0)] = rapid.Int64Range(0, gib).Draw(t, "size")
@@ -145,20 +145,20 @@ func TestSlotsComeToRest(t *testing.T) {
 	})
 }
 
-// TestNewDiskDrawsItsShareOfSlots: one more disk of any size gets its share of each pool, and
+// TestNewDiskGetsItsShareOfSlots: one more disk of any size gets its share of each pool, and
 // little more than that is copied.
-func TestNewDiskDrawsItsShareOfSlots(t *testing.T) {
+func TestNewDiskGetsItsShareOfSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		disks := rapid.SampledFrom([][]int{{7}, {9}, {3, 3, 3}, {2, 2, 2, 2}, {1, 1, 1, 1, 1, 1, 1}}).Draw(t, "disks")
 		const code, groups = object.Code(4<<4 | 2), 64
-		rows := machines(append(slices.Clone(disks), 1)...)
+		rows := volumesOnNodes(append(slices.Clone(disks), 1)...)
 		added := rows[len(rows)-1]
 		added.Capacity = rapid.Uint64Range(500, 1000).Draw(t, "capacity") * gib
 		if len(disks) == 1 {
 			added.Node = "n0"
 		}
 		l := codedLayout(code, groups, rows[:len(rows)-1])
-		f := factsOf(l, everyone)
+		f := factsOf(l, everyVolumeUp)
 		size := rapid.Int64Range(1, gib).Draw(t, "size")
 		f.pieces = map[uint32]int64{}
 		for g := range uint32(groups) {
@@ -178,10 +178,10 @@ func TestNewDiskDrawsItsShareOfSlots(t *testing.T) {
 	})
 }
 
-// TestWhatBlocksRebuilds, and which drains are possible.
-func TestWhatBlocksRebuilds(t *testing.T) {
+// TestPlanReportsWhySlotsCannotMove, and which drains are possible.
+func TestPlanReportsWhySlotsCannotMove(t *testing.T) {
 	const code = object.Code(4<<4 | 2)
-	l := codedLayout(code, 16, machines(3, 3, 3))
+	l := codedLayout(code, 16, volumesOnNodes(3, 3, 3))
 	stranded, _ := Stranded(l, l.Volumes[:1])
 	require.Zero(t, stranded)
 	stranded, _ = Stranded(l, l.Volumes[:4])
@@ -192,12 +192,12 @@ func TestWhatBlocksRebuilds(t *testing.T) {
 	for _, v := range l.Volumes[:3] {
 		v.State = meta.VolumeOut
 	}
-	require.Equal(t, []Cause{causeZone}, causesOf(factsOf(l, everyone).plan(false)))
+	require.Equal(t, []Cause{causeZone}, causesOf(factsOf(l, everyVolumeUp).plan(false)))
 	for _, v := range l.Volumes[:3] {
 		v.State = meta.VolumeRemoved
 	}
-	require.Zero(t, factsOf(l, everyone).plan(false).blocked)
+	require.Zero(t, factsOf(l, everyVolumeUp).plan(false).blocked)
 	l.Volumes[3].State = meta.VolumeOut
-	settleSlots(t, factsOf(l, everyone))
-	require.Equal(t, []Cause{causeSpare}, causesOf(factsOf(l, everyone).plan(false)))
+	settleSlots(t, factsOf(l, everyVolumeUp))
+	require.Equal(t, []Cause{causeSpare}, causesOf(factsOf(l, everyVolumeUp).plan(false)))
 }

@@ -32,7 +32,7 @@ func drawCluster(t *rapid.T) *facts {
 	}
 	l := layoutOf(rapid.Uint32Range(1, 64).Draw(t, "shards"), uint32(replication), rows[:old]...)
 	l.Volumes = rows
-	f := factsOf(l, everyone)
+	f := factsOf(l, everyVolumeUp)
 	mean := rapid.Int64Range(0, 100).Draw(t, "GiB of each volume") * gib * int64(old) / int64(replication*len(l.Shards))
 	for range l.Shards {
 		f.sizes = append(f.sizes, mean*rapid.Int64Range(50, 150).Draw(t, "size")/100)
@@ -82,9 +82,9 @@ func carryOutOnDisks(t require.TestingT, f *facts) []Move {
 	return moves
 }
 
-// TestBalanceComesToRest: in any cluster, moves keep the failure domains and the limit of 90 %, and
-// they end. Afterwards no single move would even out two volumes much.
-func TestBalanceComesToRest(t *testing.T) {
+// TestRebalancingTerminates: in any cluster, moves keep the failure domains and the limit of 90 %,
+// and they end. Afterwards no single move would even out two volumes much.
+func TestRebalancingTerminates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawCluster(t)
 		require.Equal(t, f.plan(true).moves, f.plan(true).moves, "it is deterministic")
@@ -126,15 +126,15 @@ func TestNewClustersAreEven(t *testing.T) {
 	l := layoutOf(256, 3, equalVolumes(12, 3)...)
 	EvenOut(l)
 	for _, v := range l.Volumes {
-		n, _ := holding(l, v.Number)
+		n, _ := countShards(l, v.Number)
 		require.InDelta(t, 64, n, 1)
 	}
-	require.Empty(t, Plan(l, true, everyone))
+	require.Empty(t, Plan(l, true, everyVolumeUp))
 }
 
-// TestNewVolumeDrawsItsShare: little more than its share moves, and nothing moves back when the
+// TestNewVolumeGetsItsShare: little more than its share moves, and nothing moves back when the
 // sizes drift afterwards.
-func TestNewVolumeDrawsItsShare(t *testing.T) {
+func TestNewVolumeGetsItsShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(3, 16).Draw(t, "volumes")
 		rows := equalVolumes(n+1, 0)
@@ -142,14 +142,14 @@ func TestNewVolumeDrawsItsShare(t *testing.T) {
 		l := layoutOf(256, 3, rows[:n]...)
 		EvenOut(l)
 		l.Volumes = rows
-		f := factsOf(l, everyone)
+		f := factsOf(l, everyVolumeUp)
 		f.sizes = slices.Repeat([]int64{gib}, 256)
 		preview := f.plan(true).moves
 		for len(f.plan(true).moves) > 0 {
 			carryOut(l, f.plan(true).ready())
 		}
 		share := 768 * float64(rows[n].Capacity) / float64(uint64(n)*1000*gib+rows[n].Capacity)
-		got, _ := holding(l, uint32(n+1))
+		got, _ := countShards(l, uint32(n+1))
 		require.InEpsilon(t, share, got, 0.06)
 		require.LessOrEqual(t, float64(len(preview)), 1.1*share)
 
@@ -167,7 +167,7 @@ func TestFewShardsDoNotFlap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := layoutOf(rapid.Uint32Range(1, 24).Draw(t, "shards"), 3, equalVolumes(rapid.IntRange(4, 7).Draw(t, "volumes"), 0)...)
 		EvenOut(l)
-		f := factsOf(l, everyone)
+		f := factsOf(l, everyVolumeUp)
 		for _, v := range l.Volumes {
 			f.volumes[v.Number] = condition{disk: register.Disk{Size: 1000 * gib, Free: rapid.Int64Range(990, 1000).Draw(t, "free") * gib}}
 		}
@@ -175,8 +175,9 @@ func TestFewShardsDoNotFlap(t *testing.T) {
 	})
 }
 
-// TestRoom: other files reduce a volume's share, whatever the unit of its weight.
-func TestRoom(t *testing.T) {
+// TestRoomAccountsForOtherFilesAndLoad: other files reduce a volume's share, whatever the unit of
+// its weight.
+func TestRoomAccountsForOtherFilesAndLoad(t *testing.T) {
 	half := register.Disk{Size: 1000, Used: 100, Free: 430, Reserve: 30}
 	for _, c := range []struct {
 		weight *uint64
@@ -187,12 +188,12 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// TestWhatBlocksMoves: the plan names the obstacle, and does not count as finished.
-func TestWhatBlocksMoves(t *testing.T) {
+// TestPlanReportsWhyMovesAreBlocked: the plan names the obstacle, and does not count as finished.
+func TestPlanReportsWhyMovesAreBlocked(t *testing.T) {
 	fresh := func() *facts {
 		l := layoutOf(8, 3, equalVolumes(3, 0)...)
 		l.Volumes = equalVolumes(4, 0)
-		return factsOf(l, everyone)
+		return factsOf(l, everyVolumeUp)
 	}
 	blocked := func(f *facts, even bool, cause Cause) {
 		t.Helper()
@@ -216,7 +217,7 @@ func TestWhatBlocksMoves(t *testing.T) {
 	blocked(f, false, causeNoSpace)
 
 	f = fresh()
-	f.missing = counts{}
+	f.missing = missingByShard{}
 	for shard := range uint32(8) {
 		f.missing[shard] = map[uint32]uint64{1: 1, 2: 1}
 	}

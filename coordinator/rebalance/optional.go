@@ -45,9 +45,9 @@ func (p *planner) obstacle() (cause Cause) {
 	return cause
 }
 
-// optional plans a rebalancing. It empties volumes of weight 0, separates replicas that share a
+// planOptional plans a rebalancing. It empties volumes of weight 0, separates replicas that share a
 // failure domain, and evens out the fill.
-func (p *planner) optional() {
+func (p *planner) planOptional() {
 	for _, shard := range p.order {
 		for p.vacate(shard) {
 		}
@@ -58,7 +58,7 @@ func (p *planner) optional() {
 			}
 		}
 		planned := len(p.moves)
-		for p.level() {
+		for p.levelFill() {
 		}
 		if len(p.moves) == planned { // otherwise a shard may have lost the member that held it up
 			return
@@ -66,12 +66,12 @@ func (p *planner) optional() {
 	}
 }
 
-// add plans an optional move. These start in their order, because each one is an improvement only
-// after those before it.
-func (p *planner) add(shard uint32, from, to *volume, gap float64) {
+// addOptional plans an optional move. These start in their order, because each one is an
+// improvement only after those before it.
+func (p *planner) addOptional(shard uint32, from, to *volume, gap float64) {
 	m := p.apply(shard, []*volume{to}, []*volume{from})
-	p.stalled = p.stalled || m.later
-	m.later, m.gap = p.stalled, gap
+	p.stalled = p.stalled || m.deferred
+	m.deferred, m.gap = p.stalled, gap
 	p.moves = append(p.moves, m)
 }
 
@@ -95,7 +95,7 @@ func (p *planner) vacate(shard uint32) bool {
 			continue
 		}
 		if to := p.target(shard, replaced(p.members[shard], nil, []*volume{from}), from); to != nil {
-			p.add(shard, from, to, 0)
+			p.addOptional(shard, from, to, 0)
 			return true
 		}
 	}
@@ -121,13 +121,14 @@ func (p *planner) separate(shard uint32) bool {
 		}
 	}
 	if from != nil {
-		p.add(shard, from, to, 0)
+		p.addOptional(shard, from, to, 0)
 	}
 	return from != nil
 }
 
-// level moves one shard from the fullest volume that can give one to the emptiest that can take it.
-func (p *planner) level() bool {
+// levelFill moves one shard from the fullest volume that can give one to the emptiest that can take
+// it.
+func (p *planner) levelFill() bool {
 	byFill := slices.DeleteFunc(slices.Clone(p.plan.volumes), func(v *volume) bool { return v.room == 0 })
 	slices.SortStableFunc(byFill, func(a, b *volume) int { return cmp.Compare(a.fill(0), b.fill(0)) })
 	for _, from := range slices.Backward(byFill) {
@@ -137,7 +138,7 @@ func (p *planner) level() bool {
 				break
 			}
 			if shard, ok := p.pick(from, to); ok {
-				p.add(shard, from, to, gap)
+				p.addOptional(shard, from, to, gap)
 				return true
 			}
 		}

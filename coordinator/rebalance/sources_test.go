@@ -14,8 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// loses takes a blob from a volume, and says so in a row.
-func (w *world) loses(v uint32, id object.BlobID) {
+// loseBlob takes a blob from a volume, and says so in a row.
+func (w *world) loseBlob(v uint32, id object.BlobID) {
 	w.t.Helper()
 	w.mu.Lock()
 	delete(w.volumes[v].blobs, id)
@@ -25,8 +25,8 @@ func (w *world) loses(v uint32, id object.BlobID) {
 	}}}})
 }
 
-// repaired brings members what their rows say.
-func (w *world) repaired() {
+// repairAll brings members what their rows say.
+func (w *world) repairAll() {
 	w.t.Helper()
 	rows := w.missing()
 	w.mu.Lock()
@@ -37,10 +37,10 @@ func (w *world) repaired() {
 	w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: rows}}})
 }
 
-// TestWhatOnlyAVolumeThatIsDownHas comes to a joining volume, too: a move does not go by the lists
-// of members that all lack blobs, neither to its end, where no row is of who stays, nor as far as
-// to where it goes on when they were repaired.
-func TestWhatOnlyAVolumeThatIsDownHas(t *testing.T) {
+// TestMoveWaitsForOnlyCopyOnDownVolume comes to a joining volume, too: a move does not go by the
+// lists of members that all lack blobs, neither to its end, where no row is of who stays, nor as
+// far as to where it goes on when they were repaired.
+func TestMoveWaitsForOnlyCopyOnDownVolume(t *testing.T) {
 	for _, x := range []struct {
 		name        string
 		replication uint32
@@ -56,28 +56,28 @@ func TestWhatOnlyAVolumeThatIsDownHas(t *testing.T) {
 				last := w.put("last")
 				for v := uint32(1); v <= x.replication; v++ {
 					if v != x.holds {
-						w.loses(v, last)
+						w.loseBlob(v, last)
 					}
 				}
 				w.volumes[x.holds].down = true
-				w.state(x.goes, meta.VolumeIn, meta.VolumeOut)
+				w.setState(x.goes, meta.VolumeIn, meta.VolumeOut)
 				m := New(w, w, Config{Up: w.up})
 				ctx, cancel := context.WithCancel(t.Context())
 				var wg sync.WaitGroup
 				wg.Go(func() { m.Run(ctx) })
 				time.Sleep(time.Minute)
-				w.whole(append(ids, last)...)
+				w.requireReplicated(append(ids, last)...)
 				w.mu.Lock()
 				w.volumes[x.holds].down = false
 				w.mu.Unlock()
-				w.repaired()
+				w.repairAll()
 				time.Sleep(time.Minute)
 				cancel()
 				wg.Wait()
-				n, moving := holding(w.layout(), x.goes)
+				n, moving := countShards(w.layout(), x.goes)
 				require.Zero(t, n)
 				require.Zero(t, moving)
-				w.whole(append(ids, last)...)
+				w.requireReplicated(append(ids, last)...)
 			})
 		})
 	}
