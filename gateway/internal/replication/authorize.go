@@ -16,23 +16,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A worker reads a bucket regardless of its policy, and acts at the remote with stored credentials.
-// So whoever makes it send or delete more needs admin:SetBucketTarget, and must be able to read all
-// that it will send. Stored rules are never authorized again.
+// A worker reads a bucket regardless of the bucket's policy, and acts at the remote with stored
+// credentials. A caller whose request makes a worker send or delete more therefore needs
+// admin:SetBucketTarget, and must be allowed to read everything that the worker will send. Stored
+// rules are never authorized again.
 
-// export is a part of a bucket that a worker may send.
+// export describes a part of a bucket that a worker may send, for authorization.
 type export struct {
 	prefix  string
-	kms     bool // including objects that are encrypted with SSE-KMS
+	kms     bool // includes objects that are encrypted with SSE-KMS
 	deletes bool // the worker also deletes at the remote
-	history bool // including noncurrent versions
+	history bool // includes noncurrent versions
 }
 
 func exportOf(prefix string, rule *documents.ReplicationRule) export {
 	return export{prefix: prefix, kms: rule.KMS != documents.Disabled, deletes: rule.Deletes() || deletesVersions(rule), history: rule == standbyRules[0]}
 }
 
-// exports returns all that some rules send, for work that deletes nothing.
+// exports returns the parts of the bucket that the rules send, without their deletions.
 func (rules ruleSet) exports() (all []export) {
 	for _, rule := range rules {
 		e := exportOf(rule.Prefix, rule)
@@ -42,13 +43,17 @@ func (rules ruleSet) exports() (all []export) {
 	return all
 }
 
-// standbyEffects are the effects of being a standby, which each bucket of a pair can become.
+// standbyEffects are the actions that a primary performs on its standby. Either bucket of a pair
+// can become the standby.
 var standbyEffects = []iam.Action{iam.PutObject, iam.DeleteObject, iam.DeleteObject.OnVersion()}
 
-// widenedExports returns the parts of a bucket of which rules send or delete more than before did.
-// Removing a rule can do that, too, if one with a lower priority then applies.
+// widenedExports returns the parts of a bucket in which rules send or delete more than the rules in
+// before did. Removing a rule can also have that effect, if a rule with a lower priority then
+// applies.
 func (rules ruleSet) widenedExports(before ruleSet) (more []export) {
-	var prefixes []string // keys with the same longest one have the same candidate rules
+	// Keys with the same longest matching prefix have the same candidate rules, so it is enough to
+	// examine the prefixes.
+	var prefixes []string
 	for _, rule := range slices.Concat(rules, before) {
 		prefixes = append(prefixes, rule.Prefix)
 	}
@@ -64,8 +69,9 @@ func (rules ruleSet) widenedExports(before ruleSet) (more []export) {
 	return more
 }
 
-// subsume reports whether these rules of one key do at least as much as rule for every object that
-// gets to it: one that has its tags, and matches none of the higher rules.
+// subsume reports whether rules, the candidate rules of one key, send and delete at least as much
+// as rule does for every object that rule applies to. Those are the objects that have the tags of
+// rule and match none of the rules in higher.
 func (rules ruleSet) subsume(rule *documents.ReplicationRule, higher ruleSet) bool {
 	reaches := func(tags []s3.Tag) bool {
 		return !slices.ContainsFunc(higher, func(h *documents.ReplicationRule) bool { return includes(tags, h.Tags) })
@@ -88,7 +94,7 @@ func includes(tags, some []s3.Tag) bool {
 	return !slices.ContainsFunc(some, func(t s3.Tag) bool { return !slices.Contains(tags, t) })
 }
 
-// doesMore reports whether a rule sends or deletes something that another one does not.
+// doesMore reports whether rule sends or deletes something that old does not.
 func doesMore(rule, old *documents.ReplicationRule) bool {
 	return rule.Deletes() && !old.Deletes() ||
 		rule.DeleteVersions == documents.Enabled && old.DeleteVersions != documents.Enabled ||
@@ -96,7 +102,7 @@ func doesMore(rule, old *documents.ReplicationRule) bool {
 		rule.KMS != old.KMS && rule.KMS != documents.Disabled && old.KMS != documents.Enabled
 }
 
-// authorizeRules authorizes the change from the rules of c to others.
+// authorizeRules authorizes the caller to replace the replication rules of c with rules.
 func (s *Service) authorizeRules(ctx context.Context, c *config, rules *documents.Replication) error {
 	after := config{bucket: c.bucket, rules: *rules, remotes: c.remotes}
 	var more []export
@@ -110,8 +116,8 @@ func (s *Service) authorizeRules(ctx context.Context, c *config, rules *document
 	return s.authorizeExports(ctx, c.bucket, more)
 }
 
-// authorizeExports refuses unless the caller may read some parts of a bucket, and no policy denies
-// the further effects.
+// authorizeExports returns an error unless the caller may read the given parts of a bucket, and no
+// policy denies the caller the actions in effects.
 func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, parts []export, effects ...iam.Action) error {
 	caller := iam.RequesterOf(ctx)
 	if caller == nil || len(parts) == 0 {
@@ -143,19 +149,22 @@ func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, par
 	return s.authorizeDecryption(ctx, caller, b, set, encrypted)
 }
 
-// accessRulesOf reads what decides about access to a bucket.
+// accessRulesOf reads a bucket's documents, and returns them together with the access rules that
+// they define.
 func (s *Service) accessRulesOf(ctx context.Context, b *metapb.BucketRow) (_ *iam.Bucket, set documents.Set, err error) {
-	if b.Revision != 0 { // else it has no documents, or is about to be created
+	// A bucket with revision 0 has no documents, or does not exist yet.
+	if b.Revision != 0 {
 		set, err = s.objects.Documents(object.WithCaller(ctx, nil), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(b.Name)})
 	}
 	return &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: documents.RulesOf(set)}, set, err
 }
 
-// keyScanMax bounds the versions whose KMS keys one request looks at, to a few seconds.
+// keyScanMax limits the number of versions whose KMS keys one request checks, so that the scan
+// takes only a few seconds.
 const keyScanMax = 200_000
 
-// authorizeDecryption refuses unless the caller may decrypt with the bucket's default KMS key, and
-// with the keys of the versions below some prefixes.
+// authorizeDecryption returns an error unless the caller may decrypt with the bucket's default KMS
+// key, and with the KMS keys of all versions under the prefixes.
 func (s *Service) authorizeDecryption(ctx context.Context, caller *iam.Requester, b *metapb.BucketRow, set documents.Set, prefixes []string) error {
 	const op, decrypt = "replication", "kms:Decrypt"
 	allKeys := iam.Request{Who: caller.Who, Action: decrypt, Name: "arn:aws:kms:" + s.region + ":" + caller.Who.AccountID + ":key", KeyIsPrefix: true, Facts: caller.Facts}
@@ -172,7 +181,9 @@ func (s *Service) authorizeDecryption(ctx context.Context, caller *iam.Requester
 		if errs.Is(err, errs.AccessDenied) {
 			return errs.E(op, errs.AccessDenied, "this request would send objects that are encrypted with the KMS key %s, which needs %s on that key", name, decrypt)
 		}
-		if _, unusable := errors.AsType[*s3.Error](err); unusable { // the caller may use it once it is enabled
+		// Any other S3 error means that the key is unusable, for example disabled. The caller will be
+		// allowed to use it once it is enabled.
+		if _, unusable := errors.AsType[*s3.Error](err); unusable {
 			return nil
 		}
 		return err

@@ -13,7 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Whatever new rules do to an object that the old ones did not is in a part that widens returns.
+// Every object for which the new rules send or delete more than the old rules must be in a part
+// that widenedExports returns.
 func TestWidenedExportsCoverEveryNewlyAffectedObject(t *testing.T) {
 	allTags := []s3.Tag{{Key: "a", Value: "1"}, {Key: "b", Value: "1"}}
 	onOff := rapid.SampledFrom([]documents.Switch{documents.Enabled, documents.Disabled})

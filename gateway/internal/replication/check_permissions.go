@@ -15,17 +15,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// This file tests what the credentials of a remote may do. Each test names a random key that has no
-// object, so nothing is stored or locked: a server responds with 403 if the permission is missing,
-// and else with another error.
+// This file tests which actions the credentials of a remote are allowed. The test requests name a
+// random key that has no object, so that nothing is stored or locked. A server responds with 403 if
+// the permission is missing, and usually with another error otherwise.
 
 const (
 	checkKey          = ".minikv-replication-check"
-	rulesCheckedMax   = 16 // of one request
+	rulesCheckedMax   = 16 // rules whose permissions one request tests
 	widenCheckTimeout = 10 * time.Second
 )
 
-// checkPermissions refuses a remote that denies what some rules need, and names all such actions.
+// checkPermissions returns an error that lists all actions that the rules need and the remote
+// denies.
 func (m *mirror) checkPermissions(ctx context.Context, rules ruleSet) error {
 	var missing []string
 	for _, rule := range rules[:min(len(rules), rulesCheckedMax)] {
@@ -44,25 +45,30 @@ func (m *mirror) checkPermissions(ctx context.Context, rules ruleSet) error {
 	return nil
 }
 
-// missingPermissionsError is the error of a remote that has answered.
+// missingPermissionsError wraps the error for a remote that is reachable, but denies required
+// actions.
 type missingPermissionsError struct{ error }
 
 func (e missingPermissionsError) Unwrap() error { return e.error }
 
-// permission is an action at the remote, and a request that needs it.
+// permission is an action at the remote, together with a request that tests whether it is allowed.
 type permission struct {
-	action   string
-	try      func() error
-	mustWork bool // the request does not depend on an object
+	action string
+	try    func() error
+	// mustWork is true if the request needs no existing object, so that any error is a failure.
+	mustWork bool
 }
 
-// permissionsFor returns what the worker needs for a rule, in the order in which to try it.
+// permissionsFor returns the permissions that the worker needs for a rule, in the order in which
+// they must be tested.
 func (m *mirror) permissionsFor(ctx context.Context, rule *documents.ReplicationRule) []permission {
 	key := rule.Prefix + checkKey + "-" + rand.Text()[:8]
 	test, id := &s3client.Upload{Key: key, Common: m.sourceHeader()}, ""
 	all := []permission{
 		{"s3:PutObject", func() (err error) {
-			if id, err = m.remoteBucket.Begin(ctx, test); s3client.Status(err) == http.StatusForbidden { // a policy may insist on encryption
+			// After a 403, the request is repeated with encryption, because a bucket policy may require
+			// that.
+			if id, err = m.remoteBucket.Begin(ctx, test); s3client.Status(err) == http.StatusForbidden {
 				test.Header = http.Header{headerEncryption: {"AES256"}}
 				id, err = m.remoteBucket.Begin(ctx, test)
 			}
@@ -87,8 +93,9 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 		return m.remoteBucket.Delete(ctx, key, version, s3client.Condition{}, m.sourceHeader())
 	}
 	onObject("Object", "")
-	// A read of a missing key gives 404 to whoever may list, so it shows only a Deny. A condition
-	// needs s3:GetObject too, and the wrong MD5 keeps a server that ignores it from storing anything.
+	// Reading a missing key returns 404 to any caller that may list the bucket, so the read above
+	// detects only an explicit Deny. A conditional PUT also needs s3:GetObject, and its wrong MD5
+	// keeps a server that ignores the condition from storing anything.
 	add("s3:GetObject", func() error {
 		if id == "" {
 			return nil
@@ -114,13 +121,16 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 	}
 	if rule.Deletes() {
 		add("s3:DeleteObject", func() error {
-			// The condition keeps most servers from making a delete marker.
+			// The If-Match condition keeps most servers from creating a delete marker.
 			marker, err := m.remoteBucket.Delete(ctx, key, "", s3client.Condition{ETag: strings.Repeat("0", 32)}, m.sourceHeader())
-			if s3client.Status(err) == http.StatusForbidden { // the condition needs s3:GetObject too
+			// A conditional delete also needs s3:GetObject, so a 403 is confirmed with an unconditional
+			// delete.
+			if s3client.Status(err) == http.StatusForbidden {
 				marker, err = remove("")
 			}
 			if marker != "" {
-				_, _ = remove(marker) // credentials that may not do this leave it
+				// If the credentials may not delete versions, the test's delete marker remains.
+				_, _ = remove(marker)
 			}
 			return err
 		})
@@ -139,8 +149,9 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// checkWidenedRules tests the permissions for what the rules of a remote that is in use do beyond
-// before. That remote may be down, which must not keep anybody from changing the rules.
+// checkWidenedRules tests the permissions for those rules of a remote that send or delete more than
+// the rules in before. It reports only missing permissions, because an outage of a remote that is
+// in use must not prevent changes to its rules.
 func (m *mirror) checkWidenedRules(ctx context.Context, before ruleSet) error {
 	wider := m.rules.widenedExports(before)
 	rules := slices.DeleteFunc(slices.Clone(m.rules), func(rule *documents.ReplicationRule) bool {

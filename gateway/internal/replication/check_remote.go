@@ -15,8 +15,9 @@ func (l *link) unusableError(what string, err error) error {
 	return invalid("cannot %s %s: %s", what, l.remote.url(), errorText(err))
 }
 
-// checkAccess refuses a remote whose bucket is missing, or that does not know the credentials.
-// Without a rule it is unknown which keys they must be allowed to list.
+// checkAccess returns an error if the remote's bucket is missing or the remote rejects the
+// credentials. It tolerates AccessDenied for a remote without rules, because it is not yet known
+// which prefix the credentials must be allowed to list.
 func (l *link) checkAccess(ctx context.Context) error {
 	if isPeer(l.bucket, l.remote) {
 		_, err := l.describePeer(ctx)
@@ -40,7 +41,9 @@ func (m *mirror) check(ctx context.Context) error {
 	return m.checkProtection(ctx)
 }
 
-// checkProtection refuses a remote that would lose what versioning and object lock keep here.
+// checkProtection returns an error if the local bucket has versioning or object lock and the
+// remote's bucket does not, because the remote would then lose the versions that these features
+// protect.
 func (l *link) checkProtection(ctx context.Context) error {
 	var answer struct{ Status, ObjectLockEnabled string }
 	read := func(subresource, root string) error {
@@ -70,8 +73,8 @@ func (l *link) checkProtection(ctx context.Context) error {
 	return nil
 }
 
-// createBucket creates the remote's bucket if it is missing, with versioning and object lock as
-// here.
+// createBucket creates the remote's bucket if it is missing, with versioning and object lock if the
+// local bucket has them.
 func (l *link) createBucket(ctx context.Context) (created bool, err error) {
 	if err := l.tryList(ctx, nil); err == nil {
 		return false, nil
@@ -91,7 +94,8 @@ func (l *link) createBucket(ctx context.Context) (created bool, err error) {
 	}
 	if l.bucket.Versioning == metapb.Versioning_ENABLED && !l.bucket.ObjectLock {
 		q = s3client.Request{Method: http.MethodPut, Query: url.Values{"versioning": {""}}, Body: string(s3.AppendVersioning(nil, s3.VersioningEnabled))}
-		_, _ = l.remoteBucket.Change(ctx, q) // checkProtection reports a server without versioning
+		// If the server does not support versioning, checkProtection reports that later.
+		_, _ = l.remoteBucket.Change(ctx, q)
 	}
 	return true, nil
 }

@@ -18,7 +18,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// config is the rules and remotes of a bucket at one revision.
+// config holds the replication rules and the remotes of a bucket at one revision.
 type config struct {
 	bucket  *metapb.BucketRow
 	rules   documents.Replication
@@ -45,7 +45,7 @@ func parseConfig(b *metapb.BucketRow, docs []*metapb.Document) (*config, error) 
 	return c, nil
 }
 
-// config reads the configuration of a bucket. The caller may change it.
+// config reads the replication configuration of a bucket. The caller may modify the result.
 func (s *Service) config(ctx context.Context, bucket string) (*config, error) {
 	if _, err := object.ParseBucket(bucket); err != nil {
 		return nil, errs.E("replication.config", errs.Invalid, "%q is not a valid bucket name", bucket)
@@ -65,8 +65,8 @@ func (s *Service) config(ctx context.Context, bucket string) (*config, error) {
 // pageSize is how many buckets, keys or parked changes are read at a time.
 const pageSize = 1000
 
-// configs reads the configurations of the buckets that have remotes, and that the caller of an
-// operation may use. It refuses a caller who may use no bucket at all.
+// configs reads the configurations of all buckets that have remotes and that the operation's caller
+// may use. It returns errs.AccessDenied if the caller may use no bucket at all.
 func (s *Service) configs(ctx context.Context) (all []*config, err error) {
 	caller := iam.RequesterOf(ctx)
 	allowed := caller == nil || caller.MayUse("*", caller.Who.CanonicalID)
@@ -100,10 +100,11 @@ func (s *Service) configs(ctx context.Context) (all []*config, err error) {
 	}
 }
 
-// remote finds a remote by its name or ARN, or by the ARN of its bucket; nil: there is none.
+// remote finds a remote by its name, its ARN, or the ARN of its bucket. It returns nil if there is
+// no such remote.
 func (c *config) remote(name string) *remote {
 	if rest, ok := strings.CutPrefix(name, documents.RemoteARNPrefix); ok {
-		_, rest, _ = strings.Cut(rest, ":") // the region does not count
+		_, rest, _ = strings.Cut(rest, ":") // the ARN's region is ignored
 		name = documents.RemoteARNPrefix + ":" + rest
 	}
 	for _, r := range c.remotes {
@@ -119,12 +120,13 @@ func (c *config) remoteOf(rule *documents.ReplicationRule) *remote {
 	return c.remote(c.rules.DestinationOf(rule))
 }
 
-// uses reports whether a rule names a remote, enabled or not.
+// uses reports whether any rule, enabled or not, names the remote r.
 func (c *config) uses(r *remote) bool {
 	return slices.ContainsFunc(c.rules.Rules, func(rule documents.ReplicationRule) bool { return c.remoteOf(&rule) == r })
 }
 
-// rulesOf returns the enabled rules of a remote.
+// rulesOf returns the enabled rules of a remote. For the other site of a pair, it returns
+// standbyRules.
 func (c *config) rulesOf(r *remote) (rules ruleSet) {
 	if isPeer(c.bucket, r) {
 		return standbyRules
@@ -133,7 +135,8 @@ func (c *config) rulesOf(r *remote) (rules ruleSet) {
 		if rule.Status != documents.Enabled || c.remoteOf(&rule) != r {
 			continue
 		}
-		// MinIO's clients cannot express SseKmsEncryptedObjects, and expect those objects to be sent.
+		// A rule with a MinIO ARN sends SSE-KMS objects by default. MinIO's clients cannot set
+		// SseKmsEncryptedObjects, and expect those objects to be sent.
 		if rule.KMS == "" && strings.HasPrefix(c.rules.DestinationOf(&rule), documents.RemoteARNPrefix) {
 			rule.KMS = documents.Enabled
 		}
@@ -143,10 +146,10 @@ func (c *config) rulesOf(r *remote) (rules ruleSet) {
 	return rules
 }
 
-// ruleSet is the enabled rules of one remote, highest priority first.
+// ruleSet holds the enabled rules of one remote, highest priority first.
 type ruleSet []*documents.ReplicationRule
 
-// match returns the rule that covers an object; nil: none does.
+// match returns the rule that covers an object, or nil if no rule does.
 func (rules ruleSet) match(key string, row *metapb.ObjectRow) *documents.ReplicationRule {
 	for _, rule := range rules {
 		if !strings.HasPrefix(key, rule.Prefix) || !hasTags(row, rule) {
@@ -182,7 +185,7 @@ func (rules ruleSet) forKey(key string) (some ruleSet) {
 	return some
 }
 
-// prefix returns what all keys that the rules cover begin with.
+// prefix returns the longest common prefix of the rules' prefixes.
 func (rules ruleSet) prefix() string {
 	if len(rules) == 0 {
 		return ""
@@ -196,8 +199,8 @@ func (rules ruleSet) prefix() string {
 	return string(common)
 }
 
-// selector is a digest of what decides which objects a rule covers. It is stored, so it must not
-// change.
+// selector returns a digest of the fields that determine which objects a rule covers. The digest is
+// stored in the worker's row, so its computation must not change.
 func selector(rule *documents.ReplicationRule) uint64 {
 	text := fmt.Appendf(nil, "%q %q", rule.Prefix, rule.KMS)
 	for _, t := range rule.Tags {
@@ -207,7 +210,8 @@ func selector(rule *documents.ReplicationRule) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// inScope reports whether a version that a rule matches is new enough for it.
+// inScope reports whether a version that matches a rule must be sent, because the rule includes
+// existing objects or the version was stored after the rule was added.
 func inScope(w *metapb.WorkerRow, rule *documents.ReplicationRule, row *metapb.ObjectRow) bool {
 	if rule.Existing == documents.Enabled {
 		return true
@@ -218,10 +222,12 @@ func inScope(w *metapb.WorkerRow, rule *documents.ReplicationRule, row *metapb.O
 	})
 }
 
-// staleTriesMax is for others who configure the bucket at the same time.
+// staleTriesMax limits the attempts of a configuration change that conflicts with concurrent
+// changes of the same bucket.
 const staleTriesMax = 10
 
-// retryIfStale repeats a change of a bucket's documents if they were changed meanwhile.
+// retryIfStale calls do, and calls it again if it fails because the bucket's configuration was
+// changed concurrently.
 func retryIfStale(do func() error) (err error) {
 	for range staleTriesMax {
 		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
@@ -231,7 +237,8 @@ func retryIfStale(do func() error) (err error) {
 	return err
 }
 
-// storeDocument changes a document unless the bucket has another revision than c, and updates c.
+// storeDocument stores a bucket document and updates c.bucket. It fails if the bucket no longer has
+// the revision of c.
 func (s *Service) storeDocument(ctx context.Context, c *config, op *metapb.SetBucketConfig) error {
 	if err := metadata.RaiseLevel(ctx, s.meta, object.LevelChanges); err != nil {
 		return err
@@ -254,7 +261,8 @@ func (s *Service) storeRemotes(ctx context.Context, c *config) (err error) {
 	return s.storeDocument(ctx, c, op)
 }
 
-// storeRules also starts and ends the workers.
+// storeRules stores the rules of c. The same command creates and removes the workers of the
+// remotes.
 func (s *Service) storeRules(ctx context.Context, c *config) error {
 	op := &metapb.SetBucketConfig{
 		Name: object.ReplicationDocument, Workers: &metapb.WorkerSet{Kind: object.Replicator}, Replication: new(metapb.ReplicationRules),

@@ -9,18 +9,19 @@ import (
 )
 
 const (
-	smallMax = 64 << 10 // a body up to this size is read whole before it is sent
-	// streamsMax is how many larger bodies are on their way to a remote. Each holds up to 4 MiB of
-	// the memory that downloads share.
+	// smallMax is the size of the largest body that is read into memory before it is sent.
+	smallMax = 64 << 10
+	// streamsMax limits the concurrent transfers of bodies above smallMax to one remote. Each holds up
+	// to 4 MiB of the memory that all downloads share.
 	streamsMax = 16
-	// streamRate is the least bandwidth that a body gets if there are several, in bytes per second.
-	// With less, the remote may end them as idle.
+	// streamRate is the minimum bandwidth for each of several concurrent transfers, in bytes per
+	// second. The remote may close slower transfers as idle.
 	streamRate = 256 << 10
 )
 
 // limits bounds the bandwidth and memory that the transfers to a remote use.
 type limits struct {
-	rate    int64 // bytes per second; 0: no limit
+	rate    int64 // in bytes per second; 0 means no limit
 	pace    *pace.Pace
 	streams chan struct{}
 }
@@ -33,7 +34,8 @@ func newLimits(rate int64) *limits {
 	return &limits{rate: rate, pace: pace.New(nil, rate), streams: make(chan struct{}, streams)}
 }
 
-// acquireStream waits until another large body may be transferred.
+// acquireStream waits until another large body may be transferred. The caller must call leave when
+// the transfer has ended.
 func (l *limits) acquireStream(ctx context.Context) (leave func(), err error) {
 	select {
 	case l.streams <- struct{}{}:
@@ -43,15 +45,16 @@ func (l *limits) acquireStream(ctx context.Context) (leave func(), err error) {
 	}
 }
 
-// pacedBody is a body that is read at the limit. The HTTP client may read it after the response has
-// arrived, so stop separates it from its source.
+// pacedBody limits the rate at which a body is read to the remote's bandwidth. The HTTP client may
+// still read a request's body after the response has arrived, so stop detaches the body from its
+// source.
 type pacedBody struct {
 	ctx    context.Context
 	limits *limits
 
 	mu     sync.Mutex
-	source io.Reader // nil: stopped
-	err    error     // of the source
+	source io.Reader // nil after stop
+	err    error     // the source's read error, other than io.EOF
 }
 
 func (b *pacedBody) Read(p []byte) (int, error) {
@@ -80,7 +83,7 @@ func (b *pacedBody) read(p []byte) (int, error) {
 	return n, err
 }
 
-// stop returns the error of the source, if that has failed.
+// stop detaches the body from its source, and returns the source's read error, if any.
 func (b *pacedBody) stop() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -25,59 +25,67 @@ import (
 	"minikv/proto/metapb"
 )
 
-// link is everything about one remote at one revision of its bucket.
+// link holds the settings, rules and S3 client of one remote at one revision of the local bucket.
 type link struct {
 	*Service
 	bucket          *metapb.BucketRow
-	source          string // see sourceID
+	source          string // the local bucket's sourceID
 	remote          *remote
 	rules           ruleSet
 	remoteBucket    *s3client.Bucket
 	limits          *limits
-	missingFeatures sync.Map // the features that the remote has turned out not to have
+	missingFeatures sync.Map // set of the features that the remote has refused
 
-	keyNames sync.Map // of KMS keys, by ARN
+	keyNames sync.Map // cache of KMS key names, keyed by ARN
 
-	encrypts  atomic.Bool // the remote has confirmed that it encrypts an upload
-	keepsTags atomic.Bool // the remote has stored the tags of an upload
+	encrypts atomic.Bool // set once the remote has confirmed that it encrypts uploads
+	// keepsTags is set once the remote has stored the tags of an upload, or has denied reading them.
+	// Later uploads are then not checked.
+	keepsTags atomic.Bool
 
-	// Of the worker that uses the link. Otherwise nothing is sent, and these are unset.
+	// The following fields are set only if a worker uses the link. Other links send no objects.
 	state  *progress
 	turn   uint64
 	worker func() *metapb.WorkerRow
 }
 
-// destination is a kind of remote.
+// destination is the interface through which workers and verifications use a remote. It is
+// implemented by mirror, for any S3 server, and by standby, for the other bucket of a pair.
 type destination interface {
-	// check refuses a remote that cannot take what the rules send.
+	// check returns an error if the remote cannot accept the objects that the rules send.
 	check(ctx context.Context) error
-	// probe returns nil if the remote works, so that a failure is that of its key.
+	// probe returns nil if the remote works in general. A failed change can then be attributed to its
+	// key instead of an outage.
 	probe(ctx context.Context) error
-	// send delivers a change. The calls of a lane come one at a time.
+	// send delivers a change. Calls for the same lane are never concurrent.
 	send(ctx context.Context, lane int, c *metapb.ChangeRow) error
-	// page returns the next range of keys. quick leaves out those that the listings show as equal.
+	// page lists the next range of keys after the key after, on both sides. If quick is true, it omits
+	// the keys that are equal according to the listings.
 	page(ctx context.Context, after string, quick bool) (keyPage, error)
-	// repair sends what the remote lacks of a key, in the key's lane.
+	// repair brings one key up to date at the remote for the walk w. It runs in the key's lane.
 	repair(ctx context.Context, lane int, key string, w *metapb.ReplicationWalk) error
-	// compare says how a key differs.
+	// compare returns how a key differs between the bucket and the remote. If deep is true, it also
+	// compares the data.
 	compare(ctx context.Context, key string, deep bool) (difference, error)
 }
 
-// keyPage is a range of the keys of both sides.
+// keyPage is one range of the merged listings of the bucket and the remote.
 type keyPage struct {
-	keys     []string // those that may differ
+	keys     []string // the keys that may differ
 	examined int
-	last     string // the end of the range
-	done     bool   // no keys follow
+	last     string // the last key of the range
+	done     bool   // true if no keys follow
 
-	otherKeys []string // for each version that a standby has encrypted with another KMS key, the primary's
+	// otherKeys has one element for each version whose copy is encrypted with a different KMS key than
+	// the original. The element is the name of the original's key.
+	otherKeys []string
 }
 
-// difference is how a key differs at a remote. The zero value: it does not.
+// difference describes how a key differs at a remote. The zero value means that it is equal.
 type difference struct{ kind, detail string }
 
-// differenceKept is the kind of difference that the rules intend: the remote keeps what is deleted
-// here.
+// differenceKept is the kind of difference that the rules intend: the remote keeps an object that
+// was deleted locally.
 const differenceKept = "kept"
 
 func (l *link) destination() destination {
@@ -112,9 +120,11 @@ func (s *Service) linkWith(c *config, r *remote, secret string) (*link, error) {
 	}, nil
 }
 
-// sourceID identifies a bucket among those of all stores. It survives the restore of a backup.
+// sourceID returns an id that distinguishes a bucket from the buckets of all stores. The id stays
+// the same when a backup is restored.
 func sourceID(b *metapb.BucketRow) string {
-	// Remotes store the result in their marks, so it must not change for a bucket without a nonce.
+	// Replicas store the id in their marks, so it must not change for existing buckets, which may have
+	// no nonce.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x%x %d %s", b.Id, b.Nonce, b.CreatedMs, b.Name))
 	return hex.EncodeToString(sum[:6])
 }
@@ -127,7 +137,8 @@ func hostOf(endpoint string) string {
 	return u.Hostname()
 }
 
-// hasSafeTransport reports whether nobody can read along on the way to the remote.
+// hasSafeTransport reports whether the connection to the remote is protected from eavesdropping,
+// because it uses TLS or a loopback address.
 func (r *remote) hasSafeTransport() bool {
 	host := hostOf(r.Endpoint)
 	address, err := netip.ParseAddr(host)
@@ -138,7 +149,8 @@ func (l *link) ask(action iam.Action, key string) objects.Ask {
 	return objects.Ask{Who: iam.ReplicationService, Action: action, Bucket: object.Bucket(l.bucket.Name), Key: object.Key(key)}
 }
 
-// stat reads a version of a key, or its current object; nil: that is gone or a delete marker.
+// stat reads a local version of a key, or its current object if version is empty. It returns nil if
+// the version does not exist or is a delete marker, or if the bucket was deleted.
 func (l *link) stat(ctx context.Context, key, version string) (*objects.Object, error) {
 	obj, err := l.objects.Stat(object.WithCaller(ctx, nil), l.ask(iam.GetObject, key), objects.GetRequest{
 		Version: version, WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
@@ -154,10 +166,11 @@ func (l *link) stat(ctx context.Context, key, version string) (*objects.Object, 
 	return obj, nil
 }
 
-// errGone says that a version was removed while it was being sent.
+// errGone means that a local version was removed while it was being read for a transfer or a
+// comparison.
 var errGone = errors.New("the version was removed")
 
-// open reads a range of an object.
+// open opens a byte range of a local object. It returns errGone if the version was removed.
 func (l *link) open(ctx context.Context, key string, obj *objects.Object, off, n uint64) (*payload.Reader, error) {
 	r, err := obj.OpenRange(object.WithCaller(ctx, nil), l.ask(iam.GetObject, key), off, n)
 	if errs.Is(err, errs.SourceChanged) {
@@ -169,7 +182,8 @@ func (l *link) open(ctx context.Context, key string, obj *objects.Object, off, n
 	return r, nil
 }
 
-// omitReason returns why an object that a rule covers is left out; "": it is not.
+// omitReason returns the reason why an object that a rule covers cannot be sent, or "" if it can be
+// sent.
 func (l *link) omitReason(row *metapb.ObjectRow, rule *documents.ReplicationRule) string {
 	switch seal := row.GetSeal(); {
 	case seal.GetKind() == object.SealedByCustomer:
@@ -188,18 +202,23 @@ func (l *link) ownsKey(arn string) bool {
 	return owner != nil && strings.Contains(arn, ":"+owner.AccountID+":")
 }
 
-// outageError is a failure that is never the fault of a key.
+// outageError wraps a failure that is not specific to a key, such as unavailable metadata. A change
+// that fails with it is retried in its lane and never parked.
 type outageError struct{ error }
 
 func (e outageError) Unwrap() error { return e.error }
 
-// Times that a request may take. One with a large body ends when its connection stalls.
+// Timeouts of requests to a remote. A request with a large body has no deadline, and ends only if
+// its connection stalls.
 const (
-	requestTimeout  = time.Minute
-	completeTimeout = 30 * time.Minute // some servers copy all parts
+	requestTimeout = time.Minute
+	// completeTimeout is long because some servers copy all parts when they complete a multipart
+	// upload.
+	completeTimeout = 30 * time.Minute
 )
 
-// withDeadline sends a request once, within the time that it may take.
+// withDeadline is an s3client.Bucket.Around that sends a request once, with the timeout for its
+// kind.
 func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
 	if _, limited := ctx.Deadline(); limited || q.Size > smallMax {
 		return send(ctx)
@@ -213,10 +232,11 @@ func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Co
 	return send(ctx)
 }
 
-// errorMax bounds the text of an error that is stored, in bytes.
+// errorMax limits the length of a stored error text, in bytes.
 const errorMax = 512
 
-// errorText returns an error as one line for users. It may have text that a remote has chosen.
+// errorText returns an error as one line of limited length for users. It replaces control
+// characters, because a remote may have chosen parts of the text.
 func errorText(err error) string {
 	text := strings.TrimPrefix(errs.Plain(err), "replication: ")
 	if transport := (*url.Error)(nil); errors.As(err, &transport) {

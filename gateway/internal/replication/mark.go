@@ -11,32 +11,38 @@ import (
 	"minikv/proto/metapb"
 )
 
-// markName is the user metadata in which a replica says where it comes from. Other servers choose
-// their own version ids and times, so nothing else tells which version an object is a copy of.
+// markName is the name of the user metadata in which a replica records its source bucket and
+// version. Other servers assign their own version ids and times, so only this mark shows which
+// version an object is a copy of.
 const (
 	markName   = "minikv-replica"
 	markHeader = "x-amz-meta-" + markName
 )
 
-// positionName is the user metadata beside a mark with the position of the source when it sent the
-// replica, as "TIMELINE INDEX TIME" in hexadecimal. It is no field of the mark, because older
-// releases accept only marks with four fields.
+// positionName is the name of the user metadata that records the source's log position and time
+// when it sent a replica, as "TIMELINE INDEX TIME" in hexadecimal. The position is not a field of
+// the mark, because older releases accept only marks with four fields.
 const (
 	positionName   = "minikv-replica-position"
 	positionHeader = "x-amz-meta-" + positionName
 )
 
-// SourceHeader names the sending bucket in the requests that write replicas. See CheckSource.
+// SourceHeader is the HTTP header that identifies the sending bucket in the requests that write
+// replicas. See CheckSource.
 const SourceHeader = "Minikv-Replication-Source"
 
-// mark is "SOURCE VERSION CHANGED PLACE", all in hexadecimal. PLACE is a digest of the replica's
-// bucket and key, because a client's copy of the object carries the mark along.
+// mark is the parsed form of the user metadata markName, which identifies the source of a replica.
+// Its text is "SOURCE VERSION CHANGED PLACE", all in hexadecimal. PLACE is a digest of the
+// replica's bucket and key, which invalidates the mark when a client copies the object, with its
+// metadata, elsewhere.
 type mark struct {
-	source  string // see sourceID; "": the object has no valid mark
+	source  string // the source's sourceID; empty if the object has no valid mark
 	version string // the bytes of the version id
-	changed string // the stamp of its last change when it was sent
-	// lostMs is when the replica was sent, if the source has since been rolled back to a time before
-	// that. version and changed are then empty, because it uses the same stamps for other writes.
+	// changed is the stamp (log position) of the version's last change before it was sent.
+	changed string
+	// lostMs is the time at which the replica was sent, if the source has since been rolled back to an
+	// earlier state, and 0 otherwise. If it is set, version and changed are empty, because the source
+	// reuses the same stamps for other writes.
 	lostMs int64
 }
 
@@ -44,7 +50,7 @@ func formatPosition(p *metapb.LogPosition) string {
 	return fmt.Sprintf("%x %x %x", p.Timeline, p.Index, time.Now().UnixMilli())
 }
 
-// parsePosition returns nil for a text that is no position.
+// parsePosition parses the result of formatPosition. It returns nil if text is not valid.
 func parsePosition(text string) (_ *metapb.LogPosition, sentMs int64) {
 	p := new(metapb.LogPosition)
 	if _, err := fmt.Sscanf(text, "%x %x %x", &p.Timeline, &p.Index, &sentMs); err != nil || sentMs <= 0 {
@@ -75,7 +81,7 @@ func parseMark(text, bucket, key string) mark {
 	return mark{source: fields[0], version: string(version), changed: string(changed)}
 }
 
-// markText returns the mark of a local object, valid or not.
+// markText returns the unparsed mark in a local object's user metadata, or "" if there is none.
 func markText(row *metapb.ObjectRow) string {
 	for _, p := range row.GetAttributes().GetUserMetadata() {
 		if p.Name == markName {
@@ -85,14 +91,14 @@ func markText(row *metapb.ObjectRow) string {
 	return ""
 }
 
-// isReplica reports whether replication has written a local object.
+// isReplica reports whether a local object was written by another bucket's replication rule.
 func isReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow) bool {
 	text := markText(row)
 	return text != "" && parseMark(text, b.Name, key).source != ""
 }
 
-// marksFit reports whether the user metadata of an object has room for a mark and a position, which
-// may be empty. Servers differ in whether they count the prefix of the names.
+// marksFit reports whether an object's user metadata has room for a mark and a position, which may
+// be empty. It counts the x-amz-meta- prefix of each name, because some servers do.
 func marksFit(row *metapb.ObjectRow, mark, position string) bool {
 	size := len(markHeader) + len(mark)
 	if position != "" {
@@ -106,8 +112,9 @@ func marksFit(row *metapb.ObjectRow, mark, position string) bool {
 	return size <= object.UserMetadataMax
 }
 
-// CheckSource refuses the request of another bucket's replication, if this bucket is replicated
-// itself. Changes then cannot go round in a circle, and no two sites overwrite each other's writes.
+// CheckSource returns an error if b must not accept replicas from the bucket that source
+// identifies, because b is that bucket or has replication rules of its own. This prevents
+// replication cycles, and keeps two sites from overwriting each other's writes.
 func CheckSource(b *metapb.BucketRow, source string) error {
 	switch {
 	case source == sourceID(b):

@@ -10,13 +10,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Remotes hold marks that older releases have written for buckets without a nonce.
+// Remotes store marks that older releases have written for buckets without a nonce, and those marks
+// must stay valid.
 func TestSourceIDOfABucketWithoutANonceDoesNotChange(t *testing.T) {
 	b := &metapb.BucketRow{Id: []byte{0, 0, 0, 0, 0, 7, 0, 0}, CreatedMs: 1_700_000_000_000, Name: "photos"}
 	require.Equal(t, "ab6ba1029d6c", sourceID(b))
 }
 
-// A mark is valid only for the bucket and key that it was written for.
+// FuzzMark checks that a mark is valid only for the bucket and key that it was written for.
 func FuzzMark(f *testing.F) {
 	row := &metapb.ObjectRow{Version: bytes.Repeat([]byte{1}, object.VersionLen), Since: bytes.Repeat([]byte{2}, object.VersionLen)}
 	text := formatMark("source", row, "bucket", "key")

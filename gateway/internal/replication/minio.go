@@ -10,9 +10,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// This file has the state of a replication in the form that MinIO's clients decode.
+// This file converts the state of replications into the JSON that MinIO's clients expect.
 
-// MinIOError returns the error of an operation as MinIO's clients expect it.
+// MinIOError converts the error of an operation into the S3 error that MinIO's clients expect.
 func MinIOError(err error) error {
 	switch errs.KindOf(err) {
 	case errs.NoSuchKey:
@@ -27,12 +27,12 @@ type minioCount struct {
 	Count uint64 `json:"count"`
 }
 
-// minioMetrics is what was sent to one remote, or to all of them.
+// minioMetrics holds the replication counters of one remote, or the totals of all remotes.
 type minioMetrics struct {
-	Stats  map[string]*minioMetrics `json:"Stats,omitempty"` // by ARN
+	Stats  map[string]*minioMetrics `json:"Stats,omitempty"` // keyed by the remote's ARN
 	Count  uint64                   `json:"replicationCount"`
 	Bytes  uint64                   `json:"completedReplicationSize"`
-	Limit  int64                    `json:"limitInBits,omitempty"` // in bytes per second, despite its name
+	Limit  int64                    `json:"limitInBits,omitempty"` // in bytes per second, despite the JSON name
 	Failed struct {
 		Totals minioCount `json:"totals"`
 	} `json:"failed"`
@@ -47,7 +47,8 @@ func (m *minioMetrics) add(r *ops.Replication) {
 	m.Queued.Now.Count += r.Pending
 }
 
-// MinIOMetrics returns the answer to `mc replicate status`, in the second or the first version.
+// MinIOMetrics returns the response for `mc replicate status`. If second is true, it uses version 2
+// of MinIO's format.
 func MinIOMetrics(all []ops.Replication, second bool) any {
 	total := &minioMetrics{Stats: map[string]*minioMetrics{}}
 	for i, r := range all {
@@ -61,7 +62,7 @@ func MinIOMetrics(all []ops.Replication, second bool) any {
 	return map[string]any{"currStats": total}
 }
 
-// MinIOResyncs returns the answer to `mc replicate resync`.
+// MinIOResyncs returns the response for `mc replicate resync`.
 func MinIOResyncs(all []ops.Replication) any {
 	type target struct {
 		ARN    string    `json:"arn"`

@@ -17,14 +17,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// mirror is a copy on any S3 server. Its versions have ids and times of their own.
+// mirror is the destination that keeps a copy of the bucket on any S3 server. The remote assigns
+// its own version ids and times.
 //
-// Each write is conditional on what the mirror has seen there, so one that is repeated or late does
-// not replace a newer object. A new key takes one request, since the mirror first assumes that the
-// remote lacks it.
+// Each write is conditional on the object that the mirror last saw at the remote, so a repeated or
+// late write does not replace a newer object. A small object with a new key needs only one request,
+// because the mirror first assumes that the remote lacks the key.
 type mirror struct {
 	*link
-	overwrote [feed.Lanes]atomic.Bool // the last object of the lane replaced one, so look first
+	// overwrote records for each lane whether its last upload found an object at the remote, or failed
+	// without a response. The lane's next upload then begins with a HEAD request.
+	overwrote [feed.Lanes]atomic.Bool
 }
 
 func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err error) {
@@ -36,7 +39,8 @@ func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err e
 		metapb.ChangeKind_CHANGE_COMPLETE, metapb.ChangeKind_CHANGE_RENAME:
 		err = m.sendObject(ctx, lane, c)
 	case metapb.ChangeKind_CHANGE_DELETE, metapb.ChangeKind_CHANGE_DELETE_MARKER, metapb.ChangeKind_CHANGE_RENAME_SOURCE:
-		if c.Kind == metapb.ChangeKind_CHANGE_DELETE_MARKER && !c.Latest { // a restore has put it back below other versions
+		// A delete marker that is not the latest version was put back by a restore, and deletes nothing.
+		if c.Kind == metapb.ChangeKind_CHANGE_DELETE_MARKER && !c.Latest {
 			return feed.Ignored
 		}
 		err = m.sendDelete(ctx, c, (*documents.ReplicationRule).Deletes)
@@ -58,7 +62,8 @@ func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err e
 	return err
 }
 
-// statWithRule reads a version and finds its rule. feed.Ignored: it is gone, or no rule covers it.
+// statWithRule reads a local version and finds the rule that covers it. It returns feed.Ignored if
+// the version is gone or no rule covers it.
 func (m *mirror) statWithRule(ctx context.Context, key, version string) (*objects.Object, *documents.ReplicationRule, error) {
 	obj, err := m.stat(ctx, key, version)
 	if err != nil {
@@ -72,8 +77,9 @@ func (m *mirror) statWithRule(ctx context.Context, key, version string) (*object
 	return nil, nil, feed.Ignored
 }
 
-// sendObject sends a new version. If a null version was overwritten meanwhile, it sends the new
-// one, so that a key that is written all the time arrives too.
+// sendObject sends a new version. If the change is about a null version that has since been
+// overwritten, sendObject sends the newer object, so that a key that is overwritten constantly
+// still reaches the remote.
 func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) error {
 	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
 	if err != nil {
@@ -97,36 +103,41 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 	return m.write(ctx, c.Key, obj, rule, there)
 }
 
-// isOwnReplica reports whether an object of the remote is a replica of this bucket.
+// isOwnReplica reports whether an object at the remote is a replica of this bucket.
 func (m *mirror) isOwnReplica(there *remoteObject) bool {
 	return there != nil && there.mark.source == m.source
 }
 
-// predatesLostReplica reports whether a change is from before a rollback of this store, and the
-// remote has a replica from the time that was lost. That may be the only copy of a later write, so
-// only new changes replace it. A change after the beginning of the turn is new, whatever the clock
-// says.
+// predatesLostReplica reports whether the remote has a replica from a period that this store has
+// lost in a rollback, and the change was made before that replica was sent. Such a replica may be
+// the only copy of a later write, so only new changes may replace it. A change that was made after
+// the worker's turn began counts as new regardless of its time.
 func (m *mirror) predatesLostReplica(c *metapb.ChangeRow, there *remoteObject) bool {
 	return there != nil && c.TimeMs <= there.mark.lostMs && m.mayBeRepeat(c)
 }
 
-// isEcho reports whether another program has copied a replica back. Sending it again would start a
-// loop.
+// isEcho reports whether obj is the remote's replica, which another tool has copied back into this
+// bucket. Sending it again would start a loop.
 func (m *mirror) isEcho(obj *objects.Object, there *remoteObject) bool {
 	return m.isOwnReplica(there) && markText(obj.Row) == there.Header.Get(markHeader) && there.ETag == objects.RowETag(obj.Row).String() &&
 		metadataDifference(obj, there) == ""
 }
 
-// write uploads a version in place of what the remote has; nil: it has nothing.
+// write uploads a version on the condition that the key is unchanged at the remote. The argument
+// there is the object that was last seen at the remote, or nil if the key had none.
 func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *remoteObject) error {
-	if there != nil && there.Size == 0 && obj.Size == 0 && strings.HasSuffix(key, "/") { // SeaweedFS shows a folder that no ETag matches
+	// SeaweedFS reports a directory as an empty object whose ETag satisfies no condition, so this
+	// write is unconditional.
+	if there != nil && there.Size == 0 && obj.Size == 0 && strings.HasSuffix(key, "/") {
 		return m.put(ctx, key, obj, rule, s3client.Condition{})
 	}
 	if there != nil {
 		return m.put(ctx, key, obj, rule, s3client.Condition{ETag: there.ETag})
 	}
 	err := m.put(ctx, key, obj, rule, ifAbsent)
-	if s3client.Status(err) == http.StatusPreconditionFailed { // VersityGW takes a delete marker for an object
+	// VersityGW fails If-None-Match on a delete marker. If HEAD finds no object, the write is repeated
+	// without the condition.
+	if s3client.Status(err) == http.StatusPreconditionFailed {
 		if there, failed := m.head(ctx, key, ""); failed == nil && there == nil {
 			return m.put(ctx, key, obj, rule, s3client.Condition{})
 		}
@@ -136,7 +147,7 @@ func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rul
 
 var ifAbsent = s3client.Condition{Absent: true}
 
-// put uploads a version with its mark, or counts it as left out.
+// put uploads a version with its mark, or counts it as omitted if it cannot be sent.
 func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, condition s3client.Condition) error {
 	if reason := m.omitReason(obj.Row, rule); reason != "" {
 		m.state.omit(key, reason)
@@ -158,7 +169,8 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 	if err != nil || len(obj.Row.Tags) == 0 || m.keepsTags.Load() {
 		return err
 	}
-	// Garage ignores the tags of an upload. Credentials that may not read them leave that unknown.
+	// Garage ignores the tags of an upload, so the tags are read back. If the credentials may not read
+	// tags, the check is abandoned.
 	same, err := m.sameTags(ctx, obj, s3client.Entry{Key: key, ETag: done.ETag})
 	if err == nil && !same {
 		m.state.omit(key, reasonTagsNotStored)
@@ -169,7 +181,8 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 
 func (l *link) sourceHeader() http.Header { return http.Header{SourceHeader: {l.source}} }
 
-// sendRestoredOrRevealed handles an older version that has become current again.
+// sendRestoredOrRevealed handles a change that has made an older version current again, by a
+// restore or by the removal of the newest version.
 func (m *mirror) sendRestoredOrRevealed(ctx context.Context, c *metapb.ChangeRow) error {
 	if !c.Latest {
 		return feed.Ignored
@@ -188,12 +201,14 @@ func (m *mirror) sendRestoredOrRevealed(ctx context.Context, c *metapb.ChangeRow
 	case m.predatesLostReplica(c, there), m.isOwnReplica(there) && (there.mark.version == string(obj.Row.Version) || there.mark.changed > string(c.Stamp) && there.mark.version > string(obj.Row.Version)):
 		return nil
 	case there != nil && c.Kind == metapb.ChangeKind_CHANGE_REVEAL && !deletesVersions(rule):
-		return feed.Ignored // the remote keeps the version that was removed
+		// The rule does not replicate version deletions, so the remote keeps the removed version as its
+		// current object.
+		return feed.Ignored
 	}
 	return m.write(ctx, c.Key, obj, rule, there)
 }
 
-// sendProperties gives the replicas of a version its tags and lock as they are now.
+// sendProperties copies the current tags and object lock of a version to its replicas.
 func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error {
 	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
 	if err != nil {
@@ -210,7 +225,8 @@ func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error 
 		case m.isOwnReplica(there) && there.mark.version == string(obj.Row.Version):
 			return m.setProperties(ctx, c.Key, obj, there)
 		case m.predatesLostReplica(c, there), m.isOwnReplica(there) && there.mark.version > string(obj.Row.Version):
-		case inScope(m.worker(), rule, obj.Row): // new tags may have brought it under a rule
+		// The remote lacks this version. Its new tags may have made a rule apply to it, so it is sent.
+		case inScope(m.worker(), rule, obj.Row):
 			return m.reconcile(ctx, c.Key, obj, rule, there, nil)
 		}
 	}
@@ -253,9 +269,10 @@ func (m *mirror) repair(ctx context.Context, _ int, key string, w *metapb.Replic
 	return err
 }
 
-// noteForeignDelete counts a key as left out if it was deleted at the other site of a pair, and the
-// remote still has this bucket's replica. A lifecycle rule may have deleted it, whose deletions are
-// not replicated, so only an operator may have it deleted at the remote.
+// noteForeignDelete counts a key as omitted if it was deleted at the other site of a pair, and the
+// remote still has this bucket's replica of it. The replica is not deleted without an operator's
+// request, because the deletion may have come from a lifecycle rule, and such deletions are not
+// replicated.
 func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
 	if m.bucket.Term == 0 && m.bucket.Pair == nil {
 		return nil
@@ -267,7 +284,9 @@ func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
 	newest := a.GetListVersions().GetEntries()
 	asks := (*documents.ReplicationRule).Deletes
 	switch gone := len(newest) == 0 || newest[0].Key != key; {
-	case gone && !m.bucket.Expires: // nothing shows at which site its versions were removed
+	// The key has no versions left, so it is unknown at which site they were removed. Without
+	// expiration rules, a client must have deleted them.
+	case gone && !m.bucket.Expires:
 		asks = deletesVersions
 	case gone, !newest[0].Row.DeleteMarker, !isFromPeer(newest[0].Row):
 		return nil
@@ -283,14 +302,15 @@ func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
 	return err
 }
 
-// isFromPeer reports whether a version came from the other site of a pair, so that its id has
-// nothing to do with the stamp at which it was stored here.
+// isFromPeer reports whether a version came from the other site of a pair. The id of such a version
+// is unrelated to the stamp at which it was stored here.
 func isFromPeer(row *metapb.ObjectRow) bool {
 	return !bytes.Equal(object.WithTerm(row.Version, 0), object.StoredAt(row))
 }
 
-// reconcile makes the remote's object equal to one that no client has just written. Unless the walk
-// overwrites, it replaces only older replicas of this bucket. w may be nil.
+// reconcile makes the remote's object equal to an existing local object, as opposed to one that a
+// client has just written. Unless the walk w has Overwrite set, it replaces only older replicas of
+// this bucket. w may be nil.
 func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *remoteObject, w *metapb.ReplicationWalk) error {
 	if there == nil || m.omitReason(obj.Row, rule) != "" {
 		return m.write(ctx, key, obj, rule, there)
@@ -313,7 +333,8 @@ func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object,
 		m.state.omit(key, "the remote has a different object that is not an older replica; minikv replicate resync overwrites it")
 		return nil
 	case !replace && !m.isOwnReplica(there) && len(obj.Row.Tags) == 0 && obj.Row.Lock == nil && len(obj.Row.Since) == 0:
-		return nil // the tags that others have given their copy stay
+		// The remote has an equal object that another client wrote, and that object keeps its own tags.
+		return nil
 	}
 	return m.setProperties(ctx, key, obj, there)
 }

@@ -88,8 +88,9 @@ func (m *mirror) lacksEncryption(obj *objects.Object, there *remoteObject) bool 
 	return obj.Row.Seal != nil && !m.remote.AllowUnencrypted && there.Header.Get(headerEncryption) == ""
 }
 
-// sameContent compares by ETag or checksum, and else reads both objects. Different ETags prove
-// nothing: they depend on the parts and on the encryption.
+// sameContent reports whether a local object and a remote object have the same data. It compares
+// ETags and checksums, and reads both objects if those are inconclusive. Different ETags prove
+// nothing, because they depend on the part sizes and the encryption.
 func (m *mirror) sameContent(ctx context.Context, key string, obj *objects.Object, there *remoteObject) (bool, error) {
 	if int64(obj.Size) != there.Size {
 		return false, nil
@@ -105,7 +106,8 @@ func (m *mirror) sameContent(ctx context.Context, key string, obj *objects.Objec
 	return m.sameBytes(ctx, key, obj, there.Version)
 }
 
-// sameBytes reads an object here, and a version of its key at the remote.
+// sameBytes reports whether a local object and a version of its key at the remote have the same
+// data. It reads both completely.
 func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, version string) (bool, error) {
 	leave, err := l.limits.acquireStream(ctx)
 	if err != nil {
@@ -126,18 +128,19 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 	defer resp.Body.Close()
 	theirs := sha256.New()
 	_, err = io.Copy(theirs, &pacedBody{ctx: ctx, limits: l.limits, source: io.LimitReader(resp.Body, int64(obj.Size)+1)})
-	if errors.Is(err, io.ErrUnexpectedEOF) { // how a server ends a response whose data turns out to be damaged
+	// A server ends a response prematurely when it finds that the data is damaged.
+	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = damagedReplicaError{err}
 	}
 	return bytes.Equal(ours, theirs.Sum(nil)), err
 }
 
-// damagedReplicaError is the error of a remote that has an object, but does not return its data.
+// damagedReplicaError wraps the error of a remote that has an object but fails to return its data.
 type damagedReplicaError struct{ error }
 
 func (e damagedReplicaError) Unwrap() error { return e.error }
 
-// digestOf reads an object here, and returns its SHA-256.
+// digestOf reads a local object and returns its SHA-256.
 func (l *link) digestOf(ctx context.Context, key string, obj *objects.Object) ([]byte, error) {
 	r, err := l.open(ctx, key, obj, 0, obj.Size)
 	if err != nil {
@@ -151,8 +154,9 @@ func (l *link) digestOf(ctx context.Context, key string, obj *objects.Object) ([
 	return h.Sum(nil), nil
 }
 
-// metadataDifference returns the name of a header that differs. The storage class is the remote's
-// own matter.
+// metadataDifference returns the name of a header that differs between a local object and a remote
+// object, or "" if none does. It ignores the marks and the storage class, which the remote may
+// choose itself.
 func metadataDifference(obj *objects.Object, there *remoteObject) string {
 	h := there.Header.Clone()
 	h.Del(headerClass)
@@ -178,7 +182,7 @@ func headersOf(m s3.Metadata) http.Header {
 	return h
 }
 
-// tagsOf reads the tags of an object of the remote.
+// tagsOf reads the tags of an object at the remote.
 func (m *mirror) tagsOf(ctx context.Context, there s3client.Entry) (pairs []*metapb.Pair, err error) {
 	tags, err := m.remoteBucket.Properties(there, nil).Tags(ctx)
 	for _, t := range tags {
@@ -195,14 +199,14 @@ func (m *mirror) sameTags(ctx context.Context, obj *objects.Object, there s3clie
 	return maps.Equal(object.Names(theirs), object.Names(obj.Row.Tags)), err
 }
 
-// lacksRetention reports whether a replica is retained less than its source. It may be retained
-// more: shortening that would take a bypass.
+// lacksRetention reports whether a replica's retention is weaker or shorter than that of its
+// source. A stronger retention is accepted, because reducing it would require a bypass.
 func lacksRetention(lock *metapb.Lock, there *remoteObject) bool {
 	if !retentionActive(lock) {
 		return false
 	}
 	mode, until := retentionOf(there)
-	return mode < lock.Mode || until/1000 < lock.UntilMs/1000 // some servers keep only seconds
+	return mode < lock.Mode || until/1000 < lock.UntilMs/1000 // some servers store only whole seconds
 }
 
 func retentionOf(there *remoteObject) (mode uint32, untilMs int64) {
@@ -215,15 +219,16 @@ func retentionOf(there *remoteObject) (mode uint32, untilMs int64) {
 	return 0, 0
 }
 
-// holdDiffers ignores a hold that was only ever set at the remote.
+// holdDiffers reports whether a replica's legal hold differs from that of its source. It ignores
+// the remote's hold if the source has never had one set.
 func holdDiffers(lock *metapb.Lock, there *remoteObject) bool {
 	return lock.GetHold() != 0 && (lock.Hold == object.HoldOn) != (there.Header.Get(headerLockHold) == s3.LockHoldName(object.HoldOn))
 }
 
 const reasonTagsNotStored = "the remote does not store its tags"
 
-// setProperties gives a replica the tags and the lock of its source. S3 confirms these changes with
-// nothing but a status, so it reads them back.
+// setProperties copies the tags and the object lock of obj to its replica. It reads them back
+// afterward, because S3 confirms these changes only with a status code.
 func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Object, there *remoteObject) error {
 	properties, lock := m.remoteBucket.Properties(there.Entry, m.sourceHeader()), obj.Row.Lock
 	same, err := m.sameTags(ctx, obj, there.Entry)
@@ -235,7 +240,9 @@ func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Obj
 		if err = properties.SetTags(ctx, tags); err == nil {
 			same, err = m.sameTags(ctx, obj, there.Entry)
 		}
-		if err == nil && !same || s3client.Status(err) == http.StatusNotImplemented { // later changes of the key need not wait for that
+		// If the remote does not store tags, the object counts as omitted, so that the key's later
+		// changes are not blocked.
+		if err == nil && !same || s3client.Status(err) == http.StatusNotImplemented {
 			m.state.omit(key, reasonTagsNotStored)
 			err = nil
 		}

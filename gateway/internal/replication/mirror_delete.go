@@ -13,22 +13,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// deletionPredicate reports whether a rule asks for a kind of deletion at the remote.
+// deletionPredicate reports whether a rule replicates a certain kind of deletion.
 type deletionPredicate func(*documents.ReplicationRule) bool
 
 func deletesVersions(rule *documents.ReplicationRule) bool {
 	return rule.DeleteVersions == documents.Enabled
 }
 
-// allRequest reports whether the rules of one key ask for a deletion whatever tags its object has.
+// allRequest reports whether the candidate rules of one key replicate a kind of deletion regardless
+// of the object's tags.
 func (rules ruleSet) allRequest(asks deletionPredicate) bool {
 	return len(rules) > 0 && len(rules[len(rules)-1].Tags) == 0 &&
 		!slices.ContainsFunc(rules, func(rule *documents.ReplicationRule) bool { return !asks(rule) })
 }
 
-// mayDelete reports whether the rule that applies to an object of the remote asks for its deletion.
-// The source object is gone, so the tags of its replica choose the rule. If they are unknown, all
-// rules that could apply must agree.
+// mayDelete reports whether the rule that applies to an object at the remote replicates a kind of
+// deletion. The source object is gone, so the tags of its replica select the rule. If the tags are
+// unknown, all rules that could apply must agree.
 func (m *mirror) mayDelete(ctx context.Context, there *remoteObject, asks deletionPredicate) (bool, error) {
 	rules := m.rules.forKey(there.Key)
 	if all := rules.allRequest(asks); all || !m.isOwnReplica(there) || !slices.ContainsFunc(rules, asks) {
@@ -56,8 +57,8 @@ func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks delet
 	return m.remove(ctx, there, asks)
 }
 
-// confirmAbsent lists a key for which HEAD has given 404. That response has no body, so it may be
-// the error page of a proxy.
+// confirmAbsent uses a listing to confirm that a key for which HEAD returned 404 does not exist.
+// The response to HEAD has no body, so its 404 may have come from a proxy.
 func (m *mirror) confirmAbsent(ctx context.Context, key string) error {
 	entries, err := m.remoteBucket.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
 	if err == nil && len(entries) > 0 && entries[0].Key == key {
@@ -68,8 +69,9 @@ func (m *mirror) confirmAbsent(ctx context.Context, key string) error {
 
 var errListedButNotFound = errors.New("the remote lists an object that HEAD does not find")
 
-// remove deletes an object of the remote if its rule asks for that: a version by its id, and the
-// current object if that is still the one that was seen. It never bypasses a lock.
+// remove deletes an object at the remote if its rule replicates that kind of deletion. It deletes a
+// version by its id, and the current object on the condition that its ETag is unchanged. It never
+// bypasses an object lock.
 func (m *mirror) remove(ctx context.Context, there *remoteObject, asks deletionPredicate) error {
 	if may, err := m.mayDelete(ctx, there, asks); !may {
 		return err
@@ -90,7 +92,8 @@ func (m *mirror) remove(ctx context.Context, there *remoteObject, asks deletionP
 	return err
 }
 
-// sendDeleteVersion removes the replicas of a version, or the counterpart of a delete marker.
+// sendDeleteVersion replicates the removal of a version, by deleting its replicas, or of a delete
+// marker, by deleting a marker at the remote.
 func (m *mirror) sendDeleteVersion(ctx context.Context, c *metapb.ChangeRow) error {
 	if !slices.ContainsFunc(m.rules.forKey(c.Key), deletesVersions) {
 		return feed.Ignored
@@ -113,16 +116,17 @@ func (m *mirror) removeReplicas(ctx context.Context, c *metapb.ChangeRow) error 
 	if err != nil || !c.Latest {
 		return err
 	}
-	// The remote may now show a version that this bucket no longer has.
+	// The removed version was the latest. If the key has no object left here, an older version may
+	// have become current at the remote, and must be deleted too.
 	if obj, err := m.stat(ctx, c.Key, ""); err != nil || obj != nil {
 		return err
 	}
 	return m.sendDelete(ctx, c, deletesVersions)
 }
 
-// trimMarkers removes the oldest delete markers of a key at the remote, until that has no more of
-// them than this bucket. Markers have no metadata, so nothing tells which one is whose counterpart.
-// The newest one stays while it hides a version.
+// trimMarkers removes the oldest delete markers of a key at the remote, until the remote has no
+// more markers than this bucket. Markers have no metadata, so they cannot be matched individually.
+// The newest marker is kept while it hides a version.
 func (m *mirror) trimMarkers(ctx context.Context, key string) error {
 	if !m.rules.forKey(key).allRequest(deletesVersions) {
 		return nil
@@ -145,11 +149,11 @@ func (m *mirror) trimMarkers(ctx context.Context, key string) error {
 	return err
 }
 
-// countLocalMarkers counts the delete markers that this bucket has of a key.
+// countLocalMarkers counts the delete markers of a key in the local bucket.
 func (m *mirror) countLocalMarkers(ctx context.Context, key string) (n int, err error) {
 	for q := (&metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: keyPageSize}); ; {
 		a, err := m.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
-		if errs.Is(err, errs.NoSuchBucket) { // it was emptied and deleted
+		if errs.Is(err, errs.NoSuchBucket) { // the bucket was emptied and deleted
 			return 0, nil
 		}
 		if err != nil {

@@ -16,14 +16,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// remoteObject is an object of the remote. Its Version is "" if it was asked for as the current
-// object.
+// remoteObject is an object at the remote, with its parsed mark. Its Version is empty if it was
+// requested as the current object.
 type remoteObject struct {
 	*s3client.Object
 	mark mark
 }
 
-// head looks at an object of the remote; nil: there is none.
+// head reads the metadata of an object at the remote, and returns nil if there is none. If the
+// object is a replica from a log position that this store has lost in a rollback, head sets
+// mark.lostMs.
 func (m *mirror) head(ctx context.Context, key, version string) (*remoteObject, error) {
 	o, err := m.remoteBucket.Stat(ctx, key, version, 0)
 	if o != nil && version == "" {
@@ -45,9 +47,10 @@ func (m *mirror) head(ctx context.Context, key, version string) (*remoteObject, 
 	return there, nil
 }
 
-// headForChange is head for the key of a change. A mark without a position cannot show a rollback
-// of this store, so it counts as newer than the change only if that is possible without one: the
-// replica is the current object here, or an earlier turn has sent it after the change was made.
+// headForChange is like head for the key of a change. A mark without a position cannot reveal a
+// rollback of this store. If such a mark is newer than the change, it is therefore trusted only if
+// that is possible without a rollback: the replica is a copy of the current local object, or an
+// earlier turn of the worker sent it after the change was made.
 func (m *mirror) headForChange(ctx context.Context, c *metapb.ChangeRow) (*remoteObject, error) {
 	there, err := m.head(ctx, c.Key, "")
 	if err != nil || !m.isOwnReplica(there) || there.Header.Get(positionHeader) != "" || there.mark.changed < string(c.Stamp) {
@@ -67,26 +70,31 @@ func (m *mirror) headForChange(ctx context.Context, c *metapb.ChangeRow) (*remot
 	return there, err
 }
 
-// modifiedSlack covers the whole seconds of Last-Modified.
+// modifiedSlack compensates for Last-Modified being truncated to whole seconds.
 const modifiedSlack = time.Second
 
-// mayBeRepeat reports whether an earlier holder of the worker may have sent a change.
+// mayBeRepeat reports whether a change is older than the current turn, so that an earlier holder of
+// the worker may already have sent it.
 func (m *mirror) mayBeRepeat(c *metapb.ChangeRow) bool { return object.StampIndex(c.Stamp) <= m.turn }
 
-// uncleanPath reports whether a server that stores files may take a key for another one, or for a
-// folder: it has a backslash, a final slash, or a segment that is empty, "." or "..".
+// uncleanPath reports whether a server that stores objects as files may confuse a key with another
+// key or a directory. Such a key has a backslash, a trailing slash, or a segment that is empty, "."
+// or "..".
 func uncleanPath(key string) bool {
 	key = "/" + key + "/"
 	return strings.Contains(key, "//") || strings.Contains(key, "/./") || strings.Contains(key, "/../") || strings.Contains(key, `\`)
 }
 
-// checkKeyStored refuses a key for which the remote has answered, unless it lists that very key
-// with the size. Servers need not list an empty folder marker, which loses no data.
+// checkKeyStored guards against a remote that has responded for a different key than the requested
+// one. For a key that is an unclean path, it returns an error unless the remote lists exactly that
+// key with the given size. It exempts empty folder markers, which servers need not list and which
+// hold no data.
 func (m *mirror) checkKeyStored(ctx context.Context, key string, size int64) error {
 	if !uncleanPath(key) || size == 0 && !uncleanPath(strings.TrimSuffix(key, "/")) {
 		return nil
 	}
-	// With a page of one key, MinIO looks the prefix up as an object and repeats it as the key.
+	// The page size is 2, because with a page size of 1, MinIO looks the prefix up as an object and
+	// echoes it as the key.
 	entries, err := m.remoteBucket.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
 	switch {
 	case err != nil:
@@ -99,7 +107,8 @@ func (m *mirror) checkKeyStored(ctx context.Context, key string, size int64) err
 	return nil
 }
 
-// replicasOf finds the versions of the remote that are replicas of a version.
+// replicasOf returns the versions at the remote whose marks identify them as replicas of a local
+// version.
 func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, size uint64) (found []*remoteObject, err error) {
 	versions, err := m.versionsOf(ctx, key)
 	if s3client.Status(err) == http.StatusNotImplemented {
@@ -123,13 +132,13 @@ func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, siz
 	return found, err
 }
 
-// versionsOf returns the versions and delete markers that the remote has of a key, newest first.
+// versionsOf returns the versions and delete markers of a key at the remote, newest first.
 func (m *mirror) versionsOf(ctx context.Context, key string) (all []s3client.Entry, err error) {
 	for e, err := range m.remoteBucket.Versions(s3client.ListOptions{Prefix: key}).All(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		if e.Key != key { // a key comes before all that begin with it
+		if e.Key != key { // a key sorts before all other keys that have it as a prefix
 			break
 		}
 		all = append(all, e)
@@ -137,13 +146,15 @@ func (m *mirror) versionsOf(ctx context.Context, key string) (all []s3client.Ent
 	return all, nil
 }
 
-// tryList returns the error of listing the objects that the rules may cover.
+// tryList lists one object under the rules' common prefix at the remote, and returns only the
+// error.
 func (l *link) tryList(ctx context.Context, h http.Header) error {
 	_, err := l.remoteBucket.List(s3client.ListOptions{Prefix: l.rules.prefix(), PageSize: 1, Header: h}).Page(ctx)
 	return err
 }
 
-// page reads a page on each side, and covers the keys up to where the shorter one ends.
+// page lists one page of the local bucket and one of the remote, and merges them up to the last key
+// that both pages cover.
 func (m *mirror) page(ctx context.Context, after string, quick bool) (keyPage, error) {
 	here, err := m.objects.List(object.WithCaller(ctx, nil), m.ask(iam.ListBucket, ""), &metapb.ListObjectsQuery{
 		Prefix: m.rules.prefix(), After: after, Limit: pageSize,

@@ -124,7 +124,8 @@ func TestVersionsAndDeleteMarkersAreMirrored(t *testing.T) {
 	})
 }
 
-// I18: the next holder repeats changes. That must neither add versions nor undo later changes.
+// A worker's next holder repeats changes (I18). The repetition must neither add versions nor undo
+// later changes.
 func TestRepeatedChangesLeaveTheRemoteAsItIs(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
@@ -212,7 +213,7 @@ func TestChangesWaitInTheFeedWhileTheRemoteIsDown(t *testing.T) {
 	})
 }
 
-// A response to HEAD has no body, so its 404 may be that of a proxy.
+// A response to HEAD has no body, so a 404 may have come from a proxy.
 func TestDeletionStaysUndeliveredIfOnlyHEADReturns404(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("key", "1")
@@ -232,7 +233,7 @@ func TestAFailingKeyIsParkedAndRetriedInOrder(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		enableVersioning(a, b)
 		a.replicate(b, standbyRules)
-		// Only the first version is refused, so the second one could overtake it.
+		// Only the key's first version is refused, so that its second version could overtake the first.
 		b.fail(refuse(http.StatusForbidden, "AccessDenied", func(r *http.Request) bool { return isPut("bad")(r) && r.ContentLength == 1 }))
 		a.put("bad", "1")
 		a.put("bad", "22")
@@ -395,7 +396,7 @@ func TestVerifyNamesEachKindOfDifference(t *testing.T) {
 	})
 }
 
-// fill creates empty objects with the numbers below n as keys, except for some.
+// fill creates empty objects whose keys are the numbers below n, other than those in except.
 func (s *site) fill(n int, except ...int) {
 	var all []*metapb.BatchOp
 	etag := md5.Sum(nil)
@@ -411,7 +412,8 @@ func (s *site) fill(n int, except ...int) {
 	}
 }
 
-// A page has 1,000 keys. The first one ends earlier at the remote, and the second one here.
+// A page has 1,000 keys. The remote's first page ends at an earlier key than the source's, and the
+// source's second page ends earlier than the remote's.
 func TestListingsAreMergedAcrossPagesThatEndAtDifferentKeys(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.fill(2100, 5, 999)

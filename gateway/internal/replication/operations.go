@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Operations returns the admin operations.
+// Operations returns the handlers of the admin operations for remotes, replication rules and pairs.
 func (s *Service) Operations() []ops.Handler {
 	return []ops.Handler{
 		handle(ops.RemoteAdd, s.AddRemote), handle(ops.RemoteSet, s.SetRemote),
@@ -32,7 +32,8 @@ func handle[Q, A any](op ops.Op[Q, A], f func(context.Context, *Q) (*A, error)) 
 	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) { return f(ctx, q) })
 }
 
-// authorizedConfig reads the configuration of a bucket, if the caller of an operation may use it.
+// authorizedConfig reads the configuration of a bucket. It returns errs.AccessDenied unless the
+// operation's caller may use the bucket.
 func (s *Service) authorizedConfig(ctx context.Context, bucket string) (*config, error) {
 	if bucket == "" {
 		return nil, errs.E("replication", errs.Invalid, "a bucket is required")
@@ -45,7 +46,8 @@ func (s *Service) authorizedConfig(ctx context.Context, bucket string) (*config,
 	return c, err
 }
 
-// updateConfig calls f, which stores documents, again if somebody else has done so meanwhile.
+// updateConfig reads and authorizes a bucket's configuration, and calls f to modify and store it.
+// It starts over if the configuration was changed concurrently.
 func (s *Service) updateConfig(ctx context.Context, bucket string, f func(*config) error) error {
 	return retryIfStale(func() error {
 		c, err := s.authorizedConfig(ctx, bucket)
@@ -56,7 +58,7 @@ func (s *Service) updateConfig(ctx context.Context, bucket string, f func(*confi
 	})
 }
 
-// eachRemote calls f for the remotes that a request names, and that its caller may use.
+// eachRemote calls f for each remote that the request selects and that its caller may use.
 func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f func(*config, *remote) error) (err error) {
 	all := make([]*config, 1)
 	if q.Bucket != "" || q.Remote != "" {
@@ -83,8 +85,8 @@ func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f fun
 	return nil
 }
 
-// eachActive is eachRemote for the remotes of one bucket that have an enabled rule. There must be
-// one.
+// eachActive is like eachRemote, but is limited to the remotes of one bucket that have an enabled
+// rule. It returns errs.NoSuchKey if there is no such remote.
 func (s *Service) eachActive(ctx context.Context, q *ops.ReplicationScope, f func(*config, *remote) error) error {
 	if q.Bucket == "" {
 		return errs.E("replication", errs.Invalid, "a bucket is required")
@@ -103,7 +105,7 @@ func (s *Service) eachActive(ctx context.Context, q *ops.ReplicationScope, f fun
 	return err
 }
 
-// workerOf reads the worker of a remote, and up to so many of its parked changes.
+// workerOf reads the row of a remote's worker, and at most parked of the worker's parked changes.
 func (s *Service) workerOf(ctx context.Context, c *config, r *remote, parked uint32) (*metapb.WorkerRow, []*metapb.ParkedRow, error) {
 	a, err := s.query(ctx, &metapb.ReplicationQuery{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Limit: parked})
 	if err != nil {
@@ -115,7 +117,8 @@ func (s *Service) workerOf(ctx context.Context, c *config, r *remote, parked uin
 	return a.Workers[0], a.Parked, nil
 }
 
-// Resync starts a walk that covers all existing objects and overwrites what differs.
+// Resync starts a walk (a full scan) that covers all existing objects, and overwrites the remote's
+// objects that differ.
 func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*ops.ReplicationAnswer, error) {
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
 		if isPeer(c.bucket, r) && !pairing.Sends(c.bucket.Pair.State) {
@@ -145,7 +148,8 @@ func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*o
 	return s.states(ctx, &q.ReplicationScope, false)
 }
 
-// Resume lets the workers of a restored store go on.
+// Resume resumes the replication workers of a bucket, which are paused after the store was restored
+// from a backup.
 func (s *Service) Resume(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationAnswer, error) {
 	err := s.eachActive(ctx, q, func(c *config, r *remote) error {
 		return s.updateWorker(ctx, &metapb.UpdateWorker{BucketId: c.bucket.Id, Name: object.ReplicatorOf(r.Name), Resume: true})
@@ -161,7 +165,8 @@ func (s *Service) updateWorker(ctx context.Context, op *metapb.UpdateWorker) err
 	return err
 }
 
-// Skip gives up the parked changes that have failed. Those that wait behind them are tried next.
+// Skip abandons the parked changes that have failed. The changes that wait behind them are tried
+// next.
 func (s *Service) Skip(ctx context.Context, q *ops.ReplicateSkipRequest) (*ops.ReplicateSkipped, error) {
 	a := new(ops.ReplicateSkipped)
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {

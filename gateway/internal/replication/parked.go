@@ -15,7 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The pause between two rounds over the parked changes. It is never shorter than the last round.
+// Limits of the pause between two rounds of retrying the parked changes. A pause is never shorter
+// than the preceding round, even if that exceeds retryMax.
 const (
 	retryMin = 250 * time.Millisecond
 	retryMax = 10 * time.Second
@@ -23,11 +24,14 @@ const (
 
 const (
 	retryConcurrency = 8
-	keyPageSize      = 100     // parked changes of one key that are read at a time
-	parkingUnits     = 1 << 30 // of worker.parking; more than are ever taken one by one
+	keyPageSize      = 100 // parked changes of one key that are read at a time
+	// parkingUnits is the capacity of the semaphore worker.parking. It is far above the number of
+	// changes that are parked concurrently.
+	parkingUnits = 1 << 30
 )
 
-// parkedOf returns the first parked changes of a key, oldest first.
+// parkedOf returns the first page of a key's parked changes, oldest first, without the skipped
+// ones.
 func (w *worker) parkedOf(ctx context.Context, key string) ([]*metapb.ParkedRow, error) {
 	if !w.someParked.Load() {
 		return nil, nil
@@ -36,10 +40,13 @@ func (w *worker) parkedOf(ctx context.Context, key string) ([]*metapb.ParkedRow,
 	return slices.DeleteFunc(a.GetParked(), func(p *metapb.ParkedRow) bool { return p.Skipped }), err
 }
 
-// parkChange parks a change that has failed, or that waits behind one; then cause is nil.
+// parkChange parks a change: it stores the change in the metadata to be retried later, so that the
+// feed can advance. cause is the change's error, or nil if the change only waits behind a parked
+// change of the same key.
 func (w *worker) parkChange(ctx context.Context, c *metapb.ChangeRow, cause error) error {
 	c = proto.CloneOf(c)
-	c.Attributes, c.Client = nil, nil // the version is read again
+	// These fields are not needed, because the retry reads the version again.
+	c.Attributes, c.Client = nil, nil
 	return w.park(ctx, &metapb.ParkedRow{Key: c.Key, Number: c.Number, Version: c.Version}, c, cause)
 }
 
@@ -73,7 +80,8 @@ func (w *worker) retryNow() {
 	}
 }
 
-// retryParked goes over the parked changes again and again, until there are none.
+// retryParked retries the parked changes in rounds, and idles while there are none. It runs until
+// ctx or the worker's turn ends.
 func (w *worker) retryParked(ctx context.Context) error {
 	for pause := retryMin; ; {
 		var due <-chan time.Time
@@ -92,12 +100,14 @@ func (w *worker) retryParked(ctx context.Context) error {
 		}
 		began := time.Now()
 		if err := w.retryRound(ctx); errs.Is(err, errs.Conflict) {
-			return err // the turn is over; after other errors the next round tries again
+			// The turn is over. After other errors, the next round tries again.
+			return err
 		}
 		pause = max(pace.Backoff{First: retryMin, Max: retryMax}.Next(pause), time.Since(began))
 	}
 }
 
+// retryRound retries the parked changes of every key once. It does nothing if the remote is down.
 func (w *worker) retryRound(ctx context.Context) error {
 	now := w.current.Load()
 	if now == nil {
@@ -138,7 +148,7 @@ func (w *worker) retryRound(ctx context.Context) error {
 	return err
 }
 
-// retryKey sends the parked changes of a key in order, up to the first that fails.
+// retryKey sends the parked changes of a key in order, and stops at the first one that fails.
 func (w *worker) retryKey(ctx context.Context, lane int, key string) error {
 	for {
 		rows, err := w.parkedOf(ctx, key)
@@ -150,7 +160,9 @@ func (w *worker) retryKey(ctx context.Context, lane int, key string) error {
 			if err := w.sendParked(ctx, lane, p); err == nil || errors.Is(err, feed.Ignored) {
 				op.Delivered, op.Held = true, w.state.snapshot().Held
 			} else if op.Retried, op.Row.Error = true, errorText(err); p.Error != "" && isTransient(err) || op.Row.Error == p.Error {
-				return ctx.Err() // the row says as much
+				// The parked row is not updated, because it already shows this error, or shows an earlier error
+				// and the new one is transient.
+				return ctx.Err()
 			}
 			if err := w.storeParked(ctx, op); err != nil || op.Retried {
 				return err

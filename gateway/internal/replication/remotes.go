@@ -21,13 +21,18 @@ import (
 
 // Limits of remotes.
 const (
-	remotesMax   = 8        // of a bucket: each reads all of its objects
-	caCertMax    = 16 << 10 // so that all remotes fit into one document
-	secretMax    = 1 << 10  // of an access key and of its secret
-	bandwidthMin = 1 << 10  // below it, servers end requests as idle
+	// remotesMax limits the remotes of a bucket, because the worker of each remote reads all of the
+	// bucket's objects.
+	remotesMax = 8
+	caCertMax  = 16 << 10 // in bytes, so that all remotes fit into one document
+	secretMax  = 1 << 10  // in bytes, for an access key and for its secret key
+	// bandwidthMin is the lowest bandwidth limit, in bytes per second. Servers would close slower
+	// requests as idle.
+	bandwidthMin = 1 << 10
 )
 
-// remote is an entry of a bucket's document of remotes.
+// remote is a bucket on another server that the local bucket can replicate to. It is stored as JSON
+// in the bucket's remotes document.
 type remote struct {
 	ops.RemoteSettings
 	Secret []byte `json:"secret"` // encrypted by the key ring
@@ -41,18 +46,19 @@ func (r *remote) describe(c *config) *ops.Remote {
 	return &ops.Remote{Bucket: c.bucket.Name, ARN: r.arn(), RemoteSettings: r.RemoteSettings}
 }
 
-// secretPurpose binds an encrypted secret to its remote.
+// secretPurpose returns the context string with which the key ring binds an encrypted secret key to
+// its remote and bucket.
 func secretPurpose(b *metapb.BucketRow, r *remote) string {
 	return "remote " + r.Name + " of bucket " + string(b.Id)
 }
 
 var (
 	remoteName   = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,63}$`)
-	remoteBucket = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,254}$`) // other servers allow more than AWS
+	remoteBucket = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,254}$`) // other servers allow more bucket names than AWS
 	regionName   = regexp.MustCompile(`^[a-zA-Z0-9_.-]{0,64}$`)
 )
 
-// checkSettings refuses what cannot be a remote, without calling it.
+// checkSettings validates the settings of a remote without contacting it.
 func checkSettings(r *ops.RemoteSettings, secret string) error {
 	switch {
 	case !remoteName.MatchString(r.Name):
@@ -71,8 +77,8 @@ func checkSettings(r *ops.RemoteSettings, secret string) error {
 	return nil
 }
 
-// newRemote checks a request, finds the region, and puts the remote into c in place of the one with
-// the same address. It stores nothing.
+// newRemote validates a request, detects the remote's region, and adds the remote to c, replacing
+// one with the same URL. It does not store c.
 func (s *Service) newRemote(ctx context.Context, c *config, q *ops.RemoteAddRequest) (*link, error) {
 	r := &remote{RemoteSettings: q.RemoteSettings}
 	u, err := s3client.ParseURL(r.Endpoint)
@@ -97,7 +103,9 @@ func (s *Service) newRemote(ctx context.Context, c *config, q *ops.RemoteAddRequ
 	if err := checkSettings(&r.RemoteSettings, q.SecretKey); err != nil {
 		return nil, err
 	}
-	if at >= 0 && r.AllowUnencrypted && !c.remotes[at].AllowUnencrypted { // it would get the encrypted objects too
+	// Allowing unencrypted transfers gives the remote the encrypted objects too, so the caller must be
+	// allowed to read them.
+	if at >= 0 && r.AllowUnencrypted && !c.remotes[at].AllowUnencrypted {
 		if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(c.remotes[at]).exports()); err != nil {
 			return nil, err
 		}
@@ -114,7 +122,8 @@ func (s *Service) newRemote(ctx context.Context, c *config, q *ops.RemoteAddRequ
 	return s.linkWith(c, r, q.SecretKey)
 }
 
-// lookupTimeout bounds the search for a region, since the client retries for minutes.
+// lookupTimeout limits the detection of a region, which the client would otherwise retry for
+// minutes. It also limits the requests that check the setup of a pair.
 const lookupTimeout = 10 * time.Second
 
 func (s *Service) findRegion(ctx context.Context, r *remote, secret string) (string, error) {
@@ -131,7 +140,8 @@ func (s *Service) findRegion(ctx context.Context, r *remote, secret string) (str
 	return client.RegionOf(ctx, r.RemoteBucket), nil
 }
 
-// storeRemote encrypts the secret of a remote of c, and stores all of them.
+// storeRemote encrypts the secret key of r, which is one of the remotes of c, and stores all
+// remotes of c.
 func (s *Service) storeRemote(ctx context.Context, c *config, r *remote, secret string) (err error) {
 	if r.Secret, err = s.ring.SealStored(object.WithCaller(ctx, nil), secretPurpose(c.bucket, r), []byte(secret)); err != nil {
 		return err
@@ -139,7 +149,7 @@ func (s *Service) storeRemote(ctx context.Context, c *config, r *remote, secret 
 	return s.storeRemotes(ctx, c)
 }
 
-// AddRemote adds a remote once it answers.
+// AddRemote adds a remote to a bucket, after checking that the remote is accessible.
 func (s *Service) AddRemote(ctx context.Context, q *ops.RemoteAddRequest) (a *ops.Remote, err error) {
 	err = s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		l, err := s.newRemote(ctx, c, q)
@@ -155,7 +165,8 @@ func (s *Service) AddRemote(ctx context.Context, q *ops.RemoteAddRequest) (a *op
 	return a, err
 }
 
-// SetRemote changes a remote. It calls the remote only if the way to connect changes.
+// SetRemote changes the settings of a remote. It contacts the remote only if the credentials, the
+// CA certificate or the addressing style are set.
 func (s *Service) SetRemote(ctx context.Context, q *ops.RemoteSetRequest) (a *ops.Remote, err error) {
 	if (q.AccessKey == "") != (q.SecretKey == "") {
 		return nil, invalid("an access key and its secret key must be set together")
@@ -165,7 +176,9 @@ func (s *Service) SetRemote(ctx context.Context, q *ops.RemoteSetRequest) (a *op
 		if err != nil {
 			return err
 		}
-		if q.AllowUnencrypted != nil && *q.AllowUnencrypted && !r.AllowUnencrypted { // it would get the encrypted objects too
+		// Allowing unencrypted transfers gives the remote the encrypted objects too, so the caller must
+		// be allowed to read them.
+		if q.AllowUnencrypted != nil && *q.AllowUnencrypted && !r.AllowUnencrypted {
 			if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports()); err != nil {
 				return err
 			}
@@ -213,7 +226,8 @@ func (s *Service) Remotes(ctx context.Context, q *ops.ReplicationScope) (*ops.Re
 	})
 }
 
-// RemoveRemote removes a remote that no rule names.
+// RemoveRemote removes a remote. It fails if a rule names the remote, or if the remote is the other
+// site of a pair.
 func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*ops.None, error) {
 	return new(ops.None), s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		r, err := c.requireRemote(q.Remote)
@@ -232,7 +246,8 @@ func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*o
 	})
 }
 
-// requireRemote is remote for a name that a user has given.
+// requireRemote is like remote, but returns an errs.NoSuchKey for the user if there is no such
+// remote.
 func (c *config) requireRemote(name string) (*remote, error) {
 	if r := c.remote(name); r != nil {
 		return r, nil
@@ -248,7 +263,8 @@ func (s *Service) secretOf(ctx context.Context, c *config, r *remote) (string, e
 	return string(secret), err
 }
 
-// reencryptSecrets is a keyring.Resealer.
+// reencryptSecrets is a keyring.Resealer. It encrypts the secret keys of all remotes with the
+// newest key of the key ring, and counts in left those that it cannot decrypt.
 func (s *Service) reencryptSecrets(ctx context.Context, newest uint32, left map[uint32]int) error {
 	all, err := s.configs(ctx)
 	for _, c := range all {
@@ -269,7 +285,7 @@ func (s *Service) reencryptSecrets(ctx context.Context, newest uint32, left map[
 		}
 		if changed {
 			if err := s.storeRemotes(ctx, c); err != nil {
-				return err // the key ring tries again
+				return err // the key ring calls reencryptSecrets again later
 			}
 		}
 	}

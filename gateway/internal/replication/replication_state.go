@@ -22,20 +22,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// remoteState is the replication of a bucket to one remote at one moment.
+// remoteState is a snapshot of the replication from a bucket to one remote, for Status and Wait.
 type remoteState struct {
 	*Service
 	config *config
 	remote *remote
 
-	row    *metapb.WorkerRow // at a standby, after confirm: that of the primary's worker
+	// row is the row of the local worker. At a standby, confirm replaces it with the row of the
+	// primary's worker.
+	row    *metapb.WorkerRow
 	parked []*metapb.ParkedRow
 
-	ofPrimary  bool  // row is the primary's
-	completeMs int64 // of a standby
+	ofPrimary  bool  // true if row belongs to the primary's worker
+	completeMs int64 // time up to which a standby has all of the primary's writes
 	notes      []string
 
-	// Of a standby whose primary does not report its worker.
+	// The following fields are used at a standby whose primary does not report its worker. See
+	// lacksVersion.
 	missesVersion bool
 	firstCheckMs  int64
 }
@@ -49,11 +52,12 @@ func (v *remoteState) load(ctx context.Context) (err error) {
 
 func (v *remoteState) isStandby() bool { return v.row.Pair.GetState().GetRole() == pairing.Standby }
 
-// confirmTimeout bounds the look at a remote that is not the other site of a pair.
+// confirmTimeout limits the listings with which confirm checks a remote.
 const confirmTimeout = 2 * time.Second
 
-// confirm asks the remote before a replication is called in-sync. A standby always asks its
-// primary, because only that knows what has not arrived. It skips a remote that is known to fail.
+// confirm contacts the remote before a replication is reported as in-sync. A standby always
+// contacts its primary, because only the primary knows which changes are pending. confirm skips a
+// remote that is already known to fail.
 func (v *remoteState) confirm(ctx context.Context) error {
 	if pairing.Unbound(v.row.Pair.GetState()) || v.row.Error != "" && !strings.HasPrefix(v.row.Error, primaryErrorPrefix) ||
 		!v.isStandby() && v.describe().State != ops.ReplicationInSync {
@@ -65,7 +69,9 @@ func (v *remoteState) confirm(ctx context.Context) error {
 		v.row.Error = errorText(err)
 	case v.row.Pair != nil:
 		return v.confirmPair(ctx, newSite(l, v.config.bucket))
-	default: // a remote that does not answer still has what it has confirmed
+	// Only a missing bucket counts as an error. A remote that does not respond still has the objects
+	// that it has confirmed.
+	default:
 		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 		defer cancel()
 		if s3client.Code(l.tryList(ctx, nil)) == "NoSuchBucket" {
@@ -80,7 +86,8 @@ func (v *remoteState) confirmPair(ctx context.Context, t *site) error {
 	if unfit == nil {
 		unfit = checkRoles(t.Row, t.peerResponse)
 	}
-	if err := v.load(ctx); err != nil { // the exchange may have changed the role, or started a walk
+	// The row is read again, because the exchange may have changed the role or started a walk.
+	if err := v.load(ctx); err != nil {
 		return err
 	}
 	switch primary := primaryWorker(t.Row, t.peerResponse); {
@@ -91,7 +98,8 @@ func (v *remoteState) confirmPair(ctx context.Context, t *site) error {
 		own := v.row
 		v.row, v.parked, v.ofPrimary = proto.CloneOf(primary), nil, true
 		v.row.Node, v.row.Pair, v.row.Restored = own.Node, own.Pair, false
-		if v.row.OldestMs > 0 { // by the clock of this site
+		// The time of the oldest pending change is converted from the primary's clock to this site's.
+		if v.row.OldestMs > 0 {
 			v.row.OldestMs += time.Now().UnixMilli() - t.peerResponse.Report.TimeMs
 		}
 		if v.row.Error != "" {
@@ -107,13 +115,14 @@ func (v *remoteState) confirmPair(ctx context.Context, t *site) error {
 	return nil
 }
 
-// lacksVersion compares listings for a limited time, and reports whether the other site has a
-// version from before the first look that this one lacks.
+// lacksVersion reports whether the other site has a version that this site lacks and that is older
+// than the first call. It compares the listings for at most confirmTimeout.
 func (v *remoteState) lacksVersion(ctx context.Context, t *site) (lacks bool) {
 	v.firstCheckMs = cmp.Or(v.firstCheckMs, time.Now().UnixMilli())
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	_ = t.merge(ctx, sites.Range{}, func(x sites.Version) (bool, error) { // the note says that nothing is certain
+	// Errors are ignored, because the status already has a note that the pending changes are unknown.
+	_ = t.merge(ctx, sites.Range{}, func(x sites.Version) (bool, error) {
 		lacks = x.Here == nil && !listedAsUnsendable(x.There) && x.There.ModifiedMs <= v.firstCheckMs
 		return !lacks, nil
 	})
@@ -185,7 +194,8 @@ func (v *remoteState) pairNotes() (notes []string) {
 	return notes
 }
 
-// Status returns the state of replications.
+// Status returns the state of the replications that q selects. If q names no bucket, it also lists
+// the buckets without a standby.
 func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationAnswer, error) {
 	a, err := s.states(ctx, q, true)
 	if err != nil || q.Bucket != "" {
@@ -200,7 +210,7 @@ func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.Rep
 	return a, err
 }
 
-// statusConcurrency bounds the remotes that are asked at the same time.
+// statusConcurrency limits the remotes that a status request contacts concurrently.
 const statusConcurrency = 64
 
 func (s *Service) states(ctx context.Context, q *ops.ReplicationScope, confirmed bool) (*ops.ReplicationAnswer, error) {
@@ -235,12 +245,14 @@ func (s *Service) states(ctx context.Context, q *ops.ReplicationScope, confirmed
 const (
 	pollEvery     = 100 * time.Millisecond
 	progressEvery = time.Second
-	parkedWait    = retryMax + 2*time.Second // for parked changes to become fewer: each has had another try by then
+	// parkedWait is how long Wait waits for the number of parked changes to fall. Each of them has
+	// been retried by then.
+	parkedWait = retryMax + 2*time.Second
 )
 
-// Wait returns once the changes up to now are sent and no walk runs, or waiting does not help. At a
-// standby, it waits for those of the primary. In its answer, later changes do not count against the
-// state in-sync.
+// Wait returns when the changes that were made before the call are sent and no walk is running, or
+// when further waiting cannot help. At a standby, it waits for the primary's changes. Later changes
+// do not keep the result from being in-sync.
 func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify ops.Progress) (*ops.ReplicationAnswer, error) {
 	var all []*waiter
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
@@ -270,19 +282,20 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify 
 	return a, nil
 }
 
-// waiter is a Wait for one remote.
+// waiter is the state of a Wait call for one remote.
 type waiter struct {
 	remoteState
-	heads map[feedKey]uint64 // the newest change when the feed was first seen
+	heads map[feedKey]uint64 // number of each feed's newest change when Wait first saw the feed
 }
 
-// feedKey tells apart the feeds whose worker a state can show.
+// feedKey identifies the feed that a remoteState shows: the local one or the primary's, in a
+// certain term.
 type feedKey struct {
 	primary bool
 	term    uint32
 }
 
-// cutOff returns the number of the last change that is waited for.
+// cutOff returns the number of the last change that the waiter waits for.
 func (v *waiter) cutOff() uint64 {
 	feed := feedKey{v.ofPrimary, v.row.Pair.GetState().GetTerm()}
 	if head, seen := v.heads[feed]; !seen || head > v.row.Head {
@@ -291,7 +304,8 @@ func (v *waiter) cutOff() uint64 {
 	return v.heads[feed]
 }
 
-// poll reads the state, and reports whether the worker has passed the changes that are waited for.
+// poll reads the replication's state, and reports whether the worker has processed all changes that
+// the waiter waits for.
 func (v *waiter) poll(ctx context.Context) (d ops.Replication, sent bool, err error) {
 	if err := v.load(ctx); err != nil {
 		return d, false, err
@@ -310,9 +324,10 @@ func (v *waiter) poll(ctx context.Context) (d ops.Replication, sent bool, err er
 	return d, sent, nil
 }
 
-// hideLaterChanges takes the changes that are not waited for out of the row, and returns the number
-// of all pending ones. The error of a rule's worker is then about such a change. The other site of
-// a pair must answer in its role, also if there is nothing to send.
+// hideLaterChanges removes the changes after cutOff from the row once the worker has reached
+// cutOff, and returns the real number of pending changes. It also clears the error of a rule's
+// worker, which then concerns a later change. The error of a pair stays, because the other site
+// must respond in its role even if there is nothing to send.
 func (v *waiter) hideLaterChanges() uint64 {
 	w, at := v.row, object.PositionNumber(v.row.Position)
 	pending := w.Head - min(w.Head, at)

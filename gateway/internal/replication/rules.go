@@ -14,8 +14,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// SetRules replaces the replication configuration of a bucket; nil removes it. authorize returns
-// the bucket's row as of which the caller may do that.
+// SetRules replaces the replication configuration of a bucket, or removes it if rules is nil. It
+// calls authorize before each attempt, which must authorize the caller and return the bucket row
+// that the decision was based on.
 func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.BucketRow, error), rules *documents.Replication) error {
 	return retryIfStale(func() error {
 		b, err := authorize()
@@ -42,7 +43,8 @@ func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.Bucket
 	})
 }
 
-// checkRules puts rules into c, and checks the remotes of which they need more than before.
+// checkRules sets rules in c, and tests each remote to which the new rules send or delete more than
+// the old ones.
 func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Replication, linkTo func(context.Context, *config, *remote) (*link, error)) error {
 	if c.bucket.Origin != 0 {
 		return invalid("the bucket %s reads through to an origin; replicate it after minikv origin end", c.bucket.Name)
@@ -72,7 +74,8 @@ func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Re
 	return nil
 }
 
-// checkDestination refuses an ARN that names no remote, or several.
+// checkDestination returns an error if a rule's destination ARN names no remote, is ambiguous, or
+// names the other site of a pair.
 func (c *config) checkDestination(arn string, before *config) error {
 	name, byBucket := strings.CutPrefix(arn, documents.BucketARNPrefix)
 	r := c.remote(arn)
@@ -89,11 +92,14 @@ func (c *config) checkDestination(arn string, before *config) error {
 	return nil
 }
 
-// Add adds a rule that sends everything, or replaces the one with the same remote and prefix.
+// Add adds a rule that sends all objects under a prefix to a remote, or replaces the rule with the
+// same remote and prefix. If the request has an endpoint, Add also adds the remote, and creates its
+// bucket if that is missing.
 func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.ReplicateAdded, error) {
 	a := new(ops.ReplicateAdded)
 	return a, s.updateConfig(ctx, q.Bucket, func(c *config) error {
-		if q.Endpoint != "" { // before the server calls that address
+		// The caller is authorized before the server contacts the address that the caller has chosen.
+		if q.Endpoint != "" {
 			if err := s.authorizeExports(ctx, c.bucket, []export{{prefix: q.Prefix, kms: true, deletes: !q.NoDeletes}}); err != nil {
 				return err
 			}
@@ -146,7 +152,7 @@ func (s *Service) linkForAdd(ctx context.Context, c *config, q *ops.RemoteAddReq
 	return s.link(ctx, c, r)
 }
 
-// withRule returns the rules of c with the one that a request describes, and its ID.
+// withRule returns the rules of c together with the rule that q describes, and that rule's ID.
 func (c *config) withRule(r *remote, q *ops.ReplicateAddRequest) (*documents.Replication, string, error) {
 	deletes := documents.SwitchOf(!q.NoDeletes)
 	rule := documents.ReplicationRule{
@@ -173,7 +179,8 @@ func (c *config) withRule(r *remote, q *ops.ReplicateAddRequest) (*documents.Rep
 			rule.ID = r.Name + "-" + strconv.Itoa(n)
 		}
 	}
-	// Narrower rules of the remote keep applying, in their order: one may forbid deletions.
+	// The remote's narrower rules get higher priorities, in their existing order. They must keep
+	// applying, because one of them may forbid deletions.
 	var narrower []*documents.ReplicationRule
 	for i := range rules.Rules {
 		if old := &rules.Rules[i]; c.remote(old.Destination) == r && strings.HasPrefix(old.Prefix, q.Prefix) {
@@ -205,7 +212,7 @@ func (c *config) describeRule(rule *documents.ReplicationRule) ops.ReplicationRu
 	return d
 }
 
-// Rules lists rules.
+// Rules lists the replication rules of the buckets and remotes that q selects.
 func (s *Service) Rules(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationRules, error) {
 	a := &ops.ReplicationRules{Rules: []ops.ReplicationRule{}}
 	return a, s.eachRemote(ctx, q, func(c *config, r *remote) error {
@@ -218,8 +225,8 @@ func (s *Service) Rules(ctx context.Context, q *ops.ReplicationScope) (*ops.Repl
 	})
 }
 
-// Remove removes rules and the remotes that only they have used, and returns the rules. It deletes
-// nothing at the remotes.
+// Remove removes rules, and those of their remotes that no other rule uses. It returns the removed
+// rules, and deletes nothing at the remotes.
 func (s *Service) Remove(ctx context.Context, q *ops.ReplicateRemoveRequest) (*ops.ReplicationRules, error) {
 	a := new(ops.ReplicationRules)
 	err := s.updateConfig(ctx, q.Bucket, func(c *config) error {

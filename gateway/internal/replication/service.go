@@ -1,10 +1,21 @@
-// Package replication copies buckets to other S3 servers.
+// Package replication copies buckets to other S3 servers, and to standby buckets in other minikv
+// stores. [Service] provides the admin operations and the workers.
 //
 // A bucket has remotes, and rules that name them. Each remote with an enabled rule has a worker,
-// which follows the bucket's change feed. A change only says where to look: the worker reads the
-// version as it is then, and has nothing to send if it is gone. A change that fails while the
-// remote accepts others is parked, with the later changes of its key, and retried apart from the
-// feed. A walk merges the listings of both sides, for objects that the feed does not have.
+// which follows the bucket's change feed. A change only identifies a version. The worker reads the
+// current state of that version, and sends no data if it is gone.
+//
+// The package uses these terms:
+//   - A change that fails while the remote otherwise works is parked: it is stored with the later
+//     changes of its key, and retried separately from the feed (parked.go).
+//   - A walk is a full scan that merges the listings of both sides, to find the objects that the
+//     feed does not have (walk.go).
+//   - A mirror is a remote on any S3 server. Each of its objects has a mark, which is user metadata
+//     that names the source version (mirror.go, mark.go).
+//   - A pair is a primary bucket and its standby, which has the same version ids and can take over
+//     (standby.go, and "Standby buckets" in docs/protocol.md).
+//
+// Begin reading at [Service.Kind] in worker.go, and at the interface destination in link.go.
 package replication
 
 import (
@@ -27,7 +38,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Config is what a Service works with. All fields are required.
+// Config holds the dependencies of a Service. All fields are required.
 type Config struct {
 	Meta     metadata.Store
 	Objects  *objects.Objects
@@ -35,12 +46,13 @@ type Config struct {
 	Ring     *keyring.Ring
 	Accounts *iam.Directory
 	Reach    *reach.Client // decides which addresses may be called
-	// The owner and the region of a standby bucket that root creates.
+	// Root is the owner of the standby buckets that root creates. Region is the store's region, which
+	// every newly created standby bucket gets.
 	Root, Region string
 }
 
-// Service is the replication of one gateway: the configuration, the workers that it holds, and the
-// admin operations. Safe for concurrent use.
+// Service implements replication on one gateway: the configuration, the workers that the gateway
+// holds, and the admin operations. It is safe for concurrent use.
 type Service struct {
 	meta     metadata.Store
 	objects  *objects.Objects
@@ -51,14 +63,17 @@ type Service struct {
 	root     string
 	region   string
 
-	timedOutAt sync.Map // by endpoint: when an exchange with the other site of a pair last timed out
+	// timedOutAt maps the endpoint of a pair's other site to the time at which the last exchange of
+	// states timed out. Any other outcome removes the entry.
+	timedOutAt sync.Map
 
 	mu          sync.Mutex
-	clients     map[string]*http.Client  // by the certificates that they trust
-	statusCache map[string]*bucketStatus // by bucket id
+	clients     map[string]*http.Client  // keyed by the CA certificates that the client trusts
+	statusCache map[string]*bucketStatus // keyed by bucket id
 }
 
-// New returns a Service. Call it before the key ring is tended.
+// New returns a Service. It registers with the key ring, so it must be called before Ring.Tend
+// starts.
 func New(cfg Config) *Service {
 	s := &Service{
 		meta: cfg.Meta, objects: cfg.Objects, keys: cfg.Keys, ring: cfg.Ring, accounts: cfg.Accounts, reach: cfg.Reach, root: cfg.Root, region: cfg.Region,
@@ -68,7 +83,7 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Close ends idle connections. The workers must have stopped.
+// Close closes idle connections. The workers must have stopped.
 func (s *Service) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,10 +92,12 @@ func (s *Service) Close() {
 	}
 }
 
-// clientsMax bounds the connection pools, of which each set of certificates has one.
+// clientsMax limits the number of cached HTTP clients. Each set of CA certificates has its own
+// client and connection pool.
 const clientsMax = 64
 
-// httpClient returns the client for remotes that are trusted by these certificates.
+// httpClient returns the HTTP client that trusts caCert in addition to the system's root
+// certificates.
 func (s *Service) httpClient(caCert string) (*http.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,13 +114,13 @@ func (s *Service) httpClient(caCert string) (*http.Client, error) {
 		}
 	}
 	if len(s.clients) == clientsMax {
-		clear(s.clients) // their idle connections time out
+		clear(s.clients) // the idle connections of the dropped clients time out
 	}
 	s.clients[caCert] = s3client.NewDirectHTTP(config, feed.Lanes, s.reach.Dial)
 	return s.clients[caCert], nil
 }
 
-// read asks the metadata on the service's own behalf.
+// read runs a metadata query on the service's own behalf, not on that of the request's caller.
 func (s *Service) read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	return s.meta.Read(object.WithCaller(ctx, nil), q)
 }
@@ -112,7 +129,7 @@ func (s *Service) propose(ctx context.Context, cmd *metapb.Command) (*metapb.Res
 	return s.meta.Do(object.WithCaller(ctx, nil), cmd)
 }
 
-// query reads the workers of a bucket and their parked changes.
+// query reads the replication workers of a bucket and their parked changes.
 func (s *Service) query(ctx context.Context, q *metapb.ReplicationQuery) (*metapb.ReplicationAnswer, error) {
 	a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_Replication{Replication: q}})
 	return a.GetReplication(), err
@@ -123,7 +140,7 @@ func (s *Service) update(ctx context.Context, op *metapb.UpdateReplication) (*me
 	return res.GetWorker(), err
 }
 
-// invalid is the error of a request that cannot be carried out as it is.
+// invalid returns an error of the kind errs.InvalidRequest.
 func invalid(format string, args ...any) error {
 	return errs.E("replication", errs.InvalidRequest, format, args...)
 }

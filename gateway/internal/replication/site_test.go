@@ -44,14 +44,15 @@ import (
 const (
 	bucket               = "bucket"
 	accessKey, secretKey = "AKROOT", "the-secret-of-root"
-	day                  = 10 * time.Second // of lifecycle rules
-	clientHeader         = "Test-Client"    // marks the requests of the test itself, which no fault affects
+	day                  = 10 * time.Second // length of a day for lifecycle rules
+	// clientHeader marks the test's own requests, which injected faults do not affect.
+	clientHeader = "Test-Client"
 )
 
 var scope = ops.ReplicationScope{Bucket: bucket}
 
-// site is a whole store in memory, with one bucket. Sites run on a simulated clock, and reach each
-// other through pipes.
+// site is a complete in-memory store with one bucket. Sites run on a simulated clock, and reach
+// each other through in-memory pipes.
 type site struct {
 	t       *testing.T
 	address string
@@ -60,16 +61,17 @@ type site struct {
 	client  *s3client.Client
 	config  replication.Config
 
-	// The service under test is not that of the gateway, which would dial the real network.
+	// The Service under test is separate from the gateway's own Service, which would dial the real
+	// network.
 	*replication.Service
-	stop func() // ends its workers
+	stop func() // stops the site's workers
 
-	port          listener              // of S3
-	fault         atomic.Pointer[fault] // of the requests of other sites
-	losesProgress atomic.Bool           // the checkpoints of its workers fail
+	port          listener              // the S3 port
+	fault         atomic.Pointer[fault] // injected into the requests of other sites
+	losesProgress atomic.Bool           // if set, the checkpoints of the site's workers fail
 }
 
-// fault handles a request in place of the S3 port, which is next.
+// fault is an HTTP middleware that injects a failure. next is the site's real S3 handler.
 type fault func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 // withSites runs a test with two sites. The workers of both are running.
@@ -143,7 +145,7 @@ func (s *site) openStore() {
 // Volume implements objects.Volumes.
 func (s *site) Volume(n uint32) (objects.Volume, bool) { return s.volume, n == 1 }
 
-// listener accepts pipes.
+// listener is a net.Listener whose connections are in-memory pipes.
 type listener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -175,7 +177,7 @@ func (l listener) Close() error {
 
 func (l listener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// checkpoints is the metadata, except that the progress of workers is not stored while lost is set.
+// checkpoints wraps the metadata client, and fails the checkpoints of workers while lost is set.
 type checkpoints struct {
 	*metaclient.Client
 	lost *atomic.Bool
@@ -205,16 +207,17 @@ func (s *site) start() {
 	s.t.Cleanup(s.stop)
 }
 
-// advanceTime lets simulated time go by.
+// advanceTime advances the simulated clock, and waits until all goroutines are blocked.
 func advanceTime(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// fail sets the fault of the site; nil ends it.
+// fail injects a fault into the requests that the site receives from other sites. A nil fault ends
+// the injection.
 func (s *site) fail(f fault) { s.fault.Store(&f) }
 
-// refuse answers the requests that match with an S3 error.
+// refuse returns a fault that responds to matching requests with an S3 error.
 func refuse(status int, code string, matches func(*http.Request) bool) fault {
 	return func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if !matches(r) {
@@ -232,7 +235,8 @@ func isPut(key string) func(*http.Request) bool {
 	return func(r *http.Request) bool { return r.Method == http.MethodPut && r.URL.Path == "/"+bucket+"/"+key }
 }
 
-// try sends a client's request for KEY or KEY?QUERY. header has names and values.
+// try sends a client request for target, which is KEY or KEY?QUERY. header holds alternating names
+// and values.
 func (s *site) try(method, target, body string, header ...string) (http.Header, string, error) {
 	key, query, _ := strings.Cut(target, "?")
 	q := s3client.Request{Method: method, Bucket: bucket, Key: key, Body: body, Header: http.Header{clientHeader: {"true"}}}
@@ -256,14 +260,14 @@ func (s *site) do(method, target, body string, header ...string) (http.Header, s
 	return h, text
 }
 
-// put returns the id of the new version.
+// put sends a PUT request, and returns the id of the new version.
 func (s *site) put(target, body string, header ...string) string {
 	s.t.Helper()
 	h, _ := s.do(http.MethodPut, target, body, header...)
 	return h.Get("X-Amz-Version-Id")
 }
 
-// remove returns the id of the delete marker.
+// remove sends a DELETE request, and returns the id of the delete marker.
 func (s *site) remove(target string) string {
 	s.t.Helper()
 	h, _ := s.do(http.MethodDelete, target, "")
@@ -289,8 +293,8 @@ func enableVersioning(sites ...*site) {
 	}
 }
 
-// contents returns KEY=BODY for all versions, and KEY deleted for delete markers, as they are
-// listed: by key, and the newest first.
+// contents returns "KEY=BODY" for each version and "KEY deleted" for each delete marker, ordered by
+// key and then newest first.
 func (s *site) contents() (all []string) {
 	s.t.Helper()
 	var listing struct {
@@ -317,7 +321,7 @@ func (s *site) row() *metapb.BucketRow {
 	return a.GetGetConfig().GetBucket()
 }
 
-// asRemote returns the request with which another site adds this one.
+// asRemote returns the request with which another site adds this site as a remote.
 func (s *site) asRemote() *ops.RemoteAddRequest {
 	return &ops.RemoteAddRequest{Bucket: bucket, SecretKey: secretKey, RemoteSettings: ops.RemoteSettings{
 		Name: "other", Endpoint: "http://" + s.address, Region: "us-east-1", AccessKey: accessKey,
@@ -333,8 +337,8 @@ func (s *site) replicate(to *site, q ops.ReplicateAddRequest) ops.Replication {
 	return s.wait()
 }
 
-// setRules replaces the rules. Each is the XML of a rule without its destination and priority.
-// Later ones have higher priorities.
+// setRules replaces the site's replication rules. Each argument is the XML of a rule without its
+// destination and priority. Later rules get higher priorities.
 func (s *site) setRules(to *site, rules ...string) {
 	s.t.Helper()
 	remote, err := s.AddRemote(s.t.Context(), to.asRemote())
@@ -350,7 +354,8 @@ func (s *site) setRules(to *site, rules ...string) {
 
 func noProgress(any) error { return nil }
 
-// wait waits for the changes so far, for at most a minute.
+// wait waits up to a minute for the existing changes to be sent, and returns the replication's
+// state.
 func (s *site) wait() ops.Replication {
 	s.t.Helper()
 	a, err := s.Wait(s.t.Context(), &ops.ReplicateWaitRequest{ReplicationScope: scope, TimeoutMs: 60_000}, noProgress)
@@ -358,7 +363,7 @@ func (s *site) wait() ops.Replication {
 	return a.Replications[0]
 }
 
-// sync is wait, after which the state must be in-sync.
+// sync calls wait, and requires the resulting state to be in-sync.
 func (s *site) sync() ops.Replication {
 	s.t.Helper()
 	d := s.wait()
@@ -380,7 +385,7 @@ func (s *site) resync(deletes bool) {
 	s.sync()
 }
 
-// verify returns the report, and KIND KEY for each difference.
+// verify runs Verify, and returns the report and "KIND KEY" for each difference.
 func (s *site) verify(deep bool) (report *ops.ReplicaReport, differences []string) {
 	s.t.Helper()
 	report, err := s.Verify(s.t.Context(), &ops.ReplicateVerifyRequest{ReplicationScope: scope, Deep: deep}, noProgress)

@@ -18,21 +18,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// standby is the destination that is the other bucket of a pair: see "Standby buckets" in
-// docs/protocol.md. It has a worker at both sites, whatever their roles, and needs no rule.
+// standby is the destination for the other bucket of a pair; see "Standby buckets" in
+// docs/protocol.md. It needs no replication rule, and both sites run a worker for it regardless of
+// their roles.
 type standby struct {
 	*link
 	peer *sites.Remote
 }
 
-// standbyRules is what the rules of a standby would be.
+// standbyRules is the implicit rule set of a pair, which replicates all objects and all deletions.
 var standbyRules = ruleSet{{
 	Status: documents.Enabled, DeleteMarkers: documents.Enabled, DeleteVersions: documents.Enabled,
 	Existing: documents.Enabled, KMS: documents.Enabled,
 }}
 
-// requestCounter numbers the requests to all standbys. A turn belongs to one process, so the
-// numbers rise within each of its lanes.
+// requestCounter numbers this process's requests to all standbys. A worker's turn belongs to one
+// process, so the numbers increase within each lane of a turn.
 var requestCounter atomic.Uint64
 
 // isPeer reports whether a remote is the other bucket of b's pair.
@@ -48,17 +49,18 @@ func (l *link) standby() *standby {
 	return &standby{l, peer}
 }
 
-// recordsPositions reports whether the link belongs to a worker whose checkpoints may have the
-// fields of object.LevelTimelines.
+// recordsPositions reports whether the link belongs to a worker, and that worker's checkpoints may
+// use the fields that need object.LevelTimelines.
 func (l *link) recordsPositions() bool { return l.state != nil && sites.KeepsTimelines(l.meta) }
 
 func (s *standby) local() *sites.Local { return &sites.Local{Meta: s.meta, Row: s.bucket} }
 
-// exchangeTimeout bounds a request for the state of the other site.
+// exchangeTimeout limits one request in an exchange of states with the other site.
 const exchangeTimeout = 5 * time.Second
 
-// exchange tells the other site the state of local, and takes in its answer, until neither changes.
-// w is the worker's row.
+// exchange sends the state of local to the other site and applies the state in the response. It
+// repeats this, for at most three rounds, until the local state is stable. w is the row of the
+// local worker.
 func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.WorkerRow) (*standbypb.Response, error) {
 	var received sites.Message
 	for round := 1; ; round++ {
@@ -81,7 +83,8 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		if err == nil {
 			err = local.Meet(ctx, a, w)
 		}
-		// The other site lets go of an earlier timeline once it hears that this site has checked it.
+		// If the other site holds a position of an earlier timeline, a second round reports that this
+		// site has checked it, so that the other site can drop it.
 		settled := round > 1 || pairing.Checked(a.GetReport().GetHeld(), report.Position)
 		received = a
 		if err != nil || local.Row == before && settled || round == 3 {
@@ -93,20 +96,21 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 var errLeftPair = errors.New("that bucket does not belong to this pair: it was unpaired, replaced, or rolled back to a time before the pair. " +
 	"Make it a standby with minikv replicate standby once it is empty, or run minikv replicate unpair here")
 
-// recentlyTimedOut reports whether the last exchange of any bucket with the other site has just
-// timed out.
+// recentlyTimedOut reports whether the last exchange of states with the other site's endpoint, for
+// any bucket, timed out within the last few seconds.
 func (s *standby) recentlyTimedOut() bool {
 	at, ok := s.timedOutAt.Load(s.remote.Endpoint)
 	return ok && time.Since(at.(time.Time)) < exchangeTimeout+meetEvery
 }
 
-// errDiverged is why the worker of a diverged bucket waits. Its position must stay where it is,
-// because a rejoin learns from it what was delivered.
+// errDiverged blocks the worker of a diverged bucket. The worker's position must not advance,
+// because a rejoin uses it to determine which changes were delivered.
 var errDiverged = outageError{errors.New("this site has diverged: run minikv replicate rejoin here, or choose the primary with minikv replicate promote")}
 
 func diverged(w *metapb.WorkerRow) bool { return w.Pair.GetState().GetRole() == pairing.Diverged }
 
-// checkRoles returns why the two sites cannot work together as they are.
+// checkRoles returns an error if the roles and terms of the local bucket b and of the other site do
+// not form a working primary and standby.
 func checkRoles(b *metapb.BucketRow, a *standbypb.Response) error {
 	switch own, peer := b.Pair.GetState(), a.State; {
 	case own.GetRole() == pairing.Diverged:
@@ -126,8 +130,9 @@ func (s *standby) probe(ctx context.Context) error {
 	return err
 }
 
-// exchangeAndRecord makes an exchange, and returns the row of the primary's worker if this site is
-// its standby and it has sent that.
+// exchangeAndRecord exchanges states with the other site, and records the outcome in the worker's
+// progress. If this site is the standby, it returns the row of the primary's worker, provided that
+// the primary has sent it.
 func (s *standby) exchangeAndRecord(ctx context.Context) (*metapb.WorkerRow, error) {
 	var w *metapb.WorkerRow
 	if s.worker != nil {
@@ -147,8 +152,9 @@ func (s *standby) exchangeAndRecord(ctx context.Context) (*metapb.WorkerRow, err
 	return primaryWorker(local.Row, a), checkRoles(local.Row, a)
 }
 
-// primaryWorker returns the row of the worker that sends to the standby b, as the response to an
-// exchange has it; nil if b is not that site's standby, or its release does not send the row.
+// primaryWorker returns the row of the primary's worker from the response a to an exchange of
+// states. It returns nil if b is not the standby of the responding site, or if that site's release
+// does not send the row.
 func primaryWorker(b *metapb.BucketRow, a *standbypb.Response) *metapb.WorkerRow {
 	if own := b.Pair.GetState(); own.GetRole() != pairing.Standby || !pairing.SameTerm(own, a.GetState()) {
 		return nil
@@ -156,8 +162,9 @@ func primaryWorker(b *metapb.BucketRow, a *standbypb.Response) *metapb.WorkerRow
 	return a.Report.GetWorker()
 }
 
-// completeUpTo returns the time up to which the standby b has every write that its primary has
-// acknowledged, by the primary's clock; 0 if the response to an exchange does not show one.
+// completeUpTo returns the time, by the primary's clock, up to which the standby b has every write
+// that the primary has acknowledged. It returns 0 if the primary's response a does not establish
+// such a time.
 func completeUpTo(b *metapb.BucketRow, a *standbypb.Response) int64 {
 	switch w := primaryWorker(b, a); {
 	case w == nil, pairing.Incomplete(b.Pair), pairing.Obstacle(w) != "":
@@ -168,7 +175,8 @@ func completeUpTo(b *metapb.BucketRow, a *standbypb.Response) int64 {
 	return a.Report.TimeMs
 }
 
-// primaryErrorPrefix begins the error of a standby whose primary answers, but cannot send.
+// primaryErrorPrefix is the prefix of the error that a standby shows if its primary responds, but
+// fails to send changes.
 const primaryErrorPrefix = "the primary is not sending its changes: "
 
 func (s *standby) check(context.Context) error { return errPeerInRule(s.bucket, s.remote) }
@@ -177,10 +185,11 @@ func errPeerInRule(b *metapb.BucketRow, r *remote) error {
 	return invalid("%s is the other site of the bucket %s and gets all of it; a rule cannot name it", r.url(), b.Name)
 }
 
-// meetEvery is how often each site of a pair asks for the state of the other one.
+// meetEvery is how often each site of a pair starts an exchange of states with the other site.
 const meetEvery = 2 * time.Second
 
-// watchPeer exchanges states with the other site of a pair. A single failure is not reported.
+// watchPeer periodically exchanges states with the other site of a pair, and shows failures in the
+// worker's row. It ignores a single failure, unless this site has diverged.
 func (w *worker) watchPeer(ctx context.Context) error {
 	var met time.Time
 	for failures := 0; pace.Sleep(ctx, pollEvery) == nil; {
@@ -211,8 +220,8 @@ func (w *worker) watchPeer(ctx context.Context) error {
 	return nil
 }
 
-// pairStatus returns the x-amz-replication-status of a version that the other site has written, and
-// "" for any other.
+// pairStatus returns the x-amz-replication-status REPLICA for a version that was written at the
+// other site of a pair, and "" for any other version.
 func pairStatus(b *metapb.BucketRow, row *metapb.ObjectRow) string {
 	if b.Pair != nil && b.Alias == "" && !pairing.Owns(b.Pair, object.TermOf(row.Version)) {
 		return statusReplica

@@ -17,7 +17,7 @@ func (s *standby) merge(ctx context.Context, r sites.Range, each func(sites.Vers
 	return sites.Merge(object.WithCaller(ctx, nil), s.local(), s.peer, r, each)
 }
 
-// differenceOf says how a version differs between the sites.
+// differenceOf returns how a version differs between the listings of the two sites.
 func differenceOf(v sites.Version) difference {
 	id := object.VersionText(v.Row().Version, v.Row().NullVersion)
 	switch {
@@ -36,7 +36,8 @@ func differenceOf(v sites.Version) difference {
 	}
 }
 
-// page ends with the key at which it has seen pageSize versions.
+// page merges the version listings of both sites. It ends after the key at which it has seen
+// pageSize versions, so that no key is split across pages.
 func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, error) {
 	page, versions, walk := keyPage{last: after, done: true}, 0, s.turn != 0
 	if err := s.checkSending(); walk && errors.Is(err, feed.Ignored) {
@@ -65,9 +66,10 @@ func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, 
 	return page, err
 }
 
-// repair also removes what only the standby has, whatever the walk says: a rejoin has saved the
-// standby's own writes. What it could not have sent stays, because it may be the only copy of a
-// write from when it was the primary.
+// repair makes the standby's versions of a key equal to the local ones. It removes versions that
+// only the standby has even if the walk's Delete is not set, because a rejoin has already saved the
+// standby's own writes. It keeps versions that the standby could not have sent, because they may be
+// the only copies of writes from its time as the primary.
 func (s *standby) repair(ctx context.Context, lane int, key string, walk *metapb.ReplicationWalk) error {
 	if err := s.checkSending(); err != nil {
 		return err
@@ -109,13 +111,13 @@ func (t *transfer) repair(ctx context.Context, v sites.Version, deep bool) error
 }
 
 // listedAsUnsendable reports whether the other site has listed a version as one that it cannot
-// send.
+// send. AnswerList marks all such versions as encrypted with SSE-C.
 func listedAsUnsendable(there *metapb.ObjectRow) bool {
 	return there.Seal.GetKind() == object.SealedByCustomer
 }
 
-// hasWrongData reports whether the standby has another object under the id of a version. With deep,
-// it also reports one whose bytes differ or cannot be read.
+// hasWrongData reports whether the standby has a different object under the id of a version. If
+// deep is true, it also reports a copy whose bytes differ or cannot be read.
 func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool) (bool, error) {
 	if other := pairing.Differs(v.Here, v.There) == pairing.OtherContent; other || !deep || v.Here.Size == 0 || listedAsUnsendable(v.There) {
 		return other, nil
@@ -127,9 +129,9 @@ func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool)
 	return d.kind != "", err
 }
 
-// replace sends a version again. It reports false if the standby keeps its own. Below
-// object.LevelTimelines that takes a removal first, so it is done only if wrong is set, and after
-// all of the object was read here.
+// replace sends a version again to overwrite the standby's copy, and reports whether it did. Below
+// object.LevelTimelines, the copy must first be removed. In that case replace acts only if wrong is
+// true, and only after it has read the whole local object successfully.
 func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bool, error) {
 	atomic := sites.KeepsTimelines(t.meta) && t.state.peerTimeline.Load() != 0 && !v.Here.DeleteMarker
 	locked := retentionActive(v.There.Lock) || v.There.Lock.GetHold() == object.HoldOn

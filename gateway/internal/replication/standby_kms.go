@@ -14,9 +14,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The two sites of a pair have different KMS keys, and match them by name.
+// The two sites of a pair have separate KMS keys. This file matches the keys by name.
 
-// keyName returns the name of the KMS key that a seal of this store names.
+// keyName returns the name of the local KMS key with the ARN master. An empty master stands for the
+// store's default key.
 func (l *link) keyName(ctx context.Context, master string) (string, error) {
 	if master == "" {
 		return kms.DefaultAlias, nil
@@ -31,7 +32,7 @@ func (l *link) keyName(ctx context.Context, master string) (string, error) {
 	return name, err
 }
 
-// AnswerList answers a request of the operation LIST.
+// AnswerList serves the other site's LIST request with a page of the bucket's versions.
 func (s *Service) AnswerList(ctx context.Context, b *metapb.BucketRow, q *standbypb.Request) (*standbypb.Response, error) {
 	a, err := (&sites.Local{Meta: s.meta, Row: b}).List(ctx, q)
 	if err != nil {
@@ -41,7 +42,9 @@ func (s *Service) AnswerList(ctx context.Context, b *metapb.BucketRow, q *standb
 	a.KmsKeys = make([]string, len(a.Entries))
 	for i, e := range a.Entries {
 		switch seal := e.Row.Seal; {
-		case l.omitReason(e.Row, standbyRules[0]) != "": // see listedAsUnsendable; every release leaves objects with SSE-C alone
+		// A version that cannot be sent is listed as SSE-C, because every release leaves such objects
+		// alone. See listedAsUnsendable.
+		case l.omitReason(e.Row, standbyRules[0]) != "":
 			e.Row.Seal = &metapb.Seal{Kind: object.SealedByCustomer}
 		case seal.GetKind() == object.SealedByMaster:
 			if a.KmsKeys[i], err = l.keyName(ctx, seal.Master); err != nil {
@@ -54,8 +57,9 @@ func (s *Service) AnswerList(ctx context.Context, b *metapb.BucketRow, q *standb
 	return a, err
 }
 
-// unmatchedKey returns the name of the KMS key that a version has at the site where it was written,
-// if the other site has encrypted it with another one.
+// unmatchedKey returns the name of a version's KMS key at the site where the version was written,
+// if the copy at the other site is encrypted with a key of a different name. Otherwise it returns
+// "".
 func (s *standby) unmatchedKey(ctx context.Context, v sites.Version) (string, error) {
 	copied := v.There.GetSeal().GetMaster()
 	if v.Here.GetSeal().GetKind() != object.SealedByMaster || copied == "" {
@@ -71,8 +75,9 @@ func (s *standby) unmatchedKey(ctx context.Context, v sites.Version) (string, er
 	return original, nil
 }
 
-// repairKey sends a version of this site again if the standby has got its KMS key since it stored
-// it. Otherwise it counts a version whose keys differ.
+// repairKey handles a version whose copy is encrypted with a different KMS key. If the version was
+// written at this site and the standby has since gained a key with the right name, repairKey sends
+// the version again. Otherwise it only counts the mismatch.
 func (t *transfer) repairKey(ctx context.Context, v sites.Version) (replaced bool, err error) {
 	name, err := t.unmatchedKey(ctx, v)
 	if err != nil || name == "" {
@@ -93,8 +98,8 @@ func (t *transfer) repairKey(ctx context.Context, v sites.Version) (replaced boo
 const otherKeyAdvice = "add that key at both sites, and run minikv replicate resync while the site that wrote them is the primary; " +
 	"locked versions keep their key"
 
-// otherKeyNotes describes the versions whose keys differ, counted by the name of their original
-// key.
+// otherKeyNotes returns notes for users about the versions whose KMS keys differ between the sites.
+// counts is keyed by the name of the original key.
 func otherKeyNotes(counts map[string]uint64) (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		notes = append(notes, fmt.Sprintf("versions that one site has encrypted with another KMS key than %q: %d; %s", name, counts[name], otherKeyAdvice))

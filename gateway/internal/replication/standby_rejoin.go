@@ -21,35 +21,37 @@ import (
 
 // Limits of a rejoin.
 const (
-	saveBatchSize  = 100     // versions in one command
-	answeredMax    = 1000    // writes in the answer
-	reportBytesMax = 8 << 20 // of one object of the report
+	saveBatchSize  = 100     // versions that one command saves
+	answeredMax    = 1000    // lost writes that the response lists
+	reportBytesMax = 8 << 20 // size at which a new report object is started
 )
 
-// reportPrefix begins the keys of the report, in the bucket with the saved versions.
+// reportPrefix is the key prefix of a rejoin's report, in the bucket that holds the saved versions.
 const reportPrefix = ".minikv-rejoin/"
 
-// rejoin finds the writes of a diverged bucket that the new primary lacks, and saves them. The
-// bucket does not change meanwhile, and nothing is removed from it before it is a standby again.
+// rejoin finds the writes of a diverged bucket that the new primary lacks, and saves them in
+// another bucket. The diverged bucket does not change during the rejoin, and nothing is removed
+// from it until it has become a standby.
 type rejoin struct {
 	*site
 	request *ops.RejoinRequest
 	notify  ops.Progress
 	result  ops.RejoinAnswer
-	// delivered is the stamp up to which the new primary has all changes of this site's term; nil if
-	// that is unknown.
+	// delivered is the stamp (log position) up to which the new primary has received all changes of
+	// this site's term. It is nil if that is unknown.
 	delivered []byte
 
-	key        string // of the last version
-	superseded bool   // the new primary has changed that key
+	key        string // key of the last examined version
+	superseded bool   // true if the new primary has written a newer version of key
 
-	savedIn       *metapb.BucketRow // nil until there is something to save
+	savedIn       *metapb.BucketRow // bucket for the saved versions; nil until there is something to save
 	unsaved       []*metapb.VersionRef
 	report        bytes.Buffer
-	reportObjects int // objects of the report so far
+	reportObjects int // number of report objects that were stored
 }
 
-// Rejoin makes a diverged bucket the standby of the other site.
+// Rejoin makes a diverged bucket the standby of the other site, after saving the writes that the
+// other site lacks.
 func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.Progress) (*ops.RejoinAnswer, error) {
 	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
@@ -59,7 +61,8 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 	if q.DryRun {
 		effects = nil
 	}
-	if err := s.authorizeExports(ctx, t.Row, standbyRules.exports(), effects...); err != nil { // it names and copies versions
+	// A rejoin lists and copies versions, so the caller must be allowed to read them.
+	if err := s.authorizeExports(ctx, t.Row, standbyRules.exports(), effects...); err != nil {
 		return nil, err
 	}
 	if _, err := object.ParseBucket(q.SaveIn); q.SaveIn != "" && (err != nil || q.SaveIn == q.Bucket) {
@@ -70,7 +73,7 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 		err = t.meet(ctx)
 	}
 	switch {
-	case t.State().GetRole() == pairing.Standby: // an earlier run has done it
+	case t.State().GetRole() == pairing.Standby: // an earlier run has already completed the rejoin
 	case err != nil:
 		return nil, err
 	case t.State().GetRole() != pairing.Diverged && q.IfDiverged:
@@ -119,26 +122,31 @@ func (r *rejoin) run(ctx context.Context) error {
 	if err := r.set(ctx, &metapb.SetPair{Action: metapb.PairAction_PAIR_REJOIN, SavedIn: r.savedIn.GetName()}); err != nil {
 		return err
 	}
-	_ = r.meet(ctx) // so that the primary begins its walk at once; else the worker tells it
+	// This exchange lets the primary begin its walk immediately. If it fails, the worker's next
+	// exchange has the same effect.
+	_ = r.meet(ctx)
 	return nil
 }
 
-// wasCompletePrimary reports whether this site was the primary of its term, with all that there
-// was.
+// wasCompletePrimary reports whether this site was the primary of its term, and had all versions
+// that earlier primaries had delivered.
 func (r *rejoin) wasCompletePrimary() bool {
 	return pairing.Owns(r.Row.Pair, r.State().Term) && !r.State().Partial
 }
 
-// wasDelivered reports whether the new primary has surely had a version as it is here.
+// wasDelivered reports whether the new primary has certainly received a local version in its
+// current form.
 func (r *rejoin) wasDelivered(row *metapb.ObjectRow) bool {
 	last := pairing.LastChange(row)
 	return r.delivered != nil && row.Seal.GetKind() != object.SealedByCustomer && r.omitReason(row, standbyRules[0]) == "" &&
 		(object.TermOf(last) < r.State().Term || bytes.Compare(object.WithTerm(last, 0), r.delivered) <= 0)
 }
 
-// lostWriteKind returns the kind of the write to a version that did not arrive; "": there is none.
+// lostWriteKind returns the kind of the local write to a version that did not reach the new
+// primary, or "" if there is no such write.
 func (r *rejoin) lostWriteKind(v sites.Version) string {
-	reused := v.Here != nil && v.There != nil && pairing.Differs(v.Here, v.There) == pairing.OtherContent // after a rollback
+	// After a rollback, the two sites can have different objects with the same version id.
+	reused := v.Here != nil && v.There != nil && pairing.Differs(v.Here, v.There) == pairing.OtherContent
 	switch {
 	case v.Here == nil:
 		if r.wasCompletePrimary() && object.TermOf(pairing.LastChange(v.There)) <= r.State().Term {
@@ -158,9 +166,11 @@ func (r *rejoin) lostWriteKind(v sites.Version) string {
 	return ""
 }
 
+// examine checks one version of the merged listings. If the version is a lost write, examine
+// reports it and, unless this is a dry run, queues it to be saved.
 func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 	row := v.Row()
-	if v.Key != r.key { // the newest version comes first
+	if v.Key != r.key { // the newest version of a key is listed first
 		r.key, r.superseded = v.Key, v.Here == nil && object.TermOf(row.Version) > r.State().Term
 	}
 	kind := r.lostWriteKind(v)
@@ -220,9 +230,9 @@ func (r *rejoin) openSaveBucket(ctx context.Context) error {
 	return nil
 }
 
-// claimSaveBucket makes sure that saved versions neither cover other objects in a bucket, nor
-// become readable for others or expire there. It marks the bucket, so that a repeated rejoin
-// accepts it.
+// claimSaveBucket checks that a bucket can safely hold the saved versions: they must not hide other
+// objects, become readable for other users, or expire. It stores a marker object, so that a
+// repeated rejoin accepts the bucket although it is no longer empty.
 func (r *rejoin) claimSaveBucket(ctx context.Context, c *config) error {
 	b := c.bucket
 	a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
@@ -261,7 +271,7 @@ func (r *rejoin) claimSaveBucket(ctx context.Context, c *config) error {
 	return r.put(ctx, b.Name, mark, "text/plain", bytes.NewBufferString(text))
 }
 
-// put stores an object of the report.
+// put stores a report object or the marker object in the bucket for the saved versions.
 func (r *rejoin) put(ctx context.Context, bucket, key, contentType string, data *bytes.Buffer) error {
 	ctx = object.WithCaller(ctx, nil)
 	permit, err := r.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.PutObject, Bucket: object.Bucket(bucket), Key: object.Key(key)})
@@ -294,7 +304,8 @@ func (r *rejoin) saveVersions(ctx context.Context) error {
 	return r.saveError(r.savedIn.Name, err)
 }
 
-// saveReport stores the list of writes beside the saved versions, so that it outlasts the command.
+// saveReport stores the buffered list of lost writes next to the saved versions, so that it remains
+// available after the rejoin.
 func (r *rejoin) saveReport(ctx context.Context) error {
 	if r.report.Len() == 0 {
 		return nil

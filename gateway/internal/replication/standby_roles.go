@@ -21,21 +21,25 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The operations on a pair read the stored roles and take the steps that are left, so each of them
-// can be run again after it was interrupted.
+// The operations on a pair read the stored roles and take only the remaining steps, so each
+// operation can be run again after an interruption.
 
-// site is a bucket of a pair during an operation.
+// site is the local bucket of a pair, with its connection to the other site, for the duration of an
+// admin operation.
 type site struct {
 	*standby
 	*sites.Local
-	initial      *metapb.PairState   // when the operation began
-	peerState    *metapb.PairState   // of the other site, in the last exchange; nil: it has not answered
-	peerResponse *standbypb.Response // of that exchange
+	initial *metapb.PairState // the local state when the operation began
+	// peerState is the other site's state in the last exchange. It is nil if that exchange failed or
+	// there was none.
+	peerState    *metapb.PairState
+	peerResponse *standbypb.Response // the response in the last exchange
 
-	peerLeft bool // the other site has answered that its bucket is not part of this pair
+	peerLeft bool // true if the other site's bucket is no longer part of this pair
 }
 
-// openSite reads a bucket that must be part of a pair.
+// openSite reads a bucket and authorizes the caller for it. It returns an error if the bucket is
+// not part of a pair.
 func (s *Service) openSite(ctx context.Context, bucket string) (*site, error) {
 	c, err := s.authorizedConfig(ctx, bucket)
 	if err != nil {
@@ -60,7 +64,7 @@ func newSite(l *link, b *metapb.BucketRow) *site {
 	return &site{standby: l.standby(), Local: &sites.Local{Meta: l.meta, Row: b}, initial: b.Pair.GetState()}
 }
 
-// reloadWithWorker reads the bucket again, and its worker.
+// reloadWithWorker reads the bucket's row again, and returns the row of the pair's worker.
 func (t *site) reloadWithWorker(ctx context.Context) (*metapb.WorkerRow, error) {
 	if err := t.Refresh(object.WithCaller(ctx, nil)); err != nil {
 		return nil, err
@@ -84,7 +88,8 @@ func (t *site) meet(ctx context.Context) error {
 	return nil
 }
 
-// set changes the role, unless the role or the term has changed since it was read.
+// set proposes a change of the bucket's pair state. It returns errs.Conflict if the role or the
+// term has changed since the bucket was read.
 func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	ctx, from := object.WithCaller(ctx, nil), t.State()
 	op.Peer = t.peerState
@@ -119,7 +124,8 @@ func (t *site) answer() *ops.PairAnswer {
 	return a
 }
 
-// describePeer asks what the bucket at a new remote is, which also tests the credentials.
+// describePeer requests the role and the object lock setting of the remote's bucket, which also
+// tests the credentials.
 func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -135,7 +141,8 @@ func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
 	return a, nil
 }
 
-// AnswerDescribe answers a request of the operation DESCRIBE.
+// AnswerDescribe serves another site's DESCRIBE request with the bucket's role and object lock
+// setting. It refuses a request from the bucket itself.
 func (s *Service) AnswerDescribe(b *metapb.BucketRow, q *standbypb.Request) (*standbypb.Response, error) {
 	if q.Source == sourceID(b) {
 		return nil, invalid("it is this bucket itself")
@@ -144,15 +151,16 @@ func (s *Service) AnswerDescribe(b *metapb.BucketRow, q *standbypb.Request) (*st
 	return &standbypb.Response{ObjectLock: b.ObjectLock, State: &metapb.PairState{Role: state.GetRole()}, Unbound: pairing.Unbound(state)}, nil
 }
 
-// pairWith stores a remote, and gives a bucket its first role unless it has one. prepare is called
-// before anything of a new pair is stored.
+// pairWith stores the remote that is the other site of a pair, and gives the bucket its first role
+// unless it already has one. For a new pair, it calls prepare before it stores anything.
 func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action metapb.PairAction, prepare func(*config, *standbypb.Response) error) (t *site, err error) {
 	err = s.updateConfig(ctx, q.Bucket, func(c *config) error {
 		effects := slices.Clone(standbyEffects)
 		if c.bucket.Versioning != metapb.Versioning_ENABLED {
 			effects = append(effects, iam.PutBucketVersioning)
 		}
-		if c.bucket.Pair == nil { // after a switch, a standby sends everything too
+		// A new standby is authorized like a primary, because it sends all its objects after a switch.
+		if c.bucket.Pair == nil {
 			if err := s.authorizeExports(ctx, c.bucket, standbyRules.exports(), effects...); err != nil {
 				return err
 			}
@@ -186,7 +194,7 @@ func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action 
 	return t, err
 }
 
-// enableVersioningAndLock turns on versioning, and object lock if that is asked for.
+// enableVersioningAndLock enables versioning on the bucket of c and, if lock is true, object lock.
 func (s *Service) enableVersioningAndLock(ctx context.Context, c *config, lock bool) error {
 	do := func(cmd *metapb.Command) error {
 		cmd.By = metadata.SettingActor(ctx, s.meta)
@@ -310,9 +318,9 @@ func (s *Service) Primary(ctx context.Context, q *ops.PrimaryRequest) (*ops.Pair
 	return a, nil
 }
 
-// ConfirmPrimary returns an error unless the site that has contacted a new standby is the one that
-// the standby was set up with. Only that site knows the id of the pair, and accepts a state with
-// it.
+// ConfirmPrimary returns an error unless the site that has contacted the new standby b is the
+// primary that b was set up with. It calls that primary back with the claimed pair id, which only
+// the real primary knows and accepts.
 func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claimed *metapb.PairState) error {
 	c, err := s.config(ctx, b.Name)
 	if err != nil {
@@ -326,7 +334,8 @@ func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claim
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout-time.Second) // the primary waits for exchangeTimeout
+	// The callback must end before the primary's own request times out after exchangeTimeout.
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout-time.Second)
 	defer cancel()
 	report, err := l.standby().local().Report(object.WithCaller(ctx, nil), nil)
 	if err != nil {
@@ -342,9 +351,10 @@ func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claim
 	return nil
 }
 
-const switchTimeout = time.Minute // unless the request says otherwise
+const switchTimeout = time.Minute // default, if the request sets no timeout
 
-// Switch lets the two sites change places.
+// Switch exchanges the roles of the primary and its standby without losing a write (a planned
+// failover).
 func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAnswer, error) {
 	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
@@ -367,7 +377,8 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 	var began time.Time
 	var notes []string
 	if pairing.Sends(t.State()) {
-		if t.State().Role == pairing.Primary && t.meet(ctx) == nil { // else handOver reports the failure
+		// If this exchange fails, handOver reports the failure.
+		if t.State().Role == pairing.Primary && t.meet(ctx) == nil {
 			notes = t.setupNotes(ctx)
 		}
 		if began, err = t.handOver(ctx); err != nil {
@@ -392,8 +403,8 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 	return a, nil
 }
 
-// handOver makes a primary the standby, and returns when it began to refuse writes. It first lets
-// the worker catch up while clients still write, so that they wait as briefly as possible.
+// handOver makes a primary the standby, and returns the time at which it began to refuse writes. It
+// first lets the worker catch up while clients can still write, to keep the read-only period short.
 func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 	if t.State().Role == pairing.Primary {
 		if err := t.catchUp(ctx); err != nil {
@@ -408,14 +419,15 @@ func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 		if err := t.catchUp(ctx); err != nil {
 			return began, err
 		}
-		// The standby may have elected a leader since the exchange.
+		// If the standby has elected a leader since the last exchange, it has a new timeline that is not
+		// checked yet. The handover is then refused, and the loop retries it.
 		if err := t.applyAction(ctx, metapb.PairAction_PAIR_HAND_OVER); errs.Message(err) != object.ReplicaUnchecked || pace.Sleep(ctx, pollEvery) != nil {
 			return began, err
 		}
 	}
 }
 
-// catchUp waits until the standby is complete and has the changes up to now.
+// catchUp waits until the standby is complete and has all changes that were made before the call.
 func (t *site) catchUp(ctx context.Context) error {
 	w, err := t.reloadWithWorker(ctx)
 	for head, first := w.GetHead(), true; err == nil; first = false {
@@ -442,8 +454,8 @@ func (t *site) catchUp(ctx context.Context) error {
 	return err
 }
 
-// abortSwitch lets a primary accept writes again after a switch has failed, and explains the
-// failure.
+// abortSwitch lets a primary accept writes again after a switch has failed, and returns an error
+// that explains the failure.
 func (t *site) abortSwitch(ctx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
@@ -458,7 +470,8 @@ func (t *site) abortSwitch(ctx context.Context, cause error) error {
 	return errs.E("replication.Switch", errs.KindOf(cause), "cannot switch the bucket %s: %s. %s", t.Row.Name, errorText(cause), outcome)
 }
 
-// Promote makes a bucket the primary, whatever the other site does.
+// Promote makes a bucket the primary without the cooperation of the other site (an unplanned
+// failover).
 func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.PairAnswer, error) {
 	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
@@ -467,7 +480,9 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 	if pairing.Unbound(t.State()) {
 		return nil, invalid("the bucket %s has never had a primary; make it writable with minikv replicate unpair", q.Bucket)
 	}
-	if !t.recentlyTimedOut() { // or the promotion of many buckets would wait for each of them
+	// The exchange is skipped after a recent timeout. Otherwise, promoting many buckets would wait for
+	// one timeout per bucket.
+	if !t.recentlyTimedOut() {
 		_ = t.meet(ctx) // the other site is expected to be down
 	}
 	switch own := t.State(); {
@@ -496,14 +511,17 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 		return nil, err
 	}
 	if t.peerState != nil {
-		_ = t.meet(ctx) // so that it stops accepting writes at once; else the worker tells it
+		// This exchange makes the old primary stop accepting writes immediately. If it fails, the
+		// worker's next exchange has the same effect.
+		_ = t.meet(ctx)
 	}
 	a := t.answer()
 	a.CompleteMs = completeMs
 	return a, nil
 }
 
-// Unpair makes a bucket an ordinary one with all its objects, and removes the remote.
+// Unpair turns a primary or standby into an ordinary bucket that keeps all its objects, and removes
+// the pair's remote.
 func (s *Service) Unpair(ctx context.Context, q *ops.UnpairRequest) (*ops.PairAnswer, error) {
 	a := &ops.PairAnswer{Pair: *ops.PairOf(q.Bucket, nil), Changed: true}
 	name := ""

@@ -24,11 +24,12 @@ import (
 )
 
 const (
-	partConcurrency = 4               // of one object
-	abortTimeout    = 5 * time.Second // for the abort of a failed upload, also at shutdown
+	partConcurrency = 4               // parts of one object that are sent concurrently
+	abortTimeout    = 5 * time.Second // for aborting a failed upload, even during shutdown
 )
 
-// transfer makes one version at the standby what it is here. It runs in the lane of its key.
+// transfer brings one version at the standby into the same state as at the primary. It runs in the
+// lane of the version's key.
 type transfer struct {
 	*standby
 	lane int
@@ -36,12 +37,15 @@ type transfer struct {
 	id   []byte
 	null bool
 
-	isNew      bool // the standby is unlikely to have it
-	keepLocked bool // the primary may never have had it
-	replaces   bool // the standby has the version, with data that it must give up
+	isNew bool // true if the standby is unlikely to have the version
+	// keepLocked is true if a removal must spare a locked version, because the primary may never have
+	// had that version.
+	keepLocked bool
+	replaces   bool // true if the standby's copy of the version must be overwritten
 }
 
-// checkSending returns nil if this site sends, and otherwise what becomes of a change.
+// checkSending returns nil if this site sends its changes. Otherwise it returns the result for a
+// change: errDiverged at a diverged site, and feed.Ignored at a standby.
 func (s *standby) checkSending() error {
 	switch own := s.bucket.Pair.State; {
 	case pairing.Sends(own):
@@ -55,7 +59,9 @@ func (s *standby) checkSending() error {
 func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error {
 	t := &transfer{standby: s, lane: lane, key: c.Key, id: c.Version, null: c.NullVersion}
 	switch c.Kind {
-	case metapb.ChangeKind_CHANGE_ACL, metapb.ChangeKind_CHANGE_REVEAL: // the standby reveals it by itself
+	// ACLs are not replicated, and the standby reveals an older version automatically when the newest
+	// one is removed.
+	case metapb.ChangeKind_CHANGE_ACL, metapb.ChangeKind_CHANGE_REVEAL:
 		return feed.Ignored
 	case metapb.ChangeKind_CHANGE_PUT, metapb.ChangeKind_CHANGE_POST, metapb.ChangeKind_CHANGE_COPY, metapb.ChangeKind_CHANGE_COMPLETE,
 		metapb.ChangeKind_CHANGE_RESTORE:
@@ -70,8 +76,9 @@ func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error
 	return t.run(ctx)
 }
 
-// version reads a version or delete marker; nil: it is gone. Unlike link.stat, it takes nothing but
-// an answer of this bucket for that, since the standby then removes the version.
+// version reads a local version or delete marker, and returns nil if it is gone. Unlike link.stat,
+// it returns an error if the bucket was deleted, because a nil result makes the standby remove the
+// version.
 func (s *standby) version(ctx context.Context, key string, id []byte, null bool) (*objects.Object, error) {
 	obj, err := s.objects.Stat(object.WithCaller(ctx, nil), s.ask(iam.GetObject, key), objects.GetRequest{
 		Version: object.VersionText(id, null), WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
@@ -87,8 +94,9 @@ func (s *standby) version(ctx context.Context, key string, id []byte, null bool)
 	return obj, nil
 }
 
-// run always sends something, also for a version that is gone: an earlier request may still be on
-// its way, and only a later one of the lane makes the standby refuse that.
+// run sends the version's current state to the standby. If the version is gone, it sends a removal,
+// because an earlier request may still be in flight, and only a later request of the lane makes the
+// standby refuse that one.
 func (t *transfer) run(ctx context.Context) error {
 	obj, err := t.version(ctx, t.key, t.id, t.null)
 	if err == nil && obj != nil {
@@ -105,7 +113,8 @@ func (t *transfer) run(ctx context.Context) error {
 	return err
 }
 
-// request returns a request of the lane.
+// request returns a request for the transfer's key, with the pair id, term, lane and turn that the
+// standby checks.
 func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *standbypb.Request {
 	own := t.bucket.Pair.State
 	return &standbypb.Request{Operation: op, Key: t.key, Replace: t.replaces, Replica: &metapb.Replica{
@@ -113,8 +122,9 @@ func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *st
 	}}
 }
 
-// apply sends a request that changes a version, with the data of obj unless that is nil. If either
-// site has a new timeline, they compare their positions first.
+// apply sends a request that changes a version, with the data of obj if obj is not nil. If the
+// standby refuses it because either site has a new timeline, apply has the sites exchange their log
+// positions, and tries again.
 func (t *transfer) apply(ctx context.Context, q *standbypb.Request, obj *objects.Object) (a *standbypb.Response, err error) {
 	for try := 1; ; try++ {
 		if q.Position, err = sites.Position(object.WithCaller(ctx, nil), t.meta); err != nil {
@@ -135,7 +145,8 @@ func (t *transfer) apply(ctx context.Context, q *standbypb.Request, obj *objects
 	}
 }
 
-// classifyPairError marks the refusals that are about the pair, and not about a key.
+// classifyPairError wraps the standby's refusals that concern the whole pair in an outageError, so
+// that the key is not parked.
 func classifyPairError(err error) error {
 	switch s3client.Code(err) {
 	case sites.CodeOtherPair, sites.CodeOtherTerm, sites.CodeLate, sites.CodeUnchecked:
@@ -155,11 +166,14 @@ func (t *transfer) removeVersion(ctx context.Context) error {
 func (t *transfer) remove(ctx context.Context) error {
 	err := t.removeVersion(ctx)
 	if t.keepLocked && s3client.Code(err) == sites.CodeLocked {
-		return nil // verify reports it
+		// The locked version stays at the standby, and Verify reports it.
+		return nil
 	}
 	return err
 }
 
+// store sends a version that exists locally. If the standby may already have the version, store
+// first tries an AMEND request, which carries no data.
 func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	row, v := obj.Row, pairing.VersionOf(obj.Row)
 	reason := t.omitReason(row, standbyRules[0])
@@ -215,8 +229,8 @@ func (t *transfer) sendData(ctx context.Context, obj *objects.Object, q *standby
 	return a, err
 }
 
-// storeParts sends an object in the parts that it has here. put is the request for the whole. It
-// returns the response to the beginning of the upload.
+// storeParts sends an object as a multipart upload with the same parts as here. put is the PUT
+// request for the whole object. storeParts returns the response to the BEGIN request.
 func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *standbypb.Request) (*standbypb.Response, error) {
 	parts, err := allParts(ctx, obj)
 	if err != nil {
@@ -253,7 +267,7 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 		defer cancel()
 		abort := t.request(standbypb.Operation_ABORT, nil)
 		abort.UploadId = a.UploadId
-		_, _ = t.peer.Call(ctx, abort) // the first error is the one to report
+		_, _ = t.peer.Call(ctx, abort) // the upload's error is reported instead
 	}
 	return a, err
 }

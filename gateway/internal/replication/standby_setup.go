@@ -23,10 +23,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A pair replicates neither the configuration of its bucket nor users and keys. This file compares
-// them. The sites exchange only fingerprints, so each learns no name that it does not know.
+// A pair replicates neither the bucket's configuration nor users and keys. This file compares them
+// between the sites. The sites exchange only fingerprints, so neither learns the name of a user or
+// key that it does not already know.
 
-// identity is something of the bucket's account that clients need at the standby after a switch.
+// identity is a user, role, access key or KMS key of the bucket's account, which clients need at
+// the standby after a switch.
 type identity struct {
 	kind identityKind
 	name string
@@ -34,7 +36,7 @@ type identity struct {
 
 type identityKind struct {
 	plural string
-	list   iam.Action // that a caller needs to see the names
+	list   iam.Action // the action that a caller needs to see the names
 }
 
 var (
@@ -46,8 +48,10 @@ var (
 
 const (
 	fingerprintLen = 16
-	comparedMax    = 50_000 // identities; their fingerprints fit into one request
-	namedMax       = 20     // of each kind in a note
+	// comparedMax limits the identities that are compared, so that their fingerprints fit into one
+	// request.
+	comparedMax = 50_000
+	namedMax    = 20 // names that one note lists
 )
 
 func fingerprint(b *metapb.BucketRow, kind, text string) []byte {
@@ -63,7 +67,7 @@ func (i identity) fingerprint(b *metapb.BucketRow) []byte {
 	return fingerprint(b, i.kind.plural, strings.ToLower(i.name))
 }
 
-// identities returns the usable identities of an account.
+// identities returns the identities of an account that are neither disabled nor expired.
 func (s *Service) identities(ctx context.Context, account string) (all []identity, err error) {
 	if a := s.accounts.Configured(account); a != nil {
 		all = append(all, identity{kindAccessKey, a.AccessKey})
@@ -111,8 +115,8 @@ func (s *Service) readIdentities(ctx context.Context, q *metapb.IdentitiesQuery)
 	return a.GetIdentities(), err
 }
 
-// settingFingerprints returns the fingerprints of the parts of a bucket's configuration that are
-// set.
+// settingFingerprints returns a fingerprint for each part of a bucket's configuration that is set,
+// keyed by the part's name.
 func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) (map[string][]byte, error) {
 	a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: b.Name}}})
 	if err != nil {
@@ -122,7 +126,8 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 	if err != nil {
 		return nil, err
 	}
-	// The name of the bucket and the ids of its account may differ between the sites.
+	// The bucket's name and the ids of its account may differ between the sites, so they are replaced
+	// by placeholders.
 	local := []string{":::" + b.Name, ":::BUCKET", b.Owner, "OWNER"}
 	if owner := s.accounts.ByID(b.Owner); owner != nil {
 		local = append(local, ":"+owner.AccountID+":", ":ACCOUNT:")
@@ -131,7 +136,9 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 	for _, d := range a.GetGetConfig().GetDocuments() {
 		switch {
 		case documents.TypeOf(d.Name) == nil, d.Name == documents.ImportRecordName:
-		case d.Name == object.ReplicationDocument: // its remotes have other names at each site
+		// Only the presence of replication rules is compared, because their remotes have different names
+		// at each site.
+		case d.Name == object.ReplicationDocument:
 			texts[d.Name] = "some"
 		default:
 			texts[d.Name] = neutral.Replace(canonical(d.Document))
@@ -152,16 +159,17 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 	return all, nil
 }
 
-// canonical returns a JSON document without its layout, and any other as it is.
+// canonical returns a JSON document in a normalized form, and any other document unchanged.
 func canonical(document []byte) string {
 	var v any
 	if json.Unmarshal(document, &v) == nil {
-		document, _ = json.Marshal(v) // it has just been parsed
+		document, _ = json.Marshal(v) // cannot fail for a value that was just parsed
 	}
 	return string(document)
 }
 
-// AnswerCompare answers a request of the operation COMPARE.
+// AnswerCompare serves the other site's COMPARE request. It returns the fingerprints of the
+// bucket's configuration, and those of the request's identities that this site lacks.
 func (s *Service) AnswerCompare(ctx context.Context, b *metapb.BucketRow, q *standbypb.Request) (*standbypb.Response, error) {
 	all, err := s.identities(ctx, b.Owner)
 	if err != nil {
@@ -176,7 +184,8 @@ func (s *Service) AnswerCompare(ctx context.Context, b *metapb.BucketRow, q *sta
 	return a, err
 }
 
-// compareWithPeer asks the other site for its configuration, and which of the identities it lacks.
+// compareWithPeer requests the fingerprints of the other site's configuration, and which of the
+// identities that site lacks.
 func (s *standby) compareWithPeer(ctx context.Context, identities []identity) (*standbypb.Response, error) {
 	q := &standbypb.Request{Operation: standbypb.Operation_COMPARE, State: s.bucket.Pair.GetState()}
 	for _, i := range identities {
@@ -185,8 +194,9 @@ func (s *standby) compareWithPeer(ctx context.Context, identities []identity) (*
 	return s.peer.Call(ctx, q)
 }
 
-// setupNotes names the differences in the configuration of the two buckets. At the primary, it also
-// names the identities that the standby lacks. If it cannot compare, the note says so.
+// setupNotes returns notes for users on the differences in the configuration of the two buckets. At
+// the primary, the notes also name the identities that the standby lacks. If the comparison fails,
+// the only note reports the failure.
 func (s *standby) setupNotes(ctx context.Context) []string {
 	notes, err := s.compareSetup(ctx)
 	switch {
@@ -272,7 +282,8 @@ func (s *standby) mayList(ctx context.Context, kind identityKind) bool {
 		iam.DecideIdentity(&iam.Request{Who: r.Who, Action: kind.list, Name: "*", Facts: r.Facts}).Allowed
 }
 
-// listNames joins the first names. They may come from the other site.
+// listNames joins the first namedMax names with commas. It escapes special characters, because the
+// names may come from the other site.
 func listNames(names []string) string {
 	var shown []string
 	for _, name := range names[:min(len(names), namedMax)] {

@@ -13,12 +13,13 @@ import (
 	"minikv/internal/ops"
 )
 
-// pair makes a the primary and b its standby.
+// pair sets up the site a as the primary and the site b as its standby.
 func pair(t *testing.T, a, b *site) {
 	_, err := b.Standby(t.Context(), a.asRemote())
 	require.NoError(t, err)
 	q := &ops.PrimaryRequest{RemoteAddRequest: *b.asRemote(), EnableVersioning: true}
-	// A new standby calls its primary back. The gateway cannot dial a pipe, so this takes its steps.
+	// A new standby calls its primary back. The gateway's own Service cannot dial a pipe, so the first
+	// attempt fails, and the test performs the callback itself.
 	_, err = a.Primary(t.Context(), q)
 	require.ErrorContains(t, err, "cannot reach the primary")
 	claimed := a.row().Pair.State
@@ -63,7 +64,8 @@ func TestASwitchLosesNoWrite(t *testing.T) {
 	})
 }
 
-// refusesData refuses the requests of a primary that have a large body.
+// refusesData is a fault that refuses requests with a large body, such as a primary's upload of
+// large.
 var refusesData = refuse(http.StatusForbidden, "QuotaExceeded", func(r *http.Request) bool { return r.ContentLength > largeBytes })
 
 const largeBytes = 10_000

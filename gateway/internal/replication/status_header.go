@@ -20,20 +20,22 @@ const (
 )
 
 const (
-	statusCacheMax = 1024        // buckets whose rules and workers are kept
-	statusCacheTTL = time.Second // for which workers that were read can say that an object is sent
+	statusCacheMax = 1024 // buckets whose rules and workers are cached
+	// statusCacheTTL is how long cached worker rows may be used to report a status other than PENDING.
+	statusCacheTTL = time.Second
 )
 
-// bucketStatus is what was last read of a bucket. It is not changed.
+// bucketStatus is an immutable cache entry with a bucket's replication rules and worker rows.
 type bucketStatus struct {
 	revision uint64
-	links    map[string]*link // by the name of the worker; they have no client
+	links    map[string]*link // keyed by worker name; these links have no S3 client
 	workers  []*metapb.WorkerRow
 	readAt   time.Time
 }
 
-// Header returns the x-amz-replication-status of a version; "": it has none, or that is unknown. It
-// reads nothing for a bucket without rules. A nil Service has no rules.
+// Header returns the x-amz-replication-status of a version, or "" if the version has none or the
+// status is unknown. It reads no metadata for a bucket without rules or a pair. It may be called on
+// a nil Service.
 func (s *Service) Header(ctx context.Context, b *metapb.BucketRow, key string, row *metapb.ObjectRow) string {
 	status := pairStatus(b, row)
 	if status == "" && s != nil && (b.Replicates || b.Pair != nil) && b.Alias == "" {
@@ -79,7 +81,7 @@ func (s *Service) sourceStatus(ctx context.Context, b *metapb.BucketRow, key str
 	return k.status(key, row, a.Parked)
 }
 
-// status is the worst one over all remotes.
+// status returns the worst replication status of a version over all remotes.
 func (k *bucketStatus) status(key string, row *metapb.ObjectRow, parked []*metapb.ParkedRow) string {
 	order, worst := []string{"", statusCompleted, statusPending, statusFailed}, 0
 	for _, w := range k.workers {
@@ -94,15 +96,19 @@ func (k *bucketStatus) status(key string, row *metapb.ObjectRow, parked []*metap
 
 func (l *link) statusAt(w *metapb.WorkerRow, rule *documents.ReplicationRule, key string, row *metapb.ObjectRow, parked []*metapb.ParkedRow) string {
 	failed := slices.ContainsFunc(parked, func(p *metapb.ParkedRow) bool {
-		byWalk := p.Number == 0 && (!p.Skipped || row.ModifiedMs <= p.SinceMs) // such a row names no version
+		// A key that a walk has parked has no version in its row, so the row applies to all versions,
+		// except those written after a skipped failure.
+		byWalk := p.Number == 0 && (!p.Skipped || row.ModifiedMs <= p.SinceMs)
 		return p.Worker == w.Name && (byWalk || string(p.Version) == string(row.Version))
 	})
 	switch {
 	case failed || l.omitReason(row, rule) != "":
 		return statusFailed
-	case isPeer(l.bucket, l.remote) && l.bucket.Pair.State.Role == pairing.Standby: // from when it was the primary
+	// At a standby, such a version dates from the site's time as the primary, and counts as completed.
+	case isPeer(l.bucket, l.remote) && l.bucket.Pair.State.Role == pairing.Standby:
 	case !isPeer(l.bucket, l.remote) && row.ReplacedMs != 0 && object.StampIndex(object.StoredAt(row)) < w.Replication.GetCreated():
-		return "" // of existing objects, only the current versions are sent
+		// Of the versions that are older than the worker, only the current ones are sent.
+		return ""
 	case object.Unsent(w, key, row):
 		return statusPending
 	}

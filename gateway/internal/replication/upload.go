@@ -32,7 +32,8 @@ const (
 	headerLockHold   = "X-Amz-Object-Lock-Legal-Hold"
 )
 
-// The features that an upload can do without. A checksum is named by its algorithm and type.
+// The optional features that an upload drops if the remote refuses them. featureClass is followed
+// by the storage class, and featureChecksum by the checksum's algorithm and type.
 const (
 	featureConditions = "conditions"
 	featureEncryption = "encryption"
@@ -40,22 +41,25 @@ const (
 	featureChecksum   = "checksum "
 )
 
-// upload is one version on its way.
+// upload is the transfer of one version to a mirror.
 type upload struct {
 	*link
 	key       string
 	obj       *objects.Object
 	rule      *documents.ReplicationRule
 	condition s3client.Condition
-	mark      string // "": it does not fit
-	position  string // likewise, or the store has none
+	mark      string // empty if the mark does not fit into the user metadata
+	// position is the store's log position for the user metadata. It is empty if it does not fit, or
+	// if the store has no timelines.
+	position string
 
-	parts   []*metapb.PartRow // none: it goes in one request
+	parts   []*metapb.PartRow // empty if the object is sent in one request
 	dropped []string          // features that this attempt leaves out
 }
 
-// run sends the version with its headers, tags, lock and checksum, in the parts that it has here.
-// If the remote refuses an optional feature, it is sent again without that.
+// run sends the version with its headers, tags, lock and checksum, in the same parts as it has
+// locally. If the remote refuses an optional feature, run sends the version again without that
+// feature.
 func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	encrypted := u.obj.Row.Seal != nil && !u.remote.AllowUnencrypted
 	if err := u.checkTransport(u.obj.Row); err != nil {
@@ -90,11 +94,13 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	return done, nil
 }
 
-// checkEncryption refuses a remote that ignores the request to encrypt, before it gets any of the
-// object's bytes. It sends one byte of its own in an upload that is never completed.
+// checkEncryption returns an error if the remote ignores requests to encrypt, before the remote
+// receives any of the object's bytes. It sends a test byte in a multipart upload that it then
+// aborts.
 func (u *upload) checkEncryption(ctx context.Context) error {
 	test := &s3client.Upload{
-		Key: u.key, Header: u.objectHeaders(""), Common: u.sourceHeader(), // the remote may lack the storage class
+		// The test names no storage class, because the remote may not support the object's class.
+		Key: u.key, Header: u.objectHeaders(""), Common: u.sourceHeader(),
 		Parts: []s3client.Part{{Size: 1, Digests: http.Header{"Content-Md5": {md5OfTestByte}}}},
 		Data: func(_ context.Context, _, _ int64, send func(io.Reader) error) error {
 			return send(strings.NewReader("0"))
@@ -115,11 +121,12 @@ func (u *upload) checkEncryption(ctx context.Context) error {
 	return nil
 }
 
-// md5OfTestByte is the Content-MD5 of "0". AWS demands a digest if the object has a retention
+// md5OfTestByte is the Content-MD5 of "0". AWS requires a digest if the object has a retention
 // period.
 const md5OfTestByte = "z80ghJXVZe9m59/5+Ydk2g=="
 
-// checkTransport refuses to send an encrypted object where others could read it.
+// checkTransport returns an error if an encrypted object would be sent over an unprotected
+// connection, unless the remote allows that.
 func (l *link) checkTransport(row *metapb.ObjectRow) error {
 	if row.Seal != nil && !l.remote.AllowUnencrypted && !l.remote.hasSafeTransport() {
 		return errs.E("", errs.InvalidRequest, "an encrypted object is only sent over TLS: use an https endpoint, or minikv remote set --allow-unencrypted")
@@ -150,7 +157,7 @@ func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow
 	return parts, nil
 }
 
-// uses reports whether an attempt has a feature.
+// uses reports whether the next attempt includes an optional feature.
 func (u *upload) uses(feature string) bool {
 	_, lacks := u.missingFeatures.Load(feature)
 	return !lacks && !slices.Contains(u.dropped, feature)
@@ -165,14 +172,15 @@ func (u *upload) checksumFeature() string {
 	return featureChecksum + c.Algorithm.String() + " " + c.Type.String() + " " + strconv.FormatBool(len(u.parts) > 0)
 }
 
-// The codes with which servers refuse an option that they do not know. Other errors with the status
-// 400, such as RequestTimeout and BadDigest, say nothing about the next request.
+// The error codes with which servers refuse an option that they do not support. Other errors with
+// status 400, such as RequestTimeout and BadDigest, are no reason to drop a feature.
 var (
 	refusedOption   = []string{"InvalidArgument", "InvalidRequest", "NotImplemented", "InvalidEncryptionAlgorithmError", "InvalidEncryptionMethod"}
-	refusedChecksum = []string{"InvalidPart", "MalformedXML", "XAmzContentChecksumMismatch"} // of servers that lack an algorithm or a type
+	refusedChecksum = []string{"InvalidPart", "MalformedXML", "XAmzContentChecksumMismatch"} // from servers that lack a checksum algorithm or type
 )
 
-// suspectFeature returns the feature that may have caused an error; "": none is left.
+// suspectFeature returns the optional feature that may have caused err, or "" if no remaining
+// feature can explain it.
 func (u *upload) suspectFeature(err error) string {
 	status, code := s3client.Status(err), s3client.Code(err)
 	switch {
@@ -194,7 +202,7 @@ func (u *upload) suspectFeature(err error) string {
 	return ""
 }
 
-// checksum returns the object's checksum, if this attempt sends it.
+// checksum returns the object's checksum if this attempt sends it, and the zero Checksum otherwise.
 func (u *upload) checksum() digest.Checksum {
 	c := objects.DigestChecksum(u.obj.Row.Checksum)
 	lacking := func(p *metapb.PartRow) bool { return partChecksum(p, c.Algorithm).IsZero() }
@@ -213,7 +221,7 @@ func partChecksum(p *metapb.PartRow, a digest.Algorithm) digest.Checksum {
 	return digest.Checksum{}
 }
 
-// attempt describes the upload with the features that are left.
+// attempt returns the s3client.Upload for the next attempt, without the dropped features.
 func (u *upload) attempt() *s3client.Upload {
 	row, sum, class := u.obj.Row, u.checksum(), u.rule.StorageClass
 	if class == "" && u.uses(u.classFeature()) {
@@ -244,11 +252,12 @@ func (u *upload) attempt() *s3client.Upload {
 	return a
 }
 
-// partTries is how often a part is sent, so that one broken connection does not void a large
-// upload.
+// partTries is the maximum number of attempts for each part, so that one broken connection does not
+// fail a large upload.
 const partTries = 3
 
-// digests returns the headers with which the remote verifies data. Both arguments may be empty.
+// digests returns the Content-MD5 and checksum headers with which the remote verifies data. Either
+// argument may be empty.
 func (u *upload) digests(etag []byte, sum digest.Checksum) http.Header {
 	h := http.Header{}
 	if !object.HidesMD5(u.obj.Row.Seal) && len(etag) > 0 {
@@ -260,7 +269,8 @@ func (u *upload) digests(etag []byte, sum digest.Checksum) http.Header {
 	return h
 }
 
-// objectHeaders returns the headers that say what the object is.
+// objectHeaders returns the headers that carry the object's metadata, tags, lock, encryption and
+// mark.
 func (u *upload) objectHeaders(class string) http.Header {
 	row, h := u.obj.Row, make(http.Header, 8)
 	m := objects.MetadataOf(row.Attributes)
@@ -291,7 +301,9 @@ func (u *upload) objectHeaders(class string) http.Header {
 		h.Set(headerEncryption, "AES256")
 	}
 	if u.mark != "" {
-		h[markHeader] = []string{u.mark} // in the spelling of SetHeader, so that it replaces an earlier mark
+		// The name is in lower case, as SetHeader writes it, so that the new mark replaces one that the
+		// object already has.
+		h[markHeader] = []string{u.mark}
 	}
 	delete(h, positionHeader)
 	if u.position != "" {
@@ -300,12 +312,13 @@ func (u *upload) objectHeaders(class string) http.Header {
 	return h
 }
 
-// retentionActive reports whether a retention period still runs.
+// retentionActive reports whether a lock has a retention period that has not expired.
 func retentionActive(l *metapb.Lock) bool {
 	return l.GetMode() != 0 && l.UntilMs > time.Now().UnixMilli()
 }
 
-// readRange calls send with a range of an object, within the limits of the remote.
+// readRange calls send with a reader for a byte range of a local object. It enforces the remote's
+// limits on bandwidth and concurrent transfers.
 func (l *link) readRange(ctx context.Context, key string, obj *objects.Object, off, n uint64, send func(io.Reader) error) error {
 	var err error
 	if n <= smallMax {

@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	reportedMax = 100 // differences in the answer; the events have all
-	// A key that differs is compared again once the worker has sent the changes up to then.
+	// reportedMax limits the differences in the final report. The progress events include all of them.
+	reportedMax = 100
+	// catchUpTimeout limits the wait for the worker. A key that differs is compared again after the
+	// worker has sent the changes that were pending.
 	catchUpTimeout = 30 * time.Second
 	roundsMax      = 3
 )
@@ -27,10 +29,11 @@ type verification struct {
 	config *config
 	remote *remote
 	deep   bool
-	stuck  bool // the worker does not catch up, so waiting for it is useless
+	// stuck is true if the worker has failed to catch up, so that further waiting is useless.
+	stuck bool
 }
 
-// finding is a key that differs.
+// finding is a key that differs at the remote, with its difference.
 type finding struct {
 	key string
 	difference
@@ -40,7 +43,8 @@ type finding struct {
 func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, notify ops.Progress) (*ops.ReplicaReport, error) {
 	report := new(ops.ReplicaReport)
 	return report, s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
-		if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports()); err != nil { // the report names keys
+		// The report reveals keys, so the caller must be allowed to read the replicated objects.
+		if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports()); err != nil {
 			return err
 		}
 		l, err := s.link(ctx, c, r)
@@ -94,7 +98,8 @@ func (v *verification) failed(err error) error {
 	return errs.E("replication.Verify", errs.Unavailable, "cannot compare with %s: %s", v.remote.url(), errorText(err))
 }
 
-// check returns the keys that differ, apart from those that were only on their way.
+// check returns the keys that differ. It compares differing keys again after the worker has caught
+// up, to exclude changes that were still being replicated.
 func (v *verification) check(ctx context.Context, keys []string) (found []finding, err error) {
 	for round := 1; len(keys) > 0; round++ {
 		before, _, err := v.workerOf(ctx, v.config, v.remote, 0)
@@ -120,7 +125,8 @@ func (v *verification) check(ctx context.Context, keys []string) (found []findin
 	return found, nil
 }
 
-// catchUp waits until the worker has sent the changes so far, and returns the number of the last.
+// catchUp waits until the worker has sent all changes that were made before the call, and returns
+// the number of the last one. It sets v.stuck if the worker is paused or takes too long.
 func (v *verification) catchUp(ctx context.Context) (head uint64, err error) {
 	for began, first := time.Now(), true; !v.stuck; first = false {
 		w, _, err := v.workerOf(ctx, v.config, v.remote, 0)
@@ -162,7 +168,8 @@ func (v *verification) compareAll(ctx context.Context, keys []string) (found []f
 	return found, nil
 }
 
-// compareKey reports a key that cannot be compared as a difference, unless the remote is down.
+// compareKey compares one key, and retries after transient errors. It reports a key that cannot be
+// compared as an "unreadable" difference, unless the remote is down.
 func (v *verification) compareKey(ctx context.Context, key string) (difference, error) {
 	for try := 1; ; try++ {
 		d, err := v.compare(ctx, key, v.deep)

@@ -17,14 +17,20 @@ import (
 )
 
 const (
-	walkPollEvery  = 250 * time.Millisecond // at the worker's row as the feed knows it, which costs no request
-	keyConcurrency = 16                     // of a walk or a verification; fewer than the lanes, so that new changes pass
+	// walkPollEvery is how often a worker checks whether a walk is requested. It reads the feed's
+	// cached copy of the worker's row, which costs no query.
+	walkPollEvery = 250 * time.Millisecond
+	// keyConcurrency limits the keys that a walk or a verification processes concurrently. It is below
+	// feed.Lanes, so that new changes still get through.
+	keyConcurrency = 16
 )
 
-// runWalks carries out the walks that the worker's row asks for, and starts one after changes
-// were lost.
+// runWalks runs the walks (full scans) that the worker's row requests. It also starts a walk after
+// changes were lost or skipped.
 func (w *worker) runWalks(ctx context.Context) error {
-	var done, missed uint64 // the row may be older than what this worker has done
+	// These variables keep work from being repeated, because the cached row may be older than this
+	// worker's own progress.
+	var done, missed uint64
 	for pace.Sleep(ctx, walkPollEvery) == nil {
 		row := w.delivery.Worker()
 		switch walk := row.GetReplication().GetWalk(); {
@@ -42,7 +48,7 @@ func (w *worker) runWalks(ctx context.Context) error {
 	return nil
 }
 
-// walk goes on from the cursor until the walk has ended, or another one has replaced it.
+// walk continues a walk from its cursor until the walk has ended or a newer walk has replaced it.
 func (w *worker) walk(ctx context.Context, walk *metapb.ReplicationWalk) error {
 	defer w.delivery.Report(nil)
 	for failures := 0; w.delivery.Worker().GetReplication().GetWalk().GetId() == walk.Id; {
@@ -70,7 +76,8 @@ func (w *worker) walk(ctx context.Context, walk *metapb.ReplicationWalk) error {
 }
 
 func (w *worker) walkPage(ctx context.Context, walk *metapb.ReplicationWalk) (keyPage, error) {
-	// The feed may not have noticed the rules yet that have started the walk.
+	// The configuration is read again, because the feed may not yet have seen the rules that started
+	// the walk.
 	b := w.delivery.Bucket().Row
 	c, err := w.config(ctx, b.Name)
 	if err == nil && string(c.bucket.Id) != string(b.Id) {
@@ -83,7 +90,9 @@ func (w *worker) walkPage(ctx context.Context, walk *metapb.ReplicationWalk) (ke
 		return keyPage{}, err
 	}
 	now := w.current.Load()
-	quick := isPeer(c.bucket, now.link.remote) && !walk.Deep // the listings of a pair show everything but the data
+	// The listings of a pair show everything except the data, so equal entries need no further
+	// comparison.
+	quick := isPeer(c.bucket, now.link.remote) && !walk.Deep
 	page, err := now.page(ctx, walk.Cursor, quick)
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 		err = w.blockingError(ctx, outageError{err}, 0)
@@ -99,7 +108,8 @@ func (w *worker) walkPage(ctx context.Context, walk *metapb.ReplicationWalk) (ke
 	return page, group.Wait()
 }
 
-// repairOrPark repairs a key, or parks it. It waits while the remote is down.
+// repairOrPark repairs a key at the remote, or parks the key if only it fails. It keeps retrying
+// while the remote is down.
 func (w *worker) repairOrPark(ctx context.Context, key string, walk *metapb.ReplicationWalk) error {
 	for failures := 0; ; failures++ {
 		err := w.delivery.InLane(ctx, key, func(ctx context.Context, lane int) error {

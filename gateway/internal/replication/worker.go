@@ -22,7 +22,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Kind returns the workers of replication, for the change feed's hub.
+// Kind returns the feed.Kind of the replication workers.
 func (s *Service) Kind() feed.Kind {
 	return feed.Kind{
 		Name: object.Replicator,
@@ -49,7 +49,7 @@ func (s *Service) Kind() feed.Kind {
 	}
 }
 
-// worker is one turn of the replication of a bucket to a remote.
+// worker replicates a bucket to one remote for the duration of one turn.
 type worker struct {
 	*Service
 	delivery *feed.Delivery
@@ -58,20 +58,21 @@ type worker struct {
 	configuring pace.Mutex
 	current     atomic.Pointer[activeDestination]
 
-	// parking is a read-write lock that is held across calls to the leader. Parking a change takes
-	// one unit, and clearing someParked takes all.
+	// parking is used as a read-write lock that is held across calls to the leader. Parking a change
+	// acquires one unit, and clearing someParked acquires all units.
 	parking    *semaphore.Weighted
-	someParked atomic.Bool // false: no key has parked changes
+	someParked atomic.Bool // if false, no key has parked changes
 	retry      chan struct{}
 }
 
-// activeDestination is a worker's destination, with the link that it was made of.
+// activeDestination is a worker's current destination, together with the link that it was created
+// from.
 type activeDestination struct {
 	destination
 	link *link
 }
 
-// configure applies a configuration, unless a newer one is in use.
+// configure applies a configuration, unless the same or a newer revision is already in use.
 func (w *worker) configure(ctx context.Context, c *config) error {
 	w.configuring.Lock()
 	defer w.configuring.Unlock()
@@ -87,7 +88,8 @@ func (w *worker) configure(ctx context.Context, c *config) error {
 	if err != nil {
 		return err
 	}
-	if old != nil { // the transfers on their way follow the new limit too
+	// The old link's rate limiter is reused, so that transfers in progress follow the new limit too.
+	if old != nil {
 		old.link.limits.pace.Set(r.Bandwidth)
 		l.limits.pace = old.link.limits.pace
 		if old.link.limits.rate == l.limits.rate {
@@ -104,7 +106,8 @@ func (w *worker) name() string { return object.ReplicatorOf(w.delivery.Target())
 
 func (w *worker) bucketID() []byte { return w.delivery.Bucket().Row.Id }
 
-// send delivers a change of the feed, or parks it.
+// send delivers a change from the feed. It parks the change if its key already has parked changes,
+// or if the failure is specific to the key.
 func (w *worker) send(ctx context.Context, c feed.Change) error {
 	if behind, err := w.parkedOf(ctx, c.Key); err != nil {
 		return err
@@ -121,11 +124,13 @@ func (w *worker) send(ctx context.Context, c feed.Change) error {
 	return w.parkChange(ctx, c.ChangeRow, err)
 }
 
-// transientTriesMax is how often a change is tried before it is parked for an error that may pass.
+// transientTriesMax is how often a change is retried after transient errors before it may be
+// parked.
 const transientTriesMax = 4
 
-// blockingError returns nil if a failure is that of its key. Otherwise it returns what to report
-// while the key's lane waits.
+// blockingError decides how to handle a failed change. It returns nil if the failure is specific to
+// the key, so that the change should be parked. Otherwise it returns the error to report while the
+// lane retries the change.
 func (w *worker) blockingError(ctx context.Context, err error, failures int) error {
 	now := w.current.Load()
 	if ctx.Err() == nil && !errors.As(err, new(outageError)) && (failures >= transientTriesMax || !isTransient(err)) {
@@ -137,7 +142,8 @@ func (w *worker) blockingError(ctx context.Context, err error, failures int) err
 	return errs.E("replication", errs.Unavailable, "cannot replicate to %s: %s", now.link.remote.url(), errorText(err))
 }
 
-// isTransient reports whether the same request may succeed a little later.
+// isTransient reports whether a request that failed with err may succeed if it is retried a little
+// later.
 func isTransient(err error) bool {
 	switch status := s3client.Status(err); status {
 	case 0:
@@ -149,7 +155,8 @@ func isTransient(err error) bool {
 	}
 }
 
-// run does the work that the feed does not have.
+// run does the worker's background work: it retries parked changes, runs walks and, for a pair,
+// exchanges states with the other site.
 func (w *worker) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return w.retryParked(ctx) })
@@ -160,7 +167,7 @@ func (w *worker) run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// checkpoint stores the position together with what has happened up to it.
+// checkpoint stores the worker's position together with the progress since the last checkpoint.
 func (w *worker) checkpoint(ctx context.Context, op *metapb.AdvanceWorker) error {
 	op.Replication = w.state.snapshot()
 	_, err := w.propose(ctx, &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
@@ -170,37 +177,39 @@ func (w *worker) checkpoint(ctx context.Context, op *metapb.AdvanceWorker) error
 	return err
 }
 
-// progress is what a worker has done since its last checkpoint, and what it knows of its remote.
+// progress holds a worker's counters since its last checkpoint, and the state of its remote that
+// the lanes share.
 type progress struct {
 	mu sync.Mutex
 	p  metapb.ReplicationProgress
 
 	probes       singleflight.Group
-	peerTimeline atomic.Uint64 // of the other site of a pair, in the last exchange
+	peerTimeline atomic.Uint64 // the timeline of a pair's other site in the last exchange
 }
 
-// probe lets the lanes that fail at the same time share one probe.
+// probe probes the remote. Lanes that fail at the same time share one probe.
 func (p *progress) probe(ctx context.Context, d destination) error {
 	_, err, _ := p.probes.Do("", func() (any, error) { return nil, d.probe(ctx) })
 	return err
 }
 
-// hold notes a position at which the standby has confirmed something. It is stored with the next
-// command that counts a change as delivered.
+// hold records a log position at which the standby has confirmed a request. The position is stored
+// with the next command that counts a change as delivered.
 func (p *progress) hold(position *metapb.LogPosition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.Held = pairing.Hold(p.p.Held, position)
 }
 
-// setCompleteTime notes the time up to which a standby has everything.
+// setCompleteTime records the time up to which a standby has all of its primary's writes. It
+// ignores 0.
 func (p *progress) setCompleteTime(ms int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.CompleteMs = cmp.Or(ms, p.p.CompleteMs)
 }
 
-// countOtherKey counts a version that the standby has not encrypted with the key of this name.
+// countOtherKey counts a version whose copy is not encrypted with the KMS key of this name.
 func (p *progress) countOtherKey(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -214,7 +223,8 @@ func (p *progress) countSent(bytes uint64) {
 	p.p.SentBytes += bytes
 }
 
-// omit counts an object that the rules cover, and that the remote does not get as it is here.
+// omit counts an object that the rules cover, but that the remote does not receive, or not in the
+// same form.
 func (p *progress) omit(key, reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -234,7 +244,7 @@ func (p *progress) snapshot() *metapb.ReplicationProgress {
 	return proto.CloneOf(&p.p)
 }
 
-// subtractStored takes a snapshot out of the counts.
+// subtractStored subtracts a snapshot that a checkpoint has stored from the counters.
 func (p *progress) subtractStored(s *metapb.ReplicationProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
