@@ -19,30 +19,35 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of reading ahead. They also bound what is sent again after a crash.
+// Limits on how far a worker reads ahead of its position. They also bound how many changes are sent
+// again after a crash.
 const (
 	aheadChanges = 10000
 	aheadBytes   = 32 << 20
 	pageChanges  = 2000
-	// Once all workers of a gateway hold gatewayAheadBytes, as when a target of many buckets is down,
-	// each reads only aheadChangesLow.
+	// When the workers of a gateway together buffer gatewayAheadBytes, as happens when a target of
+	// many buckets is down, each worker reads only aheadChangesLow changes ahead.
 	gatewayAheadBytes = 128 << 20
 	aheadChangesLow   = 2 * Lanes
-	changeOverhead    = 600 // bytes that a decoded change takes beyond its encoding
+	changeOverhead    = 600 // bytes of memory that a decoded change needs beyond its encoded size
 )
 
-// Timing, in multiples of Config.Every, which is also the time between two checkpoints.
+// Timing, in multiples of Config.Every, which is also the interval between checkpoints.
 const (
-	beatEvery = 5 // a holder with work shows that it is alive, and every holder reads its row
-	// A holder that has only failed for so long lets another gateway try: that one may reach the
-	// target.
+	// beatEvery is how often a holder with work sends a heartbeat, and how often every holder reads
+	// its worker's row again.
+	beatEvery = 5
+	// giveUpAfter is how long all of a holder's deliveries may fail before it stops its heartbeats.
+	// Another gateway, which may be able to reach the target, then takes over.
 	giveUpAfter = 120
 )
 
-// finalCheckpointTimeout bounds the checkpoint at the end of a run.
+// finalCheckpointTimeout limits the wait for the checkpoint at the end of a run.
 const finalCheckpointTimeout = time.Second
 
-// Delivery is a gateway's run of one worker. Its methods are safe for concurrent use.
+// Delivery is a gateway's run of one worker. It reads changes from the feed into a window, passes
+// them to the Sender in lanes, and periodically stores its position in the worker's row (a
+// checkpoint). Its methods are safe for concurrent use.
 type Delivery struct {
 	hub                 *Hub
 	kind                Kind
@@ -53,26 +58,30 @@ type Delivery struct {
 	sender              Sender
 	bucket              atomic.Pointer[Bucket]
 	row                 atomic.Pointer[metapb.WorkerRow]
-	checkpointRequested atomic.Bool   // for a checkpoint
-	shrunk              chan struct{} // has a value after the window has shrunk
+	checkpointRequested atomic.Bool
+	shrunk              chan struct{} // signaled when the window has shrunk
 	running             sync.WaitGroup
 
-	// These belong to the goroutine of run.
+	// Only the goroutine that executes run uses the following fields.
 	turn           *worker.Turn
 	lastRead       uint64 // number of the last change that was read
 	readAt, beatAt time.Time
 
-	mu           sync.Mutex
-	window       []*item // the changes after position, up to read
-	bytes        int64   // of the window
-	position     []byte
-	lanes        [Lanes]lane
-	sendCalls    uint64        // counts the calls of Send
-	lastOKCall   uint64        // the highest of them that has delivered a change
-	okAt         time.Time     // when that was, or when the run began
-	recovered    chan struct{} // closed when failed changes should be tried again early
-	inheritedErr error         // of the row, until this run knows better
-	reportedErr  error
+	mu        sync.Mutex
+	window    []*item // the changes after position, up to lastRead
+	bytes     int64   // total size of the items in window
+	position  []byte
+	lanes     [Lanes]lane
+	sendCalls uint64 // counts the calls of Send
+	// lastOKCall is the highest value of sendCalls whose call has delivered a change.
+	lastOKCall uint64
+	okAt       time.Time     // time of the last successful Send, or of the start of the run
+	recovered  chan struct{} // closed to retry the failed changes early
+	// inheritedErr is the error that the worker's row had when the run began. It is kept until a
+	// change is delivered or no change is pending.
+	inheritedErr error
+	// reportedErr is the error that was last passed to Report.
+	reportedErr error
 }
 
 func newDelivery(h *Hub, k Kind, counts *attemptCounts, t *worker.Turn) *Delivery {
@@ -90,7 +99,8 @@ func newDelivery(h *Hub, k Kind, counts *attemptCounts, t *worker.Turn) *Deliver
 	return d
 }
 
-// Target returns the part of the worker's name after the slash.
+// Target returns the name of the worker's target, which is the part of the worker's name after the
+// slash.
 func (d *Delivery) Target() string { return strings.TrimPrefix(d.name, d.kind.Name+"/") }
 
 // Turn returns the number of the holder's turn. Later turns have higher ones.
@@ -102,17 +112,18 @@ func (d *Delivery) Bucket() *Bucket { return d.bucket.Load() }
 // Worker returns the worker's row as it was last read. The caller must not change it.
 func (d *Delivery) Worker() *metapb.WorkerRow { return d.row.Load() }
 
-// Checkpoint asks for a checkpoint soon, even if the position has not moved.
+// Checkpoint requests a checkpoint at the next opportunity, even if the position has not moved.
 func (d *Delivery) Checkpoint() { d.checkpointRequested.Store(true) }
 
-// Report sets the error that the worker's row shows while no Send fails. nil clears it.
+// Report sets the error that the worker's row shows while no Send is failing. A nil err clears it.
 func (d *Delivery) Report(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.reportedErr = err
 }
 
-// run serves the worker until its turn is over (errs.Conflict), its sender fails, or ctx ends.
+// run delivers the worker's changes until its turn is over, its sender fails, or ctx ends. It
+// returns errs.Conflict if the turn is over.
 func (d *Delivery) run(ctx context.Context) error {
 	changed, unsubscribe := d.hub.Subscribe(d.bucketID)
 	defer unsubscribe()
@@ -144,13 +155,15 @@ func (d *Delivery) run(ctx context.Context) error {
 	if op := d.progress(); !errs.Is(err, errs.Conflict) && (d.advancesPosition(op) || d.checkpointRequested.Load()) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalCheckpointTimeout)
 		defer cancel()
-		_ = d.propose(last, op) // otherwise the next holder repeats some more
+		// If this last checkpoint fails, the next holder only repeats more changes.
+		_ = d.propose(last, op)
 	}
 	d.hub.buffered.Add(-d.bytes)
 	return err
 }
 
-// serve fills the window and records the progress. It goes on while the metadata is unavailable.
+// serve keeps the window filled and writes checkpoints. It keeps running while the metadata is
+// unavailable.
 func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 	every := d.hub.cfg.Every
 	tick := time.NewTicker(every)
@@ -164,7 +177,7 @@ func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 			}
 			due, behind = false, false
 			if err != nil {
-				d.readAt = time.Time{} // again at the next tick
+				d.readAt = time.Time{} // makes the next tick retry the read
 			} else {
 				if a.Bucket.Revision != before {
 					if err := d.configure(); err != nil {
@@ -197,7 +210,8 @@ func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 	}
 }
 
-// pageLimit returns how many changes to read next; 0 while the window is too full for a page.
+// pageLimit returns how many changes to read next. It returns 0 while the window is too full for
+// another page.
 func (d *Delivery) pageLimit() uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -212,7 +226,8 @@ func (d *Delivery) pageLimit() uint32 {
 	return 0
 }
 
-// readPage reads the next changes, and takes over what has become of the worker and its bucket.
+// readPage reads the next page of changes, and refreshes the Delivery's copies of the worker's row
+// and the bucket. It returns errs.Conflict if the turn is over.
 func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesAnswer, error) {
 	known, revision := d.Bucket(), uint64(math.MaxUint64)
 	if known != nil {
@@ -267,8 +282,8 @@ func (d *Delivery) dispatch(ctx context.Context, changes []*metapb.ChangeRow) {
 	}
 }
 
-// skipTo gives up the changes up to a position, to which trimming or an operator has moved the
-// worker.
+// skipTo abandons the changes up to position, and cancels their sends. The stored position gets
+// ahead of the holder's own when the feed is trimmed or an operator skips changes.
 func (d *Delivery) skipTo(position []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -291,7 +306,8 @@ func (d *Delivery) skipTo(position []byte) {
 	}
 }
 
-// shrink moves the position over the changes that are done. The caller holds mu.
+// shrink removes the finished changes from the front of the window, and advances the position past
+// them. The caller must hold mu.
 func (d *Delivery) shrink() {
 	n, bytes := 0, int64(0)
 	for ; n < len(d.window) && d.window[n].done; n++ {
@@ -307,7 +323,7 @@ func (d *Delivery) shrink() {
 	signal(d.shrunk)
 }
 
-// progress returns the position and the error that the worker's row should have.
+// progress returns the operation that stores the current position and error in the worker's row.
 func (d *Delivery) progress() *metapb.AdvanceWorker {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -325,8 +341,8 @@ func (d *Delivery) advancesPosition(op *metapb.AdvanceWorker) bool {
 	return object.PositionNumber(op.Position) > object.PositionNumber(d.Worker().Position)
 }
 
-// checkpoint records the progress if there is any, and otherwise shows now and then that a holder
-// with work is alive.
+// checkpoint stores the progress if the position has advanced, an error has appeared or
+// disappeared, a checkpoint was requested, or a heartbeat is due.
 func (d *Delivery) checkpoint(ctx context.Context) (proposed bool, err error) {
 	op, row := d.progress(), d.Worker()
 	errorToggled := (op.Error == "") != (row.Error == "")
@@ -346,8 +362,9 @@ func (d *Delivery) checkpoint(ctx context.Context) (proposed bool, err error) {
 	return true, nil
 }
 
-// needsHeartbeat reports whether the holder has work that it should keep. It keeps what it fails at
-// if another holder would have to repeat deliveries.
+// needsHeartbeat reports whether the holder has work that it should keep from other gateways. A
+// holder whose deliveries have failed for giveUpAfter gives the worker up, unless the next holder
+// would have to repeat changes that were already delivered.
 func (d *Delivery) needsHeartbeat(row *metapb.WorkerRow) bool {
 	if d.kind.HasWork != nil && d.kind.HasWork(row) {
 		return true

@@ -24,8 +24,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// store is the real state machine without Raft, with one bucket that has the worker test/target.
-// The tests run on a simulated clock.
+// store is the real metadata state machine without Raft. It has one bucket, whose worker is named
+// "test/target". The tests run on a simulated clock.
 type store struct {
 	t      *testing.T
 	db     *kv.DB
@@ -112,14 +112,14 @@ func (s *store) checkpoints() int {
 	return s.advances
 }
 
-// advanceTime lets simulated time go by.
+// advanceTime advances the simulated clock, and waits until all goroutines are blocked.
 func advanceTime(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// gateway runs workers over the store. While it is cut off, its calls fail; with lossy, some
-// answers are lost.
+// gateway is a fake gateway that runs workers against the store. While cutOff is set, all its
+// metadata calls fail. While lossy is set, a quarter of the responses are lost.
 type gateway struct {
 	*store
 	hub           *Hub
@@ -166,14 +166,14 @@ func (s *store) open(node string, open func(context.Context, *Delivery) (Sender,
 	return g
 }
 
-// target notes what it has taken.
+// target is a fake target that records the changes that it accepts.
 type target struct {
 	t      *testing.T
 	refuse func(Change) error // may be nil
 
 	mu      sync.Mutex
-	times   map[uint64]int    // by change
-	newest  map[string]uint64 // by key: the newest first delivery
+	times   map[uint64]int    // number of deliveries, by change number
+	newest  map[string]uint64 // highest change number that was delivered, by key
 	repeats int
 }
 
@@ -200,7 +200,8 @@ func (x *target) send(_ context.Context, c Change) error {
 
 func (x *target) open(context.Context, *Delivery) (Sender, error) { return Sender{Send: x.send}, nil }
 
-// counts returns how many changes have arrived, and how many repetitions.
+// counts returns the number of distinct changes that have arrived, and the number of repeated
+// deliveries.
 func (x *target) counts() [2]int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -216,8 +217,8 @@ func numberedKeys(n int) (keys []string) {
 
 var errDown = errors.New("the target is down")
 
-// I18: while gateways stop, crash and are cut off, and the target fails, every change arrives, and
-// first deliveries are in order for each key.
+// Every change arrives, and the first deliveries of each key are in order (I18), even while
+// gateways stop, crash and are cut off, and the target fails.
 func TestEveryChangeArrivesInOrder(t *testing.T) {
 	withStore(t, func(t *testing.T, s *store) {
 		var down atomic.Bool
@@ -235,7 +236,8 @@ func TestEveryChangeArrivesInOrder(t *testing.T) {
 			total += len(keys)
 			switch i := rand.N(2); rand.N(8) {
 			case 0:
-				gates[i].cutOff.Store(rand.N(2) == 0) // a crash, or a shutdown
+				// Cutting the gateway off before it stops simulates a crash instead of a clean shutdown.
+				gates[i].cutOff.Store(rand.N(2) == 0)
 				gates[i].stop()
 				gates[i] = s.open(fmt.Sprint("g", i), x.open)
 			case 1, 2:
@@ -284,8 +286,8 @@ func TestIdleWorkerWritesNoCheckpointsAndDeliversPromptly(t *testing.T) {
 	})
 }
 
-// A change that is always refused holds up only its lane, until the window is full. A skip repeats
-// nothing.
+// A change that the target always refuses blocks only its own lane, until the window is full.
+// Skipping the change does not repeat any delivery.
 func TestARefusedChangeIsVisibleUntilItIsSkipped(t *testing.T) {
 	withStore(t, func(t *testing.T, s *store) {
 		var alone atomic.Bool

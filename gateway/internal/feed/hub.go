@@ -1,10 +1,14 @@
 // Package feed reads the change feeds of buckets, for watchers and for the workers that deliver
 // changes to notification and replication targets.
 //
-// A worker's holder reads ahead of its position and sends in lanes: the changes of one key share a
-// lane, and a lane sends one change at a time until the target has taken it. The position stays
-// below the oldest change that is not done, so after a crash the next holder repeats some changes,
-// and skips none (I18).
+// A [Hub] wakes the readers of a gateway when their feeds change. Each [Kind] of worker provides a
+// [Sender], to which a [Delivery] passes the changes. The Delivery reads ahead of the worker's
+// position and sends in lanes, which are queues that run in parallel. All changes of a key share a
+// lane, and a lane retries one change until the target has accepted it. The position stays below
+// the oldest unfinished change, so after a crash the next holder repeats some changes and skips
+// none (I18).
+//
+// Begin reading at [Hub.Task], and continue with Delivery.run.
 package feed
 
 import (
@@ -21,38 +25,40 @@ import (
 	"minikv/proto/metapb"
 )
 
-// pollEvery is how often a gateway with readers asks which feeds have changed.
+// pollEvery is how often a gateway with subscribers queries which feeds have changed.
 const pollEvery = 100 * time.Millisecond
 
-// Config of a Hub.
+// Config is the configuration of a Hub.
 type Config struct {
-	Meta  metadata.Store
-	Node  string        // names this gateway as the holder of workers
-	Every time.Duration // as in worker.Config; 0: one second
-	Log   *zap.Logger   // may be nil
+	Meta metadata.Store
+	Node string // names this gateway as the holder of workers
+	// Every is the polling interval of workers, as in worker.Config. Zero means one second.
+	Every time.Duration
+	Log   *zap.Logger // may be nil
 }
 
-// Hub tells the readers of one gateway when their feeds change. Safe for concurrent use.
+// Hub notifies the readers on one gateway when their feeds change. It is safe for concurrent use.
 type Hub struct {
 	cfg        Config
 	buffered   atomic.Int64  // bytes that all workers have read ahead
-	subscribed chan struct{} // has a value after a subscription
+	subscribed chan struct{} // signaled by Subscribe to wake an idle Run
 
 	mu      sync.Mutex
 	readers map[string]map[chan struct{}]bool // by bucket id
 	kinds   map[string]*attemptCounts
 }
 
-// attemptCounts counts the deliveries of one kind of worker.
+// attemptCounts counts the successful and the failed deliveries of one kind of worker.
 type attemptCounts struct{ ok, failed atomic.Uint64 }
 
-// NewHub makes a Hub. Its readers hear of changes only while Run runs.
+// NewHub returns a new Hub. Its subscribers are notified of changes only while Run is running.
 func NewHub(cfg Config) *Hub {
 	cfg.Every, cfg.Log = cmp.Or(cfg.Every, time.Second), cmp.Or(cfg.Log, zap.NewNop())
 	return &Hub{cfg: cfg, subscribed: make(chan struct{}, 1), readers: map[string]map[chan struct{}]bool{}, kinds: map[string]*attemptCounts{}}
 }
 
-// Run polls until ctx ends. One query serves all readers, and without readers there is none.
+// Run polls for changed feeds until ctx ends. One query serves all subscribers, and Run sends no
+// query while there are none.
 func (h *Hub) Run(ctx context.Context) {
 	for seen := uint64(0); ctx.Err() == nil; {
 		if !h.hasReaders() {
@@ -87,7 +93,8 @@ func (h *Hub) wake(changed []*metapb.FeedState) {
 	}
 }
 
-// Subscribe returns a channel that gets a value after the feed of a bucket has changed.
+// Subscribe returns a channel that receives a value after the bucket's feed has changed, and a
+// function that ends the subscription.
 func (h *Hub) Subscribe(bucket []byte) (_ <-chan struct{}, cancel func()) {
 	id, changed := string(bucket), make(chan struct{}, 1)
 	h.mu.Lock()
@@ -125,7 +132,7 @@ func (h *Hub) Samples() (out []telemetry.Sample) {
 	return out
 }
 
-// signal puts a value into a channel of capacity 1, unless it has one.
+// signal sends a value on a channel of capacity 1, unless the channel is already full.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -9,19 +9,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Lanes is how many changes a worker sends at the same time.
+// Lanes is the number of lanes of a worker, and thus the number of changes that it can send
+// concurrently.
 const Lanes = 64
 
 // backoffMax is the longest pause after a failed attempt, in quarters of Config.Every. The first
 // pause is one quarter.
 const backoffMax = 120
 
-// A change counts as failing from its third failure on, or once it has failed for twice
-// Config.Every. A connection that is reset now and then does not degrade the store.
+// failingAfter is the number of failed attempts after which a change's error is shown in the
+// worker's row. The error is also shown once the change has been failing for twice Config.Every.
+// The delay keeps an occasional connection reset from marking the store as degraded.
 const failingAfter = 3
 
-// LaneOf returns the lane of a key: its FNV-1a hash, folded. It must never change, because a
-// standby keeps the order of each lane.
+// LaneOf returns the lane of a key, which is derived from the key's FNV-1a hash. The mapping must
+// never change, because a standby stores the last request number of each lane to reject late
+// requests.
 func LaneOf(key string) int {
 	h := uint32(2166136261)
 	for i := range len(key) {
@@ -30,29 +33,31 @@ func LaneOf(key string) int {
 	return int((h ^ h>>16) % Lanes)
 }
 
-// lane is the queue of the changes whose keys have one hash. Delivery.mu guards it.
+// lane is the queue of the changes whose keys LaneOf maps to the same number. Delivery.mu guards
+// it.
 type lane struct {
-	queue   []*item
-	current *item         // that is being sent, or waits for its next attempt
-	running bool          // a goroutine serves the queue
-	slot    chan struct{} // has a value during a call of Send or InLane
+	queue []*item
+	// current is the change that is being sent or waits for its next attempt.
+	current *item
+	running bool          // true while a goroutine serves the queue
+	slot    chan struct{} // semaphore, held during a call of Send or InLane
 }
 
-// item is a change in the window. Delivery.mu guards all but row and size.
+// item is a change in the window. Delivery.mu guards all fields except row and size.
 type item struct {
 	row              *metapb.ChangeRow
 	size             int64
 	done             bool
-	delivered        bool // done, and the target has taken it
+	delivered        bool // true if the target has accepted the change
 	cancel           func()
 	began            time.Time
-	err              error // of the last attempt
+	err              error // error of the last attempt
 	failures         int
-	firstFailureCall uint64 // Delivery.begun at the first failure
+	firstFailureCall uint64 // value of Delivery.sendCalls at the first failure
 }
 
-// InLane calls f while nothing else runs in the lane of a key, also between the attempts of a
-// change that fails.
+// InLane calls f while nothing else runs in the lane of key. A change that keeps failing does not
+// block f, which can run between the change's attempts.
 func (d *Delivery) InLane(ctx context.Context, key string, f func(ctx context.Context, lane int) error) error {
 	n := LaneOf(key)
 	select {
@@ -66,7 +71,8 @@ func (d *Delivery) InLane(ctx context.Context, key string, f func(ctx context.Co
 	return f(ctx, n)
 }
 
-// enqueue adds a change to its lane. The caller holds mu.
+// enqueue adds a change to its lane, and starts the lane's goroutine if necessary. The caller must
+// hold mu.
 func (d *Delivery) enqueue(ctx context.Context, it *item) {
 	l := &d.lanes[LaneOf(it.row.Key)]
 	l.queue = append(l.queue, it)
@@ -80,8 +86,8 @@ func (d *Delivery) enqueue(ctx context.Context, it *item) {
 	})
 }
 
-// sendNext sends the first change of a lane until it is done. It returns false if there is none, or
-// ctx has ended.
+// sendNext sends the first change of a lane, and retries it until it is done. It returns false if
+// the lane is empty or ctx has ended.
 func (d *Delivery) sendNext(ctx context.Context, l *lane) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -110,7 +116,9 @@ func (d *Delivery) sendNext(ctx context.Context, l *lane) bool {
 	return true
 }
 
-// attempt calls Send once. After a failure, early is closed when another attempt has good chances.
+// attempt calls Send once. After a failure, it returns the channel early, which is closed when
+// another failing change succeeds or the sender is reconfigured, so that an immediate retry is
+// worthwhile.
 func (d *Delivery) attempt(ctx context.Context, it *item) (done bool, early <-chan struct{}) {
 	var call uint64
 	err := d.InLane(ctx, it.row.Key, func(ctx context.Context, lane int) error {
@@ -146,13 +154,14 @@ func (d *Delivery) attempt(ctx context.Context, it *item) (done bool, early <-ch
 	return true, nil
 }
 
-// retryNow ends the pauses of all lanes. The caller holds mu.
+// retryNow ends the backoff pauses of all lanes. The caller must hold mu.
 func (d *Delivery) retryNow() {
 	close(d.recovered)
 	d.recovered = make(chan struct{})
 }
 
-// oldestFailure returns the error of the oldest change that keeps failing. The caller holds mu.
+// oldestFailure returns the error of the oldest change that keeps failing, or nil. The caller must
+// hold mu.
 func (d *Delivery) oldestFailure() error {
 	var oldest *item
 	for i := range d.lanes {

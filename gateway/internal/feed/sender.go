@@ -9,58 +9,65 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Kind is one kind of worker, such as that of notifications.
+// Kind describes a kind of worker that reads change feeds, such as notification or replication
+// workers.
 type Kind struct {
 	// Name is the part of the workers' names before the slash.
 	Name string
-	// HasWork reports work other than changes, so that a dead holder is replaced. It may be nil.
+	// HasWork, if not nil, reports whether a worker has work other than pending changes, so that a
+	// dead holder is replaced in that case too.
 	HasWork func(*metapb.WorkerRow) bool
-	// CanRun is that of worker.Task. It may be nil.
+	// CanRun, if not nil, returns an error if this gateway cannot run a worker. See worker.Task.
 	CanRun func(*metapb.WorkerRow) error
-	// Open begins to serve a worker. An error shows in the worker's row, and Open is called again
-	// later, perhaps on another gateway.
+	// Open returns the Sender for one run of a worker. If it fails, the error is stored in the
+	// worker's row, and Open is called again later, possibly on another gateway.
 	Open func(ctx context.Context, d *Delivery) (Sender, error)
 }
 
-// Sender takes the changes of one bucket to one target. Only Send is required.
+// Sender delivers the changes of one bucket to one target. Only Send is required.
 type Sender struct {
 	// Send delivers a change. Unless it returns nil or Ignored, it is called again after a pause, and
-	// the lane waits. Calls for different lanes run at the same time. It must have a timeout.
+	// the later changes of the lane wait. Calls for different lanes run concurrently. Send must apply
+	// its own timeout.
 	Send func(ctx context.Context, c Change) error
-	// Configure is called before the first Send, and whenever the bucket has a new revision, before
-	// any later change is sent. It may run beside Send. An error is handled like one of Open.
+	// Configure is called before the first Send. It is called again whenever the bucket has a new
+	// revision, before any later change is sent. It may run concurrently with Send. An error ends the
+	// run and is handled like an error of Kind.Open.
 	Configure func(*Bucket) error
-	// Run runs in the background for as long as the sender is open. An error is handled like one of
-	// Open.
+	// Run runs in the background for as long as the sender is open. An error ends the worker's run and
+	// is handled like an error of Kind.Open.
 	Run func(ctx context.Context) error
-	// Checkpoint proposes op, to which it may add, in place of the Delivery. Every Send up to the
-	// position has returned. After an error other than errs.Conflict, it is called again.
+	// Checkpoint, if not nil, proposes op instead of the Delivery, and may add its own data to op.
+	// Every Send up to the position in op has returned. After an error other than errs.Conflict,
+	// Checkpoint is called again.
 	Checkpoint func(ctx context.Context, op *metapb.AdvanceWorker) error
 	// Close is called after all other functions have returned.
 	Close func()
 }
 
-// Ignored is what Send returns for a change that is not meant for its target.
+// Ignored is the result of Send for a change that is not meant for the target. The change counts as
+// done.
 //
 //lint:ignore ST1012 it is a result, like fs.SkipDir
 var Ignored = errors.New("the change is not for this target")
 
-// Change is one attempt to deliver a change. The row must not be modified.
+// Change describes one attempt to deliver a change. Its row must not be modified.
 type Change struct {
 	*metapb.ChangeRow
 	Lane     int
-	Failures int  // earlier attempts of this holder
-	Alone    bool // the target has taken another change since this one first failed
+	Failures int // number of earlier failed attempts by this holder
+	// Alone is true if the target has accepted another change since this change first failed.
+	Alone bool
 }
 
-// Bucket is a bucket with its documents, all of one revision. It must not be modified.
+// Bucket is a bucket's row with its documents, all of the same revision. It must not be modified.
 type Bucket struct {
 	Row       *metapb.BucketRow
 	Documents []*metapb.Document
 	Deleted   bool
 }
 
-// Document returns the text of a document, or nil.
+// Document returns the text of the named document, or nil if the bucket does not have it.
 func (b *Bucket) Document(name string) []byte {
 	for _, d := range b.Documents {
 		if d.Name == name {
@@ -70,8 +77,9 @@ func (b *Bucket) Document(name string) []byte {
 	return nil
 }
 
-// Task returns the task that serves the workers of a kind. A holder keeps running while its worker
-// is idle, so that a change does not wait for the next reading of all workers.
+// Task returns the worker.Task that runs the workers of a kind. A holder keeps running while its
+// worker is idle, so that a new change does not have to wait for the next poll of the workers'
+// rows.
 func (h *Hub) Task(k Kind) worker.Task {
 	counts := new(attemptCounts)
 	h.mu.Lock()
@@ -86,7 +94,7 @@ func (h *Hub) Task(k Kind) worker.Task {
 	}
 }
 
-// needsHolder reports whether a worker needs a living holder even if it has no changes to send.
+// needsHolder reports whether a worker needs a live holder even if it has no changes to send.
 func (k *Kind) needsHolder(row *metapb.WorkerRow) bool {
 	return row.Error != "" || k.HasWork != nil && k.HasWork(row)
 }
