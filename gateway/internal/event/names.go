@@ -1,4 +1,7 @@
-// Package event turns the changes of a bucket into S3 events, in the forms of AWS and of MinIO.
+// Package event converts the changes of a bucket into S3 events, in the formats of AWS and MinIO.
+//
+// [Name] and [MinIOName] return the event name of a change, and [AWS] and [MinIO] build its
+// [Record]. Begin reading at the table byKind in names.go.
 package event
 
 import (
@@ -8,7 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// names are what AWS and MinIO call a change; empty: that has no event for it.
+// names holds the event names of a change in AWS and in MinIO. A name is empty if that system has
+// no event for the change.
 type names struct{ aws, minio string }
 
 func sameName(name string) names { return names{name, name} }
@@ -44,7 +48,8 @@ var byKind = map[metapb.ChangeKind]names{
 func namesOf(c *metapb.ChangeRow) names {
 	n := byKind[c.Kind]
 	switch {
-	case c.Origin || c.Replica: // the event belongs to the store in which a client made the change
+	// Only the store in which a client made the change sends an event for it.
+	case c.Origin || c.Replica:
 		return names{}
 	case c.Lifecycle && n == removed:
 		return expired
@@ -54,15 +59,16 @@ func namesOf(c *metapb.ChangeRow) names {
 	return n
 }
 
-// Name returns what AWS calls the event of a change, such as s3:ObjectCreated:Put. It is empty if
-// the change makes none.
+// Name returns the AWS event name of a change, such as s3:ObjectCreated:Put. It returns "" if the
+// change has no event.
 func Name(c *metapb.ChangeRow) string { return namesOf(c).aws }
 
-// MinIOName is Name for MinIO, where changes of tags and locks count as ObjectCreated, and
-// expirations as ObjectRemoved.
+// MinIOName is like Name, but returns MinIO's event name. MinIO reports changes of tags and locks
+// as ObjectCreated, and expirations as ObjectRemoved.
 func MinIOName(c *metapb.ChangeRow) string { return namesOf(c).minio }
 
-// Matches reports whether a name is the pattern, or is in a group such as s3:ObjectCreated:*.
+// Matches reports whether an event name equals pattern, or belongs to the group that a pattern such
+// as s3:ObjectCreated:* selects.
 func Matches(pattern, name string) bool {
 	group, ok := strings.CutSuffix(pattern, "*")
 	if !ok {
@@ -71,7 +77,8 @@ func Matches(pattern, name string) bool {
 	return strings.Count(group, ":") == 2 && strings.HasSuffix(group, ":") && strings.HasPrefix(name, group)
 }
 
-// Known reports whether a pattern matches any event of either form.
+// Known reports whether pattern matches any event that minikv sends, under its AWS or its MinIO
+// name.
 func Known(pattern string) bool {
 	for _, n := range byKind {
 		if Matches(pattern, n.aws) || Matches(pattern, n.minio) {
@@ -81,17 +88,18 @@ func Known(pattern string) bool {
 	return Matches(pattern, expired.aws) || Matches(pattern, expiredMarkerCreated.aws)
 }
 
-// Reads begins the names of the events of GET and HEAD.
+// Reads is the prefix of the event names for GET and HEAD requests.
 const Reads = "s3:ObjectAccessed:"
 
-// absentPrefixes begin the names of the events that AWS or MinIO have, and minikv has not.
+// absentPrefixes are the name prefixes of the events that AWS or MinIO send, but minikv does not.
 var absentPrefixes = []string{
 	Reads, "s3:ObjectRestore:", "s3:Replication:", "s3:IntelligentTiering", "s3:ReducedRedundancyLostObject", "s3:ObjectAnnotation:",
 	"s3:ObjectTransition:", "s3:Scanner:", "s3:BucketCreated", "s3:BucketRemoved", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP",
 	"s3:ObjectRemoved:DeleteAllVersions",
 }
 
-// Absent reports whether a pattern that is not Known names events of AWS or MinIO.
+// Absent reports whether pattern names events that AWS or MinIO send, but minikv does not. The
+// result is meaningful only if Known is false for the pattern.
 func Absent(pattern string) bool {
 	return slices.ContainsFunc(absentPrefixes, func(start string) bool { return strings.HasPrefix(pattern, start) })
 }

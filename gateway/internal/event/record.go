@@ -15,14 +15,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Source is what a record says beyond its change.
+// Source holds the values of a record that do not come from the change itself.
 type Source struct {
 	Region          string
 	Bucket          string
-	Owner           string // of the bucket
-	ConfigurationID string // of the rule that asks for the event
-	Endpoint        string // URL of the store, for MinIO's form; may be empty
-	DeploymentID    string // as `mc admin info` shows it, for MinIO's form
+	Owner           string // the bucket's owner
+	ConfigurationID string // ID of the notification rule that matched
+	Endpoint        string // URL of the store, for MinIO's format; may be empty
+	DeploymentID    string // as shown by `mc admin info`, for MinIO's format
 }
 
 // Record is an S3 event record.
@@ -36,8 +36,8 @@ type Record struct {
 	RequestParameters RequestParameters `json:"requestParameters"`
 	ResponseElements  ResponseElements  `json:"responseElements"`
 	S3                Entity            `json:"s3"`
-	Source            *Client           `json:"source,omitempty"`             // only in MinIO's form
-	Lifecycle         *LifecycleData    `json:"lifecycleEventData,omitempty"` // only in AWS's form
+	Source            *Client           `json:"source,omitempty"`             // only in MinIO's format
+	Lifecycle         *LifecycleData    `json:"lifecycleEventData,omitempty"` // only in AWS's format
 }
 
 // Identity names a caller or an owner.
@@ -52,7 +52,7 @@ type RequestParameters struct {
 	SourceIPAddress string `json:"sourceIPAddress"`
 }
 
-// ResponseElements identify that request.
+// ResponseElements identify the request that made a change, and the store that served it.
 type ResponseElements struct {
 	RequestID  string `json:"x-amz-request-id"`
 	HostID     string `json:"x-amz-id-2"`
@@ -60,7 +60,7 @@ type ResponseElements struct {
 	Deployment string `json:"x-minio-deployment-id,omitempty"`
 }
 
-// Entity is what has changed.
+// Entity names the bucket and the object that an event is about.
 type Entity struct {
 	SchemaVersion   string `json:"s3SchemaVersion"`
 	ConfigurationID string `json:"configurationId"`
@@ -93,29 +93,31 @@ type Client struct {
 	UserAgent string `json:"userAgent"`
 }
 
-// LifecycleData belongs to a transition.
+// LifecycleData holds the new storage class in the event of a lifecycle transition.
 type LifecycleData struct {
 	Transition struct {
 		StorageClass string `json:"destinationStorageClass"`
 	} `json:"transitionEventData"`
 }
 
-// TimeFormat is how events write times, in UTC.
+// TimeFormat is the layout of the times in events, which are in UTC.
 const TimeFormat = "2006-01-02T15:04:05.000Z"
 
-// lifecycleService is whom AWS names as the caller and the address of lifecycle actions.
+// lifecycleService is the principal and the source address that AWS reports for lifecycle actions.
 const lifecycleService = "s3.amazonaws.com"
 
-// HasObject reports whether the version of a change is an object that exists after it.
+// HasObject reports whether a change concerns an object that exists after the change, as opposed to
+// a delete marker or a removed version.
 func HasObject(c *metapb.ChangeRow) bool { return !c.DeleteMarker && byKind[c.Kind] != removed }
 
-// ShowsAttributes reports whether the content type and the user metadata of a change may be passed
-// on. Reading those of an SSE-C object takes the customer's key.
+// ShowsAttributes reports whether an event may include the content type and user metadata of a
+// change's object. It is false for SSE-C objects, because reading their metadata requires the
+// customer's key.
 func ShowsAttributes(c *metapb.ChangeRow) bool {
 	return HasObject(c) && c.Attributes != nil && c.SealKind != object.SealedByCustomer
 }
 
-// commonRecord returns what both forms have in common.
+// commonRecord returns a Record with the fields that the AWS and MinIO formats share.
 func commonRecord(c *metapb.ChangeRow, s Source) Record {
 	accessKey, _, _ := strings.Cut(c.By, " ")
 	r := Record{
@@ -125,7 +127,8 @@ func commonRecord(c *metapb.ChangeRow, s Source) Record {
 		S3: Entity{
 			SchemaVersion: "1.0", ConfigurationID: s.ConfigurationID,
 			Bucket: Bucket{Name: s.Bucket, OwnerIdentity: Identity{s.Owner}, ARN: "arn:aws:s3:::" + s.Bucket},
-			// The stamp rises across restored backups, and the number within one operation.
+			// The sequencer must always increase. The stamp keeps rising after a backup is restored, and the
+			// number orders the changes of one operation.
 			Object: Object{Sequencer: fmt.Sprintf("%X%016X", c.Stamp, c.Number)},
 		},
 	}
@@ -163,7 +166,8 @@ func MinIO(c *metapb.ChangeRow, s Source) Record {
 	r := commonRecord(c, s)
 	r.EventVersion, r.EventSource, r.EventName = "2.0", "minio:s3", MinIOName(c)
 	r.Source = &Client{Host: c.Client.GetAddress(), UserAgent: c.Client.GetUserAgent()}
-	if _, user, ok := strings.Cut(c.By, " "); ok { // MinIO names the user to whom an access key belongs
+	// MinIO reports the user who owns the access key as the principal.
+	if _, user, ok := strings.Cut(c.By, " "); ok {
 		r.UserIdentity.PrincipalID, _, _ = strings.Cut(user, ":")
 	}
 	switch {
@@ -175,7 +179,8 @@ func MinIO(c *metapb.ChangeRow, s Source) Record {
 	r.RequestParameters.PrincipalID, r.RequestParameters.Region = r.UserIdentity.PrincipalID, s.Region
 	r.ResponseElements.Endpoint, r.ResponseElements.Deployment = s.Endpoint, s.DeploymentID
 	r.S3.ConfigurationID = cmp.Or(s.ConfigurationID, "Config")
-	r.S3.Bucket.OwnerIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, s.Owner) // MinIO's buckets have no owners
+	// MinIO's buckets have no owners, so the caller is reported as the owner.
+	r.S3.Bucket.OwnerIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, s.Owner)
 	o := &r.S3.Object
 	o.Key = url.QueryEscape(c.Key)
 	if ShowsAttributes(c) {
@@ -197,7 +202,7 @@ func minioMetadata(a *metapb.Attributes) map[string]string {
 	return all
 }
 
-// AWSMessage returns the JSON message with the record that AWS returns.
+// AWSMessage returns the JSON message for a change in the format of Amazon S3.
 func AWSMessage(c *metapb.ChangeRow, s Source) []byte { return Message(AWS(c, s)) }
 
 // Message returns the JSON message {"Records":[...]}.
@@ -205,7 +210,7 @@ func Message(records ...Record) []byte {
 	return encode(struct{ Records []Record }{records})
 }
 
-// MinIOMessage returns the JSON message with the record that MinIO returns.
+// MinIOMessage returns the JSON message for a change in MinIO's format.
 func MinIOMessage(c *metapb.ChangeRow, s Source) []byte {
 	return encode(struct {
 		EventName, Key string
@@ -214,6 +219,6 @@ func MinIOMessage(c *metapb.ChangeRow, s Source) []byte {
 }
 
 func encode(message any) []byte {
-	text, _ := json.Marshal(message) // strings, numbers and maps of strings cannot fail
+	text, _ := json.Marshal(message) // marshaling strings, numbers and string maps cannot fail
 	return text
 }
