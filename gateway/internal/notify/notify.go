@@ -1,8 +1,12 @@
-// Package notify implements S3 bucket notifications: it checks a bucket's configuration against the
-// gateway's targets, and turns the changes of the bucket's feed into messages for them.
+// Package notify implements S3 bucket notifications. [Service.Prepare] checks a bucket's
+// notification configuration against the gateway's targets, and the workers of [Service.Kind] turn
+// the bucket's change feed into messages for those targets.
 //
-// Targets are settings, so the gateways of a cluster may differ. A bucket has one worker for each
-// target, named after it, and a gateway that has the target runs that worker.
+// Targets are defined in a gateway's settings, so the gateways of a cluster may have different
+// ones. A bucket has one worker for each target that it uses. The worker is named after the target,
+// and runs on a gateway that has the target.
+//
+// Begin reading at prepare.go for the configuration, and at worker.go for the delivery.
 package notify
 
 import (
@@ -29,30 +33,30 @@ import (
 	"minikv/internal/reach"
 )
 
-// Config of a Service.
+// Config is the configuration of a Service.
 type Config struct {
 	Meta     metadata.Store
 	Accounts *iam.Directory
-	Region   string        // of buckets that name none
+	Region   string        // default for buckets without a region
 	Endpoint string        // the public URL of the S3 API; may be empty
-	Reach    reach.Options // which targets may be called, and how
+	Reach    reach.Options // restricts the addresses of targets
 	Log      *zap.Logger
 }
 
-// Service has the targets of a gateway. Safe for concurrent use. A nil Service has none, and only
-// Prepare, Satisfies, DeploymentID and MinIOARNs may be called on it.
+// Service holds the notification targets of a gateway. It is safe for concurrent use. A nil Service
+// has no targets, and supports only Prepare, Satisfies, DeploymentID and MinIOARNs.
 type Service struct {
 	Config
 	targets atomic.Pointer[targetSet] // never nil
 
-	mu     sync.Mutex // orders SetTargets and Close
+	mu     sync.Mutex // serializes SetTargets and Close
 	closed bool
 }
 
-// targetSet are those of one reading of the settings.
+// targetSet holds the targets from one load of the settings.
 type targetSet struct {
 	all      []*sender.Sender
-	replaced chan struct{} // closed when they are
+	replaced chan struct{} // closed when another targetSet replaces this one
 }
 
 // New returns a Service without targets.
@@ -69,7 +73,7 @@ func (s *Service) senders() []*sender.Sender {
 	return s.targets.Load().all
 }
 
-// target finds a target by NAME:TYPE; nil: this gateway does not have it.
+// target returns the target whose id is NAME:TYPE, or nil if this gateway does not have it.
 func (s *Service) target(id string) *sender.Sender {
 	name, targetType, _ := strings.Cut(id, ":")
 	for _, t := range s.senders() {
@@ -80,7 +84,7 @@ func (s *Service) target(id string) *sender.Sender {
 	return nil
 }
 
-// SetTargets replaces the targets. Those that have not changed keep their connections.
+// SetTargets replaces the targets. Unchanged targets keep their connections.
 func (s *Service) SetTargets(targets []notifyconfig.Target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +93,7 @@ func (s *Service) SetTargets(targets []notifyconfig.Target) {
 	}
 }
 
-// Close ends all connections. Call it after the workers have stopped.
+// Close closes the connections to all targets. Call it after the workers have stopped.
 func (s *Service) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,13 +117,14 @@ func (s *Service) replace(defined []notifyconfig.Target) {
 	}
 }
 
-// Satisfies reports whether the gateway has the target of a command, with the command's values.
+// Satisfies reports whether the gateway already has the target that an `mc admin config set`
+// command describes, with the same values.
 func (s *Service) Satisfies(c notifyconfig.MinIOCommand) bool {
 	own := s.target(c.ID + ":" + c.Type)
 	return own != nil && c.Keeps(own.Target)
 }
 
-// DeploymentID returns the id of the store, as MinIO's clients are shown it.
+// DeploymentID returns the store's id in the form that is shown to MinIO's clients.
 func (s *Service) DeploymentID() string {
 	if s == nil {
 		return ""
@@ -156,7 +161,8 @@ func (s *Service) Targets(rootAccountID string) []ops.NotifyTarget {
 	return all
 }
 
-// targetsNamed returns the targets with a name, and with a type unless that is empty.
+// targetsNamed returns the targets with the given name and type. An empty targetType matches all
+// types.
 func (s *Service) targetsNamed(name, targetType string) (found []*sender.Sender) {
 	for _, t := range s.senders() {
 		if t.Name == name && (targetType == "" || t.Type == targetType) {
@@ -172,7 +178,8 @@ func (s *Service) mayUse(owner string, t *sender.Sender) bool {
 	return slices.Contains(t.Accounts, notifyconfig.AnyAccount) || a != nil && (a.Root || slices.Contains(t.Accounts, a.AccountID))
 }
 
-// Test sends a test event to the target NAME:TYPE. errs.NoSuchKey: this gateway does not have it.
+// Test sends a test event to the target whose id is NAME:TYPE. It returns errs.NoSuchKey if this
+// gateway does not have the target.
 func (s *Service) Test(ctx context.Context, id string) error {
 	t := s.target(id)
 	if t == nil {
@@ -185,7 +192,8 @@ func (s *Service) Test(ctx context.Context, id string) error {
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
 func testEvent(bucket, requestID, hostID string) *sender.Message {
 	const name = "s3:TestEvent"
-	body, _ := json.Marshal(struct{ Service, Event, Time, Bucket, RequestId, HostId string }{ // strings only
+	// Marshaling a struct of strings cannot fail.
+	body, _ := json.Marshal(struct{ Service, Event, Time, Bucket, RequestId, HostId string }{
 		"Amazon S3", name, time.Now().UTC().Format(event.TimeFormat), bucket, requestID, hostID,
 	})
 	return &sender.Message{ID: rand.Text(), Bucket: bucket, Event: name, Body: body}

@@ -35,8 +35,9 @@ const (
 	rootID, tenantID = "root-id", "tenant-id"
 	tenantAccount    = "222222222222"
 
-	every   = 5 * time.Millisecond // between two readings of the workers
-	waitMax = 2 * time.Minute      // for a condition; only a test that fails waits so long
+	every = 5 * time.Millisecond // polling interval of the workers
+	// waitMax limits the wait for a condition. Only a failing test waits that long.
+	waitMax = 2 * time.Minute
 )
 
 var accounts = iam.NewDirectory([]iam.User{
@@ -95,7 +96,8 @@ func (s *store) remove(key string) {
 	s.batch(&metapb.BatchOp{Key: key, Op: &metapb.BatchOp_Delete{Delete: true}})
 }
 
-// await waits until a condition holds for all workers of the bucket, and returns the first one.
+// await waits until a condition holds for all workers of the bucket, and returns the first worker's
+// row.
 func (s *store) await(holds func(*metapb.WorkerRow) bool) *metapb.WorkerRow {
 	s.t.Helper()
 	var rows []*metapb.WorkerRow
@@ -144,7 +146,8 @@ func (s *store) run(node string, service *Service) (stop func()) {
 
 const awsARN = "arn:aws:sqs:eu-west-1:111111111111:"
 
-// rule returns a rule for some events, which are separated by spaces, of the keys with a prefix.
+// rule returns the XML of a notification rule for the keys with a prefix. The events are separated
+// by spaces.
 func rule(id, arn, events, prefix string) string {
 	return fmt.Sprintf("<QueueConfiguration><Id>%s</Id><Queue>%s</Queue><Event>%s</Event>"+
 		"<Filter><S3Key><FilterRule><Name>prefix</Name><Value>%s</Value></FilterRule></S3Key></Filter></QueueConfiguration>",
@@ -170,7 +173,7 @@ func (s *store) configure(service *Service, rules ...string) {
 	}}}).GetBucket()
 }
 
-// record is what the tests read of an event.
+// record holds the fields of an event record that the tests check.
 type record struct {
 	EventName, AWSRegion string
 	S3                   struct {
@@ -185,7 +188,7 @@ type webhook struct {
 	notifyconfig.Target
 
 	mu       sync.Mutex
-	refuses  func(key string) bool // nil: it takes everything
+	refuses  func(key string) bool // if nil, the webhook accepts every event
 	accepted []record
 	refused  []record
 	tests    int
@@ -239,7 +242,8 @@ func (h *webhook) testEvents() int {
 	return h.tests
 }
 
-// events returns "RULE EVENT KEY" for each event that was taken, in order, without repetitions.
+// events returns "RULE EVENT KEY" for each accepted event, in order of arrival and without
+// duplicates.
 func (h *webhook) events() (all []string) {
 	taken, _ := h.records()
 	for i, r := range taken {
@@ -284,8 +288,8 @@ func TestChangedRulesApplyToLaterChanges(t *testing.T) {
 	assert.Equal(t, []string{"only-a ObjectCreated:Put a", "only-b ObjectCreated:Put b"}, hook.events())
 }
 
-// I18: an event is repeated until the target takes it, also by the next holder, and the later
-// events of its key wait for it.
+// An event is retried until the target accepts it, even by the worker's next holder, and the later
+// events of its key wait for it (I18).
 func TestRefusedEventIsRetriedInOrder(t *testing.T) {
 	s, hook := newStore(t, rootID), newWebhook(t, "hook", notifyconfig.FormatAWS)
 	require.NotEqual(t, feed.LaneOf("stuck"), feed.LaneOf("free"))
@@ -313,11 +317,11 @@ func TestRefusedEventIsRetriedInOrder(t *testing.T) {
 	assert.Less(t, taken[0].S3.Object.Sequencer, taken[removal].S3.Object.Sequencer)
 }
 
-// A queue drops a message whose id it has seen, so two events must never share one.
+// A FIFO queue drops a message whose id it has already seen, so two events must never share an id.
 func TestAnEventKeepsItsOwnIDInEveryAttempt(t *testing.T) {
 	s := newStore(t, rootID)
 	var mu sync.Mutex
-	bodies := map[string]string{} // by id
+	bodies := map[string]string{} // keyed by deduplication id
 	queue := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, body := r.FormValue("MessageDeduplicationId"), r.FormValue("MessageBody")
 		mu.Lock()
@@ -326,7 +330,8 @@ func TestAnEventKeepsItsOwnIDInEveryAttempt(t *testing.T) {
 			assert.Equal(t, first, body)
 			fmt.Fprint(w, `{"MessageId":"1"}`)
 		}
-		bodies[id] = body // the first attempt gets no receipt
+		// The first attempt gets no receipt, so the worker retries it.
+		bodies[id] = body
 	}))
 	t.Cleanup(queue.Close)
 	service := s.service(notifyconfig.Target{Name: "hook", Type: notifyconfig.SQS, Format: notifyconfig.FormatAWS, URL: queue.URL + "/1/queue.fifo"})
@@ -352,7 +357,8 @@ func TestEventsWaitWhileNoGatewayHasTheTarget(t *testing.T) {
 		return w.Node == "" && failsWith("no running gateway has the target hook:webhook")(w)
 	})
 	s.put("second")
-	s.configure(service, allToHook) // the rule may stay
+	// An existing rule is accepted although this gateway lacks its target.
+	s.configure(service, allToHook)
 
 	s.run("b", s.service(moved.Target))
 	s.await(caughtUp)

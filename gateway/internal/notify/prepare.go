@@ -23,26 +23,27 @@ import (
 	"minikv/proto/metapb"
 )
 
-// testTimeout is how long a request waits for the targets to take their test events.
+// testTimeout is how long a request waits for the targets to accept their test events.
 const testTimeout = 10 * time.Second
 
-// notValidated starts the messages about destinations, as in AWS.
+// notValidated is the prefix of the error messages about destinations, with the same text as on
+// AWS.
 const notValidated = "Unable to validate the following destination configurations: "
 
-// minioOnlyEvent matches the events that have no message in the format of AWS.
+// minioOnlyEvent matches the names of events that exist only in MinIO's message format.
 var minioOnlyEvent = regexp.MustCompile(`^s3:(ObjectTransition:|ObjectCreated:(PutTagging|DeleteTagging|PutRetention|PutLegalHold))`)
 
-// Request is the request that stores a configuration.
+// Request describes the PutBucketNotificationConfiguration request that Prepare checks.
 type Request struct {
 	Bucket     *metapb.BucketRow
-	SkipTest   bool // send no test events
+	SkipTest   bool // if true, no test events are sent
 	ID, HostID string
-	// Documents reads the bucket's present configuration.
+	// Documents reads the bucket's currently stored documents.
 	Documents func(context.Context, objects.Ask) (documents.Set, error)
 }
 
-// Prepare checks the events and the targets of a configuration, sends the test events, and sets
-// n.Targets. Its refusals are S3 errors.
+// Prepare checks the events and targets of a notification configuration, sets n.Targets, and sends
+// the test events. It returns an S3 error if it refuses the configuration.
 func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Request) error {
 	for i := range n.Rules {
 		if err := s.checkEvents(&n.Rules[i], q.Bucket.Name); err != nil {
@@ -80,8 +81,9 @@ func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Requ
 	return tests.Wait()
 }
 
-// authorizeNewRules refuses a new or changed rule if a policy denies the caller to list its keys,
-// which the events would name. As on AWS, it needs no further Allow.
+// authorizeNewRules refuses a new or changed rule if a policy denies the caller permission to list
+// the rule's keys, because the events would reveal those keys. As on AWS, no additional Allow is
+// required.
 func authorizeNewRules(ctx context.Context, n *documents.Notification, q Request) error {
 	caller := iam.RequesterOf(ctx)
 	if caller == nil || caller.Who.CanonicalID != q.Bucket.Owner || len(n.Rules) == 0 {
@@ -106,8 +108,10 @@ func authorizeNewRules(ctx context.Context, n *documents.Notification, q Request
 	return nil
 }
 
-// checkEvents accepts events that never happen here only beside others: reads, which mc adds by
-// default, and with an ARN of MinIO all of them, since init scripts ask for whole groups.
+// checkEvents checks the event names of a rule. Events that minikv never sends are accepted only
+// together with events that it does send, and only in two cases. Read events are accepted because
+// mc adds them by default. A rule with a MinIO ARN may have any of them, because init scripts
+// subscribe to whole groups.
 func (s *Service) checkEvents(r *documents.NotificationRule, bucket string) error {
 	others := slices.ContainsFunc(r.Events, event.Known)
 	for _, e := range r.Events {
@@ -124,8 +128,9 @@ func (s *Service) checkEvents(r *documents.NotificationRule, bucket string) erro
 	return nil
 }
 
-// resolve returns a rule's target as NAME:TYPE. A target that the bucket already uses may stay even
-// if this gateway lacks it, so that other rules can be changed without losing its pending events.
+// resolve returns the id (NAME:TYPE) of a rule's target. It accepts a target that the bucket
+// already uses even if this gateway lacks it, so that other rules can be changed without losing
+// that target's pending events.
 func (s *Service) resolve(ctx context.Context, r *documents.NotificationRule, bucket *metapb.BucketRow) (string, error) {
 	found := slices.DeleteFunc(s.targetsNamed(r.TargetName, r.TargetType), func(t *sender.Sender) bool { return !s.mayUse(bucket.Owner, t) })
 	if len(found) == 1 {
@@ -160,7 +165,8 @@ func (s *Service) sendTestEvent(ctx context.Context, n *documents.Notification, 
 	if err == nil {
 		return nil
 	}
-	why := "the operator can see why with `minikv notify test`" // it may name internal addresses
+	// Only root sees the real error, because it may contain internal addresses.
+	why := "the operator can see why with `minikv notify test`"
 	if a := s.Accounts.ByID(q.Bucket.Owner); a != nil && a.Root {
 		why = errs.Message(err)
 	}

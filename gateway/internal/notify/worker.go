@@ -19,7 +19,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Kind returns the kind of the workers that deliver notifications.
+// Kind returns the feed.Kind of the workers that deliver notifications.
 func (s *Service) Kind() feed.Kind {
 	return feed.Kind{
 		Name: documents.NotificationWorkers,
@@ -39,13 +39,13 @@ func (s *Service) Kind() feed.Kind {
 // worker sends the events of one bucket to one target.
 type worker struct {
 	service *Service
-	id      string // of the target
+	id      string // the target's id, NAME:TYPE
 	config  atomic.Pointer[workerConfig]
 }
 
 type workerConfig struct {
 	bucket *metapb.BucketRow
-	rules  []documents.NotificationRule // those that name the target
+	rules  []documents.NotificationRule // only the rules that name the worker's target
 }
 
 func missingTargetError(id string) error {
@@ -53,7 +53,8 @@ func missingTargetError(id string) error {
 		"MINIO_NOTIFY_* variables, or remove the bucket's rule", id)
 }
 
-// watchTarget ends the run when a reload removes the target, so that another gateway takes over.
+// watchTarget returns an error when a reload of the settings removes the worker's target. The error
+// ends the run, so that another gateway can take over.
 func (w *worker) watchTarget(ctx context.Context) error {
 	for {
 		changed := w.service.targets.Load().replaced
@@ -83,10 +84,12 @@ func (w *worker) configure(b *feed.Bucket) error {
 	return nil
 }
 
-// send delivers a change once, for the first rule that matches it.
+// send sends at most one event for a change, for the first rule that matches it. It returns
+// feed.Ignored if no rule matches.
 func (w *worker) send(ctx context.Context, change feed.Change) error {
 	s, c, row := w.service, w.config.Load(), change.ChangeRow
-	t := s.target(w.id) // a reload may have replaced it
+	// The target is looked up for each change, because a reload may have replaced it.
+	t := s.target(w.id)
 	if t == nil {
 		return missingTargetError(w.id)
 	}
