@@ -12,11 +12,12 @@ import (
 	"minikv/internal/notifyconfig"
 )
 
-// amqpChannelsMax bounds the messages on their way: one for each lane of a worker.
+// amqpChannelsMax limits the messages in flight on a connection. It allows one for each lane of a
+// worker.
 const amqpChannelsMax = 64
 
-// amqpConnection publishes with confirms. A channel has one message at a time, so a returned
-// message or an exception belongs to that one.
+// amqpConnection publishes messages with publisher confirms. Each channel carries one message at a
+// time, so a returned message or a channel exception always belongs to that message.
 type amqpConnection struct {
 	target *notifyconfig.Target
 	conn   *amqp.Connection
@@ -33,9 +34,10 @@ type amqpChannel struct {
 func openAMQP(ctx context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
 	uri, err := amqp.ParseURI(t.URL)
 	if err != nil {
-		return nil, errors.New("the URL is not a valid AMQP URL") // err would show it
+		return nil, errors.New("the URL is not a valid AMQP URL") // err is dropped because it contains the URL
 	}
-	files := *t // the URL's query may name them, too
+	// TLS files that are named in the URL's query override those of the target.
+	files := *t
 	files.CAFile, files.CertFile, files.KeyFile = cmp.Or(uri.CACertFile, t.CAFile), cmp.Or(uri.CertFile, t.CertFile), cmp.Or(uri.KeyFile, t.KeyFile)
 	tlsc, err := tlsConfig(&files)
 	if err != nil {
@@ -52,7 +54,7 @@ func openAMQP(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 }
 
 func (c *amqpConnection) broken() bool { return c.conn.IsClosed() }
-func (c *amqpConnection) close()       { _ = c.conn.CloseDeadline(time.Now()) } // the socket is closed anyway
+func (c *amqpConnection) close()       { _ = c.conn.CloseDeadline(time.Now()) } // the socket is closed even if this fails
 
 // channel returns an idle channel, or opens one.
 func (c *amqpConnection) channel() (*amqpChannel, error) {
@@ -104,10 +106,11 @@ func (c *amqpConnection) send(ctx context.Context, m *Message) error {
 	}
 	acknowledged, err := confirm.WaitContext(ctx)
 	if err != nil {
-		return err // the Sender closes the connection
+		return err // ctx has ended, so the Sender closes the connection
 	}
 	select {
-	case r, open := <-ch.returned: // it arrives before the confirm
+	// The broker returns an unroutable message before it sends the confirm.
+	case r, open := <-ch.returned:
 		if open {
 			err = fmt.Errorf("the broker returned the message (%s): no queue is bound to the exchange %q for the routing key %q", r.ReplyText, t.Exchange, t.RoutingKey)
 		}
@@ -123,6 +126,7 @@ func (c *amqpConnection) send(ctx context.Context, m *Message) error {
 		default:
 		}
 	}
-	c.idle <- ch // it has room: there are no more channels than slots
+	// This send never blocks, because there are no more channels than slots.
+	c.idle <- ch
 	return err
 }

@@ -15,8 +15,8 @@ import (
 	"minikv/internal/notifyconfig"
 )
 
-// kafka produces records with acks=all. A record's key is BUCKET/KEY, so the events of an object
-// are in one partition.
+// kafka produces records with acks=all. A record's key is BUCKET/KEY, so all events of an object go
+// to the same partition.
 type kafka struct{ client *kgo.Client }
 
 var kafkaCodecs = map[string]kgo.CompressionCodec{
@@ -29,7 +29,8 @@ func openKafka(ctx context.Context, t *notifyconfig.Target, dial dialer) (connec
 		if t.CompressionLevel != 0 {
 			codec = codec.WithLevel(t.CompressionLevel)
 		}
-		codecs = []kgo.CompressionCodec{codec, kgo.NoCompression()} // old brokers lack zstd
+		// Old brokers do not support zstd, so no compression is the fallback.
+		codecs = []kgo.CompressionCodec{codec, kgo.NoCompression()}
 	}
 	if t.TLS {
 		tlsc, err := tlsConfig(t)
@@ -42,8 +43,8 @@ func openKafka(ctx context.Context, t *notifyconfig.Target, dial dialer) (connec
 		kgo.SeedBrokers(t.Servers...), kgo.Dialer(dial), kgo.ClientID(clientName), kgo.DisableClientMetrics(),
 		kgo.DefaultProduceTopic(t.Topic), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codecs...),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.MetadataMinAge(time.Second),
-		// The caller has one record of a key on its way, and repeats it. Idempotence would add
-		// nothing, and needs a permission of its own on older clusters.
+		// The caller has at most one record per key in flight, and retries it itself. Idempotent writes
+		// would add nothing, and they need a separate permission on older clusters.
 		kgo.DisableIdempotentWrite(), kgo.RecordRetries(3), kgo.RequestRetries(1),
 	}
 	switch user := (scram.Auth{User: t.Username, Pass: t.Password}); t.SASL {
@@ -65,7 +66,8 @@ func openKafka(ctx context.Context, t *notifyconfig.Target, dial dialer) (connec
 	if err != nil {
 		return nil, err
 	}
-	if err := client.Ping(ctx); err != nil { // it names the cause, where a record would time out
+	// Ping reports the cause of a connection failure, whereas producing a record would only time out.
+	if err := client.Ping(ctx); err != nil {
 		client.Close()
 		return nil, err
 	}
@@ -81,7 +83,7 @@ func (dial dialer) withTLS(c *tls.Config) dialer {
 			return nil, err
 		}
 		c := c.Clone()
-		c.ServerName, _, _ = net.SplitHostPort(address) // dial has parsed it
+		c.ServerName, _, _ = net.SplitHostPort(address) // cannot fail, because dial has parsed the address
 		secure := tls.Client(conn, c)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			_ = conn.Close()
@@ -91,7 +93,7 @@ func (dial dialer) withTLS(c *tls.Config) dialer {
 	}
 }
 
-func (k kafka) broken() bool { return false } // the client reconnects by itself
+func (k kafka) broken() bool { return false } // the client reconnects automatically
 func (k kafka) close()       { k.client.Close() }
 
 func (k kafka) send(ctx context.Context, m *Message) error {

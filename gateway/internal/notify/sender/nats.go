@@ -14,19 +14,20 @@ import (
 	"minikv/internal/notifyconfig"
 )
 
-// natsConnection publishes to a subject. JetStream acknowledges that a message is stored. Without
-// it, a flush shows only that the server has read the message.
+// natsConnection publishes to a NATS subject. With JetStream, the server acknowledges that it has
+// stored a message. Without JetStream, a flush shows only that the server has read the message.
 type natsConnection struct {
 	subject string
 	conn    *nats.Conn
 	stream  jetstream.JetStream // nil without JetStream
 }
 
-// natsDialer also keeps the last error, which the client replaces with "no servers available".
+// natsDialer dials for the NATS client. It records the last dial error, because the client replaces
+// that error with "no servers available".
 type natsDialer struct {
 	dial func(network, address string) (net.Conn, error)
 	err  error
-	used bool // a dial has succeeded
+	used bool // true once a dial has succeeded
 }
 
 func (d *natsDialer) Dial(network, address string) (conn net.Conn, _ error) {
@@ -43,7 +44,7 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 	d := &natsDialer{dial: dial.boundTo(ctx)}
 	options := []nats.Option{
 		nats.Name(clientName), nats.SetCustomDialer(d), nats.SkipHostLookup(), nats.NoReconnect(), nats.Timeout(connectTimeout / 2),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default prints to standard error
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default handler prints to standard error
 		func(o *nats.Options) error {
 			o.User, o.Password, o.Token = t.Username, t.Password, t.Token
 			o.TLSHandshakeFirst = t.TLSHandshakeFirst
@@ -58,7 +59,8 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 	}
 	if t.NKeySeedFile != "" {
 		seed, err := nats.NkeyOptionFromSeed(t.NKeySeedFile)
-		if err != nil { // the "path" may be the seed itself
+		// err is not returned, because it shows the path, and a user may have put the seed itself there.
+		if err != nil {
 			return nil, errors.New("cannot load the NKey seed: the setting must be the path of a readable file with a user's seed")
 		}
 		options = append(options, seed)
@@ -70,12 +72,14 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 		}
 		return conn, err
 	}
-	// The client insists on TLS as soon as it has a configuration for it. A server that asks for TLS
-	// needs that configuration, so plaintext takes a second attempt.
+	// The NATS client requires TLS whenever it has a TLS configuration, and a server that demands TLS
+	// needs that configuration. So the first attempt uses TLS, and a plaintext connection takes a
+	// second attempt.
 	c := &natsConnection{subject: t.Subject}
 	if c.conn, err = connect(nats.Secure(tlsc)); err != nil && d.used && !errors.Is(err, nats.ErrTLS) && !asksForTLS(t) {
 		secure := err
-		if c.conn, err = connect(); errors.Is(err, nats.ErrTLS) { // this server does have TLS
+		// If the server turns out to require TLS, the error of the first attempt is the relevant one.
+		if c.conn, err = connect(); errors.Is(err, nats.ErrTLS) {
 			err = secure
 		}
 	}
@@ -101,7 +105,8 @@ func asksForTLS(t *notifyconfig.Target) bool {
 	return t.TLS || t.TLSHandshakeFirst || t.CertFile != "" || slices.ContainsFunc(t.Servers, secure)
 }
 
-// broken includes errors that the server reports on its own, such as a missing permission.
+// broken reports whether the connection is closed or the server has sent an asynchronous error,
+// such as a permission violation.
 func (c *natsConnection) broken() bool { return c.conn.IsClosed() || c.conn.LastError() != nil }
 func (c *natsConnection) close()       { c.conn.Close() }
 

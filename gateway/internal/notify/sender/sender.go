@@ -1,9 +1,13 @@
 // Package sender delivers messages to one notification target: a webhook, an SQS queue, or a NATS,
 // Kafka or AMQP broker.
 //
-// Send returns nil only after the target has acknowledged the message. It neither buffers nor
-// retries: the caller does, which keeps the order. All connections pass the guard of package reach,
-// including those to the further brokers that a cluster announces.
+// [Sender.Send] returns nil only after the target has acknowledged the [Message]. It neither
+// buffers nor retries. The caller does both, so that it controls the order. Package reach checks
+// the address of every connection, including those to the additional brokers that a cluster
+// advertises.
+//
+// Begin reading at [Sender.Send]. Each protocol implements the interface connection in its own
+// file.
 package sender
 
 import (
@@ -26,32 +30,36 @@ import (
 )
 
 const (
-	connectTimeout = 10 * time.Second // with TLS and authentication
+	connectTimeout = 10 * time.Second // includes the TLS handshake and authentication
 	sendTimeout    = 30 * time.Second
-	errorBytesMax  = 512 // a target's own text can be of any length
-	secretBytesMin = 4   // hiding shorter texts would only garble messages
+	errorBytesMax  = 512 // limits error texts, which may quote the target at any length
+	// secretBytesMin is the length of the shortest secret that is hidden in errors. Hiding shorter
+	// strings would only garble the messages.
+	secretBytesMin = 4
 	clientName     = "minikv"
 )
 
 // Message is one event.
 type Message struct {
-	ID          string // the same for each repetition, so that targets can drop duplicates
+	// ID is the same for every attempt, so that targets can drop duplicates.
+	ID          string
 	Bucket, Key string
 	Event       string
 	Body        []byte // JSON
 }
 
-// connection is an open client of one protocol. Safe for concurrent use.
+// connection is an open client of one protocol. It is safe for concurrent use.
 type connection interface {
 	send(ctx context.Context, m *Message) error
-	broken() bool // it must be replaced
-	close()       // also ends the sends that are stuck
+	broken() bool // reports whether the connection must be replaced
+	close()       // also ends sends that are blocked
 }
 
-// dialer opens a network connection through the guard.
+// dialer opens a network connection after package reach has checked the address.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// protocols open connections. ctx ends when the connection is to be closed or takes too long.
+// protocols maps each target type to the function that opens a connection. The function's ctx ends
+// when connecting takes too long, or when the connection must be closed.
 var protocols = map[string]func(ctx context.Context, t *notifyconfig.Target, dial dialer) (connection, error){
 	notifyconfig.Webhook: openWebhook,
 	notifyconfig.SQS:     openSQS,
@@ -60,8 +68,8 @@ var protocols = map[string]func(ctx context.Context, t *notifyconfig.Target, dia
 	notifyconfig.AMQP:    openAMQP,
 }
 
-// Sender connects to its target when it first has a message, and again after a failure. Safe for
-// concurrent use.
+// Sender sends messages to one target. It connects when it has its first message, and reconnects
+// after a failure. It is safe for concurrent use.
 type Sender struct {
 	notifyconfig.Target
 	guard   *reach.Client
@@ -72,7 +80,8 @@ type Sender struct {
 	closed  bool
 }
 
-// session is one attempt to connect, and the life of its connection.
+// session is one attempt to connect and, if that succeeds, the lifetime of the resulting
+// connection.
 type session struct {
 	ctx   context.Context
 	end   context.CancelFunc
@@ -81,13 +90,15 @@ type session struct {
 	err   error
 }
 
-// New returns a Sender. opt names the private networks that any target may be in.
+// New returns a Sender for t. opt lists the private networks that all targets may be in. A target
+// that MinIO's variables define may also have other private addresses.
 func New(t notifyconfig.Target, opt reach.Options) *Sender {
 	opt.Private = t.FromMinIO
 	return &Sender{Target: t, guard: reach.New(opt)}
 }
 
-// Send delivers a message. Its error has none of the target's secrets.
+// Send delivers a message and waits for the target's acknowledgment. The returned error contains
+// none of the target's secrets.
 func (s *Sender) Send(ctx context.Context, m *Message) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -114,7 +125,8 @@ func (s *Sender) send(ctx context.Context, m *Message) error {
 	if session.err != nil {
 		return session.err
 	}
-	// A connection with an unanswered message may be dead, and not every client can cancel a write.
+	// If ctx ends before the target responds, the session is closed. The connection may be dead, and
+	// not every client can cancel a write.
 	defer context.AfterFunc(ctx, session.end)()
 	return session.conn.send(ctx, m)
 }
@@ -156,7 +168,7 @@ func (s *Sender) session() *session {
 	return c
 }
 
-// Close ends the connection. Messages that are on their way to a broker fail.
+// Close closes the connection. Sends to a broker that are in progress fail.
 func (s *Sender) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -167,7 +179,8 @@ func (s *Sender) Close() {
 	s.running.Wait()
 }
 
-// redact makes one line of an error, without secrets: a target may repeat what it was sent.
+// redact returns an error's text as one short line without the target's secrets, which a target may
+// echo in its responses.
 func (s *Sender) redact(err error) string {
 	text := err.Error()
 	for _, secret := range s.Secrets() {
@@ -183,19 +196,20 @@ func (s *Sender) redact(err error) string {
 	}, strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], ""))
 }
 
-// boundTo returns a dial function for clients without contexts. Its connections close when ctx
-// ends.
+// boundTo returns a dial function for clients that take no context. Its connections are closed when
+// ctx ends.
 func (dial dialer) boundTo(ctx context.Context) func(network, address string) (net.Conn, error) {
 	return func(network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {
-			context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client may have closed it
+			context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client may already have closed conn
 		}
 		return conn, err
 	}
 }
 
-// tlsConfig reads the target's files, so a new connection uses renewed certificates.
+// tlsConfig builds the target's TLS configuration. It reads the files on every call, so that a new
+// connection uses renewed certificates.
 func tlsConfig(t *notifyconfig.Target) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.SkipVerify}
 	if t.CertFile != "" {
@@ -213,7 +227,8 @@ func tlsConfig(t *notifyconfig.Target) (*tls.Config, error) {
 	}
 	if entries, err := os.ReadDir(t.CAFile); err == nil {
 		for _, e := range entries {
-			pem, _ := os.ReadFile(filepath.Join(t.CAFile, e.Name())) // a directory may hold anything
+			// Entries that are unreadable or contain no certificate are ignored.
+			pem, _ := os.ReadFile(filepath.Join(t.CAFile, e.Name()))
 			c.RootCAs.AppendCertsFromPEM(pem)
 		}
 		return c, nil

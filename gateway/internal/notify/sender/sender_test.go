@@ -189,9 +189,9 @@ func TestAFIFOQueueOrdersByKeyAndDropsRepetitions(t *testing.T) {
 	assert.NotEqual(t, first.group, send("3", "b").group)
 }
 
-// broker is a protocol without a network, for tests on a simulated clock.
+// broker is a fake protocol that needs no network, for tests on a simulated clock.
 type broker struct {
-	connect, send  func(context.Context) error // nil: it succeeds
+	connect, send  func(context.Context) error // a nil function succeeds
 	opened, closed atomic.Int64
 }
 
@@ -270,7 +270,7 @@ func TestMessagesShareOneAttemptToConnect(t *testing.T) {
 	})
 }
 
-// The error is stored in the worker's row, and shown to users.
+// The error of Send is stored in the worker's row and shown to users.
 func TestAnErrorIsOneShortLineWithoutSecrets(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *broker, s *Sender) {
 		b.send = func(context.Context) error {

@@ -27,7 +27,7 @@ type sqs struct {
 	signer sigv4.Signer
 }
 
-// sqsRegion finds the region in the URL of a queue of AWS, also behind a VPC endpoint.
+// sqsRegion extracts the region from the URL of an AWS queue, including the URL of a VPC endpoint.
 var sqsRegion = regexp.MustCompile(`^https?://(?:[^/]+\.)?sqs(?:-fips)?\.([a-z0-9-]+)\.(?:vpce\.)?(?:amazonaws\.com|api\.aws)`)
 
 func openSQS(_ context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
@@ -43,7 +43,8 @@ func (q sqs) send(ctx context.Context, m *Message) error {
 	t := q.target
 	form := url.Values{"Action": {"SendMessage"}, "Version": {"2012-11-05"}, "QueueUrl": {t.URL}, "MessageBody": {string(m.Body)}}
 	if strings.HasSuffix(strings.TrimRight(t.URL, "/"), ".fifo") {
-		form.Set("MessageGroupId", hexSHA256([]byte(m.Bucket+"/"+m.Key))) // a key is too long for it
+		// The group id is a hash, because an object key can be longer than SQS allows.
+		form.Set("MessageGroupId", hexSHA256([]byte(m.Bucket+"/"+m.Key)))
 		form.Set("MessageDeduplicationId", m.ID)
 	}
 	body := []byte(form.Encode())
@@ -53,7 +54,9 @@ func (q sqs) send(ctx context.Context, m *Message) error {
 			r.Header.Set("X-Amz-Security-Token", t.SessionToken)
 		}
 		if t.AccessKey != "" {
-			delete(r.Header, "Idempotency-Key") // it would be signed, but not sent
+			// The empty Idempotency-Key header is removed during signing, because it would be signed but not
+			// sent.
+			delete(r.Header, "Idempotency-Key")
 			_, err = q.signer.Sign(r, hexSHA256(body), time.Now())
 			r.Header["Idempotency-Key"] = nil
 		}
@@ -65,18 +68,21 @@ func (q sqs) send(ctx context.Context, m *Message) error {
 	if status == http.StatusOK {
 		return checkSent(answer, m.Body)
 	}
-	var refusal struct{ Error struct{ Code string } } // its Message may repeat the request
+	// Only the error code is reported, because the error message may quote the request.
+	var refusal struct{ Error struct{ Code string } }
 	if xml.Unmarshal(answer, &refusal) == nil && refusal.Error.Code != "" {
 		return fmt.Errorf("%w: %s", statusError(status), refusal.Error.Code)
 	}
 	return statusError(status)
 }
 
-// checkSent refuses a response that is not SQS's receipt for a message, such as a proxy's page.
+// checkSent returns an error unless a response is SQS's receipt for the message. It rejects a
+// proxy's page, for example.
 func checkSent(answer, message []byte) error {
 	var receipt struct{ MessageId, MD5OfMessageBody string }
-	if json.Unmarshal(answer, &receipt) != nil { // some servers know only the JSON protocol's form
-		_ = xml.Unmarshal(answer, &struct{ SendMessageResult any }{&receipt}) // the receipt stays empty
+	// Some servers respond only in the format of the JSON protocol, so both formats are tried.
+	if json.Unmarshal(answer, &receipt) != nil {
+		_ = xml.Unmarshal(answer, &struct{ SendMessageResult any }{&receipt}) // on failure, receipt stays empty and is rejected below
 	}
 	sum := md5.Sum(message)
 	switch {

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	httpIdleMax      = 64 // connections: one for each lane of a worker
+	httpIdleMax      = 64 // idle connections to keep, one for each lane of a worker
 	responseBytesMax = 64 << 10
 	redirectsMax     = 5
 )
 
-// httpConnection is what webhooks and SQS share. It uses no proxy.
+// httpConnection is the HTTP client that webhook and SQS targets share. It uses no proxy.
 type httpConnection struct {
 	target    *notifyconfig.Target
 	transport *http.Transport
@@ -40,8 +40,9 @@ func openHTTP(t *notifyconfig.Target, dial dialer) (*httpConnection, error) {
 func (c *httpConnection) broken() bool { return c.failed.Load() }
 func (c *httpConnection) close()       { c.transport.CloseIdleConnections() }
 
-// post sends a body, after prepare has completed the request, and returns the start of the answer.
-// It follows only redirects that repeat the request at the same server, since it has credentials.
+// post sends body to the target's URL, and returns the status and the beginning of the response. It
+// calls prepare to add headers to each request. Because the request carries credentials, post
+// follows only 307 and 308 redirects to the same origin.
 func (c *httpConnection) post(ctx context.Context, body []byte, prepare func(*http.Request) error) (status int, answer []byte, err error) {
 	for to, n := c.target.URL, 0; ; n++ {
 		a, answer, err := c.postTo(ctx, to, body, prepare)
@@ -65,18 +66,23 @@ func originOf(u *url.URL) string {
 	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 }
 
-// postTo sends one request. It has read and closed the response's body.
+// postTo sends one request. It returns the response, whose body is closed, and the first
+// responseBytesMax bytes of that body.
 func (c *httpConnection) postTo(ctx context.Context, to string, body []byte, prepare func(*http.Request) error) (*http.Response, []byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
-		return nil, nil, errors.New("the URL is not valid") // err would show it
+		return nil, nil, errors.New("the URL is not valid") // err is dropped because it contains the URL
 	}
 	r.Header.Set("User-Agent", clientName)
-	r.Header["Idempotency-Key"] = nil // not sent: it permits a retry if an idle connection was closed
+	// A nil Idempotency-Key header is not sent, but lets net/http retry the request if an idle
+	// connection was closed.
+	r.Header["Idempotency-Key"] = nil
 	if err := prepare(r); err != nil {
 		return nil, nil, err
 	}
-	a, err := c.transport.RoundTrip(r) // unlike a Client's, its errors do not show the URL
+	// Unlike the errors of http.Client, those of RoundTrip do not contain the URL, which may be
+	// secret.
+	a, err := c.transport.RoundTrip(r)
 	if err != nil {
 		c.failed.Store(true)
 		if errors.Is(err, io.EOF) {
@@ -85,7 +91,7 @@ func (c *httpConnection) postTo(ctx context.Context, to string, body []byte, pre
 		return nil, nil, err
 	}
 	defer a.Body.Close()
-	answer, _ := io.ReadAll(io.LimitReader(a.Body, responseBytesMax)) // the status decides
+	answer, _ := io.ReadAll(io.LimitReader(a.Body, responseBytesMax)) // a read error is ignored, because the status decides
 	return a, answer, nil
 }
 
@@ -97,7 +103,7 @@ func statusError(status int) error {
 	return errors.New(text)
 }
 
-// webhook posts each message. Any 2xx status acknowledges it.
+// webhook sends each message as an HTTP POST. Any 2xx status acknowledges the message.
 type webhook struct{ *httpConnection }
 
 func openWebhook(_ context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
