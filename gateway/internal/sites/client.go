@@ -16,28 +16,29 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Remote is the bucket of a pair that is in the other store.
+// Remote is a client for the other bucket of a pair, which is in another store.
 type Remote struct {
 	Client         *s3client.Client
 	Bucket, Region string
-	// Confirmed is called with the position of the other site in each response to a write or a
-	// listing. It may be nil.
+	// Confirmed, if not nil, is called with the other site's log position from each response to a
+	// write or a listing.
 	Confirmed func(*metapb.LogPosition)
 }
 
-// Call sends a request once. Refusals are *s3client.Error.
+// Call sends a request without retrying it. If the other site refuses the request, the error is an
+// *s3client.Error.
 func (r *Remote) Call(ctx context.Context, q *standbypb.Request) (*standbypb.Response, error) {
 	return r.Upload(ctx, q, nil, 0)
 }
 
-// A request with up to smallDataMax bytes of data may take requestTimeout. A longer one ends when
-// its connection stalls.
+// A request with up to smallDataMax bytes of data times out after requestTimeout. A larger request
+// has no deadline, and ends only if its connection stalls.
 const (
 	smallDataMax   = 64 << 10
 	requestTimeout = time.Minute
 )
 
-// Upload is Call for a request that size bytes of data follow.
+// Upload is like Call, but sends size bytes from data after the request.
 func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reader, size uint64) (*standbypb.Response, error) {
 	text, err := proto.Marshal(q)
 	if err != nil {

@@ -15,19 +15,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Message is what a site says in a request or a response of the operation MEET.
+// Message is a request or a response of the operation MEET, with which two sites exchange their
+// states.
 type Message interface {
 	GetState() *metapb.PairState
-	GetReport() *standbypb.Report // nil from a release without reports
+	GetReport() *standbypb.Report // nil if the sender's release has no reports
 }
 
-// KeepsTimelines reports whether commands may carry positions without raising the format level. It
-// knows of a raised level at the latest after Position, Report or Meet.
+// KeepsTimelines reports whether the store has reached object.LevelTimelines, so that commands may
+// carry log positions without raising the format level. It uses the cached layout, which is up to
+// date after a call of Position, Report or Meet.
 func KeepsTimelines(meta metadata.Store) bool {
 	return meta.Layout().GetCluster().GetLevel() >= object.LevelTimelines
 }
 
-// Position returns the position of a store; nil if it keeps no timelines.
+// Position returns the store's current log position, or nil if the store keeps no timelines.
 func Position(ctx context.Context, meta metadata.Store) (*metapb.LogPosition, error) {
 	a, err := (&Local{Meta: meta}).query(ctx, new(metapb.ReplicationQuery))
 	return a.GetPosition(), err
@@ -35,8 +37,8 @@ func Position(ctx context.Context, meta metadata.Store) (*metapb.LogPosition, er
 
 var errOtherPair = errs.E("sites", errs.InvalidBucketState, object.ReplicaOtherPair)
 
-// queryWorker reads the worker of the pair and the position of the store, and looks for positions
-// in the store's past.
+// queryWorker reads the row of the pair's worker and the store's log position. The result's Lost
+// field is true if one of positions is not in the store's history.
 func (l *Local) queryWorker(ctx context.Context, positions []*metapb.LogPosition) (*metapb.ReplicationAnswer, error) {
 	a, err := l.query(ctx, &metapb.ReplicationQuery{BucketId: l.Row.Id, Worker: object.ReplicatorOf(l.Row.Pair.GetRemote()), Positions: positions})
 	if err == nil && len(a.Workers) == 0 {
@@ -45,8 +47,10 @@ func (l *Local) queryWorker(ctx context.Context, positions []*metapb.LogPosition
 	return a, err
 }
 
-// Report returns what this site says beside its state. met is the last message of the same
-// exchange, which Meet has taken in; nil if there is none.
+// Report returns the report that this site sends along with its state: its log position, the
+// positions that it holds of the other site and, for a primary, its worker's row. received is the
+// other site's last message in the same exchange, which Meet must have processed. It is nil if
+// there is no such message.
 func (l *Local) Report(ctx context.Context, received Message) (*standbypb.Report, error) {
 	now := time.Now()
 	a, err := l.queryWorker(ctx, nil)
@@ -65,12 +69,14 @@ func (l *Local) Report(ctx context.Context, received Message) (*standbypb.Report
 	return r, nil
 }
 
-// errBelowTimelines is for a site that once had positions, and has none.
+// errBelowTimelines is returned if this site holds log positions of the other site, but the other
+// site reports no position because it was rolled back to a lower format level.
 var errBelowTimelines = errs.E("sites.Meet", errs.InvalidBucketState,
 	"a site of the pair was rolled back to a time before its format level was raised: run minikv format raise at the site that has a level below %d",
 	object.LevelTimelines)
 
-// Meet takes in a message of the other site. w is as for pairing.Meet.
+// Meet updates this site's state from a message of the other site. w is the row of the site's
+// worker and may be nil, as for pairing.Meet.
 func (l *Local) Meet(ctx context.Context, m Message, w *metapb.WorkerRow) error {
 	for try := 1; ; try++ {
 		err := l.meetOnce(ctx, m, w)
@@ -83,7 +89,8 @@ func (l *Local) Meet(ctx context.Context, m Message, w *metapb.WorkerRow) error 
 	}
 }
 
-// meetOnce proposes a command only if that changes something.
+// meetOnce makes one attempt of Meet. It proposes a command only if the command would change the
+// stored state.
 func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) error {
 	p, peer, report := l.Row.Pair, m.GetState(), m.GetReport()
 	if p == nil || !pairing.Accepts(p.State, peer) || max(len(report.GetHeld()), len(report.GetChecked())) > pairing.HeldMax {
@@ -97,7 +104,9 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 	held, heldChanged := a.Workers[0].Replication.GetHeld(), false
 	if a.Position != nil {
 		op.Position = &metapb.PeerPosition{Now: Known(report.GetPosition()), RolledBack: a.Lost}
-		if bytes.Equal(report.GetCheckedToken(), p.State.Token) { // what a rollback leads to depends on the term
+		// The other site's checks count only if it made them for this site's current term, because the
+		// consequences of a rollback depend on the term.
+		if bytes.Equal(report.GetCheckedToken(), p.State.Token) {
 			for _, checked := range report.GetChecked() {
 				op.Position.Checked = append(op.Position.Checked, Known(checked))
 			}
@@ -110,7 +119,8 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 	var unusable error
 	if len(held) > 0 && report.GetPosition() == nil {
 		op.Peer, unusable = proto.CloneOf(peer), errBelowTimelines
-		op.Peer.Handover = false // it cannot know what it has lost
+		// The handover is ignored, because a site without timelines cannot know which writes it has lost.
+		op.Peer.Handover = false
 	}
 	if heldChanged || !proto.Equal(pairing.Meet(p, op.Peer, w), l.Row.Pair) {
 		if err := l.Set(ctx, op); err != nil {
@@ -120,8 +130,8 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 	return unusable
 }
 
-// Known returns a position of the other site without the fields that a later release may have
-// added, which a command must not have.
+// Known returns a copy of the other site's position with only the fields that this release knows. A
+// later release may add fields, and a command must not contain unknown ones.
 func Known(p *metapb.LogPosition) *metapb.LogPosition {
 	if p == nil {
 		return nil

@@ -14,21 +14,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Local is the bucket of a pair that is in this store.
+// Local gives access to the bucket of a pair that is in this store.
 type Local struct {
 	Meta metadata.Store
 	Row  *metapb.BucketRow // as last read or changed
 }
 
-// Ref names a bucket at its revision.
+// Ref returns a reference to a bucket at the revision that b has.
 func Ref(b *metapb.BucketRow) *metapb.BucketRef {
 	return &metapb.BucketRef{Name: b.Name, Id: b.Id, Revision: b.Revision}
 }
 
-// State returns the bucket's state in its pair; nil if it is in none.
+// State returns the bucket's pair state, or nil if the bucket is not part of a pair.
 func (l *Local) State() *metapb.PairState { return l.Row.GetPair().GetState() }
 
-// Refresh reads the row again.
+// Refresh reads the bucket's row again.
 func (l *Local) Refresh(ctx context.Context) error {
 	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: l.Row.Name}}})
 	if err == nil {
@@ -37,7 +37,8 @@ func (l *Local) Refresh(ctx context.Context) error {
 	return err
 }
 
-// Set changes the bucket's role. errs.StaleIAM: the bucket has changed since it was read.
+// Set proposes op, which changes the bucket's pair state, and updates Row. It returns errs.StaleIAM
+// if the bucket has changed since Row was read.
 func (l *Local) Set(ctx context.Context, op *metapb.SetPair) error {
 	op.Bucket, op.Random = Ref(l.Row), make([]byte, 2*pairing.IDLen)
 	rand.Read(op.Random) // never fails
@@ -52,8 +53,9 @@ func (l *Local) Set(ctx context.Context, op *metapb.SetPair) error {
 	return nil
 }
 
-// startRuleWalks has the replication rules send what the bucket has received as a standby. From
-// object.LevelTimelines on, the change of the role has already started these walks.
+// startRuleWalks starts a walk (a full comparison) for each remote of the bucket's replication
+// rules, so that the rules send the objects that the bucket received as a standby. From
+// object.LevelTimelines on, it does nothing, because the role change itself starts these walks.
 func (l *Local) startRuleWalks(ctx context.Context) error {
 	a, err := l.query(ctx, &metapb.ReplicationQuery{BucketId: l.Row.Id})
 	for _, w := range a.GetWorkers() {
@@ -73,7 +75,7 @@ func (l *Local) query(ctx context.Context, q *metapb.ReplicationQuery) (*metapb.
 	return a.GetReplication(), err
 }
 
-// List reads a page of versions. The seals name their KMS keys by ARN.
+// List reads a page of the bucket's versions. The Seal of an entry names its KMS key by ARN.
 func (l *Local) List(ctx context.Context, q *standbypb.Request) (*standbypb.Response, error) {
 	query := &metapb.ListVersionsQuery{Bucket: l.Row.Name, Prefix: q.Key, After: q.After, AfterVersion: q.AfterVersion, Limit: q.Limit}
 	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: query}})
@@ -96,7 +98,8 @@ func (l *Local) List(ctx context.Context, q *standbypb.Request) (*standbypb.Resp
 	return out, nil
 }
 
-// comparableRow returns what a comparison needs of a version.
+// comparableRow returns a copy of a version with only the fields that a comparison of the sites
+// needs.
 func comparableRow(o *metapb.ObjectRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{
 		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag,

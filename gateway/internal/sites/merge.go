@@ -11,22 +11,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Range selects the versions of one key, or of all keys after some key.
+// Range selects the versions of Key or, if Key is empty, those of all keys after After.
 type Range struct{ Key, After string }
 
-// Version is one version of a key at both sites. One of the rows may be nil. With SSE-KMS, the
-// Master of Here is an ARN, and that of There is a name, or empty if the other site does not say
-// it.
+// Version is one version of a key as this site (Here) and the other site (There) list it. A row is
+// nil if its site lacks the version. With SSE-KMS, Here.Seal.Master is the key's ARN, whereas
+// There.Seal.Master is the key's name, or empty if the other site does not report it.
 type Version struct {
 	Key         string
 	Here, There *metapb.ObjectRow
 }
 
-// Row returns one of the rows.
+// Row returns Here, or There if this site lacks the version.
 func (v Version) Row() *metapb.ObjectRow { return cmp.Or(v.Here, v.There) }
 
-// Merge calls each for the versions of both sites, by key and then newest first, until it returns
-// false.
+// Merge merges the version listings of both sites, and calls each for every version until each
+// returns false or an error. The versions are ordered by key, and then newest first.
 func Merge(ctx context.Context, local *Local, remote *Remote, r Range, each func(Version) (more bool, err error)) error {
 	here, there := newListing(local.List, local, r), newListing(remote.Call, local, r)
 	for {
@@ -52,7 +52,7 @@ func Merge(ctx context.Context, local *Local, remote *Remote, r Range, each func
 	}
 }
 
-// compare orders entries as a listing does, and nil last.
+// compare orders entries by key and then newest first, as a listing does. A nil entry sorts last.
 func compare(a, b *metapb.VersionEntry) int {
 	switch {
 	case a == nil:
@@ -66,12 +66,13 @@ func compare(a, b *metapb.VersionEntry) int {
 // listing reads the versions of one site page by page.
 type listing struct {
 	list func(context.Context, *standbypb.Request) (*standbypb.Response, error)
-	next *standbypb.Request // nil: page is the last one
+	next *standbypb.Request // request for the next page; nil after the last page
 	page []*metapb.VersionEntry
 	last *metapb.VersionEntry
 }
 
-// Sizes of pages. Most keys have few versions, and a page of one key reads beyond them.
+// Page sizes of listings. The first page for a single key is small, because most keys have few
+// versions, and the query also reads the later keys that have the key as a prefix.
 const (
 	pageMax          = 1000
 	firstKeyPageSize = 8
@@ -85,8 +86,8 @@ func newListing(list func(context.Context, *standbypb.Request) (*standbypb.Respo
 	return &listing{list: list, next: q}
 }
 
-// peek returns the next entry, or nil at the end. A listing that is out of order is an error,
-// because a walk would remove versions on its account.
+// peek returns the next entry without consuming it, or nil at the end. It returns an error if the
+// listing is out of order, because a walk would otherwise remove versions by mistake.
 func (l *listing) peek(ctx context.Context) (*metapb.VersionEntry, error) {
 	if len(l.page) == 0 && l.next != nil {
 		a, err := l.list(ctx, l.next)

@@ -1,10 +1,14 @@
-// Package sites is the protocol between a primary bucket and its standby in another store,
-// and what both of its ends do with their own bucket. Package standbyapi is the server.
+// Package sites implements the protocol between a primary bucket and its standby in another store.
+// [Remote] is the client, and package standbyapi is the server. [Local] has the operations that
+// both ends perform on their own bucket, and [Merge] compares the listings of the two.
 //
 // A request is a POST to the bucket, signed like any S3 request. Its body is a standbypb.Request,
-// followed by the data of an object or part, if there is any. A signed header has the length and
-// the SHA-256 of the Request, which has the checksums of the data. The response is a
-// standbypb.Response, or an S3 error.
+// followed by the data of an object or part, if there is any. A signed header contains the length
+// and the SHA-256 of the Request, which in turn contains the checksums of the data. The response is
+// a standbypb.Response or an S3 error.
+//
+// Begin reading at [Remote.Upload] and [Local.Meet]. The design is explained under "Standby
+// buckets" in docs/protocol.md.
 package sites
 
 import (
@@ -20,22 +24,22 @@ import (
 	"minikv/internal/errs"
 )
 
-// The form of requests and responses.
+// The header, content type and size limits of the protocol's messages.
 const (
 	RequestHeader = "Minikv-Standby-Request"
 	ContentType   = "application/vnd.minikv.standby"
-	// RequestMax bounds a Request, in bytes: it may name 10,000 parts.
+	// RequestMax is the maximum size of an encoded Request in bytes. It leaves room for 10,000 parts.
 	RequestMax = 1 << 20
-	// pageBytesMax bounds the entries of a Response, in bytes.
+	// pageBytesMax is the size in bytes at which the entries of a listing's Response are cut off.
 	pageBytesMax = 4 << 20
 )
 
-// The error codes of the protocol, beside those of S3.
+// The error codes that the protocol uses in addition to those of S3.
 const (
 	CodeOtherPair = "StandbyOtherPair"   // the bucket does not belong to the sender's pair
-	CodeOtherTerm = "StandbyOtherTerm"   // it is no standby, or not in the sender's term
-	CodeLate      = "StandbyLateRequest" // it has applied a later request of the lane
-	CodeUnchecked = "StandbyUnchecked"   // the sites must first exchange their positions
+	CodeOtherTerm = "StandbyOtherTerm"   // the bucket is not a standby, or not in the sender's term
+	CodeLate      = "StandbyLateRequest" // the standby has already applied a later request of the same lane
+	CodeUnchecked = "StandbyUnchecked"   // the sites must first exchange their log positions
 	CodeLocked    = "ObjectLocked"
 )
 
@@ -43,7 +47,8 @@ func headerOf(request []byte) string {
 	return fmt.Sprintf("%d:%x", len(request), sha256.Sum256(request))
 }
 
-// ReadRequest reads the Request at the beginning of a body, and returns its length.
+// ReadRequest reads the Request at the beginning of body, and verifies it against header, the value
+// of RequestHeader. It also returns the Request's encoded length.
 func ReadRequest(header string, body io.Reader) (*standbypb.Request, int, error) {
 	const op = "sites.ReadRequest"
 	length, _, _ := strings.Cut(header, ":")

@@ -11,7 +11,8 @@ import (
 	"minikv/gateway/internal/sites/standbypb"
 )
 
-// A request is read only under the header of exactly its bytes, and the data after it stays unread.
+// FuzzReadRequest checks that a request is accepted only if the header matches its exact bytes, and
+// that the data after the request stays unread.
 func FuzzReadRequest(f *testing.F) {
 	text, err := proto.Marshal(&standbypb.Request{Operation: standbypb.Operation_PUT, Key: "k"})
 	require.NoError(f, err)
