@@ -1,5 +1,7 @@
-// Package standbyapi serves the requests of the other site of a pair on the S3 port. Package sites
-// describes the protocol.
+// Package standbyapi serves, on the S3 port, the requests that the other site of a pair (a primary
+// bucket and its standby) sends. Package sites describes the protocol.
+//
+// [Protocol] registers the server with the port. Begin reading at call.Handle.
 package standbyapi
 
 import (
@@ -22,8 +24,8 @@ import (
 	"minikv/sigv4"
 )
 
-// Protocol returns the server's row for the S3 port's table. Without meta, or on a port without
-// replication, it matches nothing.
+// Protocol returns the entry for the standby protocol in the S3 port's table of protocols. It
+// matches no request if meta is nil or the port has no replication service.
 func Protocol(meta metadata.Store) s3port.Protocol {
 	return s3port.Protocol{
 		Matches: func(p *s3port.Port, r *http.Request) bool {
@@ -33,13 +35,13 @@ func Protocol(meta metadata.Store) s3port.Protocol {
 	}
 }
 
-// call is one request of the other site.
+// call is the handler of one request from the other site.
 type call struct {
 	s3port.Call
 	meta   metadata.Store
 	bucket object.Bucket
 	action iam.Action
-	q      *standbypb.Request // nil until it is read
+	q      *standbypb.Request // nil until Handle has read the request
 }
 
 // Handle implements request.Handler.
@@ -107,7 +109,8 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 		Replica: q.Replica, Attributes: q.Attributes, Seal: q.Seal, KMSKey: q.KmsKey, SameKey: &answer.SameKey,
 		Body: body.ObjectBody(&c.Call), Checksums: q.Checksums, Upload: q.UploadId,
 	}
-	r.Body.Check = nil // the request has the checksums
+	// The data is verified against the checksums in the standbypb.Request, not against HTTP headers.
+	r.Body.Check = nil
 	if r.Permit, err = c.allow(key); err != nil {
 		return nil, err
 	}
@@ -136,15 +139,16 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	return answer, err
 }
 
-// addPosition puts the primary's position into the command, unless that would raise the format
-// level.
+// addPosition copies the primary's log position into the command's Replica, unless that would raise
+// this store's format level.
 func (c *call) addPosition() error {
 	r := c.q.Replica
 	r.Position, r.StandbyTimeline, r.Replace = nil, 0, false
 	if c.q.Position == nil {
 		return nil
 	}
-	if !sites.KeepsTimelines(c.meta) { // the gateway may not have heard of it yet
+	// The cached format level may be outdated, so the coordinators are queried too.
+	if !sites.KeepsTimelines(c.meta) {
 		if now, err := sites.Position(c.HTTP.Context(), c.meta); now == nil {
 			return err
 		}
@@ -153,8 +157,8 @@ func (c *call) addPosition() error {
 	return nil
 }
 
-// allow authorizes the request. A write is refused unless it names the bucket's pair, so that
-// nothing of another sender reaches the log.
+// allow authorizes the request. It refuses a write that does not carry the id of the bucket's pair,
+// so that no command of another sender reaches the Raft log.
 func (c *call) allow(key object.Key) (objects.Permit, error) {
 	ctx, o := c.HTTP.Context(), c.Port.Objects
 	ask := objects.Ask{Who: c.Account, Action: c.action, Bucket: c.bucket, Key: key, Facts: c.ConditionKey, Accounts: c.Port.Directory}
@@ -173,10 +177,12 @@ func (c *call) allow(key object.Key) (objects.Permit, error) {
 
 var errOtherPair = errs.E("standbyapi", errs.InvalidBucketState, object.ReplicaOtherPair)
 
-// serveBucketRequest serves the requests that are about the whole bucket.
+// serveBucketRequest serves the operations that concern the whole bucket: DESCRIBE, MEET, LIST and
+// COMPARE.
 func (c *call) serveBucketRequest() (*standbypb.Response, error) {
 	ctx, q := c.HTTP.Context(), c.q
-	key := object.Key("*") // the right to replicate all keys
+	// Except for LIST, the caller needs the permission to replicate all keys.
+	key := object.Key("*")
 	c.action = iam.ReplicateObject
 	if q.Operation == standbypb.Operation_LIST {
 		c.action, key = iam.ListBucketVersions, ""
@@ -195,7 +201,9 @@ func (c *call) serveBucketRequest() (*standbypb.Response, error) {
 		return c.Port.Replication.AnswerDescribe(local.Row, q)
 	case q.Operation == standbypb.Operation_MEET:
 		err = c.meet(local, answer)
-		c.Quiet = err == nil && local.Row == p.Bucket() // it comes every few seconds
+		// An exchange that changes nothing is treated like a health probe, because one arrives every few
+		// seconds.
+		c.Quiet = err == nil && local.Row == p.Bucket()
 	case !pairing.HasID(local.State(), q.State.GetId()):
 		err = errOtherPair
 	case q.Operation == standbypb.Operation_COMPARE:
@@ -208,7 +216,8 @@ func (c *call) serveBucketRequest() (*standbypb.Response, error) {
 
 func (c *call) meet(local *sites.Local, answer *standbypb.Response) (err error) {
 	ctx := c.HTTP.Context()
-	// A caller that only has s3:ReplicateObject must not claim a new standby.
+	// A new standby first calls back the primary that it was set up with. Otherwise any caller with
+	// s3:ReplicateObject could become its primary.
 	if pairing.Unbound(local.State()) && pairing.Accepts(local.State(), c.q.State) {
 		if err := c.Port.Replication.ConfirmPrimary(ctx, local.Row, c.q.State); err != nil {
 			return err
@@ -222,7 +231,8 @@ func (c *call) meet(local *sites.Local, answer *standbypb.Response) (err error) 
 	return err
 }
 
-// withProtocolCode gives the refusals that the sender tells apart their codes.
+// withProtocolCode converts the errors that the sender must distinguish into S3 errors with the
+// protocol's codes. It returns other errors unchanged.
 func withProtocolCode(err error) error {
 	e := &s3.Error{Message: errs.Message(err), Status: http.StatusConflict}
 	switch e.Message {
