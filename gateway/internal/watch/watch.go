@@ -1,8 +1,12 @@
-// Package watch streams the changes of a bucket to a client that may list it, for both ports.
+// Package watch streams the changes of a bucket to clients that may list it, on the S3 port and the
+// REST port.
 //
-// A stream reads its own pages of the feed, so a slow client holds one page and delays nobody. The
-// read of a page also returns the bucket, and shows whether the caller's permissions have changed:
-// each page is authorized by the state that it comes from.
+// A [Port] limits and tracks the streams of one port. Each [Stream] reads its own pages of the
+// feed, so a slow client holds only one page and delays no other client. Reading a page also
+// returns the bucket's row and detects changes of the caller's permissions, so each page is
+// authorized against the state that it was read from.
+//
+// Begin reading at [Port.Open] and [Stream.Next].
 package watch
 
 import (
@@ -28,20 +32,23 @@ import (
 
 const (
 	pageChanges = 500
-	// accountStreamsMax bounds the streams of one account at one port, so that others get some.
+	// accountStreamsMax limits the streams of one account on one port, so that other accounts can
+	// still open streams.
 	accountStreamsMax = 100
-	// streamsDefault bounds the streams of a port that has no limit of connections.
+	// streamsDefault limits the streams of a port that has no connection limit.
 	streamsDefault = 1000
 
-	recheckEvery = 5 * time.Second // an idle stream is authorized again
-	renewEvery   = time.Hour       // a feed stays on for a day after the last renewal
-	// outageMax is how long a stream waits for the metadata, which is longer than an election. Then
-	// the client should try another gateway.
+	recheckEvery = 5 * time.Second // how often an idle stream is authorized again
+	// renewEvery is how often a stream renews its feed, which stays on for a day after the last
+	// renewal.
+	renewEvery = time.Hour
+	// outageMax is how long a stream waits for unavailable metadata. It is longer than a leader
+	// election takes. Afterward the stream ends, and the client should try another gateway.
 	outageMax  = 15 * time.Second
 	retryPause = 250 * time.Millisecond
 )
 
-// Port has the streams of one port. Safe for concurrent use.
+// Port manages the watch streams of one port. It is safe for concurrent use.
 type Port struct {
 	hub      *feed.Hub
 	objects  *objects.Objects
@@ -55,7 +62,8 @@ type Port struct {
 	byAccount map[string]int
 }
 
-// NewPort returns the streams of a port with a limit of connections (0: none). They may take half.
+// NewPort returns a Port whose streams may use half of the port's connection limit. If connections
+// is 0, the port has no such limit, and streamsDefault applies.
 func NewPort(hub *feed.Hub, o *objects.Objects, accounts *iam.Directory, connections int) *Port {
 	p := &Port{hub: hub, objects: o, accounts: accounts, max: streamsDefault, byAccount: map[string]int{}}
 	if connections > 0 {
@@ -65,10 +73,10 @@ func NewPort(hub *feed.Hub, o *objects.Objects, accounts *iam.Directory, connect
 	return p
 }
 
-// End ends all streams, now and from now on, so that they do not delay a shutdown.
+// End ends all current and future streams, so that they do not delay a shutdown.
 func (p *Port) End() { p.shutdown() }
 
-// Sample returns the metric of the open streams.
+// Sample returns the metric for the total number of open streams on the ports.
 func Sample(ports ...*Port) telemetry.Sample {
 	n := 0
 	for _, p := range ports {
@@ -102,7 +110,7 @@ func (p *Port) releaseSlot(account string) {
 	}
 }
 
-// Stream is the watch of one request. Not for concurrent use.
+// Stream is the stream of changes for one watch request. It is not safe for concurrent use.
 type Stream struct {
 	// Bucket is the bucket as it was when the stream began.
 	Bucket *metapb.BucketRow
@@ -118,20 +126,21 @@ type Stream struct {
 	head        uint64
 	deleted     bool
 	rights      *objects.WatchRights
-	readAt      time.Time // of the last successful read
-	checkedAt   time.Time // of the caller's credentials
+	readAt      time.Time // time of the last successful read
+	checkedAt   time.Time // when the caller's credentials were last checked
 	renewedAt   time.Time
-	interrupted bool // the last read failed
+	interrupted bool // true if the last read failed temporarily
 }
 
-// ErrGone is the refusal of a position that the feed does not have.
+// ErrGone is the error for a position that the feed does not have.
 var ErrGone = &s3.Error{Code: "Gone", Status: http.StatusGone, Message: "The changes after this id are not kept: they are older than " +
 	"changes.keep, the feed was off, the bucket was created again, or the store was restored. Watch without an id, and then list the bucket."}
 
 var errShutdown = s3.NewError(s3.CodeServiceUnavailable, "The gateway is shutting down.")
 
-// Open begins a stream of the changes below a prefix, after a position or, if that is nil, from now
-// on. ask is the request's question for s3:ListBucket. The caller must close the stream.
+// Open starts a stream of the changes whose keys have prefix. The stream resumes from the position
+// after or, if that is nil, from the end of the feed. ask is the authorization request for
+// s3:ListBucket. The caller must close the stream.
 func (p *Port) Open(r *request.Request, ask objects.Ask, prefix string, after *changestream.ID) (*Stream, error) {
 	switch _, _, alias := object.CutAlias(string(ask.Bucket)); {
 	case r.Account == iam.Anonymous:
@@ -156,7 +165,7 @@ func (p *Port) Open(r *request.Request, ask objects.Ask, prefix string, after *c
 	return s, nil
 }
 
-// asListing gives an ask the condition keys of a recursive listing of the prefix.
+// asListing returns ask with the condition keys that a recursive listing of prefix would have.
 func asListing(ask objects.Ask, prefix string) objects.Ask {
 	others := ask.Facts
 	ask.Facts = func(key string) []string {
@@ -202,7 +211,8 @@ func feedID(a *metapb.ChangesAnswer) (id [16]byte) {
 	return id
 }
 
-// checkPosition refuses a position from which the feed cannot continue without a gap (I17).
+// checkPosition returns ErrGone if the feed cannot continue from the stream's position without a
+// gap (I17).
 func (s *Stream) checkPosition(a *metapb.ChangesAnswer) error {
 	if s.position.Feed != feedID(a) || s.position.Number < a.Feed.Floor || s.position.Number > a.Feed.Head {
 		return ErrGone
@@ -210,7 +220,8 @@ func (s *Stream) checkPosition(a *metapb.ChangesAnswer) error {
 	return nil
 }
 
-// read reads and authorizes the next page, and keeps the feed on.
+// read reads the next page of the feed and authorizes the caller for it. It also renews the feed
+// when that is due.
 func (s *Stream) read(limit uint32) (*metapb.ChangesAnswer, error) {
 	if time.Since(s.checkedAt) >= recheckEvery {
 		s.checkedAt = time.Now()
@@ -232,7 +243,9 @@ func (s *Stream) read(limit uint32) (*metapb.ChangesAnswer, error) {
 	due := time.Since(time.UnixMilli(a.Feed.WatchedMs)).Abs() >= renewEvery && time.Since(s.renewedAt) >= renewEvery
 	if due && !s.deleted && s.ask.Who.CanonicalID == a.Bucket.Owner {
 		s.renewedAt = time.Now()
-		_, _ = s.port.objects.OpenFeed(s.ctx, s.ask) // there are 23 more attempts before the feed ends
+		// A failed renewal is ignored, because 23 more hourly attempts follow before the feed is turned
+		// off.
+		_, _ = s.port.objects.OpenFeed(s.ctx, s.ask)
 	}
 	return a, nil
 }
@@ -244,8 +257,9 @@ func (s *Stream) Position() changestream.ID { return s.position }
 // Head returns the number of the newest change that the stream knows of.
 func (s *Stream) Head() uint64 { return s.head }
 
-// Next returns the next changes, reduced to what the caller may see. It may return none, at the
-// latest when the deadline has passed. After an error the stream is over.
+// Next waits for the next changes, and returns them without the parts that the caller may not see.
+// It returns at the latest when deadline has passed, and may return no changes even earlier. After
+// an error, the stream is over.
 func (s *Stream) Next(deadline time.Time) ([]*metapb.ChangeRow, error) {
 	wait := min(time.Until(deadline), recheckEvery-time.Since(s.checkedAt))
 	switch {
@@ -292,7 +306,7 @@ func temporary(err error) bool {
 	return false
 }
 
-// preferShutdownError prefers the reason for which the stream's context has ended.
+// preferShutdownError returns errShutdown if a shutdown has ended the stream, and err otherwise.
 func (s *Stream) preferShutdownError(err error) error {
 	if cause := context.Cause(s.ctx); errors.Is(cause, errShutdown) {
 		return cause
@@ -300,18 +314,21 @@ func (s *Stream) preferShutdownError(err error) error {
 	return err
 }
 
-// redact removes from a change what the caller may not see. It returns false if that is everything.
+// redact clears the fields of a change that the caller may not see. It reports whether the caller
+// may see the change at all.
 func (s *Stream) redact(c *metapb.ChangeRow) bool {
 	if !strings.HasPrefix(c.Key, s.prefix) || !c.Latest && !s.rights.Versions {
 		return false
 	}
 	if c.Kind == metapb.ChangeKind_CHANGE_DELETE_VERSION && c.DeleteMarker && !s.rights.Versions {
-		return false // no listing had the key; an object that comes up has a change of its own
+		// No listing of objects showed the key. If an older object becomes current, that is a separate
+		// change.
+		return false
 	}
 	reads := event.HasObject(c) && s.rights.MayRead(c)
 	switch c.Kind {
 	case metapb.ChangeKind_CHANGE_PUT_TAGS, metapb.ChangeKind_CHANGE_DELETE_TAGS, metapb.ChangeKind_CHANGE_ACL,
-		metapb.ChangeKind_CHANGE_RETENTION, metapb.ChangeKind_CHANGE_LEGAL_HOLD: // no listing shows these
+		metapb.ChangeKind_CHANGE_RETENTION, metapb.ChangeKind_CHANGE_LEGAL_HOLD: // listings do not reveal these kinds of changes
 		if !reads {
 			return false
 		}
@@ -323,7 +340,8 @@ func (s *Stream) redact(c *metapb.ChangeRow) bool {
 		c.OtherKey = ""
 	}
 	if !s.rights.Versions {
-		c.Versioned, c.Version, c.Stamp = false, nil, nil // the stamp is the id of a new version
+		// The stamp is cleared too, because it equals the id of a new version.
+		c.Versioned, c.Version, c.Stamp = false, nil, nil
 	}
 	if !s.rights.Callers {
 		c.By, c.Client = "", nil

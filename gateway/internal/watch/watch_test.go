@@ -9,7 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Only a listing of versions shows a key whose newest version is a delete marker.
+// A key whose newest version is a delete marker appears only in listings of versions, so the
+// marker's removal must be hidden from other watchers.
 func TestRemovedDeleteMarkerNeedsListBucketVersions(t *testing.T) {
 	for _, versions := range []bool{false, true} {
 		s := &Stream{rights: &objects.WatchRights{Versions: versions}}
