@@ -9,7 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Turn is a gateway's hold on a worker. Not for concurrent use.
+// Turn is a gateway's claim on a worker. It lasts until the worker is released or claimed again. A
+// Turn is not safe for concurrent use.
 type Turn struct {
 	meta metadata.Store
 	row  *metapb.WorkerRow // as this gateway last read or changed it
@@ -18,18 +19,21 @@ type Turn struct {
 // Row returns the worker's row. The caller must not change it.
 func (t *Turn) Row() *metapb.WorkerRow { return t.row }
 
-// Advance records that everything up to position is done; nil keeps the position. It also shows
-// other gateways that the holder is alive. errs.Conflict: the turn is over.
+// Advance records that all work up to position is done. A nil position keeps the stored one. The
+// call also serves as a heartbeat, which shows other gateways that the holder is alive. It returns
+// errs.Conflict if the turn is over.
 func (t *Turn) Advance(ctx context.Context, position []byte) error {
 	return t.propose(ctx, t.Progress(position))
 }
 
-// Progress is Advance as a part of another command. Once that has succeeded, call Advanced.
+// Progress returns the operation that Advance would propose, so that the caller can include it in
+// another command. The caller must call Advanced after that command has succeeded.
 func (t *Turn) Progress(position []byte) *metapb.AdvanceWorker {
 	return &metapb.AdvanceWorker{BucketId: t.row.BucketId, Name: t.row.Name, Turn: t.row.Turn, Position: position}
 }
 
-// Advanced notes that a command with this progress was applied.
+// Advanced updates the Turn's copy of the worker's row after a command that contains op was
+// applied.
 func (t *Turn) Advanced(op *metapb.AdvanceWorker) {
 	t.row.Error, t.row.ErrorKind = op.Error, op.ErrorKind
 	if len(op.Position) > 0 {
@@ -37,21 +41,25 @@ func (t *Turn) Advanced(op *metapb.AdvanceWorker) {
 	}
 }
 
-// fail shows an error in the worker's row. It does not repeat one of the same kind, so a holder
-// that keeps failing becomes stale, and a gateway that may be better connected takes over.
+// fail stores err in the worker's row, unless the row already has an error of the same kind. A
+// holder that keeps failing therefore stops changing the row and becomes stale, so that a gateway
+// that may be better connected takes over.
 func (t *Turn) fail(ctx context.Context, err error) {
 	op := t.Progress(nil)
 	SetError(op, err)
-	otherCause := errs.Is(err, errs.InvalidRequest) && t.row.Error != op.Error // these are not about the connection
+	// An InvalidRequest error is not caused by the connection, so a new text replaces the stored one.
+	otherCause := errs.Is(err, errs.InvalidRequest) && t.row.Error != op.Error
 	if t.row.Error == "" || t.row.ErrorKind != op.ErrorKind || otherCause {
-		_ = t.propose(ctx, op) // the next failure tries again
+		// If the proposal fails, the task's next failure repeats it.
+		_ = t.propose(ctx, op)
 	}
 }
 
-// SetError makes op show an error in the worker's row.
+// SetError sets the fields of op that store err in the worker's row. It truncates a long text.
 func SetError(op *metapb.AdvanceWorker, err error) {
 	kind, text := errs.KindOf(err), errs.Message(err)
-	if text == kind.String() { // it has no message for people
+	// An error without a message for users is shown with its full text.
+	if text == kind.String() {
 		text = err.Error()
 	}
 	op.Error, op.ErrorKind = strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], ""), uint32(kind)

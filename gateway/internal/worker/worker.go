@@ -1,10 +1,13 @@
-// Package worker runs the background tasks that exactly one gateway at a time should carry out.
+// Package worker runs the background tasks that only one gateway at a time should carry out.
 //
-// Each worker has a row in the metadata, with its holder, its turn and its position. Every gateway
-// reads all rows regularly. It claims a worker that has work and is free, is held by its own node
-// (which has restarted), or has stopped making progress. A claim begins a new turn, and the
-// coordinators refuse the progress of older turns. So a frozen holder does no harm to the row, but
-// it may repeat a step: tasks must be safe to repeat.
+// A [Task] is a kind of worker. Each worker has a row in the metadata, with its holder (the gateway
+// that runs it), its turn and its position. Every gateway polls all rows. It claims a worker that
+// has work and is free, is held by its own node (which has restarted), or has stopped making
+// progress. A claim begins a new [Turn], and the coordinators refuse the progress of older turns. A
+// frozen holder therefore cannot damage the row, but it may repeat a step, so tasks must be safe to
+// repeat.
+//
+// Begin reading at [Run].
 package worker
 
 import (
@@ -25,63 +28,74 @@ import (
 
 // Timing of workers, in multiples of Config.Every.
 const (
-	staleAfter  = 15 // a holder with work that has not advanced for so long loses its worker
-	unableDelay = 3  // a gateway that cannot run a worker waits so much longer than those that can
-	backoffMax  = 10 // the longest pause after failures; the first is a quarter
+	// staleAfter is how long a holder with work may fail to advance before another gateway may claim
+	// its worker.
+	staleAfter = 15
+	// unableDelay is how much longer than other gateways a gateway that cannot run a worker waits
+	// before it claims the worker to record the reason.
+	unableDelay = 3
+	// backoffMax is the longest pause after failures. The first pause is a quarter of Config.Every.
+	backoffMax = 10
 )
 
 const (
-	errorBytesMax = 1024        // of the error in a worker's row
-	releaseWait   = time.Second // for the coordinators, when the gateway stops
+	errorBytesMax = 1024        // limits the error text in a worker's row
+	releaseWait   = time.Second // timeout for releasing the workers at shutdown
 )
 
 // Task is one kind of worker.
 type Task struct {
-	// Name is that of the task's worker for the whole store. The workers of buckets are named Name,
-	// a slash, and anything.
+	// Name is the name of the task's store-wide worker. The name of a bucket's worker consists of
+	// Name, a slash and any suffix.
 	Name string
-	// Store says that the whole store has such a worker, which its first claim creates. The workers
-	// of buckets are created by the commands that need them.
+	// Store is true if the task has a store-wide worker, whose row is created by the first claim. The
+	// workers of buckets are created by the commands that need them.
 	Store bool
-	// HasWork is called with every reading of the rows, on every gateway.
+	// HasWork reports whether a worker has work to do. Every gateway calls it on each poll of the
+	// rows.
 	HasWork func(row *metapb.WorkerRow, all *metapb.WorkersAnswer) bool
-	// CanRun returns why this gateway cannot run a worker, which it then leaves to others. If none
-	// takes it, the reason shows in its row. CanRun may be nil.
+	// CanRun, if not nil, returns an error if this gateway cannot run a worker. The gateway then
+	// leaves the worker to other gateways, and stores the error in the worker's row if none of them
+	// claims it.
 	CanRun func(row *metapb.WorkerRow) error
-	// Run does the work that is there, and advances the turn at least every 10 s while it does. It
-	// is called again when there is work, or after a pause if it has failed.
+	// Run does the pending work, and must advance the turn at least every 10 s while it does. It is
+	// called again when there is more work, or after a pause if it has failed.
 	Run func(ctx context.Context, t *Turn) error
 }
 
-// Config of Run.
+// Config is the configuration of Run.
 type Config struct {
 	Meta  metadata.Store
 	Node  string // names this gateway as a holder
 	Tasks []Task
 	Log   *zap.Logger
-	Every time.Duration // between two readings of the rows; 0: one second
+	// Every is the interval at which the rows are polled. Zero means one second.
+	Every time.Duration
 }
 
 // runner is the state of Run.
 type runner struct {
 	Config
-	workers map[string]*workerState // by bucket id and name
+	workers map[string]*workerState // keyed by bucket id and worker name
 	running sync.WaitGroup
 }
 
-// workerState is what this gateway knows of one worker.
+// workerState is this gateway's view of one worker.
 type workerState struct {
-	beat     uint64
-	activeAt time.Time     // when it last advanced or had no work, by the steady clock
-	done     chan struct{} // closed when the task has returned; nil: it was never started
+	// beat is the row's Beat in the last poll. It changes whenever the row does.
+	beat uint64
+	// activeAt is when the worker last advanced or had no work, by the monotonic clock.
+	activeAt time.Time
+	// done is closed when the task has returned. It is nil if the task was never started.
+	done chan struct{}
 
-	// While the task runs, these belong to its goroutine.
-	turn    *Turn // nil: this gateway does not hold the worker
+	// While the task runs, only its goroutine uses the following fields.
+	turn    *Turn // nil if this gateway does not hold the worker
 	backoff time.Duration
 	retryAt time.Time
 }
 
-// Run claims and runs workers until ctx ends. Then it releases those that it holds.
+// Run claims and runs workers until ctx ends. It then releases the workers that it holds.
 func Run(ctx context.Context, cfg Config) {
 	cfg.Every = cmp.Or(cfg.Every, time.Second)
 	r := &runner{Config: cfg, workers: map[string]*workerState{}}
@@ -99,8 +113,8 @@ func Run(ctx context.Context, cfg Config) {
 	}
 }
 
-// poll reads the rows and starts the tasks that are due. Below the format level of workers it does
-// nothing, so that it never raises the level.
+// poll reads the rows of all workers and starts the tasks that are due. It does nothing below
+// object.LevelWorkers, because a claim would raise the format level.
 func (r *runner) poll(ctx context.Context) {
 	if r.Meta.Layout().GetCluster().GetLevel() < object.LevelWorkers {
 		return
@@ -127,7 +141,8 @@ func (r *runner) poll(ctx context.Context) {
 	}
 }
 
-// rowsOf returns the workers of a task.
+// rowsOf returns the rows of a task's workers. It adds an empty row for a store-wide worker that
+// has never been claimed.
 func rowsOf(task Task, all *metapb.WorkersAnswer) (rows []*metapb.WorkerRow) {
 	needsStoreRow := task.Store
 	for _, row := range all.GetWorkers() {
@@ -150,7 +165,8 @@ func (s *workerState) isBusy() bool {
 	}
 }
 
-// startIfDue starts a worker's task if it has work and this gateway holds it, or may claim it.
+// startIfDue starts a worker's task if the worker has work, and this gateway holds it or may claim
+// it.
 func (r *runner) startIfDue(ctx context.Context, task Task, row *metapb.WorkerRow, s *workerState, hasWork bool) {
 	now := time.Now()
 	if row.Beat != s.beat || !hasWork {
@@ -162,7 +178,8 @@ func (r *runner) startIfDue(ctx context.Context, task Task, row *metapb.WorkerRo
 	if s.turn != nil && (row.Turn != s.turn.row.Turn || row.Node != r.Node) {
 		s.turn = nil
 	} else if s.turn != nil {
-		s.turn.row = row // it has what became of commands whose answers were lost
+		// The stored row also reflects commands whose responses were lost.
+		s.turn.row = row
 	}
 	claimable := row.Node == "" || row.Node == r.Node || now.Sub(s.activeAt) >= staleAfter*r.Every
 	var unable error
@@ -179,8 +196,9 @@ func (r *runner) startIfDue(ctx context.Context, task Task, row *metapb.WorkerRo
 	})
 }
 
-// shouldReportUnable reports whether a gateway that cannot run a worker should say so in its row,
-// because no other has taken it and the row does not explain why.
+// shouldReportUnable reports whether a gateway that cannot run a worker should store the reason in
+// the worker's row. That is the case if the gateway holds the worker itself, or if no other gateway
+// has taken the worker in time and the row does not explain why.
 func (r *runner) shouldReportUnable(row *metapb.WorkerRow, idle time.Duration, why error) bool {
 	switch row.Node {
 	case r.Node:
@@ -191,8 +209,8 @@ func (r *runner) shouldReportUnable(row *metapb.WorkerRow, idle time.Duration, w
 	return row.Error == "" && idle >= (staleAfter+unableDelay)*r.Every
 }
 
-// runTask claims a worker if necessary, runs its task once, and records a failure in its row. If
-// this gateway is unable to run it, it records that and releases the worker.
+// runTask claims a worker if necessary, runs its task once, and stores a failure in its row. If
+// unable is not nil, runTask stores that error instead and releases the worker.
 func (r *runner) runTask(ctx context.Context, task Task, row *metapb.WorkerRow, s *workerState, unable error) {
 	if s.turn == nil {
 		res, err := r.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
@@ -208,7 +226,8 @@ func (r *runner) runTask(ctx context.Context, task Task, row *metapb.WorkerRow, 
 		op := t.Progress(nil)
 		op.Release, s.turn = true, nil
 		SetError(op, unable)
-		_ = t.propose(ctx, op) // otherwise the next reading finds it again
+		// If the proposal fails, a later poll tries again.
+		_ = t.propose(ctx, op)
 		return
 	}
 	err := task.Run(ctx, t)
@@ -222,7 +241,8 @@ func (r *runner) runTask(ctx context.Context, task Task, row *metapb.WorkerRow, 
 		}
 		s.backoff = 0
 		if t.row.Error != "" {
-			_ = t.Advance(ctx, nil) // the next progress clears the error, too
+			// If this call fails, the task's next progress clears the error.
+			_ = t.Advance(ctx, nil)
 		}
 	default:
 		if s.backoff == 0 {
@@ -234,7 +254,7 @@ func (r *runner) runTask(ctx context.Context, task Task, row *metapb.WorkerRow, 
 	}
 }
 
-// release lets other gateways take over at once.
+// release releases this gateway's workers, so that other gateways can take over immediately.
 func (r *runner) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, releaseWait)
 	defer cancel()
@@ -242,7 +262,8 @@ func (r *runner) release(ctx context.Context) {
 		if t := s.turn; t != nil {
 			op := t.Progress(nil)
 			op.Release, op.Error, op.ErrorKind = true, t.row.Error, t.row.ErrorKind
-			_ = t.propose(ctx, op) // otherwise they do when it is stale
+			// If the release fails, another gateway takes over when the worker has become stale.
+			_ = t.propose(ctx, op)
 		}
 	}
 }

@@ -24,8 +24,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// store is the real state machine without Raft. The tests run on a simulated clock, on which
-// gateways read the rows once a second.
+// store is the real metadata state machine without Raft. The tests run on a simulated clock, on
+// which gateways poll the workers' rows once a second.
 type store struct {
 	t  *testing.T
 	db *kv.DB
@@ -37,7 +37,7 @@ type store struct {
 	index uint64
 }
 
-// newStore returns a store below the format level of workers.
+// newStore returns a store whose format level is below object.LevelWorkers.
 func newStore(t *testing.T) *store {
 	db, err := kv.Open(vfs.NewMem(), "db", kv.Options{})
 	require.NoError(t, err)
@@ -96,20 +96,20 @@ func (s *store) row() *metapb.WorkerRow {
 	return nil
 }
 
-// advanceSeconds lets so many seconds of simulated time go by.
+// advanceSeconds advances the simulated clock, and waits until all goroutines are blocked.
 func advanceSeconds(seconds int) {
 	<-time.After(time.Duration(seconds) * time.Second)
 	synctest.Wait()
 }
 
-// gateway runs one task over the store.
+// gateway is a fake gateway that runs one task against the store.
 type gateway struct {
 	*store
 	stop func()
 	runs atomic.Int64
 
-	cutOff       atomic.Bool // its calls fail
-	losesAnswers atomic.Bool // its commands are applied, but seem to fail
+	cutOff       atomic.Bool // if set, all metadata calls fail
+	losesAnswers atomic.Bool // if set, commands are applied but return an error
 }
 
 func (g *gateway) Do(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
@@ -133,7 +133,7 @@ func (g *gateway) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, erro
 func (g *gateway) Layout() *metapb.Layout              { return &metapb.Layout{Cluster: g.m.Cluster()} }
 func (g *gateway) RefreshLayout(context.Context) error { return nil }
 
-// start starts a gateway whose task has the Run and CanRun of task.
+// start starts a gateway that runs a store-wide task with the Run and CanRun functions of task.
 func (s *store) start(node string, task Task) *gateway {
 	g, run := &gateway{store: s}, task.Run
 	task.Name, task.Store = "test", true
@@ -153,7 +153,7 @@ func (s *store) start(node string, task Task) *gateway {
 	return g
 }
 
-// step advances a position of one byte by one.
+// step increments the worker's position, which is a single byte.
 func step(ctx context.Context, turn *Turn) error {
 	return turn.Advance(ctx, []byte{positionOf(turn.Row()) + 1})
 }
@@ -314,7 +314,7 @@ func TestAFailureShowsInTheRowUntilARetrySucceeds(t *testing.T) {
 		advanceSeconds(20 * backoffMax)
 		require.Equal(t, "the target is down", s.row().Error)
 		require.EqualValues(t, errs.Unavailable, s.row().ErrorKind)
-		// After a few short pauses, each takes from half of the longest one to all of it.
+		// After a few short pauses, each pause lasts between half of backoffMax and all of it.
 		require.GreaterOrEqual(t, a.runs.Load(), int64(20))
 		require.LessOrEqual(t, a.runs.Load(), int64(40+8))
 
@@ -391,7 +391,7 @@ func TestWorkerThatNoGatewayCanRunShowsTheReason(t *testing.T) {
 	})
 }
 
-// A claim would raise the format level, which prevents a downgrade.
+// Claiming a worker would raise the format level, which prevents a downgrade.
 func TestNothingIsClaimedBelowTheFormatLevelOfWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
@@ -420,7 +420,7 @@ func TestATaskGetsOnlyTheRowsOfItsName(t *testing.T) {
 	assert.Equal(t, []string{"notify/a", "notify"}, names(Task{Name: "notify", Store: true}))
 }
 
-// The state machine refuses a long text, and protobuf one that is not UTF-8.
+// The state machine refuses an error text that is too long, and protobuf refuses invalid UTF-8.
 func TestSetErrorMakesAnyTextFitTheRow(t *testing.T) {
 	op := new(metapb.AdvanceWorker)
 	SetError(op, errors.New("x"+strings.Repeat("é", errorBytesMax)))
