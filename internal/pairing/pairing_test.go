@@ -22,12 +22,13 @@ func token(b byte) []byte { return bytes.Repeat([]byte{b}, IDLen) }
 
 var pairID = token(0xff)
 
-// stateIn returns the state of a site in a term, with the token that all sites have for that term.
+// stateIn returns the state of a site with a role in a term. Its token is derived from the term, so
+// that all sites in one term agree.
 func stateIn(role metapb.PairRole, term uint32) *state {
 	return &state{Id: pairID, Role: role, Term: term, Token: token(byte(term))}
 }
 
-// with returns a changed copy of a message.
+// with returns a copy of m to which change has been applied.
 func with[M proto.Message](m M, change func(M)) M {
 	m = proto.CloneOf(m)
 	change(m)
@@ -75,7 +76,7 @@ func TestAcceptsOnlyAWellFormedStateOfThePair(t *testing.T) {
 	assert.False(t, HasID(newStandby(), nil), "an empty id must not match that of a new standby")
 }
 
-// Each site begins only its own terms, so two promotions never choose the same one.
+// Each site begins only its own terms, so promotions at both sites never choose the same term.
 func TestNextTermIsOwnAndAboveAllKnownTerms(t *testing.T) {
 	for own := range uint32(4) {
 		for peer := range uint32(4) {
@@ -102,7 +103,7 @@ func TestMeet(t *testing.T) {
 		own    *pair
 		peer   *state
 		worker *metapb.WorkerRow
-		want   *pair // nil: unchanged
+		want   *pair // nil if the state must not change
 	}{
 		"a primary meets its standby":    {own: primary, peer: standby.State},
 		"a standby meets its primary":    {own: standby, peer: primary.State},
@@ -145,7 +146,7 @@ func TestMeet(t *testing.T) {
 	}
 }
 
-// Whatever promotions and handovers have happened, and however late or often their messages arrive,
+// After any sequence of promotions and handovers, and however late or often their messages arrive,
 // one exchange of the current states leaves at most one site that accepts writes.
 func TestAnExchangeLeavesAtMostOnePrimary(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -26,7 +26,7 @@ func TestBeyondComparesWithinATimeline(t *testing.T) {
 	assert.Equal(t, list(positionAt(1, 5), positionAt(2, 5), positionAt(3, 5)), held)
 }
 
-// A position that is dropped before the other site has checked it would hide a rollback.
+// Dropping a held position before the other site has checked it would hide a rollback.
 func TestFollowDropsOnlyPositionsThatWereChecked(t *testing.T) {
 	primary, standby := site(stateIn(Primary, 2)), site(stateIn(Standby, 2))
 	waiting, held := with(standby.State, isBehind), list(positionAt(1, 5))

@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// VersionOf returns what a standby takes over from a version, beside its data and headers.
+// VersionOf returns the fields of a version that a standby copies, other than its data and headers.
 func VersionOf(o *metapb.ObjectRow) *metapb.ReplicaVersion {
 	return &metapb.ReplicaVersion{
 		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Etag: o.Etag, EtagParts: o.EtagParts,
@@ -18,11 +18,12 @@ func VersionOf(o *metapb.ObjectRow) *metapb.ReplicaVersion {
 	}
 }
 
-// OtherContent is what Differs returns for two objects that only share their version id, as after a
-// rollback.
+// OtherContent is the result of Differs for two different objects that have the same version id,
+// which can happen after a rollback.
 const OtherContent = "content"
 
-// Differs names a property in which two copies of a version differ; "": they are equal.
+// Differs returns the name of a property in which two copies of a version differ, or "" if they are
+// equal.
 func Differs(a, b *metapb.ObjectRow) string {
 	switch {
 	case a.DeleteMarker != b.DeleteMarker || a.NullVersion != b.NullVersion || a.Size != b.Size || a.ModifiedMs != b.ModifiedMs,
@@ -45,7 +46,8 @@ func SameTags(a, b *metapb.ObjectRow) bool {
 	return slices.EqualFunc(a.Tags, b.Tags, func(x, y *metapb.Pair) bool { return x.Name == y.Name && x.Value == y.Value })
 }
 
-// LastChange returns the term and stamp at which a version was written or last amended.
+// LastChange returns the term and stamp (log position) at which a version was written or last
+// amended, for example by a change of its tags or lock.
 func LastChange(o *metapb.ObjectRow) []byte {
 	if bytes.Compare(o.Amended, o.Version) > 0 {
 		return o.Amended

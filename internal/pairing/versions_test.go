@@ -10,14 +10,14 @@ import (
 
 type row = metapb.ObjectRow
 
-// version has a value in each field that a standby takes over.
+// version is an object row with a value in every field that a standby copies.
 var version = &row{
 	Version: token(2), Amended: token(3), NullVersion: true, DeleteMarker: true, Size: 4, Etag: token(5), EtagParts: 6,
 	ModifiedMs: 7, ReplacedMs: 8, ExpiresMs: 9, Checksum: &metapb.Checksum{Algorithm: 1}, Lock: &metapb.Lock{UntilMs: 10},
 	Tags: []*metapb.Pair{{Name: "a", Value: "1"}}, Attributes: &metapb.Attributes{StorageClass: "STANDARD_IA"},
 }
 
-// This fails for a new field of ReplicaVersion that VersionOf does not fill.
+// This test fails if ReplicaVersion gets a new field that VersionOf does not fill.
 func TestVersionOfCopiesEveryField(t *testing.T) {
 	got, source := VersionOf(version).ProtoReflect(), version.ProtoReflect()
 	fields := got.Descriptor().Fields()
@@ -41,7 +41,9 @@ func TestDiffers(t *testing.T) {
 		{OtherContent, func(o *row) { o.ModifiedMs++ }},
 		{OtherContent, func(o *row) { o.EtagParts++ }},
 		{OtherContent, func(o *row) { o.Checksum = nil }},
-		{OtherContent, func(o *row) { o.Etag, o.Tags = token(0), nil }}, // amending it would not help
+		// Different content takes precedence over different tags, because updating the tags would not
+		// help.
+		{OtherContent, func(o *row) { o.Etag, o.Tags = token(0), nil }},
 		{"tags", func(o *row) { o.Tags[0].Name = "b" }},
 		{"tags", func(o *row) { o.Tags[0].Value = "2" }},
 		{"lock", func(o *row) { o.Lock.UntilMs++ }},
