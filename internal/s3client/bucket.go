@@ -15,33 +15,36 @@ import (
 	"sync/atomic"
 )
 
-// Bucket is one bucket of a server. Its methods succeed only if the response is the one that S3
-// gives, so a page that a proxy serves with the status 200 is an error. It is safe for concurrent
-// use, and remembers how the server differs from AWS.
+// Bucket is a client for one bucket of a server. Its methods succeed only if the response has the
+// form that S3 specifies, so a page that a proxy serves with status 200 is an error. A Bucket is
+// safe for concurrent use, and remembers how the server deviates from AWS.
 type Bucket struct {
 	Client *Client
 	Name   string
-	// Around, if set, is called for each request, and calls send to send it and read its response.
-	// It may change the request, limit its time, or repeat it unless it has a Stream.
+	// Around, if not nil, wraps each request. It must call send, which sends the request and reads the
+	// response. It may modify the request, set a timeout, or retry the request unless that has a
+	// Stream.
 	Around func(ctx context.Context, q *Request, send func(context.Context) error) error
 
-	bareETags      atomic.Bool // If-Match works only without quotes
-	noChecksumMode atomic.Bool // the credentials may not ask for checksums
+	bareETags      atomic.Bool // set if the server accepts If-Match only without quotes
+	noChecksumMode atomic.Bool // set if the credentials may not request checksums
 }
 
 var (
-	// ErrGarbled is a response with a status of success that S3 does not give.
+	// ErrGarbled means that a response has a success status, but is not a valid S3 response.
 	ErrGarbled = errors.New("the response is not that of an S3 server")
-	// ErrUnsupported says that the server does not have a subresource.
+	// ErrUnsupported means that the server does not implement a subresource.
 	ErrUnsupported = errors.New("the server does not support it")
 )
 
-// Garbled returns an ErrGarbled that shows how the response begins.
+// Garbled returns an error that wraps ErrGarbled. It quotes the beginning of body, and names the
+// expected response, want.
 func (c *Client) Garbled(want string, body []byte) error {
 	return fmt.Errorf("%w: %s sent %.60q, which is not %s", ErrGarbled, c, body, want)
 }
 
-// roundTrip sends a request, and calls read with a successful response.
+// roundTrip sends a request to the bucket, and calls read with the response if it has a success
+// status.
 func (b *Bucket) roundTrip(ctx context.Context, q Request, read func(*http.Response) error) error {
 	q.Bucket = b.Name
 	send := func(ctx context.Context) error {
@@ -61,8 +64,8 @@ func (b *Bucket) roundTrip(ctx context.Context, q Request, read func(*http.Respo
 	return b.Around(ctx, &q, send)
 }
 
-// readBody also finds the error document with which CompleteMultipartUpload can fail after it has
-// sent its status.
+// readBody reads the body of a successful response. It returns an *Error if the body is an S3 error
+// document, because CompleteMultipartUpload can fail after it has sent status 200.
 func readBody(resp *http.Response) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, ResponseMax))
 	if refusal := (Error{Status: http.StatusInternalServerError}); err == nil && rootOf(body) == "Error" &&
@@ -85,7 +88,8 @@ func rootOf(body []byte) string {
 	}
 }
 
-// readDocument sends a request whose response is XML with a root that matches.
+// readDocument sends a request and decodes its XML response. It returns ErrGarbled if the name of
+// the root element does not match root.
 func (b *Bucket) readDocument(ctx context.Context, q Request, root *regexp.Regexp, what string, into any) error {
 	var body []byte
 	err := b.roundTrip(ctx, q, func(resp *http.Response) (err error) {
@@ -98,7 +102,8 @@ func (b *Bucket) readDocument(ctx context.Context, q Request, root *regexp.Regex
 	return err
 }
 
-// Change sends a request to which S3 responds without a document, and returns the headers.
+// Change sends a request for which S3 returns no body, such as a PUT or DELETE, and returns the
+// response's headers.
 func (b *Bucket) Change(ctx context.Context, q Request) (h http.Header, err error) {
 	err = b.roundTrip(ctx, q, func(resp *http.Response) error {
 		body, err := readBody(resp)
@@ -106,7 +111,8 @@ func (b *Bucket) Change(ctx context.Context, q Request) (h http.Header, err erro
 		if err != nil {
 			return err
 		}
-		// Some servers add a document. Few respond to a DELETE with 200, and those name the request.
+		// Some servers add an XML document, which is accepted. A few respond to a DELETE with 200 instead
+		// of 204, and a request id distinguishes their responses from a proxy's.
 		page := len(bytes.TrimSpace(body)) > 0 && !alternativeRoot.MatchString(rootOf(body))
 		if page || q.Method == http.MethodDelete && resp.StatusCode != http.StatusNoContent && h.Get("X-Amz-Request-Id") == "" {
 			return b.Client.Garbled("a response to "+q.Method, body)
@@ -122,8 +128,9 @@ type Object struct {
 	Header http.Header
 }
 
-// Stat describes a version of a key, or its current object if version is empty. With a part number
-// above 0, the size is that of the part. It returns nil if the server responds with 404.
+// Stat sends HeadObject for a version of a key, or for its current object if version is empty. If
+// part is above 0, the returned size is that of the part. Stat returns nil and no error if the
+// server responds with 404.
 func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Object, error) {
 	o := &Object{Entry: Entry{Key: key, Version: version}}
 	q := Request{Method: http.MethodHead, Key: key, Query: VersionQuery("", version)}
@@ -132,8 +139,8 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 	}
 	read := func(resp *http.Response) error {
 		o.Header, o.ETag = resp.Header, PlainETag(resp.Header.Get("Etag"))
-		o.Size = max(resp.ContentLength, 0)                           // some servers send none for an empty object
-		o.Modified, _ = http.ParseTime(o.Header.Get("Last-Modified")) // the zero time says that it has none
+		o.Size = max(resp.ContentLength, 0)                           // some servers send no Content-Length for an empty object
+		o.Modified, _ = http.ParseTime(o.Header.Get("Last-Modified")) // stays zero if the header is missing or invalid
 		return nil
 	}
 	withChecksums := !b.noChecksumMode.Load()
@@ -142,7 +149,9 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 	}
 	err := b.roundTrip(ctx, q, read)
 	q.Header = nil
-	if withChecksums && Status(err) == http.StatusForbidden { // for SSE-KMS, AWS then demands kms:Decrypt
+	// AWS requires kms:Decrypt to return the checksums of an SSE-KMS object, so Stat retries without
+	// them.
+	if withChecksums && Status(err) == http.StatusForbidden {
 		if err = b.roundTrip(ctx, q, read); err == nil {
 			b.noChecksumMode.Store(true)
 		}
@@ -150,7 +159,9 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 	switch {
 	case Status(err) == http.StatusNotFound:
 		return nil, nil
-	case err == nil && !usualETag.MatchString(o.ETag): // a response to HEAD has no body that would give a proxy away
+	// A response to HEAD has no body that would reveal a proxy's page. If the ETag is unusual, a
+	// listing therefore verifies that an S3 server responded.
+	case err == nil && !usualETag.MatchString(o.ETag):
 		_, err = b.List(ListOptions{Prefix: key, PageSize: 1}).Page(ctx)
 		if o.ETag == "" && o.Size > 0 && err == nil {
 			err = b.Client.Garbled("an object: it has no ETag", nil)
@@ -162,13 +173,14 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 	return o, nil
 }
 
-// usualETag matches an MD5, also with a number of parts.
+// usualETag matches an ETag that is an MD5 sum, optionally followed by a part count.
 var usualETag = regexp.MustCompile(`^[0-9a-fA-F]{32}(-\d+)?$`)
 
 // PlainETag removes the quotes of an ETag.
 func PlainETag(etag string) string { return strings.Trim(etag, `"`) }
 
-// VersionQuery returns the query for a subresource of a version. Both may be empty.
+// VersionQuery returns the URL query that selects a subresource of a version. Either argument may
+// be empty.
 func VersionQuery(subresource, version string) url.Values {
 	q := url.Values{}
 	if subresource != "" {
@@ -180,15 +192,15 @@ func VersionQuery(subresource, version string) url.Values {
 	return q
 }
 
-// Condition says what a write may replace. The zero value: anything.
+// Condition is the precondition of a write or delete. The zero value is unconditional.
 type Condition struct {
-	Absent bool   // the key must have no object
-	ETag   string // the key's object must have this one, without quotes
+	Absent bool   // if true, the key must have no object
+	ETag   string // if set, the ETag that the key's object must have, without quotes
 }
 
-// conditionally calls send with the headers of a request and of its condition. Some versions of
-// Ceph compare If-Match with the ETag without its quotes, so it tries that too if the object is
-// unchanged after a 412.
+// conditionally calls send with h and the header that expresses c. Some versions of Ceph accept
+// If-Match only without quotes. After a 412, conditionally therefore tries that form too if the
+// object still has the expected ETag.
 func (b *Bucket) conditionally(ctx context.Context, key string, c Condition, h http.Header, send func(http.Header) error) error {
 	with := func(name, value string) error { return send(mergeHeaders(h, http.Header{name: {value}})) }
 	switch {
@@ -225,7 +237,7 @@ func mergeHeaders(headers ...http.Header) http.Header {
 }
 
 // Delete deletes a version, or the current object if version is empty. It returns the version id of
-// the delete marker that this makes, if any.
+// the delete marker that the request creates, if any.
 func (b *Bucket) Delete(ctx context.Context, key, version string, c Condition, h http.Header) (marker string, err error) {
 	err = b.conditionally(ctx, key, c, h, func(h http.Header) error {
 		answer, err := b.Change(ctx, Request{Method: http.MethodDelete, Key: key, Query: VersionQuery("", version), Header: h})

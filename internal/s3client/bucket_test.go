@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The suite in e2e/minio runs these methods against real servers. This file has the responses that
-// those do not give.
+// The suite in e2e/minio runs the methods of Bucket against real servers. This file covers the
+// responses that those servers do not send.
 
 const someETag = "0123456789abcdef0123456789abcdef"
 
@@ -51,7 +51,8 @@ func TestAProxysPageIsNeverASuccess(t *testing.T) {
 			"SendPart": errorOf(b.SendPart(ctx, begun, "id", 0)), "Complete": errorOf(b.Upload(ctx, begun)),
 		}
 		p := b.Properties(Entry{Key: "k", ETag: someETag}, nil)
-		if page.body != "" { // S3 has empty responses to these
+		// An empty response is valid for the subresource requests, so only pages with a body apply.
+		if page.body != "" {
 			all["Tags"], all["SetTags"] = errorOf(p.Tags(ctx)), p.SetTags(ctx, []Tag{{"a", "b"}})
 			all["Retention"], all["SetLegalHold"] = errorOf(p.Retention(ctx)), p.SetLegalHold(ctx, true)
 		}

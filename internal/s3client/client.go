@@ -1,10 +1,12 @@
 // Package s3client is the client for other S3 stores. Import and export, read-through, replication,
 // the built-in mc and minikv doctor all use it.
 //
-// A Bucket lists, describes and writes objects, and checks each response: the AWS SDK accepts any
-// XML as an empty result. A Client also has the SDK's client for typed operations, and Send for
-// other requests. The caller provides the HTTP client, so a gateway keeps its limits on which
-// addresses it may reach.
+// A [Bucket] lists, reads the metadata of, and writes objects. It validates each response, because
+// the AWS SDK accepts any XML as an empty result. A [Client] also provides the SDK's client for
+// typed operations, and [Client.Send] for other requests. The caller supplies the HTTP client, so
+// that a gateway's restrictions on outgoing addresses apply.
+//
+// Begin reading at [Client.Send] and bucket.go.
 package s3client
 
 import (
@@ -22,7 +24,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// RegionDefault is the region of servers that have none.
+// RegionDefault is the region that is used for servers that have no region of their own.
 const RegionDefault = "us-east-1"
 
 // HTTP sends a request, as the Do method of an http.Client does.
@@ -31,23 +33,24 @@ type HTTP func(*http.Request) (*http.Response, error)
 // Do implements the SDK's HTTPClient.
 func (h HTTP) Do(r *http.Request) (*http.Response, error) { return h(r) }
 
-// Config says where an S3 server is and how to authenticate there.
+// Config holds the address of an S3 server and the credentials for it.
 type Config struct {
 	URL         string
-	Region      string // "": RegionDefault
-	VirtualHost bool   // the host name, not the path, names the bucket
+	Region      string // if empty, RegionDefault
+	VirtualHost bool   // if true, the bucket is part of the host name instead of the path
 	Credentials aws.CredentialsProvider
 	HTTP        HTTP
-	Retryer     aws.Retryer // of the SDK's operations; nil: the SDK's default
+	Retryer     aws.Retryer // for the SDK's operations; if nil, the SDK's default
 }
 
 // Client is the client of one server. It is safe for concurrent use.
 type Client struct {
 	SDK *s3.Client
 
-	cfg     Config
-	aws     bool     // the server is AWS, where each region has its own host
-	regions sync.Map // by bucket
+	cfg Config
+	// aws is true if the server is AWS, where each region has its own host.
+	aws     bool
+	regions sync.Map // cache of regions, keyed by bucket name
 	signer  atomic.Pointer[signer]
 }
 
@@ -75,7 +78,7 @@ func (c *Client) String() string { return c.cfg.URL }
 // IsAWS reports whether Open has recognized one of the public endpoints of AWS.
 func (c *Client) IsAWS() bool { return c.aws }
 
-// Endpoint returns the URL at which the server has the buckets of a region.
+// Endpoint returns the URL at which the server serves the buckets of a region.
 func (c *Client) Endpoint(region string) string {
 	if c.aws {
 		return "https://s3." + region + ".amazonaws.com"
@@ -83,7 +86,7 @@ func (c *Client) Endpoint(region string) string {
 	return c.cfg.URL
 }
 
-// Static returns fixed credentials, or none if the access key is empty.
+// Static returns a provider of fixed credentials, or of anonymous ones if accessKey is empty.
 func Static(accessKey, secretKey, sessionToken string) aws.CredentialsProvider {
 	if accessKey == "" {
 		return aws.AnonymousCredentials{}
@@ -91,10 +94,11 @@ func Static(accessKey, secretKey, sessionToken string) aws.CredentialsProvider {
 	return credentials.NewStaticCredentialsProvider(accessKey, secretKey, sessionToken)
 }
 
-// ErrURL is the error of ParseURL.
+// ErrURL is wrapped by all errors that ParseURL returns.
 var ErrURL = errors.New("not the address of an S3 server")
 
-// ParseURL parses the address of a server as a user gives it: a scheme and a host, and no path.
+// ParseURL parses a server's address as a user enters it. The address must have the scheme http or
+// https and a host, and no path or credentials.
 func ParseURL(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" || u.User != nil {

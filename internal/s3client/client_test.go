@@ -17,7 +17,8 @@ type oneKey struct{}
 
 func (oneKey) Secret(accessKey string) (string, bool) { return "secret", accessKey == "key" }
 
-// TestOpenFindsTheRegion, and Send then signs a key and a query that a path cleaner would change.
+// TestOpenFindsTheRegion also checks that Send correctly signs a key and a query that path
+// normalization would change.
 func TestOpenFindsTheRegion(t *testing.T) {
 	verifier := sigv4.NewVerifier(sigv4.Options{Keys: oneKey{}})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -53,7 +54,8 @@ func TestErrorResponseHasCodeAndStatus(t *testing.T) {
 	}
 }
 
-// Two stores may have the same access key, and a mistyped secret is corrected without a restart.
+// Two stores may have the same access key with different secrets, and a user must be able to
+// correct a mistyped secret without a restart.
 func TestEachClientSignsWithItsOwnSecret(t *testing.T) {
 	verifier := sigv4.NewVerifier(sigv4.Options{Keys: oneKey{}})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

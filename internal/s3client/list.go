@@ -22,29 +22,30 @@ import (
 // Entry is an object, a version, a delete marker or a common prefix.
 type Entry struct {
 	Key          string
-	Version      string // "" in a listing of objects
+	Version      string // empty in a listing of current objects
 	Size         int64
 	ETag         string // without quotes
 	Modified     time.Time
 	StorageClass string
-	Marker       bool // it is a delete marker
-	Latest       bool // it is the newest entry of its key
-	Prefix       bool // Key is a common prefix
+	Marker       bool // true for a delete marker
+	Latest       bool // true for the newest entry of its key
+	Prefix       bool // true if Key is a common prefix
 }
 
-// ListOptions select what is listed.
+// ListOptions select the entries of a listing.
 type ListOptions struct {
 	Prefix, Delimiter string
-	After             string // only objects after this key; not every server honors it
-	PageSize          int    // 0: the server's default
-	Header            http.Header
+	// After restricts a listing of objects to the keys after it. Not every server honors it.
+	After    string
+	PageSize int // if 0, the server's default
+	Header   http.Header
 }
 
-// Listing reads a listing page by page. After an error, it can be asked for the same page again.
+// Listing reads a listing page by page. After an error, the next call requests the same page again.
 type Listing struct {
 	bucket *Bucket
 	header http.Header
-	query  url.Values // of the next page
+	query  url.Values // query for the next page
 	last   string     // the key with which the previous page ended
 	done   bool
 }
@@ -54,11 +55,11 @@ func (b *Bucket) List(o ListOptions) *Listing {
 	return b.listing(url.Values{"list-type": {"2"}}, o)
 }
 
-// Versions lists the versions and delete markers: those of a key together, and the newest first.
+// Versions lists the versions and delete markers, grouped by key and newest first.
 func (b *Bucket) Versions(o ListOptions) *Listing { return b.listing(url.Values{"versions": {""}}, o) }
 
 func (b *Bucket) listing(q url.Values, o ListOptions) *Listing {
-	q.Set("encoding-type", "url") // XML cannot hold every character
+	q.Set("encoding-type", "url") // XML cannot represent every character of a key
 	for name, value := range map[string]string{"prefix": o.Prefix, "delimiter": o.Delimiter, "start-after": o.After} {
 		if value != "" {
 			q.Set(name, value)
@@ -70,11 +71,11 @@ func (b *Bucket) listing(q url.Values, o ListOptions) *Listing {
 	return &Listing{bucket: b, header: o.Header, query: q}
 }
 
-// More reports whether a page is left.
+// More reports whether the listing has another page.
 func (l *Listing) More() bool { return !l.done }
 
-// listDocument is a page. The SDK would keep versions apart from delete markers, and so lose their
-// order.
+// listDocument is the XML of one page of a listing. The SDK's type is not used, because it
+// separates versions from delete markers and so loses their order.
 type listDocument struct {
 	EncodingType, NextKeyMarker, NextVersionIdMarker, NextContinuationToken string
 
@@ -87,14 +88,14 @@ type listDocument struct {
 	} `xml:",any"`
 }
 
-// Servers differ in what they call the root.
+// Servers differ in the name of a listing's root element.
 var (
 	objectsRoot  = regexp.MustCompile(`^List(Bucket|Objects)(V2)?(Result|Response|Output)$`)
 	versionsRoot = regexp.MustCompile(`^List(Bucket|Object)?Versions(Result|Response|Output)$`)
 )
 
-// Page reads the next page, which may be empty although more follow. It has the keys in the
-// server's order, and then the common prefixes.
+// Page reads the next page, which may be empty even if more pages follow. The page has the keys in
+// the server's order, followed by the common prefixes.
 func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
 	root, doc := objectsRoot, new(listDocument)
 	if l.query.Has("versions") {
@@ -125,8 +126,8 @@ func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
 	return append(entries, prefixes...), nil
 }
 
-// nextQuery returns the query for the page after doc. Markers are opaque: MinIO appends its own
-// state to the key.
+// nextQuery returns the query for the page after doc. It treats markers as opaque, because MinIO
+// appends its own state to the key marker.
 func (l *Listing) nextQuery(doc *listDocument, last string) url.Values {
 	q := maps.Clone(l.query)
 	switch key, err := doc.decodeKey(doc.NextKeyMarker); {
@@ -147,11 +148,11 @@ func (l *Listing) nextQuery(doc *listDocument, last string) url.Values {
 	return q
 }
 
-// emptyPagesMax bounds the empty pages in a row. A server sends them while it passes over delete
-// markers.
+// emptyPagesMax limits the number of consecutive empty pages. A server sends such pages while it
+// skips over delete markers.
 const emptyPagesMax = 10000
 
-// Next is Page, but passes over empty pages, so that only the last one can be empty.
+// Next is like Page, but skips empty pages, so that only the last page can be empty.
 func (l *Listing) Next(ctx context.Context) ([]Entry, error) {
 	for range emptyPagesMax {
 		if page, err := l.Page(ctx); err != nil || len(page) > 0 || l.done {
@@ -179,9 +180,9 @@ func (l *Listing) All(ctx context.Context) iter.Seq2[Entry, error] {
 	}
 }
 
-// entries decodes a page. It drops what lacks the prefix that was asked for, which comes from a
-// server that cleans the prefix like a path. flagged says that the server marks the latest
-// versions.
+// entries decodes a page. It drops entries that lack the requested prefix, which servers return if
+// they normalize the prefix like a path. hasIsLatest is true if the server has sent IsLatest
+// elements.
 func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, hasIsLatest bool, err error) {
 	for _, item := range doc.Items {
 		kind := item.XMLName.Local
@@ -211,7 +212,8 @@ func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, hasI
 	return entries, prefixes, hasIsLatest, nil
 }
 
-// decodeKey undoes the encoding of a key, which not every server applies when it is asked to.
+// decodeKey URL-decodes a key if the page declares that encoding. Not every server encodes keys
+// when the request asks for it.
 func (doc *listDocument) decodeKey(key string) (string, error) {
 	if doc.EncodingType != "url" {
 		return key, nil
@@ -219,8 +221,9 @@ func (doc *listDocument) decodeKey(key string) (string, error) {
 	return url.QueryUnescape(key)
 }
 
-// orderVersions puts the entries of each key together and the newest first. last is the key with
-// which the previous page ended.
+// orderVersions groups the entries by key, with the newest entry of each key first. If the server
+// sends no IsLatest elements, it also sets Latest. last is the key with which the previous page
+// ended.
 func orderVersions(all []Entry, hasIsLatest bool, last string) {
 	switches := 0
 	for i := 1; i < len(all); i++ {
@@ -256,8 +259,8 @@ func newestFirst(a, b Entry) int {
 
 var bucketsRoot = regexp.MustCompile(`^List(AllMyBucketsResult|BucketsResponse)$`)
 
-// Buckets returns the names of the buckets that the credentials' owner has. It retries requests
-// after temporary errors.
+// Buckets returns the names of the buckets of the credentials' owner. It retries requests after
+// temporary errors.
 func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
 	service := &Bucket{Client: c, Around: c.Retrying}
 	for q := (url.Values{}); ; {

@@ -12,25 +12,27 @@ import (
 	smithytime "github.com/aws/smithy-go/time"
 )
 
-// Properties reads and writes the subresources of one object, or of the bucket. A server leaves a
-// property out of its response to HEAD if the credentials may not read it, so only these tell that
-// an object does not have one.
+// Properties reads and writes the subresources (such as tags and retention) of one object or of the
+// bucket. A server omits a property from its response to HEAD if the credentials may not read it,
+// so only the subresource shows reliably that a property is not set.
 type Properties struct {
 	bucket *Bucket
 	of     Entry
 	header http.Header
 }
 
-// Properties returns the subresources of an object, which needs its key and ETag, and its version
-// unless it is the current one. The zero Entry stands for the bucket. h is sent with each change.
+// Properties returns the accessor for the subresources of an object. The Entry needs the object's
+// key and ETag, and its version unless it is the current one. The zero Entry stands for the bucket.
+// The headers h are sent with each write.
 func (b *Bucket) Properties(of Entry, h http.Header) Properties { return Properties{b, of, h} }
 
-// alternativeRoot matches the names that servers give to the root of a document instead of AWS's.
+// alternativeRoot matches the root element names that other servers use instead of the names that
+// AWS uses.
 var alternativeRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
 
 // Read returns the text of a subresource, or nil if it is not set. It returns ErrUnsupported if the
-// server does not have it, also if the server ignores the parameter and sends the object or a
-// listing.
+// server does not implement the subresource. That includes servers that ignore the query parameter
+// and send the object or a listing.
 func (p Properties) Read(ctx context.Context, name string) (text []byte, err error) {
 	q := Request{Method: http.MethodGet, Key: p.of.Key, Query: VersionQuery(name, p.of.Version)}
 	err = p.bucket.roundTrip(ctx, q, func(resp *http.Response) (err error) {
@@ -47,7 +49,7 @@ func (p Properties) Read(ctx context.Context, name string) (text []byte, err err
 		return text, nil
 	case code == "NoSuchKey" && p.of.Key != "", code == "NoSuchVersion", code == "NoSuchBucket":
 	case Status(err) == http.StatusNotFound, code == "NoSuchObjectLockConfiguration", code == "InvalidBucketObjectLockConfiguration",
-		code == "InvalidRequest" && p.of.Key != "": // the bucket has no object lock
+		code == "InvalidRequest" && p.of.Key != "": // returned if the bucket has no object lock
 		return nil, nil
 	case unsupported(err), p.of.Key == "" && (code == "InvalidArgument" || code == "InvalidRequest" || code == "InvalidURI"):
 		err = ErrUnsupported
@@ -55,7 +57,7 @@ func (p Properties) Read(ctx context.Context, name string) (text []byte, err err
 	return nil, err
 }
 
-// unsupported reports whether an error says that the server does not have an operation.
+// unsupported reports whether err means that the server does not implement an operation.
 func unsupported(err error) bool {
 	switch Code(err) {
 	case "NotImplemented", "XNotImplemented", "NotSupported", "UnsupportedOperation", "UnsupportedArgument":
@@ -64,8 +66,8 @@ func unsupported(err error) bool {
 	return Status(err) == http.StatusNotImplemented || Status(err) == http.StatusMethodNotAllowed
 }
 
-// Decode is Read for a subresource in XML whose root AWS calls root. It leaves into as it is if the
-// subresource is not set.
+// Decode reads an XML subresource and decodes it into the value into. root is the name of its root
+// element on AWS. Decode leaves into unchanged if the subresource is not set.
 func (p Properties) Decode(ctx context.Context, name, root string, into any) error {
 	text, err := p.Read(ctx, name)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
@@ -112,7 +114,7 @@ func (p Properties) SetTags(ctx context.Context, tags []Tag) error {
 	return err
 }
 
-// Retention is the retention period of a version. The zero value: it has none.
+// Retention is the retention period of a version. The zero value means that the version has none.
 type Retention struct {
 	Mode  string // GOVERNANCE or COMPLIANCE
 	Until time.Time
@@ -136,7 +138,8 @@ func (p Properties) Retention(ctx context.Context) (Retention, error) {
 	return Retention{doc.Mode, until}, nil
 }
 
-// SetRetention replaces the retention period. Only bypass lets it weaken one in GOVERNANCE mode.
+// SetRetention replaces the retention period. bypass must be true to weaken a retention in
+// GOVERNANCE mode.
 func (p Properties) SetRetention(ctx context.Context, r Retention, bypass bool) error {
 	doc, h := retention{Mode: r.Mode}, http.Header{}
 	if r.Mode != "" {

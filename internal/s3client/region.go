@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// Open returns a client after finding out the server's region and how it addresses buckets. Its SDK
-// retries for as long as Retry does.
+// Open returns a client after it has detected the server's region and whether the server needs
+// virtual-hosted bucket names. The client's SDK retries with the same limits as Retry.
 func Open(ctx context.Context, cfg Config) (*Client, error) {
 	u, err := ParseURL(cfg.URL)
 	if err != nil {
@@ -34,8 +34,9 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 // awsS3 matches the host names of AWS's S3, also those for FIPS, IPv6, VPC endpoints and China.
 var awsS3 = regexp.MustCompile(`^(.*\.vpce-[^.]+\.)?s3(-fips)?(\.dualstack)?(?:[.-]([a-z]{2}(?:-[a-z]+)+-\d+))?(\.vpce)?\.amazonaws\.com(\.cn)?$`)
 
-// AWSHost returns the region in a host name of AWS's S3. public means one of the general endpoints,
-// which stand for each other. Any other host, such as a load balancer's, is called as it is.
+// AWSHost returns the region in an AWS S3 host name, or "" if there is none. public is true for the
+// general endpoints of AWS, which are interchangeable. Any other host, such as a VPC endpoint or a
+// load balancer, must be called under its own name.
 func AWSHost(host string) (region string, public bool) {
 	m := awsS3.FindStringSubmatch(strings.ToLower(host))
 	if m == nil {
@@ -44,15 +45,18 @@ func AWSHost(host string) (region string, public bool) {
 	return m[4], m[1]+m[2]+m[3]+m[5]+m[6] == ""
 }
 
-// expectedRegion finds the region in messages of servers that do not name it elsewhere.
+// expectedRegion extracts the region from the error messages of servers that do not report it
+// anywhere else.
 var expectedRegion = regexp.MustCompile(`(?:expecting|expected)[^'"/]*(?:['"]|/)([a-z0-9-]{2,32})(?:['"]|/s3/)`)
 
-// probe asks for the list of buckets. A server that refuses the region names the right one, and one
-// that refuses path style says so.
+// probe sends ListBuckets to detect the server's region and addressing style. A server that refuses
+// the region names the right one in its error, and a server that refuses path-style requests
+// returns a specific error code.
 func (c *Client) probe(ctx context.Context, first string) (region string, virtual bool, err error) {
 	region = first
 	for range 2 {
-		resp, err := c.Send(ctx, Request{Method: http.MethodGet, Region: region}) // once, so that a mistyped address fails at once
+		// The request is not retried, so that a mistyped address fails immediately.
+		resp, err := c.Send(ctx, Request{Method: http.MethodGet, Region: region})
 		if err == nil {
 			_, err = io.Copy(io.Discard, resp.Body)
 			return region, false, errors.Join(err, resp.Body.Close())
@@ -76,12 +80,13 @@ func (c *Client) probe(ctx context.Context, first string) (region string, virtua
 		case "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "InvalidToken", "ExpiredToken":
 			return region, false, err
 		}
-		return region, false, nil // credentials that may not list buckets may still read them
+		// Other errors are ignored, because credentials that may not list buckets may still read them.
+		return region, false, nil
 	}
 	return region, false, nil
 }
 
-// region returns the region that an error names; "" if none.
+// region returns the region that the error names, or "" if it names none.
 func (r *Error) region() string {
 	if m := expectedRegion.FindStringSubmatch(r.Message); r.Region == "" && m != nil {
 		return m[1]
@@ -89,13 +94,14 @@ func (r *Error) region() string {
 	return r.Region
 }
 
-// At is an option that sends an operation of the SDK to the region of a bucket.
+// At returns an SDK option that sends an operation to the bucket's region.
 func (c *Client) At(ctx context.Context, bucket string) func(*s3.Options) {
 	region := c.RegionOf(ctx, bucket)
 	return func(o *s3.Options) { o.Region = region }
 }
 
-// RegionOf finds the region of a bucket. AWS has many; other servers may check it only here.
+// RegionOf returns the region of a bucket, and caches it. On AWS, each bucket has its own region.
+// Other servers may check the region only in requests to a bucket, which Open does not send.
 func (c *Client) RegionOf(ctx context.Context, bucket string) string {
 	if known, ok := c.regions.Load(bucket); ok {
 		return known.(string)
@@ -105,7 +111,8 @@ func (c *Client) RegionOf(ctx context.Context, bucket string) string {
 		return region
 	}
 	q := Request{Method: http.MethodGet, Bucket: bucket, Region: region, Query: url.Values{"max-keys": {"0"}, "list-type": {"2"}}}
-	_ = Retry(ctx, func() error { // the caller's own request reports a failure
+	// A failure is ignored here, because the caller's own request will report it.
+	_ = Retry(ctx, func() error {
 		resp, err := c.Send(ctx, q)
 		var r *Error
 		if errors.As(err, &r) && r.region() != "" {

@@ -22,29 +22,33 @@ import (
 	"github.com/aws/smithy-go/encoding/httpbinding"
 )
 
-// Limits of responses that are read whole, in bytes.
+// Size limits, in bytes, of the responses that are read into memory.
 const (
-	ResponseMax = 16 << 20 // a document or a page of a listing; 1,000 encoded keys have about 3 MiB
+	// ResponseMax limits a document or a page of a listing. A page with 1,000 encoded keys can have
+	// about 3 MiB.
+	ResponseMax = 16 << 20
 	errorMax    = 64 << 10
 )
 
-// Request is a request to the server, to a bucket, or to a key. The key is sent as it is.
+// Request is a request to the server, to a bucket, or to a key. The key is sent without any path
+// normalization.
 type Request struct {
 	Method, Bucket, Key string
-	Region              string // "": the client's
+	Region              string // if empty, the client's region
 
 	Query  url.Values
 	Header http.Header
 	Body   string
 
-	// Stream is the body instead, of Size bytes. The signature does not cover it.
+	// Stream, if Size is not 0, is a body of Size bytes that is sent instead of Body. The signature
+	// does not cover it.
 	Stream io.Reader
 	Size   int64
 }
 
-// Error is a response with a status of 300 or more.
+// Error is the error for a response with a status of 300 or higher.
 type Error struct {
-	Code            string // "": the response is not an S3 error document
+	Code            string // empty if the response is not an S3 error document
 	Message, Region string
 
 	Status      int    `xml:"-"`
@@ -59,7 +63,7 @@ func (e *Error) ErrorCode() string { return e.Code }
 // HTTPStatusCode returns the status, as the SDK's errors do.
 func (e *Error) HTTPStatusCode() int { return e.Status }
 
-// Code returns the S3 error code of an error of Send or of the SDK, or "".
+// Code returns the S3 error code of an error from Send or from the SDK, or "" if err has none.
 func Code(err error) string {
 	var answer interface{ ErrorCode() string }
 	if errors.As(err, &answer) {
@@ -68,7 +72,7 @@ func Code(err error) string {
 	return ""
 }
 
-// Status returns the HTTP status of an error of Send or of the SDK, or 0.
+// Status returns the HTTP status of an error from Send or from the SDK, or 0 if err has none.
 func Status(err error) int {
 	var answer interface{ HTTPStatusCode() int }
 	if errors.As(err, &answer) {
@@ -77,8 +81,8 @@ func Status(err error) int {
 	return 0
 }
 
-// Send signs and sends a request once. The caller closes the response's body. A response that is no
-// success is returned as an *Error.
+// Send signs and sends a request without retrying it. The caller must close the response's body. A
+// status of 300 or higher is returned as an *Error.
 func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	region := cmp.Or(q.Region, c.cfg.Region)
 	u, err := url.Parse(c.Endpoint(region))
@@ -123,7 +127,8 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	return nil, c.errorOf(resp)
 }
 
-// signer is the SDK's signer for one secret. It caches its signing key by access key alone.
+// signer is the SDK's signer for one secret key. Each secret needs its own signer, because the SDK
+// caches signing keys by access key alone.
 type signer struct {
 	*v4.Signer
 	secret string
@@ -138,12 +143,13 @@ func (c *Client) signerFor(secret string) *signer {
 	return s
 }
 
-// errorCode matches the codes of S3 servers. Callers print a code without quoting it.
+// errorCode matches well-formed S3 error codes. Other codes are dropped, because callers print a
+// code without quoting it.
 var errorCode = regexp.MustCompile(`^[\w.:-]{1,100}$`)
 
 func (c *Client) errorOf(resp *http.Response) *Error {
 	e := &Error{Status: resp.StatusCode, ContentType: resp.Header.Get("Content-Type")}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, errorMax)) // the status alone is an answer too
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, errorMax)) // after a read error, the status alone is reported
 	if xml.Unmarshal(text, e) != nil || !errorCode.MatchString(e.Code) {
 		e.Code, e.Message = "", fmt.Sprintf("%s does not answer as an S3 server, but with %.40q", c, e.ContentType)
 	}

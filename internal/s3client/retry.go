@@ -13,15 +13,16 @@ import (
 	"minikv/internal/pace"
 )
 
-// A temporary error is retried for about two minutes, in which a server restarts or a cluster
-// elects a leader.
+// Temporary errors are retried for a minute or two, which is long enough for a server to restart or
+// a cluster to elect a leader.
 const (
 	AttemptsMax = 12
 	pauseMin    = 100 * time.Millisecond
 	pauseMax    = 20 * time.Second
 )
 
-// retryer is that of requests without a stream, which the SDK can repeat by itself.
+// retryer returns the SDK's retry policy. It applies to requests without a stream, which the SDK
+// can repeat automatically.
 func retryer() aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts, o.MaxBackoff, o.RateLimiter = AttemptsMax, pauseMax, ratelimit.None
@@ -30,7 +31,7 @@ func retryer() aws.Retryer {
 
 var retryables = retry.IsErrorRetryables(retry.DefaultRetryables)
 
-// Final marks an error that has been retried often enough.
+// Final wraps an error that must not be retried again. Temporary reports false for it.
 type Final struct{ Err error }
 
 func (f Final) Error() string { return f.Err.Error() }
@@ -44,7 +45,8 @@ func Temporary(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF) || retryables.IsErrorRetryable(err) == aws.TrueTernary
 }
 
-// Retry calls do until it succeeds, fails for good, or has been called AttemptsMax times.
+// Retry calls do until it succeeds, returns an error that is not temporary, or has been called
+// AttemptsMax times.
 func Retry(ctx context.Context, do func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := do()
@@ -57,14 +59,14 @@ func Retry(ctx context.Context, do func() error) error {
 	}
 }
 
-// Pause waits before another attempt, longer each time; false: the context has ended.
+// Pause waits before the next attempt, with exponential backoff. It returns false if ctx has ended.
 func Pause(ctx context.Context, attempt int) bool {
 	pause := pace.Backoff{First: pauseMin, Max: pauseMax}.After(attempt)
 	return pace.Sleep(ctx, pace.Jitter(pause)) == nil
 }
 
-// Retrying is a Bucket.Around that sends a request to the bucket's region, and repeats it after
-// temporary errors unless it has a Stream.
+// Retrying is a function for Bucket.Around. It sends a request to the bucket's region, and retries
+// it after temporary errors unless it has a Stream.
 func (c *Client) Retrying(ctx context.Context, q *Request, send func(context.Context) error) error {
 	q.Region = c.RegionOf(ctx, q.Bucket)
 	if q.Stream != nil {

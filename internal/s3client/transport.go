@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// stallTimeout is how long a connection may stand still in the middle of a request.
+// stallTimeout is how long a connection may transfer nothing in the middle of a request.
 const stallTimeout = 5 * time.Minute
 
-// NewHTTP returns an HTTP client for long transfers over so many connections. It follows no
-// redirects, and ends a request whose connection stalls.
+// NewHTTP returns an HTTP client for long transfers over the given number of concurrent
+// connections. It follows no redirects, and fails a request whose connection stalls.
 func NewHTTP(config *tls.Config, connections int) *http.Client {
 	client := NewDirectHTTP(config, connections, (&net.Dialer{Timeout: 10 * time.Second}).DialContext)
 	client.Transport.(*http.Transport).Proxy = http.ProxyFromEnvironment
 	return client
 }
 
-// NewDirectHTTP is NewHTTP without a proxy, so that dial sees the address of every server.
+// NewDirectHTTP is like NewHTTP, but uses no proxy, so that dial is called with the address of
+// every server.
 func NewDirectHTTP(config *tls.Config, connections int, dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -38,7 +39,8 @@ func NewDirectHTTP(config *tls.Config, connections int, dial func(ctx context.Co
 	}
 }
 
-// stallTimeoutConn ends a connection that stands still. A write shows that both directions live.
+// stallTimeoutConn fails a read or write that makes no progress for stallTimeout. A write also
+// extends the read deadline, because it shows that the connection is alive.
 type stallTimeoutConn struct{ net.Conn }
 
 func (m stallTimeoutConn) Read(b []byte) (int, error) {

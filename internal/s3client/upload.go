@@ -16,47 +16,50 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Upload is an object to be written, in one request or in its parts.
+// Upload describes an object to be written, either with one request or as a multipart upload.
 type Upload struct {
 	Key       string
-	Header    http.Header // describes the object, in PutObject or CreateMultipartUpload
-	Common    http.Header // goes with every request
+	Header    http.Header // the object's headers, for PutObject or CreateMultipartUpload
+	Common    http.Header // headers that are sent with every request
 	Condition Condition
 	Size      int64
-	// Digests has Content-MD5 and the checksum of the object. With Parts, it can only have a checksum
-	// of the type FULL_OBJECT.
+	// Digests holds the Content-MD5 and checksum headers of the object. With Parts, it can only hold a
+	// checksum of the type FULL_OBJECT.
 	Digests http.Header
 	// Data calls send with a range of the object. It is called again for each attempt.
-	Data  func(ctx context.Context, offset, size int64, send func(io.Reader) error) error
-	Tries int // for each request with data, after temporary errors; at least one is made
+	Data func(ctx context.Context, offset, size int64, send func(io.Reader) error) error
+	// Tries is the maximum number of attempts for each request with data, if the errors are temporary.
+	// At least one attempt is made.
+	Tries int
 
-	Parts                           []Part // none: one request
-	ChecksumAlgorithm, ChecksumType string // of an upload in parts; may be empty
-	// ID, if set, is the result of Begin. The caller then aborts the upload or keeps it after an
-	// error.
+	Parts                           []Part // if empty, the object is sent with a single PutObject
+	ChecksumAlgorithm, ChecksumType string // for a multipart upload; may be empty
+	// ID, if set, is the id of a multipart upload that the caller has created with Begin. After an
+	// error, the caller then decides whether to abort the upload.
 	ID string
-	// Check, if set, can refuse the ETags of the parts before anybody sees the object.
+	// Check, if not nil, is called with the ETags of the parts before the upload is completed. An
+	// error prevents the completion.
 	Check func(etags []string) error
 }
 
-// Part is a part of an Upload. Its number is its position, from 1.
+// Part is a part of an Upload. Its part number is its index in Upload.Parts plus 1.
 type Part struct {
 	Offset, Size int64
 	Digests      http.Header // Content-MD5 and the checksum
-	ETag         string      // if set, the server has the part already
+	ETag         string      // if set, the server already has the part, and it is not sent again
 }
 
-// Uploaded is what the server says about a new object.
+// Uploaded is the server's response to the upload of an object or part.
 type Uploaded struct {
 	ETag      string // without quotes
-	Version   string // "" if the bucket has no versioning
+	Version   string // empty if the bucket has no versioning
 	Encrypted bool
 }
 
 const (
-	partConcurrency = 4 // of one object
-	// expectAbove is the size above which a request first asks whether its data is welcome. A refusal
-	// then costs no bandwidth, and is not lost in a reset of the connection.
+	partConcurrency = 4 // parts of one object that are sent concurrently
+	// expectAbove is the body size above which a request is sent with "Expect: 100-continue". A
+	// refusal then costs no bandwidth, and is not lost in a connection reset.
 	expectAbove  = 64 << 10
 	abortTimeout = 10 * time.Second
 )
@@ -93,7 +96,8 @@ func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h ht
 		if err == nil && done.ETag == "" {
 			err = b.Client.Garbled("a response to PUT: it has no ETag", nil)
 		}
-		if err == nil && !usualETag.MatchString(done.ETag) && answer.Get("X-Amz-Request-Id") == "" { // web servers send ETags too
+		// Web servers send ETags too, so a listing verifies that an S3 server responded.
+		if err == nil && !usualETag.MatchString(done.ETag) && answer.Get("X-Amz-Request-Id") == "" {
 			_, err = b.List(ListOptions{Prefix: u.Key, PageSize: 1}).Page(ctx)
 		}
 		if err == nil || try >= u.Tries || !Temporary(err) || !Pause(ctx, try) {
@@ -106,11 +110,11 @@ func uploadedOf(h http.Header) Uploaded {
 	return Uploaded{PlainETag(h.Get("Etag")), h.Get("X-Amz-Version-Id"), h.Get("X-Amz-Server-Side-Encryption") != ""}
 }
 
-// detachableReader keeps the HTTP client from reading a body after its response has arrived, when
-// the caller closes the source.
+// detachableReader is a request body that can be detached from its source. The HTTP client may
+// still read a body after the response has arrived, when the caller is about to close the source.
 type detachableReader struct {
 	mu     sync.Mutex
-	source io.Reader // nil: it was taken back
+	source io.Reader // nil after detach
 }
 
 func (r *detachableReader) Read(p []byte) (int, error) {
@@ -149,7 +153,7 @@ func (b *Bucket) Begin(ctx context.Context, u *Upload) (string, error) {
 	return result.UploadId, err
 }
 
-// Abort gives up a multipart upload, also if ctx has ended.
+// Abort aborts a multipart upload, even if ctx has ended.
 func (b *Bucket) Abort(ctx context.Context, u *Upload, id string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
@@ -157,7 +161,7 @@ func (b *Bucket) Abort(ctx context.Context, u *Upload, id string) error {
 	return err
 }
 
-// SendPart sends the part with an index to a multipart upload.
+// SendPart sends u.Parts[i] to the multipart upload with the given id.
 func (b *Bucket) SendPart(ctx context.Context, u *Upload, id string, i int) (Uploaded, error) {
 	query := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
 	return b.sendData(ctx, u, query, mergeHeaders(u.Common, u.Parts[i].Digests), u.Parts[i])
@@ -171,7 +175,7 @@ func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err
 		}
 		defer func() {
 			if err != nil {
-				_ = b.Abort(ctx, u, id) // the first error is the one to report
+				_ = b.Abort(ctx, u, id) // the upload's error is reported instead
 			}
 		}()
 	}
@@ -210,7 +214,7 @@ func (b *Bucket) complete(ctx context.Context, u *Upload, id string, etags []str
 	var body strings.Builder
 	element := func(name, text string) {
 		body.WriteString("<" + name + ">")
-		_ = xml.EscapeText(&body, []byte(text)) // a Builder never fails
+		_ = xml.EscapeText(&body, []byte(text)) // writing to a strings.Builder never fails
 		body.WriteString("</" + name + ">")
 	}
 	body.WriteString(`<CompleteMultipartUpload xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`)
