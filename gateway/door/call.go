@@ -39,15 +39,15 @@ type Call struct {
 	Broken bool  // the answer was broken off
 	Alike  int64 // requests that ended alike and have no line of their own
 
-	port    *Port
-	carrier *Port // see Port.carrier
-	visitor Visitor
-	audited bool
-	span    tracing.Span
-	w       http.ResponseWriter
-	r       *http.Request
-	start   time.Time
-	lost    error // why the answer could not be written
+	port     *Port
+	carrier  *Port // see Port.carrier
+	visitor  Visitor
+	audited  bool
+	span     tracing.Span
+	w        http.ResponseWriter
+	r        *http.Request
+	start    time.Time
+	writeErr error // why the answer could not be written
 }
 
 // Visitor is a request as its port sees it.
@@ -87,27 +87,27 @@ func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 // End ends it, however it ended; only as a deferred call. A panic that is not net/http's own is
 // logged, and answered if that can still be done.
 func (p *Port) End(v Visitor) {
-	broken := recover()
+	recovered := recover()
 	c := v.call()
 	defer c.carrier.running.Done()
-	if broken != nil && broken != http.ErrAbortHandler {
-		p.log.Error("panic", zap.String("request_id", c.ID), zap.Any("panic", broken), zap.ByteString("stack", debug.Stack()))
-		broken = http.ErrAbortHandler
+	if recovered != nil && recovered != http.ErrAbortHandler {
+		p.log.Error("panic", zap.String("request_id", c.ID), zap.Any("panic", recovered), zap.ByteString("stack", debug.Stack()))
+		recovered = http.ErrAbortHandler
 		if c.Status == 0 {
-			broken = answerPanic(v)
+			recovered = answerPanic(v)
 		}
 	}
 	c.Pass.Ended(c.Status)
-	if broken != nil && c.Left() {
+	if recovered != nil && c.Left() {
 		c.Code = ClientClosed
 	}
-	c.Took, c.Broken = time.Since(c.start), broken != nil
-	p.meter.ended(c.Operation, c.Status, c.Code, c.Took, c.In, c.Out, c.exemplar())
+	c.Took, c.Broken = time.Since(c.start), recovered != nil
+	p.meter.observe(c.Operation, c.Status, c.Code, c.Took, c.In, c.Out, c.exemplar())
 	c.endSpan()
-	p.tell(v)
+	p.logRequest(v)
 	c.audit(c.Out)
-	if broken != nil {
-		panic(broken)
+	if recovered != nil {
+		panic(recovered)
 	}
 }
 
@@ -118,8 +118,8 @@ func answerPanic(v Visitor) (broken any) {
 	return nil
 }
 
-// tell writes the request's line into the log.
-func (p *Port) tell(v Visitor) {
+// logRequest writes the request's line into the log.
+func (p *Port) logRequest(v Visitor) {
 	c := v.call()
 	entry := p.log.Check(c.level(), "request")
 	if entry == nil {
@@ -127,16 +127,16 @@ func (p *Port) tell(v Visitor) {
 	}
 	if c.Code == "InsufficientStorage" { // a full disk is no news with each request
 		var now bool
-		if now, c.Alike = p.full.Tell(); !now {
+		if now, c.Alike = p.diskFullLog.Tell(); !now {
 			return
 		}
 	}
-	room := logFields.Get().(*[logFieldsMax]zap.Field)
+	buf := logFields.Get().(*[logFieldsMax]zap.Field)
 	defer func() {
-		clear(room[:]) // they hold on to the request
-		logFields.Put(room)
+		clear(buf[:]) // they hold on to the request
+		logFields.Put(buf)
 	}()
-	fields := v.Line(append(room[:0], zap.String("request_id", c.ID), zap.String("operation", c.Operation),
+	fields := v.Line(append(buf[:0], zap.String("request_id", c.ID), zap.String("operation", c.Operation),
 		zap.String("method", c.r.Method)))
 	if c.TraceID != "" {
 		fields = append(fields, zap.String("trace_id", c.TraceID))
@@ -144,8 +144,8 @@ func (p *Port) tell(v Visitor) {
 	entry.Write(fields...)
 }
 
-// changes says that the request may change something.
-func (c *Call) changes() bool {
+// mayWrite says that the request may change something.
+func (c *Call) mayWrite() bool {
 	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead && c.r.Method != http.MethodOptions
 }
 
@@ -155,7 +155,7 @@ func (c *Call) audit(out int64) {
 		return
 	}
 	c.audited = true
-	c.port.audit.Write(c.changes(), c.visitor.Audited(audit.Record{Time: c.start, RequestID: c.ID, TraceID: c.TraceID, Operation: c.Operation,
+	c.port.audit.Write(c.mayWrite(), c.visitor.Audited(audit.Record{Time: c.start, RequestID: c.ID, TraceID: c.TraceID, Operation: c.Operation,
 		Status: c.Status, Code: c.Code, BytesIn: c.In, BytesOut: out, Seconds: audit.Since(c.start)})...)
 }
 
@@ -179,10 +179,10 @@ var logFields = sync.Pool{New: func() any { return new([logFieldsMax]zap.Field) 
 // Left says that the client went away. One that only takes nothing is still there.
 func (c *Call) Left() bool {
 	switch {
-	case c.carrier.cut.Load(): // it was the server
+	case c.carrier.aborted.Load(): // it was the server
 		return false
-	case c.lost != nil:
-		return !errors.Is(c.lost, os.ErrDeadlineExceeded)
+	case c.writeErr != nil:
+		return !errors.Is(c.writeErr, os.ErrDeadlineExceeded)
 	}
 	return errors.Is(c.r.Context().Err(), context.Canceled)
 }
@@ -194,7 +194,7 @@ func (c *Call) Header() http.Header { return c.w.Header() }
 func (c *Call) WriteHeader(status int) {
 	if c.Status == 0 {
 		c.Status = status
-		if c.changes() { // which is answered after its line is written
+		if c.mayWrite() { // which is answered after its line is written
 			n, _ := strconv.ParseInt(c.w.Header().Get("Content-Length"), 10, 64) // without one the length is not told
 			c.audit(n)
 		}
@@ -219,7 +219,7 @@ func (c *Call) Write(b []byte) (n int, err error) {
 		n += m
 		c.Out += int64(m)
 		if err != nil {
-			c.lost = err
+			c.writeErr = err
 			return n, err
 		}
 		c.Pass.Moved(c.r.Context(), m)

@@ -10,5 +10,5 @@
 //	D7 Shutdown waits for requests, which may outlive their connections, and not for ever.
 //
 // A port is made of Limit and Guard over its listener, and of a Port, whose handler begins each
-// request with Begin and defers End. TestAThirdPort shows all of it.
+// request with Begin and defers End. TestCustomPortGetsIDsMetricsAndLog shows all of it.
 package door

@@ -50,15 +50,15 @@ type guard struct {
 	cookiesMax int // bytes of cookies that a head may have beyond headerSectionMax
 
 	// Used by reads only, of which there is one at a time.
-	buf      []byte // from the wire, not handed up yet
-	ready    int    // bytes at the front of buf that are checked
-	scanned  int    // bytes of buf without the end of a head
-	state    guardState
-	remain   int64 // bytes of a body of known length
-	chunks   chunkScanner
-	armed    bool      // a deadline of ours is set
-	extended time.Time // the last deadline that extendOnce has extended
-	refusal  *Refusal
+	buf         []byte // from the wire, not handed up yet
+	ready       int    // bytes at the front of buf that are checked
+	scanned     int    // bytes of buf without the end of a head
+	state       guardState
+	remain      int64 // bytes of a body of known length
+	chunks      chunkScanner
+	deadlineSet bool      // a deadline of ours is set
+	extended    time.Time // the last deadline that extendOnce has extended
+	refusal     *Refusal
 
 	unread atomic.Bool // a body, or what follows a refused head, is not read to its end
 	closed atomic.Bool
@@ -96,7 +96,7 @@ func (g tlsGuard) ConnectionState() tls.ConnectionState { return g.tls.Connectio
 
 // Read hands up checked bytes.
 func (g *guard) Read(p []byte) (int, error) {
-	if len(p) == 0 || g.looksOut(p) {
+	if len(p) == 0 || g.interceptBackgroundRead(p) {
 		return 0, nil
 	}
 	g.endWatch()
@@ -141,7 +141,7 @@ func (g *guard) check() error {
 		g.checkHead()
 	case guardLength:
 		g.ready = int(min(int64(len(g.buf)), g.remain))
-		g.took(g.ready)
+		g.countBody(g.ready)
 	case guardChunks:
 		n, done, err := g.chunks.scan(g.buf)
 		if err != nil {
@@ -149,7 +149,7 @@ func (g *guard) check() error {
 		}
 		g.ready = n
 		if done {
-			g.bodyEnds()
+			g.endBody()
 		}
 	}
 	return nil
@@ -181,7 +181,7 @@ func (g *guard) readBody(p []byte) (int, error) {
 		if err := g.Conn.SetReadDeadline(deadline); err != nil {
 			return 0, err
 		}
-		g.armed = true
+		g.deadlineSet = true
 	}
 	if g.state == guardLength {
 		p = p[:min(int64(len(p)), g.remain)]
@@ -191,7 +191,7 @@ func (g *guard) readBody(p []byte) (int, error) {
 		n, err = g.read(p)
 	}
 	if g.state == guardLength {
-		g.took(n)
+		g.countBody(n)
 		return n, err
 	}
 	used, done, scanErr := g.chunks.scan(p[:n])
@@ -200,7 +200,7 @@ func (g *guard) readBody(p []byte) (int, error) {
 	}
 	if done {
 		g.buf = append(g.buf[:0], p[used:n]...)
-		g.bodyEnds()
+		g.endBody()
 	}
 	return used, err
 }
@@ -232,21 +232,21 @@ func (g *guard) read(p []byte) (int, error) {
 	return n, err
 }
 
-func (g *guard) took(n int) {
+func (g *guard) countBody(n int) {
 	g.remain -= int64(n)
 	if g.remain == 0 {
-		g.bodyEnds()
+		g.endBody()
 	}
 }
 
-// bodyEnds goes on to the next head. Our deadline goes, or it would end the request
+// endBody goes on to the next head. Our deadline goes, or it would end the request
 // that is being answered.
-func (g *guard) bodyEnds() {
+func (g *guard) endBody() {
 	g.state = guardHead
 	g.scanned = 0
 	g.unread.Store(false)
-	if g.armed {
-		g.armed = false
+	if g.deadlineSet {
+		g.deadlineSet = false
 		_ = g.Conn.SetReadDeadline(time.Time{}) // fails only on a closed connection, which the next read finds
 	}
 }

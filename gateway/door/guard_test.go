@@ -43,7 +43,7 @@ func throughGuard(in string, step int) (string, *guard, error) {
 
 const standIn = "GET / HTTP/1.1\r\nHost: refused\r\n"
 
-func TestGuardPassesWhatIsReadOneWay(t *testing.T) {
+func TestGuardPassesUnambiguousRequests(t *testing.T) {
 	for name, in := range map[string]string{
 		"get":             "GET /b/k HTTP/1.1\r\nHost: h\r\n\r\n",
 		"empty value":     "GET /b/k HTTP/1.1\r\nHost: h\r\nX-Empty:\r\n\r\n",
@@ -68,7 +68,7 @@ func TestGuardPassesWhatIsReadOneWay(t *testing.T) {
 	}
 }
 
-func TestGuardRefuses(t *testing.T) {
+func TestGuardRefusesMalformedHeads(t *testing.T) {
 	long := strings.Repeat("a", headerSectionMax)
 	for name, c := range map[string]struct{ in, code string }{
 		"length and coding":        {"PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "BadRequest"},
@@ -200,7 +200,7 @@ func (c *suspendedConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-func TestSuspendedServerDoesNotBlameTheClient(t *testing.T) {
+func TestBodyReadSurvivesServerSuspension(t *testing.T) {
 	const head = "PUT /b/k HTTP/1.1\r\nHost: h\r\nContent-Length: 8\r\n\r\n"
 	for _, idle := range []time.Duration{time.Minute, 0} { // with 0, the handler sets the deadlines
 		synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 // spareTime is how long a spare connection lives.
 const spareTime = 10 * time.Second
 
-// refusalsToldEvery is how often the log tells of addresses with too many connections.
-const refusalsToldEvery = 10 * time.Second
+// refusalLogInterval is how often the log tells of addresses with too many connections.
+const refusalLogInterval = 10 * time.Second
 
 // Limits are how many connections a port may have.
 type Limits struct {
@@ -52,50 +52,50 @@ func Spare(ctx context.Context) bool { return ctx.Value(spareKey{}) != nil }
 type limitListener struct {
 	net.Listener
 	limits Limits
-	free   chan struct{} // a value per open connection
+	slots  chan struct{} // a value per open connection
 	closed chan struct{}
 	once   sync.Once
 
-	mu   sync.Mutex // guards what follows
-	open map[netip.Addr]int
-	told time.Time
+	mu         sync.Mutex // guards what follows
+	open       map[netip.Addr]int
+	lastLogged time.Time
 }
 
 func newLimitListener(l net.Listener, limits Limits) *limitListener {
 	if limits.PerAddress > 0 {
 		limits.PerAddress = min(limits.PerAddress, max(limits.Total/2, 1))
 	}
-	return &limitListener{Listener: l, limits: limits, free: make(chan struct{}, limits.Total+limits.Spare),
+	return &limitListener{Listener: l, limits: limits, slots: make(chan struct{}, limits.Total+limits.Spare),
 		closed: make(chan struct{}), open: map[netip.Addr]int{}}
 }
 
 func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		select {
-		case l.free <- struct{}{}:
+		case l.slots <- struct{}{}:
 		case <-l.closed:
 			return nil, net.ErrClosed
 		}
 		c, err := l.Listener.Accept()
 		if err != nil {
-			<-l.free
+			<-l.slots
 			return nil, err
 		}
 		tcp, ok := c.(*net.TCPConn)
 		if !ok { // nothing else is listened on
-			<-l.free
+			<-l.slots
 			return c, nil
 		}
 		from := l.addressOf(tcp)
 		if !l.enter(from) {
 			_ = tcp.Close() // it was told nothing
-			<-l.free
+			<-l.slots
 			continue
 		}
 		lc := &limitedConn{TCPConn: tcp, l: l, from: from}
-		if len(l.free) > l.limits.Total {
-			lc.until = time.Now().Add(spareTime)
-			_ = tcp.SetDeadline(lc.until) // fails only on a broken connection, which the first read finds
+		if len(l.slots) > l.limits.Total {
+			lc.expires = time.Now().Add(spareTime)
+			_ = tcp.SetDeadline(lc.expires) // fails only on a broken connection, which the first read finds
 		}
 		return lc, nil
 	}
@@ -134,8 +134,8 @@ func (l *limitListener) enter(from netip.Addr) bool {
 	if l.limits.Refused != nil {
 		l.limits.Refused.Add(1)
 	}
-	if now := time.Now(); l.limits.Log != nil && now.Sub(l.told) >= refusalsToldEvery {
-		l.told = now
+	if now := time.Now(); l.limits.Log != nil && now.Sub(l.lastLogged) >= refusalLogInterval {
+		l.lastLogged = now
 		l.limits.Log.Warn("connections refused: the client address has reached connections.per-address", zap.Stringer("address", from), zap.Int("most", l.limits.PerAddress))
 	}
 	return false
@@ -149,7 +149,7 @@ func (l *limitListener) leave(from netip.Addr) {
 		}
 		l.mu.Unlock()
 	}
-	<-l.free
+	<-l.slots
 }
 
 func (l *limitListener) Close() error {
@@ -160,10 +160,10 @@ func (l *limitListener) Close() error {
 // limitedConn gives its place back when it is closed.
 type limitedConn struct {
 	*net.TCPConn
-	l     *limitListener
-	from  netip.Addr
-	until time.Time // of a spare connection: its end; zero: none
-	once  sync.Once
+	l       *limitListener
+	from    netip.Addr
+	expires time.Time // of a spare connection: its end; zero: none
+	once    sync.Once
 }
 
 func (c *limitedConn) Close() error {
@@ -174,8 +174,8 @@ func (c *limitedConn) Close() error {
 
 // capped is a deadline that is not after the end of a spare connection.
 func (c *limitedConn) capped(t time.Time) time.Time {
-	if !c.until.IsZero() && (t.IsZero() || t.After(c.until)) {
-		return c.until
+	if !c.expires.IsZero() && (t.IsZero() || t.After(c.expires)) {
+		return c.expires
 	}
 	return t
 }
@@ -191,5 +191,5 @@ func (c *limitedConn) SetWriteDeadline(t time.Time) error {
 // isSpare says that a connection, taken out of its guard and TLS, is beyond Limits.Total.
 func isSpare(c net.Conn) bool {
 	lc, ok := c.(*limitedConn)
-	return ok && !lc.until.IsZero()
+	return ok && !lc.expires.IsZero()
 }

@@ -38,7 +38,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Fatal("a third connection was accepted")
 	case <-time.After(50 * time.Millisecond):
 	}
-	require.Len(t, l.free, 2)
+	require.Len(t, l.slots, 2)
 	require.NoError(t, first.Close())
 	require.Error(t, first.Close(), "a place is given back once")
 	third := <-accepted

@@ -127,7 +127,7 @@ func (l *tlsListener) run() {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
-			if l.passing(err) {
+			if l.waitIfTemporary(err) {
 				continue
 			}
 			l.failed <- err
@@ -138,9 +138,9 @@ func (l *tlsListener) run() {
 	}
 }
 
-// passing says that accepting goes on after an error, as net/http does: descriptors run out and
-// come back. It waits a little.
-func (l *tlsListener) passing(err error) bool {
+// waitIfTemporary says that accepting goes on after an error, as net/http does: descriptors run out
+// and come back. It waits a little.
+func (l *tlsListener) waitIfTemporary(err error) bool {
 	for _, e := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EINTR} {
 		if errors.Is(err, e) {
 			return l.pause()

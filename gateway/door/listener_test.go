@@ -29,7 +29,7 @@ func (l *failingListener) Accept() (net.Conn, error) {
 }
 
 // Whoever opens many connections must not end the service for good.
-func TestTLSListenerOutlivesALackOfDescriptors(t *testing.T) {
+func TestTLSListenerSurvivesDescriptorExhaustion(t *testing.T) {
 	certified := httptest.NewTLSServer(nil) // for its certificate
 	defer certified.Close()
 	config := &tls.Config{Certificates: certified.TLS.Certificates}

@@ -48,8 +48,8 @@ func (m *Meter) register(reg prometheus.Registerer, more ...prometheus.Collector
 	}
 }
 
-// ended counts a request that ended.
-func (m *Meter) ended(operation string, status int, code string, took time.Duration, in, out int64, traceID string) {
+// observe counts a request that ended.
+func (m *Meter) observe(operation string, status int, code string, took time.Duration, in, out int64, traceID string) {
 	m.running.Dec()
 	if m.requests == nil {
 		telemetry.Observe(m.seconds.WithLabelValues(operation, statusText(status)), took, traceID)

@@ -16,22 +16,22 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// afterCutTimeout is how long requests may take to notice that their connections are closed.
-const afterCutTimeout = 5 * time.Second
+// afterAbortTimeout is how long requests may take to notice that their connections are closed.
+const afterAbortTimeout = 5 * time.Second
 
 // Port is an HTTP server behind the door. Each of its requests begins with Begin and ends with End.
 // Safe for concurrent use.
 type Port struct {
-	http     *http.Server
-	log      *zap.Logger
-	audit    *audit.Log // nil: none
-	meter    *Meter
-	full     telemetry.Seldom // tells of refusals for want of space
-	idSeed   uint64
-	idsMade  atomic.Uint64
-	running  sync.WaitGroup // requests, which may outlive their connections
-	draining atomic.Bool
-	cut      atomic.Bool // connections were closed while requests ran
+	http        *http.Server
+	log         *zap.Logger
+	audit       *audit.Log // nil: none
+	meter       *Meter
+	diskFullLog telemetry.Seldom // tells of refusals for want of space
+	idSeed      uint64
+	idsMade     atomic.Uint64
+	running     sync.WaitGroup // requests, which may outlive their connections
+	draining    atomic.Bool
+	aborted     atomic.Bool // connections were closed while requests ran
 }
 
 // NewPort puts an HTTP server behind the door. Its Handler calls Begin and End.
@@ -75,20 +75,20 @@ func (p *Port) Draining() bool { return p.draining.Load() }
 func (p *Port) Shutdown(ctx context.Context) error {
 	err := p.http.Shutdown(ctx)
 	if err != nil {
-		p.cut.Store(true)
+		p.aborted.Store(true)
 		_ = p.http.Close() // the first error says it
 	}
-	p.await(afterCutTimeout) // also without an error: net/http waits for connections only
+	p.waitForRequests(afterAbortTimeout) // also without an error: net/http waits for connections only
 	return err
 }
 
-// await waits for the requests that lost their connections to notice it.
-func (p *Port) await(most time.Duration) {
+// waitForRequests waits for the requests that lost their connections to notice it.
+func (p *Port) waitForRequests(timeout time.Duration) {
 	ended := make(chan struct{})
 	go func() { p.running.Wait(); close(ended) }()
 	select {
 	case <-ended:
-	case <-time.After(most):
+	case <-time.After(timeout):
 		p.log.Warn("requests are still running after their connections were closed")
 	}
 }

@@ -36,7 +36,7 @@ func (v *visit) Audited(r audit.Record) []audit.Record { return []audit.Record{r
 
 // A port that is neither S3 nor REST gets connections, ids, metrics, the log and the end from the
 // room.
-func TestAThirdPort(t *testing.T) {
+func TestCustomPortGetsIDsMetricsAndLog(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	registry := prometheus.NewRegistry()
 
@@ -103,16 +103,16 @@ func TestAThirdPort(t *testing.T) {
 	require.Equal(t, map[string]float64{"200": 2, "400": 1, "500": 1}, counted)
 }
 
-// hurried is a visit whose client does not wait for the excuse.
-type hurried struct{ visit }
+// abortingVisit is a visit whose client does not wait for the excuse.
+type abortingVisit struct{ visit }
 
-func (*hurried) Panicked() { panic(http.ErrAbortHandler) }
+func (*abortingVisit) Panicked() { panic(http.ErrAbortHandler) }
 
-func TestAPanicIsToldThoughTheClientLeft(t *testing.T) {
+func TestPanicIsLoggedAfterClientDisconnects(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	port := NewPort(&http.Server{}, zap.New(core), NewMeter(nil, "test"))
 	require.PanicsWithValue(t, http.ErrAbortHandler, func() {
-		v := &hurried{visit{Call{Operation: "greet"}}}
+		v := &abortingVisit{visit{Call{Operation: "greet"}}}
 		port.Begin(v, httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
 		defer port.End(v)
 		panic("no greeting")

@@ -23,7 +23,7 @@ const watchAfter = 100 * time.Millisecond
 // that lasts is read from. What comes then, of a next request, is kept for the next reader.
 //
 // The read is told by its length: net/http reads heads and bodies through a buffer of kilobytes.
-// TestShortRequestsAreNotReadBeside fails when a release of Go does it in another way.
+// TestShortRequestsCauseNoBackgroundRead fails when a release of Go does it in another way.
 type watch struct {
 	mu       sync.Mutex
 	hangUp   context.CancelFunc // nil: nobody asked for a watch, net/http does it itself
@@ -38,11 +38,11 @@ type watch struct {
 type watchState uint8
 
 const (
-	unwatched  watchState = iota
-	watchSoon             // the timer runs
-	watched               // the connection is read from
-	watchStops            // and is to be let go
-	watchOver             // the connection is closed
+	unwatched     watchState = iota
+	watchPending             // the timer runs
+	watched                  // the connection is read from
+	watchStopping            // and is to be let go
+	watchClosed              // the connection is closed
 )
 
 // ConnContext is http.Server.ConnContext for listeners of Guard: the context ends when the client
@@ -64,9 +64,9 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, guardKey{}, g)
 }
 
-// looksOut says whether a read is net/http's looking out for the client, for which the watch
-// stands in from now on.
-func (g *guard) looksOut(p []byte) bool {
+// interceptBackgroundRead says whether a read is net/http's looking out for the client, for which
+// the watch stands in from now on.
+func (g *guard) interceptBackgroundRead(p []byte) bool {
 	w := &g.watch
 	if len(p) != 1 || w.hangUp == nil {
 		return false
@@ -76,21 +76,21 @@ func (g *guard) looksOut(p []byte) bool {
 	if w.state != unwatched || w.hasEarly || len(g.buf) > 0 {
 		return true
 	}
-	w.state = watchSoon
+	w.state = watchPending
 	if w.timer == nil {
-		w.timer = time.AfterFunc(watchAfter, g.look)
+		w.timer = time.AfterFunc(watchAfter, g.detectHangUp)
 	} else {
 		w.timer.Reset(watchAfter)
 	}
 	return true
 }
 
-// look reads from the connection while its request runs. The timer's goroutine ends with endWatch,
-// or with the connection.
-func (g *guard) look() {
+// detectHangUp reads from the connection while its request runs. The timer's goroutine ends with
+// endWatch, or with the connection.
+func (g *guard) detectHangUp() {
 	w := &g.watch
 	w.mu.Lock()
-	if w.state != watchSoon {
+	if w.state != watchPending {
 		w.mu.Unlock()
 		return
 	}
@@ -119,17 +119,17 @@ func (g *guard) endWatch() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch w.state {
-	case watchSoon:
+	case watchPending:
 		w.timer.Stop() // should it run already, it finds the state changed
 		w.state = unwatched
 	case watched:
-		w.state = watchStops
+		w.state = watchStopping
 		_ = g.Conn.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed connection, which ends the reading too
 		w.mu.Unlock()
 		<-w.done
 		w.mu.Lock()
 		_ = g.Conn.SetReadDeadline(w.deadline)
-		if w.state == watchStops {
+		if w.state == watchStopping {
 			w.state = unwatched
 		}
 	}
@@ -149,7 +149,7 @@ func (g *guard) closeWatch() {
 	if w.timer != nil {
 		w.timer.Stop()
 	}
-	w.state = watchOver
+	w.state = watchClosed
 	w.mu.Unlock()
 	w.hangUp()
 }
@@ -159,7 +159,7 @@ func (g *guard) SetReadDeadline(t time.Time) error {
 	g.watch.mu.Lock()
 	defer g.watch.mu.Unlock()
 	g.watch.deadline = t
-	if g.watch.state == watchStops { // endWatch sets it in a moment
+	if g.watch.state == watchStopping { // endWatch sets it in a moment
 		return nil
 	}
 	return g.Conn.SetReadDeadline(t)

@@ -59,26 +59,26 @@ func serveWatched(t *testing.T, l net.Listener, h http.HandlerFunc) {
 	t.Cleanup(func() { _ = s.Close(); <-served })
 }
 
-// pipes is a listener that accepts what it is sent.
-type pipes chan net.Conn
+// chanListener is a listener that accepts what it is sent.
+type chanListener chan net.Conn
 
-func (l pipes) Accept() (net.Conn, error) {
+func (l chanListener) Accept() (net.Conn, error) {
 	if c, ok := <-l; ok {
 		return c, nil
 	}
 	return nil, net.ErrClosed
 }
 
-func (l pipes) Addr() net.Addr { return &net.UnixAddr{} }
+func (l chanListener) Addr() net.Addr { return &net.UnixAddr{} }
 
-func (l pipes) Close() error {
+func (l chanListener) Close() error {
 	close(l)
 	return nil
 }
 
-func TestShortRequestsAreNotReadBeside(t *testing.T) {
+func TestShortRequestsCauseNoBackgroundRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // in which a request takes no time
-		l, reads := make(pipes, 1), &atomic.Int64{}
+		l, reads := make(chanListener, 1), &atomic.Int64{}
 		serveWatched(t, countedListener{l, reads}, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "x") })
 		client, server := net.Pipe()
 		defer client.Close()
@@ -101,9 +101,9 @@ func TestShortRequestsAreNotReadBeside(t *testing.T) {
 }
 
 // A client that has said all it wants to say still reads.
-func TestAClientThatSendsNoMoreIsStillThere(t *testing.T) {
+func TestHalfCloseDoesNotCancelShortRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, seen := make(pipes, 1), make(chan error, 1)
+		l, seen := make(chanListener, 1), make(chan error, 1)
 		serveWatched(t, l, func(_ http.ResponseWriter, r *http.Request) {
 			synctest.Wait() // net/http has looked for the client
 			seen <- r.Context().Err()
@@ -126,7 +126,7 @@ type halfClosed struct {
 
 func (c halfClosed) Read(p []byte) (int, error) { return c.sent.Read(p) }
 
-func TestHangingUpEndsARequestThatLasts(t *testing.T) {
+func TestDisconnectCancelsLongRequest(t *testing.T) {
 	began, ended := make(chan struct{}), make(chan error, 1)
 	client := watchedServer(t, func(_ http.ResponseWriter, r *http.Request) {
 		close(began)
@@ -146,7 +146,7 @@ func TestHangingUpEndsARequestThatLasts(t *testing.T) {
 }
 
 // What comes while a request is watched belongs to the next request.
-func TestTheWatchKeepsWhatItReads(t *testing.T) {
+func TestWatchKeepsBytesOfNextRequest(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		t.Run(fmt.Sprintf("early=%v", early), func(t *testing.T) {
 			watching := make(chan struct{})
