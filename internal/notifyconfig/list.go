@@ -8,10 +8,12 @@ import (
 	"strings"
 )
 
-// TargetsMax bounds the list: each target in use has connections of its own.
+// TargetsMax limits the length of notify.targets, because each target in use has its own
+// connections.
 const TargetsMax = 1000
 
-// FromList reads the value of notify.targets: a list of mappings, in which all scalars are strings.
+// FromList parses the value of the setting notify.targets, which is a list of mappings whose
+// scalars are all strings.
 func FromList(value any) ([]Target, error) {
 	entries, ok := value.([]any)
 	switch {
@@ -47,13 +49,15 @@ func fromMapping(at string, entry any) (Target, error) {
 	if t.Type, _ = m["type"].(string); !slices.Contains(Types, t.Type) {
 		return t, fmt.Errorf("%s.type: %q is not allowed; allowed: %s", at, t.Type, strings.Join(Types, ", "))
 	}
-	t.JetStream = t.Type == NATS // without it, nothing acknowledges a message
+	// JetStream is on by default, because plain NATS does not acknowledge messages.
+	t.JetStream = t.Type == NATS
 	var all []error
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		value, ok := scalar(m[key])
 		switch {
 		case key == "type":
-		case !ValidName(key): // as in {token:SECRET}, where the space after the colon is missing
+		// The key may contain a secret, as in {token:SECRET}, where the space after the colon is missing.
+		case !ValidName(key):
 			all = append(all, fmt.Errorf("%s: a key (not shown) is not a word; check for a missing space after a colon", at))
 		case !ok:
 			all = append(all, fmt.Errorf("%s.%s: the value is empty or nested; allowed: a text or a list of texts", at, key))
@@ -69,13 +73,16 @@ func fromMapping(at string, entry any) (Target, error) {
 	if len(all) > 0 {
 		return t, errors.Join(all...)
 	}
-	if t.Type == NATS || t.Type == Kafka { // the others have a scheme for it
+	// For NATS and Kafka, any TLS option turns TLS on by default. The other types select TLS with the
+	// URL's scheme.
+	if t.Type == NATS || t.Type == Kafka {
 		t.TLS = t.TLS || m["tls"] == nil && (t.SkipVerify || t.CAFile+t.CertFile != "")
 	}
 	return t, t.check(func(field string) string { return at + "." + field })
 }
 
-// scalar returns a string, or a list of strings joined by commas.
+// scalar returns v if it is a string, or its elements joined by commas if it is a list of strings.
+// It returns false for any other value.
 func scalar(v any) (string, bool) {
 	list, isList := v.([]any)
 	if !isList {

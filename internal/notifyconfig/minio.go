@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// MinIOPrefix starts the names of MinIO's variables for targets: MINIO_NOTIFY_TYPE_KEY[_ID].
+// MinIOPrefix is the prefix of MinIO's environment variables for targets, whose names have the form
+// MINIO_NOTIFY_TYPE_KEY[_ID].
 const MinIOPrefix = "MINIO_NOTIFY_"
 
 // DefaultID is the name of the target whose variables have no ID.
@@ -19,8 +20,8 @@ const DefaultID = "_"
 
 // Values of minioKeys that are not the name of a field.
 const (
-	special  = "+" // minioTarget.build reads it
-	noEffect = "-" // followed by the reason
+	special  = "+" // the key is handled by minioTarget.build
+	noEffect = "-" // prefix of the reason why a key is ignored
 )
 
 const (
@@ -29,10 +30,11 @@ const (
 	noStreaming = noEffect + "NATS Streaming is not supported"
 )
 
-// commonKeys are those of all types.
+// commonKeys are the keys that MinIO's variables have for all target types.
 var commonKeys = map[string]string{"ENABLE": special, "COMMENT": special, "QUEUE_DIR": noQueue, "QUEUE_LIMIT": noQueue}
 
-// minioKeys maps the keys of each type to fields.
+// minioKeys maps, for each target type, the keys of MinIO's variables to the names of the fields in
+// notify.targets.
 var minioKeys = map[string]map[string]string{
 	Webhook: {"ENDPOINT": "url", "AUTH_TOKEN": "token", "CLIENT_CERT": "cert_file", "CLIENT_KEY": "key_file"},
 	NATS: {
@@ -58,13 +60,13 @@ var minioKeys = map[string]map[string]string{
 	},
 }
 
-// minioTarget is the variables of one target.
+// minioTarget holds the MINIO_NOTIFY_* variables of one target.
 type minioTarget struct {
 	kind, id string
-	values   map[string]string // by key
+	values   map[string]string // keyed by the KEY part of the variable's name
 }
 
-// MinIOVariable is the name of the variable for a key of a target.
+// MinIOVariable returns the name of the environment variable that sets a key of a target.
 func MinIOVariable(targetType, key, id string) string {
 	name := MinIOPrefix + strings.ToUpper(targetType+"_"+key)
 	if id == DefaultID {
@@ -78,9 +80,9 @@ func IsMinIOType(targetType string) bool { return minioKeys[targetType] != nil }
 
 func (m *minioTarget) variable(key string) string { return MinIOVariable(m.kind, key, m.id) }
 
-// FromMinIO reads the targets that the MINIO_NOTIFY_* variables in environ (lines NAME=value)
-// define. As in MinIO, a target with a wrong variable is left out and does not prevent the start.
-// The warnings name every variable that has no effect.
+// FromMinIO returns the targets that the MINIO_NOTIFY_* variables in environ define. Each element
+// of environ has the form NAME=value. As in MinIO, a target with an invalid variable is left out,
+// and does not prevent the start. The warnings name every variable that has no effect.
 func FromMinIO(environ []string) (targets []Target, warnings []string) {
 	vars := map[string]string{}
 	for _, line := range environ {
@@ -88,7 +90,7 @@ func FromMinIO(environ []string) (targets []Target, warnings []string) {
 			vars[name] = value
 		}
 	}
-	ignored := map[string][]string{} // names by reason
+	ignored := map[string][]string{} // variable names, keyed by the reason why they are ignored
 	found := map[string]*minioTarget{}
 	for _, name := range slices.Sorted(maps.Keys(vars)) {
 		if !strings.HasPrefix(name, MinIOPrefix) {
@@ -134,8 +136,9 @@ func FromMinIO(environ []string) (targets []Target, warnings []string) {
 	return targets, warnings
 }
 
-// splitVariable parses a variable's name, or says why it has no effect. Keys and IDs both contain
-// underscores, so it prefers the longest key that leaves the ID of an enabled target.
+// splitVariable splits a variable's name into target type, key and ID, or returns the reason why
+// the variable has no effect. Both keys and IDs can contain underscores, so it prefers the longest
+// key for which the remaining ID has an ENABLE variable.
 func splitVariable(name string, vars map[string]string) (kind, key, id, why string) {
 	upper, rest, _ := strings.Cut(strings.TrimPrefix(name, MinIOPrefix), "_")
 	if kind = strings.ToLower(upper); !IsMinIOType(kind) || upper != strings.ToUpper(kind) {

@@ -18,16 +18,18 @@ var (
 // "notify_webhook:ID endpoint=URL".
 type MinIOCommand struct {
 	Type, ID string
-	// Variables are the same settings as lines NAME=value. There are none unless IsMinIOType(Type).
+	// Variables holds the command's settings as environment variables, in the form NAME=value. It is
+	// empty unless IsMinIOType(Type) is true.
 	Variables []string
 
-	values map[string]string // the same, by key
+	values map[string]string // the command's settings, by upper-case key
 }
 
-// Keeps reports whether the command would leave a target as it is. Keys that the command does not
-// have keep their values, as in MinIO.
+// Keeps reports whether applying the command would leave t unchanged. As in MinIO, keys that the
+// command omits keep their values.
 func (c MinIOCommand) Keeps(t Target) bool {
-	// These keys have no field of their own, and build would take their absence for the default.
+	// These keys have no field of their own, and build would reset them to their defaults if they were
+	// absent, so they are derived from t.
 	values := map[string]string{}
 	switch {
 	case t.SASL != "":
@@ -44,7 +46,8 @@ func (c MinIOCommand) Keeps(t Target) bool {
 	return t.FromMinIO && enabled && err == nil && reflect.DeepEqual(changed, t)
 }
 
-// ParseMinIOCommand reports false if the line is not about a notification target.
+// ParseMinIOCommand parses the argument of `mc admin config set`. It returns false if line does not
+// configure a notification target.
 func ParseMinIOCommand(line string) (MinIOCommand, bool) {
 	m := configTarget.FindStringSubmatch(line)
 	if m == nil {
@@ -54,7 +57,7 @@ func ParseMinIOCommand(line string) (MinIOCommand, bool) {
 	if !IsMinIOType(c.Type) {
 		return c, true
 	}
-	// A value may have spaces, so it ends only where a known key begins.
+	// A value may contain spaces, so it ends only where a known key begins.
 	keys, values := []string{"ENABLE"}, map[string]string{"ENABLE": "on"}
 	key, from := "", 0
 	finish := func(end int) {

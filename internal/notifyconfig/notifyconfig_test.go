@@ -82,7 +82,8 @@ func TestParseMinIOCommand(t *testing.T) {
 	require.False(t, ok)
 }
 
-// FuzzMinIO: the variables of a command define at most its own target, which has an address.
+// FuzzMinIO checks that the variables of a command define at most one target, which has the
+// command's ID and an address.
 func FuzzMinIO(f *testing.F) {
 	f.Add(`notify_webhook:1 endpoint="http://a/?b=c" auth_token=x`)
 	f.Add(`notify_kafka brokers=a:1,b:2 topic=t sasl=on sasl_username=u sasl_password=p compression_codec=zstd`)

@@ -6,7 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A secret in the wrong place would appear in the target's address, or in an error about a file.
+// A secret in the wrong place would be revealed in the target's address, or in an error about a
+// missing file.
 func TestMisplacedSecretsAreRefused(t *testing.T) {
 	const pem = "-----BEGIN PRIVATE KEY-----\ns3cret\n-----END PRIVATE KEY-----"
 	for _, c := range []struct{ kind, key, value string }{
@@ -26,7 +27,8 @@ func TestMisplacedSecretsAreRefused(t *testing.T) {
 	require.NoError(t, (&Target{Type: Webhook}).set("url", "https://u:p@hook/a@b"))
 }
 
-// A server that does not speak HTTP may repeat the request line, which the client's error quotes.
+// A server that does not speak HTTP may echo the request line, which the HTTP client then quotes in
+// its error.
 func TestWebhookPathIsSecret(t *testing.T) {
 	target := Target{Type: Webhook, URL: "https://hook/services/s3cret"}
 	require.Contains(t, target.Secrets(), "/services/s3cret")

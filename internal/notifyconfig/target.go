@@ -1,5 +1,8 @@
-// Package notifyconfig describes the targets of bucket notifications, and reads them from the
-// setting notify.targets and from MinIO's variables. No error or warning shows a secret.
+// Package notifyconfig defines the targets of bucket notifications. [FromList] reads each [Target]
+// from the setting notify.targets, and [FromMinIO] from MinIO's environment variables. No error or
+// warning contains a secret.
+//
+// Begin reading at the table fields in target.go, which lists the keys of a target.
 package notifyconfig
 
 import (
@@ -24,7 +27,7 @@ const (
 	AMQP    = "amqp"
 )
 
-// Types lists them.
+// Types lists all target types.
 var Types = []string{Webhook, SQS, NATS, Kafka, AMQP}
 
 // The formats of messages.
@@ -40,12 +43,13 @@ const AnyAccount = "*"
 type Target struct {
 	Name, Type string
 	Format     string
-	Accounts   []string // IDs of the accounts that may use it besides root's
-	// FromMinIO says that MinIO's variables define it. It may then have a private address.
+	Accounts   []string // IDs of the accounts that may use the target, in addition to root's
+	// FromMinIO is true if MinIO's variables define the target. Such a target may have a private
+	// network address.
 	FromMinIO bool
 
-	URL     string   // of a webhook, an SQS queue or an AMQP broker
-	Servers []string // of NATS and Kafka
+	URL     string   // for a webhook, an SQS queue or an AMQP broker
+	Servers []string // for NATS and Kafka
 
 	Token              string
 	Username, Password string
@@ -61,21 +65,22 @@ type Target struct {
 	CompressionLevel                  int
 
 	Exchange, RoutingKey string // AMQP
-	// ExchangeType, if set, declares the exchange with the three properties below.
+	// ExchangeType, if set, makes the sender declare the exchange, with the properties Durable,
+	// AutoDelete and Internal.
 	ExchangeType                  string
 	Durable, AutoDelete, Internal bool
-	Transient                     bool // messages are not persistent
-	DropUnroutable                bool // a message that reaches no queue counts as delivered
+	Transient                     bool // if true, messages are not persistent
+	DropUnroutable                bool // if true, a message that reaches no queue counts as delivered
 
 	TLS, TLSHandshakeFirst, SkipVerify bool
 	CAFile, CertFile, KeyFile          string
 }
 
-// ID is the target's name and type, as they end an ARN of MinIO.
+// ID returns NAME:TYPE, which is also the end of the target's MinIO ARN.
 func (t *Target) ID() string { return t.Name + ":" + t.Type }
 
-// Address is where the target is, without what may be secret: user information, the query, and the
-// path of a webhook.
+// Address returns the target's address without the parts that may be secret: the user information,
+// the query, and the path of a webhook.
 func (t *Target) Address() string {
 	if t.URL != "" {
 		return publicURL(t.URL, t.Type != Webhook)
@@ -100,7 +105,7 @@ func publicURL(s string, withPath bool) string {
 	return u.Scheme + "://" + u.Host
 }
 
-// Secrets are the texts that must not appear in a message about the target, longest first.
+// Secrets returns the strings that must not appear in a message about the target, longest first.
 func (t *Target) Secrets() []string {
 	_, credential, _ := strings.Cut(t.Token, " ")
 	all := []string{t.Token, credential, t.Password, t.SecretKey, t.SessionToken}
@@ -112,7 +117,7 @@ func (t *Target) Secrets() []string {
 		if password, ok := u.User.Password(); ok {
 			all = append(all, u.User.String(), password)
 		} else {
-			all = append(all, u.User.Username()) // a token
+			all = append(all, u.User.Username()) // a user name without a password is a token
 		}
 		if t.Type == Webhook {
 			all = append(all, u.RawQuery, u.EscapedPath())
@@ -130,7 +135,7 @@ func withScheme(address, scheme string) string {
 	return scheme + "://" + address
 }
 
-// ValidName reports whether a target may have the name.
+// ValidName reports whether name is a valid name for a target.
 func ValidName(name string) bool { return namePattern.MatchString(name) }
 
 var (
@@ -142,13 +147,15 @@ var (
 	accountPattern = regexp.MustCompile(`^([0-9]{12}|\*)$`)
 )
 
-// field is a key of a target in notify.targets.
+// field describes a key of a target in notify.targets.
 type field struct {
 	name        string
-	targetTypes string // that have it, separated by spaces; "": all
-	allowed     string
-	secret      bool
-	set         func(t *Target, value string) bool
+	targetTypes string // target types with this key, separated by spaces; empty for all
+	// allowed describes the valid values, for error messages.
+	allowed string
+	// secret is true if error messages must not show the value.
+	secret bool
+	set    func(t *Target, value string) bool
 }
 
 const (
@@ -212,7 +219,8 @@ func (f *field) belongsTo(targetType string) bool {
 	return f.targetTypes == "" || slices.Contains(strings.Fields(f.targetTypes), targetType)
 }
 
-// set assigns a field. Its error does not name the field, which has another name in MinIO.
+// set parses value and assigns it to the named field. The error does not name the field, because
+// MinIO's variables use other names.
 func (t *Target) set(name, value string) error {
 	var known []string
 	for _, f := range fields {
@@ -231,7 +239,8 @@ func (t *Target) set(name, value string) error {
 	return fmt.Errorf("unknown key for the type %s; allowed: type, %s", t.Type, strings.Join(known, ", "))
 }
 
-// check finds fields that are missing or do not fit together. called is a field's name for users.
+// check returns an error for each required field that is missing, including fields that other
+// fields require. displayName returns the name under which the user knows a field.
 func (t *Target) check(displayName func(field string) string) error {
 	var all []error
 	need := func(name string, has bool, why string) {
@@ -321,8 +330,9 @@ func setCompressionLevel(t *Target, s string) bool {
 func isURL(schemes ...string) func(string) bool {
 	return func(s string) bool {
 		u, err := url.Parse(s)
-		// A password with an unescaped / or ? would become part of the host, which is not secret. The
-		// @ that ends it is then in the path or the query.
+		// A password with an unescaped / or ? would be parsed as part of the host, which is shown to
+		// users. The @ that ends the password is then in the path or the query, so such URLs are refused
+		// unless they use HTTP.
 		return err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.Fragment == "" &&
 			(!strings.Contains(u.EscapedPath()+u.RawQuery, "@") || strings.HasPrefix(u.Scheme, "http"))
 	}
@@ -342,7 +352,8 @@ func isToken(s string) bool {
 	return len(s) <= 8<<10 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
-// isPath refuses the contents of a key file, which an error about the missing file would show.
+// isPath reports whether s can be a path. It rejects the contents of a key file, which the error
+// about the missing file would otherwise reveal.
 func isPath(s string) bool { return !strings.Contains(s, "\n") && !strings.Contains(s, "-----BEGIN") }
 
 func isShort(s string) bool { return len(s) <= 255 }
