@@ -32,7 +32,7 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 	if found != nil {
 		r.setCaller(found)
 	} else if r.writes() {
-		r.HTTP = r.HTTP.WithContext(object.WithActing(r.HTTP.Context(), r.acting()))
+		r.HTTP = r.HTTP.WithContext(object.WithActing(r.HTTP.Context(), r.actor()))
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (r *Request) setCaller(found *callers.Found) {
 	r.Found, r.Account = found, found.Account
 	ctx, reads := found.Context(r.HTTP.Context()), !r.writes()
 	if !reads {
-		ctx = object.WithActing(ctx, r.acting())
+		ctx = object.WithActing(ctx, r.actor())
 	}
 	if found.Stored() || !reads { // else nothing was added to the context, and the copy would allocate
 		r.HTTP = r.HTTP.WithContext(ctx)

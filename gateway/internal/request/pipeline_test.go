@@ -122,12 +122,12 @@ func TestOnlyKnownAuthenticationTypesAreAccepted(t *testing.T) {
 	}
 }
 
-// stored is a PutObject that has succeeded.
-type stored struct{ Request }
+// successfulPut is a PutObject that has succeeded.
+type successfulPut struct{ Request }
 
-func (*stored) Handle() error               { return nil }
-func (*stored) Fail(error)                  {}
-func (*stored) Names() (bucket, key string) { return "bench", "s1024/00001" }
+func (*successfulPut) Handle() error               { return nil }
+func (*successfulPut) Fail(error)                  {}
+func (*successfulPut) Names() (bucket, key string) { return "bench", "s1024/00001" }
 
 // BenchmarkLogLine measures the pipeline of a request with its log line, as the binary writes it.
 func BenchmarkLogLine(b *testing.B) {
@@ -135,7 +135,7 @@ func BenchmarkLogLine(b *testing.B) {
 	require.NoError(b, err)
 	p := newPipeline(S3, log)
 	r := &http.Request{Method: "PUT", RemoteAddr: "127.0.0.1:12345"}
-	c := &stored{}
+	c := &successfulPut{}
 	c.Account, c.Operation, c.Status, c.In = &iam.Account{AccessKey: "benchkey"}, "PutObject", 200, 1024
 	b.ReportAllocs()
 	for b.Loop() {

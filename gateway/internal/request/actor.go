@@ -12,9 +12,9 @@ import (
 // userAgentMax bounds the User-Agent that each change in a feed keeps.
 const userAgentMax = 128
 
-// acting is who makes a request that may change something. It does not change once a context has
-// it.
-type acting struct {
+// requestActor is who makes a request that may change something. It does not change once a context
+// has it.
+type requestActor struct {
 	found    *callers.Found // nil: anonymous
 	http     *http.Request
 	pipeline *Pipeline
@@ -22,7 +22,7 @@ type acting struct {
 }
 
 // Actor implements object.Acting.
-func (a *acting) Actor() string {
+func (a *requestActor) Actor() string {
 	if a.found == nil {
 		return ""
 	}
@@ -30,7 +30,7 @@ func (a *acting) Actor() string {
 }
 
 // Client describes the request for the change feed.
-func (a *acting) Client() *metapb.Client {
+func (a *requestActor) Client() *metapb.Client {
 	f, agent := facts.Request{Request: a.http, Proxies: a.pipeline.Proxies}, a.http.UserAgent()
 	return &metapb.Client{
 		Address: strings.ToValidUTF8(f.Address(), ""), RequestId: a.id, UserAgent: strings.ToValidUTF8(agent[:min(len(agent), userAgentMax)], ""),
@@ -43,4 +43,4 @@ func (r *Request) writes() bool {
 	return r.HTTP.Method != http.MethodGet && r.HTTP.Method != http.MethodHead
 }
 
-func (r *Request) acting() *acting { return &acting{r.Found, r.HTTP, r.pipeline, r.ID} }
+func (r *Request) actor() *requestActor { return &requestActor{r.Found, r.HTTP, r.pipeline, r.ID} }
