@@ -1,5 +1,8 @@
-// Package changestream is the wire format of GET /watch: the changes of a bucket as server-sent
-// events.
+// Package changestream defines the wire format of GET /watch, which sends the changes of a bucket
+// as server-sent events.
+//
+// Each [Event] carries a [Change] and its [ID]. The server encodes events with [Append], and
+// clients decode them with [Read].
 package changestream
 
 import (
@@ -14,25 +17,27 @@ import (
 	"time"
 )
 
-// PingEvery is how long a stream is silent at most.
+// PingEvery is the longest time for which the server sends nothing on a stream.
 const PingEvery = 15 * time.Second
 
-// The types of the events that are no changes. Each is the last of its stream.
+// The types of the events that are not changes. Each of them ends its stream.
 const (
-	EventEnd   = "end"   // all changes so far were sent, and the request did not ask for more
-	EventError = "error" // its data is a Failure
+	// EventEnd means that all existing changes were sent, and that the request did not ask to follow
+	// the feed.
+	EventEnd   = "end"
+	EventError = "error" // the event's data is a Failure
 )
 
-// Change is the data of an event. The event's type is Kind.
+// Change is the JSON data of an event that reports a change. The event's type equals Kind.
 type Change struct {
 	ID           string            `json:"id"`
 	Kind         string            `json:"kind"`
 	Time         time.Time         `json:"time"`
 	Bucket       string            `json:"bucket"`
 	Key          string            `json:"key"`
-	OtherKey     string            `json:"other_key,omitempty"` // the other half of a rename
-	Latest       bool              `json:"latest"`              // it concerns the newest version of the key
-	Size         *uint64           `json:"size,omitempty"`      // nil: the version is removed, or a delete marker
+	OtherKey     string            `json:"other_key,omitempty"` // the old or new key of a rename
+	Latest       bool              `json:"latest"`              // true if the change concerns the key's newest version
+	Size         *uint64           `json:"size,omitempty"`      // nil for a removed version or a delete marker
 	ETag         string            `json:"etag,omitempty"`
 	StorageClass string            `json:"storage_class,omitempty"`
 	Version      string            `json:"version,omitempty"`
@@ -43,17 +48,19 @@ type Change struct {
 	User         string            `json:"user,omitempty"`
 	Address      string            `json:"address,omitempty"`
 	RequestID    string            `json:"request_id,omitempty"`
-	Cause        string            `json:"cause,omitempty"` // lifecycle, origin or replication; empty: a request
+	Cause        string            `json:"cause,omitempty"` // lifecycle, origin or replication; empty for a client's request
 }
 
-// Failure is why a stream ends, with the status that a new request would get.
+// Failure describes the error that ends a stream. Status is the HTTP status that a new request
+// would get.
 type Failure struct {
 	Status  int    `json:"status"`
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-// ID is a position in a feed: after the change with Number. The zero value is none.
+// ID is the position in a feed directly after the change with the given Number. The zero value
+// means no position.
 type ID struct {
 	Feed   [16]byte
 	Number uint64
@@ -63,10 +70,10 @@ func (id ID) String() string {
 	return hex.EncodeToString(id.Feed[:]) + "." + strconv.FormatUint(id.Number, 10)
 }
 
-// ParseID reads what ID.String writes.
+// ParseID parses the format that ID.String returns.
 func ParseID(text string) (id ID, err error) {
 	feed, number, _ := strings.Cut(text, ".")
-	raw, _ := hex.DecodeString(feed) // the comparison below finds all errors
+	raw, _ := hex.DecodeString(feed) // the comparison with text below detects all errors
 	copy(id.Feed[:], raw)
 	id.Number, _ = strconv.ParseUint(number, 10, 64)
 	if id.String() != text {
@@ -75,7 +82,7 @@ func ParseID(text string) (id ID, err error) {
 	return id, nil
 }
 
-// Event is one message of a stream. One without a type only moves the position.
+// Event is one message of a stream. An event without a type only advances the client's position.
 type Event struct {
 	ID, Type string
 	Data     []byte
@@ -90,17 +97,18 @@ func Append(dst []byte, id, eventType string, data any) []byte {
 		dst = fmt.Appendf(dst, "event: %s\n", eventType)
 	}
 	if data != nil {
-		text, _ := json.Marshal(data) // the types of this package cannot fail
+		text, _ := json.Marshal(data) // marshaling the types of this package cannot fail
 		dst = fmt.Appendf(dst, "data: %s\n", text)
 	}
 	return append(dst, '\n')
 }
 
-// lineMax is far above the largest change: two keys and the headers of an object, all escaped.
+// lineMax limits the length of a line. It is far above the size of the largest change, which has
+// two keys and an object's headers, all escaped.
 const lineMax = 1 << 20
 
-// Read calls each for every complete event of a stream, until that fails. At the end of the stream
-// it returns io.ErrUnexpectedEOF.
+// Read calls each for every complete event in r, and stops at the first error. It returns
+// io.ErrUnexpectedEOF when r ends.
 func Read(r io.Reader, each func(Event) error) error {
 	lines, e := bufio.NewScanner(r), Event{}
 	lines.Buffer(nil, lineMax)

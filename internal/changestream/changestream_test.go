@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzParseID: an id has one spelling.
+// FuzzParseID checks that ParseID accepts only one spelling of each id.
 func FuzzParseID(f *testing.F) {
 	for _, seed := range []string{"", ".", ID{Number: 7}.String(), ID{}.String() + "0", "AB.1", ID{Feed: [16]byte{0xab}, Number: 1<<64 - 1}.String()} {
 		f.Add(seed)
@@ -22,8 +22,8 @@ func FuzzParseID(f *testing.F) {
 	})
 }
 
-// FuzzRead: no key can end its event or begin another, and a stream that is cut gives no part of an
-// event.
+// FuzzRead checks that no object key can end its event or begin another one, and that a truncated
+// stream yields no partial event.
 func FuzzRead(f *testing.F) {
 	f.Add("a\n\nid: 1\r\nevent: error\ndata: {}\n\n", uint16(0))
 	f.Add("k", uint16(40))
