@@ -21,35 +21,35 @@ import (
 // WireReader is a request's body as it comes from the connection. It counts, keeps the deadline
 // rolling where no guard does, and says in S3's words why it ended early.
 type WireReader struct {
-	c    *Call
-	body io.Reader
-	roll *http.ResponseController // nil: the guard keeps time
+	c       *Call
+	body    io.Reader
+	control *http.ResponseController // nil: the guard keeps time
 
-	until time.Time // after which no more is read; zero: a body may take for ever
+	deadline time.Time // after which no more is read; zero: a body may take for ever
 }
 
 // Wire returns the raw body. Of a caller who is not known yet it takes no longer than a head.
 func (c *Call) Wire() *WireReader {
 	r := &WireReader{c: c, body: c.HTTP.Body}
 	if c.Account == nil {
-		r.until = time.Now().Add(headTimeout)
+		r.deadline = time.Now().Add(headTimeout)
 	}
 	if !door.Guarded(c.HTTP.Context()) {
-		r.roll = http.NewResponseController(c.Unwrap())
+		r.control = http.NewResponseController(c.Unwrap())
 	}
 	return r
 }
 
 // LiftTimeLimit lets the rest of the body take as long as it makes progress.
-func (r *WireReader) LiftTimeLimit() { r.until = time.Time{} }
+func (r *WireReader) LiftTimeLimit() { r.deadline = time.Time{} }
 
 func (r *WireReader) Read(p []byte) (int, error) {
-	if !r.until.IsZero() && time.Now().After(r.until) {
+	if !r.deadline.IsZero() && time.Now().After(r.deadline) {
 		r.c.unusable = true
 		return 0, s3.NewError(s3.CodeRequestTimeout, "")
 	}
-	if r.roll != nil {
-		_ = r.roll.SetReadDeadline(time.Now().Add(r.c.Port.IdleTimeout)) // not every writer has deadlines
+	if r.control != nil {
+		_ = r.control.SetReadDeadline(time.Now().Add(r.c.Port.IdleTimeout)) // not every writer has deadlines
 	}
 	n, err := r.c.Read(r.body, p)
 	if err == nil || err == io.EOF {
@@ -188,40 +188,40 @@ func (c *Call) interruptBody() {
 	_ = http.NewResponseController(c.Unwrap()).SetReadDeadline(time.Unix(1, 0)) // not every writer has deadlines
 }
 
-// Documents beyond heldMin take memory from the budget of bodies, since many clients may send large
-// ones at once: heldCopies times their size, for the buffer grows, and what is made of them takes
-// some too. It is given back when the request ends.
+// Documents beyond budgetedBodyMin take memory from the budget of bodies, since many clients may
+// send large ones at once: budgetFactor times their size, for the buffer grows, and what is made of
+// them takes some too. It is given back when the request ends.
 const (
-	heldMin    = 64 << 10
-	heldCopies = 2
+	budgetedBodyMin = 64 << 10
+	budgetFactor    = 2
 )
 
-// heldReader is a document's body, which pays for its memory once its client has shown that it
+// budgetedReader is a document's body, which pays for its memory once its client has shown that it
 // sends.
-type heldReader struct {
-	c    *Call
-	r    io.Reader
-	size int64
-	got  int
+type budgetedReader struct {
+	c        *Call
+	r        io.Reader
+	size     int64
+	received int
 }
 
-func (h *heldReader) Read(p []byte) (int, error) {
-	if h.c.held == nil && h.size > heldMin && h.got > heldMin/2 {
-		held, err := h.c.Port.Objects.Hold(h.c.HTTP.Context(), h.c.Account.ID(), h.c.interruptBody, heldCopies*h.size)
+func (h *budgetedReader) Read(p []byte) (int, error) {
+	if h.c.held == nil && h.size > budgetedBodyMin && h.received > budgetedBodyMin/2 {
+		held, err := h.c.Port.Objects.Hold(h.c.HTTP.Context(), h.c.Account.ID(), h.c.interruptBody, budgetFactor*h.size)
 		if err != nil {
 			return 0, err
 		}
 		h.c.held = held
 	}
 	n, err := h.r.Read(p)
-	h.got += n
+	h.received += n
 	if h.c.held != nil {
 		h.c.held.Got(n)
 	}
 	return n, err
 }
 
-func (h *heldReader) whole() {
+func (h *budgetedReader) markComplete() {
 	if h.c.held != nil {
 		h.c.held.Whole()
 	}
@@ -232,12 +232,12 @@ func (b *Body) ReadAll(c *Call, limit int) ([]byte, error) {
 	if b.Size > int64(limit) {
 		return nil, s3.NewError(s3.CodeMaxMessageLengthExceeded, "").With("MaxMessageLengthBytes", strconv.Itoa(limit))
 	}
-	r := &heldReader{c: c, r: b.Reader, size: b.Size}
+	r := &budgetedReader{c: c, r: b.Reader, size: b.Size}
 	if b.Size < 0 {
 		r.size = int64(limit)
 	}
 	body, err := s3.ReadBody(r, limit)
-	r.whole()
+	r.markComplete()
 	if err != nil {
 		return nil, err
 	}

@@ -12,12 +12,12 @@ import (
 )
 
 // Who may not write holds a connection no longer with a form than with a head.
-func TestPostObjectFieldsComeInTime(t *testing.T) {
+func TestUnauthenticatedBodyHasTimeLimit(t *testing.T) {
 	c := &Call{}
 	c.HTTP = httptest.NewRequest("POST", "/", strings.NewReader("x"))
 	r := c.Wire()
-	require.False(t, r.until.IsZero())
-	r.until = time.Now().Add(-time.Second)
+	require.False(t, r.deadline.IsZero())
+	r.deadline = time.Now().Add(-time.Second)
 	_, err := r.Read(make([]byte, 1))
 	require.Equal(t, s3.CodeRequestTimeout, s3.ErrorOf(err).Code)
 	require.True(t, r.c.unusable)

@@ -68,7 +68,7 @@ func (c *Call) WriteHeader(status int) {
 	if c.Status != 0 {
 		return
 	}
-	if expectsNothing(c.HTTP) {
+	if awaitsContinueForEmptyBody(c.HTTP) {
 		c.sendContinue()
 	}
 	h := c.Header()
@@ -87,10 +87,10 @@ func (c *Call) WriteHeader(status int) {
 	c.Call.WriteHeader(status)
 }
 
-// expectsNothing says that a client waits for 100 before it sends an empty body. net/http
-// sends none then, and botocore, which got the final answer instead, reads the next answer on
-// the connection wrongly.
-func expectsNothing(r *http.Request) bool {
+// awaitsContinueForEmptyBody says that a client waits for 100 before it sends an empty body.
+// net/http sends none then, and botocore, which got the final answer instead, reads the next answer
+// on the connection wrongly.
+func awaitsContinueForEmptyBody(r *http.Request) bool {
 	return r.ContentLength == 0 && r.ProtoMajor == 1 && r.ProtoMinor == 1 && len(r.Header["Expect"]) == 1 &&
 		strings.EqualFold(r.Header["Expect"][0], "100-continue")
 }

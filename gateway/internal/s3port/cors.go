@@ -31,7 +31,7 @@ func (c *Call) ApplyCORS(rules documents.CORS) {
 
 // ApplyCORSRule sets the headers of the rule that matches, and reports whether one does.
 func (c *Call) ApplyCORSRule(rules documents.CORS, origin, method string) bool {
-	names := askedNames(c.HTTP.Header)
+	names := requestedHeaders(c.HTTP.Header)
 	rule := rules.For(origin, method, names)
 	if rule == nil {
 		return false
@@ -55,8 +55,8 @@ func (c *Call) ApplyCORSRule(rules documents.CORS, origin, method string) bool {
 	return true
 }
 
-// askedNames are the headers that a page wants to send, in lower case.
-func askedNames(h http.Header) (names []string) {
+// requestedHeaders are the headers that a page wants to send, in lower case.
+func requestedHeaders(h http.Header) (names []string) {
 	for name := range strings.SplitSeq(strings.ToLower(strings.Join(h[headerRequestHeaders], ",")), ",") {
 		if name = strings.Trim(name, " \t"); name != "" {
 			names = append(names, name)

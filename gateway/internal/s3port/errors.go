@@ -39,17 +39,17 @@ func (c *Call) ErrorOf(err error) (e *s3.Error, complete bool) {
 	e = s3.ErrorOf(err)
 	switch {
 	case e.Code == s3.CodeAccessDenied:
-		e.Message = cmp.Or(c.whyDenied(err), e.Message)
+		e.Message = cmp.Or(c.denialMessage(err), e.Message)
 	case e.Code == s3.CodeInsufficientStorage && c.Port.ComesBack != nil:
 		e.Message += c.Port.ComesBack()
 	}
 	return e, false
 }
 
-// whyDenied says what kind of policy refuses something to a caller whose account the bucket is; "":
-// nothing is to be said. Source: "Access denied message examples" in
+// denialMessage says what kind of policy refuses something to a caller whose account the bucket is;
+// "": nothing is to be said. Source: "Access denied message examples" in
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/troubleshoot-403-errors.html
-func (c *Call) whyDenied(err error) string {
+func (c *Call) denialMessage(err error) string {
 	var d *objects.Denied
 	if !errors.As(err, &d) || d.Action == "" || d.Decision.By == iam.ByOwner || c.Account == iam.Anonymous || d.Bucket != nil && d.Bucket.Owner != c.Account.CanonicalID {
 		return ""
@@ -95,7 +95,7 @@ func (c *Call) WriteError(cause error, e *s3.Error, format ErrorFormat) {
 	if e.Code == s3.CodeMethodNotAllowed && len(c.Header()["Allow"]) == 0 {
 		c.Set("Allow", "GET, HEAD, PUT, POST, DELETE")
 	}
-	if (c.unusable || finalCodes[e.Code] || cause == request.ErrPanic) && c.HTTP.ProtoMajor < 2 {
+	if (c.unusable || closingCodes[e.Code] || cause == request.ErrPanic) && c.HTTP.ProtoMajor < 2 {
 		c.Set("Connection", "close")
 	}
 	switch {
@@ -115,8 +115,8 @@ func (c *Call) WriteError(cause error, e *s3.Error, format ErrorFormat) {
 	c.EndError()
 }
 
-// finalCodes are errors after which the rest of the body is not worth waiting for.
-var finalCodes = map[s3.Code]bool{s3.CodeRequestTimeout: true, s3.CodeIncompleteBody: true, s3.CodeRequestHeaderSectionTooLarge: true}
+// closingCodes are errors after which the rest of the body is not worth waiting for.
+var closingCodes = map[s3.Code]bool{s3.CodeRequestTimeout: true, s3.CodeIncompleteBody: true, s3.CodeRequestHeaderSectionTooLarge: true}
 
 // BeginError records an error for the logs, and replaces the response headers by those of e and the
 // CORS headers. If the response has begun, it aborts the connection instead and does not return, so
