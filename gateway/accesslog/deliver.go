@@ -37,8 +37,8 @@ func Ask(to documents.Logging, key object.Key, bucket, owner string, accounts *i
 	}
 }
 
-// passes says that another attempt may fare better.
-func passes(err error) bool {
+// retryable says that another attempt may fare better.
+func retryable(err error) bool {
 	switch errs.KindOf(err) {
 	case errs.AccessDenied, errs.NoSuchBucket, errs.Invalid, errs.InvalidRequest, errs.QuotaExceeded:
 		return false
@@ -49,7 +49,7 @@ func passes(err error) bool {
 // put stores a batch as an object.
 func (l *Log) put(ctx context.Context, b *batch) error {
 	if b.key == "" {
-		b.key = l.name(&b.destination, time.Now())
+		b.key = l.newKey(&b.destination, time.Now())
 	}
 	permit, err := l.cfg.Objects.Allow(ctx, Ask(b.to, b.key, b.bucket, b.owner, l.cfg.Accounts))
 	if err != nil {
@@ -65,9 +65,9 @@ func (l *Log) put(ctx context.Context, b *batch) error {
 	return err
 }
 
-// name is the key of a new object.
+// newKey is the key of a new object.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ServerLogs.html
-func (l *Log) name(d *destination, now time.Time) object.Key {
+func (l *Log) newKey(d *destination, now time.Time) object.Key {
 	var unique [8]byte
 	rand.Read(unique[:]) // never fails
 	at := now.UTC().Format("2006-01-02-15-04-05")

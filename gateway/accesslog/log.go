@@ -35,20 +35,20 @@ type Config struct {
 
 // Log gathers lines in memory and delivers them every so often. Safe for concurrent use.
 type Log struct {
-	cfg   Config
-	full  telemetry.Seldom
-	now   chan struct{} // enough waits to act before the next interval
-	stop  chan struct{}
-	ended chan struct{}
+	cfg     Config
+	dropLog telemetry.Seldom
+	wake    chan struct{} // enough waits to act before the next interval
+	stop    chan struct{}
+	ended   chan struct{}
 
-	mu       sync.Mutex
-	filling  map[destination]*batch
-	waiting  []*batch // that could not be delivered yet
-	bytes    int      // of both
-	filled   int      // bytes in filling
-	unfound  []Entry
-	lost     uint64
-	refusals map[string]refusal // by the bucket that the lines are about
+	mu         sync.Mutex
+	filling    map[destination]*batch
+	retries    []*batch // that could not be delivered yet
+	bytes      int      // of both
+	filled     int      // bytes in filling
+	unresolved []Entry
+	lost       uint64
+	refusals   map[string]refusal // by the bucket that the lines are about
 }
 
 // destination is what the lines of one object have in common.
@@ -69,7 +69,7 @@ func New(cfg Config) *Log {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
-	l := &Log{cfg: cfg, now: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}), filling: make(map[destination]*batch),
+	l := &Log{cfg: cfg, wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}), filling: make(map[destination]*batch),
 		refusals: make(map[string]refusal)}
 	go l.run()
 	return l
@@ -101,7 +101,7 @@ func (l *Log) Add(to documents.Logging, e *Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.bytes+len(line) > waitBytesMax {
-		l.lose(1)
+		l.countLost(1)
 		return
 	}
 	b := l.filling[d]
@@ -113,20 +113,20 @@ func (l *Log) Add(to documents.Logging, e *Entry) {
 	l.bytes += len(line)
 	l.filled += len(line)
 	if len(b.lines) >= batchBytesMax || l.filled >= fillBytesMax {
-		l.hurry()
+		l.wakeUp()
 	}
 }
 
-func (l *Log) lose(lines uint64) {
+func (l *Log) countLost(lines uint64) {
 	l.lost += lines
-	if now, _ := l.full.Tell(); now {
+	if now, _ := l.dropLog.Tell(); now {
 		l.cfg.Log.Warn("dropping access log records: too many are waiting for delivery", zap.Uint64("lost", l.lost))
 	}
 }
 
-func (l *Log) hurry() {
+func (l *Log) wakeUp() {
 	select {
-	case l.now <- struct{}{}:
+	case l.wake <- struct{}{}:
 	default:
 	}
 }
@@ -141,7 +141,7 @@ func (l *Log) run() {
 		select {
 		case <-tick.C:
 			l.deliver(ctx, false)
-		case <-l.now:
+		case <-l.wake:
 			l.deliver(ctx, true)
 		case <-l.stop:
 			l.deliver(ctx, false)
@@ -151,15 +151,15 @@ func (l *Log) run() {
 }
 
 // deliver brings all batches where they belong, or only the large ones.
-func (l *Log) deliver(ctx context.Context, large bool) {
+func (l *Log) deliver(ctx context.Context, onlyLarge bool) {
 	ctx, cancel := context.WithTimeout(ctx, deliverTimeout)
 	defer cancel()
-	l.find(ctx)
-	for _, b := range l.take(large) {
+	l.resolveQueued(ctx)
+	for _, b := range l.take(onlyLarge) {
 		err := l.put(ctx, b)
 		l.mu.Lock()
-		if err != nil && passes(err) {
-			l.waiting = append(l.waiting, b)
+		if err != nil && retryable(err) {
+			l.retries = append(l.retries, b)
 		} else {
 			l.bytes -= len(b.lines)
 			if err != nil {
@@ -171,15 +171,15 @@ func (l *Log) deliver(ctx context.Context, large bool) {
 	}
 }
 
-func (l *Log) take(large bool) (all []*batch) {
+func (l *Log) take(onlyLarge bool) (all []*batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !large {
-		all, l.waiting = l.waiting, nil
+	if !onlyLarge {
+		all, l.retries = l.retries, nil
 	}
-	large = large && l.filled < fillBytesMax
+	onlyLarge = onlyLarge && l.filled < fillBytesMax
 	for d, b := range l.filling {
-		if !large || len(b.lines) >= batchBytesMax {
+		if !onlyLarge || len(b.lines) >= batchBytesMax {
 			all = append(all, b)
 			l.filled -= len(b.lines)
 			delete(l.filling, d)

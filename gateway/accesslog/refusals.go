@@ -31,19 +31,19 @@ func (l *Log) report(b *batch, err error) {
 		delete(l.refusals, b.bucket)
 		return
 	}
-	fields := []zap.Field{zap.String("bucket", b.bucket), zap.String("to", b.to.Bucket), zap.Bool("again", passes(err)), zap.Error(err)}
-	if !passes(err) {
+	fields := []zap.Field{zap.String("bucket", b.bucket), zap.String("to", b.to.Bucket), zap.Bool("again", retryable(err)), zap.Error(err)}
+	if !retryable(err) {
 		text := fmt.Sprintf("bucket %s refuses the access logs of bucket %s, so their lines are lost: %s", b.to.Bucket, b.bucket, errs.Message(err))
 		if errs.Is(err, errs.AccessDenied) {
 			const remedy = "both buckets need the same owner, and the target's policy must allow s3:PutObject for logging.s3.amazonaws.com"
 			text, fields = text+"; "+remedy, append(fields, zap.String("remedy", remedy))
 		}
-		l.remember(b.bucket, text)
+		l.rememberRefusal(b.bucket, text)
 	}
 	l.cfg.Log.Warn("an access log was not delivered", fields...)
 }
 
-func (l *Log) remember(bucket, text string) {
+func (l *Log) rememberRefusal(bucket, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forgetOldRefusals()

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// unfoundMax bounds the requests whose bucket is still to be looked up. The lookups start at half.
-	unfoundMax = 1000
+	// unresolvedMax bounds the requests whose bucket is still to be looked up. The lookups start at
+	// half.
+	unresolvedMax = 1000
 	// lookupTimeout bounds the lookup that a request makes itself when that list is full.
 	lookupTimeout = 2 * time.Second
 )
@@ -20,12 +21,12 @@ const (
 // behind, it makes this one itself, so that requests to other buckets never displace a line.
 func (l *Log) Find(e *Entry) {
 	l.mu.Lock()
-	queued := len(l.unfound) < unfoundMax
+	queued := len(l.unresolved) < unresolvedMax
 	if queued {
-		l.unfound = append(l.unfound, *e)
+		l.unresolved = append(l.unresolved, *e)
 	}
-	if len(l.unfound) >= unfoundMax/2 {
-		l.hurry()
+	if len(l.unresolved) >= unresolvedMax/2 {
+		l.wakeUp()
 	}
 	l.mu.Unlock()
 	if !queued {
@@ -35,11 +36,11 @@ func (l *Log) Find(e *Entry) {
 	}
 }
 
-// find looks up the buckets of all entries that wait for it.
-func (l *Log) find(ctx context.Context) {
+// resolveQueued looks up the buckets of all entries that wait for it.
+func (l *Log) resolveQueued(ctx context.Context) {
 	l.mu.Lock()
-	entries := l.unfound
-	l.unfound = nil
+	entries := l.unresolved
+	l.unresolved = nil
 	l.mu.Unlock()
 	l.resolve(ctx, entries)
 }
@@ -54,7 +55,7 @@ func (l *Log) resolve(ctx context.Context, entries []Entry) {
 		if !known {
 			terms = new(objects.Terms)
 			_, err := l.cfg.Objects.Bucket(ctx, objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(e.Bucket), Terms: terms})
-			if err != nil && passes(err) {
+			if err != nil && retryable(err) {
 				l.requeue(entries[i:])
 				return
 			}
@@ -73,9 +74,9 @@ func (l *Log) resolve(ctx context.Context, entries []Entry) {
 func (l *Log) requeue(entries []Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	room := min(len(entries), unfoundMax-len(l.unfound))
-	l.unfound = append(l.unfound, entries[:room]...)
+	room := min(len(entries), unresolvedMax-len(l.unresolved))
+	l.unresolved = append(l.unresolved, entries[:room]...)
 	if room < len(entries) {
-		l.lose(uint64(len(entries) - room))
+		l.countLost(uint64(len(entries) - room))
 	}
 }
