@@ -12,23 +12,23 @@ import (
 
 // Bounds of what waits for a bucket, in bytes.
 const (
-	objectMax = 4 << 20 // then it is stored at once
-	heldMax   = 16 << 20
-	putMax    = time.Minute // for one object
+	objectMax   = 4 << 20 // then it is stored at once
+	bufferedMax = 16 << 20
+	putTimeout  = time.Minute // for one object
 )
 
-// bucket stores lines as objects, some at a time.
-type bucket struct {
+// bucketSink stores lines as objects, some at a time.
+type bucketSink struct {
 	put func(ctx context.Context, lines []byte) error
 	log *zap.Logger
 
-	mu      sync.Mutex
-	lines   []byte
-	n       int
-	full    chan struct{} // there is enough for an object
-	stop    chan struct{}
-	ended   chan struct{}
-	failing telemetry.Seldom
+	mu       sync.Mutex
+	lines    []byte
+	n        int
+	full     chan struct{} // there is enough for an object
+	stop     chan struct{}
+	ended    chan struct{}
+	errorLog telemetry.Seldom
 
 	written, dropped uint64 // lines
 }
@@ -36,7 +36,7 @@ type bucket struct {
 // Deliver stores lines in a bucket besides, every so often, until the function that it gives is
 // called; that stores what waits.
 func (l *Log) Deliver(every time.Duration, log *zap.Logger, put func(ctx context.Context, lines []byte) error) (end func()) {
-	b := &bucket{put: put, log: log, full: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{})}
+	b := &bucketSink{put: put, log: log, full: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{})}
 	l.mu.Lock()
 	l.toBucket = b
 	l.mu.Unlock()
@@ -50,7 +50,7 @@ func (l *Log) Deliver(every time.Duration, log *zap.Logger, put func(ctx context
 	}
 }
 
-func (b *bucket) run(every time.Duration) {
+func (b *bucketSink) run(every time.Duration) {
 	defer close(b.ended)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -67,10 +67,10 @@ func (b *bucket) run(every time.Duration) {
 }
 
 // offer takes lines, or drops them if too many wait.
-func (b *bucket) offer(e entry) {
+func (b *bucketSink) offer(e entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.lines)+len(e.lines) > heldMax {
+	if len(b.lines)+len(e.lines) > bufferedMax {
 		b.dropped += uint64(e.n)
 		return
 	}
@@ -84,7 +84,7 @@ func (b *bucket) offer(e entry) {
 }
 
 // store makes an object of what waits. If that fails the lines wait for the next time.
-func (b *bucket) store() {
+func (b *bucketSink) store() {
 	b.mu.Lock()
 	lines, n := b.lines, b.n
 	b.lines, b.n = nil, 0
@@ -92,7 +92,7 @@ func (b *bucket) store() {
 	if n == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), putMax)
+	ctx, cancel := context.WithTimeout(context.Background(), putTimeout)
 	defer cancel()
 	err := b.put(ctx, lines)
 	b.mu.Lock()
@@ -101,17 +101,17 @@ func (b *bucket) store() {
 		b.written += uint64(n)
 		return
 	}
-	if now, alike := b.failing.Tell(); now {
+	if now, alike := b.errorLog.Tell(); now {
 		b.log.Error("cannot deliver audit log records to their bucket yet", zap.Error(err), zap.Int64("alike_since", alike))
 	}
-	if len(b.lines)+len(lines) > heldMax {
+	if len(b.lines)+len(lines) > bufferedMax {
 		b.dropped += uint64(n)
 		return
 	}
 	b.lines, b.n = append(lines, b.lines...), b.n+n
 }
 
-func (b *bucket) samples() []telemetry.Sample {
+func (b *bucketSink) samples() []telemetry.Sample {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return []telemetry.Sample{lineSample("bucket", "written", b.written), lineSample("bucket", "dropped", b.dropped)}

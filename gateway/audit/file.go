@@ -35,12 +35,13 @@ func (f *file) reopen() error {
 	if f.f != nil {
 		_ = f.f.Close() // each line was written whole
 	}
-	f.f, f.torn = next, tornAt(next)
+	f.f, f.torn = next, endsMidLine(next)
 	return nil
 }
 
-// tornAt says whether the file ends within a line, as a killed process or a full disk may leave it.
-func tornAt(f *os.File) bool {
+// endsMidLine says whether the file ends within a line, as a killed process or a full disk may
+// leave it.
+func endsMidLine(f *os.File) bool {
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false

@@ -23,7 +23,7 @@ type Log struct {
 	// The queues of the two; nil: there is none.
 	toFile, toHook *queue
 
-	toBucket *bucket // nil: none
+	toBucket *bucketSink // nil: none
 
 	mu     sync.RWMutex // held by all who put something into a queue
 	closed bool
@@ -105,7 +105,7 @@ func (l *Log) Close() error {
 	l.closed = true
 	l.mu.Unlock()
 	if l.toHook != nil {
-		l.hook.ending()
+		l.hook.beginClose()
 		l.toHook.close()
 		l.hook.close()
 	}

@@ -10,8 +10,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// TestTornLine: what a killed process left of a line does not spoil the next one.
-func TestTornLine(t *testing.T) {
+// TestTornLineDoesNotCorruptNextRecord: what a killed process left of a line does not spoil the
+// next one.
+func TestTornLineDoesNotCorruptNextRecord(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
 	require.NoError(t, os.WriteFile(name, []byte("{\"time\":"), 0o600))
 	l, err := Open(Options{File: name, Log: zap.NewNop()})
@@ -28,8 +29,8 @@ func TestTornLine(t *testing.T) {
 	require.EqualValues(t, 1, l.toFile.dropped.Load())
 }
 
-// TestReadsWaitForNothing: lines that find no room are counted, and those of changes wait.
-func TestReadsWaitForNothing(t *testing.T) {
+// TestReadsDoNotWaitForTheFile: lines that find no room are counted, and those of changes wait.
+func TestReadsDoNotWaitForTheFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
 	l, err := Open(Options{File: name, Log: zap.NewNop()})
 	require.NoError(t, err)

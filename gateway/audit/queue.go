@@ -24,12 +24,12 @@ type entry struct {
 
 // queue is what waits for one place that lines go to.
 type queue struct {
-	name    string
-	log     *zap.Logger
-	write   func(lines []byte) (lost int, err error)
-	entries chan entry
-	ended   chan struct{}
-	failing telemetry.Seldom
+	name     string
+	log      *zap.Logger
+	write    func(lines []byte) (lost int, err error)
+	entries  chan entry
+	ended    chan struct{}
+	errorLog telemetry.Seldom
 
 	written, dropped, failed atomic.Uint64 // lines
 }
@@ -90,7 +90,7 @@ func (q *queue) store(lines []byte, n int) {
 	if err == nil {
 		return
 	}
-	if now, alike := q.failing.Tell(); now {
+	if now, alike := q.errorLog.Tell(); now {
 		q.log.Error("dropping audit log records", zap.String("sink", q.name), zap.Error(err), zap.Int64("alike_since", alike))
 	}
 }

@@ -27,10 +27,10 @@ type HookOptions struct {
 }
 
 const (
-	hookBodyMax   = 1_000_000 // bytes; nginx and many other proxies accept 1 MiB by default
-	hookAnswerMax = 64 << 10  // bytes, which nobody reads
-	hookPostMax   = 10 * time.Second
-	hookGrace     = 5 * time.Second // for what waits when the server ends
+	hookBodyMax     = 1_000_000 // bytes; nginx and many other proxies accept 1 MiB by default
+	hookResponseMax = 64 << 10  // bytes, which nobody reads
+	hookPostTimeout = 10 * time.Second
+	hookGrace       = 5 * time.Second // for what waits when the server ends
 )
 
 var hookBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Second}
@@ -38,10 +38,10 @@ var hookBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Sec
 // webhook gets lines by POST, and the same ones again until it accepts or rejects them.
 type webhook struct {
 	HookOptions
-	log    *zap.Logger
-	away   telemetry.Seldom
-	ctx    context.Context // of all that is sent
-	cancel context.CancelFunc
+	log      *zap.Logger
+	retryLog telemetry.Seldom
+	ctx      context.Context // of all that is sent
+	cancel   context.CancelFunc
 }
 
 func newWebhook(o HookOptions, log *zap.Logger) *webhook {
@@ -88,7 +88,7 @@ func (h *webhook) send(lines []byte) error {
 		if err == nil || errors.Is(err, errRejected) {
 			return err
 		}
-		if now, alike := h.away.Tell(); now {
+		if now, alike := h.retryLog.Tell(); now {
 			h.log.Warn("the audit webhook did not accept records; retrying", zap.Error(err), zap.Int64("alike_since", alike))
 		}
 		if hookBackoff.Wait(h.ctx, attempt) != nil {
@@ -101,7 +101,7 @@ func (h *webhook) send(lines []byte) error {
 var errRejected = errors.New("the webhook rejects the request")
 
 func (h *webhook) post(lines []byte) error {
-	ctx, cancel := context.WithTimeout(h.ctx, hookPostMax)
+	ctx, cancel := context.WithTimeout(h.ctx, hookPostTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.URL, bytes.NewReader(lines))
 	if err != nil {
@@ -113,10 +113,10 @@ func (h *webhook) post(lines []byte) error {
 	}
 	a, err := h.Client.Stream(r)
 	if err != nil {
-		return h.plain(r.URL, err)
+		return h.redactURL(r.URL, err)
 	}
 	defer a.Body.Close()
-	_, _ = io.CopyN(io.Discard, a.Body, hookAnswerMax) // only so that the connection can be reused
+	_, _ = io.CopyN(io.Discard, a.Body, hookResponseMax) // only so that the connection can be reused
 	if a.StatusCode < http.StatusMultipleChoices {
 		return nil
 	}
@@ -127,16 +127,16 @@ func (h *webhook) post(lines []byte) error {
 	return err
 }
 
-// plain is the error without the URL, which may have a secret in its path or query.
-func (h *webhook) plain(u *url.URL, err error) error {
+// redactURL is the error without the URL, which may have a secret in its path or query.
+func (h *webhook) redactURL(u *url.URL, err error) error {
 	if e := (*url.Error)(nil); errors.As(err, &e) {
 		err = e.Err
 	}
 	return errors.New(strings.ReplaceAll(err.Error(), u.Redacted(), u.Host))
 }
 
-// ending gives what waits a while yet.
-func (h *webhook) ending() { time.AfterFunc(hookGrace, h.cancel) }
+// beginClose gives what waits a while yet.
+func (h *webhook) beginClose() { time.AfterFunc(hookGrace, h.cancel) }
 
 func (h *webhook) close() {
 	h.cancel()

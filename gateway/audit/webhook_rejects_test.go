@@ -17,8 +17,9 @@ import (
 	"minikv/internal/reach"
 )
 
-// TestWebhookNeverJams: whatever a receiver answers to one body, the other lines arrive, in order.
-func TestWebhookNeverJams(t *testing.T) {
+// TestRejectedLineDoesNotBlockWebhook: whatever a receiver answers to one body, the other lines
+// arrive, in order.
+func TestRejectedLineDoesNotBlockWebhook(t *testing.T) {
 	records := make([]Record, 1200) // of one request, and more than 1 MiB
 	for i := range records {
 		records[i].Key = strings.Repeat("k", 900)
@@ -69,7 +70,7 @@ func TestWebhookNeverJams(t *testing.T) {
 					got = append(got, body...)
 				}
 				w.WriteHeader(cmp.Or(status, http.StatusOK))
-				_, _ = w.Write(make([]byte, 2*hookAnswerMax))
+				_, _ = w.Write(make([]byte, 2*hookResponseMax))
 			}))
 			defer server.Close()
 			h := newWebhook(HookOptions{

@@ -15,8 +15,9 @@ import (
 	"minikv/internal/reach"
 )
 
-// TestWebhook: lines come again until they are taken, and the log does not tell where they go.
-func TestWebhook(t *testing.T) {
+// TestWebhookRetriesAndHidesItsURL: lines come again until they are taken, and the log does not
+// tell where they go.
+func TestWebhookRetriesAndHidesItsURL(t *testing.T) {
 	got := make(chan string, 10)
 	refuse := true
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
