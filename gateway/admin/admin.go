@@ -18,9 +18,9 @@ const Prefix = "/admin/v1/"
 // runningMax bounds the operations that run at once through one node.
 const runningMax = 32
 
-// beatEvery is how often a job without news writes an empty line, so that both ends know
+// heartbeatInterval is how often a job without news writes an empty line, so that both ends know
 // that the other lives.
-const beatEvery = 10 * time.Second
+const heartbeatInterval = 10 * time.Second
 
 // Handler answers operations.
 type Handler struct {
@@ -50,12 +50,12 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, bod
 	if !ok {
 		return &Error{Status: http.StatusNotFound, Code: "NoSuchOperation", Message: "There is no operation " + strconv.Quote(name) + "."}
 	}
-	request, err := h.request(r, spec, body)
+	request, err := h.readRequest(r, spec, body)
 	if err != nil {
 		return err
 	}
 	if spec.Stream { // streams have a limit of their own, and must not keep operations out
-		return h.job(w, r, spec, request)
+		return h.serveJob(w, r, spec, request)
 	}
 	select {
 	case h.running <- struct{}{}:
@@ -65,23 +65,23 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, bod
 	}
 	switch spec.Kind {
 	case ops.Job:
-		return h.job(w, r, spec, request)
+		return h.serveJob(w, r, spec, request)
 	case ops.Bytes:
-		return h.bytes(w, r, spec, request)
+		return h.serveBytes(w, r, spec, request)
 	}
-	answer, err := h.caller.Operate(r.Context(), spec, request, nothing{})
+	answer, err := h.caller.Operate(r.Context(), spec, request, discardSink{})
 	if err != nil {
 		return err
 	}
-	head(w, "application/json")
+	setHeaders(w, "application/json")
 	w.Header()["Content-Length"] = []string{strconv.Itoa(len(answer) + 1)}
 	w.WriteHeader(http.StatusOK)
 	_, err = w.Write(append(answer, '\n'))
 	return err
 }
 
-// request reads what is asked.
-func (h *Handler) request(r *http.Request, spec ops.Spec, body io.Reader) ([]byte, error) {
+// readRequest reads what is asked.
+func (h *Handler) readRequest(r *http.Request, spec ops.Spec, body io.Reader) ([]byte, error) {
 	if r.URL.RawQuery != "" && r.URL.Query().Get("X-Amz-Signature") == "" {
 		return nil, &Error{Status: http.StatusBadRequest, Code: "InvalidArgument", Message: "Operations take their parameters as JSON in the body."}
 	}
@@ -90,9 +90,9 @@ func (h *Handler) request(r *http.Request, spec ops.Spec, body io.Reader) ([]byt
 	case r.Method == http.MethodGet && (spec.Kind == ops.Ask || spec.Kind == ops.Bytes):
 		return nil, nil
 	case spec.Kind == ops.Ask || spec.Kind == ops.Bytes:
-		return nil, methods("GET, POST")
+		return nil, methodNotAllowed("GET, POST")
 	default:
-		return nil, methods("POST")
+		return nil, methodNotAllowed("POST")
 	}
 	b, err := io.ReadAll(io.LimitReader(body, ops.RequestMax+1))
 	if err != nil {
@@ -104,19 +104,19 @@ func (h *Handler) request(r *http.Request, spec ops.Spec, body io.Reader) ([]byt
 	return b, nil
 }
 
-func methods(allow string) *Error {
+func methodNotAllowed(allow string) *Error {
 	return &Error{Status: http.StatusMethodNotAllowed, Code: "MethodNotAllowed", Message: "This operation takes " + allow + ".", Allow: allow}
 }
 
-func head(w http.ResponseWriter, contentType string) {
+func setHeaders(w http.ResponseWriter, contentType string) {
 	w.Header()["Content-Type"] = []string{contentType}
 	w.Header()["Cache-Control"] = []string{"no-store"}
 }
 
-type nothing struct{}
+type discardSink struct{}
 
-func (nothing) Event([]byte) error { return nil }
-func (nothing) Chunk([]byte) error { return nil }
+func (discardSink) Event([]byte) error { return nil }
+func (discardSink) Chunk([]byte) error { return nil }
 
 // line is one line of a job's answer.
 type line struct {
@@ -132,8 +132,8 @@ type Failure struct {
 	Message string `json:"message"`
 }
 
-// job writes lines. A failure before the first line is an ordinary error answer.
-func (h *Handler) job(w http.ResponseWriter, r *http.Request, spec ops.Spec, request []byte) error {
+// serveJob writes lines. A failure before the first line is an ordinary error answer.
+func (h *Handler) serveJob(w http.ResponseWriter, r *http.Request, spec ops.Spec, request []byte) error {
 	type step struct {
 		line
 		wrote chan error
@@ -158,15 +158,15 @@ func (h *Handler) job(w http.ResponseWriter, r *http.Request, spec ops.Spec, req
 		answer, err := h.caller.Operate(ctx, spec, request, sinkFunc(func(event []byte) error { return send(line{Event: event}) }))
 		ended <- end{answer, err}
 	}()
-	out := lines{w: w}
-	beat := time.NewTicker(beatEvery)
+	out := lineWriter{w: w}
+	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
 	for {
 		select {
 		case s := <-steps:
 			s.wrote <- out.write(s.line)
 		case <-beat.C:
-			out.beat()
+			out.heartbeat()
 		case e := <-ended:
 			if e.err == nil {
 				return out.write(line{Result: e.answer})
@@ -185,26 +185,26 @@ type sinkFunc func(event []byte) error
 func (f sinkFunc) Event(b []byte) error { return f(b) }
 func (sinkFunc) Chunk([]byte) error     { return nil }
 
-// lines writes and flushes lines of JSON.
-type lines struct {
+// lineWriter writes and flushes lines of JSON.
+type lineWriter struct {
 	w     http.ResponseWriter
 	begun bool
 }
 
-func (l *lines) write(v line) error {
+func (l *lineWriter) write(v line) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	return l.raw(append(b, '\n'))
+	return l.writeRaw(append(b, '\n'))
 }
 
-// beat writes nothing of meaning; a failure shows with the next line.
-func (l *lines) beat() { _ = l.raw([]byte("\n")) }
+// heartbeat writes nothing of meaning; a failure shows with the next line.
+func (l *lineWriter) heartbeat() { _ = l.writeRaw([]byte("\n")) }
 
-func (l *lines) raw(b []byte) error {
+func (l *lineWriter) writeRaw(b []byte) error {
 	if !l.begun {
-		head(l.w, "application/x-ndjson")
+		setHeaders(l.w, "application/x-ndjson")
 		l.w.Header()["X-Accel-Buffering"] = []string{"no"} // for nginx
 		l.w.WriteHeader(http.StatusOK)
 		l.begun = true
@@ -215,26 +215,26 @@ func (l *lines) raw(b []byte) error {
 	return http.NewResponseController(l.w).Flush()
 }
 
-// bytes writes what comes. Without an error before the end, the answer ends as HTTP's does; else
-// the connection breaks.
-func (h *Handler) bytes(w http.ResponseWriter, r *http.Request, spec ops.Spec, request []byte) error {
-	out := &raw{w: w}
+// serveBytes writes what comes. Without an error before the end, the answer ends as HTTP's does;
+// else the connection breaks.
+func (h *Handler) serveBytes(w http.ResponseWriter, r *http.Request, spec ops.Spec, request []byte) error {
+	out := &byteSink{w: w}
 	if _, err := h.caller.Operate(r.Context(), spec, request, out); err != nil {
 		return err
 	}
 	return out.Chunk(nil)
 }
 
-type raw struct {
+type byteSink struct {
 	w     http.ResponseWriter
 	begun bool
 }
 
-func (*raw) Event([]byte) error { return nil }
+func (*byteSink) Event([]byte) error { return nil }
 
-func (o *raw) Chunk(b []byte) error {
+func (o *byteSink) Chunk(b []byte) error {
 	if !o.begun {
-		head(o.w, "application/octet-stream")
+		setHeaders(o.w, "application/octet-stream")
 		o.w.WriteHeader(http.StatusOK)
 		o.begun = true
 	}

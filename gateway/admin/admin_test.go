@@ -22,16 +22,16 @@ func (c caller) Operate(ctx context.Context, op ops.Spec, request []byte, sink o
 	return c(ctx, op, request, sink)
 }
 
-func ask(t *testing.T, c caller, method, name, body string) (*httptest.ResponseRecorder, error) {
+func serve(t *testing.T, c caller, method, name, body string) (*httptest.ResponseRecorder, error) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), method, "/admin/v1/status", strings.NewReader(body))
 	return w, New(c).Serve(w, r, name, r.Body)
 }
 
-func TestAnAnswerIsOneValue(t *testing.T) {
+func TestResponseIsOneJSONValue(t *testing.T) {
 	for _, method := range []string{"GET", "POST"} {
-		w, err := ask(t, func(_ context.Context, op ops.Spec, request []byte, _ ops.Sink) ([]byte, error) {
+		w, err := serve(t, func(_ context.Context, op ops.Spec, request []byte, _ ops.Sink) ([]byte, error) {
 			require.Equal(t, "status", op.Name)
 			return []byte(`{"ok":true}`), nil
 		}, method, "status", "")
@@ -41,7 +41,7 @@ func TestAnAnswerIsOneValue(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidRequestsAreRefused(t *testing.T) {
 	never := caller(func(context.Context, ops.Spec, []byte, ops.Sink) ([]byte, error) {
 		t.Error("the operation ran")
 		return nil, nil
@@ -52,23 +52,23 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"GET", "no/such", "", 404}, {"GET", "raft/add", "", 405}, {"PUT", "status", "", 405}, {"DELETE", "raft/add", "", 405},
 	} {
-		_, err := ask(t, never, c.method, c.name, c.body)
+		_, err := serve(t, never, c.method, c.name, c.body)
 		var e *Error
 		require.ErrorAs(t, err, &e, "%+v", c)
 		require.Equal(t, c.status, e.Status, "%+v", c)
 	}
-	_, err := ask(t, never, "POST", "raft/add", strings.Repeat("x", ops.RequestMax+1))
+	_, err := serve(t, never, "POST", "raft/add", strings.Repeat("x", ops.RequestMax+1))
 	require.Equal(t, errs.LimitExceeded, errs.KindOf(err))
 }
 
-// TestAJobIsLines: events as they come, then the result; a failure after the first is a line, and
-// before it an answer of its own.
-func TestAJobIsLines(t *testing.T) {
+// TestJobStreamsJSONLines: events as they come, then the result; a failure after the first is a
+// line, and before it an answer of its own.
+func TestJobStreamsJSONLines(t *testing.T) {
 	spec := ops.Spec{Name: "some/job", Kind: ops.Job}
 	run := func(c caller) (*httptest.ResponseRecorder, error) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequestWithContext(t.Context(), "POST", "/", nil)
-		return w, New(c).job(w, r, spec, nil)
+		return w, New(c).serveJob(w, r, spec, nil)
 	}
 	w, err := run(func(_ context.Context, _ ops.Spec, _ []byte, s ops.Sink) ([]byte, error) {
 		return []byte(`"done"`), errors.Join(s.Event([]byte("1")), s.Event([]byte("2")))
@@ -90,7 +90,7 @@ func TestAJobIsLines(t *testing.T) {
 	require.ErrorIs(t, err, broken)
 }
 
-func TestOnlySoManyAtOnce(t *testing.T) {
+func TestConcurrentOperationsAreLimited(t *testing.T) {
 	begun, end := make(chan struct{}), make(chan struct{})
 	h := New(caller(func(context.Context, ops.Spec, []byte, ops.Sink) ([]byte, error) {
 		begun <- struct{}{}

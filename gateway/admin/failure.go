@@ -6,8 +6,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// answers is the one table from kinds to what HTTP says. Kinds without a row are 500.
-var answers = map[errs.Kind]struct {
+// responseByKind is the one table from kinds to what HTTP says. Kinds without a row are 500.
+var responseByKind = map[errs.Kind]struct {
 	status int
 	code   string
 }{
@@ -34,15 +34,15 @@ var answers = map[errs.Kind]struct {
 
 // FailureOf is the answer for an error. Only root sees it, so it says all there is to say.
 func FailureOf(err error) Failure {
-	a, ok := answers[errs.KindOf(err)]
+	a, ok := responseByKind[errs.KindOf(err)]
 	if !ok {
 		a.status, a.code = http.StatusInternalServerError, "InternalError"
 	}
-	return Failure{Status: a.status, Code: a.code, Message: sentence(err)}
+	return Failure{Status: a.status, Code: a.code, Message: failureMessage(err)}
 }
 
-// sentence is the innermost message, or, when there is none, the whole chain.
-func sentence(err error) string {
+// failureMessage is the innermost message, or, when there is none, the whole chain.
+func failureMessage(err error) string {
 	if m := errs.Message(err); m != errs.KindOf(err).String() {
 		return m
 	}
