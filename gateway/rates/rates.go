@@ -53,10 +53,10 @@ type Limits struct {
 	refused atomic.Uint64
 	on      atomic.Bool // there are rates
 
-	mu     sync.Mutex
-	rates  map[subject]Rate
-	meters map[subject]*meter
-	sweep  int // size at which meters is looked through
+	mu      sync.Mutex
+	rates   map[subject]Rate
+	meters  map[subject]*meter
+	sweepAt int // size at which meters is looked through
 }
 
 type subject struct {
@@ -78,7 +78,7 @@ func New(rates ...Rate) *Limits {
 func (l *Limits) Set(rates []Rate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rates, l.meters, l.sweep = make(map[subject]Rate, len(rates)), make(map[subject]*meter), 1000
+	l.rates, l.meters, l.sweepAt = make(map[subject]Rate, len(rates)), make(map[subject]*meter), 1000
 	for _, r := range rates {
 		l.rates[subject{r.Bucket, r.Name}] = r
 	}
@@ -114,11 +114,11 @@ func (l *Limits) Enter(who *iam.Account, address, bucket string) (p Pass, wait t
 	if bucket != "" {
 		p.bucket = l.meter(now, subject{true, bucket}, bucket)
 	}
-	if wait = max(p.caller.behind(now), p.bucket.behind(now)); wait > 0 {
+	if wait = max(p.caller.retryDelay(now), p.bucket.retryDelay(now)); wait > 0 {
 		l.refused.Add(1)
 		return Pass{}, wait
 	}
-	p.caller.request(now)
+	p.caller.countRequest(now)
 	return p, 0
 }
 
@@ -137,8 +137,8 @@ func (l *Limits) meter(now time.Time, of subject, names ...string) *meter {
 	if !found || r.Requests == 0 && r.Bytes == 0 {
 		return nil
 	}
-	if len(l.meters) >= l.sweep {
-		l.forget(now)
+	if len(l.meters) >= l.sweepAt {
+		l.dropIdleMeters(now)
 	}
 	m := new(meter)
 	if r.Requests > 0 {
@@ -151,39 +151,39 @@ func (l *Limits) meter(now time.Time, of subject, names ...string) *meter {
 	return m
 }
 
-// forget drops who has its whole rate left, as a new one has. The caller holds mu.
-func (l *Limits) forget(now time.Time) {
+// dropIdleMeters drops who has its whole rate left, as a new one has. The caller holds mu.
+func (l *Limits) dropIdleMeters(now time.Time) {
 	for s, m := range l.meters {
-		if full(m.requests, now) && full(m.bytes, now) {
+		if isFull(m.requests, now) && isFull(m.bytes, now) {
 			delete(l.meters, s)
 		}
 	}
 	if len(l.meters) >= metersMax {
 		clear(l.meters)
 	}
-	l.sweep = min(metersMax, 2*len(l.meters)+1000)
+	l.sweepAt = min(metersMax, 2*len(l.meters)+1000)
 }
 
-func full(l *rate.Limiter, now time.Time) bool {
+func isFull(l *rate.Limiter, now time.Time) bool {
 	return l == nil || l.TokensAt(now) >= float64(l.Burst())
 }
 
-// behind is how long a request should wait: until one is free, and until the bytes that others have
-// taken in advance are no more than those of a second.
-func (m *meter) behind(now time.Time) (wait time.Duration) {
+// retryDelay is how long a request should wait: until one is free, and until the bytes that others
+// have taken in advance are no more than those of a second.
+func (m *meter) retryDelay(now time.Time) (wait time.Duration) {
 	if m == nil {
 		return 0
 	}
 	if m.requests != nil {
-		wait = until(m.requests, 1, now)
+		wait = timeUntilTokens(m.requests, 1, now)
 	}
 	if m.bytes != nil {
-		wait = max(wait, until(m.bytes, -float64(m.bytes.Limit()), now))
+		wait = max(wait, timeUntilTokens(m.bytes, -float64(m.bytes.Limit()), now))
 	}
 	return wait
 }
 
-func until(l *rate.Limiter, tokens float64, now time.Time) time.Duration {
+func timeUntilTokens(l *rate.Limiter, tokens float64, now time.Time) time.Duration {
 	lacks := tokens - l.TokensAt(now)
 	if lacks <= 1e-6 { // of rounding
 		return 0
@@ -191,13 +191,13 @@ func until(l *rate.Limiter, tokens float64, now time.Time) time.Duration {
 	return time.Duration(math.Ceil(lacks / float64(l.Limit()) * float64(time.Second)))
 }
 
-func (m *meter) request(now time.Time) {
+func (m *meter) countRequest(now time.Time) {
 	if m != nil && m.requests != nil {
 		m.requests.ReserveN(now, 1)
 	}
 }
 
-func (m *meter) moved(now time.Time, n int) time.Duration {
+func (m *meter) countBytes(now time.Time, n int) time.Duration {
 	if m == nil || m.bytes == nil || n == 0 {
 		return 0
 	}
@@ -215,7 +215,7 @@ func (p *Pass) Moved(ctx context.Context, n int) {
 		return
 	}
 	now := p.l.now()
-	if wait := max(p.caller.moved(now, n), p.bucket.moved(now, n)); wait > 0 {
+	if wait := max(p.caller.countBytes(now, n), p.bucket.countBytes(now, n)); wait > 0 {
 		_ = p.l.sleep(ctx, min(wait, waitMax)) // who left is found out by the next byte
 	}
 }
@@ -224,7 +224,7 @@ func (p *Pass) Moved(ctx context.Context, n int) {
 // use up what others may.
 func (p *Pass) Ended(status int) {
 	if p.bucket != nil && status != http.StatusForbidden && status != http.StatusUnauthorized {
-		p.bucket.request(p.l.now())
+		p.bucket.countRequest(p.l.now())
 	}
 }
 

@@ -10,10 +10,10 @@ import (
 	"minikv/gateway/iam"
 )
 
-// world is a clock that only sleepers move.
-type world struct{ now time.Time }
+// fakeClock is a clock that only sleepers move.
+type fakeClock struct{ now time.Time }
 
-func (w *world) limits(rates ...Rate) *Limits {
+func (w *fakeClock) limits(rates ...Rate) *Limits {
 	l := New(rates...)
 	l.now = func() time.Time { return w.now }
 	l.sleep = func(_ context.Context, d time.Duration) error { w.now = w.now.Add(d); return nil }
@@ -22,9 +22,9 @@ func (w *world) limits(rates ...Rate) *Limits {
 
 var greedy, modest = &iam.Account{AccessKey: "greedy", CanonicalID: "g"}, &iam.Account{AccessKey: "modest", CanonicalID: "m"}
 
-// TestAGreedyCaller is refused past its rate, and slows nobody else.
-func TestAGreedyCaller(t *testing.T) {
-	w := &world{now: time.Unix(1e9, 0)}
+// TestCallerOverItsRateDoesNotSlowOthers is refused past its rate, and slows nobody else.
+func TestCallerOverItsRateDoesNotSlowOthers(t *testing.T) {
+	w := &fakeClock{now: time.Unix(1e9, 0)}
 	l := w.limits(Rate{Requests: 10}, Rate{Name: "free"}, Rate{Bucket: true, Name: "b", Requests: 1000})
 	let := 0
 	for range 1000 { // within ten seconds
@@ -56,9 +56,9 @@ func TestAGreedyCaller(t *testing.T) {
 	require.Zero(t, wait)
 }
 
-// TestABucketsRate counts only who may do something there.
-func TestABucketsRate(t *testing.T) {
-	w := &world{now: time.Unix(1e9, 0)}
+// TestBucketRateIgnoresDeniedRequests counts only who may do something there.
+func TestBucketRateIgnoresDeniedRequests(t *testing.T) {
+	w := &fakeClock{now: time.Unix(1e9, 0)}
 	l := w.limits(Rate{Bucket: true, Requests: 2})
 	for range 10 {
 		p, wait := l.Enter(greedy, "", "b")
@@ -74,9 +74,9 @@ func TestABucketsRate(t *testing.T) {
 	require.Zero(t, wait)
 }
 
-// TestBytes: a transfer moves at its rate, and who is far behind begins no other.
-func TestBytes(t *testing.T) {
-	w := &world{now: time.Unix(1e9, 0)}
+// TestByteRatePacesTransfers: a transfer moves at its rate, and who is far behind begins no other.
+func TestByteRatePacesTransfers(t *testing.T) {
+	w := &fakeClock{now: time.Unix(1e9, 0)}
 	l := w.limits(Rate{Bytes: 1 << 20})
 	p, wait := l.Enter(greedy, "", "")
 	require.Zero(t, wait)
