@@ -19,19 +19,19 @@ type Trail struct {
 	// Names: the request names keys of its own, each of which is decided.
 	Names bool
 
-	said     said
+	decision actionDecision
 	resource string // ARN
-	keys     map[name]said
-	lines    []Key
+	keys     map[keyVersion]actionDecision
+	outcomes []Key
 }
 
-// said is a decision and what it was about.
-type said struct {
+// actionDecision is a decision and what it was about.
+type actionDecision struct {
 	action iam.Action
 	iam.Decision
 }
 
-type name struct {
+type keyVersion struct {
 	key     object.Key
 	version string
 }
@@ -51,33 +51,33 @@ func (t *Trail) Object(a objects.Ask, d iam.Decision) {
 		action = action.OnVersion()
 	}
 	if t.Names && a.Key != "" {
-		n := name{a.Key, a.Version}
+		n := keyVersion{a.Key, a.Version}
 		if was, asked := t.keys[n]; asked && was.action != action && d.Allowed {
 			return // what it takes besides
 		}
 		if t.keys == nil {
-			t.keys = make(map[name]said)
+			t.keys = make(map[keyVersion]actionDecision)
 		}
-		t.keys[n] = said{action, d}
+		t.keys[n] = actionDecision{action, d}
 		return
 	}
-	if t.said.action == "" || t.said.action == action {
-		t.said = said{action, d}
+	if t.decision.action == "" || t.decision.action == action {
+		t.decision = actionDecision{action, d}
 	}
 }
 
 // Identity is told of a decision about a user, group, role or policy, by its ARN.
 func (t *Trail) Identity(action iam.Action, resource string, d iam.Decision) {
-	t.said, t.resource = said{action, d}, resource
+	t.decision, t.resource = actionDecision{action, d}, resource
 }
 
 // Done says what became of the keys that the request names.
-func (t *Trail) Done(keys ...Key) { t.lines = append(t.lines, keys...) }
+func (t *Trail) Done(keys ...Key) { t.outcomes = append(t.outcomes, keys...) }
 
 // Refused is the rule that refused a request which failed with err. false: no rule
 // did, or none allows it.
 func (t *Trail) Refused(err error) (iam.Decision, bool) {
-	d := t.said.Decision
+	d := t.decision.Decision
 	if denied := (*objects.Denied)(nil); errors.As(err, &denied) {
 		d = denied.Decision
 	}
@@ -92,12 +92,12 @@ func (t *Trail) Refusal(forbidden bool) (_ iam.Action, _ iam.Decision, ok bool) 
 			return s.action, s.Decision, true
 		}
 	}
-	return t.said.action, t.said.Decision, forbidden && t.said.action != "" && !t.said.Allowed
+	return t.decision.action, t.decision.Decision, forbidden && t.decision.action != "" && !t.decision.Allowed
 }
 
 // RefusedKey is the rule that refused one of the keys that the request names.
 func (t *Trail) RefusedKey(key object.Key, version string) (iam.Decision, bool) {
-	d := t.keys[name{key, version}].Decision
+	d := t.keys[keyVersion{key, version}].Decision
 	return d, !d.Allowed && d.By != iam.ByNobody
 }
 
@@ -117,29 +117,29 @@ func (t *Trail) Records(r audit.Record, from *facts.Request, err error) []audit.
 			r.Session, r.Subject = rights.Session, rights.Subject()
 		}
 	}
-	s := t.said
+	s := t.decision
 	if denied := (*objects.Denied)(nil); errors.As(err, &denied) {
 		s.Decision = denied.Decision
 	}
-	decide(&r, s, r.Status < http.StatusBadRequest)
+	setDecision(&r, s, r.Status < http.StatusBadRequest)
 	r.Resource = t.resource
 	all := []audit.Record{r}
-	for _, k := range t.lines {
+	for _, k := range t.outcomes {
 		one := r
 		one.Key, one.Version, one.Code, one.BytesIn, one.BytesOut = string(k.Name), k.Version, k.Code, 0, 0
 		if k.Source != "" {
 			one.Source = r.Bucket + "/" + string(k.Source)
 		}
-		decide(&one, t.keys[name{k.Name, k.Version}], false)
+		setDecision(&one, t.keys[keyVersion{k.Name, k.Version}], false)
 		all = append(all, one)
 	}
 	return all
 }
 
-func decide(r *audit.Record, s said, done bool) {
+func setDecision(r *audit.Record, s actionDecision, succeeded bool) {
 	if s.action != "" {
 		r.Action = string(s.action)
 	}
-	r.Allowed = s.Allowed || done
+	r.Allowed = s.Allowed || succeeded
 	r.By, r.Policy, r.Sid = string(s.By), s.Policy, s.Sid
 }
