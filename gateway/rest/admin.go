@@ -53,7 +53,7 @@ func operate(c *call) error {
 func operateError(err error) error {
 	var own *admin.Error
 	switch {
-	case err == nil || errs.KindOf(err) == errs.Other && !errors.As(err, &own) && understood(err):
+	case err == nil || errs.KindOf(err) == errs.Other && !errors.As(err, &own) && isKnownError(err):
 		return err
 	case errors.As(err, &own):
 		e := newError(own.Status, own.Code, own.Message)
@@ -68,9 +68,9 @@ func operateError(err error) error {
 
 // opError keeps what happened for the log.
 type opError struct {
-	answer *Error
-	cause  error
+	response *Error
+	cause    error
 }
 
 func (e *opError) Error() string { return e.cause.Error() }
-func (e *opError) Unwrap() error { return e.answer }
+func (e *opError) Unwrap() error { return e.response }

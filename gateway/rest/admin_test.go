@@ -12,17 +12,18 @@ import (
 	"minikv/internal/ops"
 )
 
-type operates func(op ops.Spec, request []byte, sink ops.Sink) ([]byte, error)
+type operateFunc func(op ops.Spec, request []byte, sink ops.Sink) ([]byte, error)
 
-func (o operates) Operate(_ context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
+func (o operateFunc) Operate(_ context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
 	return o(op, request, sink)
 }
 
-// TestOperations of root: the answer, and failures with all there is to say.
-func TestOperations(t *testing.T) {
+// TestAdminOperationsReportResultsAndErrors of root: the answer, and failures with all there is to
+// say.
+func TestAdminOperationsReportResultsAndErrors(t *testing.T) {
 	var fail error
 	f := newFixture(t)
-	f.server.Admin(admin.New(operates(func(op ops.Spec, request []byte, _ ops.Sink) ([]byte, error) {
+	f.server.Admin(admin.New(operateFunc(func(op ops.Spec, request []byte, _ ops.Sink) ([]byte, error) {
 		return []byte(`{"op":"` + op.Name + `","request":` + string(request) + `}`), fail
 	})))
 	a := f.do("POST", "/admin/v1/raft/add", `{"address":"h:1"}`)

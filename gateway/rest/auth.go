@@ -31,7 +31,7 @@ func (c *call) identify() (err error) {
 		return err
 	}
 	res := c.Auth
-	if err := checkAmz("", res.QueryHeaders); err != nil {
+	if err := checkAmzHeaders("", res.QueryHeaders); err != nil {
 		return err
 	}
 	if res.Type == sigv4.AuthAnonymous {
@@ -68,11 +68,11 @@ func (c *call) basic(accessKey, secret string) error {
 // sessionPrefix begins the access keys of sessions.
 const sessionPrefix = "ASIA"
 
-// operator authenticates and asks for root.
-func (c *call) operator() error { return c.operatorOr("") }
+// requireRoot authenticates and asks for root.
+func (c *call) requireRoot() error { return c.requireRootOr("") }
 
-// operatorOr authenticates and asks for root, or a user of root's account who may do an action.
-func (c *call) operatorOr(action string) error {
+// requireRootOr authenticates and asks for root, or a user of root's account who may do an action.
+func (c *call) requireRootOr(action string) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}

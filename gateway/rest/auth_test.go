@@ -22,7 +22,7 @@ var protected = []struct{ method, path, body string }{
 }
 
 // R1
-func TestNothingWithoutCredentials(t *testing.T) {
+func TestProtectedRoutesRequireCredentials(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Pprof = http.NotFoundHandler() })
 	f.do("PUT", "/k", "kept")
 	for _, r := range protected {
@@ -52,7 +52,7 @@ func TestNothingWithoutCredentials(t *testing.T) {
 	require.Equal(t, 1, f.store.puts)
 }
 
-func TestAnyOtherCredentialIsRefused(t *testing.T) {
+func TestOpenServerRefusesInvalidCredentials(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Open = true })
 	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte(rootKey+":"+rootSecret))
 	for name, tc := range map[string]struct {
@@ -92,7 +92,7 @@ func TestPlaintextBasicOffLoopback(t *testing.T) {
 }
 
 // R6
-func TestForeignPagesAreRefused(t *testing.T) {
+func TestCrossOriginRequestsAreRefused(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Open = true })
 	for name, h := range map[string][]string{
 		"fetch metadata": {"Sec-Fetch-Site", "cross-site"},
@@ -115,7 +115,7 @@ func TestHealthAndOperations(t *testing.T) {
 		c.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("numbers")) })
 		c.Pprof = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Write([]byte(r.URL.Path)) })
 	})
-	nobody := func(path string) answer { return f.doAs("", "", "GET", path, "") }
+	nobody := func(path string) testResponse { return f.doAs("", "", "GET", path, "") }
 	require.Equal(t, 200, nobody("/health/live").StatusCode)
 	require.Equal(t, 200, nobody("/health/ready").StatusCode)
 	require.Equal(t, "numbers", nobody("/metrics").text, "open on loopback")
@@ -154,14 +154,14 @@ func TestReservedSegmentsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestWhatTheStartWaitsFor is told to this machine and to root, not to all.
-func TestWhatTheStartWaitsFor(t *testing.T) {
+// TestStartupDetailsAreHiddenFromRemoteClients is told to this machine and to root, not to all.
+func TestStartupDetailsAreHiddenFromRemoteClients(t *testing.T) {
 	f := newFixture(t, func(c *Config) {
 		c.Store = nil
 		c.Waiting = func() []string { return []string{"n2 at 10.0.0.2:5001: connection refused"} }
 		c.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("numbers")) })
 	})
-	nobody := func(path string) answer { return f.doAs("", "", "GET", path, "") }
+	nobody := func(path string) testResponse { return f.doAs("", "", "GET", path, "") }
 	a := nobody("/health/ready")
 	require.Equal(t, 503, a.StatusCode)
 	require.Contains(t, a.text, "waiting for the cluster: n2 at 10.0.0.2:5001: connection refused.")
@@ -175,7 +175,7 @@ func TestWhatTheStartWaitsFor(t *testing.T) {
 	require.Equal(t, 401, nobody("/metrics").StatusCode)
 }
 
-func TestOnlyHealthBeforeTheStore(t *testing.T) {
+func TestOnlyLivenessSucceedsBeforeOpen(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Store = nil })
 	require.Equal(t, 200, f.do("GET", "/health/live", "").StatusCode)
 	for _, path := range []string{"/health/ready", "/k", "/range", "/admin/status"} {

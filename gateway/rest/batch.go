@@ -53,7 +53,7 @@ func batch(c *call) error {
 	if c.size > batchBodyMax {
 		return &http.MaxBytesError{Limit: batchBodyMax}
 	}
-	text, held, err := c.batchText()
+	text, held, err := c.readBatchBody()
 	if held != nil {
 		defer held.Release()
 	}
@@ -73,11 +73,11 @@ func batch(c *call) error {
 	if err != nil {
 		return err
 	}
-	forget, err := c.s.rowMemory(c.ctx(), ops)
+	releaseRows, err := c.s.rowMemory(c.ctx(), ops)
 	if err != nil {
 		return err
 	}
-	defer forget()
+	defer releaseRows()
 	defer c.s.cfg.Store.Reading()() // of what it gets
 	c.Trail.Names = true
 	for i := range ops {
@@ -91,11 +91,11 @@ func batch(c *call) error {
 	for _, r := range res.GetResults() {
 		values += min(r.GetRow().GetSize(), batchGetBytesMax)
 	}
-	free, err := c.s.answerMemory(c.ctx(), values, batchGetBytesMax)
+	releaseResponse, err := c.s.responseMemory(c.ctx(), values, batchGetBytesMax)
 	if err != nil {
 		return err
 	}
-	defer free()
+	defer releaseResponse()
 	out, err := c.batchResults(in, res)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func batch(c *call) error {
 // batchMemory waits for the memory that a batch with a text of size bytes takes: its values, its
 // answer. The text is there already, so that nobody's client is waited for.
 func (s *Server) batchMemory(ctx context.Context, size int64) (release func(), err error) {
-	return memory(ctx, "rest.batch", s.batches, 3*max(size, batchFreeBytes))
+	return acquireMemory(ctx, "rest.batch", s.batches, 3*max(size, batchFreeBytes))
 }
 
 // rowMemory waits for the memory of the rows that a batch gets or moves: a short operation may find
@@ -118,23 +118,23 @@ func (s *Server) rowMemory(ctx context.Context, ops []objects.BatchOp) (release 
 			rows++
 		}
 	}
-	return memory(ctx, "rest.batch", s.rows, rows*rowBytesMax)
+	return acquireMemory(ctx, "rest.batch", s.rows, rows*rowBytesMax)
 }
 
-// memory waits until n bytes of a bound are free.
-func memory(ctx context.Context, op string, of *semaphore.Weighted, n int64) (release func(), err error) {
+// acquireMemory waits until n bytes of a bound are free.
+func acquireMemory(ctx context.Context, op string, sem *semaphore.Weighted, n int64) (release func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryWait)
 	defer cancel()
-	if err := of.Acquire(ctx, n); err != nil {
+	if err := sem.Acquire(ctx, n); err != nil {
 		return nil, errs.WrapKind(op, errs.SlowDown, err)
 	}
-	return func() { of.Release(n) }, nil
+	return func() { sem.Release(n) }, nil
 }
 
-// answerMemory waits for the memory of an answer with so many bytes of values, of which at
+// responseMemory waits for the memory of an answer with so many bytes of values, of which at
 // most most are answered.
-func (s *Server) answerMemory(ctx context.Context, values, most uint64) (release func(), err error) {
-	return memory(ctx, "rest.answer", s.answers, int64(answerCopies*min(values, most)))
+func (s *Server) responseMemory(ctx context.Context, values, limit uint64) (release func(), err error) {
+	return acquireMemory(ctx, "rest.answer", s.responses, int64(responseCopies*min(values, limit)))
 }
 
 // batchOps checks the operations.
@@ -268,7 +268,7 @@ func (c *call) batchResults(in []batchOp, res *objects.BatchResult) ([]batchResu
 			}
 			it := itemOf(in[i].Key, r.Row)
 			it.Version = in[i].Version
-			if err := c.value(c.ctx(), &it, res.Bucket, res.Entry(i, in[i].Key), left); err != nil {
+			if err := c.readValue(c.ctx(), &it, res.Bucket, res.Entry(i, in[i].Key), left); err != nil {
 				if !changes || c.ctx().Err() != nil {
 					return nil, err
 				}

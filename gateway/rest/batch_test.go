@@ -24,7 +24,7 @@ import (
 	"minikv/internal/errs"
 )
 
-func results(t *testing.T, a answer) []map[string]any {
+func results(t *testing.T, a testResponse) []map[string]any {
 	t.Helper()
 	require.Equal(t, 200, a.StatusCode, a.text)
 	var out struct{ Results []map[string]any }
@@ -76,7 +76,7 @@ func TestBatchSavedOnWindows(t *testing.T) {
 }
 
 // The message names the field, what it takes and what it got, not what the program calls them.
-func TestBatchRefusalsSayWhat(t *testing.T) {
+func TestBatchErrorsNameTheField(t *testing.T) {
 	f := newFixture(t)
 	for body, want := range map[string]string{
 		`[{"op":"PUT","key":"k","value":"x"}]`:          `op: \"PUT\" is not allowed; allowed: put, get, delete, move.`,
@@ -149,31 +149,31 @@ func TestBatchBombTakesLittleMemory(t *testing.T) {
 
 // R5: what many small requests are answered together is bounded: an answer waits until its
 // values' memory is free.
-func TestAnswersWaitForMemory(t *testing.T) {
+func TestResponsesWaitForMemory(t *testing.T) {
 	f := newFixture(t)
 	f.store.set("k", []byte("value"), nil, "root-id")
-	require.NoError(t, f.server.answers.Acquire(t.Context(), answerMemoryMax))
-	for _, try := range []func() answer{
-		func() answer { return f.do("POST", "/batch", `[{"op":"get","key":"k"}]`) },
-		func() answer { return f.do("GET", "/range?include_values=true", "") },
+	require.NoError(t, f.server.responses.Acquire(t.Context(), responseMemoryMax))
+	for _, try := range []func() testResponse{
+		func() testResponse { return f.do("POST", "/batch", `[{"op":"get","key":"k"}]`) },
+		func() testResponse { return f.do("GET", "/range?include_values=true", "") },
 	} {
-		done := make(chan answer, 1)
+		done := make(chan testResponse, 1)
 		go func() { done <- try() }()
 		select {
 		case a := <-done:
 			t.Fatalf("answered without memory: %d %s", a.StatusCode, a.text)
 		case <-time.After(50 * time.Millisecond):
 		}
-		f.server.answers.Release(answerMemoryMax)
+		f.server.responses.Release(responseMemoryMax)
 		a := <-done
 		require.Equal(t, 200, a.StatusCode, a.text)
 		require.Contains(t, a.text, "value")
-		require.NoError(t, f.server.answers.Acquire(t.Context(), answerMemoryMax), "given back")
+		require.NoError(t, f.server.responses.Acquire(t.Context(), responseMemoryMax), "given back")
 	}
 }
 
 // R5: so do the rows that a batch reads, which may have long headers.
-func TestBatchesWaitForTheirRows(t *testing.T) {
+func TestBatchesWaitForRowMemory(t *testing.T) {
 	f := newFixture(t)
 	f.store.set("k", []byte("value"), nil, "root-id")
 	require.NoError(t, f.server.rows.Acquire(t.Context(), rowMemoryMax-rowBytesMax))
@@ -187,7 +187,7 @@ func TestBatchesWaitForTheirRows(t *testing.T) {
 
 // R5: the text of a large batch takes memory that all bodies share; a small one needs none, and
 // clients that stand still in the middle of large ones keep nobody waiting.
-func TestStalledBatchesKeepNobodyWaiting(t *testing.T) {
+func TestStalledBatchesDoNotBlockSmallBatches(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.IdleTimeout = time.Hour })
 	auth := base64.StdEncoding.EncodeToString([]byte(rootKey + ":" + rootSecret))
 	const stalled = 20
@@ -375,11 +375,11 @@ func TestBatchWhoseValueCannotBeRead(t *testing.T) {
 }
 
 // An object whose key is disabled does not keep the others of a page or batch from being read.
-func TestValuesWhoseKeysDoNotOpen(t *testing.T) {
+func TestValuesWithDisabledKMSKeyAreOmitted(t *testing.T) {
 	f := newFixture(t)
 	f.do("PUT", "/a", "x")
 	f.store.unreadable = s3.NewError(s3.CodeKMSDisabled, "")
-	for _, got := range []answer{f.do("POST", "/batch", `[{"op":"get","key":"a"}]`), f.do("GET", "/range?include_values=true", "")} {
+	for _, got := range []testResponse{f.do("POST", "/batch", `[{"op":"get","key":"a"}]`), f.do("GET", "/range?include_values=true", "")} {
 		require.Equal(t, 200, got.StatusCode, got.text)
 		require.Contains(t, got.text, `"value_omitted":"its key is disabled"`)
 	}

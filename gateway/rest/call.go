@@ -27,7 +27,7 @@ type call struct {
 	req    *sigv4.Request    // the wire form: Path and Query are read from here only
 	key    object.Key        // of the object routes
 	bucket object.Bucket     // that the request names; "": that of the API
-	given  map[string]string // query parameters
+	query  map[string]string // query parameters
 	// body is the request's, checked against its signature, and size its length; -1: unknown.
 	// Set by authenticate.
 	body *requestBody
@@ -51,13 +51,13 @@ func (s *Server) bind(operation string, h handlerFunc) http.Handler {
 	})
 }
 
-// spare ends a spare connection after its request, and refuses what it is not for.
-func (c *call) spare(operation string) error {
+// checkSpareConnection ends a spare connection after its request, and refuses what it is not for.
+func (c *call) checkSpareConnection(operation string) error {
 	if !door.Spare(c.ctx()) {
 		return nil
 	}
 	c.w.Header()["Connection"] = []string{"close"}
-	if watching[operation] {
+	if spareOperations[operation] {
 		return nil
 	}
 	return newError(http.StatusServiceUnavailable, "SlowDown", "The port has reached its connection limit; only health checks and metrics are served.")
@@ -69,7 +69,7 @@ func (c *call) Handle() error {
 	h["x-amz-request-id"] = []string{c.ID}
 	h["Server"] = []string{"minikv"}
 	h["X-Content-Type-Options"] = []string{"nosniff"}
-	if err := c.spare(c.Operation); err != nil {
+	if err := c.checkSpareConnection(c.Operation); err != nil {
 		return err
 	}
 	if r := door.Refused(c.HTTP); r != nil {
@@ -83,11 +83,11 @@ func (c *call) Handle() error {
 		return err
 	}
 	c.req = req
-	if !c.s.started.Load() && !c.early() {
-		return newError(http.StatusServiceUnavailable, "ServiceUnavailable", c.starting())
+	if !c.s.started.Load() && !c.servedBeforeOpen() {
+		return newError(http.StatusServiceUnavailable, "ServiceUnavailable", c.startingMessage())
 	}
-	if err := checkAmz(c.HTTP.Method, c.HTTP.Header); err != nil {
-		if c.forS3() {
+	if err := checkAmzHeaders(c.HTTP.Method, c.HTTP.Header); err != nil {
+		if c.meantForS3() {
 			return c.s.wrongPort()
 		}
 		return err
@@ -95,15 +95,15 @@ func (c *call) Handle() error {
 	return c.handle(c)
 }
 
-// early says that the request is answered before Open.
-func (c *call) early() bool {
+// servedBeforeOpen says that the request is answered before Open.
+func (c *call) servedBeforeOpen() bool {
 	return c.req.Path == "/health/live" || c.req.Path == "/metrics" || c.s.admin.Load() != nil && strings.HasPrefix(c.req.Path, admin.Prefix)
 }
 
-// starting tells that the server is not open yet: with what it waits for to root and to this
+// startingMessage tells that the server is not open yet: with what it waits for to root and to this
 // machine, as it names other nodes.
-func (c *call) starting() string {
-	if c.s.cfg.Waiting == nil || !onLoopback(c.HTTP) && c.operator() != nil {
+func (c *call) startingMessage() string {
+	if c.s.cfg.Waiting == nil || !onLoopback(c.HTTP) && c.requireRoot() != nil {
 		return "Starting."
 	}
 	if lacks := c.s.cfg.Waiting(); len(lacks) > 0 {
@@ -128,7 +128,7 @@ func (c *call) Names() (bucket, key string) {
 
 // Describe implements request.Handler.
 func (c *call) Describe(r audit.Record) audit.Record {
-	r.Action, r.Version = string(c.s.actions[r.Operation]), c.given[versionParam]
+	r.Action, r.Version = string(c.s.actions[r.Operation]), c.query[versionParam]
 	if r.Operation == "admin" && c.req != nil {
 		if spec, known := ops.Find(strings.TrimPrefix(c.req.Path, admin.Prefix)); known {
 			r.Action = "admin:" + spec.Name
@@ -165,26 +165,26 @@ func (c *call) ask(action iam.Action, key object.Key) objects.Ask {
 		case "s3:prefix":
 			param = "prefix"
 		case "s3:max-keys":
-			return c.limit()
+			return c.maxKeys()
 		case "s3:objectcreationoperation":
 			return []string{strconv.FormatBool(action == iam.PutObject)}
 		default:
 			return c.ConditionKey(name)
 		}
-		if v, ok := c.given[param]; ok {
+		if v, ok := c.query[param]; ok {
 			return []string{v}
 		}
 		return nil
 	}}
 }
 
-// limit is how many keys a range asks for, as a number that conditions can compare: without one it
-// has as many as the default.
-func (c *call) limit() []string {
+// maxKeys is how many keys a range asks for, as a number that conditions can compare: without one
+// it has as many as the default.
+func (c *call) maxKeys() []string {
 	if c.Operation != "range" {
 		return nil
 	}
-	n, err := strconv.Atoi(c.given["limit"])
+	n, err := strconv.Atoi(c.query["limit"])
 	if err != nil {
 		n = rangeLimitDefault
 	}

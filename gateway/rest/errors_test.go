@@ -86,8 +86,8 @@ func TestErrorTable(t *testing.T) {
 	require.Equal(t, 1, f.store.puts)
 }
 
-// signedAnswer sends a request that was signed, and changed before or after that.
-func (f *fixture) signedAnswer(s sigv4.Signer, at time.Time, payload, body string, before, after func(*http.Request)) answer {
+// sendSignedPut sends a request that was signed, and changed before or after that.
+func (f *fixture) sendSignedPut(s sigv4.Signer, at time.Time, payload, body string, before, after func(*http.Request)) testResponse {
 	f.t.Helper()
 	req, err := http.NewRequest("PUT", f.url+"/signed", strings.NewReader(body))
 	require.NoError(f.t, err)
@@ -113,20 +113,20 @@ func TestErrorTableOfCredentials(t *testing.T) {
 		return func(r *http.Request) { r.Header.Set(name, value) }
 	}
 	for name, c := range map[string]struct {
-		a      answer
+		a      testResponse
 		status int
 		code   string
 	}{
-		"region":         {f.signedAnswer(with(func(s *sigv4.Signer) { s.Region = "eu-west-1" }), now, hash, "hello", nil, nil), 400, "AuthorizationHeaderMalformed"},
-		"service":        {f.signedAnswer(with(func(s *sigv4.Signer) { s.Service = "sts" }), now, hash, "hello", nil, nil), 400, "AuthorizationHeaderMalformed"},
-		"unknown key":    {f.signedAnswer(with(func(s *sigv4.Signer) { s.AccessKey = "nobody" }), now, hash, "hello", nil, nil), 403, "InvalidAccessKeyId"},
-		"wrong secret":   {f.signedAnswer(with(func(s *sigv4.Signer) { s.SecretKey = "wrong" }), now, hash, "hello", nil, nil), 403, "SignatureDoesNotMatch"},
-		"old":            {f.signedAnswer(good, now.Add(-16*time.Minute), hash, "hello", nil, nil), 403, "RequestTimeTooSkewed"},
-		"session token":  {f.signedAnswer(good, now, hash, "hello", set("X-Amz-Security-Token", "t"), nil), 400, "InvalidToken"},
-		"other body":     {f.signedAnswer(good, now, hash, "hallo", nil, nil), 400, "XAmzContentSHA256Mismatch"},
-		"not signed":     {f.signedAnswer(good, now, hash, "hello", nil, set("X-Amz-Meta-A", "b")), 403, "AccessDenied"},
-		"another's":      {f.signedAnswer(sigv4.Signer{AccessKey: bobKey, SecretKey: bobSecret, Region: "us-east-1"}, now, hash, "hello", nil, nil), 403, "AccessDenied"},
-		"no length":      {f.signedAnswer(good, now, sigv4.PayloadChunkedUnsignedTrailer.String(), "0\r\n\r\n", set("X-Amz-Trailer", "x-amz-checksum-crc32"), nil), 411, "MissingContentLength"},
+		"region":         {f.sendSignedPut(with(func(s *sigv4.Signer) { s.Region = "eu-west-1" }), now, hash, "hello", nil, nil), 400, "AuthorizationHeaderMalformed"},
+		"service":        {f.sendSignedPut(with(func(s *sigv4.Signer) { s.Service = "sts" }), now, hash, "hello", nil, nil), 400, "AuthorizationHeaderMalformed"},
+		"unknown key":    {f.sendSignedPut(with(func(s *sigv4.Signer) { s.AccessKey = "nobody" }), now, hash, "hello", nil, nil), 403, "InvalidAccessKeyId"},
+		"wrong secret":   {f.sendSignedPut(with(func(s *sigv4.Signer) { s.SecretKey = "wrong" }), now, hash, "hello", nil, nil), 403, "SignatureDoesNotMatch"},
+		"old":            {f.sendSignedPut(good, now.Add(-16*time.Minute), hash, "hello", nil, nil), 403, "RequestTimeTooSkewed"},
+		"session token":  {f.sendSignedPut(good, now, hash, "hello", set("X-Amz-Security-Token", "t"), nil), 400, "InvalidToken"},
+		"other body":     {f.sendSignedPut(good, now, hash, "hallo", nil, nil), 400, "XAmzContentSHA256Mismatch"},
+		"not signed":     {f.sendSignedPut(good, now, hash, "hello", nil, set("X-Amz-Meta-A", "b")), 403, "AccessDenied"},
+		"another's":      {f.sendSignedPut(sigv4.Signer{AccessKey: bobKey, SecretKey: bobSecret, Region: "us-east-1"}, now, hash, "hello", nil, nil), 403, "AccessDenied"},
+		"no length":      {f.sendSignedPut(good, now, sigv4.PayloadChunkedUnsignedTrailer.String(), "0\r\n\r\n", set("X-Amz-Trailer", "x-amz-checksum-crc32"), nil), 411, "MissingContentLength"},
 		"no credentials": {f.doAs("", "", "PUT", "/signed", "x"), 401, "AccessDenied"},
 		"wrong password": {f.doAs(rootKey, "wrong", "PUT", "/signed", "x"), 401, "AccessDenied"},
 		"two":            {f.do("GET", "/signed?X-Amz-Signature=x", ""), 400, "InvalidArgument"},
@@ -134,7 +134,7 @@ func TestErrorTableOfCredentials(t *testing.T) {
 		require.Equal(t, c.status, c.a.StatusCode, "%s: %s", name, c.a.text)
 		require.Equal(t, c.code, errorCode(t, c.a), name)
 	}
-	presigned := func(expires string, at time.Time) answer {
+	presigned := func(expires string, at time.Time) testResponse {
 		u, err := good.Presign("GET", f.url+"/signed", http.Header{"Host": {strings.TrimPrefix(f.url, "http://")}}, time.Minute, at)
 		require.NoError(t, err)
 		req, err := http.NewRequest("GET", strings.Replace(u, "X-Amz-Expires=60", "X-Amz-Expires="+expires, 1), nil)
@@ -155,7 +155,7 @@ func (noBucket) Allow(context.Context, objects.Ask) (objects.Permit, error) {
 	return objects.Permit{}, errs.E("test", errs.NoSuchBucket, "")
 }
 
-// What the store refuses, by kind; the rest is in TestKindsBecomeStatuses.
+// What the store refuses, by kind; the rest is in TestErrorKindsMapToStatuses.
 func TestErrorTableOfTheStore(t *testing.T) {
 	f := newFixture(t)
 	for kind, want := range map[errs.Kind]struct {

@@ -297,18 +297,18 @@ func newFixture(t *testing.T, change ...func(*Config)) *fixture {
 	return f
 }
 
-type answer struct {
+type testResponse struct {
 	*http.Response
 	text string
 }
 
 // do sends a request as root; pairs are header names and values.
-func (f *fixture) do(method, path, body string, pairs ...string) answer {
+func (f *fixture) do(method, path, body string, pairs ...string) testResponse {
 	f.t.Helper()
 	return f.doAs(rootKey, rootSecret, method, path, body, pairs...)
 }
 
-func (f *fixture) doAs(key, secret, method, path, body string, pairs ...string) answer {
+func (f *fixture) doAs(key, secret, method, path, body string, pairs ...string) testResponse {
 	f.t.Helper()
 	req, err := http.NewRequest(method, f.url, strings.NewReader(body))
 	if err != nil {
@@ -333,7 +333,7 @@ func (f *fixture) doAs(key, secret, method, path, body string, pairs ...string) 
 	return f.send(req)
 }
 
-func (f *fixture) send(req *http.Request) answer {
+func (f *fixture) send(req *http.Request) testResponse {
 	f.t.Helper()
 	resp, err := http.DefaultTransport.RoundTrip(req)
 	if err != nil {
@@ -347,7 +347,7 @@ func (f *fixture) send(req *http.Request) answer {
 	if resp.Header.Get("x-amz-request-id") == "" {
 		f.t.Errorf("%s %s: no request id", req.Method, req.URL)
 	}
-	return answer{resp, string(b)}
+	return testResponse{resp, string(b)}
 }
 
 // raw sends bytes on a connection and gives what comes back until it closes.

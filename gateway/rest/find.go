@@ -74,8 +74,8 @@ func (c *call) askList(q *metapb.ListObjectsQuery) objects.Ask {
 	return ask
 }
 
-// refusal names the action and the resource of a denied request, since it may have many.
-func refusal(err error, action iam.Action, bucket object.Bucket, key string) error {
+// describeDenial names the action and the resource of a denied request, since it may have many.
+func describeDenial(err error, action iam.Action, bucket object.Bucket, key string) error {
 	if !errs.Is(err, errs.AccessDenied) {
 		return err
 	}
@@ -103,7 +103,7 @@ func find(c *call) error {
 		query.After = search.After
 		page, err := store.ListNames(c.ctx(), ask, query)
 		if err != nil {
-			return refusal(err, iam.ListBucket, c.bucket, q.Prefix)
+			return describeDenial(err, iam.ListBucket, c.bucket, q.Prefix)
 		}
 		for i := range page.Entries {
 			e := &page.Entries[i]

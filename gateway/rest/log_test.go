@@ -16,7 +16,7 @@ import (
 
 // The line of a request that failed says why: the code of its answer, and what the
 // answer may not tell.
-func TestLogTellsWhy(t *testing.T) {
+func TestLogHasErrorCodeAndCause(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	f := newFixture(t, func(c *Config) { c.Log = zap.New(core) })
 	f.do("PUT", "/k", "x")
@@ -36,7 +36,7 @@ func TestLogTellsWhy(t *testing.T) {
 }
 
 // A client that leaves in the middle of a download is no failure of the server.
-func TestLogOfAClientThatLeft(t *testing.T) {
+func TestClientDisconnectIsLoggedAtInfoLevel(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	f := newFixture(t, func(c *Config) { c.Log = zap.New(core) })
 	f.do("PUT", "/film", strings.Repeat("0123456789abcdef", 2<<20)) // more than the sockets hold

@@ -17,8 +17,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// stored is the answer to a put.
-type stored struct {
+// putResponse is the answer to a put.
+type putResponse struct {
 	Key      string `json:"key"`
 	ETag     string `json:"etag"`
 	Size     uint64 `json:"size"`
@@ -52,9 +52,9 @@ func putObject(c *call) error {
 	}
 	etag := digest.ETagOf(res.Etag, res.EtagParts)
 	c.w.Header()["ETag"] = []string{etag.Quoted()}
-	answer := stored{
+	answer := putResponse{
 		Key: string(c.key), ETag: etag.String(), Size: res.Size, Modified: isoTime(res.ModifiedMs),
-		Version: c.versionOf(res.Versioning, res.Version, res.NullVersion),
+		Version: c.setVersionHeader(res.Versioning, res.Version, res.NullVersion),
 	}
 	if ttl > 0 {
 		answer.Expires = isoTime(res.ModifiedMs + ttl.Milliseconds())
@@ -149,7 +149,7 @@ func getObject(c *call) error {
 		if _, _, err = g.choose(obj); err != nil {
 			return err
 		}
-		c.w.WriteHeader(g.answer(obj))
+		c.w.WriteHeader(g.setHeaders(obj))
 		return nil
 	}
 	req.ReadOptions = payload.ReadOptions{Account: c.Account.ID(), Interrupt: c.w.interrupt}
@@ -159,7 +159,7 @@ func getObject(c *call) error {
 		return err
 	}
 	defer body.Close()
-	c.w.WriteHeader(g.answer(obj))
+	c.w.WriteHeader(g.setHeaders(obj))
 	_, err = body.WriteTo(c.w)
 	return err // breaks the connection (R3)
 }
@@ -175,7 +175,7 @@ type getter struct {
 // choose evaluates conditions, then the range.
 func (g *getter) choose(obj *objects.Object) (off, n uint64, err error) {
 	c := g.c
-	switch named := c.given[versionParam] != ""; {
+	switch named := c.query[versionParam] != ""; {
 	case named && obj.Row == nil:
 		return 0, 0, errs.E("rest.get", errs.NoSuchVersion, "")
 	case named && obj.Row.DeleteMarker:
@@ -211,16 +211,16 @@ func ifRange(values []string, etag digest.ETag, modified string) bool {
 	return len(values) == 1 && (ok && e == etag || values[0] == modified)
 }
 
-// answer sets the headers and gives the status.
-func (g *getter) answer(obj *objects.Object) int {
+// setHeaders sets the headers and gives the status.
+func (g *getter) setHeaders(obj *objects.Object) int {
 	h := g.c.w.Header()
 	meta := obj.Metadata()
 	meta.Redirect = ""
 	meta.SetHeader(h)
-	if due := obj.Expires(g.c.ctx(), g.c.key); !due.At.IsZero() && g.c.given[versionParam] == "" {
+	if due := obj.Expires(g.c.ctx(), g.c.key); !due.At.IsZero() && g.c.query[versionParam] == "" {
 		h[s3.HeaderExpiration] = []string{s3.Expiration(due.At.UnixMilli(), due.Rule)}
 	}
-	g.c.versionOf(obj.Bucket.GetVersioning(), obj.Row.Version, obj.Row.NullVersion)
+	g.c.setVersionHeader(obj.Bucket.GetVersioning(), obj.Row.Version, obj.Row.NullVersion)
 	h["Accept-Ranges"] = []string{"bytes"}
 	h["Content-Length"] = []string{strconv.FormatUint(g.rng.Length, 10)}
 	// What users store must not run as a page of this origin.
@@ -256,7 +256,7 @@ func deleteObject(c *call) error {
 	} else if len(r) != 1 {
 		return errors.New("one delete has one result")
 	} else if len(r[0].Version) > 0 {
-		c.versionOf(metapb.Versioning_ENABLED, r[0].Version, r[0].NullVersion)
+		c.setVersionHeader(metapb.Versioning_ENABLED, r[0].Version, r[0].NullVersion)
 	}
 	c.w.WriteHeader(http.StatusNoContent)
 	return nil
@@ -274,8 +274,9 @@ func (c *call) version() (string, error) {
 	return params[versionParam], err
 }
 
-// versionOf tells which version was read, written or removed; "" in a bucket without versions.
-func (c *call) versionOf(v metapb.Versioning, version []byte, null bool) string {
+// setVersionHeader tells which version was read, written or removed; "" in a bucket without
+// versions.
+func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) string {
 	if v == metapb.Versioning_UNVERSIONED {
 		return ""
 	}

@@ -24,7 +24,7 @@ func tag(s string) string {
 	return `"` + hex.EncodeToString(sum[:]) + `"`
 }
 
-func errorCode(t *testing.T, a answer) string {
+func errorCode(t *testing.T, a testResponse) string {
 	t.Helper()
 	var e Error
 	require.NoError(t, json.Unmarshal([]byte(a.text), &e), "%s", a.text)
@@ -178,7 +178,7 @@ func TestDigestsOfABody(t *testing.T) {
 	require.NotContains(t, f.store.rows, "bad")
 }
 
-func TestKindsBecomeStatuses(t *testing.T) {
+func TestErrorKindsMapToStatuses(t *testing.T) {
 	f := newFixture(t)
 	for kind, want := range map[errs.Kind]struct {
 		status int
@@ -220,7 +220,7 @@ func TestBrokenBodyBreaksTheConnection(t *testing.T) {
 func TestSignedRequests(t *testing.T) {
 	f := newFixture(t)
 	signer := sigv4.Signer{AccessKey: rootKey, SecretKey: rootSecret, Region: "us-east-1"}
-	send := func(payload, body string) answer {
+	send := func(payload, body string) testResponse {
 		req, err := http.NewRequest("PUT", f.url+"/s%20x", strings.NewReader(body))
 		require.NoError(t, err)
 		_, err = signer.Sign(req, payload, time.Now())
@@ -267,7 +267,7 @@ func TestLargeBodyStreams(t *testing.T) {
 }
 
 // R4
-func TestHeadersOfS3ThatAreNotKnownAreRefused(t *testing.T) {
+func TestUnsupportedS3HeadersAreRefused(t *testing.T) {
 	f := newFixture(t)
 	for _, name := range []string{"X-Amz-Tagging", "X-Amz-Server-Side-Encryption", "X-Amz-Copy-Source", "X-Amz-Expected-Bucket-Owner"} {
 		a := f.do("PUT", "/k", "x", name, "x")

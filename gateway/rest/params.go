@@ -30,7 +30,7 @@ func (c *call) params(names ...string) (map[string]string, error) {
 			return nil, badRequest("Unknown parameter %q; allowed: %s.", p.Name, strings.Join(names, ", "))
 		}
 	}
-	c.given = out
+	c.query = out
 	return out, nil
 }
 
@@ -46,9 +46,9 @@ var amzHeaders = map[string]bool{
 	"x-amz-trailer": true, "x-amz-request-payer": true, "x-amz-sdk-checksum-algorithm": true, "x-amz-user-agent": true, "x-amz-cf-id": true, "x-amzn-trace-id": true,
 }
 
-// checkAmz refuses the x-amz-* headers that ask for what S3 does and this API does not: encryption,
-// tags, locks, ... (R4). What belongs to a put is looked at there.
-func checkAmz(method string, h http.Header) error {
+// checkAmzHeaders refuses the x-amz-* headers that ask for what S3 does and this API does not:
+// encryption, tags, locks, ... (R4). What belongs to a put is looked at there.
+func checkAmzHeaders(method string, h http.Header) error {
 	for name := range h {
 		low := strings.ToLower(name)
 		if !strings.HasPrefix(low, "x-amz-") || amzHeaders[low] {

@@ -87,13 +87,13 @@ func rangeKeys(c *call) error {
 				values += size
 			}
 		}
-		free, err := c.s.answerMemory(c.ctx(), values, rangeBytesMax)
+		free, err := c.s.responseMemory(c.ctx(), values, rangeBytesMax)
 		if err != nil {
 			return err
 		}
 		defer free()
 	}
-	out, err := c.page(list, req)
+	out, err := c.buildPage(list, req)
 	if err != nil {
 		return err
 	}
@@ -177,9 +177,9 @@ func (r *rangeRequest) resume(cursor string) error {
 	return nil
 }
 
-// page makes the answer. With values, a page ends early before its bytes exceed the bound, and
+// buildPage makes the answer. With values, a page ends early before its bytes exceed the bound, and
 // never without one item.
-func (c *call) page(list *objects.ListPage, req *rangeRequest) (*page, error) {
+func (c *call) buildPage(list *objects.ListPage, req *rangeRequest) (*page, error) {
 	out := &page{Items: make([]item, 0, len(list.Entries)), Truncated: list.Truncated}
 	bytes := uint64(0)
 	for _, e := range list.Entries {
@@ -189,7 +189,7 @@ func (c *call) page(list *objects.ListPage, req *rangeRequest) (*page, error) {
 				out.Truncated = true
 				break
 			}
-			if err := c.value(c.ctx(), &it, list.Bucket, e, rangeValueMax); err != nil {
+			if err := c.readValue(c.ctx(), &it, list.Bucket, e, rangeValueMax); err != nil {
 				return nil, err
 			}
 			if it.Omitted == "" {
@@ -215,8 +215,8 @@ func itemOf(key string, row *metapb.ObjectRow) item {
 	}
 }
 
-// value reads an object's bytes into it, if they are at most max.
-func (c *call) value(ctx context.Context, it *item, bucket *metapb.BucketRow, e objects.ListEntry, max uint64) error {
+// readValue reads an object's bytes into it, if they are at most max.
+func (c *call) readValue(ctx context.Context, it *item, bucket *metapb.BucketRow, e objects.ListEntry, max uint64) error {
 	if it.Size > max {
 		it.Omitted = "too large"
 		return nil
@@ -226,7 +226,7 @@ func (c *call) value(ctx context.Context, it *item, bucket *metapb.BucketRow, e 
 		ask := c.ask(iam.GetObject, object.Key(e.Key))
 		ask.Version = it.Version
 		body, err := c.s.cfg.Store.OpenRow(ctx, ask, bucket, e)
-		if it.Omitted = closed(err); it.Omitted != "" {
+		if it.Omitted = omissionReason(err); it.Omitted != "" {
 			return nil
 		}
 		if err != nil {
@@ -247,9 +247,9 @@ func (c *call) value(ctx context.Context, it *item, bucket *metapb.BucketRow, e 
 	return nil
 }
 
-// closed says why a caller can't have an object's bytes, though the store is well: others of the
-// page are given. "": that is not why.
-func closed(err error) string {
+// omissionReason says why a caller can't have an object's bytes, though the store is well: others
+// of the page are given. "": that is not why.
+func omissionReason(err error) string {
 	var key *s3.Error
 	switch {
 	case errs.Is(err, errs.AccessDenied):

@@ -57,25 +57,25 @@ func (w *response) interrupt() {
 
 // requestBody reads a request's body with a deadline on progress.
 type requestBody struct {
-	call    *door.Call
-	src     io.Reader
-	control *http.ResponseController
-	idle    time.Duration
-	renewed time.Time
-	armed   bool
-	ended   bool
+	call        *door.Call
+	src         io.Reader
+	control     *http.ResponseController
+	idle        time.Duration
+	renewed     time.Time
+	deadlineSet bool
+	ended       bool
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
 	if now := time.Now(); now.Sub(b.renewed) > b.idle/8 {
 		_ = b.control.SetReadDeadline(now.Add(b.idle)) // unsupported only in tests
-		b.renewed, b.armed = now, true
+		b.renewed, b.deadlineSet = now, true
 	}
 	n, err := b.call.Read(b.src, p)
 	switch {
 	case err == io.EOF:
 		b.ended = true
-		if b.armed { // the deadline would end the request while it is being decided
+		if b.deadlineSet { // the deadline would end the request while it is being decided
 			_ = b.control.SetReadDeadline(time.Time{})
 		}
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -83,7 +83,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 		return n, newError(http.StatusBadRequest, "RequestTimeout", "Timed out waiting for the request body.")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return n, newError(http.StatusBadRequest, "IncompleteBody", "The connection closed before the whole body was received.")
-	case err != nil && !understood(err): // the transfer coding, or the connection
+	case err != nil && !isKnownError(err): // the transfer coding, or the connection
 		return n, &Error{Code: "IncompleteBody", Message: "The body could not be read: " + err.Error() + ".", status: http.StatusBadRequest}
 	}
 	return n, err
@@ -94,8 +94,8 @@ func (b *requestBody) interrupt() {
 	_ = b.control.SetReadDeadline(time.Unix(1, 0)) // unsupported only in tests
 }
 
-// understood says that errorOf knows what to answer.
-func understood(err error) bool {
+// isKnownError says that errorOf knows what to answer.
+func isKnownError(err error) bool {
 	var (
 		own   *Error
 		sig   *sigv4.Error
@@ -106,7 +106,7 @@ func understood(err error) bool {
 
 // release bounds the time that net/http spends on what was not read.
 func (b *requestBody) release() {
-	if !b.ended && !b.armed {
+	if !b.ended && !b.deadlineSet {
 		_ = b.control.SetReadDeadline(time.Now().Add(min(b.idle, 5*time.Second)))
 	}
 }

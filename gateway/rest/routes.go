@@ -32,7 +32,7 @@ var (
 )
 
 var routes = []Route{
-	{"/", read, "index", "", notS3(index)},
+	{"/", read, "index", "", rejectS3Clients(index)},
 	{"/health/live", read, "live", "", live},
 	{"/health/ready", read, "ready", "", ready},
 	{"/metrics", read, "metrics", "", metrics},
@@ -53,10 +53,10 @@ var routes = []Route{
 	{kvPath, head, "head", iam.GetObject, withKey("/kv/", getObject)},
 	{kvPath, put, "put", iam.PutObject, withKey("/kv/", putObject)},
 	{kvPath, remove, "delete", iam.DeleteObject, withKey("/kv/", deleteObject)},
-	{keyPath, get, "get", iam.GetObject, notS3(withKey("/", getObject))},
-	{keyPath, head, "head", iam.GetObject, notS3(withKey("/", getObject))},
-	{keyPath, put, "put", iam.PutObject, notS3(withKey("/", putObject))},
-	{keyPath, remove, "delete", iam.DeleteObject, notS3(withKey("/", deleteObject))},
+	{keyPath, get, "get", iam.GetObject, rejectS3Clients(withKey("/", getObject))},
+	{keyPath, head, "head", iam.GetObject, rejectS3Clients(withKey("/", getObject))},
+	{keyPath, put, "put", iam.PutObject, rejectS3Clients(withKey("/", putObject))},
+	{keyPath, remove, "delete", iam.DeleteObject, rejectS3Clients(withKey("/", deleteObject))},
 }
 
 // Routes is the table of the API. The caller must not change it.
@@ -92,7 +92,7 @@ func (s *Server) router() http.Handler {
 		}
 		switch r.Path {
 		case keyPath, kvPath:
-			at(r.Path).Handler(s.bind("other", notS3(methodNotAllowed(slices.Clone(taken)))))
+			at(r.Path).Handler(s.bind("other", rejectS3Clients(methodNotAllowed(slices.Clone(taken)))))
 		case profilesPath: // goes on to the keys, where it is reserved
 		default:
 			at(r.Path).Handler(s.bind(r.Operation, methodNotAllowed(slices.Clone(taken))))

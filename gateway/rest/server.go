@@ -123,7 +123,7 @@ type Server struct {
 	started    atomic.Bool         // cfg does not change any more
 	batches    *semaphore.Weighted // bytes
 	rows       *semaphore.Weighted // bytes; taken after batches
-	answers    *semaphore.Weighted // bytes; taken after rows
+	responses  *semaphore.Weighted // bytes; taken after rows
 }
 
 // New makes a server. Serve it, then Shutdown.
@@ -135,7 +135,7 @@ func New(cfg Config) *Server {
 		cfg.IdleTimeout = time.Minute
 	}
 	s := &Server{cfg: cfg, actions: make(map[string]iam.Action), origin: http.NewCrossOriginProtection(), batches: semaphore.NewWeighted(batchMemoryMax),
-		rows: semaphore.NewWeighted(rowMemoryMax), answers: semaphore.NewWeighted(answerMemoryMax), archives: semaphore.NewWeighted(2 * zipMemoryMax)}
+		rows: semaphore.NewWeighted(rowMemoryMax), responses: semaphore.NewWeighted(responseMemoryMax), archives: semaphore.NewWeighted(2 * zipMemoryMax)}
 	s.started.Store(cfg.Store != nil)
 	if cfg.Callers == nil {
 		s.cfg.Callers = callers.New(cfg.Directory)
@@ -198,8 +198,8 @@ func (s *Server) Start(store Store, ready func(context.Context) error, status fu
 // Deprecated: Pass Backend.Bucket to Open.
 func (s *Server) Bind(b object.Bucket) { s.cfg.Bucket = b }
 
-// watching are the operations that are answered on spare connections.
-var watching = map[string]bool{"live": true, "ready": true, "metrics": true}
+// spareOperations are the operations that are answered on spare connections.
+var spareOperations = map[string]bool{"live": true, "ready": true, "metrics": true}
 
 // Root sets the account that requests without credentials act as, on an open server.
 //

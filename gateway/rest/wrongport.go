@@ -23,9 +23,9 @@ var toolAgents = []string{
 // browser has its own.
 var sdkHeaders = []string{"Amz-Sdk-Invocation-Id", "Aws-Sdk-Invocation-Id", "Amz-Sdk-Request", "X-Amz-User-Agent"}
 
-// forS3 says that a request was meant for the S3 port: it comes from a client of S3, or is signed
-// and asks for what this API does not have.
-func (c *call) forS3() bool {
+// meantForS3 says that a request was meant for the S3 port: it comes from a client of S3, or is
+// signed and asks for what this API does not have.
+func (c *call) meantForS3() bool {
 	if p := c.req.Path; strings.HasPrefix(p, "/kv/") || p == "/range" || p == "/batch" { // no buckets
 		return false
 	}
@@ -61,12 +61,12 @@ func (c *call) forS3() bool {
 	return c.req.Path == "/"
 }
 
-// notS3 refuses clients of S3 that were given this port, in S3's words. Else their objects would
-// be stored as keys "bucket/key" of the bound bucket, and an answer that is no XML looks to some
-// like an empty store.
-func notS3(h handlerFunc) handlerFunc {
+// rejectS3Clients refuses clients of S3 that were given this port, in S3's words. Else their
+// objects would be stored as keys "bucket/key" of the bound bucket, and an answer that is no XML
+// looks to some like an empty store.
+func rejectS3Clients(h handlerFunc) handlerFunc {
 	return func(c *call) error {
-		if c.forS3() {
+		if c.meantForS3() {
 			return c.s.wrongPort()
 		}
 		return h(c)

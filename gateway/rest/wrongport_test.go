@@ -12,7 +12,7 @@ import (
 )
 
 // signed is a request as old SDKs and curl sign it.
-func (f *fixture) signed(method, target, body string, pairs ...string) answer {
+func (f *fixture) signed(method, target, body string, pairs ...string) testResponse {
 	f.t.Helper()
 	req, err := http.NewRequest(method, f.url+target, strings.NewReader(body))
 	require.NoError(f.t, err)
@@ -24,7 +24,7 @@ func (f *fixture) signed(method, target, body string, pairs ...string) answer {
 	return f.send(req)
 }
 
-func requireTold(t *testing.T, resp answer, what any) {
+func requireWrongPortError(t *testing.T, resp testResponse, what any) {
 	t.Helper()
 	require.Equal(t, 400, resp.StatusCode, what)
 	require.Equal(t, "application/xml", resp.Header.Get("Content-Type"), what)
@@ -35,7 +35,7 @@ func requireTold(t *testing.T, resp answer, what any) {
 
 // Clients of S3 that were given this port store nothing and are told, in words that they
 // understand.
-func TestS3ClientsAreTold(t *testing.T) {
+func TestS3ClientsGetWrongPortError(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.S3Port = "9100" })
 	for _, header := range [][]string{
 		{"Amz-Sdk-Invocation-Id", "1d8aef5a"},
@@ -48,9 +48,9 @@ func TestS3ClientsAreTold(t *testing.T) {
 		for _, c := range [][2]string{
 			{"PUT", "/bucket/key"}, {"GET", "/bucket?list-type=2"}, {"GET", "/"}, {"HEAD", "/bucket"}, {"POST", "/bucket/key?uploads"}, {"DELETE", "/bucket/key"},
 		} {
-			requireTold(t, f.do(c[0], c[1], "hello", header...), c)
+			requireWrongPortError(t, f.do(c[0], c[1], "hello", header...), c)
 		}
-		requireTold(t, f.do("PUT", "/bucket/key", "hello", append([]string{"X-Amz-Acl", "private"}, header...)...), header)
+		requireWrongPortError(t, f.do("PUT", "/bucket/key", "hello", append([]string{"X-Amz-Acl", "private"}, header...)...), header)
 		require.Equal(t, 200, f.do("PUT", "/kv/key", "hello", header...).StatusCode, "this path is no bucket")
 	}
 	require.Len(t, f.store.rows, 1)
@@ -58,16 +58,16 @@ func TestS3ClientsAreTold(t *testing.T) {
 
 // What is signed and only S3 has comes from such a client, whatever it is called. An answer that is
 // no XML looks like an empty list to some of them, and a sync from it empties a folder.
-func TestSignedRequestsOfS3AreTold(t *testing.T) {
+func TestSignedS3RequestsGetWrongPortError(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.S3Port = "9100" })
 	for _, c := range [][2]string{
 		{"GET", "/"}, {"HEAD", "/"}, {"GET", "/bucket?list-type=2&prefix="}, {"GET", "/bucket/?delimiter=%2F"}, {"GET", "/bucket?location"},
 		{"POST", "/bucket/key?uploads"}, {"POST", "/bucket?delete"}, {"PUT", "/bucket/key?partNumber=1&uploadId=x"}, {"PUT", "/bucket?acl"},
 	} {
-		requireTold(t, f.signed(c[0], c[1], ""), c)
+		requireWrongPortError(t, f.signed(c[0], c[1], ""), c)
 	}
-	requireTold(t, f.signed("PUT", "/bucket/key", "x", "User-Agent", "rclone/v1.60.1"), "a tool")
-	requireTold(t, f.doAs("", "", "GET", "/bucket/key?AWSAccessKeyId=a&Signature=b&Expires=1", ""), "SigV2")
+	requireWrongPortError(t, f.signed("PUT", "/bucket/key", "x", "User-Agent", "rclone/v1.60.1"), "a tool")
+	requireWrongPortError(t, f.doAs("", "", "GET", "/bucket/key?AWSAccessKeyId=a&Signature=b&Expires=1", ""), "SigV2")
 	require.Empty(t, f.store.rows)
 
 	// Signed requests of this API stay what they are.

@@ -92,10 +92,10 @@ func (a *archive) add(key string, size uint64) error {
 // check refuses an object that the caller cannot read, and names it.
 func (a *archive) check(bucket *metapb.BucketRow, e objects.ListEntry) error {
 	err := a.store.MayRead(a.ctx(), a.ask(iam.GetObject, ""), bucket, e)
-	if why := closed(err); why != "" && !errs.Is(err, errs.AccessDenied) {
+	if why := omissionReason(err); why != "" && !errs.Is(err, errs.AccessDenied) {
 		return errors.Join(newError(http.StatusBadRequest, "InvalidRequest", fmt.Sprintf("The object %q cannot be archived: %s.", e.Key, why)), err)
 	}
-	return refusal(err, iam.GetObject, a.bucket, e.Key)
+	return describeDenial(err, iam.GetObject, a.bucket, e.Key)
 }
 
 func (a *archive) addKeys(keys []string) error {
@@ -109,7 +109,7 @@ func (a *archive) addKeys(keys []string) error {
 		}
 		obj, err := a.store.Stat(a.ctx(), a.ask(iam.GetObject, key), objects.GetRequest{})
 		if err != nil {
-			return refusal(err, iam.GetObject, a.bucket, name)
+			return describeDenial(err, iam.GetObject, a.bucket, name)
 		}
 		if obj.Row == nil || obj.Row.DeleteMarker {
 			return newError(http.StatusNotFound, "NoSuchKey", fmt.Sprintf("The key %q does not exist.", name))
@@ -139,7 +139,7 @@ func (a *archive) addPrefixes(prefixes []string) error {
 			ask.Heard = nil // a listing tries other actions on each key
 			page, err := a.store.List(a.ctx(), ask, query)
 			if err != nil {
-				return refusal(err, iam.ListBucket, a.bucket, prefix)
+				return describeDenial(err, iam.ListBucket, a.bucket, prefix)
 			}
 			for _, e := range page.Entries {
 				query.After = e.Key

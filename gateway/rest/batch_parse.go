@@ -14,10 +14,10 @@ import (
 	"minikv/internal/saved"
 )
 
-// batchText reads the whole body. Beyond batchFreeBytes it takes memory from the budget of bodies,
-// once its client has shown that it sends: clients that stand still hold what others need no longer
-// than uploads do. held may be there with an error too; nil: none.
-func (c *call) batchText() (text []byte, held Held, err error) {
+// readBatchBody reads the whole body. Beyond batchFreeBytes it takes memory from the budget of
+// bodies, once its client has shown that it sends: clients that stand still hold what others need
+// no longer than uploads do. held may be there with an error too; nil: none.
+func (c *call) readBatchBody() (text []byte, held Held, err error) {
 	body := http.MaxBytesReader(nil, io.NopCloser(c.body), batchBodyMax)
 	var b bytes.Buffer
 	if _, err = io.CopyN(&b, body, batchFreeBytes); err != nil {
@@ -33,18 +33,18 @@ func (c *call) batchText() (text []byte, held Held, err error) {
 	if held, err = c.s.cfg.Store.Hold(c.ctx(), c.Account.ID(), c.body.interrupt, size); err != nil {
 		return nil, nil, err
 	}
-	_, err = b.ReadFrom(counted{body, held})
+	_, err = b.ReadFrom(progressReader{body, held})
 	held.Whole()
 	return b.Bytes(), held, err
 }
 
-// counted tells of the bytes that come.
-type counted struct {
+// progressReader tells of the bytes that come.
+type progressReader struct {
 	io.Reader
 	held Held
 }
 
-func (c counted) Read(p []byte) (int, error) {
+func (c progressReader) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
 	c.held.Got(n)
 	return n, err

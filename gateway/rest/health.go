@@ -32,7 +32,7 @@ func metrics(c *call) error {
 		return newError(http.StatusNotFound, "NotFound", "There are no metrics.")
 	}
 	if !c.s.cfg.PublicMetrics && !onLoopback(c.HTTP) {
-		if err := c.operatorOr(ops.RightPrometheus); err != nil {
+		if err := c.requireRootOr(ops.RightPrometheus); err != nil {
 			return err
 		}
 	}
@@ -42,7 +42,7 @@ func metrics(c *call) error {
 }
 
 func profiles(c *call) error {
-	if err := c.operator(); err != nil {
+	if err := c.requireRoot(); err != nil {
 		return err
 	}
 	c.s.cfg.Pprof.ServeHTTP(c.w, c.HTTP)
@@ -50,7 +50,7 @@ func profiles(c *call) error {
 }
 
 func status(c *call) error {
-	if err := c.operatorOr(ops.RightServerInfo); err != nil {
+	if err := c.requireRootOr(ops.RightServerInfo); err != nil {
 		return err
 	}
 	version, commit := buildinfo.Get()
