@@ -17,8 +17,8 @@ import (
 	"minikv/internal/object"
 )
 
-// line waits for the line of the log that a request ends with.
-func (f *front) line(operation string) (line observer.LoggedEntry) {
+// logLine waits for the line of the log that a request ends with.
+func (f *testGateway) logLine(operation string) (line observer.LoggedEntry) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
 		for _, e := range f.logs.FilterMessage("request").All() {
@@ -33,8 +33,8 @@ func (f *front) line(operation string) (line observer.LoggedEntry) {
 }
 
 // Players of videos ask for the rest of a file and leave at the next seek: no error of the server.
-func TestClientThatLeaves(t *testing.T) {
-	f := newFront(t)
+func TestClientDisconnectIsLoggedAtInfoLevel(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/film", bytes.Repeat([]byte("0123456789abcdef"), 2<<20)) // more than the sockets hold
 	c, _ := f.dial()
@@ -43,14 +43,14 @@ func TestClientThatLeaves(t *testing.T) {
 	_, err = io.ReadFull(c, make([]byte, 300_000))
 	require.NoError(t, err)
 	require.NoError(t, c.Close())
-	line := f.line("GetObject")
+	line := f.logLine("GetObject")
 	require.Equal(t, zap.InfoLevel, line.Level, line.ContextMap())
 	require.Equal(t, "ClientClosed", line.ContextMap()["code"])
 	require.IsType(t, 0.5, line.ContextMap()["took_ms"])
 }
 
 func TestDeletedKeysAreLogged(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	body := "<Delete>"
 	var want []any
@@ -71,8 +71,8 @@ func TestDeletedKeysAreLogged(t *testing.T) {
 }
 
 // What the server breaks off at its end is not the client's doing.
-func TestDownloadsThatTheServerEnds(t *testing.T) {
-	f := newFront(t)
+func TestDownloadAbortedByShutdownIsLoggedAsWarning(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/film", bytes.Repeat([]byte("0123456789abcdef"), 2<<20))
 	c, _ := f.dial()
@@ -83,15 +83,15 @@ func TestDownloadsThatTheServerEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.Error(t, f.server.Shutdown(ctx))
-	line := f.line("GetObject")
+	line := f.logLine("GetObject")
 	require.Equal(t, zap.WarnLevel, line.Level, line.ContextMap())
 	require.NotEqual(t, "ClientClosed", line.ContextMap()["code"])
 }
 
 // A body that cannot be read to its end is visibly short: a client must not take it for whole. If
 // nothing was sent, it gets an error.
-func TestBytesThatAreLost(t *testing.T) {
-	f := newFront(t)
+func TestMissingBlobTruncatesOrFailsDownload(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/film", bytes.Repeat([]byte("0123456789abcdef"), 512<<10)) // 8 blobs
 	f.store.mu.Lock()

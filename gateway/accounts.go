@@ -13,9 +13,9 @@ type Accounts struct {
 	directory *iam.Directory
 	formerIDs map[string]string
 
-	mu    sync.Mutex
-	users []iam.User        // as configured, root first
-	kept  map[string]string // the formerIDs that own buckets
+	mu              sync.Mutex
+	users           []iam.User        // as configured, root first
+	activeFormerIDs map[string]string // the formerIDs that own buckets
 }
 
 // NewAccounts returns the accounts of users, of which the first is root. formerIDs, which may be
@@ -49,11 +49,11 @@ func (a *Accounts) configured() []iam.User {
 	return a.users
 }
 
-// keep makes users go on with their former canonical IDs.
-func (a *Accounts) keep(formerIDs map[string]string) {
+// useFormerIDs makes users go on with their former canonical IDs.
+func (a *Accounts) useFormerIDs(formerIDs map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.kept = formerIDs
+	a.activeFormerIDs = formerIDs
 	a.publish()
 }
 
@@ -61,7 +61,7 @@ func (a *Accounts) keep(formerIDs map[string]string) {
 func (a *Accounts) publish() {
 	users := slices.Clone(a.users)
 	for i, u := range users {
-		if id := a.kept[u.CanonicalID]; id != "" {
+		if id := a.activeFormerIDs[u.CanonicalID]; id != "" {
 			users[i].CanonicalID = id
 		}
 	}

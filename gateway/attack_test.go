@@ -19,7 +19,7 @@ import (
 )
 
 // raw sends bytes and reads one answer.
-func (f *front) raw(in string) *answer {
+func (f *testGateway) raw(in string) *testResponse {
 	f.t.Helper()
 	c, err := net.Dial("tcp", f.addr)
 	require.NoError(f.t, err)
@@ -32,12 +32,12 @@ func (f *front) raw(in string) *answer {
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(f.t, err)
 	resp.Request = &http.Request{Method: "GET"}
-	return &answer{resp, body}
+	return &testResponse{resp, body}
 }
 
 // Attack 1.
 func TestAttackSignature(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	for i := 0; i < 64; i += 7 {
 		req := sign(t, f.request("GET", "/bkt?list-type=2", nil), aliceKey, aliceSecret, nil)
@@ -69,7 +69,7 @@ func signedAt(t *testing.T, req *http.Request, at time.Time, s sigv4.Signer) *ht
 
 // Attack 2.
 func TestAttackTime(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	usual := sigv4.Signer{Region: "us-east-1"}
 	for _, m := range []time.Duration{-16, 16} {
 		f.want(f.send(signedAt(t, f.request("GET", "/", nil), time.Now().Add(m*time.Minute), usual)), 403, "RequestTimeTooSkewed")
@@ -94,7 +94,7 @@ func TestAttackTime(t *testing.T) {
 
 // Attack 3.
 func TestAttackScopeAndUnsignedHeaders(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.RequiredRegion = "us-east-1" })
+	f := newTestGateway(t, func(c *Options) { c.RequiredRegion = "us-east-1" })
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/secret", []byte("s"))
 	a := f.want(f.send(signedAt(t, f.request("GET", "/", nil), time.Now(), sigv4.Signer{Region: "eu-west-1"})), 400, "AuthorizationHeaderMalformed")
@@ -120,7 +120,7 @@ func TestAttackScopeAndUnsignedHeaders(t *testing.T) {
 
 // Attack 4.
 func TestAttackTwoMechanisms(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	req := sign(t, f.request("GET", "/", nil), aliceKey, aliceSecret, nil)
 	req.Header["Authorization"] = append(req.Header["Authorization"], req.Header["Authorization"][0])
 	f.want(f.send(req), 400, "InvalidArgument")
@@ -143,7 +143,7 @@ func TestAttackTwoMechanisms(t *testing.T) {
 }
 
 // streamed builds a PUT with an aws-chunked body.
-func (f *front) streamed(target string, mode sigv4.PayloadMode, body []byte, change func(raw []byte) []byte, trailers []sigv4.Field, header ...string) *http.Request {
+func (f *testGateway) streamed(target string, mode sigv4.PayloadMode, body []byte, change func(raw []byte) []byte, trailers []sigv4.Field, header ...string) *http.Request {
 	f.t.Helper()
 	req := f.request("PUT", target, nil, header...)
 	req.Header.Set("X-Amz-Decoded-Content-Length", fmt.Sprint(len(body)))
@@ -175,7 +175,7 @@ func (f *front) streamed(target string, mode sigv4.PayloadMode, body []byte, cha
 
 // Attack 6: what is not what was signed or declared stores nothing.
 func TestAttackChunks(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	body := bytes.Repeat([]byte("0123456789abcdef"), 16<<10) // 256 KiB: four chunks
 	good := []sigv4.PayloadMode{sigv4.PayloadChunked, sigv4.PayloadChunkedTrailer, sigv4.PayloadChunkedUnsignedTrailer}
@@ -228,7 +228,7 @@ func TestAttackChunks(t *testing.T) {
 
 // Attack 8, over a real connection.
 func TestAttackHeads(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	for name, c := range map[string]struct{ in, code string }{
 		"length and coding": {"PUT /bkt/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "BadRequest"},
 		"equal lengths":     {"PUT /bkt/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\nContent-Length: 5\r\n\r\nhello", "BadRequest"},
@@ -256,7 +256,7 @@ func TestAttackHeads(t *testing.T) {
 
 // Attack 9.
 func TestAttackHeaderInjection(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
 	a := f.do("GET", "/bkt/k?response-content-type=text%0d%0aInjected:%20yes", nil)
@@ -276,7 +276,7 @@ func TestAttackHeaderInjection(t *testing.T) {
 }
 
 func TestPayloadHash(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	req := f.request("PUT", "/bkt/k", []byte("other bytes"))
 	sum := sha256.Sum256([]byte("signed bytes"))

@@ -8,7 +8,7 @@ import (
 )
 
 func TestPutGetHeadListDelete(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	put := f.expect(200, "", "PUT", "/bkt/dir/a%20b%2Bc%25", []byte("hello"), "x-amz-meta-Foo", "bar", "content-type", "text/plain", "x-amz-tagging", "a=b")
 	require.Equal(t, `"5d41402abc4b2a76b9719d911017c592"`, put.Header.Get("ETag"))

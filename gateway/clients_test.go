@@ -14,14 +14,14 @@ import (
 
 // SDKs learn a bucket's region from the answer to HEAD, which they may send without credentials or
 // with those of another.
-func TestARefusalTellsTheBucketsRegion(t *testing.T) {
-	f := newFront(t)
+func TestAccessDeniedIncludesBucketRegion(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
-	for _, a := range []*answer{f.doBob("HEAD", "/bkt", nil), f.send(f.request("HEAD", "/bkt", nil)), f.doBob("GET", "/bkt", nil), f.send(f.request("GET", "/bkt", nil))} {
+	for _, a := range []*testResponse{f.doBob("HEAD", "/bkt", nil), f.send(f.request("HEAD", "/bkt", nil)), f.doBob("GET", "/bkt", nil), f.send(f.request("GET", "/bkt", nil))} {
 		f.want(a, 403, "AccessDenied")
 		require.Equal(t, "us-east-1", a.Header.Get("x-amz-bucket-region"))
 	}
-	for _, a := range []*answer{f.send(f.request("HEAD", "/none", nil)), f.doBob("HEAD", "/none", nil)} {
+	for _, a := range []*testResponse{f.send(f.request("HEAD", "/none", nil)), f.doBob("HEAD", "/none", nil)} {
 		f.want(a, 404, "NoSuchBucket")
 		require.Empty(t, a.Header.Get("x-amz-bucket-region"))
 	}
@@ -29,7 +29,7 @@ func TestARefusalTellsTheBucketsRegion(t *testing.T) {
 
 // Java's HTTP clients send header values as Latin-1.
 func TestHeadersThatAreNotUTF8AreLatin1(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", nil, "content-disposition", "attachment; filename=\"M\xfcller.txt\"",
 		"content-language", "\xe9", "x-amz-meta-name", "M\xfcller")
@@ -41,7 +41,7 @@ func TestHeadersThatAreNotUTF8AreLatin1(t *testing.T) {
 
 // Clients show code and message only.
 func TestNotImplementedNamesTheHeader(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	e := f.expect(501, "NotImplemented", "PUT", "/bkt/k", nil, "x-amz-server-side-encryption", "aws:kms:dsse").err(t)
 	require.Equal(t, "x-amz-server-side-encryption", e.Header)
@@ -49,7 +49,7 @@ func TestNotImplementedNamesTheHeader(t *testing.T) {
 }
 
 func TestUploadIDMarkers(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	for _, marker := range []string{"zz", "abcd", strings.Repeat("0", 33)} {
 		f.expect(400, "InvalidArgument", "GET", "/bkt?uploads&key-marker=k&upload-id-marker="+marker, nil)
@@ -58,7 +58,7 @@ func TestUploadIDMarkers(t *testing.T) {
 
 // Two kilobytes of metadata may be many short entries, each with a signed header.
 func TestManyMetadataEntries(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	var header []string
 	for i := range 150 {
@@ -72,7 +72,7 @@ func TestManyMetadataEntries(t *testing.T) {
 // The AWS SDK for JavaScript, version 2, leaves in a presigned URL what its user asked for, signs
 // it as headers too (but for the content type), and its user sends the headers.
 func TestURLsOfJavaScriptV2(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	signer := sigv4.Signer{AccessKey: aliceKey, SecretKey: aliceSecret, Region: "us-east-1"}
 	h := http.Header{"X-Amz-Meta-A": {"b"}, "Cache-Control": {"no-cache"}, "Content-Md5": {md5Of([]byte("xyz"))}}

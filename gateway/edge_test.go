@@ -17,7 +17,7 @@ import (
 
 // A condition that an operation cannot evaluate is an error, never ignored.
 func TestConditionsAreNeverIgnored(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
 	for _, c := range []struct{ method, target string }{
@@ -34,8 +34,8 @@ func TestConditionsAreNeverIgnored(t *testing.T) {
 }
 
 // The answers for a delete marker, which this store cannot make yet.
-func TestDeleteMarkerAnswers(t *testing.T) {
-	f := newFront(t)
+func TestDeleteMarkerResponses(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
 	f.store.mu.Lock()
@@ -55,7 +55,7 @@ func TestDeleteMarkerAnswers(t *testing.T) {
 }
 
 func TestSessionTokensAreRefused(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(400, "InvalidToken", "GET", "/", nil, "x-amz-security-token", "token")
 	a := f.send(f.request("GET", "/", nil, "x-amz-security-token", "token"))
 	require.Equal(t, 400, a.StatusCode, "a stray token is no anonymous request")
@@ -64,7 +64,7 @@ func TestSessionTokensAreRefused(t *testing.T) {
 // Over TLS clients send aws-chunked bodies with Transfer-Encoding: chunked and without
 // Content-Length.
 func TestStreamingInChunkedTransferCoding(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	body := bytes.Repeat([]byte("0123456789"), 20<<10)
 	req := f.streamed("/bkt/k", sigv4.PayloadChunkedUnsignedTrailer, body, nil, []sigv4.Field{{Name: "x-amz-checksum-crc32", Value: crc32Of(body)}})
@@ -89,7 +89,7 @@ func TestStreamingInChunkedTransferCoding(t *testing.T) {
 
 // Attack 10.
 func TestAttackXML(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	post := func(target string, body string) {
 		t.Helper()
@@ -112,7 +112,7 @@ func TestAttackXML(t *testing.T) {
 // HTTP/2 comes without the guard; its header section has the same bound.
 func TestLargeHeadersOverHTTP2(t *testing.T) {
 	conf, pool := testCertificate(t)
-	f := newFront(t, func(c *Options) { c.TLS = conf })
+	f := newTestGateway(t, func(c *Options) { c.TLS = conf })
 	tr := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, Protocols: new(http.Protocols)}
 	tr.Protocols.SetHTTP2(true)
 	defer tr.CloseIdleConnections()
@@ -123,12 +123,12 @@ func TestLargeHeadersOverHTTP2(t *testing.T) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
-	require.Equal(t, "RequestHeaderSectionTooLarge", (&answer{resp, body}).err(t).Code)
+	require.Equal(t, "RequestHeaderSectionTooLarge", (&testResponse{resp, body}).err(t).Code)
 }
 
 // Requests sent ahead on one connection are answered in order.
 func TestPipelining(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	c, r := f.dial()
 	var in strings.Builder
@@ -139,16 +139,16 @@ func TestPipelining(t *testing.T) {
 	_, err := io.WriteString(c, in.String()+"GET / HTTP/1.1\nHost: h\n\n")
 	require.NoError(t, err)
 	for range 5 {
-		f.want(readAnswer(t, r), 200, "")
+		f.want(readResponse(t, r), 200, "")
 	}
-	f.want(readAnswer(t, r), 400, "BadRequest")
+	f.want(readResponse(t, r), 400, "BadRequest")
 	_, err = r.ReadByte()
 	require.ErrorIs(t, err, io.EOF)
 	require.Equal(t, "body 3", string(f.expect(200, "", "GET", "/bkt/k3", nil).body))
 }
 
 func TestShutdownWaitsForRequests(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	c, r := f.dial()
 	_, err := io.WriteString(c, f.signedHead("/bkt/k", 10, "Expect", "100-continue"))
@@ -160,6 +160,6 @@ func TestShutdownWaitsForRequests(t *testing.T) {
 	go func() { done <- f.server.Shutdown(t.Context()) }()
 	_, err = io.WriteString(c, "0123456789")
 	require.NoError(t, err)
-	f.want(readAnswer(t, r), 200, "")
+	f.want(readResponse(t, r), 200, "")
 	require.NoError(t, <-done)
 }

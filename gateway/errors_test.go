@@ -15,7 +15,7 @@ import (
 
 // One row for each error of S3: code and status through the real front door.
 func TestErrorTable(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("hello"))
 	f.expect(200, "", "PUT", "/bkt/copied", []byte("hello"))
@@ -167,8 +167,8 @@ func TestErrorTable(t *testing.T) {
 	require.Equal(t, "hello", string(f.expect(200, "", "GET", "/bkt/k", nil).body))
 }
 
-func TestRangeAnswers(t *testing.T) {
-	f := newFront(t)
+func TestRangeResponses(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("0123456789"))
 	f.expect(200, "", "PUT", "/bkt/empty", nil)
@@ -200,7 +200,7 @@ func TestRangeAnswers(t *testing.T) {
 
 // What the state machine and the volumes refuse, by kind.
 func TestErrorsOfTheStore(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.CORS = []string{"*"} })
+	f := newTestGateway(t, func(c *Options) { c.CORS = []string{"*"} })
 	f.expect(200, "", "PUT", "/bkt", nil)
 	for kind, want := range map[errs.Kind]struct {
 		status int
@@ -229,8 +229,8 @@ func TestErrorsOfTheStore(t *testing.T) {
 	require.True(t, found, "the log has the cause")
 }
 
-func TestAnothersBucket(t *testing.T) {
-	f := newFront(t)
+func TestOtherAccountsBucketIsDenied(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
 	f.want(f.doBob("PUT", "/bobs", nil), 200, "")
@@ -256,7 +256,7 @@ func TestAnothersBucket(t *testing.T) {
 }
 
 func TestAnonymous(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
 	f.want(f.send(f.request("GET", "/bkt/k", nil)), 403, "AccessDenied")

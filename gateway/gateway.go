@@ -65,7 +65,7 @@ type Gateway struct {
 	closers   []func() // in the order of opening
 	closeOnce sync.Once
 
-	restBucketLacksRoom atomic.Bool
+	restBucketLacksSpace atomic.Bool
 }
 
 // Open starts a gateway and returns once it serves requests. The REST port answers health checks

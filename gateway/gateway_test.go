@@ -24,7 +24,7 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-func TestHealthIsAnsweredBeforeTheStoreIsOpen(t *testing.T) {
+func TestHealthIsServedBeforeTheStoreIsOpen(t *testing.T) {
 	opt := testOptions(newFakeStore())
 	opt.REST = listen(t)
 	status := func(path string) int {

@@ -20,8 +20,8 @@ import (
 	"minikv/sigv4"
 )
 
-// front is a Gateway on a loopback port, over a fake store.
-type front struct {
+// testGateway is a Gateway on a loopback port, over a fake store.
+type testGateway struct {
 	t      *testing.T
 	store  *fakeStore
 	server *Gateway
@@ -42,21 +42,21 @@ var testUsers = []iam.User{
 	{Account: iam.Account{AccessKey: bobKey, CanonicalID: "bob-id", AccountID: "222222222222", DisplayName: "bob"}, SecretKey: bobSecret},
 }
 
-func newFront(t *testing.T, change ...func(*Options)) *front {
+func newTestGateway(t *testing.T, change ...func(*Options)) *testGateway {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	f := serveFront(t, l, change...)
+	f := serveTestGateway(t, l, change...)
 	f.connect = func() (net.Conn, error) { return net.Dial("tcp", f.addr) }
 	f.transport = transport
 	return f
 }
 
-// serveFront is newFront on a listener; how to get there is left to the caller.
-func serveFront(t *testing.T, l net.Listener, change ...func(*Options)) *front {
+// serveTestGateway is newTestGateway on a listener; how to get there is left to the caller.
+func serveTestGateway(t *testing.T, l net.Listener, change ...func(*Options)) *testGateway {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
-	f := &front{t: t, store: newFakeStore(), logs: logs}
+	f := &testGateway{t: t, store: newFakeStore(), logs: logs}
 	opt := Options{
 		Accounts: NewAccounts(testUsers, nil), Connect: Connected(f.store, f.store), S3: l,
 		Log: zap.New(core), Domains: []string{"s3.test"},
@@ -75,8 +75,8 @@ func serveFront(t *testing.T, l net.Listener, change ...func(*Options)) *front {
 	return f
 }
 
-// answer is a response, read to its end.
-type answer struct {
+// testResponse is a response, read to its end.
+type testResponse struct {
 	*http.Response
 	body []byte
 }
@@ -92,14 +92,14 @@ type errorDoc struct {
 	Condition string
 }
 
-func (a *answer) err(t *testing.T) errorDoc {
+func (a *testResponse) err(t *testing.T) errorDoc {
 	t.Helper()
 	var e errorDoc
 	require.NoError(t, xml.Unmarshal(a.body, &e), "%s: %s", a.Status, a.body)
 	return e
 }
 
-func (f *front) request(method, target string, body []byte, header ...string) *http.Request {
+func (f *testGateway) request(method, target string, body []byte, header ...string) *http.Request {
 	f.t.Helper()
 	req, err := http.NewRequest(method, "http://"+f.addr+target, bytes.NewReader(body))
 	require.NoError(f.t, err)
@@ -112,14 +112,14 @@ func (f *front) request(method, target string, body []byte, header ...string) *h
 // transport adds nothing of its own.
 var transport = &http.Transport{DisableCompression: true}
 
-func (f *front) send(req *http.Request) *answer {
+func (f *testGateway) send(req *http.Request) *testResponse {
 	f.t.Helper()
 	resp, err := f.transport.RoundTrip(req)
 	require.NoError(f.t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(f.t, err)
-	return &answer{resp, body}
+	return &testResponse{resp, body}
 }
 
 func sign(t *testing.T, req *http.Request, key, secret string, body []byte) *http.Request {
@@ -131,24 +131,24 @@ func sign(t *testing.T, req *http.Request, key, secret string, body []byte) *htt
 }
 
 // do signs as alice and sends.
-func (f *front) do(method, target string, body []byte, header ...string) *answer {
+func (f *testGateway) do(method, target string, body []byte, header ...string) *testResponse {
 	f.t.Helper()
 	return f.send(sign(f.t, f.request(method, target, body, header...), aliceKey, aliceSecret, body))
 }
 
 // as signs as bob and sends.
-func (f *front) doBob(method, target string, body []byte, header ...string) *answer {
+func (f *testGateway) doBob(method, target string, body []byte, header ...string) *testResponse {
 	f.t.Helper()
 	return f.send(sign(f.t, f.request(method, target, body, header...), bobKey, bobSecret, body))
 }
 
 // expect does a request as alice and wants an S3 error (or, with code "", success).
-func (f *front) expect(status int, code, method, target string, body []byte, header ...string) *answer {
+func (f *testGateway) expect(status int, code, method, target string, body []byte, header ...string) *testResponse {
 	f.t.Helper()
 	return f.want(f.do(method, target, body, header...), status, code)
 }
 
-func (f *front) want(a *answer, status int, code string) *answer {
+func (f *testGateway) want(a *testResponse, status int, code string) *testResponse {
 	f.t.Helper()
 	require.Equal(f.t, status, a.StatusCode, "%s", a.body)
 	if code != "" && a.Request.Method != http.MethodHead && status != http.StatusNotModified {

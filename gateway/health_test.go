@@ -17,7 +17,7 @@ import (
 // for the same path means an object.
 func TestLegacyHealth(t *testing.T) {
 	var down atomic.Bool
-	f := newFront(t, func(c *Options) {
+	f := newTestGateway(t, func(c *Options) {
 		connect := c.Connect
 		c.Connect = func(ctx context.Context) (Backend, error) {
 			b, err := connect(ctx)
@@ -68,7 +68,7 @@ func TestLegacyHealth(t *testing.T) {
 // TestMinIOClients: `mc alias set` looks for the code of a HEAD that fails, `mc admin` is told what
 // to use instead.
 func TestMinIOClients(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	a := f.send(sign(t, f.request("HEAD", "/probe-bucket", nil), aliceKey, "not her secret", nil))
 	require.Equal(t, 403, a.StatusCode)
 	require.Equal(t, "SignatureDoesNotMatch", a.Header.Get("x-minio-error-code"))

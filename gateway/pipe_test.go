@@ -51,12 +51,12 @@ func (l *pipeListener) dial() (net.Conn, error) {
 	}
 }
 
-// newPipeFront is newFront without a port. Connections have no buffers: who writes
+// newPipeGateway is newTestGateway without a port. Connections have no buffers: who writes
 // waits for who reads.
-func newPipeFront(t *testing.T, change ...func(*Options)) *front {
+func newPipeGateway(t *testing.T, change ...func(*Options)) *testGateway {
 	t.Helper()
 	l := newPipeListener()
-	f := serveFront(t, l, change...)
+	f := serveTestGateway(t, l, change...)
 	f.connect = l.dial
 	f.transport = &http.Transport{DisableCompression: true, DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return l.dial() }}
 	return f

@@ -23,16 +23,16 @@ import (
 
 // upload is a form upload. Its policy has a condition for each field, unless it has conditions.
 type upload struct {
-	fields     []string // names and values
-	conditions []any
-	more       []any // conditions besides
-	expires    time.Duration
-	unsigned   bool
-	v2         bool
-	secret     string
-	filename   string // as sent between quotes; "-": the file is text
-	file       string
-	tail       string // what follows the file
+	fields          []string // names and values
+	conditions      []any
+	extraConditions []any // conditions besides
+	expires         time.Duration
+	unsigned        bool
+	v2              bool
+	secret          string
+	filename        string // as sent between quotes; "-": the file is text
+	file            string
+	tail            string // what follows the file
 }
 
 const day = 24 * time.Hour
@@ -81,7 +81,7 @@ func (u upload) sign(fields []string) (signed []string, signature string) {
 	}
 	secret := aliceSecret + u.secret
 	text, _ := json.Marshal(map[string]any{"expiration": time.Now().Add(u.expires).UTC().Format("2006-01-02T15:04:05.000Z"),
-		"conditions": append(conditions, u.more...)})
+		"conditions": append(conditions, u.extraConditions...)})
 	policy := base64.StdEncoding.EncodeToString(text)
 	fields = append(fields, "policy", policy)
 	if u.v2 {
@@ -95,13 +95,13 @@ func (u upload) sign(fields []string) (signed []string, signature string) {
 	return fields, hex.EncodeToString(m.Sum(nil))
 }
 
-func (f *front) post(target string, u upload, header ...string) *answer {
+func (f *testGateway) post(target string, u upload, header ...string) *testResponse {
 	f.t.Helper()
 	return f.send(f.request("POST", target, u.body(), append(header, "Content-Type", "multipart/form-data; boundary=XX")...))
 }
 
 func TestPostObject(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	etag := fmt.Sprintf("\"%x\"", md5.Sum([]byte("hello")))
 	for _, v2 := range []bool{false, true} {
@@ -150,7 +150,7 @@ func TestPostObject(t *testing.T) {
 
 // What browsers and curl send as names of files.
 func TestPostObjectFileNames(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	for _, c := range []struct{ sent, key, file string }{
 		{"a.txt", "a.txt", "x"},
@@ -175,7 +175,7 @@ func TestPostObjectFileNames(t *testing.T) {
 // TestPostObjectRefusals has the checks in their order: each upload has the faults of the rows
 // below it, too, as far as they go together. Nothing is stored.
 func TestPostObjectRefusals(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.want(f.doBob("PUT", "/bobs", nil), 200, "")
 	before := f.store.index
@@ -210,10 +210,10 @@ func TestPostObjectRefusals(t *testing.T) {
 		{"no header", "/bkt", upload{fields: []string{"key", "k", "x-amz-meta-a b", "c"}}, 400, "InvalidArgument", ""},
 		{"tags", "/bkt", upload{fields: []string{"key", "k", "tagging", "a=b"}}, 400, "MalformedXML", ""},
 		{"tags twice", "/bkt", upload{fields: []string{"key", "k", "tagging", "a=b", "x-amz-tagging", "a=b"}}, 400, "InvalidArgument", ""},
-		{"other's bucket", "/bobs", upload{fields: key, conditions: bob, more: []any{[]any{"content-length-range", 1, 2}}}, 403, "AccessDenied", "Access Denied"},
+		{"other's bucket", "/bobs", upload{fields: key, conditions: bob, extraConditions: []any{[]any{"content-length-range", 1, 2}}}, 403, "AccessDenied", "Access Denied"},
 		{"no bucket", "/nosuchbucket", upload{fields: key, conditions: append([]any{map[string]string{"bucket": "nosuchbucket"}}, bob[1:]...)}, 404, "NoSuchBucket", ""},
-		{"too small", "/bkt", upload{fields: key, file: "1234", more: []any{[]any{"content-length-range", 5, 9}}}, 400, "EntityTooSmall", ""},
-		{"too large", "/bkt", upload{fields: key, file: "1234", more: []any{[]any{"content-length-range", "1", "3"}}}, 400, "EntityTooLarge", ""},
+		{"too small", "/bkt", upload{fields: key, file: "1234", extraConditions: []any{[]any{"content-length-range", 5, 9}}}, 400, "EntityTooSmall", ""},
+		{"too large", "/bkt", upload{fields: key, file: "1234", extraConditions: []any{[]any{"content-length-range", "1", "3"}}}, 400, "EntityTooLarge", ""},
 		{"digest", "/bkt", upload{fields: []string{"key", "k", "Content-MD5", "XUFAKrxLKna5cZ2REBfFkg=="}, file: "other"}, 400, "BadDigest", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -251,7 +251,7 @@ func TestPostObjectRefusals(t *testing.T) {
 
 // What follows the file does not count, and the connection serves on.
 func TestPostObjectVirtualHost(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	u := upload{file: "hello", fields: []string{"key", "k"}, tail: "\r\nContent-Disposition: form-data; name=\"submit\"\r\n\r\nUpload\r\n--XX"}
 	for _, host := range []string{"bkt.s3.test", "bkt.localhost:9000", "localhost:9000"} {

@@ -28,7 +28,7 @@ func TestEachProtocolWritesItsOwnErrors(t *testing.T) {
 		{"S3 Control", "GET", "", "/v20180820/tags/x", []string{"X-Amz-Account-Id", "1"}, "s3", "us-east-1", "S3Control", "application/xml", "<ErrorResponse><Error>"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := newFront(t, func(o *Options) { o.Websites, o.CORS = []string{"web.test"}, []string{"*"} })
+			f := newTestGateway(t, func(o *Options) { o.Websites, o.CORS = []string{"web.test"}, []string{"*"} })
 			req := f.request(c.method, c.target, nil, append(c.header, "Origin", "http://page.test")...)
 			if c.host != "" {
 				req.Host = c.host
@@ -41,7 +41,7 @@ func TestEachProtocolWritesItsOwnErrors(t *testing.T) {
 			a := f.send(req)
 			require.Equal(t, c.contentType, a.Header.Get("Content-Type"))
 			require.Contains(t, string(a.body), c.body)
-			require.Equal(t, f.line(c.operation).ContextMap()["request_id"], a.Header.Get("x-amz-request-id"))
+			require.Equal(t, f.logLine(c.operation).ContextMap()["request_id"], a.Header.Get("x-amz-request-id"))
 			if c.name != "KMS" { // browsers refuse a response that repeats this header
 				require.Equal(t, []string{"*"}, a.Header.Values("Access-Control-Allow-Origin"))
 			}

@@ -16,12 +16,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-const askAgainEvery = 500 * time.Millisecond
+const leaderRetryInterval = 500 * time.Millisecond
 
-// untilLed does what a start needs of the coordinators, and again as long as only a leader lacks:
-// an election may last longer than one request waits, and a process that ended then would not
-// come back by itself.
-func (g *Gateway) untilLed(ctx context.Context, do func() error) error {
+// retryUntilLeader does what a start needs of the coordinators, and again as long as only a leader
+// lacks: an election may last longer than one request waits, and a process that ended then would
+// not come back by itself.
+func (g *Gateway) retryUntilLeader(ctx context.Context, do func() error) error {
 	for {
 		err := do()
 		switch errs.KindOf(err) {
@@ -30,7 +30,7 @@ func (g *Gateway) untilLed(ctx context.Context, do func() error) error {
 			return err
 		}
 		g.log.Warn("startup is waiting for a leader", zap.Error(err))
-		if pace.Sleep(ctx, askAgainEvery) != nil {
+		if pace.Sleep(ctx, leaderRetryInterval) != nil {
 			return err
 		}
 	}
@@ -38,13 +38,13 @@ func (g *Gateway) untilLed(ctx context.Context, do func() error) error {
 
 // openBuckets creates the configured buckets, and returns the name that the REST bucket has in the
 // store.
-func (g *Gateway) openBuckets(ctx context.Context) (bound string, err error) {
+func (g *Gateway) openBuckets(ctx context.Context) (restBucket string, err error) {
 	var names, lacking []string
-	err = g.untilLed(ctx, func() (err error) {
-		if err = g.keepOwners(ctx); err != nil {
+	err = g.retryUntilLeader(ctx, func() (err error) {
+		if err = g.adoptFormerIDs(ctx); err != nil {
 			return err
 		}
-		if names, err = g.bucketsInStore(ctx); err != nil {
+		if names, err = g.storedBucketNames(ctx); err != nil {
 			return err
 		}
 		atStart := names
@@ -57,7 +57,7 @@ func (g *Gateway) openBuckets(ctx context.Context) (bound string, err error) {
 	if err != nil {
 		return "", err
 	}
-	g.makeLater(lacking)
+	g.createBucketsLater(lacking)
 	return names[0], nil
 }
 
@@ -67,9 +67,9 @@ func (g *Gateway) createBuckets(ctx context.Context, names []string) (lacking []
 	owner := g.opt.Accounts.Root().CanonicalID
 	for _, name := range names {
 		system := name == g.opt.RESTBucket
-		_, err := g.Objects.CreateBucket(ctx, serviceAsks(iam.CreateBucket, name), &metapb.CreateBucket{Owner: owner, Region: g.opt.Region, System: system}, nil)
+		_, err := g.Objects.CreateBucket(ctx, serviceAsk(iam.CreateBucket, name), &metapb.CreateBucket{Owner: owner, Region: g.opt.Region, System: system}, nil)
 		if errs.Is(err, errs.StorageFull) { // which is found out before what is there
-			if row, _ := g.Objects.Bucket(ctx, serviceAsks(iam.ListBucket, name)); row.GetOwner() == owner {
+			if row, _ := g.Objects.Bucket(ctx, serviceAsk(iam.ListBucket, name)); row.GetOwner() == owner {
 				continue
 			}
 		}
@@ -91,24 +91,24 @@ func (g *Gateway) createBuckets(ctx context.Context, names []string) (lacking []
 	return lacking, nil
 }
 
-// serviceAsks is a question of this process about a bucket.
-func serviceAsks(action iam.Action, bucket string) objects.Ask {
+// serviceAsk is a question of this process about a bucket.
+func serviceAsk(action iam.Action, bucket string) objects.Ask {
 	return objects.Ask{Who: iam.Service, Action: action, Bucket: object.Bucket(bucket)}
 }
 
-const makeLaterEvery = 2 * time.Second
+const createRetryInterval = 2 * time.Second
 
-// makeLater makes buckets once there is room for them.
-func (g *Gateway) makeLater(names []string) {
+// createBucketsLater makes buckets once there is room for them.
+func (g *Gateway) createBucketsLater(names []string) {
 	if len(names) == 0 {
 		return
 	}
 	for _, name := range names {
 		g.log.Warn("no disk space to create a bucket", zap.String("bucket", name))
 	}
-	g.restBucketLacksRoom.Store(names[0] == g.opt.RESTBucket)
+	g.restBucketLacksSpace.Store(names[0] == g.opt.RESTBucket)
 	g.startWorker(func(ctx context.Context) {
-		t := time.NewTicker(makeLaterEvery)
+		t := time.NewTicker(createRetryInterval)
 		defer t.Stop()
 		for len(names) > 0 {
 			select {
@@ -122,7 +122,7 @@ func (g *Gateway) makeLater(names []string) {
 				continue
 			}
 			names = left
-			g.restBucketLacksRoom.Store(len(names) > 0 && names[0] == g.opt.RESTBucket)
+			g.restBucketLacksSpace.Store(len(names) > 0 && names[0] == g.opt.RESTBucket)
 		}
 	})
 }

@@ -20,14 +20,14 @@ func TestStartOutlastsAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answers := []error{errs.E("", errs.NotLeader, "no coordinator leads"), context.DeadlineExceeded, errs.E("", errs.Unavailable, "no quorum"), nil}
 		asked := 0
-		require.NoError(t, g.untilLed(t.Context(), func() error { asked++; return answers[asked-1] }))
+		require.NoError(t, g.retryUntilLeader(t.Context(), func() error { asked++; return answers[asked-1] }))
 		require.Len(t, answers, asked)
 
 		wrong := errors.New("wrong")
-		require.Equal(t, wrong, g.untilLed(t.Context(), func() error { return wrong }))
+		require.Equal(t, wrong, g.retryUntilLeader(t.Context(), func() error { return wrong }))
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		require.ErrorIs(t, g.untilLed(ctx, func() error { return context.DeadlineExceeded }), context.DeadlineExceeded)
+		require.ErrorIs(t, g.retryUntilLeader(ctx, func() error { return context.DeadlineExceeded }), context.DeadlineExceeded)
 	})
 }

@@ -20,7 +20,7 @@ func TestLocationConstraints(t *testing.T) {
 		return []byte("<CreateBucketConfiguration><LocationConstraint>" + location + "</LocationConstraint></CreateBucketConfiguration>")
 	}
 	for region, takes := range map[string][]string{"us-east-1": {"", "us-east-1"}, "eu-west-1": {"", "EU", "eu-west-1"}, "eu-test-1": {"", "eu-test-1"}} {
-		f := newFront(t, func(c *Options) { c.RequiredRegion = region })
+		f := newTestGateway(t, func(c *Options) { c.RequiredRegion = region })
 		for i, location := range []string{"", "us-east-1", "EU", "eu-west-1", "eu-test-1", "eu"} {
 			name := fmt.Sprintf("/bkt-%d", i)
 			if !slices.Contains(takes, location) {
@@ -37,7 +37,7 @@ func TestLocationConstraints(t *testing.T) {
 // Unless a region was set, requests may be signed for any, and a bucket is where its owner wants
 // it.
 func TestAnyRegion(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	for location, told := range map[string]string{
 		"": "us-east-1", "us-east-1": "us-east-1", "eu-west-1": "eu-west-1", "EU": "eu-west-1", "auto": "auto", "default:hot data": "us-east-1",
 	} {
@@ -51,7 +51,7 @@ func TestAnyRegion(t *testing.T) {
 }
 
 func TestOtherRegion(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.RequiredRegion = "eu-test-1" })
+	f := newTestGateway(t, func(c *Options) { c.RequiredRegion = "eu-test-1" })
 	a := f.expect(200, "", "PUT", "/bkt", nil) // signed for us-east-1, which works everywhere
 	require.Equal(t, "/bkt", a.Header.Get("Location"))
 	f.expect(409, "BucketAlreadyOwnedByYou", "PUT", "/bkt", nil)

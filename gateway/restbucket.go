@@ -14,26 +14,27 @@ import (
 
 // restStore is the store as the REST API sees it.
 func (g *Gateway) restStore() rest.Store {
-	store := roomless{rest.Over(g.Objects), g}
+	store := diskFullStore{rest.Over(g.Objects), g}
 	if !g.opt.RESTBucketOnDemand {
 		return store
 	}
-	return &onDemand{Store: store, g: g}
+	return &onDemandStore{Store: store, g: g}
 }
 
-// onDemand creates the bucket of the REST API at the first request for it that has credentials.
-type onDemand struct {
+// onDemandStore creates the bucket of the REST API at the first request for it that has
+// credentials.
+type onDemandStore struct {
 	rest.Store
 	g      *Gateway
 	exists atomic.Bool // and belongs to root; it cannot be deleted
 }
 
-func (d *onDemand) create(ctx context.Context, ask objects.Ask) error {
+func (d *onDemandStore) create(ctx context.Context, ask objects.Ask) error {
 	if d.exists.Load() {
 		return nil
 	}
 	name := string(ask.Bucket)
-	row, err := d.g.Objects.Bucket(ctx, serviceAsks(iam.ListBucket, name))
+	row, err := d.g.Objects.Bucket(ctx, serviceAsk(iam.ListBucket, name))
 	switch {
 	case err == nil && row.GetOwner() == d.g.opt.Accounts.Root().CanonicalID:
 	case err == nil:
@@ -55,72 +56,72 @@ func (d *onDemand) create(ctx context.Context, ask objects.Ask) error {
 	return nil
 }
 
-func (d *onDemand) Allow(ctx context.Context, ask objects.Ask) (objects.Permit, error) {
+func (d *onDemandStore) Allow(ctx context.Context, ask objects.Ask) (objects.Permit, error) {
 	if err := d.create(ctx, ask); err != nil {
 		return objects.Permit{}, err
 	}
 	return d.Store.Allow(ctx, ask)
 }
 
-func (d *onDemand) Stat(ctx context.Context, ask objects.Ask, req objects.GetRequest) (*objects.Object, error) {
+func (d *onDemandStore) Stat(ctx context.Context, ask objects.Ask, req objects.GetRequest) (*objects.Object, error) {
 	if err := d.create(ctx, ask); err != nil {
 		return nil, err
 	}
 	return d.Store.Stat(ctx, ask, req)
 }
 
-func (d *onDemand) Open(ctx context.Context, ask objects.Ask, req objects.GetRequest, choose func(*objects.Object) (off, n uint64, err error)) (*objects.Object, rest.Body, error) {
+func (d *onDemandStore) Open(ctx context.Context, ask objects.Ask, req objects.GetRequest, choose func(*objects.Object) (off, n uint64, err error)) (*objects.Object, rest.Body, error) {
 	if err := d.create(ctx, ask); err != nil {
 		return nil, nil, err
 	}
 	return d.Store.Open(ctx, ask, req, choose)
 }
 
-func (d *onDemand) List(ctx context.Context, ask objects.Ask, q *metapb.ListObjectsQuery) (*objects.ListPage, error) {
+func (d *onDemandStore) List(ctx context.Context, ask objects.Ask, q *metapb.ListObjectsQuery) (*objects.ListPage, error) {
 	if err := d.create(ctx, ask); err != nil {
 		return nil, err
 	}
 	return d.Store.List(ctx, ask, q)
 }
 
-func (d *onDemand) ListVersions(ctx context.Context, ask objects.Ask, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
+func (d *onDemandStore) ListVersions(ctx context.Context, ask objects.Ask, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
 	if err := d.create(ctx, ask); err != nil {
 		return nil, err
 	}
 	return d.Store.ListVersions(ctx, ask, q)
 }
 
-func (d *onDemand) Batch(ctx context.Context, ask objects.Ask, ops []objects.BatchOp) (*objects.BatchResult, error) {
+func (d *onDemandStore) Batch(ctx context.Context, ask objects.Ask, ops []objects.BatchOp) (*objects.BatchResult, error) {
 	if err := d.create(ctx, ask); err != nil {
 		return nil, err
 	}
 	return d.Store.Batch(ctx, ask, ops)
 }
 
-// roomless says of the bucket of the REST API that there is no room for it, as long as that is
+// diskFullStore says of the bucket of the REST API that there is no room for it, as long as that is
 // why it is not there.
-type roomless struct {
+type diskFullStore struct {
 	rest.Store
 	g *Gateway
 }
 
-func (r roomless) Allow(ctx context.Context, ask objects.Ask) (objects.Permit, error) {
+func (r diskFullStore) Allow(ctx context.Context, ask objects.Ask) (objects.Permit, error) {
 	p, err := r.Store.Allow(ctx, ask)
-	return p, r.why(ask, err)
+	return p, r.translateError(ask, err)
 }
 
-func (r roomless) List(ctx context.Context, ask objects.Ask, q *metapb.ListObjectsQuery) (*objects.ListPage, error) {
+func (r diskFullStore) List(ctx context.Context, ask objects.Ask, q *metapb.ListObjectsQuery) (*objects.ListPage, error) {
 	page, err := r.Store.List(ctx, ask, q)
-	return page, r.why(ask, err)
+	return page, r.translateError(ask, err)
 }
 
-func (r roomless) Batch(ctx context.Context, ask objects.Ask, ops []objects.BatchOp) (*objects.BatchResult, error) {
+func (r diskFullStore) Batch(ctx context.Context, ask objects.Ask, ops []objects.BatchOp) (*objects.BatchResult, error) {
 	res, err := r.Store.Batch(ctx, ask, ops)
-	return res, r.why(ask, err)
+	return res, r.translateError(ask, err)
 }
 
-func (r roomless) why(ask objects.Ask, err error) error {
-	if errs.Is(err, errs.NoSuchBucket) && r.g.restBucketLacksRoom.Load() && ask.Bucket == object.Bucket(r.g.opt.RESTBucket) {
+func (r diskFullStore) translateError(ask objects.Ask, err error) error {
+	if errs.Is(err, errs.NoSuchBucket) && r.g.restBucketLacksSpace.Load() && ask.Bucket == object.Bucket(r.g.opt.RESTBucket) {
 		return errs.WrapKind("gateway.roomless", errs.StorageFull, err)
 	}
 	return err

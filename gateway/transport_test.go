@@ -38,7 +38,7 @@ func headOf(t *testing.T, req *http.Request) string {
 	return string(b)
 }
 
-func (f *front) dial() (net.Conn, *bufio.Reader) {
+func (f *testGateway) dial() (net.Conn, *bufio.Reader) {
 	f.t.Helper()
 	c, err := f.connect()
 	require.NoError(f.t, err)
@@ -48,7 +48,7 @@ func (f *front) dial() (net.Conn, *bufio.Reader) {
 }
 
 // signedHead is the head of a PUT by alice of so many bytes of unsigned payload.
-func (f *front) signedHead(target string, length int64, header ...string) string {
+func (f *testGateway) signedHead(target string, length int64, header ...string) string {
 	f.t.Helper()
 	req := f.request("PUT", target, nil, header...)
 	req.ContentLength = length
@@ -61,18 +61,18 @@ func (f *front) signedHead(target string, length int64, header ...string) string
 	return head
 }
 
-func readAnswer(t *testing.T, r *bufio.Reader) *answer {
+func readResponse(t *testing.T, r *bufio.Reader) *testResponse {
 	t.Helper()
 	resp, err := http.ReadResponse(r, &http.Request{Method: "PUT"})
 	require.NoError(t, err)
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	resp.Request = &http.Request{Method: "PUT"}
-	return &answer{resp, body}
+	return &testResponse{resp, body}
 }
 
 func TestHeaderCasing(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", []byte("x"), "x-amz-meta-Some-Name", "v", "x-amz-tagging", "a=b")
 	c, r := f.dial()
@@ -95,7 +95,7 @@ func TestHeaderCasing(t *testing.T) {
 }
 
 func TestExpectContinue(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	c, r := f.dial()
 	_, err := io.WriteString(c, f.signedHead("/bkt/k", 5, "Expect", "100-continue"))
@@ -105,7 +105,7 @@ func TestExpectContinue(t *testing.T) {
 	require.Equal(t, 100, resp.StatusCode)
 	_, err = io.WriteString(c, "hello")
 	require.NoError(t, err)
-	require.Equal(t, 200, readAnswer(t, r).StatusCode)
+	require.Equal(t, 200, readResponse(t, r).StatusCode)
 
 	for name, head := range map[string]string{
 		"signature": strings.Replace(f.signedHead("/bkt/k", 5, "Expect", "100-continue"), "Signature=", "Signature=0", 1),
@@ -119,7 +119,7 @@ func TestExpectContinue(t *testing.T) {
 		c, r := f.dial()
 		_, err := io.WriteString(c, head)
 		require.NoError(t, err)
-		a := readAnswer(t, r)
+		a := readResponse(t, r)
 		require.GreaterOrEqual(t, a.StatusCode, 400, "%s: the error comes instead of 100", name)
 	}
 }
@@ -127,8 +127,8 @@ func TestExpectContinue(t *testing.T) {
 // Another expectation than 100-continue is not met, nor does it matter: net/http would answer 417
 // without a request id.
 // Source: RFC 9110, section 10.1.1.
-func TestOtherExpectations(t *testing.T) {
-	f := newFront(t)
+func TestUnknownExpectationsAreIgnored(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	c, r := f.dial()
 	for _, v := range []string{"200", "", "100-continue, other", "nonsense=1"} {
@@ -142,14 +142,14 @@ func TestOtherExpectations(t *testing.T) {
 		}
 		_, err = io.WriteString(c, "hello")
 		require.NoError(t, err)
-		f.want(readAnswer(t, r), 200, "")
+		f.want(readResponse(t, r), 200, "")
 	}
 }
 
 // net/http sends no 100 when the body is empty; botocore, having waited for it in vain, misreads
 // the next answer on the connection.
 func TestExpectContinueOfAnEmptyBody(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	c, r := f.dial()
 	for _, want := range []int{200, 404} {
@@ -160,28 +160,28 @@ func TestExpectContinueOfAnEmptyBody(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 100, resp.StatusCode)
 		require.Empty(t, resp.Header, "the final answer's header is not told twice")
-		a := readAnswer(t, r)
+		a := readResponse(t, r)
 		require.Equal(t, want, a.StatusCode)
 		require.NotEmpty(t, a.Header.Get("X-Amz-Request-Id"))
 	}
 }
 
-// lingers is how long a connection is read from after an early answer; see package door.
-const lingers = 2 * time.Second
+// lingerTime is how long a connection is read from after an early answer; see package door.
+const lingerTime = 2 * time.Second
 
 // A client that says it waits for 100 but sends the body at once, or one that reads only when it
 // has sent all, reads the error, not a reset.
 func TestEarlyErrorIsNotReset(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	for good := false; !good; {
 		began := time.Now()
 		c, r := f.dial()
 		_, err := io.WriteString(c, f.signedHead("/no-such-bucket/k", 40<<20))
 		require.NoError(t, err)
 		_, err = c.Write(make([]byte, 40<<20))
-		if time.Since(began) < lingers {
+		if time.Since(began) < lingerTime {
 			require.NoError(t, err)
-			f.want(readAnswer(t, r), 404, "NoSuchBucket")
+			f.want(readResponse(t, r), 404, "NoSuchBucket")
 			good = true
 		}
 	}
@@ -193,9 +193,9 @@ func TestEarlyErrorIsNotReset(t *testing.T) {
 			_, _ = io.WriteString(c, head)
 			_, _ = c.Write(make([]byte, 4<<20))
 		}()
-		f.want(readAnswer(t, r), 404, "NoSuchBucket")
+		f.want(readResponse(t, r), 404, "NoSuchBucket")
 		_, err := r.ReadByte()
-		if time.Since(began) >= lingers {
+		if time.Since(began) >= lingerTime {
 			continue // the machine stood still for longer than a server waits
 		}
 		require.ErrorIs(t, err, io.EOF, "an end, not a reset")
@@ -205,27 +205,27 @@ func TestEarlyErrorIsNotReset(t *testing.T) {
 
 // Up to 256 KiB of unread body are drained, so that the next request on the connection is answered.
 func TestKeepAliveAfterEarlyError(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	c, r := f.dial()
 	for range 3 {
 		_, err := io.WriteString(c, f.signedHead("/no-such-bucket/k", 200<<10))
 		require.NoError(t, err)
 		_, err = c.Write(make([]byte, 200<<10))
 		require.NoError(t, err)
-		a := readAnswer(t, r)
+		a := readResponse(t, r)
 		require.Equal(t, "NoSuchBucket", a.err(t).Code)
 		require.False(t, a.Close)
 	}
 }
 
 func TestBodyLengthRules(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
-	exchange := func(in string) *answer {
+	exchange := func(in string) *testResponse {
 		c, r := f.dial()
 		_, err := io.WriteString(c, in)
 		require.NoError(t, err)
-		return readAnswer(t, r)
+		return readResponse(t, r)
 	}
 	f.want(exchange(f.signedHead("/bkt/k", -1)), 411, "MissingContentLength")
 	f.want(exchange(f.signedHead("/bkt/k", 6<<30)), 400, "EntityTooLarge")
@@ -241,15 +241,15 @@ func TestBodyLengthRules(t *testing.T) {
 	_, err := io.WriteString(c, f.signedHead("/bkt/short", 10)+"hello")
 	require.NoError(t, err)
 	require.NoError(t, c.(*net.TCPConn).CloseWrite())
-	f.want(readAnswer(t, r), 400, "IncompleteBody")
+	f.want(readResponse(t, r), 400, "IncompleteBody")
 	f.expect(404, "NoSuchKey", "GET", "/bkt/short", nil)
 }
 
 // A body in chunked transfer coding tells its length by its end, and counts only with it.
 func TestBodyOfUnknownLength(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
-	send := func(target, body, hash string, header ...string) *answer {
+	send := func(target, body, hash string, header ...string) *testResponse {
 		t.Helper()
 		req := f.request("PUT", target, nil, header...)
 		req.Body, req.ContentLength = io.NopCloser(strings.NewReader(body)), -1
@@ -270,7 +270,7 @@ func TestBodyOfUnknownLength(t *testing.T) {
 	f.want(send("/bkt/wrong", "hello", hex.EncodeToString(wrong[:])), 400, "XAmzContentSHA256Mismatch")
 	f.want(send("/bkt/wrong", "hello", sigv4.UnsignedPayload, "Content-MD5", "rL0Y20zC+Fzt72VPzMSk2A=="), 400, "BadDigest")
 	f.want(send("/bkt?tagging", "<Tagging><TagSet/></Tagging>", sigv4.UnsignedPayload), 204, "")
-	stream := func(target, sent string) *answer { // as the Go SDK over TLS, from a reader that can't seek
+	stream := func(target, sent string) *testResponse { // as the Go SDK over TLS, from a reader that can't seek
 		body := fmt.Sprintf("%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n", len(sent), sent, crc32Of([]byte(large)))
 		return send(target, body, sigv4.StreamingUnsignedTrailer, "x-amz-trailer", "x-amz-checksum-crc32", "content-encoding", "aws-chunked")
 	}
@@ -282,18 +282,18 @@ func TestBodyOfUnknownLength(t *testing.T) {
 	_, err := io.WriteString(c, strings.TrimSuffix(f.signedHead("/bkt/wrong", -1), "\r\n")+"Transfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
 	require.NoError(t, err)
 	require.NoError(t, c.(*net.TCPConn).CloseWrite())
-	f.want(readAnswer(t, r), 400, "IncompleteBody")
+	f.want(readResponse(t, r), 400, "IncompleteBody")
 	f.expect(404, "NoSuchKey", "GET", "/bkt/wrong", nil)
 }
 
 func TestIdleBodyTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newPipeFront(t, func(c *Options) { c.IdleTimeout = time.Second })
+		f := newPipeGateway(t, func(c *Options) { c.IdleTimeout = time.Second })
 		f.expect(200, "", "PUT", "/bkt", nil)
 		c, r := f.dial()
 		_, err := io.WriteString(c, f.signedHead("/bkt/k", 10)+"hello")
 		require.NoError(t, err)
-		a := f.want(readAnswer(t, r), 400, "RequestTimeout")
+		a := f.want(readResponse(t, r), 400, "RequestTimeout")
 		require.True(t, a.Close)
 		f.expect(404, "NoSuchKey", "GET", "/bkt/k", nil)
 
@@ -307,7 +307,7 @@ func TestIdleBodyTimesOut(t *testing.T) {
 			_, err = c.Write([]byte("x"))
 			require.NoError(t, err)
 		}
-		f.want(readAnswer(t, r), 200, "")
+		f.want(readResponse(t, r), 200, "")
 		// The deadline of the last body does not end what comes after it on the same connection.
 		for range 5 {
 			<-tick.C
@@ -325,11 +325,11 @@ func TestIdleBodyTimesOut(t *testing.T) {
 // A client that stops reading does not hold a connection for ever, and one that reads
 // slowly gets everything.
 func TestIdleReader(t *testing.T) {
-	patient := newFront(t)
+	patient := newTestGateway(t)
 	patient.expect(200, "", "PUT", "/bkt", nil)
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<20) // 16 MiB: more than the sockets hold
 	patient.expect(200, "", "PUT", "/bkt/big", big)
-	f := newFront(t, func(c *Options) { c.IdleTimeout, c.Connect = time.Second, Connected(patient.store, patient.store) })
+	f := newTestGateway(t, func(c *Options) { c.IdleTimeout, c.Connect = time.Second, Connected(patient.store, patient.store) })
 	get := headOf(t, sign(t, f.request("GET", "/bkt/big", nil), aliceKey, aliceSecret, nil))
 	c, r := f.dial()
 	_, err := io.WriteString(c, get)
@@ -349,7 +349,7 @@ func TestIdleReader(t *testing.T) {
 }
 
 func TestVirtualHostAndForwardedHost(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
+	f := newTestGateway(t, func(c *Options) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
 	f.expect(200, "", "PUT", "/bkt", nil)
 	req := f.request("PUT", "/dir/k", []byte("x"))
 	req.Host = "BKT.s3.test:9000"
@@ -364,13 +364,13 @@ func TestVirtualHostAndForwardedHost(t *testing.T) {
 	req.Host = "internal:9000"
 	req.Header.Set("X-Forwarded-Host", "bkt.s3.test")
 	f.want(f.send(req), 200, "")
-	direct := newFront(t)
+	direct := newTestGateway(t)
 	req.URL.Host = direct.addr
 	require.Equal(t, 403, direct.send(req).StatusCode, "only a trusted proxy may say so")
 }
 
 func TestOddKeys(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	for _, key := range []string{"a+b", "a%b", "a b", "a?b", "a#b", "ü", "a//b", "/a", "a/../b", "./a", "..", ".", "a/", "a\nb", "<&>\"'", "x\x01y", "%2F", "a&b=c;d", "*", "日本"} {
 		target := "/bkt/" + sigv4.EncodePath(key)
@@ -398,8 +398,8 @@ func testCertificate(t *testing.T) (*tls.Config, *x509.CertPool) {
 
 func TestTLS(t *testing.T) {
 	conf, pool := testCertificate(t)
-	f := newFront(t, func(c *Options) { c.TLS = conf })
-	exchange := func(http1 bool, target string, body io.Reader) (*answer, string) {
+	f := newTestGateway(t, func(c *Options) { c.TLS = conf })
+	exchange := func(http1 bool, target string, body io.Reader) (*testResponse, string) {
 		tr := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, Protocols: new(http.Protocols)}
 		tr.Protocols.SetHTTP1(http1)
 		tr.Protocols.SetHTTP2(true)
@@ -416,7 +416,7 @@ func TestTLS(t *testing.T) {
 		defer resp.Body.Close()
 		got, err := io.ReadAll(resp.Body)
 		require.NoError(t, err)
-		return &answer{resp, got}, resp.Proto
+		return &testResponse{resp, got}, resp.Proto
 	}
 	a, proto := exchange(true, "/bkt", nil)
 	f.want(a, 200, "")
@@ -435,7 +435,7 @@ func TestTLS(t *testing.T) {
 	defer c.Close()
 	_, err = io.WriteString(c, "PUT /bkt/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n")
 	require.NoError(t, err)
-	require.Equal(t, "BadRequest", readAnswer(t, bufio.NewReader(c)).err(t).Code, "the guard is above TLS")
+	require.Equal(t, "BadRequest", readResponse(t, bufio.NewReader(c)).err(t).Code, "the guard is above TLS")
 
 	plain, r := f.dial()
 	_, err = io.WriteString(plain, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
@@ -447,7 +447,7 @@ func TestTLS(t *testing.T) {
 
 func TestMetricsAndLog(t *testing.T) {
 	reg := prometheus.NewRegistry()
-	f := newFront(t, func(c *Options) { c.Metrics = reg })
+	f := newTestGateway(t, func(c *Options) { c.Metrics = reg })
 	f.expect(200, "", "PUT", "/bkt", nil)
 	a := f.expect(404, "NoSuchKey", "GET", "/bkt/none", nil)
 	all, err := reg.Gather()

@@ -108,7 +108,7 @@ func forge(t *testing.T, req *http.Request, kind sigv4.AuthType) (codes []string
 // Attack 5: every operation, with every type of authentication, refuses what is not rightly signed,
 // and changes nothing.
 func TestEveryOperationVerifiesEveryType(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/key", []byte("precious"))
 	before := f.store.index
@@ -147,7 +147,7 @@ func signV2(method, path, signed, query string) string {
 // Version 2 signs a fixed list of parameters: a URL must not become another operation by one that
 // is not on it.
 func TestPresignedV2(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.want(f.send(f.request("PUT", signV2("PUT", "/bkt/key", "", ""), []byte("by url"))), 200, "")
 	get := signV2("GET", "/bkt/key", "?response-content-type=a/b", "response-content-type=a%2Fb")
@@ -174,12 +174,12 @@ func TestPresignedV2(t *testing.T) {
 // Version 2 does not sign the host: below localhost, where it may name a bucket, the signature
 // tells which one is meant.
 func TestPresignedV2BelowLocalhost(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.Domains = nil })
+	f := newTestGateway(t, func(c *Options) { c.Domains = nil })
 	for target, body := range map[string]string{"/photos/secret/k": "other", "/secret/k": "this"} {
 		f.expect(200, "", "PUT", "/"+strings.Split(target, "/")[1], nil)
 		f.expect(200, "", "PUT", target, []byte(body))
 	}
-	get := func(signed, sent string) *answer {
+	get := func(signed, sent string) *testResponse {
 		req := f.request("GET", strings.Replace(signV2("GET", signed, "", ""), signed, sent, 1), nil)
 		req.Host = "photos.localhost:9000"
 		return f.send(req)
@@ -199,7 +199,7 @@ func queryOfTarget(t *testing.T, target string) s3.Query {
 // Every operation that is not supported is recognised: 501, or the answer for what was never
 // set; nothing is stored.
 func TestUnsupportedOperations(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/key", []byte("precious"))
 	before := f.store.index

@@ -4,8 +4,8 @@ import "testing"
 
 // Configuration that this store does not have is none: deleting it is done, listing it shows
 // nothing, and a write that asks for what holds anyway succeeds.
-func TestConfigurationThatIsNone(t *testing.T) {
-	f := newFront(t)
+func TestUnsetConfigurationRequestsWriteNothing(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt/k", nil)
 	before := f.store.index

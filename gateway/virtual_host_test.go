@@ -10,8 +10,8 @@ import (
 // ask for must not become something else: an empty listing, another bucket's object, a bucket
 // called like an object.
 func TestBucketInTheHostWithoutDomain(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.Domains, c.RESTBucket, c.RESTBucketOnDemand = nil, "minikv", true })
-	as := func(host, method, target, body string, header ...string) *answer {
+	f := newTestGateway(t, func(c *Options) { c.Domains, c.RESTBucket, c.RESTBucketOnDemand = nil, "minikv", true })
+	as := func(host, method, target, body string, header ...string) *testResponse {
 		t.Helper()
 		req := f.request(method, target, []byte(body), header...)
 		req.Host = host
@@ -70,8 +70,8 @@ func TestBucketInTheHostWithoutDomain(t *testing.T) {
 
 // Somebody makes a bucket that is called like the server: all that went to other buckets becomes
 // keys of it, which the log explains.
-func TestAServerCalledLikeANewBucket(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.Domains = nil })
+func TestBucketNamedLikeTheHostIsLoggedOnce(t *testing.T) {
+	f := newTestGateway(t, func(c *Options) { c.Domains = nil })
 	get := func(status int) {
 		t.Helper()
 		req := f.request("GET", "/photos/1.jpg", nil)
@@ -90,8 +90,8 @@ func TestAServerCalledLikeANewBucket(t *testing.T) {
 }
 
 // A server that was told its domain is called like that, though there be a bucket of the name.
-func TestADomainIsNoBucket(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.Domains = []string{"photos.localhost"} })
+func TestConfiguredDomainIsNotTakenForBucket(t *testing.T) {
+	f := newTestGateway(t, func(c *Options) { c.Domains = []string{"photos.localhost"} })
 	f.expect(200, "", "PUT", "/photos", nil)
 	f.expect(200, "", "PUT", "/photos/1.jpg", []byte("x"))
 	req := f.request("GET", "/photos/1.jpg", nil)

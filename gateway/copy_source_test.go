@@ -9,7 +9,7 @@ import (
 // A '+' in the name of a source is a space, as S3 has it. Where there is only the key with
 // a plus, it was meant.
 func TestPlusInCopySource(t *testing.T) {
-	f := newFront(t)
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	copied := func(source string) string {
 		t.Helper()

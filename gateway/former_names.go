@@ -10,9 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// keepOwners goes on with the canonical ids that the store has by the names that earlier versions
-// read in the configuration file: see NewAccounts.
-func (g *Gateway) keepOwners(ctx context.Context) error {
+// adoptFormerIDs goes on with the canonical ids that the store has by the names that earlier
+// versions read in the configuration file: see NewAccounts.
+func (g *Gateway) adoptFormerIDs(ctx context.Context) error {
 	accounts := g.opt.Accounts
 	kept := map[string]string{}
 	for _, u := range accounts.configured() {
@@ -31,30 +31,31 @@ func (g *Gateway) keepOwners(ctx context.Context) error {
 		}
 	}
 	if len(kept) > 0 {
-		accounts.keep(kept)
+		accounts.useFormerIDs(kept)
 	}
 	return nil
 }
 
-// bucketsInStore are the REST API's bucket and the default ones, by the names that the store has.
-func (g *Gateway) bucketsInStore(ctx context.Context) (names []string, err error) {
+// storedBucketNames are the REST API's bucket and the default ones, by the names that the store
+// has.
+func (g *Gateway) storedBucketNames(ctx context.Context) (names []string, err error) {
 	names = append([]string{g.opt.RESTBucket}, g.opt.DefaultBuckets...)
 	for i := range names {
-		if names[i], err = g.formerBucket(ctx, names[i]); err != nil {
+		if names[i], err = g.storedBucketName(ctx, names[i]); err != nil {
 			return nil, err
 		}
 	}
 	return names, nil
 }
 
-// formerBucket is the name of a configured bucket in the store.
-func (g *Gateway) formerBucket(ctx context.Context, name string) (string, error) {
+// storedBucketName is the name of a configured bucket in the store.
+func (g *Gateway) storedBucketName(ctx context.Context, name string) (string, error) {
 	former := g.opt.FormerBuckets[name]
 	if former == "" {
 		return name, nil
 	}
 	for _, b := range []string{name, former} {
-		_, err := g.Objects.Bucket(ctx, serviceAsks(iam.ListBucket, b))
+		_, err := g.Objects.Bucket(ctx, serviceAsk(iam.ListBucket, b))
 		if errs.Is(err, errs.NoSuchBucket) {
 			continue
 		}

@@ -18,10 +18,10 @@ func (f *fakeStore) changeBucket(name string, row *metapb.BucketRow) {
 	}
 }
 
-// TestAPutReliesOnARecentBucket only as far as its decision confirms it: a bucket that another
+// TestPutDetectsStaleCachedBucket only as far as its decision confirms it: a bucket that another
 // gateway deleted, made anew or gave to someone else is treated as it is now.
-func TestAPutReliesOnARecentBucket(t *testing.T) {
-	f := newFront(t)
+func TestPutDetectsStaleCachedBucket(t *testing.T) {
+	f := newTestGateway(t)
 	put := func(status int, code string) { t.Helper(); f.expect(status, code, "PUT", "/bkt/k", []byte("x")) }
 	f.expect(200, "", "PUT", "/bkt", nil)
 	put(200, "")
@@ -41,9 +41,9 @@ func TestAPutReliesOnARecentBucket(t *testing.T) {
 	put(200, "")
 }
 
-// TestARecentBucketIsNotReadAgain by a PUT.
-func TestARecentBucketIsNotReadAgain(t *testing.T) {
-	f := newFront(t)
+// TestPutUsesCachedBucket by a PUT.
+func TestPutUsesCachedBucket(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	for range 100 { // a second may pass between two on a busy machine
 		before := f.store.reads.Load()

@@ -25,8 +25,8 @@ func (w *timedWriter) Write(p []byte) (int, error) {
 }
 
 // HTTP/2 comes without the guard: a client that takes a large answer slowly is not cut off.
-func TestAnswersWithoutAGuardAreTimedInPieces(t *testing.T) {
-	f := newFront(t)
+func TestUnguardedResponseRenewsWriteDeadline(t *testing.T) {
+	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<16) // 1 MiB
 	f.expect(200, "", "PUT", "/bkt/big", big)

@@ -15,8 +15,8 @@ import (
 // Many clients send large documents at once, and stand still before their end: their memory
 // is bounded as that of all bodies, those that come then are told to slow down or get in, and
 // all of it comes back.
-func TestDocumentsAreHeldWithinTheBudget(t *testing.T) {
-	f := newFront(t, func(c *Options) { c.BodyBudgetBytes, c.BodyBudgetWait, c.IdleTimeout = 8<<20, time.Second, time.Hour })
+func TestLargeXMLBodiesStayWithinMemoryBudget(t *testing.T) {
+	f := newTestGateway(t, func(c *Options) { c.BodyBudgetBytes, c.BodyBudgetWait, c.IdleTimeout = 8<<20, time.Second, time.Hour })
 	objs := f.server.Objects
 	f.expect(200, "", "PUT", "/bkt", nil)
 	var doc strings.Builder
