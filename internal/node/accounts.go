@@ -16,8 +16,8 @@ import (
 // changes. No access key has parentheses.
 const rootName = "(root)"
 
-// usersOf finds root's credentials and the configured users; root comes first.
-func (n *Node) usersOf(cfg *config.Config) ([]iam.User, error) {
+// loadUsers finds root's credentials and the configured users; root comes first.
+func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 	key, secret := cfg.RootUser, cfg.RootPassword
 	switch {
 	case cfg.Dev:
@@ -28,7 +28,7 @@ func (n *Node) usersOf(cfg *config.Config) ([]iam.User, error) {
 			return nil, err
 		}
 		key, secret = stored.AccessKey, stored.SecretKey
-		n.made = n.made || made
+		n.newCredentials = n.newCredentials || made
 	}
 	if cfg.RootUserOld == key && cfg.RootPasswordOld != secret {
 		return nil, badSetting("root-user-old: %q is the current root access key, with a different secret; allowed: a previous access key, or none", key)
@@ -38,14 +38,14 @@ func (n *Node) usersOf(cfg *config.Config) ([]iam.User, error) {
 		Account:   iam.Account{AccessKey: key, CanonicalID: id, AccountID: account, DisplayName: "root", Root: true},
 		SecretKey: secret,
 	}}
-	another := func(key, secret string) { // of the account before
+	addOldKey := func(key, secret string) { // of the account before
 		if key != "" {
 			u := users[len(users)-1]
 			u.AccessKey, u.SecretKey = key, secret
 			users = append(users, u)
 		}
 	}
-	another(cfg.RootUserOld, cfg.RootPasswordOld)
+	addOldKey(cfg.RootUserOld, cfg.RootPasswordOld)
 	for _, u := range cfg.Users {
 		if u.AccessKey == key || u.OldAccessKey == key || u.CanonicalID == id || u.AccountID == account {
 			return nil, badSetting("users: %q has the same access key or ID as root; allowed: a unique access key and ID", u.AccessKey)
@@ -56,7 +56,7 @@ func (n *Node) usersOf(cfg *config.Config) ([]iam.User, error) {
 			},
 			SecretKey: u.SecretKey,
 		})
-		another(u.OldAccessKey, u.OldSecretKey)
+		addOldKey(u.OldAccessKey, u.OldSecretKey)
 	}
 	return users, nil
 }
@@ -101,8 +101,8 @@ func Reachable(addr string) string {
 	return addr
 }
 
-// served is where a listener is reached, for people.
-func served(addr net.Addr) string {
+// describeAddr is where a listener is reached, for people.
+func describeAddr(addr net.Addr) string {
 	if to := Reachable(addr.String()); to != addr.String() {
 		return to + " (and this machine's other addresses)"
 	}

@@ -11,11 +11,11 @@ import (
 	"minikv/internal/node/datadir"
 )
 
-// TestNobodyTakesRootsKey: the stored one, which the settings do not know.
-func TestNobodyTakesRootsKey(t *testing.T) {
+// TestSettingsCannotReuseStoredRootKey: the stored one, which the settings do not know.
+func TestSettingsCannotReuseStoredRootKey(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.RootUser, cfg.RootPassword = "", ""
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	stored, err := datadir.StoredCredentials(cfg.Data)
 	require.NoError(t, err)
 	run := func(change func(c *config.Config)) error {
@@ -31,13 +31,13 @@ func TestNobodyTakesRootsKey(t *testing.T) {
 	}), &refused)
 }
 
-// TestAnAddressEndsAtTheSpace: scripts take the second word of the lines that say
+// TestPrintedAddressIsTheFirstWord: scripts take the second word of the lines that say
 // where the ports are.
-func TestAnAddressEndsAtTheSpace(t *testing.T) {
+func TestPrintedAddressIsTheFirstWord(t *testing.T) {
 	for at, want := range map[string]string{"[::]:9000": "127.0.0.1:9000", "0.0.0.0:9000": "127.0.0.1:9000", "10.0.0.1:9000": "10.0.0.1:9000"} {
 		addr, err := net.ResolveTCPAddr("tcp", at)
 		require.NoError(t, err)
-		first, _, _ := strings.Cut(served(addr), " ")
+		first, _, _ := strings.Cut(describeAddr(addr), " ")
 		require.Equal(t, want, first)
 	}
 }

@@ -39,31 +39,31 @@ type backend struct {
 	nodeLog   *zap.Logger // without a name
 	log       *zap.Logger
 	volumeLog *zap.Logger
-	set       *disks.Set // nil: the node has one disk
+	diskSet   *disks.Set // nil: the node has one disk
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup // that end with ctx
 
-	security *secure.Config
-	ports    *member.Ports
-	pool     *rpc.Pool
-	server   *rpc.Server
-	serving  chan error
-	served   atomic.Pointer[[]rpc.LocalVolume] // the open volumes, for server
-	remote   *rpc.CoordinatorClient
-	leader   *member.Leader
-	coord    *coordinator.Coordinator // nil: not here
-	peers    *peers
-	relay    *rpc.Relay
-	bad      atomic.Uint64
-	front    front
-	report   *metaclient.Reports
+	security    *secure.Config
+	ports       *member.Ports
+	pool        *rpc.Pool
+	server      *rpc.Server
+	serveDone   chan error
+	rpcVolumes  atomic.Pointer[[]rpc.LocalVolume] // the open volumes, for server
+	remote      *rpc.CoordinatorClient
+	leader      *member.Leader
+	coord       *coordinator.Coordinator // nil: not here
+	peers       *peers
+	relay       *rpc.Relay
+	badReplicas atomic.Uint64
+	hints       leaderHints
+	reports     *metaclient.Reports
 
 	operations *ops.Dispatcher
 	gateway    atomic.Pointer[gateway.Gateway] // nil: none yet, or never
 
-	about    *about
+	info     *nodeInfo
 	awaiting member.Waiting
 	member   *member.Node
 }
@@ -73,9 +73,9 @@ var (
 	_ metaclient.Coordinator = (*member.Leader)(nil)
 )
 
-func newBackend(n *Node, self *about) *backend {
+func newBackend(n *Node, self *nodeInfo) *backend {
 	b := &backend{
-		cfg: n.cfg, opt: &n.opt, dir: n.dir, set: n.dir.Disks, fatal: n.fatal, about: self,
+		cfg: n.cfg, opt: &n.opt, dir: n.dir, diskSet: n.dir.Disks, fatal: n.fatal, info: self,
 		nodeLog: n.log, log: n.log.Named("cluster"), volumeLog: n.log.Named("volume"),
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -87,7 +87,7 @@ func newBackend(n *Node, self *about) *backend {
 func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (err error) {
 	cfg := b.cfg
 	b.peers, b.relay = &peers{b: b}, rpc.NewRelay(b.ctx)
-	if err = b.secure(); err != nil {
+	if err = b.setUpSecurity(); err != nil {
 		return err
 	}
 	if b.ports, err = member.ListenOn(ctx, b.opt.Listen, cfg, b.security.CheckListener, &b.awaiting, b.log); err != nil {
@@ -108,9 +108,9 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 	}
 	b.remote = rpc.NewCoordinatorClient(b.pool, rpc.CoordinatorConfig{}, cfg.Coordinators()...)
 	b.leader = member.NewLeader(b.remote)
-	b.volumes = &volumes{cfg: cfg, log: b.log, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress, clients: map[uint32]volumeAt{}}
+	b.volumes = &volumes{cfg: cfg, log: b.log, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress, clients: map[uint32]cachedClient{}}
 	b.member = member.New(cfg, b.ports, member.Parts{
-		Leader: b.leader, Others: b.remote, Layout: b.volumes, Volumes: b.members, Status: b.coordinatorReply, Info: b.nodeInfo, Heard: b.heard,
+		Leader: b.leader, Others: b.remote, Layout: b.volumes, Volumes: b.members, Status: b.coordinatorReply, Info: b.heartbeatInfo, Heard: b.handleJoinReply,
 		Fatal: b.fatal, Dial: b.opt.DialNode, HeartbeatEvery: b.opt.Intervals.Heartbeat,
 	}, &b.awaiting, b.log)
 	if err = b.openVolumes(); err != nil {
@@ -130,7 +130,7 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 	if err = b.serve(); err != nil {
 		return err
 	}
-	b.report = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
+	b.reports = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (b *backend) openVolumes() error {
 	switch {
 	case !b.cfg.Has(config.RoleVolume):
 		return nil
-	case b.set != nil:
+	case b.diskSet != nil:
 		return b.openDisks()
 	}
 	v, err := b.openVolume(b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
@@ -146,7 +146,7 @@ func (b *backend) openVolumes() error {
 		return err
 	}
 	b.addVolume(v)
-	b.about.disks.single(v, b.cfg.Has(config.RoleCoordinator))
+	b.info.disks.setSingleDisk(v, b.cfg.Has(config.RoleCoordinator))
 	if b.cfg.Disks.NamesCode() && v.Stats().Blobs == 0 {
 		return v.RaiseFormat() // a new cluster places its pool only on volumes that accept pieces
 	}
@@ -155,10 +155,10 @@ func (b *backend) openVolumes() error {
 
 // watchDisks follows the failures of several disks and their changes, until Close.
 func (b *backend) watchDisks() error {
-	if b.set == nil {
+	if b.diskSet == nil {
 		return nil
 	}
-	err := b.set.Watch()
+	err := b.diskSet.Watch()
 	if err == nil && b.cfg.Has(config.RoleVolume) {
 		b.tasks.Go(b.followDisks)
 		b.tasks.Go(b.settleDisks)
@@ -171,8 +171,8 @@ func (b *backend) watchDisks() error {
 func (b *backend) openOperations() {
 	name, _ := b.Self()
 	p := admin.Parts{
-		Config: b.cfg, View: b, Volumes: b.care(), Coordinator: b.coord, Jobs: b.about.monitor.Jobs,
-		Disks: allDisks{own: b.about.disks, name: name, others: b.peers}, Layout: b.volumes, Erasers: b.eraser(),
+		Config: b.cfg, View: b, Volumes: b.repairVolumes(), Coordinator: b.coord, Jobs: b.info.monitor.Jobs,
+		Disks: allDisks{own: b.info.disks, name: name, others: b.peers}, Layout: b.volumes, Erasers: b.eraser(),
 		Notes: b,
 	}
 	if !b.alone() {
@@ -189,13 +189,13 @@ func (b *backend) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 }
 
 // setVolumes replaces the open volumes of this node. One goroutine at a time calls it.
-func (b *backend) setVolumes(all []*volumePart) {
+func (b *backend) setVolumes(all []*localVolume) {
 	served := make([]rpc.LocalVolume, len(all))
 	for i, v := range all {
-		served[i] = rpc.LocalVolume{Volume: v.blobs(), Care: &careHere{v, b.care()}, Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply}
+		served[i] = rpc.LocalVolume{Volume: v.blobs(), Care: &localRepairVolume{v, b.repairVolumes()}, Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply}
 	}
 	b.local.Store(&all)
-	b.served.Store(&served)
+	b.rpcVolumes.Store(&served)
 }
 
 // serve answers other nodes.
@@ -204,7 +204,7 @@ func (b *backend) serve() (err error) {
 		return err
 	}
 	b.openOperations()
-	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.eraser().answering(b.answeringScrub(b.about.disks.answering(b.about.monitor.Answer)))}
+	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.eraser().wrapHandler(b.wrapScrubHandler(b.info.disks.wrapHandler(b.info.monitor.Answer)))}
 	if b.coord != nil {
 		self.Relay = b.relay
 		rpc.RegisterCoordinator(b.server, rpc.LocalCoordinator{
@@ -214,15 +214,15 @@ func (b *backend) serve() (err error) {
 	}
 	rpc.RegisterNode(b.server, self)
 	if b.cfg.Has(config.RoleVolume) {
-		rpc.RegisterChangingVolumes(b.server, func() []rpc.LocalVolume { return *b.served.Load() })
+		rpc.RegisterChangingVolumes(b.server, func() []rpc.LocalVolume { return *b.rpcVolumes.Load() })
 	}
-	b.serving = make(chan error, 1)
+	b.serveDone = make(chan error, 1)
 	go func() {
 		err := b.server.Serve(b.ports.RPC)
 		if err != nil && b.ctx.Err() == nil {
 			b.fatal(err)
 		}
-		b.serving <- nil
+		b.serveDone <- nil
 	}()
 	return nil
 }
@@ -248,25 +248,25 @@ func (b *backend) enter(ctx context.Context) error {
 // Waiting is what keeps this node from serving; empty: nothing that it knows of.
 func (b *backend) Waiting() []string { return b.awaiting.Get() }
 
-// heard takes in what the leader says of the store.
-func (b *backend) heard(r *coordpb.JoinReply) {
-	b.front.heard(r)
+// handleJoinReply takes in what the leader says of the store.
+func (b *backend) handleJoinReply(r *coordpb.JoinReply) {
+	b.hints.update(r)
 	if b.coord != nil {
 		b.coord.HeardOfReaders(r)
 	}
 }
 
-// nodeInfo is what this node tells of itself.
-func (b *backend) nodeInfo() *coordpb.NodeInfo {
-	i := b.about.info(b.cfg.Roles)
+// heartbeatInfo is what this node tells of itself.
+func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
+	i := b.info.toProto(b.cfg.Roles)
 	if b.cfg.ClusterSecretOld == "" && !b.alone() { // else those of other nodes may be made with the other secret
-		i.Settings = b.about.shared(b.cfg, b.security.Secret, b.layout.Load() != nil)
+		i.Settings = b.info.settingFingerprints(b.cfg, b.security.Secret, b.layout.Load() != nil)
 	}
 	if b.coord != nil {
 		i.Coordinator = b.coord.ID()
 	}
-	i.Unresolved, i.Unread = uint64(b.unresolved()), b.front.unread(b.cfg.Has(config.RoleGateway))
-	if e := b.front.newest.Load(); e != nil {
+	i.Unresolved, i.Unread = uint64(b.unresolved()), b.hints.unread(b.cfg.Has(config.RoleGateway))
+	if e := b.hints.newest.Load(); e != nil {
 		i.Decided, i.DecidedIn = e.index, e.cluster
 	}
 	return i
@@ -284,8 +284,8 @@ func (b *backend) Close() error {
 	}
 	b.member.Stop()
 	b.tasks.Wait()
-	if b.report != nil {
-		b.report.Close()
+	if b.reports != nil {
+		b.reports.Close()
 	}
 	var all []error
 	if m := b.meta.Load(); m != nil {
@@ -299,8 +299,8 @@ func (b *backend) Close() error {
 	}
 	if b.server != nil {
 		all = append(all, errs.Wrap("rpc", b.server.Stop(context.Background())))
-		if b.serving != nil {
-			<-b.serving
+		if b.serveDone != nil {
+			<-b.serveDone
 		}
 	}
 	if b.coord != nil {
@@ -339,8 +339,8 @@ func (b *backend) metadata() objects.Metadata {
 
 // badReplica counts and logs a replica that failed.
 func (b *backend) badReplica(volume uint32, blob object.BlobID, err error) {
-	b.bad.Add(1)
-	b.report.Bad(volume, blob, err)
+	b.badReplicas.Add(1)
+	b.reports.Bad(volume, blob, err)
 	level := zap.DebugLevel
 	if b.oneDisk() && !errs.Is(err, errs.StorageFull) { // there is no other replica; the volume logs a full disk once
 		level = zap.WarnLevel

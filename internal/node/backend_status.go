@@ -20,12 +20,12 @@ import (
 	"minikv/proto/volumepb"
 )
 
-func (v *volumePart) incarnation() string {
+func (v *localVolume) incarnation() string {
 	id := v.ID()
 	return hex.EncodeToString(id[:])
 }
 
-func (v *volumePart) statsReply() *volumepb.StatsReply {
+func (v *localVolume) statsReply() *volumepb.StatsReply {
 	st, doubt, load := v.Stats(), v.InDoubt(), v.Load()
 	counted := int64(-1)
 	if !doubt.At.IsZero() {
@@ -139,7 +139,7 @@ func (b *backend) Coordinators(ctx context.Context) []*coordpb.StatusReply {
 
 func (b *backend) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	if b.alone() { // which need not wait for its own heartbeat
-		self := &coordpb.KnownNode{Node: admin.Alone, Info: b.nodeInfo()}
+		self := &coordpb.KnownNode{Node: admin.Alone, Info: b.heartbeatInfo()}
 		if !b.oneDisk() { // whose volume has no zone
 			self.Zone = b.cfg.Zone
 		}
@@ -159,7 +159,7 @@ func (b *backend) unresolved() int {
 func (b *backend) samples() []telemetry.Sample {
 	out := []telemetry.Sample{
 		telemetry.GatewayCommandsUnresolved.Sample(float64(b.unresolved())),
-		telemetry.GatewayBadReplicas.Sample(float64(b.bad.Load())),
+		telemetry.GatewayBadReplicas.Sample(float64(b.badReplicas.Load())),
 	}
 	if b.coord != nil {
 		out = append(out, collectors.Coordinator(b.coord)...)
@@ -171,7 +171,7 @@ func (b *backend) samples() []telemetry.Sample {
 		}
 	}
 	for _, v := range b.own() {
-		if number := v.number.Load(); number != 0 || b.set == nil { // several would have the same label
+		if number := v.number.Load(); number != 0 || b.diskSet == nil { // several would have the same label
 			out = append(out, collectors.Volume(v.Server, number)...)
 		}
 	}
@@ -207,7 +207,7 @@ func (b *backend) lastLayout() *metapb.Layout {
 func (b *backend) WhySilent(addr string) error { return b.member.WhySilent(addr) }
 
 // Certificates are those of this node.
-func (b *backend) Certificates() []*coordpb.Certificate { return b.about.certs.wire() }
+func (b *backend) Certificates() []*coordpb.Certificate { return b.info.certs.toProto() }
 
 // volumeInfo joins the addresses of calls with the numbers of volumes.
 func (b *backend) volumeInfo() (out []telemetry.Sample) {
@@ -221,7 +221,7 @@ var _ admin.StatsQuerier = (*backend)(nil)
 
 // QueryStats reads the counts of the metadata, after the bad replicas that reads have found here.
 func (b *backend) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
-	b.report.Flush(ctx)
+	b.reports.Flush(ctx)
 	a, err := b.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: q}})
 	return a.GetStats(), err
 }

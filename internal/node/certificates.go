@@ -15,10 +15,10 @@ import (
 
 // Times of looking after certificates.
 const (
-	certsRead  = 5 * time.Second // their files, at most so often
-	certsLook  = time.Minute
-	soonRepeat = 24 * time.Hour // what was said of one that ends soon is said again
-	overRepeat = 10 * time.Minute
+	certReadInterval    = 5 * time.Second // their files, at most so often
+	certCheckInterval   = time.Minute
+	expiringLogInterval = 24 * time.Hour // what was said of one that ends soon is said again
+	expiredLogInterval  = 10 * time.Minute
 )
 
 // certificates knows when those of this node end.
@@ -26,25 +26,25 @@ type certificates struct {
 	cfg *config.Config
 	log *zap.Logger
 
-	mu   sync.Mutex // guards what follows
-	read time.Time
-	all  []certs.Expiry
-	told map[string]time.Time // by file
+	mu       sync.Mutex // guards what follows
+	readAt   time.Time
+	all      []certs.Expiry
+	loggedAt map[string]time.Time // by file
 }
 
 func newCertificates(cfg *config.Config, log *zap.Logger) *certificates {
-	return &certificates{cfg: cfg, log: log, told: map[string]time.Time{}}
+	return &certificates{cfg: cfg, log: log, loggedAt: map[string]time.Time{}}
 }
 
-// now reads the files. One that can't be read is told as it was: the certificate in
+// expiries reads the files. One that can't be read is told as it was: the certificate in
 // force stays the old one.
-func (c *certificates) now() []certs.Expiry {
+func (c *certificates) expiries() []certs.Expiry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.read) < certsRead {
+	if time.Since(c.readAt) < certReadInterval {
 		return c.all
 	}
-	c.read = time.Now()
+	c.readAt = time.Now()
 	var found []certs.Expiry
 	if c.cfg.TLS() {
 		if e, err := certs.ServerExpiry(c.cfg.TLSCert, c.cfg.TLSKey); err == nil {
@@ -70,10 +70,10 @@ func (c *certificates) now() []certs.Expiry {
 
 // watch logs those that end soon, until ctx ends.
 func (c *certificates) watch(ctx context.Context) {
-	t := time.NewTicker(certsLook)
+	t := time.NewTicker(certCheckInterval)
 	defer t.Stop()
 	for {
-		c.tell(time.Now())
+		c.logExpiring(time.Now())
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -82,36 +82,36 @@ func (c *certificates) watch(ctx context.Context) {
 	}
 }
 
-func (c *certificates) tell(now time.Time) {
-	for _, e := range c.now() {
+func (c *certificates) logExpiring(now time.Time) {
+	for _, e := range c.expiries() {
 		log := c.log.With(zap.String("file", e.File), zap.Time("not_after", e.NotAfter))
-		since := now.Sub(c.told[e.File])
+		since := now.Sub(c.loggedAt[e.File])
 		switch {
 		case now.Before(e.Soon):
-			delete(c.told, e.File)
+			delete(c.loggedAt, e.File)
 			continue
-		case now.After(e.NotAfter) && since >= overRepeat:
+		case now.After(e.NotAfter) && since >= expiredLogInterval:
 			log.Error("a certificate has expired, and connections that need it are refused; replace the file (no restart is needed)")
-		case now.Before(e.NotAfter) && since >= soonRepeat:
+		case now.Before(e.NotAfter) && since >= expiringLogInterval:
 			log.Warn("a certificate expires soon; replace the file (no restart is needed)",
 				zap.String("in", certs.Left(e.NotAfter.Sub(now))))
 		default:
 			continue
 		}
-		c.told[e.File] = now
+		c.loggedAt[e.File] = now
 	}
 }
 
 func (c *certificates) samples() (out []telemetry.Sample) {
-	for _, e := range c.now() {
+	for _, e := range c.expiries() {
 		out = append(out, telemetry.CertificateExpirySeconds.Sample(time.Until(e.NotAfter).Seconds(), e.File))
 	}
 	return out
 }
 
-// wire is what other nodes are told.
-func (c *certificates) wire() (out []*coordpb.Certificate) {
-	for _, e := range c.now() {
+// toProto is what other nodes are told.
+func (c *certificates) toProto() (out []*coordpb.Certificate) {
+	for _, e := range c.expiries() {
 		out = append(out, &coordpb.Certificate{File: e.File, NotAfter: e.NotAfter.Unix(), Soon: e.Soon.Unix()})
 	}
 	return out

@@ -86,7 +86,7 @@ func TestHealthIsNotStarved(t *testing.T) {
 
 // What can be read in two ways is refused on the REST port as on the S3 port, and what follows
 // it is not looked at.
-func TestRESTHeadsAreReadInOneWay(t *testing.T) {
+func TestRESTRefusesAmbiguousRequests(t *testing.T) {
 	r := start(t, testConfig(t))
 	addr := strings.TrimPrefix(r.rest, "http://")
 	auth := func() string {

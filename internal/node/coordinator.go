@@ -15,8 +15,8 @@ func (b *backend) baseCoordinatorConfig() coordinator.Config {
 	cc := coordinator.Config{
 		FS: b.opt.files(), Dir: b.dir.Coordinator(), Log: b.nodeLog.Named("coordinator"), Fatal: b.fatal, Clock: nodeClock{opt: b.opt}, Fsync: cfg.Fsync,
 		Pool:          coordinator.Pool{Shards: uint32(cfg.Shards), BlobSize: uint32(cfg.BlobSize)},
-		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: orNone(cfg.QueueDelay),
-		BallastBytes: orNone(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
+		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: disabledIfZero(cfg.QueueDelay),
+		BallastBytes: disabledIfZero(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
 		ChangesKeep: cfg.ChangesKeep, ChangesUnsent: cfg.ChangesUnsent, ChangesLimit: uint64(cfg.ChangesLimit),
 		ScrubRegularly: true, ScrubFiles: b.dir.ScrubFiles,
 	}
@@ -29,8 +29,8 @@ func (b *backend) baseCoordinatorConfig() coordinator.Config {
 	return cc
 }
 
-// orNone turns 0, which other packages take for their default, into their "none".
-func orNone[T ~int64](v T) T {
+// disabledIfZero turns 0, which other packages take for their default, into their "none".
+func disabledIfZero[T ~int64](v T) T {
 	if v == 0 {
 		return -1
 	}
@@ -41,7 +41,7 @@ func orNone[T ~int64](v T) T {
 func (b *backend) coordinatorConfig() coordinator.Config {
 	cc := b.baseCoordinatorConfig()
 	cc.DownAfter, cc.OutAfter = b.cfg.DownAfter, b.cfg.OutAfter
-	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = b.volumes, b.volumes, b.care(), orNone(b.cfg.RepairRate), b.cfg.CompareInterval
+	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = b.volumes, b.volumes, b.repairVolumes(), disabledIfZero(b.cfg.RepairRate), b.cfg.CompareInterval
 	cc.Spread, cc.Probe = b.cfg.RebalanceAuto, b.VolumeStats
 	cc.Balance = rebalance.Policy{
 		Delay: b.cfg.RebalanceDelay, SlowWindow: b.cfg.RebalanceSlowWindow, LoadWindow: b.cfg.RebalanceLoadWindow, Load: b.cfg.RebalanceLoad,

@@ -13,18 +13,19 @@ import (
 const stalledCallsMax = 64
 
 // diskVolume is the volume of one of several disks, as gateways use it.
-type diskVolume struct{ *volumePart }
+type diskVolume struct{ *localVolume }
 
 // blobs returns what serves the reads and writes of a volume.
-func (v *volumePart) blobs() rpc.Volume {
+func (v *localVolume) blobs() rpc.Volume {
 	if v.disk == nil {
 		return v.Server
 	}
 	return diskVolume{v}
 }
 
-// call bounds the calls, and reports a failed disk as unavailable: its blobs are not damaged.
-func call[T any](v diskVolume, f func() (T, error)) (result T, err error) {
+// guardedCall bounds the calls, and reports a failed disk as unavailable: its blobs are not
+// damaged.
+func guardedCall[T any](v diskVolume, f func() (T, error)) (result T, err error) {
 	defer v.calls.Add(-1)
 	if v.calls.Add(1) > stalledCallsMax && v.disk.FS.Stalled() {
 		return result, errs.E("node.Volume", errs.Unavailable, "the disk %s does not answer", v.disk.Path)
@@ -36,15 +37,15 @@ func call[T any](v diskVolume, f func() (T, error)) (result T, err error) {
 }
 
 func (v diskVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (bool, error) {
-	return call(v, func() (bool, error) { return v.Server.Prepare(ctx, id, ep, data) })
+	return guardedCall(v, func() (bool, error) { return v.Server.Prepare(ctx, id, ep, data) })
 }
 
 func (v diskVolume) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
-	return call(v, func() (bool, error) { return v.Server.PrepareMany(ctx, ids, epochs, data) })
+	return guardedCall(v, func() (bool, error) { return v.Server.PrepareMany(ctx, ids, epochs, data) })
 }
 
 func (v diskVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
-	return call(v, func() (int, error) { return v.Server.ReadAt(ctx, id, dst, off) })
+	return guardedCall(v, func() (int, error) { return v.Server.ReadAt(ctx, id, dst, off) })
 }
 
 func (v diskVolume) Delete(ctx context.Context, ids ...object.BlobID) error {

@@ -22,13 +22,13 @@ import (
 )
 
 // openDisk opens the volume of a disk. If that fails, the disk is taken out of use.
-func (b *backend) openDisk(d *disks.Disk) (v *volumePart, err error) {
+func (b *backend) openDisk(d *disks.Disk) (v *localVolume, err error) {
 	defer func() {
 		if err != nil {
 			d.FS.Fail(err)
 		}
 	}()
-	dir, recorded := datadir.VolumeOn(d), b.set.VolumeOf(d.ID)
+	dir, recorded := datadir.VolumeOn(d), b.diskSet.VolumeOf(d.ID)
 	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // a new volume would hide the loss
 		return nil, cmp.Or(d.FS.Err(), fmt.Errorf("%s is missing or empty", dir))
 	}
@@ -39,7 +39,7 @@ func (b *backend) openDisk(d *disks.Disk) (v *volumePart, err error) {
 	if recorded != "" && recorded != v.incarnation() {
 		err = fmt.Errorf("%s is volume %s, but this disk had volume %s", dir, v.incarnation(), recorded)
 	} else {
-		err = errors.Join(v.RaiseFormat(), b.set.SetVolume(d.ID, v.incarnation()))
+		err = errors.Join(v.RaiseFormat(), b.diskSet.SetVolume(d.ID, v.incarnation()))
 	}
 	if err != nil {
 		return nil, errors.Join(err, v.Close())
@@ -50,8 +50,8 @@ func (b *backend) openDisk(d *disks.Disk) (v *volumePart, err error) {
 // openDisks opens the volumes of all disks at once. It fails only for what no disk can cause.
 func (b *backend) openDisks() error {
 	b.setVolumes(nil)
-	all := b.set.InUse()
-	opened, failures := make([]*volumePart, len(all)), make([]error, len(all))
+	all := b.diskSet.InUse()
+	opened, failures := make([]*localVolume, len(all)), make([]error, len(all))
 	var wg sync.WaitGroup
 	for i, d := range all {
 		wg.Go(func() { opened[i], failures[i] = b.openDisk(d) })
@@ -62,14 +62,14 @@ func (b *backend) openDisks() error {
 			b.addVolume(v)
 		}
 	}
-	if b.set.Record().Metadata || !b.alone() && len(b.own()) > 0 { // else it is a new store, which needs all
+	if b.diskSet.Record().Metadata || !b.alone() && len(b.own()) > 0 { // else it is a new store, which needs all
 		failures = slices.DeleteFunc(failures, func(err error) bool { return !errs.Is(err, errs.Unsupported) })
 	}
 	return errors.Join(failures...)
 }
 
 // addVolume starts serving a volume.
-func (b *backend) addVolume(v *volumePart) {
+func (b *backend) addVolume(v *localVolume) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	v.stopReports = cancel
 	b.tasks.Go(func() { reportVolume(ctx, b.leader, v, b.opt.Intervals.Reports, b.log.Named("reports")) })
@@ -81,7 +81,7 @@ func (b *backend) addVolume(v *volumePart) {
 func (b *backend) followDisks() {
 	type opening struct {
 		disk   *disks.Disk
-		volume *volumePart // nil: it has failed
+		volume *localVolume // nil: it has failed
 	}
 	opened := make(chan opening, 1)
 	busy := map[*disks.Disk]bool{}
@@ -104,8 +104,8 @@ func (b *backend) followDisks() {
 			return
 		}
 		b.dropFailedVolumes()
-		for _, d := range b.set.InUse() {
-			if !busy[d] && !slices.ContainsFunc(b.own(), func(v *volumePart) bool { return v.disk == d }) {
+		for _, d := range b.diskSet.InUse() {
+			if !busy[d] && !slices.ContainsFunc(b.own(), func(v *localVolume) bool { return v.disk == d }) {
 				busy[d] = true
 				go func() {
 					v, _ := b.openDisk(d) // the set logs the failure
@@ -119,7 +119,7 @@ func (b *backend) followDisks() {
 func (b *backend) dropFailedVolumes() {
 	for _, v := range b.own() {
 		if v.failed() {
-			b.setVolumes(slices.DeleteFunc(slices.Clone(b.own()), func(x *volumePart) bool { return x == v }))
+			b.setVolumes(slices.DeleteFunc(slices.Clone(b.own()), func(x *localVolume) bool { return x == v }))
 			v.stopReports()
 			b.tasks.Go(func() { _ = v.Close() }) // it can write nothing
 		}
@@ -131,14 +131,14 @@ func (b *backend) settleDisks() {
 	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
 		l := b.Known()
 		if b.coord != nil && l != nil {
-			b.set.SetCopiesWanted(b.copiesWanted(l))
+			b.diskSet.SetCopiesWanted(b.copiesWanted(l))
 		}
 		for _, v := range b.own() {
 			if row := volumeRow(l, v.number.Load()); row != nil {
-				b.set.SetRank(v.disk.ID, rankOf(row, v))
+				b.diskSet.SetRank(v.disk.ID, rankOf(row, v))
 			}
 		}
-		for _, e := range b.set.Record().Disks {
+		for _, e := range b.diskSet.Record().Disks {
 			if e.Added && rowWithID(l, e.Volume) != nil {
 				if err := b.settleAdded(b.Known(), e); err != nil && b.ctx.Err() == nil {
 					b.log.Warn("cannot finish adding a disk", zap.String("disk", e.Path), zap.Error(err))
@@ -149,7 +149,7 @@ func (b *backend) settleDisks() {
 	}
 }
 
-func rankOf(row *metapb.VolumeRow, v *volumePart) disks.Rank {
+func rankOf(row *metapb.VolumeRow, v *localVolume) disks.Rank {
 	switch {
 	case row.State != meta.VolumeIn || v.Stats().Full:
 		return disks.Avoided
@@ -175,9 +175,9 @@ func (b *backend) settleAdded(l *metapb.Layout, e disks.Entry) error {
 		if old.State != meta.VolumeRemoved {
 			return nil
 		}
-		for _, o := range b.set.Record().Disks {
+		for _, o := range b.diskSet.Record().Disks {
 			if o.Volume == hex.EncodeToString(old.Id) {
-				if err := b.set.Remove(o.ID); err != nil {
+				if err := b.diskSet.Remove(o.ID); err != nil {
 					return err
 				}
 			}
@@ -187,14 +187,14 @@ func (b *backend) settleAdded(l *metapb.Layout, e disks.Entry) error {
 			return err
 		}
 	}
-	return b.set.Settle(e.ID)
+	return b.diskSet.Settle(e.ID)
 }
 
 // addReplica raises the replication of a single process by one, if it had no more replicas only
 // because it had no more disks.
 func (b *backend) addReplica(l *metapb.Layout) error {
 	settled := 0
-	for _, e := range b.set.Record().Disks {
+	for _, e := range b.diskSet.Record().Disks {
 		if row := rowWithID(l, e.Volume); !e.Added && row != nil && meta.TakesShards(row) {
 			settled++
 		}
@@ -213,7 +213,7 @@ const replicationLevel = 2
 
 // replicasAfterRestore returns the replication that addReplica has given a single process since the
 // backup from which it was just restored, or 0 if that of the backup stands.
-func replicasAfterRestore(stored *metapb.Layout, own []*volumePart, configured int) uint32 {
+func replicasAfterRestore(stored *metapb.Layout, own []*localVolume, configured int) uint32 {
 	if !stored.GetCluster().GetKeep() || stored.Cluster.Level < replicationLevel {
 		return 0
 	}

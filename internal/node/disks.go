@@ -64,8 +64,8 @@ type ownDisks struct {
 	growing     *disks.Set // the disks of its next start; nil: none was added
 }
 
-// single tells what a process with one disk has on it.
-func (o *ownDisks) single(v *volumePart, coordinator bool) {
+// setSingleDisk tells what a process with one disk has on it.
+func (o *ownDisks) setSingleDisk(v *localVolume, coordinator bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.coordinator = coordinator
@@ -189,8 +189,8 @@ func (o *ownDisks) change(c diskChange) error {
 	return err
 }
 
-// answering adds diskCall to the calls of other nodes that next answers.
-func (o *ownDisks) answering(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+// wrapHandler adds diskCall to the calls of other nodes that next answers.
+func (o *ownDisks) wrapHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
 		if name != diskCall {
 			return next(ctx, name, request)

@@ -26,10 +26,10 @@ const eraseCall = "undo/erase"
 
 // eraser does the steps of an erasure on this node, and implements admin.Erasers.
 type eraser struct {
-	about   *about
+	info    *nodeInfo
 	fs      vfs.FS                   // of a process with one disk
 	coord   *coordinator.Coordinator // nil: not here
-	volumes func() []*volumePart
+	volumes func() []*localVolume
 	leader  interface {
 		RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error)
 		Layout(ctx context.Context) (*metapb.Layout, error)
@@ -39,35 +39,35 @@ type eraser struct {
 }
 
 func (b *backend) eraser() eraser {
-	return eraser{about: b.about, fs: b.opt.files(), coord: b.coord, volumes: b.own, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress}
+	return eraser{info: b.info, fs: b.opt.files(), coord: b.coord, volumes: b.own, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress}
 }
 
 func (e eraser) IsHere(address string) bool { return e.pool == nil || address == e.address }
 
 func (e eraser) RootID() string {
-	if users := *e.about.users.Load(); len(users) > 0 {
+	if users := *e.info.users.Load(); len(users) > 0 {
 		return users[0].CanonicalID
 	}
 	return ""
 }
 
-func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCall) (did admin.Erased, err error) {
+func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCall) (result admin.Erased, err error) {
 	if address == "" {
 		return e.erase(ctx, call)
 	}
 	request, err := json.Marshal(call)
 	if err != nil {
-		return did, err
+		return result, err
 	}
 	answer, err := e.pool.AskNode(ctx, address, &coordpb.NodeCall{Name: eraseCall, Body: request})
 	if err == nil {
-		err = json.Unmarshal(answer, &did)
+		err = json.Unmarshal(answer, &result)
 	}
-	return did, err
+	return result, err
 }
 
-// answering adds eraseCall to the calls of other nodes that next answers.
-func (e eraser) answering(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+// wrapHandler adds eraseCall to the calls of other nodes that next answers.
+func (e eraser) wrapHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
 		if name != eraseCall {
 			return next(ctx, name, request)
@@ -76,15 +76,15 @@ func (e eraser) answering(next func(context.Context, string, []byte) ([]byte, er
 		if err := json.Unmarshal(request, &call); err != nil {
 			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
 		}
-		did, err := e.erase(ctx, call)
+		result, err := e.erase(ctx, call)
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(did)
+		return json.Marshal(result)
 	}
 }
 
-func (e eraser) erase(ctx context.Context, call admin.EraseCall) (did admin.Erased, err error) {
+func (e eraser) erase(ctx context.Context, call admin.EraseCall) (result admin.Erased, err error) {
 	switch call.Step {
 	case admin.EraseProbe:
 	case admin.EraseCatchUp:
@@ -95,32 +95,32 @@ func (e eraser) erase(ctx context.Context, call admin.EraseCall) (did admin.Eras
 		if e.coord == nil {
 			break
 		}
-		if err = e.coord.EraseFiles(ctx, call.Index); err == nil && e.about.disks.dir.Disks != nil {
-			err = e.about.disks.dir.Disks.RemoveStaleCopies()
+		if err = e.coord.EraseFiles(ctx, call.Index); err == nil && e.info.disks.dir.Disks != nil {
+			err = e.info.disks.dir.Disks.RemoveStaleCopies()
 		}
 		if err == nil {
-			did.Coordinator, did.Left = e.coord.ID(), e.unreached()
+			result.Coordinator, result.Left = e.coord.ID(), e.unerasedPaths()
 		}
 	case admin.EraseVolumes:
-		if did, err = e.eraseVolumes(ctx); err == nil {
-			did.Left = append(did.Left, e.unreached()...)
+		if result, err = e.eraseVolumes(ctx); err == nil {
+			result.Left = append(result.Left, e.unerasedPaths()...)
 		}
 		if e.coord != nil && call.Index == 0 {
-			did.Left = append(did.Left, "its coordinator is not a member of the Raft group, and keeps old metadata: restart the node without that role, or add it again")
+			result.Left = append(result.Left, "its coordinator is not a member of the Raft group, and keeps old metadata: restart the node without that role, or add it again")
 		}
 	default:
 		err = errs.E(eraseCall, errs.Unsupported, "unknown step %q", call.Step)
 	}
-	return did, err
+	return result, err
 }
 
-func (e eraser) eraseVolumes(ctx context.Context) (did admin.Erased, err error) {
+func (e eraser) eraseVolumes(ctx context.Context) (result admin.Erased, err error) {
 	l, err := e.leader.Layout(ctx)
 	if err != nil {
-		return did, err
+		return result, err
 	}
 	if l.GetCluster().GetKeep() {
-		return did, errs.E(eraseCall, errs.Conflict, "the store is paused after a restore")
+		return result, errs.E(eraseCall, errs.Conflict, "the store is paused after a restore")
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -139,17 +139,17 @@ func (e eraser) eraseVolumes(ctx context.Context) (did admin.Erased, err error) 
 			mu.Lock()
 			defer mu.Unlock()
 			if !v.failed() {
-				did.Volumes, did.Left, did.Undecided = append(did.Volumes, number), append(did.Left, left...), did.Undecided+undecided
+				result.Volumes, result.Left, result.Undecided = append(result.Volumes, number), append(result.Left, left...), result.Undecided+undecided
 			}
 		})
 	}
 	wg.Wait()
-	return did, nil
+	return result, nil
 }
 
-func (e eraser) eraseVolume(ctx context.Context, v *volumePart, number uint32, l *metapb.Layout) (left []string, undecided int, err error) {
+func (e eraser) eraseVolume(ctx context.Context, v *localVolume, number uint32, l *metapb.Layout) (left []string, undecided int, err error) {
 	strays := 0
-	err = v.DropForgotten(ctx, runs{e.leader}, func(id object.BlobID) {
+	err = v.DropForgotten(ctx, runResolver{e.leader}, func(id object.BlobID) {
 		if s := layout.Of(l, id); s != nil && slices.Contains(slices.Concat(s.Members, s.Joining, s.Leaving), number) {
 			undecided++
 		} else {
@@ -166,10 +166,10 @@ func (e eraser) eraseVolume(ctx context.Context, v *volumePart, number uint32, l
 	return left, undecided, err
 }
 
-// unreached names the disks that are out of use, and the directories that nothing here rewrites.
-// The copies of the metadata among them were kept because they may have writes that the store
-// lacks, which only an operator can rule out.
-func (e eraser) unreached() (left []string) {
+// unerasedPaths names the disks that are out of use, and the directories that nothing here
+// rewrites. The copies of the metadata among them were kept because they may have writes that the
+// store lacks, which only an operator can rule out.
+func (e eraser) unerasedPaths() (left []string) {
 	look := func(fs vfs.FS, path string) {
 		names, err := fs.List(path)
 		if err != nil {
@@ -179,12 +179,12 @@ func (e eraser) unreached() (left []string) {
 			switch full := filepath.Join(path, name); {
 			case strings.HasPrefix(name, disks.MetadataDir+"."), name == disks.MetadataDir && e.coord == nil:
 				left = append(left, full+" is an old copy of the metadata: remove it once you are sure that the store lacks nothing")
-			case strings.HasPrefix(name, "volume-") && !slices.ContainsFunc(e.volumes(), func(v *volumePart) bool { return v.dir == full }):
+			case strings.HasPrefix(name, "volume-") && !slices.ContainsFunc(e.volumes(), func(v *localVolume) bool { return v.dir == full }):
 				left = append(left, full+" is a volume that is not in use")
 			}
 		}
 	}
-	dir := e.about.disks.dir
+	dir := e.info.disks.dir
 	if dir.Disks == nil {
 		look(e.fs, dir.Path)
 		return left

@@ -33,7 +33,7 @@ func (n *Node) ringSlots() []keyring.Slot {
 
 // RingTrouble is why the key ring does not open at this node; "": it does.
 func (b *backend) RingTrouble(ctx context.Context) string {
-	if ring := b.about.ring.Load(); ring != nil {
+	if ring := b.info.ring.Load(); ring != nil {
 		if err := ring.Check(ctx); err != nil {
 			return errs.Plain(err)
 		}

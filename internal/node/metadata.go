@@ -52,12 +52,12 @@ func foundingLayout(cc *coordinator.Config) *metapb.Layout {
 
 // openOwnCoordinator opens the coordinator on one disk, or on the copies of its directory.
 func (b *backend) openOwnCoordinator(ctx context.Context, cc coordinator.Config) (err error) {
-	if b.set != nil {
+	if b.diskSet != nil {
 		if !b.alone() {
 			cc.Raft.AppendHangMax = 15 * time.Second // a copy that hangs is dropped before that
 		}
-		cc.Dir, cc.Copies = disks.MetadataDir, b.set
-		if cc.FS, err = b.set.Mirror(b.copiesWanted(nil)); err != nil {
+		cc.Dir, cc.Copies = disks.MetadataDir, b.diskSet
+		if cc.FS, err = b.diskSet.Mirror(b.copiesWanted(nil)); err != nil {
 			return err
 		}
 	}
@@ -103,20 +103,20 @@ func salvageCommand(e *integrity.UnusableError, dir *datadir.Dir) string {
 
 // backupOfLeader writes a backup that the leader makes. An election may have to end first.
 func (b *backend) backupOfLeader(ctx context.Context, w io.Writer) error {
-	const electionMax, again = 10 * time.Second, 200 * time.Millisecond
+	const electionMax, retryDelay = 10 * time.Second, 200 * time.Millisecond
 	for began := time.Now(); ; {
-		_, err := b.remote.Operate(ctx, ops.Backup.Spec, []byte("{}"), chunksTo{w})
-		if !errs.Is(err, errs.NotProposed) || time.Since(began) > electionMax || pace.Sleep(ctx, again) != nil {
+		_, err := b.remote.Operate(ctx, ops.Backup.Spec, []byte("{}"), writerSink{w})
+		if !errs.Is(err, errs.NotProposed) || time.Since(began) > electionMax || pace.Sleep(ctx, retryDelay) != nil {
 			return err
 		}
 	}
 }
 
-type chunksTo struct{ io.Writer }
+type writerSink struct{ io.Writer }
 
-func (chunksTo) Event([]byte) error { return nil }
+func (writerSink) Event([]byte) error { return nil }
 
-func (c chunksTo) Chunk(b []byte) error {
+func (c writerSink) Chunk(b []byte) error {
 	_, err := c.Write(b)
 	return err
 }
@@ -134,8 +134,8 @@ func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.Sta
 // scrubCall is the name of the call with which the leader has another coordinator scrub.
 const scrubCall = "metadata/scrub"
 
-// answeringScrub adds scrubCall to the calls of other nodes that next answers.
-func (b *backend) answeringScrub(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+// wrapScrubHandler adds scrubCall to the calls of other nodes that next answers.
+func (b *backend) wrapScrubHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
 		if name != scrubCall || b.coord == nil {
 			return next(ctx, name, request)

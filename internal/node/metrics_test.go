@@ -21,7 +21,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 	r.s3Do("PUT", "/counted/k", "value")
 	_, text := r.do("GET", "/metrics", "")
 	require.Contains(t, text, `minikv_bucket_bytes{bucket="counted"} 5`)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 
 	declared := map[string][]string{}
 	for _, g := range telemetry.MetricGroups() {

@@ -44,7 +44,7 @@ func (n *Node) startMonitor() {
 }
 
 // measureRoles reports the gauges of a coordinator, which may be nil, and of the volumes.
-func measureRoles(coord *coordinator.Coordinator, volumes []*volumePart, set func(monitor.Gauge, uint64)) {
+func measureRoles(coord *coordinator.Coordinator, volumes []*localVolume, set func(monitor.Gauge, uint64)) {
 	var used, free int64
 	for _, v := range volumes {
 		st := v.Stats()

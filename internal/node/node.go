@@ -37,40 +37,40 @@ import (
 
 // Node is a running minikv.
 type Node struct {
-	cfg   *config.Config
-	opt   Options
-	log   *zap.Logger
-	audit *audit.Log     // nil: none
-	spans *otlp.Exporter // nil: tracing is off
-	rates *rates.Limits
-	level zap.AtomicLevel
-	dir   *datadir.Dir
-	disks *ownDisks
-	plan  *setup.Plan // of what there should be
-	users []iam.User  // root first, as the node started
-	made  bool        // root's credentials were made by this process
-	tlsc  *tls.Config
-	certs *certificates
+	cfg            *config.Config
+	opt            Options
+	log            *zap.Logger
+	audit          *audit.Log     // nil: none
+	spans          *otlp.Exporter // nil: tracing is off
+	rates          *rates.Limits
+	level          zap.AtomicLevel
+	dir            *datadir.Dir
+	disks          *ownDisks
+	plan           *setup.Plan // of what there should be
+	users          []iam.User  // root first, as the node started
+	newCredentials bool        // root's credentials were made by this process
+	tlsc           *tls.Config
+	certs          *certificates
 
 	logLines *monitor.Log
 	monitor  *monitor.Monitor
 	reloaded atomic.Pointer[config.Config] // nil before the first reload
 	notifier notifier
 
-	backend      *backend
-	accounts     *gateway.Accounts
-	gateway      *gateway.Gateway
-	s3L          net.Listener // nil without the gateway role
-	restL        net.Listener
-	consoleL     net.Listener            // nil if the console has no port of its own
-	refused      atomic.Uint64           // connections
-	entering     atomic.Pointer[backend] // of a cluster's node, from the beginning of its start
-	behind       atomic.Pointer[backend] // once it serves
-	stopWatchdog func()
-	manager      *process.Manager // who started this process
-	serving      atomic.Bool      // from the end of the start until all requests have ended
-	closers      []closer         // in the order of their start
-	closing      atomic.Value     // string: the name of the closer that runs
+	backend         *backend
+	accounts        *gateway.Accounts
+	gateway         *gateway.Gateway
+	s3L             net.Listener // nil without the gateway role
+	restL           net.Listener
+	consoleL        net.Listener            // nil if the console has no port of its own
+	refused         atomic.Uint64           // connections
+	startingBackend atomic.Pointer[backend] // of a cluster's node, from the beginning of its start
+	servingBackend  atomic.Pointer[backend] // once it serves
+	stopWatchdog    func()
+	manager         *process.Manager // who started this process
+	serving         atomic.Bool      // from the end of the start until all requests have ended
+	closers         []closer         // in the order of their start
+	closing         atomic.Value     // string: the name of the closer that runs
 }
 
 type closer struct {
@@ -140,7 +140,7 @@ func (n *Node) shutdown(failed error) error {
 			n.dir.Disks.Stopping()
 		}
 		n.manager.Stopping("waiting for requests to finish", n.shutdownMax()+3*lastLogMax)
-		failed = n.retire()
+		failed = n.awaitShutdownDelay()
 		n.log.Info("shutting down", zap.Duration("within", n.cfg.ShutdownTimeout))
 	}
 	failed = errors.Join(failed, n.drain())
@@ -151,7 +151,7 @@ func (n *Node) shutdown(failed error) error {
 // finish closes what is open, and returns the failures together with err.
 func (n *Node) finish(err error) error {
 	n.stopWatchdog()
-	err = errors.Join(n.explained(err), n.close())
+	err = errors.Join(n.explainError(err), n.close())
 	if err == nil {
 		n.log.Info("stopped") // without it, the process was killed
 	}
@@ -208,7 +208,7 @@ func (n *Node) prepare() (err error) {
 	if err := n.openDataDirectories(); err != nil {
 		return err
 	}
-	if err := n.staysCoordinator(); err != nil {
+	if err := n.keepCoordinatorRole(); err != nil {
 		return err
 	}
 	n.openMonitor()
@@ -224,14 +224,14 @@ func (n *Node) prepare() (err error) {
 	}
 	n.certs = newCertificates(n.cfg, n.log)
 	n.background("certificates", n.certs.watch)
-	n.users, err = n.usersOf(n.cfg)
+	n.users, err = n.loadUsers(n.cfg)
 	return err
 }
 
 // fatal logs a failure after which not even closing is safe, and calls Options.Fatal (N3).
 func (n *Node) fatal(err error) {
-	err = n.explained(err)
-	logInTime(func() { n.log.Error("fatal", zap.Error(err)) })
+	err = n.explainError(err)
+	logWithTimeout(func() { n.log.Error("fatal", zap.Error(err)) })
 	n.opt.Fatal(err)
 }
 

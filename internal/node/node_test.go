@@ -51,8 +51,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// running is a node of a test.
-type running struct {
+// testNode is a node of a test.
+type testNode struct {
 	t        *testing.T
 	cfg      *config.Config
 	out, log *lockedBuffer
@@ -72,16 +72,16 @@ func testConfig(t *testing.T) *config.Config {
 }
 
 // start runs a node in this process until it has said where it listens.
-func start(t *testing.T, cfg *config.Config) *running {
+func start(t *testing.T, cfg *config.Config) *testNode {
 	t.Helper()
 	return startWith(t, cfg, Options{})
 }
 
-func startWith(t *testing.T, cfg *config.Config, opt Options) *running {
+func startWith(t *testing.T, cfg *config.Config, opt Options) *testNode {
 	t.Helper()
 	require.NoError(t, cfg.Validate())
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{t: t, cfg: cfg, out: &lockedBuffer{}, log: &lockedBuffer{}, stop: cancel, done: make(chan error, 1)}
+	r := &testNode{t: t, cfg: cfg, out: &lockedBuffer{}, log: &lockedBuffer{}, stop: cancel, done: make(chan error, 1)}
 	pr, pw := io.Pipe()
 	fatal := func(err error) { t.Errorf("fatal: %v", err) }
 	go func() {
@@ -119,8 +119,8 @@ func runQuietly(ctx context.Context, t *testing.T, cfg *config.Config) error {
 	return Run(ctx, Options{Config: cfg, Log: io.Discard, Fatal: func(err error) { t.Errorf("fatal: %v", err) }}, io.Discard)
 }
 
-// end stops the node and gives the error of Run.
-func (r *running) end() error {
+// shutdown stops the node and gives the error of Run.
+func (r *testNode) shutdown() error {
 	r.t.Helper()
 	r.stop()
 	select {
@@ -133,7 +133,7 @@ func (r *running) end() error {
 	}
 }
 
-func (r *running) do(method, path, body string) (int, string) {
+func (r *testNode) do(method, path, body string) (int, string) {
 	r.t.Helper()
 	req, err := http.NewRequest(method, r.rest+path, strings.NewReader(body))
 	require.NoError(r.t, err)
@@ -160,7 +160,7 @@ func TestServeRestartAndReadBack(t *testing.T) {
 	status, text = r.do("POST", "/batch", `[{"op":"put","key":"b3","value":"1"},{"op":"delete","key":"b1","if_match":"00000000000000000000000000000000"}]`)
 	require.Equal(t, 412, status, text)
 	require.Contains(t, text, `"op":1`)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 
 	r = start(t, cfg)
 	_, text = r.do("GET", "/large", "")
@@ -175,7 +175,7 @@ func TestServeRestartAndReadBack(t *testing.T) {
 	require.Contains(t, text, `"key":"b2"`)
 	status, _ = r.do("DELETE", "/small", "")
 	require.Equal(t, 204, status)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
 // Pages through a real store, in both directions, with a prefix, whatever the page size.
@@ -213,7 +213,7 @@ func TestRangePagesOfARealStore(t *testing.T) {
 		}
 		require.Equal(t, want, got)
 	}
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
 func TestMetricsStatusAndSecrets(t *testing.T) {
@@ -234,7 +234,7 @@ func TestMetricsStatusAndSecrets(t *testing.T) {
 	require.Contains(t, text, `"objects":1`)
 	status, _ = r.do("GET", "/debug/pprof/goroutine?debug=1", "")
 	require.Equal(t, 200, status)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	basic := base64.StdEncoding.EncodeToString([]byte(testUser + ":" + testSecret))
 	for _, secret := range []string{testSecret, basic} {
 		require.NotContains(t, r.log.String()+r.out.String(), secret)
@@ -250,7 +250,7 @@ func TestMetricsStatusAndSecrets(t *testing.T) {
 }
 
 // upload begins a PUT of n bytes by hand and returns when its handler waits for the body.
-func (r *running) upload(path string, n int) net.Conn {
+func (r *testNode) upload(path string, n int) net.Conn {
 	r.t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(r.rest, "http://"))
 	require.NoError(r.t, err)
@@ -266,7 +266,7 @@ func (r *running) upload(path string, n int) net.Conn {
 }
 
 // N2: what runs at SIGTERM is answered; nothing new is accepted.
-func TestDrainLetsARequestEnd(t *testing.T) {
+func TestShutdownFinishesRunningRequests(t *testing.T) {
 	r := start(t, testConfig(t))
 	c := r.upload("/slow", len("first half, second half"))
 	r.stop()
@@ -285,11 +285,11 @@ func TestDrainLetsARequestEnd(t *testing.T) {
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 	require.NoError(t, err)
 	require.Equal(t, 200, resp.StatusCode)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	r = start(t, r.cfg)
 	_, text := r.do("GET", "/slow", "")
 	require.Equal(t, "first half, second half", text)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
 // A request that never ends does not keep the process.
@@ -298,13 +298,13 @@ func TestDrainIsBounded(t *testing.T) {
 	cfg.ShutdownTimeout = 100 * time.Millisecond
 	r := start(t, cfg)
 	r.upload("/k", 10)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	require.Contains(t, r.log.String(), "aborted at shutdown")
 }
 
 func TestAnotherVolumeIsRefused(t *testing.T) {
 	cfg := testConfig(t)
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	require.NoError(t, os.RemoveAll(filepath.Join(cfg.Data, "volume-1")))
 	err := runQuietly(t.Context(), t, cfg)
 	require.True(t, errs.Is(err, errs.Conflict), "%v", err)
@@ -316,7 +316,7 @@ func TestBucketsAtStart(t *testing.T) {
 	cfg.Users = []config.User{{AccessKey: "alice", SecretKey: "alice-secret-0", CanonicalID: "alice-id", AccountID: "000000000001"}}
 	cfg.DefaultBuckets = []string{"one-bucket", "minikv"}
 	r := start(t, cfg)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	cfg.Users[0].CanonicalID, cfg.Users[0].AccountID = config.DefaultIDs(rootName)
 	err := runQuietly(t.Context(), t, cfg)
 	require.ErrorContains(t, err, "alice")
@@ -327,15 +327,15 @@ func TestBucketsAtStart(t *testing.T) {
 	status, text := r.s3Do("DELETE", "/one-bucket", "")
 	require.Equal(t, 400, status, "it is bound now")
 	require.Contains(t, text, "used by the REST API")
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	cfg.RESTBucket = "another-one"
 	r = start(t, cfg)
 	status, text = r.s3Do("DELETE", "/one-bucket", "")
 	require.Equal(t, 204, status, text)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	cfg.RootUser = "renamed" // root's bucket under a new access key
 	r = start(t, cfg)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
 func TestWriteLimitStaysBelowTheHorizon(t *testing.T) {
@@ -359,16 +359,16 @@ func TestReachable(t *testing.T) {
 	for addr, want := range map[string]string{"0.0.0.0:1": "127.0.0.1:1", "[::]:1": "127.0.0.1:1", ":1": "127.0.0.1:1", "10.0.0.1:1": "10.0.0.1:1"} {
 		require.Equal(t, want, Reachable(addr))
 	}
-	require.Contains(t, served(&net.TCPAddr{IP: net.IPv6zero, Port: 9}), "127.0.0.1:9 (and this machine's")
+	require.Contains(t, describeAddr(&net.TCPAddr{IP: net.IPv6zero, Port: 9}), "127.0.0.1:9 (and this machine's")
 }
 
 // s3Do signs and sends an S3 request.
-func (r *running) s3Do(method, path, body string) (int, string) {
+func (r *testNode) s3Do(method, path, body string) (int, string) {
 	r.t.Helper()
 	return r.s3As(testUser, method, path, body)
 }
 
-func (r *running) s3As(key, method, path, body string) (int, string) {
+func (r *testNode) s3As(key, method, path, body string) (int, string) {
 	r.t.Helper()
 	req, err := http.NewRequest(method, r.s3+path, strings.NewReader(body))
 	require.NoError(r.t, err)
@@ -398,19 +398,19 @@ func TestSameObjectsOnBothPorts(t *testing.T) {
 	r.do("DELETE", "/a%20b/ü", "")
 	status, text = r.s3Do("DELETE", "/minikv", "")
 	require.GreaterOrEqual(t, status, 400, text)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
-// TestFullFromTheStart: a store that begins on a full disk has no bucket for its REST API, and says
-// why.
-func TestFullFromTheStart(t *testing.T) {
+// TestStoreCreatedOnFullDiskReturns507: a store that begins on a full disk has no bucket for its
+// REST API, and says why.
+func TestStoreCreatedOnFullDiskReturns507(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.VolumeReserve = 1 << 49
 	r := start(t, cfg)
 	status, text := r.do("PUT", "/new", "x")
 	require.Equal(t, 507, status, text)
 	require.Contains(t, text, `"code":"InsufficientStorage"`)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
 // I11: a full disk refuses writes on both ports, and only those.
@@ -418,7 +418,7 @@ func TestFullDisk(t *testing.T) {
 	cfg := testConfig(t)
 	r := start(t, cfg)
 	r.do("PUT", "/k", "kept")
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	cfg.VolumeReserve = 1 << 49
 	r = start(t, cfg)
 	status, text := r.do("PUT", "/new", "x")
@@ -437,7 +437,7 @@ func TestFullDisk(t *testing.T) {
 	require.Equal(t, 204, status)
 	status, _ = r.do("GET", "/health/ready", "")
 	require.Equal(t, 200, status, "reads and deletes go on")
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
 // A batch of a thousand keys of full length is one decision.
@@ -458,10 +458,10 @@ func TestLargeBatch(t *testing.T) {
 	status, text = r.do("POST", "/batch", "["+b.String()[1:]+"]")
 	require.Contains(t, []int{200, 413}, status, "%.300s", text)
 	t.Logf("5,000 puts in one batch: %d", status)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }
 
-func TestTermBeforeReadyIsACleanEnd(t *testing.T) {
+func TestCancelBeforeReadyReturnsNil(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, runQuietly(ctx, t, testConfig(t)))

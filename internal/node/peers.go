@@ -210,7 +210,7 @@ func (p *peers) maintain(ctx context.Context) {
 func (p *peers) poll(ctx context.Context, address string) {
 	for {
 		if s, err := p.b.remote.StatusOf(ctx, address); err == nil && s.Relays {
-			_ = p.b.pool.ServeRelayed(ctx, address, p.b.about.monitor.Answer) // callers see this node as missing
+			_ = p.b.pool.ServeRelayed(ctx, address, p.b.info.monitor.Answer) // callers see this node as missing
 		}
 		if pace.Sleep(ctx, relayRetry) != nil {
 			return

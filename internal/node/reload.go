@@ -15,15 +15,15 @@ import (
 // live are the settings that a running node takes; certificates are read anew by themselves.
 var live = []string{"log-level", "users", "root-user", "root-password", "root-user-old", "root-password-old", "rates", "notify.targets"}
 
-// reloads reads the configuration again whenever it is asked to.
-func (n *Node) reloads(ctx context.Context, self *about) {
+// reloadLoop reads the configuration again whenever it is asked to.
+func (n *Node) reloadLoop(ctx context.Context, self *nodeInfo) {
 	before := n.cfg
 	for {
 		select {
 		case <-n.opt.Reloads:
 			n.manager.Reloading()
 			before = n.reload(before, self)
-			n.manager.Ready(n.serves())
+			n.manager.Ready(n.statusLine())
 		case <-ctx.Done():
 			return
 		}
@@ -40,14 +40,14 @@ func ratesOf(c *config.Config) []rates.Rate {
 
 // reload puts what may change while the node serves in force, and names what has to wait for the
 // next start. What is wrong changes nothing.
-func (n *Node) reload(before *config.Config, self *about) *config.Config {
+func (n *Node) reload(before *config.Config, self *nodeInfo) *config.Config {
 	if err := n.audit.Reopen(); err != nil {
 		n.log.Error("cannot reopen the audit log; still writing to the previous file", zap.Error(err))
 	}
 	next, err := n.opt.Reload()
 	var users []iam.User
 	if err == nil {
-		users, err = n.usersOf(next)
+		users, err = n.loadUsers(next)
 	}
 	var level zapcore.Level
 	if err == nil {

@@ -46,7 +46,7 @@ func TestReload(t *testing.T) {
 	slow.Rates = []config.Rate{{Requests: 1}}
 	reload(&slow, "settings reloaded")
 	require.Eventually(t, func() bool { return code() == http.StatusServiceUnavailable }, time.Minute, time.Millisecond)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	require.Contains(t, r.log.String(), "stopped")
 	require.Equal(t, 1, strings.Count(r.log.String(), "a word of warning"))
 }

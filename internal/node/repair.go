@@ -15,19 +15,19 @@ import (
 )
 
 var (
-	_ rpc.Care       = (*careHere)(nil)
-	_ repair.Volumes = care{}
+	_ rpc.Care       = (*localRepairVolume)(nil)
+	_ repair.Volumes = repairVolumes{}
 	_ volume.Source  = (*rpc.VolumeClient)(nil)
 )
 
-// careHere is what a volume of this process does for its blobs.
-type careHere struct {
-	*volumePart
-	others care
+// localRepairVolume is what a volume of this process does for its blobs.
+type localRepairVolume struct {
+	*localVolume
+	others repairVolumes
 }
 
 // Fetch gets blobs from other volumes.
-func (v *careHere) Fetch(ctx context.Context, wants []object.Want, sources []rpc.VolumeAt) ([]object.Fetched, error) {
+func (v *localRepairVolume) Fetch(ctx context.Context, wants []object.Want, sources []rpc.VolumeAt) ([]object.Fetched, error) {
 	return v.Server.Fetch(ctx, wants, func(number uint32) (volume.Source, error) {
 		for i := range sources {
 			if sources[i].Number == number {
@@ -38,8 +38,8 @@ func (v *careHere) Fetch(ctx context.Context, wants []object.Want, sources []rpc
 	}), nil
 }
 
-func (v *careHere) source(at *rpc.VolumeAt) (volume.Source, error) {
-	if own := withID(v.others.own(), at.Incarnation[:]); own != nil {
+func (v *localRepairVolume) source(at *rpc.VolumeAt) (volume.Source, error) {
+	if own := volumeWithID(v.others.own(), at.Incarnation[:]); own != nil {
 		return own.Server, nil
 	}
 	if v.others.pool == nil {
@@ -52,16 +52,16 @@ func (v *careHere) source(at *rpc.VolumeAt) (volume.Source, error) {
 	return other, nil
 }
 
-// care reaches volumes for the leader: those here in process, all others over RPC.
-type care struct {
-	own  func() []*volumePart
+// repairVolumes reaches volumes for the leader: those here in process, all others over RPC.
+type repairVolumes struct {
+	own  func() []*localVolume
 	pool *rpc.Pool // nil: there are no other nodes
 }
 
-func (v *volumes) care() care { return care{v.own, v.pool} }
+func (v *volumes) repairVolumes() repairVolumes { return repairVolumes{v.own, v.pool} }
 
-// withID returns the volume with an id, or nil.
-func withID(all []*volumePart, id []byte) *volumePart {
+// volumeWithID returns the volume with an id, or nil.
+func volumeWithID(all []*localVolume, id []byte) *localVolume {
 	for _, v := range all {
 		if own := v.ID(); bytes.Equal(own[:], id) && !v.failed() {
 			return v
@@ -70,14 +70,14 @@ func withID(all []*volumePart, id []byte) *volumePart {
 	return nil
 }
 
-// at finds a volume by its row.
-func (c care) at(row *metapb.VolumeRow) (rpc.Care, error) {
+// forRow finds a volume by its row.
+func (c repairVolumes) forRow(row *metapb.VolumeRow) (rpc.Care, error) {
 	id, err := object.BlobIDFrom(row.Id)
 	if err != nil {
 		return nil, errs.Wrap("node.care", err)
 	}
-	if v := withID(c.own(), id[:]); v != nil {
-		return &careHere{v, c}, nil
+	if v := volumeWithID(c.own(), id[:]); v != nil {
+		return &localRepairVolume{v, c}, nil
 	}
 	if c.pool == nil {
 		return nil, errs.E("node.care", errs.Unavailable, "volume %d is not on this node", row.Number)
@@ -90,8 +90,8 @@ func (c care) at(row *metapb.VolumeRow) (rpc.Care, error) {
 }
 
 // Fetch has a volume get blobs from others.
-func (c care) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Want, sources []*metapb.VolumeRow) ([]object.Fetched, error) {
-	v, err := c.at(to)
+func (c repairVolumes) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Want, sources []*metapb.VolumeRow) ([]object.Fetched, error) {
+	v, err := c.forRow(to)
 	if err != nil {
 		return nil, err
 	}
@@ -107,8 +107,8 @@ func (c care) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Wa
 }
 
 // Check asks a volume what it has of blobs.
-func (c care) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
-	v, err := c.at(at)
+func (c repairVolumes) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
+	v, err := c.forRow(at)
 	if err != nil {
 		return object.Checked{}, err
 	}
@@ -116,20 +116,20 @@ func (c care) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (
 }
 
 // Digests tells what the volume holds of each shard.
-func (v *careHere) Digests(_ context.Context, shards uint32) ([]object.ShardDigest, error) {
+func (v *localRepairVolume) Digests(_ context.Context, shards uint32) ([]object.ShardDigest, error) {
 	return v.ShardDigests(int(shards))
 }
 
 // Compact rewrites segments that are mostly dead.
-func (v *careHere) Compact(ctx context.Context, dead float64) (object.Compacted, error) {
+func (v *localRepairVolume) Compact(ctx context.Context, dead float64) (object.Compacted, error) {
 	r, err := v.CompactNow(ctx, dead, nil)
 	return object.Compacted{Segments: int64(r.Segments), CopiedBytes: r.Copied, FreedBytes: r.Returned}, err
 }
 
 // List gives a page of what a volume has.
-func (c care) List(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	switch v, err := c.at(at); v := v.(type) {
-	case *careHere:
+func (c repairVolumes) List(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+	switch v, err := c.forRow(at); v := v.(type) {
+	case *localRepairVolume:
 		return v.Server.List(after, limit)
 	case *rpc.VolumeClient:
 		return v.List(ctx, after, limit)
@@ -139,9 +139,9 @@ func (c care) List(ctx context.Context, at *metapb.VolumeRow, after object.BlobI
 }
 
 // ListPrepared gives a page of what a volume does not know to be committed.
-func (c care) ListPrepared(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	switch v, err := c.at(at); v := v.(type) {
-	case *careHere:
+func (c repairVolumes) ListPrepared(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+	switch v, err := c.forRow(at); v := v.(type) {
+	case *localRepairVolume:
 		return v.Server.ListPrepared(after, limit, math.MaxUint64)
 	case *rpc.VolumeClient:
 		return v.ListPrepared(ctx, after, limit, math.MaxUint64)
@@ -151,9 +151,9 @@ func (c care) ListPrepared(ctx context.Context, at *metapb.VolumeRow, after obje
 }
 
 // ListShard gives a page of what a volume has of a shard.
-func (c care) ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	switch v, err := c.at(at); v := v.(type) {
-	case *careHere:
+func (c repairVolumes) ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+	switch v, err := c.forRow(at); v := v.(type) {
+	case *localRepairVolume:
 		return v.Server.ListShard(int(shard), int(shards), after, limit)
 	case *rpc.VolumeClient:
 		return v.ListShard(ctx, shard, shards, after, limit)
@@ -163,8 +163,8 @@ func (c care) ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards
 }
 
 // Digests tells what a volume holds of each shard.
-func (c care) Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error) {
-	v, err := c.at(at)
+func (c repairVolumes) Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error) {
+	v, err := c.forRow(at)
 	if err != nil {
 		return nil, err
 	}
@@ -172,8 +172,8 @@ func (c care) Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) 
 }
 
 // Compact has a volume rewrite segments that are mostly dead.
-func (c care) Compact(ctx context.Context, at *metapb.VolumeRow, dead float64) (object.Compacted, error) {
-	v, err := c.at(at)
+func (c repairVolumes) Compact(ctx context.Context, at *metapb.VolumeRow, dead float64) (object.Compacted, error) {
+	v, err := c.forRow(at)
 	if err != nil {
 		return object.Compacted{}, err
 	}

@@ -21,32 +21,32 @@ var (
 
 // Times and bounds of a volume's reports.
 const (
-	reportHello  = 30 * time.Second // at least so often, so that a leader knows since when the volume runs
-	reportRepeat = 5 * time.Minute  // of what was told and is still bad
-	reportMax    = 1024             // suspects at once
-	reportCall   = 10 * time.Second
+	reportKeepalive = 30 * time.Second // at least so often, so that a leader knows since when the volume runs
+	reportRepeat    = 5 * time.Minute  // of what was told and is still bad
+	reportMax       = 1024             // suspects at once
+	reportTimeout   = 10 * time.Second
 )
 
 // reportVolume tells the leader what a volume finds wrong in itself, until ctx ends.
-func reportVolume(ctx context.Context, to metaclient.Reporter, v *volumePart, every time.Duration, log *zap.Logger) {
-	own := &ownReports{v: v, to: to, log: log, opened: time.Now(), boot: make([]byte, 16), told: map[object.BlobID]time.Time{}}
+func reportVolume(ctx context.Context, to metaclient.Reporter, v *localVolume, every time.Duration, log *zap.Logger) {
+	own := &volumeReporter{v: v, to: to, log: log, opened: time.Now(), boot: make([]byte, 16), reportedAt: map[object.BlobID]time.Time{}}
 	rand.Read(own.boot)
 	own.run(ctx, every)
 }
 
-// ownReports are those of the volume here about itself.
-type ownReports struct {
-	v      *volumePart
+// volumeReporter are those of the volume here about itself.
+type volumeReporter struct {
+	v      *localVolume
 	to     metaclient.Reporter
 	log    *zap.Logger
 	opened time.Time
 	boot   []byte // drawn at the start
 
-	heard time.Time                   // when the leader last heard
-	told  map[object.BlobID]time.Time // bad blobs, and when the leader was told
+	lastReport time.Time                   // when the leader last heard
+	reportedAt map[object.BlobID]time.Time // bad blobs, and when the leader was told
 }
 
-func (o *ownReports) run(ctx context.Context, every time.Duration) {
+func (o *volumeReporter) run(ctx context.Context, every time.Duration) {
 	t := time.NewTicker(every)
 	defer t.Stop()
 	for {
@@ -65,44 +65,44 @@ func (o *ownReports) run(ctx context.Context, every time.Duration) {
 }
 
 // report tells of what is newly bad, of what still is, and that the volume runs.
-func (o *ownReports) report(ctx context.Context, number uint32) error {
+func (o *volumeReporter) report(ctx context.Context, number uint32) error {
 	now := time.Now()
-	bad := o.news(now)
-	if len(bad) == 0 && now.Sub(o.heard) < reportHello {
+	bad := o.blobsToReport(now)
+	if len(bad) == 0 && now.Sub(o.lastReport) < reportKeepalive {
 		return nil
 	}
 	q := &coordpb.ReportRequest{Volume: number, Boot: o.boot, UptimeMs: now.Sub(o.opened).Milliseconds()}
 	for i := range bad {
 		q.Suspects = append(q.Suspects, &coordpb.Suspect{Blob: bad[i][:], Volume: number, Damaged: true})
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportCall)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	if _, err := o.to.Report(ctx, q); err != nil {
 		return err
 	}
-	o.heard = now
+	o.lastReport = now
 	for _, id := range bad {
-		o.told[id] = now
+		o.reportedAt[id] = now
 	}
 	return nil
 }
 
-// news are bad blobs that the leader was not told of lately.
-func (o *ownReports) news(now time.Time) (bad []object.BlobID) {
+// blobsToReport are bad blobs that the leader was not told of lately.
+func (o *volumeReporter) blobsToReport(now time.Time) (bad []object.BlobID) {
 	if o.v.Stats().Bad == 0 {
-		clear(o.told)
+		clear(o.reportedAt)
 		return nil
 	}
 	still := map[object.BlobID]bool{}
 	for _, b := range o.v.Repairs() {
 		still[b.ID] = true
-		if last, ok := o.told[b.ID]; len(bad) < reportMax && (!ok || now.Sub(last) >= reportRepeat) {
+		if last, ok := o.reportedAt[b.ID]; len(bad) < reportMax && (!ok || now.Sub(last) >= reportRepeat) {
 			bad = append(bad, b.ID)
 		}
 	}
-	for id := range o.told {
+	for id := range o.reportedAt {
 		if !still[id] {
-			delete(o.told, id)
+			delete(o.reportedAt, id)
 		}
 	}
 	return bad

@@ -8,10 +8,10 @@ import (
 	"minikv/internal/config"
 )
 
-// staysCoordinator has a node whose roles follow from cluster go on as the coordinator that it was,
-// when cluster does not list it any more: the others count on its vote, and may have no majority
-// without it.
-func (n *Node) staysCoordinator() error {
+// keepCoordinatorRole has a node whose roles follow from cluster go on as the coordinator that it
+// was, when cluster does not list it any more: the others count on its vote, and may have no
+// majority without it.
+func (n *Node) keepCoordinatorRole() error {
 	if !n.cfg.RolesAuto || n.cfg.Has(config.RoleCoordinator) {
 		return nil
 	}

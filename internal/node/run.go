@@ -14,8 +14,8 @@ import (
 	"minikv/internal/tracing/otlp"
 )
 
-// startOver is when nothing of the start goes on any more.
-const startOver = 5 * time.Second
+// releasePagesDelay is when nothing of the start goes on any more.
+const releasePagesDelay = 5 * time.Second
 
 // Run opens a node that has the process to itself, and serves until ctx ends or a listener fails.
 // It prints the addresses, and new credentials, to out. A clean shutdown returns nil.
@@ -31,8 +31,8 @@ func Run(ctx context.Context, opt Options, out io.Writer) error {
 	announced := n.boundShutdown(ctx) // nobody may be reading out
 	n.announce(out)
 	announced()
-	n.manager.Ready(n.serves())
-	forget := time.AfterFunc(startOver, process.ForgetStart)
+	n.manager.Ready(n.statusLine())
+	forget := time.AfterFunc(releasePagesDelay, process.ForgetStart)
 	defer forget.Stop()
 	select {
 	case <-ctx.Done():
@@ -70,19 +70,19 @@ func (n *Node) announce(out io.Writer) {
 		scheme = "https"
 	}
 	if n.s3L == nil {
-		fmt.Fprintf(out, "REST  %s://%s\n", scheme, served(n.restL.Addr()))
+		fmt.Fprintf(out, "REST  %s://%s\n", scheme, describeAddr(n.restL.Addr()))
 		n.log.Info("ready", zap.Strings("roles", n.cfg.Roles), zap.String("rest", n.restL.Addr().String()), zap.String("data", n.dir.Path))
 		return
 	}
 	switch {
-	case n.made:
+	case n.newCredentials:
 		n.printCredentials(out)
 	case n.cfg.Dev:
 		fmt.Fprintf(out, "Root credentials: %s with the well-known secret %s (--dev)\n", config.DevAccessKey, config.DevSecretKey)
 	case n.cfg.RootUser == "":
 		fmt.Fprintf(out, "Root credentials: %s\n", n.dir.CredentialsFile())
 	}
-	fmt.Fprintf(out, "S3    %s://%s\nREST  %s://%s\n", scheme, served(n.s3L.Addr()), scheme, served(n.restL.Addr()))
+	fmt.Fprintf(out, "S3    %s://%s\nREST  %s://%s\n", scheme, describeAddr(n.s3L.Addr()), scheme, describeAddr(n.restL.Addr()))
 	n.announceConsole(out, scheme)
 	n.announceSoftDelete(out)
 	n.log.Info("ready", zap.String("s3", n.s3L.Addr().String()), zap.String("rest", n.restL.Addr().String()),

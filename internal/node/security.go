@@ -12,8 +12,8 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// secure prepares the authentication and encryption between nodes.
-func (b *backend) secure() error {
+// setUpSecurity prepares the authentication and encryption between nodes.
+func (b *backend) setUpSecurity() error {
 	roles, err := certs.ParseRoles(strings.Join(b.cfg.Roles, ","))
 	if err != nil {
 		return err

@@ -16,16 +16,16 @@ import (
 // start opens the gateway, which opens the store once it answers health checks.
 func (n *Node) start(ctx context.Context) error {
 	if n.opt.ownsProcess {
-		n.stopWatchdog = along(n.watched)
-		defer along(n.starts)()
+		n.stopWatchdog = startTask(n.feedWatchdog)
+		defer startTask(n.reportStartup)()
 	}
-	self, err := n.describe()
+	self, err := n.buildNodeInfo()
 	if err != nil {
 		return err
 	}
 	self.monitor, self.disks, self.now = n.monitor, n.disks, n.opt.Now
 	n.accounts = gateway.NewAccounts(n.users, n.cfg.Former.Owners)
-	n.background("reloading", func(ctx context.Context) { n.reloads(ctx, self) })
+	n.background("reloading", func(ctx context.Context) { n.reloadLoop(ctx, self) })
 	opt := n.gatewayOptions()
 	registry := opt.Metrics
 	opt.Connect = func(ctx context.Context) (gateway.Backend, error) { return n.connect(ctx, registry, self) }
@@ -71,7 +71,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
-		Waiting: n.waiting, ComesBack: n.comesBack,
+		Waiting: n.waiting, ComesBack: n.reclaimNotice,
 	}
 	if c.Pprof {
 		opt.Pprof = telemetry.PprofHandler()
@@ -80,11 +80,11 @@ func (n *Node) gatewayOptions() gateway.Options {
 }
 
 // connect opens the coordinator and the volumes of this node, and its connections to the others.
-func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *about) (gateway.Backend, error) {
+func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *nodeInfo) (gateway.Backend, error) {
 	store := newBackend(n, self)
 	var err error
 	if n.cfg.Clustered() {
-		n.entering.Store(store)
+		n.startingBackend.Store(store)
 		err = store.openInCluster(ctx, telemetry.NewCalls(registry))
 	} else {
 		err = store.openAlone(ctx)
@@ -113,7 +113,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 			n.monitor.SetNotifier(g)
 			n.updateNotifyTargets(g)
 			store.attach(g)
-			n.behind.Store(store)
+			n.servingBackend.Store(store)
 		},
 		Volumes: store, Operations: store.operations, Ready: store.ready, Status: n.status,
 		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, Claimed: store.claimed,
@@ -129,8 +129,8 @@ func (n *Node) listenerSamples() []telemetry.Sample {
 	return []telemetry.Sample{telemetry.GatewayConnectionsRefused.Sample(float64(n.refused.Load()))}
 }
 
-// describe is what this node tells others of itself.
-func (n *Node) describe() (*about, error) {
+// buildNodeInfo is what this node tells others of itself.
+func (n *Node) buildNodeInfo() (*nodeInfo, error) {
 	s3 := ""
 	if n.s3L != nil {
 		s3 = n.s3L.Addr().String()
@@ -142,12 +142,12 @@ func (n *Node) describe() (*about, error) {
 			return nil, err
 		}
 	}
-	return newAbout(id, s3, n.restL.Addr().String(), n.users, n.certs), nil
+	return newNodeInfo(id, s3, n.restL.Addr().String(), n.users, n.certs), nil
 }
 
 // waiting is what the start waits for; empty: nothing that is known.
 func (n *Node) waiting() []string {
-	if c := n.entering.Load(); c != nil {
+	if c := n.startingBackend.Load(); c != nil {
 		return c.Waiting()
 	}
 	return nil

@@ -23,12 +23,12 @@ import (
 
 var (
 	_ objects.Volume = (*volume.Server)(nil)
-	_ upkeep.Volumes = (*volumePart)(nil)
-	_ volume.Runs    = runs{}
+	_ upkeep.Volumes = (*localVolume)(nil)
+	_ volume.Runs    = runResolver{}
 )
 
-// volumePart is a volume of this process.
-type volumePart struct {
+// localVolume is a volume of this process.
+type localVolume struct {
 	*volume.Server
 	fs      vfs.FS
 	dir     string
@@ -42,7 +42,7 @@ type volumePart struct {
 	stopReports context.CancelFunc
 }
 
-func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*volumePart, error) {
+func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolume, error) {
 	cfg := b.cfg
 	if b.opt.FS == nil { // else its files have no descriptors
 		process.WarnDescriptors(dir, process.Descriptors(), log)
@@ -54,7 +54,7 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*volumePar
 	settings := volume.Config{
 		Store: store.Options{
 			OwnIDs: true,
-			FS:     fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: orNone(cfg.Ballast),
+			FS:     fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: disabledIfZero(cfg.Ballast),
 			Logf: func(format string, args ...any) {
 				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // else the disk's failure says it all
 					log.Sugar().Warnf(format, args...)
@@ -70,14 +70,14 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*volumePar
 	if err != nil {
 		return nil, err
 	}
-	v := &volumePart{Server: srv, fs: fs, dir: dir, started: make(chan struct{}, 1)}
+	v := &localVolume{Server: srv, fs: fs, dir: dir, started: make(chan struct{}, 1)}
 	v.measure()
 	return v, nil
 }
 
 // start lets a volume that has its number settle its blobs, and reports to the leader at once.
-func (v *volumePart) start(leader *member.Leader) {
-	v.Start(runs{leader})
+func (v *localVolume) start(leader *member.Leader) {
+	v.Start(runResolver{leader})
 	select {
 	case v.started <- struct{}{}:
 	default:
@@ -86,10 +86,10 @@ func (v *volumePart) start(leader *member.Leader) {
 
 // failed reports whether the volume's disk is out of use. The volume then takes everything on it
 // for damaged, so nobody asks it any more.
-func (v *volumePart) failed() bool { return v.disk != nil && v.disk.FS.Err() != nil }
+func (v *localVolume) failed() bool { return v.disk != nil && v.disk.FS.Err() != nil }
 
 // measure reads the size of the file system. Without a size, every volume weighs the same.
-func (v *volumePart) measure() {
+func (v *localVolume) measure() {
 	u, err := v.fs.GetDiskUsage(v.dir)
 	if err != nil {
 		u = vfs.DiskUsage{AvailBytes: uint64(v.Stats().FreeBytes)}
@@ -101,7 +101,7 @@ func (v *volumePart) measure() {
 
 // diskUsage returns the size of the file system. With several disks it is that of the previous
 // call, so that one that hangs does not delay the heartbeat of the others.
-func (v *volumePart) diskUsage() vfs.DiskUsage {
+func (v *localVolume) diskUsage() vfs.DiskUsage {
 	if v.disk == nil {
 		v.measure()
 	} else if v.measuring.CompareAndSwap(false, true) {
@@ -114,14 +114,14 @@ func (v *volumePart) diskUsage() vfs.DiskUsage {
 }
 
 // row is what a new cluster learns of the volume.
-func (v *volumePart) row() *metapb.VolumeRow {
+func (v *localVolume) row() *metapb.VolumeRow {
 	id := v.ID()
 	return &metapb.VolumeRow{Number: volumeNumber, Id: id[:]}
 }
 
 // check refuses a folder that is not the volume which the metadata speaks of: its blobs
 // would all be missing.
-func (v *volumePart) check(layout *metapb.Layout, dir string) error {
+func (v *localVolume) check(layout *metapb.Layout, dir string) error {
 	id := v.ID()
 	for _, row := range layout.GetVolumes() {
 		if row.Number == volumeNumber && len(row.Id) > 0 && !bytes.Equal(row.Id, id[:]) {
@@ -134,7 +134,7 @@ func (v *volumePart) check(layout *metapb.Layout, dir string) error {
 // checkMetadata refuses a volume beside which there is no coordinator: a new one would know of none
 // of its blobs, and have them collected, and of no object whose bytes were in the metadata. old
 // says that the volume was there before this start; one that begins may have none yet.
-func (v *volumePart) checkMetadata(dir *datadir.Dir, old bool) error {
+func (v *localVolume) checkMetadata(dir *datadir.Dir, old bool) error {
 	there, err := dir.HasCoordinator()
 	if err != nil || there {
 		return err
@@ -148,21 +148,21 @@ func (v *volumePart) checkMetadata(dir *datadir.Dir, old bool) error {
 }
 
 // Delete drops blobs that the coordinator has let go.
-func (v *volumePart) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
+func (v *localVolume) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
 	if number != volumeNumber {
 		return errs.E("node.Delete", errs.BlobMissing, "there is no volume %d", number)
 	}
 	return v.Server.Delete(ctx, ids...)
 }
 
-// runs answers the volume's collector from the coordinator.
-type runs struct {
+// runResolver answers the volume's collector from the coordinator.
+type runResolver struct {
 	coord interface {
 		RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error)
 	}
 }
 
-func (r runs) RunStates(ctx context.Context, bases []object.RunBase) ([]object.RunState, uint64, error) {
+func (r runResolver) RunStates(ctx context.Context, bases []object.RunBase) ([]object.RunState, uint64, error) {
 	a, err := r.coord.RunStates(ctx, bases)
 	if err != nil {
 		return nil, 0, err
@@ -193,7 +193,7 @@ func lifeOf(state uint32) (object.RunLife, error) {
 }
 
 // status is the volume's part of /admin/status.
-func (v *volumePart) status() map[string]any {
+func (v *localVolume) status() map[string]any {
 	st := v.Stats()
 	damage := []string{}
 	for _, d := range v.Damage() {

@@ -31,18 +31,18 @@ type volumes struct {
 	cfg     *config.Config
 	log     *zap.Logger
 	leader  *member.Leader
-	pool    *rpc.Pool                     // nil: the process is alone
-	address string                        // of this node
-	local   atomic.Pointer[[]*volumePart] // the open ones of this node
+	pool    *rpc.Pool                      // nil: the process is alone
+	address string                         // of this node
+	local   atomic.Pointer[[]*localVolume] // the open ones of this node
 	layout  atomic.Pointer[metapb.Layout]
 	meta    atomic.Pointer[metaclient.Client] // of this node's gateway, which reads the layout, too; nil: none
 
 	mu      sync.Mutex // guards clients
-	clients map[uint32]volumeAt
+	clients map[uint32]cachedClient
 }
 
-// volumeAt is a way to a volume.
-type volumeAt struct {
+// cachedClient is a way to a volume.
+type cachedClient struct {
 	client            *rpc.VolumeClient
 	id, address, node string
 }
@@ -105,15 +105,15 @@ func volumeRow(l *metapb.Layout, number uint32) *metapb.VolumeRow {
 }
 
 // own returns the open volumes of this node.
-func (v *volumes) own() []*volumePart {
+func (v *volumes) own() []*localVolume {
 	if all := v.local.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-// here returns the open volume of this node that has a number, or nil.
-func (v *volumes) here(number uint32) *volumePart {
+// localByNumber returns the open volume of this node that has a number, or nil.
+func (v *volumes) localByNumber(number uint32) *localVolume {
 	for _, own := range v.own() {
 		if number != 0 && own.number.Load() == number && !own.failed() {
 			return own
@@ -125,7 +125,7 @@ func (v *volumes) here(number uint32) *volumePart {
 // members returns them for package member.
 func (v *volumes) members() (all []member.Volume) {
 	for _, own := range v.own() {
-		all = append(all, ownVolume{v, own})
+		all = append(all, memberVolume{v, own})
 	}
 	return all
 }
@@ -149,13 +149,13 @@ func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	v.clients[number] = volumeAt{c, string(row.Id), row.Address, row.Node}
+	v.clients[number] = cachedClient{c, string(row.Id), row.Address, row.Node}
 	return c, nil
 }
 
 // Volume finds a volume by its number.
 func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
-	if own := v.here(number); own != nil {
+	if own := v.localByNumber(number); own != nil {
 		return own.blobs(), true
 	}
 	c, err := v.client(number)
@@ -164,7 +164,7 @@ func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
 
 // Delete drops blobs that the coordinator has let go.
 func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
-	if own := v.here(number); own != nil {
+	if own := v.localByNumber(number); own != nil {
 		return own.Server.Delete(ctx, ids...)
 	}
 	c, err := v.client(number)
@@ -176,7 +176,7 @@ func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobI
 
 // Fence has a volume refuse prepares of the shard by older epochs.
 func (v *volumes) Fence(ctx context.Context, number, shard, shards uint32, epoch uint64) error {
-	if own := v.here(number); own != nil {
+	if own := v.localByNumber(number); own != nil {
 		return own.Fence(ctx, shard, shards, epoch)
 	}
 	c, err := v.client(number)
@@ -188,7 +188,7 @@ func (v *volumes) Fence(ctx context.Context, number, shard, shards uint32, epoch
 
 // ListShard lists a page of what a volume has of a shard.
 func (v *volumes) ListShard(ctx context.Context, number, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	if own := v.here(number); own != nil {
+	if own := v.localByNumber(number); own != nil {
 		return own.ListShard(int(shard), int(shards), after, limit)
 	}
 	c, err := v.client(number)
@@ -201,8 +201,8 @@ func (v *volumes) ListShard(ctx context.Context, number, shard, shards uint32, a
 // Fetch has a volume get blobs from others.
 func (v *volumes) Fetch(ctx context.Context, number uint32, wants []object.Want) ([]object.Fetched, error) {
 	sources := sourcesOf(v.Known(), wants)
-	if own := v.here(number); own != nil {
-		return (&careHere{own, v.care()}).Fetch(ctx, wants, sources)
+	if own := v.localByNumber(number); own != nil {
+		return (&localRepairVolume{own, v.repairVolumes()}).Fetch(ctx, wants, sources)
 	}
 	c, err := v.client(number)
 	if err != nil {
@@ -230,7 +230,7 @@ func sourcesOf(l *metapb.Layout, wants []object.Want) (out []rpc.VolumeAt) {
 }
 
 func (v *volumes) VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error) {
-	if own := v.here(number); own != nil {
+	if own := v.localByNumber(number); own != nil {
 		return own.statsReply(), nil
 	}
 	c, err := v.client(number)
@@ -243,7 +243,7 @@ func (v *volumes) VolumeStats(ctx context.Context, number uint32) (*volumepb.Sta
 // distance is 0 for a volume of this process, 1 on this machine, 2 in this zone, else 3. Gateways
 // read from the nearest.
 func (v *volumes) distance(row *metapb.VolumeRow) int {
-	if withID(v.own(), row.Id) != nil {
+	if volumeWithID(v.own(), row.Id) != nil {
 		return 0
 	}
 	host, _, _ := net.SplitHostPort(row.Address)
@@ -275,20 +275,20 @@ func isOwnAddress(host string) bool {
 	return false
 }
 
-// ownVolume is a volume of this node as the cluster's member.
-type ownVolume struct {
+// memberVolume is a volume of this node as the cluster's member.
+type memberVolume struct {
 	*volumes
-	part *volumePart
+	part *localVolume
 }
 
-var _ member.Volume = ownVolume{}
+var _ member.Volume = memberVolume{}
 
-func (v ownVolume) ID() object.BlobID { return v.part.ID() }
+func (v memberVolume) ID() object.BlobID { return v.part.ID() }
 
-func (v ownVolume) Number() uint32 { return v.part.number.Load() }
+func (v memberVolume) Number() uint32 { return v.part.number.Load() }
 
 // Told is the volume as the leader is told.
-func (v ownVolume) Told() *coordpb.NodeVolume {
+func (v memberVolume) Told() *coordpb.NodeVolume {
 	id, st := v.part.ID(), v.part.Stats()
 	disk := v.part.diskUsage()
 	return &coordpb.NodeVolume{
@@ -299,7 +299,7 @@ func (v ownVolume) Told() *coordpb.NodeVolume {
 }
 
 // TakePart lets the volume serve under its number, and settle what it does not know.
-func (v ownVolume) TakePart(number uint32) {
+func (v memberVolume) TakePart(number uint32) {
 	if v.Known().GetCluster().GetLevel() >= object.LevelPools {
 		if err := v.part.RaiseFormat(); err != nil {
 			v.log.Debug("the volume cannot accept erasure-coded pieces yet", zap.Error(err))
@@ -318,14 +318,14 @@ func (v ownVolume) TakePart(number uint32) {
 	v.part.start(v.leader)
 }
 
-func (v ownVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
+func (v memberVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
 	p.Check = func(ctx context.Context, number uint32, c object.Check) (object.Checked, error) {
 		row := volumeRow(v.Known(), number)
 		if row == nil {
 			return object.Checked{}, errs.E("node.Evict", errs.Unavailable, "there is no volume %d", number)
 		}
-		return v.care().Check(ctx, row, c)
+		return v.repairVolumes().Check(ctx, row, c)
 	}
-	p.RunStates = runs{v.leader}.RunStates
+	p.RunStates = runResolver{v.leader}.RunStates
 	return v.part.Evict(ctx, volume.Placement(p))
 }

@@ -35,18 +35,18 @@ const startTimeout = 10 * time.Minute
 func (b *backend) alone() bool { return !b.cfg.Clustered() }
 
 // oneDisk reports whether the whole store is this process and one disk.
-func (b *backend) oneDisk() bool { return b.alone() && b.set == nil }
+func (b *backend) oneDisk() bool { return b.alone() && b.diskSet == nil }
 
 // openAlone opens the volumes and the coordinator of a single process, and waits until that
 // answers. After a failure, the caller closes the backend.
 func (b *backend) openAlone(ctx context.Context) (err error) {
 	sole := new(struct{ member.Coordinator })
 	b.ports, b.leader = &member.Ports{RPCAddress: aloneAddress}, member.NewLeader(sole)
-	b.volumes = &volumes{cfg: b.cfg, log: b.log, leader: b.leader, address: aloneAddress, clients: map[uint32]volumeAt{}}
+	b.volumes = &volumes{cfg: b.cfg, log: b.log, leader: b.leader, address: aloneAddress, clients: map[uint32]cachedClient{}}
 	named := *b.cfg
 	named.Node = admin.Alone
 	b.member = member.New(&named, b.ports, member.Parts{
-		Leader: b.leader, Layout: b.volumes, Volumes: b.members, Info: b.nodeInfo, Heard: b.heard, Fatal: b.fatal,
+		Leader: b.leader, Layout: b.volumes, Volumes: b.members, Info: b.heartbeatInfo, Heard: b.handleJoinReply, Fatal: b.fatal,
 		HeartbeatEvery: b.opt.Intervals.Heartbeat,
 	}, &b.awaiting, b.log)
 	openVolumes := b.openSeveralDisks
@@ -57,18 +57,18 @@ func (b *backend) openAlone(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	cc.Unread = b.front.unreadAt
+	cc.Unread = b.hints.unreadAt
 	if err = b.openOwnCoordinator(ctx, cc); err != nil {
 		return err
 	}
 	stored := b.coord.LastLayout() // before any volume registers
 	sole.Coordinator = b.coord
 	b.leader.Own(b.coord)
-	if err = lonely(b.coord, b.dir.Path); err != nil {
+	if err = requireSoleVoter(b.coord, b.dir.Path); err != nil {
 		return err
 	}
-	if b.set != nil && !b.set.Record().Metadata { // a new store has all its copies before the first write
-		b.set.SetCopiesWanted(b.copiesWanted(foundingLayout(&cc)))
+	if b.diskSet != nil && !b.diskSet.Record().Metadata { // a new store has all its copies before the first write
+		b.diskSet.SetCopiesWanted(b.copiesWanted(foundingLayout(&cc)))
 	}
 	if err = b.watchDisks(); err != nil {
 		return err
@@ -89,10 +89,10 @@ func (b *backend) openAlone(ctx context.Context) (err error) {
 	} else if want := replicasAfterRestore(stored, b.own(), b.cfg.Replication); want > 0 {
 		b.tasks.Go(func() { b.raiseReplication(stored.Pools[0].Replication, want) })
 	}
-	checkPolicy(b.nodeLog, b.cfg, l)
-	checkFixed(b.nodeLog, b.cfg, l)
+	warnFsyncPolicy(b.nodeLog, b.cfg, l)
+	warnFixedSettings(b.nodeLog, b.cfg, l)
 	b.openOperations()
-	b.report = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
+	b.reports = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
 	return nil
 }
 
@@ -109,7 +109,7 @@ func (b *backend) openOnlyDisk() (cc coordinator.Config, err error) {
 	}
 	b.addVolume(v)
 	cc = b.baseCoordinatorConfig()
-	cc.Pool.Replication, cc.Volumes, cc.Blobs, cc.Care = 1, []*metapb.VolumeRow{v.row()}, v, b.care()
+	cc.Pool.Replication, cc.Volumes, cc.Blobs, cc.Care = 1, []*metapb.VolumeRow{v.row()}, v, b.repairVolumes()
 	cc.VolumeFull = func() bool { return v.Stats().Full }
 	return cc, v.checkMetadata(b.dir, old)
 }
@@ -126,7 +126,7 @@ func (b *backend) startOnlyVolume(l *metapb.Layout) error {
 	b.Found(l)
 	v.number.Store(volumeNumber)
 	v.start(b.leader)
-	b.about.disks.single(v, true)
+	b.info.disks.setSingleDisk(v, true)
 	return nil
 }
 
@@ -144,14 +144,14 @@ func (b *backend) openSeveralDisks() (cc coordinator.Config, err error) {
 // foundWithOwnVolumes says what a new store is created with.
 func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
 	for i, v := range b.own() {
-		told := ownVolume{b.volumes, v}.Told()
-		if told.Blobs > 0 && !b.set.Record().Metadata {
+		report := memberVolume{b.volumes, v}.Told()
+		if report.Blobs > 0 && !b.diskSet.Record().Metadata {
 			return errs.E("node.Open", errs.Conflict, "%s holds %d blobs, but no disk has the store's metadata: restore a backup (minikv restore). "+
-				"For a cluster node, set --node", v.dir, told.Blobs)
+				"For a cluster node, set --node", v.dir, report.Blobs)
 		}
 		cc.Volumes = append(cc.Volumes, &metapb.VolumeRow{
-			Number: uint32(i + 1), Id: told.Incarnation, Node: admin.Alone, Zone: b.cfg.Zone, Address: aloneAddress, Capacity: told.DiskTotal,
-			Format: told.Format,
+			Number: uint32(i + 1), Id: report.Incarnation, Node: admin.Alone, Zone: b.cfg.Zone, Address: aloneAddress, Capacity: report.DiskTotal,
+			Format: report.Format,
 		})
 	}
 	cc.Pool.Replication = uint32(min(b.cfg.Replication, len(cc.Volumes)))
@@ -159,8 +159,8 @@ func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
 	return nil
 }
 
-// lonely refuses a coordinator that needs others, which a process alone never hears.
-func lonely(c *coordinator.Coordinator, data string) error {
+// requireSoleVoter refuses a coordinator that needs others, which a process alone never hears.
+func requireSoleVoter(c *coordinator.Coordinator, data string) error {
 	members, err := c.Members()
 	if err != nil {
 		return err
@@ -178,9 +178,9 @@ func lonely(c *coordinator.Coordinator, data string) error {
 		"If the other nodes are permanently lost, see minikv restore --help", data, voters)
 }
 
-// checkPolicy tells when the running policy is not the one the store was founded with. A single
+// warnFsyncPolicy tells when the running policy is not the one the store was founded with. A single
 // process may change it.
-func checkPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
+func warnFsyncPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
 	if was := l.GetCluster().GetFsync(); was != cfg.Fsync {
 		log.Warn("the fsync policy differs from the one this store was created with", zap.String("was", was), zap.String("now", cfg.Fsync))
 	}
@@ -189,9 +189,9 @@ func checkPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
 	}
 }
 
-// checkFixed tells of settings that were fixed when the store was made and are others now.
+// warnFixedSettings tells of settings that were fixed when the store was made and are others now.
 // Defaults ask for nothing.
-func checkFixed(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
+func warnFixedSettings(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
 	pools := l.GetPools()
 	if len(pools) == 0 {
 		return

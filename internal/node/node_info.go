@@ -18,10 +18,10 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// about is what a node knows of itself, to be told to others.
-type about struct {
+// nodeInfo is what a node knows of itself, to be told to others.
+type nodeInfo struct {
 	id       []byte // of the data directory; nil: a process alone
-	start    []byte // of this process
+	startID  []byte // of this process
 	started  time.Time
 	now      func() time.Time // the node's wall clock
 	version  string
@@ -34,18 +34,18 @@ type about struct {
 	ring  atomic.Pointer[keyring.Ring]
 }
 
-func newAbout(id []byte, s3, rest string, users []iam.User, own *certificates) *about {
-	a := &about{id: id, start: make([]byte, 16), started: time.Now(), now: time.Now, s3: s3, rest: rest, certs: own}
+func newNodeInfo(id []byte, s3, rest string, users []iam.User, own *certificates) *nodeInfo {
+	a := &nodeInfo{id: id, startID: make([]byte, 16), started: time.Now(), now: time.Now, s3: s3, rest: rest, certs: own}
 	a.setUsers(users)
-	rand.Read(a.start) // never fails
+	rand.Read(a.startID) // never fails
 	a.version, _ = buildinfo.Get()
 	return a
 }
 
-func (a *about) setUsers(users []iam.User) { a.users.Store(&users) }
+func (a *nodeInfo) setUsers(users []iam.User) { a.users.Store(&users) }
 
-// info is what the leader is told.
-func (a *about) info(roles []string) *coordpb.NodeInfo {
+// toProto is what the leader is told.
+func (a *nodeInfo) toProto(roles []string) *coordpb.NodeInfo {
 	trouble := ""
 	if ring := a.ring.Load(); ring != nil {
 		trouble = ring.Trouble()
@@ -53,17 +53,17 @@ func (a *about) info(roles []string) *coordpb.NodeInfo {
 	info := &coordpb.NodeInfo{
 		Ring: trouble,
 		Id:   a.id, Roles: roles, Version: a.version, UptimeMs: time.Since(a.started).Milliseconds(), S3: a.s3, Rest: a.rest,
-		Certificates: a.certs.wire(),
-		Start:        a.start, ClockMs: a.now().UnixMilli(),
+		Certificates: a.certs.toProto(),
+		Start:        a.startID, ClockMs: a.now().UnixMilli(),
 	}
 	a.disks.describe(info)
 	return info
 }
 
-// shared are the settings that must be the same on all nodes of a role, as fingerprints: gateways
-// that differ answer clients differently, and coordinators do other things when another one leads.
-// Those of the founding count until there is a cluster.
-func (a *about) shared(cfg *config.Config, secret secure.Secret, founded bool) (all []*coordpb.Fingerprint) {
+// settingFingerprints are the settings that must be the same on all nodes of a role, as
+// fingerprints: gateways that differ answer clients differently, and coordinators do other things
+// when another one leads. Those of the founding count until there is a cluster.
+func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret, founded bool) (all []*coordpb.Fingerprint) {
 	add := func(setting, value string) {
 		all = append(all, &coordpb.Fingerprint{Setting: setting, Mac: secret.Fingerprint(setting, []byte(value))})
 	}
@@ -72,7 +72,7 @@ func (a *about) shared(cfg *config.Config, secret secure.Secret, founded bool) (
 		root := users[0]
 		add("root-user", root.AccessKey)
 		add("root-password", root.SecretKey)
-		add("users", usersText(users[1:]))
+		add("users", encodeUsers(users[1:]))
 		add("region", cfg.Region)
 		add("rest-bucket", cfg.RESTBucket)
 	}
@@ -99,8 +99,8 @@ func (a *about) shared(cfg *config.Config, secret secure.Secret, founded bool) (
 	return all
 }
 
-// usersText is an unambiguous text of all that users are, in the order of their access keys.
-func usersText(users []iam.User) string {
+// encodeUsers is an unambiguous text of all that users are, in the order of their access keys.
+func encodeUsers(users []iam.User) string {
 	users = slices.Clone(users)
 	slices.SortFunc(users, func(a, b iam.User) int { return strings.Compare(a.AccessKey, b.AccessKey) })
 	var b []byte

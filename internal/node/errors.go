@@ -13,8 +13,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// explained says of what failed for want of space or rights where that is and what helps.
-func (n *Node) explained(err error) error {
+// explainError says of what failed for want of space or rights where that is and what helps.
+func (n *Node) explainError(err error) error {
 	path := n.cfg.Data
 	if abs, absErr := filepath.Abs(path); absErr == nil {
 		path = abs

@@ -15,17 +15,17 @@ import (
 
 // What was fixed when the data directory was made is told when a start asks for something else; a
 // default asks for nothing.
-func TestFixedSettingsAreTold(t *testing.T) {
+func TestChangedFixedSettingsAreLogged(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.Shards, cfg.BlobSize = 16, 1<<20
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	for _, c := range []struct {
 		shards, blob int64
 		told         string
 	}{{16, 1 << 20, ""}, {256, 4 << 20, ""}, {32, 1 << 20, `{"setting": "shards", "asked": 32, "used": 16}`}, {256, 2 << 20, `{"setting": "blob.size", "asked": 2097152, "used": 1048576}`}} {
 		cfg.Shards, cfg.BlobSize = int(c.shards), c.blob
 		r := start(t, cfg)
-		require.NoError(t, r.end())
+		require.NoError(t, r.shutdown())
 		if c.told == "" {
 			require.NotContains(t, r.log.String(), "was fixed when")
 		} else {
@@ -35,30 +35,30 @@ func TestFixedSettingsAreTold(t *testing.T) {
 }
 
 // On a full disk a start says that it cannot make a bucket only of one that is not there.
-func TestFullStartNamesTheBucketThatLacks(t *testing.T) {
+func TestStartOnFullDiskLogsOnlyMissingBuckets(t *testing.T) {
 	cfg := testConfig(t)
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	cfg.VolumeReserve, cfg.DefaultBuckets = 1<<60, []string{"later"}
 	r := start(t, cfg)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	require.Contains(t, r.log.String(), `no disk space to create a bucket	{"bucket": "later"}`)
 	require.NotContains(t, r.log.String(), `no disk space to create a bucket	{"bucket": "minikv"}`)
 }
 
 // What settings say there should be, and what can't be made yet, keeps no node from serving.
-func TestSetupWaitsForRoom(t *testing.T) {
+func TestSetupOnFullDiskDoesNotBlockStart(t *testing.T) {
 	cfg := testConfig(t)
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	reserve := cfg.VolumeReserve
 	cfg.VolumeReserve, cfg.Setup = 1<<60, "buckets: [later]"
 	r := start(t, cfg)
 	status, text := r.do("GET", "/range", "")
 	require.Equal(t, 200, status, text)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	require.Contains(t, r.log.String(), "setup: the remaining resources will be created in the background")
 	cfg.VolumeReserve = reserve
 	r = start(t, cfg)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	require.Contains(t, r.log.String(), `setup: bucket created	{"bucket": "later"}`)
 }
 
@@ -70,7 +70,7 @@ func TestBlobsWithoutMetadataAreRefused(t *testing.T) {
 	r := start(t, cfg)
 	status, text := r.do("PUT", "/k", "value")
 	require.Equal(t, 200, status, text)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 	coordinator := filepath.Join(cfg.Data, "coordinator")
 	require.NoError(t, os.Rename(coordinator, coordinator+".away"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // of one that serves
@@ -83,13 +83,13 @@ func TestBlobsWithoutMetadataAreRefused(t *testing.T) {
 		require.NoDirExists(t, coordinator)
 	}
 	require.NoError(t, os.Rename(filepath.Join(cfg.Data, "volume-1"), filepath.Join(cfg.Data, "volume-1.away")))
-	require.NoError(t, start(t, cfg).end(), "an empty store")
+	require.NoError(t, start(t, cfg).shutdown(), "an empty store")
 }
 
 // The same of a store whose bytes were all in the metadata: it has a volume without blobs.
-func TestAVolumeWithoutItsMetadataIsRefused(t *testing.T) {
+func TestEmptyVolumeWithoutMetadataIsRefused(t *testing.T) {
 	cfg := testConfig(t)
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	coordinator := filepath.Join(cfg.Data, "coordinator")
 	require.NoError(t, os.Rename(coordinator, coordinator+".away"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // of one that serves
@@ -99,21 +99,21 @@ func TestAVolumeWithoutItsMetadataIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "volume-1 holds 0 blobs")
 	require.NoDirExists(t, coordinator)
 	require.NoError(t, os.Rename(coordinator+".away", coordinator))
-	require.NoError(t, start(t, cfg).end(), "it came back")
+	require.NoError(t, start(t, cfg).shutdown(), "it came back")
 
 	require.NoError(t, os.RemoveAll(coordinator))
 	require.NoError(t, os.Remove(filepath.Join(cfg.Data, "FOUNDED"))) // as of a first start that was cut off before it had metadata
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 }
 
 // The leader checks a volume when it hears of its start, which must not wait for an interval: until
 // then, the status does not show what the volume has lost.
-func TestAVolumeReportsItsStartAtOnce(t *testing.T) {
+func TestVolumeReportsItsStartImmediately(t *testing.T) {
 	cfg := testConfig(t)
-	require.NoError(t, start(t, cfg).end())
+	require.NoError(t, start(t, cfg).shutdown())
 	r := startWith(t, cfg, Options{Intervals: Intervals{Reports: time.Hour}})
 	require.Eventually(t, func() bool {
 		return strings.Contains(r.log.String(), "compared the replicas of a restarted volume")
 	}, 30*time.Second, 10*time.Millisecond)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }

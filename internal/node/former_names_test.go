@@ -9,7 +9,7 @@ import (
 )
 
 // Earlier versions took names like 0123456 for numbers. What a store has by them stays.
-func TestFormerNamesStay(t *testing.T) {
+func TestNamesOnceParsedAsNumbersAreKept(t *testing.T) {
 	cfg := testConfig(t)
 	alice := config.User{AccessKey: testUser + "2", SecretKey: testSecret, CanonicalID: "42798", AccountID: "000000000001"}
 	cfg.Users, cfg.RESTBucket, cfg.DefaultBuckets = []config.User{alice}, "1000", []string{"2000"}
@@ -18,7 +18,7 @@ func TestFormerNamesStay(t *testing.T) {
 	require.Equal(t, 200, status, text)
 	status, text = r.s3As(alice.AccessKey, "PUT", "/hers", "")
 	require.Equal(t, 200, status, text)
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 
 	cfg.Users[0].CanonicalID, cfg.RESTBucket, cfg.DefaultBuckets = "0123456", "1e3", []string{"2e3", "new"}
 	cfg.Former = config.Former{Owners: map[string]string{"0123456": "42798"}, Buckets: map[string]string{"1e3": "1000", "2e3": "2000", "new": "none"}}
@@ -32,5 +32,5 @@ func TestFormerNamesStay(t *testing.T) {
 		require.Equal(t, want, status, name)
 	}
 	require.Contains(t, r.log.String(), "42798")
-	require.NoError(t, r.end())
+	require.NoError(t, r.shutdown())
 }

@@ -27,7 +27,7 @@ func (n *Node) shutdownMax() time.Duration {
 // boundShutdown ends the process unless done is called within shutdownMax after stopping has ended
 // (N4). That is as safe as a crash: what was acknowledged is in the logs on disk.
 func (n *Node) boundShutdown(stopping context.Context) (done func()) {
-	return along(func(running context.Context) {
+	return startTask(func(running context.Context) {
 		select {
 		case <-stopping.Done():
 		case <-running.Done():
@@ -45,7 +45,7 @@ func (n *Node) abortShutdown() {
 		step = "closing " + name
 	}
 	err := fmt.Errorf("the shutdown did not finish within %v: the node was still %s", n.shutdownMax(), step)
-	logInTime(func() {
+	logWithTimeout(func() {
 		var stacks strings.Builder
 		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Builder never fails
 		n.log.Error("shutdown timed out", zap.String("step", step), zap.String("goroutines", stacks.String()))
@@ -54,8 +54,8 @@ func (n *Node) abortShutdown() {
 	n.opt.Fatal(err)
 }
 
-// logInTime calls log, and waits for it at most lastLogMax.
-func logInTime(log func()) {
+// logWithTimeout calls log, and waits for it at most lastLogMax.
+func logWithTimeout(log func()) {
 	logged := make(chan struct{})
 	go func() { defer close(logged); log() }()
 	select {

@@ -6,9 +6,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// retire keeps a gateway's ports open for shutdown-delay: balancers send new connections until
-// they have heard that it is not ready. It returns the error of a listener that fails meanwhile.
-func (n *Node) retire() error {
+// awaitShutdownDelay keeps a gateway's ports open for shutdown-delay: balancers send new
+// connections until they have heard that it is not ready. It returns the error of a listener that
+// fails meanwhile.
+func (n *Node) awaitShutdownDelay() error {
 	if n.s3L == nil || n.cfg.ShutdownDelay == 0 {
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// TestTheSharedSettings stand for their values, under the cluster's secret only.
-func TestTheSharedSettings(t *testing.T) {
+// TestSettingFingerprints stand for their values, under the cluster's secret only.
+func TestSettingFingerprints(t *testing.T) {
 	user := func(key, secret string) iam.User {
 		return iam.User{Account: iam.Account{AccessKey: key}, SecretKey: secret}
 	}
@@ -23,7 +23,7 @@ func TestTheSharedSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		out := map[string]string{}
-		for _, f := range newAbout(nil, "", "", users, nil).shared(cfg, s, founded) {
+		for _, f := range newNodeInfo(nil, "", "", users, nil).settingFingerprints(cfg, s, founded) {
 			if len(f.Mac) != secure.FingerprintLen {
 				t.Errorf("%s has %d bytes", f.Setting, len(f.Mac))
 			}
