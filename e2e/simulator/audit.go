@@ -15,12 +15,12 @@ import (
 
 // excuses are the documented losses that the next audit accepts.
 type excuses struct {
-	data     bool // more was destroyed than the store promises to survive, so objects may be unreadable
-	onlyCopy bool // and it may have been the only copy of some metadata
-	metadata bool // and an operator has accepted that loss, so objects may be old or gone
-	restored bool // the metadata was restored: the history and the positions in feeds are gone
-	wentBack bool // the first site has gone back in time, and its feeds with it
-	reverted bool // one of the sites has lost writes that the other may have
+	data           bool // more was destroyed than the store promises to survive, so objects may be unreadable
+	onlyCopy       bool // and it may have been the only copy of some metadata
+	metadata       bool // and an operator has accepted that loss, so objects may be old or gone
+	restored       bool // the metadata was restored: the history and the positions in feeds are gone
+	homeRolledBack bool // the first site has gone back in time, and its feeds with it
+	sitesDiverged  bool // one of the sites has lost writes that the other may have
 	// suspects are the objects, as BUCKET/KEY, that a restore has listed as possibly older.
 	suspects []string
 }
@@ -60,7 +60,7 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 		st.recover(false)
 	}
 	for _, b := range s.buckets {
-		b.auditTheRest()
+		b.auditDerivedState()
 	}
 	s.auditReports()
 	s.count("total: audits")
@@ -78,8 +78,8 @@ func (s *sim) auditExport() {
 	s.count("outcome: the store must be exported")
 	time.Sleep(settleTime)
 	for _, b := range s.buckets {
-		for key, serials := range b.everHad {
-			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() && !b.suspect(key) {
+		for key, serials := range b.possibleSerials {
+			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() && !b.isSuspect(key) {
 				b.checkBytes(key, r, 0)
 				if !slices.Contains(serials, r.serial()) {
 					b.failf("%s has #%d, which was never written to it", key, r.serial())
@@ -90,17 +90,19 @@ func (s *sim) auditExport() {
 	s.finish("")
 }
 
-func (b *bucket) suspect(key string) bool { return slices.Contains(b.excused.suspects, b.name+"/"+key) }
+func (b *bucket) isSuspect(key string) bool {
+	return slices.Contains(b.excused.suspects, b.name+"/"+key)
+}
 
-// versionOf names a version of a key.
-type versionOf struct {
+// keyVersion names a version of a key.
+type keyVersion struct {
 	key string
 	version
 }
 
 // observe reads all versions in the bucket at a site, and checks their bytes. It also returns those
 // whose data cannot be read.
-func (b *bucket) observe(st *site) (shown state, unreadable []versionOf) {
+func (b *bucket) observe(st *site) (shown state, unreadable []keyVersion) {
 	shown = state{}
 	for _, l := range st.listVersions(b.name) {
 		if strings.HasPrefix(l.Key, expiringPrefix) {
@@ -115,13 +117,13 @@ func (b *bucket) observe(st *site) (shown state, unreadable []versionOf) {
 		}
 		shown[l.Key] = append(shown[l.Key], v)
 		if !readable {
-			unreadable = append(unreadable, versionOf{l.Key, v})
+			unreadable = append(unreadable, keyVersion{l.Key, v})
 		}
 	}
 	return shown, unreadable
 }
 
-func (b *bucket) readVersion(st *site, l listed) (v version, readable bool) {
+func (b *bucket) readVersion(st *site, l listedVersion) (v version, readable bool) {
 	target := b.name + "/" + l.Key + "?versionId=" + l.VersionID
 	r := st.read(http.MethodGet, target)
 	if readable = r.ok(); readable {
@@ -158,13 +160,13 @@ func (b *bucket) auditObjects() {
 	}
 	b.settleRestore()
 	if len(b.excused.suspects) > 0 {
-		b.removeWhere(b.suspect)
+		b.removeWhere(b.isSuspect)
 	}
-	shown, unreadable := b.observe(b.at)
+	shown, unreadable := b.observe(b.primary)
 	if b.excused.metadata {
-		b.must(b.checkPast(shown), "bucket "+b.name)
+		b.must(b.checkEverWritten(shown), "bucket "+b.name)
 		b.adopt(shown)
-	} else if err := b.settle(shown); err != nil {
+	} else if err := b.reconcile(shown); err != nil {
 		b.failf("%v", err)
 	}
 	for _, lost := range unreadable {
@@ -180,9 +182,9 @@ func (b *bucket) abortUploads() {
 	var open struct {
 		Uploads []struct{ Key, UploadId string } `xml:"Upload"`
 	}
-	b.must(xml.Unmarshal(b.at.mustSend(request{method: http.MethodGet, target: b.name + "?uploads"}).body, &open), "parsing a listing")
+	b.must(xml.Unmarshal(b.primary.mustSend(request{method: http.MethodGet, target: b.name + "?uploads"}).body, &open), "parsing a listing")
 	for _, u := range open.Uploads {
-		b.at.mustSend(request{method: http.MethodDelete, target: b.name + "/" + u.Key + "?uploadId=" + u.UploadId})
+		b.primary.mustSend(request{method: http.MethodDelete, target: b.name + "/" + u.Key + "?uploadId=" + u.UploadId})
 	}
 }
 
@@ -206,17 +208,17 @@ func (s *sim) deleteLostObjects() {
 				b.set(key, nil)
 			}
 		}
-		if b.at != s.home {
+		if b.primary != s.home {
 			b.repairStandby()
 		}
 		b.removeSnapshots()
 		b.past.moments = nil
 		b.removeAll(expiringPrefix)
 	}
-	(&bucket{sim: s, name: restBucket, at: s.home}).removeAll("")
+	(&bucket{sim: s, name: restBucket, primary: s.home}).removeAll("")
 	s.home.mustRun("undo", "purge", "--all", "--yes")
 	s.historyWasCut.Store(true)
-	s.excused.reverted = true // the remotes may have what is lost here
+	s.excused.sitesDiverged = true // the remotes may have what is lost here
 }
 
 // remove deletes a version, whatever protects it.
@@ -227,9 +229,9 @@ func (b *bucket) remove(key string, v version) {
 	}
 	if v.hold {
 		v.hold = false
-		b.at.mustSend(b.holdRequest(key, v))
+		b.primary.mustSend(b.holdRequest(key, v))
 	}
-	b.at.mustSend(q)
+	b.primary.mustSend(q)
 }
 
 // removeAll deletes all versions with a prefix.
@@ -238,7 +240,7 @@ func (b *bucket) removeAll(prefix string) {
 }
 
 func (b *bucket) removeWhere(chosen func(key string) bool) {
-	for _, l := range b.at.listVersions(b.name) {
+	for _, l := range b.primary.listVersions(b.name) {
 		if chosen(l.Key) {
 			b.remove(l.Key, version{id: l.VersionID, hold: b.lockable && !l.marker()})
 		}
@@ -246,13 +248,14 @@ func (b *bucket) removeWhere(chosen func(key string) bool) {
 }
 
 func (b *bucket) removeSnapshots() {
-	for _, snapshot := range ask(b.at, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: b.name}).Snapshots {
-		ask(b.at, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: b.name, Name: snapshot.Name})
+	for _, snapshot := range mustCall(b.primary, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: b.name}).Snapshots {
+		mustCall(b.primary, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: b.name, Name: snapshot.Name})
 	}
 }
 
-// auditTheRest checks all that follows from the objects: the past, the feed, remotes and expiry.
-func (b *bucket) auditTheRest() {
+// auditDerivedState checks all that follows from the objects: the past, the feed, remotes and
+// expiry.
+func (b *bucket) auditDerivedState() {
 	e := b.excused
 	if e.restored {
 		b.forgetTimes()
@@ -261,16 +264,16 @@ func (b *bucket) auditTheRest() {
 	if b.expires {
 		b.auditExpiry()
 	}
-	if b.mirrored && (e.restored || e.reverted || b.changesWereLost) {
-		b.at.mustRun("replicate", "resync", b.name, "--delete")
+	if b.replicated && (e.restored || e.sitesDiverged || b.changesWereLost) {
+		b.primary.mustRun("replicate", "resync", b.name, "--delete")
 	}
-	if b.mirrored {
+	if b.replicated {
 		b.auditRemote()
 	}
 	if b.paired {
 		b.auditPair()
 	}
-	if !e.data && !e.restored && !e.wentBack {
+	if !e.data && !e.restored && !e.homeRolledBack {
 		b.auditFeed()
 		return
 	}
@@ -283,7 +286,7 @@ func (b *bucket) auditExpiry() {
 		b.removeAll(expiringPrefix)
 	}
 	b.eventually(10*lifecycleDay, func() error {
-		if keys, r := b.at.listKeys(b.name, expiringPrefix); !r.ok() || len(keys) > 0 {
+		if keys, r := b.primary.listKeys(b.name, expiringPrefix); !r.ok() || len(keys) > 0 {
 			return fmt.Errorf("%s: %v do not expire: %s", b.name, keys, r)
 		}
 		return nil
@@ -312,7 +315,7 @@ func (s *sim) auditUsage() {
 		s.failf("the account's usage is %+v, but that of its buckets is %+v", usage.Account, sum)
 	}
 	for _, b := range s.buckets {
-		if objects, bytes := b.usage(); byName[b.name] != (amount{objects, bytes}) || b.limited && objects > quotaObjects {
+		if objects, bytes := b.usage(); byName[b.name] != (amount{objects, bytes}) || b.hasQuota && objects > quotaObjects {
 			b.failf("the usage is %+v, but there are %d objects with %d bytes", byName[b.name], objects, bytes)
 		}
 	}
@@ -326,7 +329,7 @@ func (s *sim) auditReports() {
 		st.auditAgreement()
 		st.disksDisturbed.Store(false)
 	}
-	disks := ask(s.home, ops.DiskList, nil).Disks
+	disks := mustCall(s.home, ops.DiskList, nil).Disks
 	s.inUse, s.withMetadata = nil, nil
 	for _, d := range disks {
 		if d.Number != 0 && d.Health == ops.DiskUp {
@@ -351,7 +354,7 @@ func (st *site) auditRedundancy() {
 		st.recover(false)
 		st.must(st.minikv("verify", "--deep").failure(), "verify at the healthy site "+st.name)
 	}
-	for _, p := range ask(st, ops.PoolList, nil).Pools {
+	for _, p := range mustCall(st, ops.PoolList, nil).Pools {
 		if p.Present != p.Whole {
 			st.failf("%s is healthy, but a pool is not whole: %+v", st.name, p)
 		}
@@ -365,7 +368,7 @@ func (st *site) auditAgreement() {
 	}
 	var since uint64
 	st.eventually(5*time.Minute, func() error {
-		all := ask(st, ops.Status, nil).Coordinators
+		all := mustCall(st, ops.Status, nil).Coordinators
 		for _, c := range all {
 			if since == 0 {
 				since = c.AppliedIndex

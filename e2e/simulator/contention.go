@@ -16,16 +16,16 @@ import (
 // restBucket is the bucket that the REST API serves.
 const restBucket = "minikv"
 
-// contest is several clients that read and write the same few keys, through S3 and with the batches
-// of the REST API. Porcupine checks its history (I2 to I5).
-type contest struct {
+// sharedKeyRun is several clients that read and write the same few keys, through S3 and with the
+// batches of the REST API. Porcupine checks its history (I2 to I5).
+type sharedKeyRun struct {
 	load     history.Workload
 	recorder *history.Recorder
 }
 
-// contend runs a contest until ctx ends.
-func (s *sim) contend(ctx context.Context, seed uint64) *contest {
-	c := &contest{load: history.Workload{
+// runSharedKeys runs a contest until ctx ends.
+func (s *sim) runSharedKeys(ctx context.Context, seed uint64) *sharedKeyRun {
+	c := &sharedKeyRun{load: history.Workload{
 		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: 150_000, Ops: 40, Pause: 2 * time.Second, Timeout: 5 * time.Second, UnknownMax: 6,
 	}}
 	var keys []string
@@ -36,13 +36,13 @@ func (s *sim) contend(ctx context.Context, seed uint64) *contest {
 	var stores []history.Store
 	for i := range 4 {
 		all := s.home.all()
-		stores = append(stores, s.storeAt(all[i%len(all)]))
+		stores = append(stores, s.historyStoreAt(all[i%len(all)]))
 	}
 	c.load.Run(ctx, c.recorder, stores)
 	return c
 }
 
-func (s *sim) storeAt(m *machine) history.Store {
+func (s *sim) historyStoreAt(m *machine) history.Store {
 	client := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String(m.s3URL()), UsePathStyle: true, HTTPClient: s.http, Retryer: aws.NopRetryer{},
 		Credentials: awscredentials.NewStaticCredentialsProvider(root.accessKey, root.secretKey, ""),
@@ -53,9 +53,9 @@ func (s *sim) storeAt(m *machine) history.Store {
 	}
 }
 
-// checkContest reads all keys once more, and checks that the history is linearizable.
-func (s *sim) checkContest(c *contest) {
-	c.load.Settle(context.Background(), c.recorder, s.storeAt(s.home.gateway()))
+// checkSharedKeys reads all keys once more, and checks that the history is linearizable.
+func (s *sim) checkSharedKeys(c *sharedKeyRun) {
+	c.load.Settle(context.Background(), c.recorder, s.historyStoreAt(s.home.gateway()))
 	h := c.recorder.History()
 	s.must(history.Check(h, 0), "the clients that share keys")
 	s.add("checked: operations for linearizability", len(h.Entries))

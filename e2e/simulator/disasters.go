@@ -17,28 +17,28 @@ type disaster struct {
 }
 
 var disasters = []disaster{
-	{"as many lost disks as the store claims", func(s *sim) bool { return s.claim().Disks > 0 }, (*sim).loseClaimedDisks},
-	{"as many lost nodes as the store claims", func(s *sim) bool { return s.home.clustered() && s.claim().Nodes > 0 }, (*sim).loseClaimedNodes},
-	{"damage on as many disks as the store claims", func(s *sim) bool { return s.claim().Disks > 0 }, (*sim).damageClaimedDisks},
-	{"more lost disks than the store claims", func(s *sim) bool { return len(s.inUse) > s.claim().Disks+1 }, (*sim).loseTooManyDisks},
-	{"disks that are given up and return", func(s *sim) bool { return s.plan.disks > 1 }, (*sim).mislayDisks},
+	{"as many lost disks as the store claims", func(s *sim) bool { return s.claimedTolerance().Disks > 0 }, (*sim).loseClaimedDisks},
+	{"as many lost nodes as the store claims", func(s *sim) bool { return s.home.clustered() && s.claimedTolerance().Nodes > 0 }, (*sim).loseClaimedNodes},
+	{"damage on as many disks as the store claims", func(s *sim) bool { return s.claimedTolerance().Disks > 0 }, (*sim).damageClaimedDisks},
+	{"more lost disks than the store claims", func(s *sim) bool { return len(s.inUse) > s.claimedTolerance().Disks+1 }, (*sim).loseTooManyDisks},
+	{"disks that are given up and return", func(s *sim) bool { return s.plan.disks > 1 }, (*sim).startWithoutDisks},
 	{"power cut without fsync", func(s *sim) bool { return !s.plan.syncs() }, (*sim).loseUnsyncedWrites},
 	{"failover", func(s *sim) bool { return s.plan.has(standby) }, (*sim).failOver},
-	{"one full disk of many", func(s *sim) bool { return len(s.inUse) >= 3 && !s.fragile.Load() }, (*sim).fillOneDisk},
+	{"one full disk of many", func(s *sim) bool { return len(s.inUse) >= 3 && !s.fullDiskMayStopWrites.Load() }, (*sim).fillOneDisk},
 	{"stolen key", func(s *sim) bool { return s.plan.has(softDelete) && !s.clocksJump() }, (*sim).stealKey},
 	{"rolled-back node", func(s *sim) bool {
-		return s.home.clustered() && s.claim().Nodes > 0 && slices.ContainsFunc(s.home.all(), s.hasImages)
+		return s.home.clustered() && s.claimedTolerance().Nodes > 0 && slices.ContainsFunc(s.home.all(), s.hasImages)
 	}, (*sim).rollBackNode},
 	{"damage on the only disk", func(s *sim) bool { return len(s.inUse) == 1 }, (*sim).damageOnlyDisk},
 	{"restore of an older backup", func(s *sim) bool { return s.backup != nil }, (*sim).restoreBackup},
-	{"rolled-back site", func(s *sim) bool { return s.archive.fits(s.home) }, (*sim).rollBackHome},
-	{"rolled-back remote site", func(s *sim) bool { return s.awayArchive.fits(s.away) }, (*sim).rollBackAway},
+	{"rolled-back site", func(s *sim) bool { return s.archive.matchesDisks(s.home) }, (*sim).rollBackHome},
+	{"rolled-back remote site", func(s *sim) bool { return s.awayArchive.matchesDisks(s.away) }, (*sim).rollBackAway},
 }
 
-// claim returns what pool list says that all objects survive.
-func (s *sim) claim() ops.PoolSurvival {
+// claimedTolerance returns what pool list says that all objects survive.
+func (s *sim) claimedTolerance() ops.PoolSurvival {
 	least := ops.PoolSurvival{Disks: len(s.inUse), Nodes: nodesMax}
-	for _, p := range ask(s.home, ops.PoolList, nil).Pools {
+	for _, p := range mustCall(s.home, ops.PoolList, nil).Pools {
 		least.Disks, least.Nodes = min(least.Disks, p.Present.Disks), min(least.Nodes, p.Present.Nodes)
 	}
 	return least
@@ -61,7 +61,7 @@ func (s *sim) destroy(rng *rand.Rand, damage func()) {
 }
 
 func (s *sim) loseClaimedDisks(rng *rand.Rand) {
-	lost := pickSome(rng, s.inUse, s.claim().Disks)
+	lost := pickSome(rng, s.inUse, s.claimedTolerance().Disks)
 	s.destroy(rng, func() {
 		for _, d := range lost {
 			s.lose(d)
@@ -70,7 +70,7 @@ func (s *sim) loseClaimedDisks(rng *rand.Rand) {
 }
 
 func (s *sim) loseClaimedNodes(rng *rand.Rand) {
-	lost := pickSome(rng, s.home.all(), s.claim().Nodes)
+	lost := pickSome(rng, s.home.all(), s.claimedTolerance().Nodes)
 	s.destroy(rng, func() {
 		for _, m := range lost {
 			for _, d := range m.allDisks() {
@@ -81,7 +81,7 @@ func (s *sim) loseClaimedNodes(rng *rand.Rand) {
 }
 
 func (s *sim) damageClaimedDisks(rng *rand.Rand) {
-	hit := pickSome(rng, s.inUse, s.claim().Disks)
+	hit := pickSome(rng, s.inUse, s.claimedTolerance().Disks)
 	s.destroy(rng, func() {
 		for _, d := range hit {
 			for range 1 + rng.IntN(3) {
@@ -100,8 +100,8 @@ func (s *sim) damageOnlyDisk(rng *rand.Rand) {
 
 // loseTooManyDisks may cost data, but no metadata: it spares a disk that has all of it.
 func (s *sim) loseTooManyDisks(rng *rand.Rand) {
-	spared := pick(rng, where(s.home.all(), func(m *machine) bool { return m.coordinator })).metadataDisk()
-	lost := pickSome(rng, where(s.inUse, func(d *disk) bool { return d != spared }), s.claim().Disks+1)
+	spared := pick(rng, filter(s.home.all(), func(m *machine) bool { return m.coordinator })).metadataDisk()
+	lost := pickSome(rng, filter(s.inUse, func(d *disk) bool { return d != spared }), s.claimedTolerance().Disks+1)
 	s.excused.data, s.backup = true, nil
 	s.destroy(rng, func() {
 		for _, d := range lost {
@@ -133,7 +133,7 @@ func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 
 // fillOneDisk must not cut the history, because the other disks take the writes.
 func (s *sim) fillOneDisk(rng *rand.Rand) {
-	for _, b := range where(s.buckets, keepsPast) {
+	for _, b := range filter(s.buckets, keepsPast) {
 		if !s.clocksJump() {
 			b.noteMoment()
 		}
@@ -147,18 +147,18 @@ func (s *sim) fillOneDisk(rng *rand.Rand) {
 }
 
 func (s *sim) stealKey(*rand.Rand) {
-	for _, b := range where(s.buckets, restorable) {
-		b.theft()
+	for _, b := range filter(s.buckets, restorable) {
+		b.simulateKeyTheft()
 	}
 }
 
-// mislayDisks lets a node start without some disks, which are often those with its metadata. They
-// stay away for so long that the operator follows the advice for lost ones.
-func (s *sim) mislayDisks(rng *rand.Rand) {
+// startWithoutDisks lets a node start without some disks, which are often those with its metadata.
+// They stay away for so long that the operator follows the advice for lost ones.
+func (s *sim) startWithoutDisks(rng *rand.Rand) {
 	m := pick(rng, s.inUse).machine
-	own := where(s.inUse, func(d *disk) bool { return d.machine == m })
+	own := filter(s.inUse, func(d *disk) bool { return d.machine == m })
 	absent := pickSome(rng, own, rng.IntN(len(own)))
-	if copies := where(s.withMetadata, func(d *disk) bool { return d.machine == m }); rng.IntN(2) == 0 && len(copies) < len(own) {
+	if copies := filter(s.withMetadata, func(d *disk) bool { return d.machine == m }); rng.IntN(2) == 0 && len(copies) < len(own) {
 		absent = copies
 	}
 	s.logf("fault", "%v are absent", absent)
@@ -166,7 +166,7 @@ func (s *sim) mislayDisks(rng *rand.Rand) {
 	s.home.disksDisturbed.Store(true)
 	mount := func(mounted bool) {
 		for _, d := range absent {
-			m.change(d, func() { d.unmounted = !mounted })
+			m.changeDisk(d, func() { d.unmounted = !mounted })
 		}
 	}
 	defer m.hold()()

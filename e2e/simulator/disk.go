@@ -46,7 +46,7 @@ func (d *disk) image() *vfs.Mem { return d.contents().CrashClone(vfs.Survival{Pe
 
 // putBack gives the disk of a stopped node the contents of an image.
 func (d *disk) putBack(image *vfs.Mem) {
-	d.machine.change(d, func() {
+	d.machine.changeDisk(d, func() {
 		d.files = image.Clone()
 		d.files.SetCapacity(diskBytes)
 	})

@@ -22,8 +22,8 @@ type storm struct {
 	*sim
 	rng    *rand.Rand
 	victim *disk // nil: no disk loses data
-	// sparesDisks is for a storm during the recovery from lost disks, when no other may fail.
-	sparesDisks bool
+	// noDiskFaults is for a storm during the recovery from lost disks, when no other may fail.
+	noDiskFaults bool
 	// When the last fault, and the last full disk, will be over.
 	faultyUntil, fullUntil time.Time
 }
@@ -45,11 +45,11 @@ const (
 
 // faults are the kinds of fault in a storm.
 var faults = []fault{
-	{kill9, nil, func(x *storm) func() { return x.down(x.machine(), (*machine).kill) }},
-	{"power cut", syncs, func(x *storm) func() { return x.down(x.machine(), (*machine).cutPower) }},
+	{kill9, nil, func(x *storm) func() { return x.takeDown(x.pickMachine(), (*machine).kill) }},
+	{"power cut", syncs, func(x *storm) func() { return x.takeDown(x.pickMachine(), (*machine).cutPower) }},
 	{"power cut of a site", syncs, (*storm).blackout},
-	{"power cut at a write", syncs, (*storm).lightFuse},
-	{"power cut after kill -9", syncs, (*storm).killAndLightFuse},
+	{"power cut at a write", syncs, (*storm).cutPowerAtWrite},
+	{"power cut after kill -9", syncs, (*storm).killThenCutPower},
 	{"restart", nil, (*storm).restart},
 	{"isolated node", nil, (*storm).isolate},
 	{"isolated leader", inCluster, (*storm).isolateLeader},
@@ -70,11 +70,11 @@ var faults = []fault{
 	{"deleted file", hasVictim, func(x *storm) func() { x.deleteFile(x.rng, x.victim); return nil }},
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
-	{"disk that forgets its last writes", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 }, (*storm).forget},
+	{"disk that forgets its last writes", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 }, (*storm).loseRecentWrites},
 }
 
 func inCluster(x *storm) bool   { return x.home.clustered() }
-func hitsDisks(x *storm) bool   { return !x.sparesDisks }
+func hitsDisks(x *storm) bool   { return !x.noDiskFaults }
 func failsWrites(x *storm) bool { return hitsDisks(x) && syncs(x) }
 func hasVictim(x *storm) bool   { return x.victim != nil && !x.victim.dead.Load() }
 
@@ -84,21 +84,22 @@ func syncs(x *storm) bool { return x.plan.syncs() }
 
 func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
 
-// rage starts faults, some of which overlap, until ctx ends. It returns when all have ended.
-func (x *storm) rage(ctx context.Context) {
+// injectFaults starts faults, some of which overlap, until ctx ends. It returns when all have
+// ended.
+func (x *storm) injectFaults(ctx context.Context) {
 	var lasting sync.WaitGroup
 	defer lasting.Wait()
 	for {
 		select {
-		case <-time.After(x.duration(12 * time.Second)):
+		case <-time.After(x.randomDuration(12 * time.Second)):
 		case <-ctx.Done():
 			return
 		}
-		kinds := where(faults, func(f fault) bool { return x.plan.faults[f.name] && (f.applies == nil || f.applies(x)) })
+		kinds := filter(faults, func(f fault) bool { return x.plan.faults[f.name] && (f.applies == nil || f.applies(x)) })
 		if len(kinds) == 0 {
 			continue
 		}
-		f, length := pick(x.rng, kinds), x.duration(pick(x.rng, []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 40 * time.Second}))
+		f, length := pick(x.rng, kinds), x.randomDuration(pick(x.rng, []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 40 * time.Second}))
 		x.logf("fault", "%s, for %v", f.name, length)
 		x.count("fault: " + f.name)
 		x.count("total: faults")
@@ -113,12 +114,12 @@ func (x *storm) rage(ctx context.Context) {
 	}
 }
 
-func (x *storm) duration(most time.Duration) time.Duration {
+func (x *storm) randomDuration(most time.Duration) time.Duration {
 	return time.Duration(x.rng.Int64N(most.Milliseconds())) * time.Millisecond
 }
 
-// machine chooses a machine, mostly of the first site.
-func (x *storm) machine() *machine {
+// pickMachine chooses a machine, mostly of the first site.
+func (x *storm) pickMachine() *machine {
 	st := x.home
 	if x.away != nil && x.rng.IntN(5) == 0 {
 		st = x.away
@@ -128,7 +129,7 @@ func (x *storm) machine() *machine {
 	return m
 }
 
-func (x *storm) down(m *machine, end func(*machine)) func() {
+func (x *storm) takeDown(m *machine, end func(*machine)) func() {
 	release := m.hold()
 	end(m)
 	return release
@@ -137,29 +138,29 @@ func (x *storm) down(m *machine, end func(*machine)) func() {
 func (x *storm) blackout() func() {
 	var undo []func()
 	for _, m := range x.home.all() {
-		undo = append(undo, x.down(m, (*machine).cutPower))
+		undo = append(undo, x.takeDown(m, (*machine).cutPower))
 	}
-	return together(undo)
+	return callAll(undo)
 }
 
-// lightFuse cuts the power at one of the next changes of a file.
-func (x *storm) lightFuse() func() { return x.fuse(x.machine(), 60) }
+// cutPowerAtWrite cuts the power at one of the next changes of a file.
+func (x *storm) cutPowerAtWrite() func() { return x.schedulePowerCut(x.pickMachine(), 60) }
 
-func (x *storm) fuse(m *machine, changesMax int) func() {
-	m.fuse.Store(int64(1 + x.rng.IntN(changesMax)))
-	return func() { m.fuse.Store(0) }
+func (x *storm) schedulePowerCut(m *machine, changesMax int) func() {
+	m.changesUntilPowerCut.Store(int64(1 + x.rng.IntN(changesMax)))
+	return func() { m.changesUntilPowerCut.Store(0) }
 }
 
-// killAndLightFuse cuts the power during the recovery from a crash.
-func (x *storm) killAndLightFuse() func() {
-	m := x.machine()
+// killThenCutPower cuts the power during the recovery from a crash.
+func (x *storm) killThenCutPower() func() {
+	m := x.pickMachine()
 	m.kill()
-	return x.fuse(m, 150*x.plan.disks)
+	return x.schedulePowerCut(m, 150*x.plan.disks)
 }
 
 func (x *storm) restart() func() {
 	stopped := make(chan func(), 1)
-	m := x.machine()
+	m := x.pickMachine()
 	go func() { stopped <- m.stop() }()
 	return func() { (<-stopped)() }
 }
@@ -170,7 +171,7 @@ func (s *sim) block(cut func(from, to netip.Addr) bool) func() {
 }
 
 func (x *storm) isolate() func() {
-	ip := x.machine().ip
+	ip := x.pickMachine().ip
 	return x.block(func(from, to netip.Addr) bool { return from == ip || to == ip })
 }
 
@@ -204,7 +205,7 @@ func (x *storm) blockOneWay() func() {
 }
 
 func (x *storm) delay() func() {
-	ip, by := x.machine().ip, x.duration(600*time.Millisecond)
+	ip, by := x.pickMachine().ip, x.randomDuration(600*time.Millisecond)
 	return x.network.Disturb(func(from, to netip.Addr) memnet.Link {
 		if from == ip || to == ip {
 			return memnet.Link{Delay: by}
@@ -214,7 +215,7 @@ func (x *storm) delay() func() {
 }
 
 func (x *storm) reset() func() {
-	m := x.machine()
+	m := x.pickMachine()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.host.Reset()
@@ -227,7 +228,7 @@ func (s *sim) cutTargets() func() {
 }
 
 func (x *storm) jumpClock() func() {
-	m := x.machine()
+	m := x.pickMachine()
 	by := pick(x.rng, x.plan.jumps)
 	if x.rng.IntN(2) == 0 {
 		by = -by
@@ -237,8 +238,8 @@ func (x *storm) jumpClock() func() {
 	return func() { m.clockAhead.Store(0) }
 }
 
-// disk chooses the disk of a fault.
-func (x *storm) disk() *disk {
+// pickDisk chooses the disk of a fault.
+func (x *storm) pickDisk() *disk {
 	d := x.victim
 	if d == nil {
 		d = pick(x.rng, x.home.allDisks())
@@ -252,7 +253,7 @@ func (x *storm) disk() *disk {
 func (x *storm) failOnce(kinds ...vfs.OpKind) func() {
 	var left atomic.Int64
 	left.Store(int64(1 + x.rng.IntN(10)))
-	d := x.disk()
+	d := x.pickDisk()
 	return d.inject(func(op vfs.Op) vfs.Fault {
 		if !slices.Contains(kinds, op.Kind) || left.Add(-1) != 0 {
 			return vfs.Fault{}
@@ -263,27 +264,27 @@ func (x *storm) failOnce(kinds ...vfs.OpKind) func() {
 }
 
 func (x *storm) failAll() func() {
-	return x.disk().inject(func(vfs.Op) vfs.Fault { return vfs.Fault{Err: syscall.EIO} })
+	return x.pickDisk().inject(func(vfs.Op) vfs.Fault { return vfs.Fault{Err: syscall.EIO} })
 }
 
 // hang lets all operations of a disk wait.
 func (x *storm) hang() func() {
 	over := make(chan struct{})
-	undo := x.disk().inject(func(vfs.Op) vfs.Fault { <-over; return vfs.Fault{} })
+	undo := x.pickDisk().inject(func(vfs.Op) vfs.Fault { <-over; return vfs.Fault{} })
 	return func() { undo(); close(over) }
 }
 
 // fill lets other files take the free space of a disk, or nearly all of it.
 func (x *storm) fill() func() {
-	free := x.fillDisk(x.disk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
+	free := x.fillDisk(x.pickDisk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
 	// With replicas on three disks or more, writes go on while one of them is full.
-	if x.fragile.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
-		x.mayLackSpace()
+	if x.fullDiskMayStopWrites.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
+		x.excuseLackOfSpace()
 	}
 	return free
 }
 
-func (x *storm) mayLackSpace() {
+func (x *storm) excuseLackOfSpace() {
 	x.spaceRanOut.Store(true)
 	x.historyWasCut.Store(true)
 }
@@ -294,7 +295,7 @@ func (x *storm) noteOverlap(f fault, length time.Duration) {
 	const notice = 5 * time.Second
 	now := time.Now()
 	if now.Before(x.fullUntil) || f.name == fullDisk && now.Before(x.faultyUntil) {
-		x.mayLackSpace()
+		x.excuseLackOfSpace()
 	}
 	end := now.Add(length + notice)
 	if end.After(x.faultyUntil) {
@@ -317,8 +318,8 @@ func (s *sim) fillDisk(d *disk, left int64) (free func()) {
 // unmount takes a disk away from its path, unless no other disk of its machine is mounted: a store
 // cannot tell that from a first start.
 func (x *storm) unmount() func() {
-	d, done := x.disk(), false
-	d.machine.change(d, func() {
+	d, done := x.pickDisk(), false
+	d.machine.changeDisk(d, func() {
 		for _, other := range d.machine.disks {
 			if other != d && !other.unmounted && slices.Contains(x.inUse, other) && !d.unmounted {
 				d.unmounted, done = true, true
@@ -328,7 +329,7 @@ func (x *storm) unmount() func() {
 	if !done {
 		return nil
 	}
-	return func() { d.machine.change(d, func() { d.unmounted = false }) }
+	return func() { d.machine.changeDisk(d, func() { d.unmounted = false }) }
 }
 
 // lose destroys a disk. It returns errors until it is replaced.
@@ -341,22 +342,22 @@ func (s *sim) lose(d *disk) {
 // damageAndCrash often hits the Raft log, in which damage can look like a torn write.
 func (x *storm) damageAndCrash() func() {
 	x.damageFile(x.rng, x.victim, pickFile(x.rng, x.victim, pick(x.rng, []string{"", ".wal"})))
-	return x.down(x.victim.machine, (*machine).kill)
+	return x.takeDown(x.victim.machine, (*machine).kill)
 }
 
 // rollBack crashes the victim's machine, and gives the victim its contents of an earlier audit.
-func (x *storm) rollBack() func() { return x.crashInto(x.images[x.victim]) }
+func (x *storm) rollBack() func() { return x.crashAndRestoreImage(x.images[x.victim]) }
 
-// forget is rollBack by a few seconds.
-func (x *storm) forget() func() {
+// loseRecentWrites is rollBack by a few seconds.
+func (x *storm) loseRecentWrites() func() {
 	image := x.victim.image()
-	time.Sleep(x.duration(4 * time.Second))
-	return x.crashInto(image)
+	time.Sleep(x.randomDuration(4 * time.Second))
+	return x.crashAndRestoreImage(image)
 }
 
-func (x *storm) crashInto(image *vfs.Mem) func() {
-	d := x.disk()
-	release := x.down(d.machine, (*machine).kill)
+func (x *storm) crashAndRestoreImage(image *vfs.Mem) func() {
+	d := x.pickDisk()
+	release := x.takeDown(d.machine, (*machine).kill)
 	d.putBack(image)
 	return release
 }

@@ -17,8 +17,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// feedOf is what the watcher of a bucket has read since the last audit.
-type feedOf struct {
+// feedState is what the watcher of a bucket has read since the last audit.
+type feedState struct {
 	after   string // the ID to continue from; "": the present
 	changes []changestream.Change
 }
@@ -33,7 +33,7 @@ func (b *bucket) readFeed() error {
 	if b.feed.after != "" {
 		query.Set("after", b.feed.after)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.at.gateway().restURL()+"/watch?"+query.Encode(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.primary.gateway().restURL()+"/watch?"+query.Encode(), nil)
 	b.must(err, "making a request")
 	req.SetBasicAuth(root.accessKey, root.secretKey)
 	a, err := b.http.Do(req)
@@ -68,7 +68,7 @@ func (b *bucket) readFeed() error {
 // restartFeed begins to watch at the present.
 func (b *bucket) restartFeed() {
 	clear(b.changes)
-	b.feed = (feedOf{})
+	b.feed = (feedState{})
 	if b.watched {
 		b.eventually(time.Minute, b.readFeed)
 	}
@@ -144,7 +144,7 @@ func (b *bucket) auditLatest() {
 			got = fmt.Sprint(*c.Size, " bytes, ", cmp.Or(c.Version, nullID), " ", strings.Trim(c.ETag, `"`))
 		}
 		if v := b.keys[key]; v.current() != 0 {
-			want = fmt.Sprint(b.contents[v[0].serial].size, " bytes, ", v[0].id, " ", strings.Trim(b.at.read(http.MethodHead, b.name+"/"+key).header.Get("ETag"), `"`))
+			want = fmt.Sprint(b.contents[v[0].serial].size, " bytes, ", v[0].id, " ", strings.Trim(b.primary.read(http.MethodHead, b.name+"/"+key).header.Get("ETag"), `"`))
 		}
 		if got != want {
 			b.failf("by the feed, the object of %s is %s, but it is %s", key, got, want)
@@ -189,7 +189,7 @@ func (b *bucket) auditEvents() {
 // awaitWorkers waits until the store says that the bucket's workers have delivered everything.
 func (b *bucket) awaitWorkers() {
 	b.eventually(10*time.Minute, func() error {
-		for _, w := range ask(b.home, ops.Status, nil).BucketWorkers {
+		for _, w := range mustCall(b.home, ops.Status, nil).BucketWorkers {
 			if w.Bucket == b.name && w.LagChanges > 0 {
 				return fmt.Errorf("a worker does not catch up: %+v", w)
 			}

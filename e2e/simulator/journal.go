@@ -65,12 +65,12 @@ func (j *journal) finish(failure string) {
 
 // eventually repeats a check until it passes, and fails the run with its error after limit.
 func (j *journal) eventually(limit time.Duration, check func() error) {
-	for late := time.Now().Add(limit); ; time.Sleep(2 * time.Second) {
+	for deadline := time.Now().Add(limit); ; time.Sleep(2 * time.Second) {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Now().After(late) {
+		if time.Now().After(deadline) {
 			j.failf("after %v: %v", limit, err)
 		}
 	}

@@ -22,7 +22,7 @@ const objectTables = "ovnuypriWfqmXhOIQN"
 // auditLeaks deletes everything, and checks that the store keeps nothing.
 func (s *sim) auditLeaks() {
 	s.logf("audit", "deleting everything")
-	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, at: s.home}) {
+	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, primary: s.home}) {
 		b.removeSnapshots()
 		b.removeAll("")
 		b.abortUploads() // the audits have missed those of a site that was the standby then
@@ -30,7 +30,7 @@ func (s *sim) auditLeaks() {
 	s.home.mustRun("undo", "purge", "--all", "--yes")
 	s.eventually(10*time.Minute, func() error {
 		time.Sleep(10 * time.Second)
-		st, found := ask(s.home, ops.Status, nil), ask(s.home, ops.Verify, &ops.VerifyRequest{})
+		st, found := mustCall(s.home, ops.Status, nil), mustCall(s.home, ops.Verify, &ops.VerifyRequest{})
 		if st.Counts == nil {
 			return fmt.Errorf("the store has no leader: %q", st.Reasons)
 		}

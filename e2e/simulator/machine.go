@@ -34,21 +34,21 @@ const (
 // machine has disks, a network address and a clock. Its service manager keeps one node running.
 type machine struct {
 	*sim
-	site        *site
-	name        string
-	ip          netip.Addr
-	args        []string // of minikv serve, without the disks
-	coordinator bool
-	clockAhead  atomic.Int64 // nanoseconds
-	fuse        atomic.Int64 // the power fails at the change of a file that makes it 0
-	wiped       bool         // it has lost its metadata, or all its disks, since the last audit
+	site                 *site
+	name                 string
+	ip                   netip.Addr
+	args                 []string // of minikv serve, without the disks
+	coordinator          bool
+	clockAhead           atomic.Int64 // nanoseconds
+	changesUntilPowerCut atomic.Int64 // the power fails at the change of a file that makes it 0
+	wiped                bool         // it has lost its metadata, or all its disks, since the last audit
 
 	mu        sync.Mutex // guards what follows
 	host      *memnet.Host
 	disks     map[string]*disk
 	process   *process // nil: none runs
 	holds     int      // reasons why no process starts
-	due       time.Time
+	nextStart time.Time
 	powerOn   func()    // ends the silence after a power cut; nil: the power is on
 	refusal   error     // why the last start has failed; nil once one has succeeded
 	refusedAt time.Time // when that start began; zero once the operator has read why
@@ -74,7 +74,7 @@ type process struct {
 func (m *machine) supervise() {
 	for ; ; time.Sleep(restartAfter / 2) {
 		m.mu.Lock()
-		if m.process == nil && m.holds == 0 && !time.Now().Before(m.due) {
+		if m.process == nil && m.holds == 0 && !time.Now().Before(m.nextStart) {
 			m.start()
 		}
 		m.mu.Unlock()
@@ -87,7 +87,7 @@ func (m *machine) hold() (release func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.holds += by
-		m.due = time.Time{}
+		m.nextStart = time.Time{}
 	}
 	change(1)
 	return sync.OnceFunc(func() { change(-1) })
@@ -140,7 +140,7 @@ func (p *process) adjustGateway(o *gateway.Options) {
 
 func (p *process) run(ctx context.Context, opt node.Options) {
 	m := p.machine
-	defer m.end(p, nil)
+	defer m.endProcess(p, nil)
 	defer func() {
 		if p.exited.Load() {
 			_ = recover() // Pebble's Close panics if fatal has ended a goroutine that was reading
@@ -152,7 +152,7 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 		defer m.mu.Unlock()
 		if !p.dead.Load() && ctx.Err() == nil {
 			m.logf(m.name, "refuses to start: %v", err)
-			m.refusal, m.refusedAt, m.due = err, p.began, time.Now().Add(retryAfter)
+			m.refusal, m.refusedAt, m.nextStart = err, p.began, time.Now().Add(retryAfter)
 		}
 		return
 	}
@@ -191,7 +191,7 @@ func (p *process) fatal(err error) {
 		m.refusal, m.refusedAt = err, p.began
 	}
 	m.mu.Unlock()
-	m.end(p, nil)
+	m.endProcess(p, nil)
 }
 
 // Write takes the node's log, without the lines about single requests.
@@ -215,7 +215,7 @@ func (p *process) mount(d *disk) {
 	}
 	p.files.mount(d.path, vfs.NewInject(d.files, vfs.Hooks{
 		Before: func(op vfs.Op) vfs.Fault {
-			fault := p.disturb(d, op)
+			fault := p.faultFor(d, op)
 			time.Sleep(fault.Delay)
 			p.io.RLock()
 			return vfs.Fault{Err: fault.Err, Short: fault.Short}
@@ -224,11 +224,11 @@ func (p *process) mount(d *disk) {
 	}))
 }
 
-// disturb returns what happens to a file operation.
-func (p *process) disturb(d *disk, op vfs.Op) vfs.Fault {
-	if op.Kind.Changes() && !p.dead.Load() && p.machine.fuse.Load() > 0 && p.machine.fuse.Add(-1) == 0 {
+// faultFor returns what happens to a file operation.
+func (p *process) faultFor(d *disk, op vfs.Op) vfs.Fault {
+	if op.Kind.Changes() && !p.dead.Load() && p.machine.changesUntilPowerCut.Load() > 0 && p.machine.changesUntilPowerCut.Add(-1) == 0 {
 		p.machine.logf("fault", "%s loses power before %s %s", p.machine.name, op.Kind, op.Path)
-		p.machine.end(p, randomSurvival())
+		p.machine.endProcess(p, randomSurvival())
 	}
 	switch fault := d.fault.Load(); {
 	case p.dead.Load() || op.Kind == vfs.OpClose:
@@ -247,9 +247,9 @@ func randomSurvival() *vfs.Survival {
 	return &s
 }
 
-// end ends a process at once, if it still runs. With powerCut, the disks lose data that was not
-// synced, and the other hosts do not learn that their connections are gone.
-func (m *machine) end(p *process, powerCut *vfs.Survival) {
+// endProcess ends a process at once, if it still runs. With powerCut, the disks lose data that was
+// not synced, and the other hosts do not learn that their connections are gone.
+func (m *machine) endProcess(p *process, powerCut *vfs.Survival) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p != m.process && p != nil {
@@ -261,8 +261,8 @@ func (m *machine) end(p *process, powerCut *vfs.Survival) {
 	if p = m.process; p != nil {
 		p.dead.Store(true)
 		m.process, m.host = nil, m.host.Replace()
-		if due := time.Now().Add(restartAfter); due.After(m.due) {
-			m.due = due
+		if due := time.Now().Add(restartAfter); due.After(m.nextStart) {
+			m.nextStart = due
 		}
 		defer close(p.ended)
 		defer p.cancel()
@@ -278,8 +278,8 @@ func (m *machine) end(p *process, powerCut *vfs.Survival) {
 	}
 }
 
-func (m *machine) kill()     { m.end(nil, nil) }
-func (m *machine) cutPower() { m.end(nil, randomSurvival()) }
+func (m *machine) kill()     { m.endProcess(nil, nil) }
+func (m *machine) cutPower() { m.endProcess(nil, randomSurvival()) }
 
 func (m *machine) running() *process {
 	m.mu.Lock()
@@ -309,8 +309,8 @@ func (m *machine) stop() (release func()) {
 	return release
 }
 
-// change changes a disk, or puts a new one at its path, and shows that to the running process.
-func (m *machine) change(d *disk, how func()) {
+// changeDisk changes a disk, or puts a new one at its path, and shows that to the running process.
+func (m *machine) changeDisk(d *disk, how func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	how()
@@ -322,7 +322,7 @@ func (m *machine) change(d *disk, how func()) {
 // mountNew mounts an empty disk, in place of any other at that path.
 func (m *machine) mountNew(path string) {
 	d := newDisk(m, path)
-	m.change(d, func() { m.disks[path] = d })
+	m.changeDisk(d, func() { m.disks[path] = d })
 }
 
 // allDisks returns the disks by path.

@@ -25,7 +25,7 @@ type chore struct {
 	do      func(*sim, *rand.Rand)
 }
 
-func runs(args ...string) func(*sim, *rand.Rand) {
+func commandChore(args ...string) func(*sim, *rand.Rand) {
 	return func(s *sim, _ *rand.Rand) { s.home.minikv(args...) }
 }
 
@@ -35,11 +35,11 @@ func severalDisks(s *sim) bool { return s.plan.disks > 1 }
 func severalVolumes(s *sim) bool { return isCluster(s) || severalDisks(s) }
 
 var chores = []chore{
-	{"rotate the key ring", maintenance, nil, runs("keyring", "rotate")},
-	{"compact", maintenance, nil, runs("compact", "--dead", "0.05")},
-	{"verify", maintenance, nil, runs("verify")},
-	{"transfer leadership", maintenance, isCluster, runs("raft", "transfer")},
-	{"rebalance", changes, severalVolumes, runs("rebalance", "start")},
+	{"rotate the key ring", maintenance, nil, commandChore("keyring", "rotate")},
+	{"compact", maintenance, nil, commandChore("compact", "--dead", "0.05")},
+	{"verify", maintenance, nil, commandChore("verify")},
+	{"transfer leadership", maintenance, isCluster, commandChore("raft", "transfer")},
+	{"rebalance", changes, severalVolumes, commandChore("rebalance", "start")},
 	{"pause rebalancing", changes, severalVolumes, (*sim).pauseMoves},
 	{"change the replication factor", changes, func(s *sim) bool { return len(s.inUse) >= 3 }, (*sim).changeReplication},
 	{"add a disk", changes, severalDisks, func(s *sim, rng *rand.Rand) { s.addDisk(pick(rng, s.home.all())) }},
@@ -57,7 +57,7 @@ func (s *sim) doChores(ctx context.Context, rng *rand.Rand) {
 		case <-ctx.Done():
 			return
 		}
-		if due := where(chores, func(c chore) bool { return s.plan.has(c.needs) && (c.applies == nil || c.applies(s)) }); len(due) > 0 {
+		if due := filter(chores, func(c chore) bool { return s.plan.has(c.needs) && (c.applies == nil || c.applies(s)) }); len(due) > 0 {
 			c := pick(rng, due)
 			s.count("operation: " + c.name)
 			c.do(s, rng)
@@ -91,7 +91,7 @@ func (s *sim) addNode(*rand.Rand) {
 // retireNode drains a node that is no coordinator, removes it and switches it off, unless the store
 // needs it. It is for times without faults.
 func (s *sim) retireNode() {
-	spare := where(s.home.all(), func(m *machine) bool { return !m.coordinator })
+	spare := filter(s.home.all(), func(m *machine) bool { return !m.coordinator })
 	if len(spare) == 0 {
 		return
 	}
@@ -115,7 +115,7 @@ func (s *sim) drainNode(rng *rand.Rand) {
 }
 
 func (s *sim) addPool(*rand.Rand) {
-	s.fragile.Store(true)
+	s.fullDiskMayStopWrites.Store(true)
 	s.home.minikv("pool", "add", "--default")
 }
 
@@ -126,6 +126,6 @@ func (s *sim) pauseMoves(*rand.Rand) {
 }
 
 func (s *sim) changeReplication(rng *rand.Rand) {
-	s.fragile.Store(true)
+	s.fullDiskMayStopWrites.Store(true)
 	s.home.minikv("pool", "set-replication", fmt.Sprint(2+rng.IntN(3)), "--yes")
 }

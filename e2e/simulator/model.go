@@ -16,17 +16,17 @@ import (
 
 // content is the data of an object.
 type content struct {
-	seed     uint64
-	size     int
-	text     bool // it compresses well
-	customer bool // it is encrypted with SSE-C
+	seed         uint64
+	size         int
+	compressible bool // it compresses well
+	sseC         bool // it is encrypted with SSE-C
 }
 
 func (c content) bytes() []byte {
 	b := make([]byte, c.size)
 	var seed [32]byte
 	copy(seed[:], fmt.Sprint(c.seed))
-	if !c.text {
+	if !c.compressible {
 		_, _ = rand.NewChaCha8(seed).Read(b) // it never fails
 		return b
 	}
@@ -77,8 +77,8 @@ func (c chain) current() int {
 	return c[0].serial
 }
 
-// explains reports whether the store may show these versions for c.
-func (c chain) explains(shown chain) bool {
+// matches reports whether the store may show these versions for c.
+func (c chain) matches(shown chain) bool {
 	return slices.EqualFunc(c, shown, func(v, s version) bool {
 		if v.id == "" {
 			v.id = s.id
@@ -97,7 +97,7 @@ func (c chain) mirrors(source chain) bool {
 
 func (c chain) has(id string) bool { return len(c.without(id)) < len(c) }
 
-func (c chain) without(id string) chain { return where(c, func(v version) bool { return v.id != id }) }
+func (c chain) without(id string) chain { return filter(c, func(v version) bool { return v.id != id }) }
 
 func (c chain) with(i int, v version) chain {
 	c = slices.Clone(c)
@@ -135,12 +135,12 @@ type effect struct {
 	changes []change
 }
 
-// doubt is a write that has got no answer. All its effects happen, or none does.
-type doubt struct {
+// inDoubtWrite is a write that has got no answer. All its effects happen, or none does.
+type inDoubtWrite struct {
 	effects []effect
 }
 
-func (d *doubt) on(key string) effect {
+func (d *inDoubtWrite) effectOn(key string) effect {
 	return d.effects[slices.IndexFunc(d.effects, func(e effect) bool { return e.key == key })]
 }
 
@@ -149,16 +149,16 @@ type state map[string]chain
 
 // model is the reference model of one bucket.
 type model struct {
-	mode     versioning
-	keys     state
-	doubts   map[string]*doubt   // by key
-	changes  map[string][]change // by key, since the feed was last checked
-	contents map[int]content     // by serial number, of every write that was sent
-	everHad  map[string][]int    // the serial numbers that each key may have had at any time
+	mode            versioning
+	keys            state
+	inDoubt         map[string]*inDoubtWrite // by key
+	changes         map[string][]change      // by key, since the feed was last checked
+	contents        map[int]content          // by serial number, of every write that was sent
+	possibleSerials map[string][]int         // the serial numbers that each key may have had at any time
 }
 
 func newModel() model {
-	return model{keys: state{}, doubts: map[string]*doubt{}, changes: map[string][]change{}, contents: map[int]content{}, everHad: map[string][]int{}}
+	return model{keys: state{}, inDoubt: map[string]*inDoubtWrite{}, changes: map[string][]change{}, contents: map[int]content{}, possibleSerials: map[string][]int{}}
 }
 
 // newSerial registers the content of a write.
@@ -172,15 +172,15 @@ func (m *model) apply(effects []effect) {
 	for _, e := range effects {
 		m.set(e.key, e.after)
 		m.changes[e.key] = append(m.changes[e.key], e.changes...)
-		delete(m.doubts, e.key)
+		delete(m.inDoubt, e.key)
 	}
 }
 
-// suppose records a write that may take effect.
-func (m *model) suppose(effects []effect) {
-	d := &doubt{effects}
+// recordInDoubt records a write that may take effect.
+func (m *model) recordInDoubt(effects []effect) {
+	d := &inDoubtWrite{effects}
 	for _, e := range effects {
-		m.doubts[e.key] = d
+		m.inDoubt[e.key] = d
 		m.remember(e.key, e.after)
 	}
 }
@@ -195,35 +195,35 @@ func (m *model) set(key string, c chain) {
 
 func (m *model) remember(key string, c chain) {
 	for _, v := range c {
-		if !slices.Contains(m.everHad[key], v.serial) {
-			m.everHad[key] = append(m.everHad[key], v.serial)
+		if !slices.Contains(m.possibleSerials[key], v.serial) {
+			m.possibleSerials[key] = append(m.possibleSerials[key], v.serial)
 		}
 	}
 }
 
 // mayShow reports whether a read of a key may find the object with a serial number, or none for 0.
 func (m *model) mayShow(key string, serial int) bool {
-	d := m.doubts[key]
-	return m.keys[key].current() == serial || d != nil && d.on(key).after.current() == serial
+	d := m.inDoubt[key]
+	return m.keys[key].current() == serial || d != nil && d.effectOn(key).after.current() == serial
 }
 
-// settle compares the model with all that a store shows once no write is on its way any more, and
-// learns the outcomes of the writes in doubt.
-func (m *model) settle(shown state) error {
-	for _, key := range slices.Sorted(maps.Keys(m.doubts)) {
-		d := m.doubts[key]
+// reconcile compares the model with all that a store shows once no write is on its way any more,
+// and learns the outcomes of the writes in doubt.
+func (m *model) reconcile(shown state) error {
+	for _, key := range slices.Sorted(maps.Keys(m.inDoubt)) {
+		d := m.inDoubt[key]
 		if d == nil {
 			continue // it was settled with another key
 		}
-		if !slices.ContainsFunc(d.effects, func(e effect) bool { return !e.after.explains(shown[e.key]) }) {
+		if !slices.ContainsFunc(d.effects, func(e effect) bool { return !e.after.matches(shown[e.key]) }) {
 			m.apply(d.effects)
 		}
 	}
 	for _, key := range keysOf(m.keys, shown) {
-		if !m.keys[key].explains(shown[key]) {
+		if !m.keys[key].matches(shown[key]) {
 			other := ""
-			if d := m.doubts[key]; d != nil {
-				other = fmt.Sprintf(", or after a write without an answer %v", d.on(key).after)
+			if d := m.inDoubt[key]; d != nil {
+				other = fmt.Sprintf(", or after a write without an answer %v", d.effectOn(key).after)
 			}
 			return fmt.Errorf("%s has %v, but should have %v%s", key, shown[key], m.keys[key], other)
 		}
@@ -235,17 +235,18 @@ func (m *model) settle(shown state) error {
 // adopt makes the model what a store shows.
 func (m *model) adopt(shown state) {
 	clear(m.keys)
-	clear(m.doubts)
+	clear(m.inDoubt)
 	for key, c := range shown {
 		m.set(key, c)
 	}
 }
 
-// checkPast is all that holds after a loss of metadata: no key has an object that it never had.
-func (m *model) checkPast(shown state) error {
+// checkEverWritten is all that holds after a loss of metadata: no key has an object that it never
+// had.
+func (m *model) checkEverWritten(shown state) error {
 	for key, c := range shown {
 		for _, v := range c {
-			if v.serial != 0 && !slices.Contains(m.everHad[key], v.serial) {
+			if v.serial != 0 && !slices.Contains(m.possibleSerials[key], v.serial) {
 				return fmt.Errorf("%s has %v, which was never written to it", key, v)
 			}
 		}

@@ -31,13 +31,13 @@ func reportsLoss(a *ops.StatusAnswer) bool {
 // when the status has reported lost data for some time.
 func (st *site) recover(untilLoss bool) {
 	var last string
-	quiet, lossy, cramped := 0, 0, 0
-	for late := time.Now().Add(recoveryMax); quiet < 2 && lossy < 10; time.Sleep(2 * time.Second) {
-		if time.Now().After(late) {
+	healthyPolls, lossPolls, noSparePolls := 0, 0, 0
+	for deadline := time.Now().Add(recoveryMax); healthyPolls < 2 && lossPolls < 10; time.Sleep(2 * time.Second) {
+		if time.Now().After(deadline) {
 			st.failf("%s is not healthy after %v: %s", st.name, recoveryMax, last)
 		}
 		for _, m := range st.all() {
-			m.attend()
+			m.repairIfNeeded()
 		}
 		a, err := call(st.gateway(), requestMax, ops.Status, nil)
 		seen := st.describe(a, err)
@@ -45,9 +45,9 @@ func (st *site) recover(untilLoss bool) {
 			st.logf("operator", "%s: %s", st.name, seen)
 		}
 		last = seen
-		quiet++
+		healthyPolls++
 		if seen != "healthy" {
-			quiet = 0
+			healthyPolls = 0
 		}
 		if err != nil {
 			if strings.Contains(err.Error(), damagedAdvice) {
@@ -56,16 +56,16 @@ func (st *site) recover(untilLoss bool) {
 			continue
 		}
 		if untilLoss && reportsLoss(a) {
-			lossy++
+			lossPolls++
 		}
 		if !strings.Contains(seen, spareAdvice) || st.stormy.Load() {
-			cramped = 0
-		} else if cramped++; cramped == sparePatience {
+			noSparePolls = 0
+		} else if noSparePolls++; noSparePolls == sparePatience {
 			st.supplySpare()
 		}
 		for _, p := range a.Problems {
 			st.count("problem: " + string(p.Code))
-			if st.follow(a, p) {
+			if st.followAdvice(a, p) {
 				break // the other problems may have changed
 			}
 		}
@@ -113,16 +113,16 @@ func (st *site) describe(a *ops.StatusAnswer, err error) string {
 	return strings.Join(all, "\n")
 }
 
-// follow acts on a problem, and reports whether it has done anything.
-func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
+// followAdvice acts on a problem, and reports whether it has done anything.
+func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 	switch p.Code {
 	case ops.ProblemDiskFailed.Code, ops.ProblemDiskMissing.Code:
-		return st.mendDisk(a, p)
+		return st.repairDisk(a, p)
 	case ops.ProblemVolumeUnreachable.Code:
 		if slices.ContainsFunc(st.all(), func(m *machine) bool { return strings.HasSuffix(p.Remedy, " "+m.name) }) {
 			return false // the remedy removes a node, but this one will start again
 		}
-		if advice := giveUpAdvice.FindStringSubmatch(p.Message); advice != nil && st.isRetired(advice[1]) && !searching(a) {
+		if advice := giveUpAdvice.FindStringSubmatch(p.Message); advice != nil && st.isRetired(advice[1]) && !isSearchingForData(a) {
 			p.Remedy = advice[2] // a restored backup knows a node that has been switched off since
 		}
 	case ops.ProblemNoLeader.Code:
@@ -146,15 +146,15 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 	case ops.ProblemKeyringLocked.Code, ops.ProblemRingKeyChanged.Code:
 		return st.all()[0].putBackRingKey()
 	case ops.ProblemReplicationIncomplete.Code:
-		for _, b := range where(st.buckets, func(b *bucket) bool { return b.mirrored && b.lockable && st.calmFor(settleTime) }) {
+		for _, b := range filter(st.buckets, func(b *bucket) bool { return b.replicated && b.lockable && st.calmFor(settleTime) }) {
 			b.unlockReplicas()
 		}
 	case ops.ProblemPairStuck.Code:
-		st.mendPair(st.pairedBucket())
+		st.repairPair(st.pairedBucket())
 		return true
 	case ops.ProblemDeliveryFailing.Code:
 		if strings.Contains(p.Message, "rejoin there") {
-			st.otherSite(st).mendPair(st.pairedBucket())
+			st.otherSite(st).repairPair(st.pairedBucket())
 		}
 		if paused := pausedAdvice.FindStringSubmatch(p.Message); paused != nil {
 			p.Remedy = "minikv replicate resume " + paused[1]
@@ -181,19 +181,19 @@ func (st *site) isRetired(node string) bool {
 	return st.clustered() && !slices.ContainsFunc(st.all(), func(m *machine) bool { return m.name == node })
 }
 
-// searching reports whether a restored store is still looking for its data.
-func searching(a *ops.StatusAnswer) bool {
+// isSearchingForData reports whether a restored store is still looking for its data.
+func isSearchingForData(a *ops.StatusAnswer) bool {
 	return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemRestoreSearching.Code })
 }
 
-func (st *site) runRemedy(line string) outcome {
+func (st *site) runRemedy(line string) commandResult {
 	words := strings.Fields(line)[1:]
-	st.count("remedy: " + strings.Join(where(words, regexp.MustCompile(`^(--)?[a-z]+$`).MatchString), " "))
+	st.count("remedy: " + strings.Join(filter(words, regexp.MustCompile(`^(--)?[a-z]+$`).MatchString), " "))
 	return st.minikv(words...)
 }
 
-// mendDisk replaces a dead disk. One that works again is only asked for.
-func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
+// repairDisk replaces a dead disk. One that works again is only asked for.
+func (st *site) repairDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	i := slices.IndexFunc(a.Disks, func(d ops.Disk) bool { return d.Advice == p.Message })
 	if i < 0 || p.Remedy == "" {
 		return false
@@ -241,8 +241,8 @@ var (
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
-// attend looks after a machine whose disks are all dead, or whose node refuses to start.
-func (m *machine) attend() {
+// repairIfNeeded looks after a machine whose disks are all dead, or whose node refuses to start.
+func (m *machine) repairIfNeeded() {
 	all := m.allDisks()
 	if !slices.ContainsFunc(all, func(d *disk) bool { return !d.dead.Load() && !d.blank() }) && slices.ContainsFunc(all, func(d *disk) bool { return d.dead.Load() }) {
 		m.replaceAllDisks()
@@ -341,8 +341,8 @@ func (s *sim) acceptLoss(step string) {
 // recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/backup.md, if most
 // coordinators have lost their disks.
 func (st *site) recoverFromSurvivor() bool {
-	coordinators := where(st.all(), func(m *machine) bool { return m.coordinator })
-	left := where(coordinators, func(m *machine) bool { return !m.wiped })
+	coordinators := filter(st.all(), func(m *machine) bool { return m.coordinator })
+	left := filter(coordinators, func(m *machine) bool { return !m.wiped })
 	if 2*len(left) > len(coordinators) || len(left) == 0 || st.stormy.Load() {
 		return false
 	}
@@ -379,7 +379,7 @@ func (st *site) giveUpDamagedCoordinators() {
 // giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes
 // that are down will not return.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
-	if searching(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
+	if isSearchingForData(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
 		!st.calmFor(time.Minute) {
 		return false
 	}
@@ -410,8 +410,8 @@ func (m *machine) restoreMetadata(backup []byte, flags ...string) {
 
 // metadataDisk returns a disk that has the directory of the coordinator, with the current copy.
 func (m *machine) metadataDisk() *disk {
-	all := where(m.allDisks(), func(d *disk) bool { return d.hasMetadata() && !d.dead.Load() })
-	if all = append(where(all, func(d *disk) bool { return slices.Contains(m.withMetadata, d) }), all...); len(all) > 0 {
+	all := filter(m.allDisks(), func(d *disk) bool { return d.hasMetadata() && !d.dead.Load() })
+	if all = append(filter(all, func(d *disk) bool { return slices.Contains(m.withMetadata, d) }), all...); len(all) > 0 {
 		return all[0]
 	}
 	m.failf("no disk of %s has a coordinator", m.name)

@@ -111,10 +111,10 @@ func (p *plan) syncs() bool { return p.fsync == "always" }
 
 func (p *plan) String() string {
 	return fmt.Sprintf("%d nodes (%d coordinators) with %d disks each, code %s, fsync %s, %d rounds\nfeatures: %s\nfaults: %s",
-		p.nodes, p.coordinators, p.disks, p.code, p.fsync, p.rounds, chosen(p.features), chosen(p.faults))
+		p.nodes, p.coordinators, p.disks, p.code, p.fsync, p.rounds, enabledNames(p.features), enabledNames(p.faults))
 }
 
-func chosen[K ~string](set map[K]bool) string {
+func enabledNames[K ~string](set map[K]bool) string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		if set[name] {
@@ -153,6 +153,6 @@ func pickSome[T any](rng *rand.Rand, list []T, n int) []T {
 	return list[:min(n, len(list))]
 }
 
-func where[T any](list []T, keep func(T) bool) []T {
+func filter[T any](list []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !keep(x) })
 }

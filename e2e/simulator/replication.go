@@ -27,12 +27,12 @@ func (s *sim) otherSite(st *site) *site {
 
 // pairedBucket is for plans with a standby.
 func (s *sim) pairedBucket() *bucket {
-	return where(s.buckets, func(b *bucket) bool { return b.paired })[0]
+	return filter(s.buckets, func(b *bucket) bool { return b.paired })[0]
 }
 
 // replicationAt returns the state of the bucket's only remote.
 func (b *bucket) replicationAt(st *site) ops.Replication {
-	all := ask(st, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name}).Replications
+	all := mustCall(st, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name}).Replications
 	if len(all) != 1 {
 		b.failf("%s has %d replications", st.name, len(all))
 	}
@@ -47,11 +47,11 @@ func (b *bucket) switchSites() {
 	if b.plan.faults[cutTarget] && b.rng.IntN(2) == 0 {
 		time.AfterFunc(time.Duration(b.rng.IntN(100))*time.Millisecond, func() { time.AfterFunc(15*time.Second, b.cutTargets()) })
 	} else if b.plan.faults[kill9] && b.stormy.Load() && b.rng.IntN(2) == 0 {
-		go b.killWhenLeaving(b.at, ended)
+		go b.killWhenLeaving(b.primary, ended)
 	}
-	if b.paused = b.at.minikv("replicate", "switch", b.name, "--timeout=10s").code != 0; !b.paused {
+	if b.paused = b.primary.minikv("replicate", "switch", b.name, "--timeout=10s").code != 0; !b.paused {
 		b.count("outcome: a planned switch")
-		b.at = b.otherSite(b.at)
+		b.primary = b.otherSite(b.primary)
 	}
 }
 
@@ -77,12 +77,12 @@ func (b *bucket) findPrimary() {
 		home, away := b.replicationAt(b.home).Pair, b.replicationAt(b.away).Pair
 		switch {
 		case home.Role == ops.RolePrimary && away.Role == ops.RoleStandby:
-			b.at = b.home
+			b.primary = b.home
 		case home.Role == ops.RoleStandby && away.Role == ops.RolePrimary:
-			b.at = b.away
+			b.primary = b.away
 		default:
-			b.home.mendPair(b)
-			b.away.mendPair(b)
+			b.home.repairPair(b)
+			b.away.repairPair(b)
 			return fmt.Errorf("the pair of %s is stuck: %+v at home, %+v away", b.name, home, away)
 		}
 		return nil
@@ -105,19 +105,19 @@ func (s *sim) failOver(*rand.Rand) {
 	arrived, first := maps.Clone(b.keys), len(b.contents)+1
 	b.burst()
 	for key, c := range b.keys {
-		for _, v := range where(c, func(v version) bool { return v.serial >= first }) {
-			b.unsent = append(b.unsent, versionOf{key, v})
+		for _, v := range filter(c, func(v version) bool { return v.serial >= first }) {
+			b.unsent = append(b.unsent, keyVersion{key, v})
 		}
 	}
 	s.away.mustRun("replicate", "promote", b.name)
-	b.at = s.away
+	b.primary = s.away
 	b.adopt(arrived)
 	b.burst()
-	s.excused.reverted = true
+	s.excused.sitesDiverged = true
 }
 
-// mendPair does what docs/guides/disaster-recovery.md advises for the role of a bucket at a site.
-func (st *site) mendPair(b *bucket) {
+// repairPair does what docs/guides/disaster-recovery.md advises for the role of a bucket at a site.
+func (st *site) repairPair(b *bucket) {
 	switch b.roleAt(st) {
 	case ops.RoleLeaving:
 		st.count("recovery: an interrupted switch")
@@ -134,7 +134,7 @@ func (st *site) mendPair(b *bucket) {
 // auditRemote waits until the store reports in-sync, and checks that this is true (I18, I19).
 func (b *bucket) auditRemote() {
 	b.awaitInSync()
-	other := b.otherSite(b.at)
+	other := b.otherSite(b.primary)
 	shown, unreadable := b.observe(other)
 	if !b.paired && b.removeLateReplicas(shown) {
 		shown, unreadable = b.observe(other)
@@ -146,11 +146,11 @@ func (b *bucket) auditRemote() {
 	}
 	for _, key := range keysOf(shown, b.keys) {
 		want, got := b.keys[key], shown[key]
-		if b.paired && b.excused.reverted {
+		if b.paired && b.excused.sitesDiverged {
 			got = b.withoutLeftovers(key, got)
 		}
 		if b.paired && !slices.Equal(want, got) || !got.mirrors(want) {
-			b.failf("the replication is in-sync, but %s has %v at %s, and %v at %s", key, want, b.at.name, got, other.name)
+			b.failf("the replication is in-sync, but %s has %v at %s, and %v at %s", key, want, b.primary.name, got, other.name)
 		}
 	}
 	b.add("checked: replicated keys", len(shown))
@@ -159,7 +159,7 @@ func (b *bucket) auditRemote() {
 func (b *bucket) awaitInSync() {
 	b.eventually(10*time.Minute, func() error {
 		q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: b.name}, TimeoutMs: 30_000}
-		if r := ask(b.at, ops.ReplicateWait, q).Replications[0]; r.State != ops.ReplicationInSync {
+		if r := mustCall(b.primary, ops.ReplicateWait, q).Replications[0]; r.State != ops.ReplicationInSync {
 			return fmt.Errorf("the replication does not catch up: %+v", r)
 		}
 		return nil
@@ -174,18 +174,18 @@ const lateArrival = 5 * time.Second
 // arrived behind the delete of its key. S3 has no condition against that, so replicate verify must
 // name them. It reports whether it has done so, which it does only if no other key differs.
 func (b *bucket) removeLateReplicas(shown state) bool {
-	differing := where(keysOf(shown, b.keys), func(key string) bool { return !shown[key].mirrors(b.keys[key]) })
+	differing := filter(keysOf(shown, b.keys), func(key string) bool { return !shown[key].mirrors(b.keys[key]) })
 	if len(differing) == 0 || slices.ContainsFunc(differing, func(key string) bool { return b.keys[key].current() != 0 || !b.arrivedLate(key) }) {
 		return false
 	}
-	report := b.at.minikv("replicate", "verify", b.name)
+	report := b.primary.minikv("replicate", "verify", b.name)
 	for _, key := range differing {
 		if report.code == 0 || !strings.Contains(report.out, key) {
 			b.failf("only the remote has %s, but replicate verify does not name it", key)
 		}
 		b.count("outcome: a late upload brings back a replica")
 	}
-	b.at.mustRun("replicate", "resync", b.name, "--delete")
+	b.primary.mustRun("replicate", "resync", b.name, "--delete")
 	b.awaitInSync()
 	return true
 }
@@ -206,8 +206,8 @@ func (b *bucket) arrivedLate(key string) bool {
 // unlockReplicas deletes the locked replicas of versions that the client has deleted. Replication
 // never bypasses a lock, and parks such changes.
 func (b *bucket) unlockReplicas() {
-	remote := &bucket{sim: b.sim, model: b.model, name: b.name, at: b.away, lockable: true}
-	here, _ := b.observe(b.at)
+	remote := &bucket{sim: b.sim, model: b.model, name: b.name, primary: b.away, lockable: true}
+	here, _ := b.observe(b.primary)
 	for _, l := range b.away.listVersions(b.name) {
 		r := b.away.read(http.MethodHead, b.name+"/"+l.Key+"?versionId="+l.VersionID) // the worker may have deleted it since
 		v := r.version(l.VersionID)
@@ -223,9 +223,9 @@ func (b *bucket) unlockReplicas() {
 // a locked version, so the client deletes those at the primary.
 func (b *bucket) repairStandby() {
 	resync := func() {
-		b.at.mustRun("replicate", "resync", b.name, "--deep")
+		b.primary.mustRun("replicate", "resync", b.name, "--deep")
 		b.eventually(10*time.Minute, func() error {
-			if r := b.replicationAt(b.at); r.Scan != nil && r.Scan.EndedMs == 0 {
+			if r := b.replicationAt(b.primary); r.Scan != nil && r.Scan.EndedMs == 0 {
 				return fmt.Errorf("the resync does not end: %+v", r)
 			}
 			return nil
@@ -258,15 +258,15 @@ func (b *bucket) repairStandby() {
 // withoutLeftovers leaves out the locked versions that only the standby has. A rejoin cannot remove
 // them, and replicate verify must name their key (I19).
 func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
-	return where(atStandby, func(v version) bool {
+	return filter(atStandby, func(v version) bool {
 		if !v.locked() || b.keys[key].has(v.id) {
 			return true
 		}
-		if report := b.at.minikv("replicate", "verify", b.name); report.code == 0 || !strings.Contains(report.out, key) {
+		if report := b.primary.minikv("replicate", "verify", b.name); report.code == 0 || !strings.Contains(report.out, key) {
 			b.failf("only the standby has %s %v, but replicate verify does not name it", key, v)
 		}
 		b.count("outcome: a rejoin leaves a locked version")
-		b.leftovers = append(b.leftovers, versionOf{key, v})
+		b.leftovers = append(b.leftovers, keyVersion{key, v})
 		return false
 	})
 }
@@ -274,16 +274,16 @@ func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
 // auditPair makes the first site the primary again. If a rejoin has left locked versions at the
 // standby, it makes that the primary, and checks that the other site then gets them.
 func (b *bucket) auditPair() {
-	for b.auditRemote(); b.at != b.home || len(b.leftovers) > 0; b.auditRemote() {
+	for b.auditRemote(); b.primary != b.home || len(b.leftovers) > 0; b.auditRemote() {
 		b.failBack()
 	}
 }
 
 // failBack lets the sites change roles. What only the standby had is then part of the bucket.
 func (b *bucket) failBack() {
-	b.at.mustRun("replicate", "switch", b.name)
+	b.primary.mustRun("replicate", "switch", b.name)
 	b.findPrimary()
-	shown, _ := b.observe(b.at)
+	shown, _ := b.observe(b.primary)
 	for _, left := range b.leftovers {
 		b.set(left.key, shown[left.key])
 	}
@@ -297,9 +297,9 @@ func (st *site) auditSavedWrites() {
 		Names []string `xml:"Buckets>Bucket>Name"`
 	}
 	st.must(xml.Unmarshal(st.mustSend(request{method: http.MethodGet}).body, &all), "parsing a listing")
-	for _, b := range where(st.buckets, func(b *bucket) bool { return b.paired }) {
-		for _, name := range where(all.Names, func(name string) bool { return strings.HasPrefix(name, b.name+"-diverged-") }) {
-			b.unsent = where(b.unsent, func(v versionOf) bool {
+	for _, b := range filter(st.buckets, func(b *bucket) bool { return b.paired }) {
+		for _, name := range filter(all.Names, func(name string) bool { return strings.HasPrefix(name, b.name+"-diverged-") }) {
+			b.unsent = filter(b.unsent, func(v keyVersion) bool {
 				target := name + "/" + v.key + "?versionId=" + v.id
 				r := st.read(http.MethodGet, target)
 				if r.ok() {
@@ -308,7 +308,7 @@ func (st *site) auditSavedWrites() {
 				}
 				return r.serial() != v.serial
 			})
-			(&bucket{sim: st.sim, name: name, at: st}).removeAll("")
+			(&bucket{sim: st.sim, name: name, primary: st}).removeAll("")
 			st.mustSend(request{method: http.MethodDelete, target: name})
 		}
 		if len(b.unsent) > 0 {

@@ -11,36 +11,36 @@ import (
 
 // The disasters in this file take a site, or a part of it, back in time.
 
-// saved is the model of a bucket at an earlier audit.
-type saved struct {
+// savedModel is the model of a bucket at an earlier audit.
+type savedModel struct {
 	mode versioning
 	keys state
-	past pastOf
+	past pastState
 }
 
-func (s *sim) saveModels() map[*bucket]saved {
-	all := map[*bucket]saved{}
+func (s *sim) saveModels() map[*bucket]savedModel {
+	all := map[*bucket]savedModel{}
 	for _, b := range s.buckets {
-		all[b] = saved{b.mode, maps.Clone(b.keys), b.past}
+		all[b] = savedModel{b.mode, maps.Clone(b.keys), b.past}
 	}
 	return all
 }
 
 // revertModels goes back to saved models. A pair keeps its objects, because its standby has them.
-func (s *sim) revertModels(all map[*bucket]saved) {
+func (s *sim) revertModels(all map[*bucket]savedModel) {
 	for b, old := range all {
 		if !b.paired {
 			b.mode, b.keys, b.past = old.mode, maps.Clone(old.keys), old.past
 		}
 	}
-	s.excused.wentBack, s.excused.reverted = true, true
+	s.excused.homeRolledBack, s.excused.sitesDiverged = true, true
 	s.backup, s.archive = nil, nil
 }
 
 // backup is a backup of the metadata.
 type backup struct {
 	data   []byte
-	models map[*bucket]saved
+	models map[*bucket]savedModel
 }
 
 func (s *sim) takeBackup() {
@@ -51,7 +51,7 @@ func (s *sim) takeBackup() {
 // restoreBackup sometimes restores a wrong backup first. Only the objects that were deleted since
 // the right one may have lost their data, and none that soft delete has kept.
 func (s *sim) restoreBackup(rng *rand.Rand) {
-	target := pick(rng, where(s.home.all(), func(m *machine) bool { return m.coordinator }))
+	target := pick(rng, filter(s.home.all(), func(m *machine) bool { return m.coordinator }))
 	if rng.IntN(2) == 0 {
 		s.count("fault: restore of a wrong backup")
 		target.restoreMetadata([]byte(s.home.mustRun("backup", "-").out))
@@ -75,7 +75,7 @@ func (s *sim) restoreBackup(rng *rand.Rand) {
 // archive is a copy of all disks of a stopped site.
 type archive struct {
 	disks  map[*disk]*vfs.Mem
-	models map[*bucket]saved
+	models map[*bucket]savedModel
 }
 
 func (st *site) takeArchive() *archive {
@@ -88,8 +88,8 @@ func (st *site) takeArchive() *archive {
 	return a
 }
 
-// fits reports whether a site still has the disks of the archive, and no others.
-func (a *archive) fits(st *site) bool {
+// matchesDisks reports whether a site still has the disks of the archive, and no others.
+func (a *archive) matchesDisks(st *site) bool {
 	return a != nil && len(a.disks) == len(st.allDisks()) && !slices.ContainsFunc(st.allDisks(), func(d *disk) bool { return a.disks[d] == nil })
 }
 
@@ -109,24 +109,24 @@ func (s *sim) rollBackHome(*rand.Rand) {
 
 func (s *sim) rollBackAway(*rand.Rand) {
 	s.awayArchive.putBack(s.away)
-	s.awayArchive, s.excused.reverted = nil, true
+	s.awayArchive, s.excused.sitesDiverged = nil, true
 }
 
 // hasImages reports whether a machine has disks in use, and there are earlier copies of them all.
 func (s *sim) hasImages(m *machine) bool {
-	used := where(s.inUse, func(d *disk) bool { return d.machine == m })
+	used := filter(s.inUse, func(d *disk) bool { return d.machine == m })
 	return len(used) > 0 && !slices.ContainsFunc(used, func(d *disk) bool { return s.images[d] == nil })
 }
 
 // rollBackNode puts back the disks of one node, while the other nodes have everything.
 func (s *sim) rollBackNode(rng *rand.Rand) {
-	m := pick(rng, where(s.home.all(), s.hasImages))
+	m := pick(rng, filter(s.home.all(), s.hasImages))
 	s.logf("fault", "it hits %s", m.name)
 	s.dataWasDestroyed = true
 	s.home.disksDisturbed.Store(true)
 	defer m.hold()()
 	m.kill()
-	for _, d := range where(m.allDisks(), func(d *disk) bool { return s.images[d] != nil }) {
+	for _, d := range filter(m.allDisks(), func(d *disk) bool { return s.images[d] != nil }) {
 		d.putBack(s.images[d])
 	}
 }

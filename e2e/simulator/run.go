@@ -45,11 +45,11 @@ type sim struct {
 	diskWasFull      atomic.Bool
 	spaceRanOut      atomic.Bool // writes may have lacked space, which cuts the history
 
-	historyWasCut atomic.Bool // since the last backup
-	fragile       atomic.Bool // one full disk may stop writes: there may be a coded pool, or two replicas
-	movesPaused   atomic.Bool // by a chore
-	stormy        atomic.Bool
-	calm          atomic.Pointer[time.Time] // when the last storm has ended
+	historyWasCut         atomic.Bool // since the last backup
+	fullDiskMayStopWrites atomic.Bool // one full disk may stop writes: there may be a coded pool, or two replicas
+	movesPaused           atomic.Bool // by a chore
+	stormy                atomic.Bool
+	lastStormEnd          atomic.Pointer[time.Time] // when the last storm has ended
 }
 
 // run simulates the store of a seed, writes a log, and ends by calling end.
@@ -59,7 +59,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		journal: &journal{began: time.Now(), out: log, end: end, counts: map[string]int{}},
 		plan:    newPlan(rng, realTime), rng: rng, network: new(memnet.Network), images: map[*disk]*vfs.Mem{},
 	}
-	s.calm.Store(new(time.Now()))
+	s.lastStormEnd.Store(new(time.Now()))
 	s.logf("plan", "seed %d: %s", seed, &s.plan)
 	s.count(fmt.Sprintf("layout: %d x %d disks, code %s", s.plan.nodes, s.plan.disks, s.plan.code))
 	s.startSites()
@@ -79,10 +79,10 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 
 func (s *sim) newRand() *rand.Rand { return rand.New(rand.NewPCG(s.rng.Uint64(), 0)) }
 
-func (s *sim) calmSince() time.Time { return *s.calm.Load() }
+func (s *sim) calmSince() time.Time { return *s.lastStormEnd.Load() }
 
 func (s *sim) sites() []*site {
-	return where([]*site{s.home, s.away}, func(st *site) bool { return st != nil })
+	return filter([]*site{s.home, s.away}, func(st *site) bool { return st != nil })
 }
 
 const (
@@ -98,7 +98,7 @@ func (s *sim) startSites() {
 	s.must(err, "starting the webhook")
 	go func() { s.must(http.Serve(l, s.receiver), "the webhook") }()
 
-	s.fragile.Store(s.plan.code != "off")
+	s.fullDiskMayStopWrites.Store(s.plan.code != "off")
 	s.home = s.newSite("n", s.plan.layout, "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
 		fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))
 	if s.plan.has(replication) || s.plan.has(standby) {
@@ -129,9 +129,9 @@ func (s *sim) createBuckets() {
 		s.newBucket("locked", enabled).lockable = true
 	}
 	if s.plan.has(quotas) {
-		s.newBucket("limited", pick(s.rng, []versioning{unversioned, enabled})).limited = true
+		s.newBucket("limited", pick(s.rng, []versioning{unversioned, enabled})).hasQuota = true
 	}
-	pick(s.rng, s.buckets).mirrored = s.plan.has(replication)
+	pick(s.rng, s.buckets).replicated = s.plan.has(replication)
 	for _, b := range s.buckets {
 		b.notifies = s.plan.has(events) && s.rng.IntN(3) > 0
 		b.watched = b.notifies || s.plan.has(watchers)
@@ -149,30 +149,30 @@ func (s *sim) createBuckets() {
 }
 
 func (s *sim) newBucket(name string, mode versioning) *bucket {
-	b := &bucket{sim: s, model: newModel(), name: name, at: s.home, rng: s.newRand(), expiring: map[string]time.Time{}}
+	b := &bucket{sim: s, model: newModel(), name: name, primary: s.home, rng: s.newRand(), expiring: map[string]time.Time{}}
 	b.mode = mode
 	s.buckets = append(s.buckets, b)
 	return b
 }
 
 func (b *bucket) create() {
-	st := b.at
+	st := b.primary
 	st.mustSend(request{method: http.MethodPut, target: b.name, header: []string{"x-amz-bucket-object-lock-enabled", fmt.Sprint(b.lockable)}})
 	if b.mode == enabled {
 		b.setVersioning(enabled)
 	}
-	if b.limited {
+	if b.hasQuota {
 		st.mustRun("quota", "set", b.name, "--objects", fmt.Sprint(quotaObjects))
 	}
 	if b.expires {
-		st.mustSend(document(b.name+"?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>%s</Prefix>"+
+		st.mustSend(putXML(b.name+"?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>%s</Prefix>"+
 			"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>", expiringPrefix))
 	}
 	if b.notifies {
-		st.mustSend(document(b.name+"?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:aws:sqs:us-east-1:000000000000:hook</Queue>"+
+		st.mustSend(putXML(b.name+"?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:aws:sqs:us-east-1:000000000000:hook</Queue>"+
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event></QueueConfiguration></NotificationConfiguration>"))
 	}
-	if b.mirrored {
+	if b.replicated {
 		st.mustRun(append([]string{"replicate", "add", b.name}, remoteFlags(b.away)...)...)
 	}
 	if b.paired {
@@ -184,7 +184,7 @@ func (b *bucket) create() {
 
 func (b *bucket) setVersioning(mode versioning) {
 	b.logf(b.name, "versioning is %s", mode)
-	b.at.mustSend(b.versioningRequest(mode))
+	b.primary.mustSend(b.versioningRequest(mode))
 	b.mode, b.modeInDoubt = mode, false
 }
 
@@ -204,7 +204,7 @@ func (s *sim) prepareDisasters() {
 		if s.hasImages(m) && s.rng.IntN(2) == 0 {
 			continue
 		}
-		for _, d := range where(s.inUse, func(d *disk) bool { return d.machine == m }) {
+		for _, d := range filter(s.inUse, func(d *disk) bool { return d.machine == m }) {
 			s.images[d] = d.image()
 		}
 	}
@@ -213,7 +213,7 @@ func (s *sim) prepareDisasters() {
 // storm lets the clients work under faults, and audits the result.
 func (s *sim) storm() {
 	x := &storm{sim: s, rng: s.newRand()}
-	if s.claim().Disks > 0 && s.rng.IntN(3) > 0 {
+	if s.claimedTolerance().Disks > 0 && s.rng.IntN(3) > 0 {
 		x.victim, s.dataWasDestroyed = pick(s.rng, append(s.inUse[:1:1], pick(s.rng, s.inUse))), true // the first often wins ties
 	}
 	s.logf("storm", "begins, with the victim %v", x.victim)
@@ -223,36 +223,36 @@ func (s *sim) storm() {
 	for _, b := range s.buckets {
 		clients.Go(func() { b.work(ctx) })
 	}
-	var shared *contest
+	var shared *sharedKeyRun
 	seed := s.rng.Uint64()
 	if s.plan.has(contention) {
-		clients.Go(func() { shared = s.contend(ctx, seed) })
+		clients.Go(func() { shared = s.runSharedKeys(ctx, seed) })
 	}
 	choices := s.newRand()
 	clients.Go(func() { s.doChores(ctx, choices) })
-	x.blow(ctx)
+	x.run(ctx)
 	if x.victim != nil && x.victim.dead.Load() { // some clients wait for its replacement
 		s.home.recover(false)
 	}
 	clients.Wait()
 	s.recoverAndAudit(time.Now())
 	if shared != nil {
-		s.checkContest(shared)
+		s.checkSharedKeys(shared)
 	}
 }
 
-// blow is rage, and tells the operator when causes may still pass by themselves.
-func (x *storm) blow(ctx context.Context) {
+// run is rage, and tells the operator when causes may still pass by themselves.
+func (x *storm) run(ctx context.Context) {
 	x.stormy.Store(true)
-	x.rage(ctx)
-	x.calm.Store(new(time.Now()))
+	x.injectFaults(ctx)
+	x.lastStormEnd.Store(new(time.Now()))
 	x.stormy.Store(false)
 	x.logf("storm", "has ended")
 }
 
 // maybeDisaster lets a disaster strike, and sometimes other faults during the recovery from it.
 func (s *sim) maybeDisaster() {
-	possible := where(disasters, func(d disaster) bool { return s.plan.faults[d.name] && d.applies(s) })
+	possible := filter(disasters, func(d disaster) bool { return s.plan.faults[d.name] && d.applies(s) })
 	if len(possible) == 0 || s.rng.IntN(4) == 0 {
 		return
 	}
@@ -263,12 +263,12 @@ func (s *sim) maybeDisaster() {
 	d.strike(s, s.newRand())
 	if s.rng.IntN(2) == 0 {
 		s.count("fault: a storm during a recovery")
-		x := &storm{sim: s, rng: s.newRand(), sparesDisks: true}
+		x := &storm{sim: s, rng: s.newRand(), noDiskFaults: true}
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
 		var blowing sync.WaitGroup
 		s.stormy.Store(true)
-		blowing.Go(func() { x.blow(ctx) })
+		blowing.Go(func() { x.run(ctx) })
 		s.home.recover(s.excused.data)
 		blowing.Wait()
 	}

@@ -33,7 +33,7 @@ type request struct {
 	method, target string   // target is BUCKET/KEY?QUERY
 	header         []string // names and values
 	body           []byte
-	as             credentials // root, if it is empty
+	creds          credentials // root, if it is empty
 }
 
 // response is what a client has learned.
@@ -76,10 +76,10 @@ func (st *site) send(q request) *response {
 	for i := 0; i < len(q.header); i += 2 {
 		req.Header.Set(q.header[i], q.header[i+1])
 	}
-	if q.as == (credentials{}) {
-		q.as = root
+	if q.creds == (credentials{}) {
+		q.creds = root
 	}
-	signer := sigv4.Signer{AccessKey: q.as.accessKey, SecretKey: q.as.secretKey, Region: "us-east-1", Service: "s3"}
+	signer := sigv4.Signer{AccessKey: q.creds.accessKey, SecretKey: q.creds.secretKey, Region: "us-east-1", Service: "s3"}
 	_, err = signer.Sign(req, "UNSIGNED-PAYLOAD", time.Now())
 	st.must(err, "signing a request")
 	a, err := st.http.Do(req)
@@ -115,8 +115,8 @@ func (st *site) mustSend(q request) (r *response) {
 	return r
 }
 
-// document returns a PUT of an XML document.
-func document(target, format string, args ...any) request {
+// putXML returns a PUT of an XML document.
+func putXML(target, format string, args ...any) request {
 	body := fmt.Appendf(nil, format, args...)
 	return request{method: http.MethodPut, target: target, body: body, header: []string{"Content-MD5", base64MD5(body)}}
 }
@@ -173,8 +173,8 @@ func (r *response) version(id string) version {
 	}
 }
 
-// listed is an entry of a listing of versions.
-type listed struct {
+// listedVersion is an entry of a listing of versions.
+type listedVersion struct {
 	XMLName   xml.Name // Version or DeleteMarker
 	Key       string
 	VersionID string `xml:"VersionId"`
@@ -182,19 +182,19 @@ type listed struct {
 	Size      int
 }
 
-func (l *listed) marker() bool { return l.XMLName.Local == "DeleteMarker" }
+func (l *listedVersion) marker() bool { return l.XMLName.Local == "DeleteMarker" }
 
 // listVersions returns all versions in a bucket, those of a key with the newest first.
-func (st *site) listVersions(bucket string) (all []listed) {
+func (st *site) listVersions(bucket string) (all []listedVersion) {
 	for after := ""; ; {
 		var page struct {
 			IsTruncated                        bool
 			NextKeyMarker, NextVersionIdMarker string
-			Entries                            []listed `xml:",any"`
+			Entries                            []listedVersion `xml:",any"`
 		}
 		r := st.mustSend(request{method: http.MethodGet, target: bucket + "?versions&max-keys=50" + after})
 		st.must(xml.Unmarshal(r.body, &page), "parsing a listing")
-		all = append(all, where(page.Entries, func(l listed) bool { return l.Key != "" })...)
+		all = append(all, filter(page.Entries, func(l listedVersion) bool { return l.Key != "" })...)
 		if !page.IsTruncated {
 			return all
 		}

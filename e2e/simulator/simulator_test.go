@@ -60,11 +60,11 @@ func TestSimulator(t *testing.T) {
 	require.Positive(t, *failures, "-sim.failures")
 	require.GreaterOrEqual(t, *duration, time.Duration(0), "-sim.for")
 	require.DirExists(t, cmp.Or(*logDir, os.TempDir()), "-sim.logs")
-	next, began, atOnce := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
+	next, began, parallelism := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
 	if *realTime {
-		atOnce *= 4 // such runs mostly wait
+		parallelism *= 4 // such runs mostly wait
 	}
-	for range atOnce {
+	for range parallelism {
 		workers.Go(func() {
 			for {
 				mu.Lock()
@@ -95,7 +95,7 @@ func TestSimulator(t *testing.T) {
 	t.Logf("%d runs in %v, of which %d have failed\n%s", runs, time.Since(began).Round(time.Second), failed, &report)
 	require.Positive(t, counts["total: acknowledged writes"])
 	if *complete {
-		require.Empty(t, where(expectedCounts(*realTime), func(name string) bool { return counts[name] == 0 }), "these have never occurred")
+		require.Empty(t, filter(expectedCounts(*realTime), func(name string) bool { return counts[name] == 0 }), "these have never occurred")
 	}
 }
 
@@ -229,7 +229,7 @@ func awaitResult(ended <-chan result, ticks *atomic.Int64) result {
 		if still < 2 {
 			continue
 		}
-		if waiting, stuck := stalled(allStacks()); stuck || still > 60 {
+		if waiting, stuck := findStalled(allStacks()); stuck || still > 60 {
 			return result{Failure: "simulated time stands still. These goroutines wait for a mutex, or spin:\n" + waiting}
 		}
 	}
@@ -240,9 +240,9 @@ func allStacks() string {
 	return string(stacks[:runtime.Stack(stacks, true)])
 }
 
-// stalled returns the goroutines of the bubble that keep its time from passing, and whether all of
-// them are blocked.
-func stalled(stacks string) (waiting string, stuck bool) {
+// findStalled returns the goroutines of the bubble that keep its time from passing, and whether all
+// of them are blocked.
+func findStalled(stacks string) (waiting string, stuck bool) {
 	stuck = true
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
 		if head, _, _ := strings.Cut(stack, "\n"); strings.Contains(head, "synctest bubble") && !strings.Contains(head, "(durable)") {

@@ -29,9 +29,9 @@ type site struct {
 
 	disksDisturbed atomic.Bool // since the last audit; only then may a process exit by itself
 
-	mu       sync.Mutex
-	machines []*machine
-	named    int // machines so far
+	mu              sync.Mutex
+	machines        []*machine
+	machinesCreated int // machines so far
 }
 
 // newSite starts a store.
@@ -56,8 +56,8 @@ func (st *site) newMachine(disks int, args ...string) *machine {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	host := st.network.NewHost()
-	st.named++
-	m := &machine{sim: st.sim, site: st, name: fmt.Sprint(st.name, st.named), ip: host.IP, host: host, disks: map[string]*disk{}}
+	st.machinesCreated++
+	m := &machine{sim: st.sim, site: st, name: fmt.Sprint(st.name, st.machinesCreated), ip: host.IP, host: host, disks: map[string]*disk{}}
 	m.args = slices.Concat(st.plan.settings(), args, []string{"--s3", m.address(inproc.S3Port), "--rest", m.address(inproc.RESTPort)})
 	for i := range disks {
 		m.mountNew(fmt.Sprint("/d", i+1))
@@ -87,7 +87,7 @@ func (st *site) all() []*machine {
 func (st *site) forget(m *machine) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.machines = where(st.machines, func(other *machine) bool { return other != m })
+	st.machines = filter(st.machines, func(other *machine) bool { return other != m })
 }
 
 func (st *site) allDisks() (all []*disk) {
@@ -109,7 +109,7 @@ func (st *site) machineOf(node string) *machine {
 // gateway chooses a node as a load balancer would: one that serves, if there is any.
 func (st *site) gateway() *machine {
 	all := st.all()
-	if serving := where(all, (*machine).serves); len(serving) > 0 {
+	if serving := filter(all, (*machine).serves); len(serving) > 0 {
 		all = serving
 	}
 	return all[rand.N(len(all))]
@@ -124,10 +124,10 @@ func (st *site) stop() (release func()) {
 		wg.Go(func() { releases[i] = m.stop() })
 	}
 	wg.Wait()
-	return together(releases)
+	return callAll(releases)
 }
 
-func together(calls []func()) func() {
+func callAll(calls []func()) func() {
 	return func() {
 		for _, call := range calls {
 			call()
@@ -138,13 +138,13 @@ func together(calls []func()) func() {
 // commandMax bounds a command or an admin operation.
 const commandMax = 5 * time.Minute
 
-// outcome is what a command has printed, and its exit code.
-type outcome struct {
+// commandResult is what a command has printed, and its exit code.
+type commandResult struct {
 	out, err string
 	code     int
 }
 
-func (o outcome) failure() error {
+func (o commandResult) failure() error {
 	if o.code == 0 {
 		return nil
 	}
@@ -152,16 +152,16 @@ func (o outcome) failure() error {
 }
 
 // minikv runs a command against a node of the site.
-func (st *site) minikv(args ...string) outcome {
+func (st *site) minikv(args ...string) commandResult {
 	return st.gateway().command(command.Machine{Transport: st.http.Transport}, args)
 }
 
 // offline runs a command on the disks of a stopped node.
-func (m *machine) offline(stdin []byte, args ...string) outcome {
+func (m *machine) offline(stdin []byte, args ...string) commandResult {
 	return m.command(command.Machine{In: bytes.NewReader(stdin), FS: m.offlineFiles()}, args)
 }
 
-func (m *machine) command(on command.Machine, args []string) outcome {
+func (m *machine) command(on command.Machine, args []string) commandResult {
 	ctx, cancel := context.WithTimeout(context.Background(), commandMax)
 	defer cancel()
 	var out, errOut strings.Builder
@@ -177,11 +177,11 @@ func (m *machine) command(on command.Machine, args []string) outcome {
 		shown = ""
 	}
 	m.logf("operator", "exit code %d: %s%s", code, shown[max(0, len(shown)-2000):], errOut.String())
-	return outcome{out.String(), errOut.String(), code}
+	return commandResult{out.String(), errOut.String(), code}
 }
 
 // mustRun repeats a command until it succeeds. It is for times without faults.
-func (st *site) mustRun(args ...string) (o outcome) {
+func (st *site) mustRun(args ...string) (o commandResult) {
 	st.eventually(time.Minute, func() error {
 		if o = st.minikv(args...); o.code != 0 {
 			return fmt.Errorf("minikv %s: %w", strings.Join(args, " "), o.failure())
@@ -209,8 +209,8 @@ func call[Q, A any](m *machine, limit time.Duration, op ops.Op[Q, A], q *Q) (*A,
 	return ops.Call(ctx, m.admin(), op, q, nil)
 }
 
-// ask repeats an admin operation until it succeeds. It is for times without faults.
-func ask[Q, A any](st *site, op ops.Op[Q, A], q *Q) (a *A) {
+// mustCall repeats an admin operation until it succeeds. It is for times without faults.
+func mustCall[Q, A any](st *site, op ops.Op[Q, A], q *Q) (a *A) {
 	st.eventually(time.Minute, func() (err error) {
 		if a, err = call(st.gateway(), commandMax, op, q); err != nil {
 			return fmt.Errorf("%s at %s: %w", op.Name, st.name, err)

@@ -20,8 +20,8 @@ type moment struct {
 	unknown  []string // the keys that were in doubt
 }
 
-// pastOf is what the model knows of a bucket's past.
-type pastOf struct {
+// pastState is what the model knows of a bucket's past.
+type pastState struct {
 	moments   []moment
 	restoring *restoration // a restore whose end the client has not seen
 	jobs      []string     // the IDs of the restores that have ended
@@ -35,41 +35,41 @@ type restoration struct {
 
 const momentsMax = 4
 
-func restorable(b *bucket) bool { return keepsPast(b) && !b.limited && !b.lockable }
+func restorable(b *bucket) bool { return keepsPast(b) && !b.hasQuota && !b.lockable }
 
-func (b *bucket) present(name string) moment {
-	return moment{name: name, noted: time.Now(), keys: maps.Clone(b.keys), unknown: keysOf(b.doubts)}
+func (b *bucket) currentMoment(name string) moment {
+	return moment{name: name, noted: time.Now(), keys: maps.Clone(b.keys), unknown: keysOf(b.inDoubt)}
 }
 
-// now returns a whole second that lies clear of the client's writes.
-func (b *bucket) now() moment {
+// timedMoment returns a whole second that lies clear of the client's writes.
+func (b *bucket) timedMoment() moment {
 	at := time.Now().Truncate(time.Second).Add(2 * time.Second)
 	time.Sleep(time.Until(at) + time.Second)
-	return b.present(at.UTC().Format("20060102t150405z"))
+	return b.currentMoment(at.UTC().Format("20060102t150405z"))
 }
 
-func (b *bucket) noteMoment() { b.keep(b.now()) }
+func (b *bucket) noteMoment() { b.addMoment(b.timedMoment()) }
 
 func (b *bucket) snapshot() {
-	m := b.present(fmt.Sprint("s", b.rng.Uint32()))
+	m := b.currentMoment(fmt.Sprint("s", b.rng.Uint32()))
 	m.snapshot = true
 	for key, c := range m.keys {
 		m.keys[key] = c[:1] // a snapshot keeps only the current objects
 	}
-	_, err := call(b.at.gateway(), requestMax, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: b.name, Name: m.name})
+	_, err := call(b.primary.gateway(), requestMax, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: b.name, Name: m.name})
 	b.logf(b.name, "snapshot %s: %v", m.name, err)
 	if err == nil {
-		b.keep(m)
+		b.addMoment(m)
 	}
 }
 
-// keep adds a moment, and forgets a random one if there are too many.
-func (b *bucket) keep(m moment) {
+// addMoment adds a moment, and forgets a random one if there are too many.
+func (b *bucket) addMoment(m moment) {
 	p := &b.past
 	if len(p.moments) == momentsMax {
 		i := b.rng.IntN(momentsMax)
 		if old := p.moments[i]; old.snapshot {
-			_, err := call(b.at.gateway(), requestMax, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: b.name, Name: old.name})
+			_, err := call(b.primary.gateway(), requestMax, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: b.name, Name: old.name})
 			b.logf(b.name, "removing the snapshot %s: %v", old.name, err)
 		}
 		p.moments = slices.Delete(slices.Clone(p.moments), i, i+1)
@@ -79,13 +79,13 @@ func (b *bucket) keep(m moment) {
 
 // forgetTimes forgets the moments that need the history, and keeps the snapshots.
 func (b *bucket) forgetTimes() {
-	b.past.moments = where(b.past.moments, func(m moment) bool { return m.snapshot })
+	b.past.moments = filter(b.past.moments, func(m moment) bool { return m.snapshot })
 }
 
 func (b *bucket) purge() {
 	b.forgetTimes()
 	b.historyWasCut.Store(true)
-	_, err := call(b.at.gateway(), requestMax, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: b.name})
+	_, err := call(b.primary.gateway(), requestMax, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: b.name})
 	b.logf(b.name, "purge: %v", err)
 	b.paused = err != nil // it could erase later moments
 }
@@ -105,7 +105,7 @@ func (b *bucket) checkAlias(m moment, key string) error {
 		return nil
 	}
 	target := b.alias(m) + "/" + key
-	r := b.at.read(http.MethodGet, target)
+	r := b.primary.read(http.MethodGet, target)
 	switch {
 	case r.failed():
 		return fmt.Errorf("GET %s gets %s", target, r)
@@ -131,8 +131,8 @@ func (b *bucket) expired(m moment) bool {
 func (b *bucket) auditPast() {
 	if keepsPast(b) && b.clocksJump() && slices.Equal(b.plan.jumps, []time.Duration{farJump}) {
 		b.put()
-		m := b.now()
-		b.eventually(time.Minute, func() error { return b.checkAlias(m, b.target()) })
+		m := b.timedMoment()
+		b.eventually(time.Minute, func() error { return b.checkAlias(m, b.pickKey()) })
 	}
 	for _, m := range b.past.moments {
 		for _, key := range keysOf(m.keys, b.keys) {
@@ -157,22 +157,23 @@ func (b *bucket) restore() {
 	}
 }
 
-// theft lets a stolen key destroy a prefix some time after a moment, and reverts what that key did.
-func (b *bucket) theft() {
-	m, prefix := b.now(), pick(b.rng, prefixes)
+// simulateKeyTheft lets a stolen key destroy a prefix some time after a moment, and reverts what
+// that key did.
+func (b *bucket) simulateKeyTheft() {
+	m, prefix := b.timedMoment(), pick(b.rng, prefixes)
 	under := func() []string {
-		return where(b.writableKeys(), func(key string) bool { return strings.HasPrefix(key, prefix) })
+		return filter(b.writableKeys(), func(key string) bool { return strings.HasPrefix(key, prefix) })
 	}
 	for range b.rng.IntN(12) {
 		if keys := under(); len(keys) > 0 {
 			b.putAt(pick(b.rng, keys))
 		}
 	}
-	before := b.present("")
+	before := b.currentMoment("")
 	if anyWithPrefix(append(before.unknown, m.unknown...), prefix) {
 		return
 	}
-	b.as = b.thief
+	b.creds = b.thief
 	for _, key := range under() {
 		switch b.rng.IntN(4) {
 		case 0:
@@ -181,24 +182,24 @@ func (b *bucket) theft() {
 			b.deleteAt(key)
 		default:
 			for _, v := range b.keys[key] {
-				if b.mode != unversioned && b.doubts[key] == nil {
+				if b.mode != unversioned && b.inDoubt[key] == nil {
 					b.deleteVersionOf(key, v, false)
 				}
 			}
 		}
 	}
-	b.as = root
+	b.creds = root
 	b.runRestore(&ops.RestoreRequest{Bucket: b.name, Prefix: prefix, To: m.name, AccessKey: b.thief.accessKey}, before.keys)
 }
 
 // runRestore starts a restore and waits for it. If the client cannot learn its result, the audit
 // does.
 func (b *bucket) runRestore(q *ops.RestoreRequest, to state) {
-	if anyWithPrefix(keysOf(b.doubts), q.Prefix) {
+	if anyWithPrefix(keysOf(b.inDoubt), q.Prefix) {
 		return
 	}
 	b.past.restoring, b.paused = &restoration{q.Prefix, to}, true
-	a, err := call(b.at.gateway(), requestMax, ops.UndoRestore, q)
+	a, err := call(b.primary.gateway(), requestMax, ops.UndoRestore, q)
 	b.logf(b.name, "restoring %s to %s %s: %+v, %v", q.Prefix, q.To, q.AccessKey, a, err)
 }
 
@@ -211,7 +212,7 @@ func (b *bucket) settleRestore() {
 	b.past.restoring = nil
 	var job *ops.RestoreJob
 	b.eventually(5*time.Minute, func() error {
-		for _, j := range ask(b.at, ops.UndoJobs, &ops.RestoreJobsRequest{}).Jobs {
+		for _, j := range mustCall(b.primary, ops.UndoJobs, &ops.RestoreJobsRequest{}).Jobs {
 			if j.Bucket == b.name && !slices.Contains(b.past.jobs, j.ID) {
 				job = &j
 				if j.EndedMs == 0 {
@@ -225,7 +226,7 @@ func (b *bucket) settleRestore() {
 		return // it has not started, so the bucket must be unchanged
 	}
 	b.past.jobs = append(slices.Clip(b.past.jobs), job.ID)
-	shown, _ := b.observe(b.at)
+	shown, _ := b.observe(b.primary)
 	complete := job.State == "done" && !job.Incomplete && job.Counts.Conflicts == 0
 	if !complete && !b.spaceRanOut.Load() {
 		b.failf("the restore %+v is not complete", job)

@@ -24,22 +24,22 @@ const (
 type bucket struct {
 	*sim
 	model
-	name string
-	at   *site // that accepts writes
-	rng  *rand.Rand
-	as   credentials
+	name    string
+	primary *site // that accepts writes
+	rng     *rand.Rand
+	creds   credentials
 
-	lockable, limited, expires bool
-	watched, notifies          bool
-	mirrored, paired           bool // at the other site: by a replication rule, or as a standby
+	lockable, hasQuota, expires bool
+	watched, notifies           bool
+	replicated, paired          bool // at the other site: by a replication rule, or as a standby
 
-	past      pastOf
-	feed      feedOf
+	past      pastState
+	feed      feedState
 	expiring  map[string]time.Time // keys under the lifecycle rule, with the start of their upload
 	mayBeLost map[int]bool         // if not nil, the only serial numbers whose data the next audit may miss
-	lost      []versionOf          // what the last audit could not read
-	unsent    []versionOf          // what a failover has left at the old primary, for a rejoin to save
-	leftovers []versionOf          // locked versions that a rejoin has left at the standby
+	lost      []keyVersion         // what the last audit could not read
+	unsent    []keyVersion         // what a failover has left at the old primary, for a rejoin to save
+	leftovers []keyVersion         // locked versions that a rejoin has left at the standby
 	// paused says that the outcome of an operation on the whole bucket is unknown. The client then
 	// waits for the audit.
 	paused      bool
@@ -60,7 +60,7 @@ func keepsPast(b *bucket) bool { return b.plan.has(softDelete) && !b.paired }
 
 func hasVersions(b *bucket) bool { return b.mode != unversioned }
 
-func changesVersioning(b *bucket) bool { return b.name == "versioned" && !b.mirrored }
+func changesVersioning(b *bucket) bool { return b.name == "versioned" && !b.replicated }
 
 // operations is the workload. A new feature adds its operations here.
 var operations = []operation{
@@ -82,7 +82,7 @@ var operations = []operation{
 	{"snapshot", 2, keepsPast, (*bucket).snapshot},
 	{"read the past", 8, keepsPast, (*bucket).readPast},
 	{"restore", 2, restorable, (*bucket).restore},
-	{"restore after a theft", 2, func(b *bucket) bool { return restorable(b) && !b.clocksJump() }, (*bucket).theft},
+	{"restore after a theft", 2, func(b *bucket) bool { return restorable(b) && !b.clocksJump() }, (*bucket).simulateKeyTheft},
 	{"purge", 1, func(b *bucket) bool { return keepsPast(b) && b.plan.has(maintenance) }, (*bucket).purge},
 	{"switch sites", 1, func(b *bucket) bool { return b.paired }, (*bucket).switchSites},
 }
@@ -118,25 +118,25 @@ func (b *bucket) failf(format string, args ...any) {
 // writableKeys returns the keys without a write in doubt.
 func (b *bucket) writableKeys() (keys []string) {
 	for i := 0; len(keys) < keysPerBucket; i++ {
-		if key := fmt.Sprintf("%c/%d", 'a'+i%3, i); b.doubts[key] == nil {
+		if key := fmt.Sprintf("%c/%d", 'a'+i%3, i); b.inDoubt[key] == nil {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-// target chooses a key for a new version.
-func (b *bucket) target() string {
+// pickKey chooses a key for a new version.
+func (b *bucket) pickKey() string {
 	keys := b.writableKeys()
-	if short := where(keys, func(key string) bool { return len(b.keys[key]) < chainMax }); len(short) > 0 {
+	if short := filter(keys, func(key string) bool { return len(b.keys[key]) < chainMax }); len(short) > 0 {
 		keys = short
 	}
 	return pick(b.rng, keys)
 }
 
-// existing chooses a key that has a current object or, with anyVersion, any version.
-func (b *bucket) existing(anyVersion bool) (key string, ok bool) {
-	keys := where(keysOf(b.keys), func(key string) bool { return b.doubts[key] == nil && (anyVersion || b.keys[key].current() != 0) })
+// pickExistingKey chooses a key that has a current object or, with anyVersion, any version.
+func (b *bucket) pickExistingKey(anyVersion bool) (key string, ok bool) {
+	keys := filter(keysOf(b.keys), func(key string) bool { return b.inDoubt[key] == nil && (anyVersion || b.keys[key].current() != 0) })
 	if len(keys) == 0 {
 		return "", false
 	}
@@ -147,23 +147,23 @@ func (b *bucket) existing(anyVersion bool) (key string, ok bool) {
 // replicated or erasure-coded, and several blobs.
 func (b *bucket) newContent() content {
 	most := pick(b.rng, []int{0, 500, 500, 500, 4000, 4000, 4000, 4000, 30_000, 30_000, 30_000, 30_000, 100_000, 400_000, 400_000, 1_200_000})
-	return content{seed: b.rng.Uint64(), size: most - b.rng.IntN(most/2+1), text: b.rng.IntN(2) == 0}
+	return content{seed: b.rng.Uint64(), size: most - b.rng.IntN(most/2+1), compressible: b.rng.IntN(2) == 0}
 }
 
 // newVersion chooses the properties of a new object, and returns them with their headers.
 func (b *bucket) newVersion(c content) (version, []string) {
 	var header []string
-	c.customer = false
+	c.sseC = false
 	if b.plan.has(encryption) {
 		switch b.rng.IntN(5) {
 		case 0:
 			header = []string{"x-amz-server-side-encryption", "AES256"}
 		case 1:
-			if b.as != b.thief { // who may not use the key
+			if b.creds != b.thief { // who may not use the key
 				header = []string{"x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "alias/" + kmsKey}
 			}
 		case 2:
-			if c.customer = !b.mirrored && !b.paired; c.customer {
+			if c.sseC = !b.replicated && !b.paired; c.sseC {
 				header = customerHeaders("")
 			}
 		}
@@ -182,8 +182,8 @@ func (b *bucket) creation(kind, key string, v version) effect {
 
 // write sends a request, and records its effects as done or in doubt.
 func (b *bucket) write(q request, effects ...effect) {
-	q.as = b.as
-	r := b.at.send(q)
+	q.creds = b.creds
+	r := b.primary.send(q)
 	b.logf(b.name, "%s %s, to give %v: %s", q.method, q.target, effects[0].after, r)
 	switch {
 	case r.ok():
@@ -195,30 +195,30 @@ func (b *bucket) write(q request, effects ...effect) {
 		}
 		b.apply(effects)
 	case r.refused():
-	case r.code == "QuotaExceeded" && b.limited:
+	case r.code == "QuotaExceeded" && b.hasQuota:
 		b.count("outcome: quota exceeded")
 		for _, e := range effects {
 			b.remember(e.key, e.after) // it may fit if the log is applied without a lost entry
 		}
 	case r.failed():
 		b.count("total: writes without an answer")
-		b.suppose(effects)
+		b.recordInDoubt(effects)
 		b.awaitService()
 	default:
 		b.failf("%s %s gets %s", q.method, q.target, r)
 	}
 }
 
-// refuse sends a write that the model forbids, and expects a status.
-func (b *bucket) refuse(q request, status int) {
-	q.as = b.as
-	r := b.at.send(q)
+// expectRefusal sends a write that the model forbids, and expects a status.
+func (b *bucket) expectRefusal(q request, status int) {
+	q.creds = b.creds
+	r := b.primary.send(q)
 	b.logf(b.name, "%s %s, which must get %d: %s", q.method, q.target, status, r)
 	key, _, _ := strings.Cut(strings.TrimPrefix(q.target, b.name+"/"), "?")
 	switch {
-	case r.status == status || r.refused() || r.code == "QuotaExceeded" && b.limited:
+	case r.status == status || r.refused() || r.code == "QuotaExceeded" && b.hasQuota:
 	case r.failed(): // it may arrive later, and must still be refused then
-		b.suppose([]effect{{key: key, after: b.keys[key]}})
+		b.recordInDoubt([]effect{{key: key, after: b.keys[key]}})
 	default:
 		b.failf("%s %s gets %s instead of %d", q.method, q.target, r, status)
 	}
@@ -228,13 +228,13 @@ func (b *bucket) refuse(q request, status int) {
 func (b *bucket) awaitService() {
 	for range 5 {
 		time.Sleep(time.Second)
-		if b.at.send(request{method: http.MethodHead, target: b.name}).ok() {
+		if b.primary.send(request{method: http.MethodHead, target: b.name}).ok() {
 			return
 		}
 	}
 }
 
-func (b *bucket) put() { b.putAt(b.target()) }
+func (b *bucket) put() { b.putAt(b.pickKey()) }
 
 func (b *bucket) putAt(key string, header ...string) {
 	c := b.newContent()
@@ -243,7 +243,7 @@ func (b *bucket) putAt(key string, header ...string) {
 }
 
 func (b *bucket) putIfAbsent() {
-	key, condition := b.target(), []string{"If-None-Match", "*"}
+	key, condition := b.pickKey(), []string{"If-None-Match", "*"}
 	if b.keys[key].current() == 0 {
 		b.putAt(key, condition...)
 		return
@@ -251,10 +251,10 @@ func (b *bucket) putIfAbsent() {
 	c := b.newContent()
 	v, header := b.newVersion(c)
 	b.remember(key, chain{v}) // its condition may hold if the log is applied without a lost entry
-	b.refuse(request{method: http.MethodPut, target: b.name + "/" + key, header: append(header, condition...), body: c.bytes()}, http.StatusPreconditionFailed)
+	b.expectRefusal(request{method: http.MethodPut, target: b.name + "/" + key, header: append(header, condition...), body: c.bytes()}, http.StatusPreconditionFailed)
 }
 
-func (b *bucket) delete() { b.deleteAt(b.target()) }
+func (b *bucket) delete() { b.deleteAt(b.pickKey()) }
 
 func (b *bucket) deleteAt(key string) {
 	q, old := request{method: http.MethodDelete, target: b.name + "/" + key}, b.keys[key]
@@ -268,7 +268,7 @@ func (b *bucket) deleteAt(key string) {
 }
 
 func (b *bucket) deleteVersion() {
-	if key, ok := b.existing(true); ok {
+	if key, ok := b.pickExistingKey(true); ok {
 		b.deleteVersionOf(key, pick(b.rng, b.keys[key]), b.rng.IntN(2) == 0)
 	}
 }
@@ -280,21 +280,21 @@ func (b *bucket) deleteVersionOf(key string, v version, bypass bool) {
 	}
 	if v.hold || v.retained && !bypass {
 		b.count("outcome: a lock protects a version")
-		b.refuse(q, http.StatusForbidden)
+		b.expectRefusal(q, http.StatusForbidden)
 		return
 	}
 	b.write(q, effect{key, b.keys[key].without(v.id), []change{{kind: "delete-version"}}})
 }
 
 func (b *bucket) copy() {
-	from, ok := b.existing(false)
+	from, ok := b.pickExistingKey(false)
 	if !ok {
 		return
 	}
-	key, source := b.target(), b.contents[b.keys[from].current()]
+	key, source := b.pickKey(), b.contents[b.keys[from].current()]
 	v, header := b.newVersion(source)
 	header = append(header, "x-amz-copy-source", b.name+"/"+from, "x-amz-metadata-directive", "REPLACE", "x-amz-tagging-directive", "REPLACE")
-	if source.customer {
+	if source.sseC {
 		header = append(header, customerHeaders("copy-source-")...)
 	}
 	effects := []effect{b.creation("copy", key, v)}
@@ -305,41 +305,41 @@ func (b *bucket) copy() {
 }
 
 func (b *bucket) rename() {
-	from, ok := b.existing(false)
-	if key := b.target(); ok && key != from {
+	from, ok := b.pickExistingKey(false)
+	if key := b.pickKey(); ok && key != from {
 		b.write(request{method: http.MethodPut, target: b.name + "/" + key + "?renameObject", header: []string{"x-amz-rename-source", from}},
 			b.creation("rename", key, b.keys[from][0]), effect{from, nil, []change{{kind: "rename-source"}}})
 	}
 }
 
 func (b *bucket) tag() {
-	key, ok := b.existing(false)
+	key, ok := b.pickExistingKey(false)
 	if !ok {
 		return
 	}
 	v := b.keys[key][0]
 	v.tag = fmt.Sprint("t", b.rng.Uint32())
-	b.write(document(b.name+"/"+key+"?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>%s</Value></Tag></TagSet></Tagging>", v.tag),
+	b.write(putXML(b.name+"/"+key+"?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>%s</Value></Tag></TagSet></Tagging>", v.tag),
 		effect{key, b.keys[key].with(0, v), []change{{kind: "put-tags"}}})
 }
 
 // changeVersioning enables or suspends versioning, unless a write may still arrive.
 func (b *bucket) changeVersioning() {
-	if len(b.doubts) > 0 {
+	if len(b.inDoubt) > 0 {
 		return
 	}
 	b.mode = pick(b.rng, []versioning{enabled, suspended})
 	b.logf(b.name, "versioning is %s", b.mode)
-	b.modeInDoubt = !b.stepDone("changing the versioning", b.at.send(b.versioningRequest(b.mode)))
+	b.modeInDoubt = !b.stepDone("changing the versioning", b.primary.send(b.versioningRequest(b.mode)))
 	b.paused = b.modeInDoubt
 }
 
 func (b *bucket) versioningRequest(mode versioning) request {
-	return document(b.name+"?versioning", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", mode)
+	return putXML(b.name+"?versioning", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", mode)
 }
 
 func (b *bucket) toggleHold() {
-	key, ok := b.existing(true)
+	key, ok := b.pickExistingKey(true)
 	if !ok {
 		return
 	}
@@ -352,38 +352,38 @@ func (b *bucket) toggleHold() {
 
 // holdRequest gives a version the legal hold that v has.
 func (b *bucket) holdRequest(key string, v version) request {
-	return document(b.name+"/"+key+"?legal-hold&versionId="+v.id, "<LegalHold><Status>%s</Status></LegalHold>", map[bool]string{true: "ON", false: "OFF"}[v.hold])
+	return putXML(b.name+"/"+key+"?legal-hold&versionId="+v.id, "<LegalHold><Status>%s</Status></LegalHold>", map[bool]string{true: "ON", false: "OFF"}[v.hold])
 }
 
 // upload is a multipart upload. Most have one part, because every other part needs 5 MiB.
 func (b *bucket) upload() {
 	const partMin = 5 << 20
-	key, c := b.target(), b.newContent()
+	key, c := b.pickKey(), b.newContent()
 	if b.rng.IntN(10) == 0 {
 		c.size += partMin
 	}
 	v, header := b.newVersion(c)
 	target := b.name + "/" + key
-	r := b.at.send(request{method: http.MethodPost, target: target + "?uploads", header: header})
+	r := b.primary.send(request{method: http.MethodPost, target: target + "?uploads", header: header})
 	var created struct{ UploadId string }
 	if !b.stepDone("creating an upload", r) || xml.Unmarshal(r.body, &created) != nil {
 		return
 	}
 	target, header = target+"?uploadId="+created.UploadId, nil
-	if b.contents[v.serial].customer {
+	if b.contents[v.serial].sseC {
 		header = customerHeaders("")
 	}
 	parts, data := "", c.bytes()
 	for number := 1; number == 1 || len(data) > 0; number++ {
 		part := data[:min(len(data), partMin)]
 		data = data[len(part):]
-		if r = b.at.send(request{method: http.MethodPut, target: fmt.Sprint(target, "&partNumber=", number), header: header, body: part}); !b.stepDone("uploading a part", r) {
+		if r = b.primary.send(request{method: http.MethodPut, target: fmt.Sprint(target, "&partNumber=", number), header: header, body: part}); !b.stepDone("uploading a part", r) {
 			return
 		}
 		parts += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", number, r.header.Get("ETag"))
 	}
 	if b.rng.IntN(6) == 0 {
-		b.stepDone("aborting an upload", b.at.send(request{method: http.MethodDelete, target: target}))
+		b.stepDone("aborting an upload", b.primary.send(request{method: http.MethodDelete, target: target}))
 		return
 	}
 	body := "<CompleteMultipartUpload>" + parts + "</CompleteMultipartUpload>"
@@ -392,7 +392,7 @@ func (b *bucket) upload() {
 
 // stepDone reports the success of a request that changes no object.
 func (b *bucket) stepDone(what string, r *response) bool {
-	if !r.ok() && !r.failed() && (r.code != "QuotaExceeded" || !b.limited) {
+	if !r.ok() && !r.failed() && (r.code != "QuotaExceeded" || !b.hasQuota) {
 		b.failf("%s: %s", what, r)
 	}
 	return r.ok()
@@ -400,14 +400,14 @@ func (b *bucket) stepDone(what string, r *response) bool {
 
 // get reads the current object of a key, or a range of it.
 func (b *bucket) get() {
-	key := pick(b.rng, append(keysOf(b.doubts), b.writableKeys()...))
+	key := pick(b.rng, append(keysOf(b.inDoubt), b.writableKeys()...))
 	var header []string
 	from := 0
-	if size := b.contents[b.keys[key].current()].size; size > 0 && b.doubts[key] == nil && b.rng.IntN(3) == 0 {
+	if size := b.contents[b.keys[key].current()].size; size > 0 && b.inDoubt[key] == nil && b.rng.IntN(3) == 0 {
 		from = b.rng.IntN(size)
 		header = []string{"Range", fmt.Sprintf("bytes=%d-", from)}
 	}
-	r := b.at.read(http.MethodGet, b.name+"/"+key, header...)
+	r := b.primary.read(http.MethodGet, b.name+"/"+key, header...)
 	b.logf(b.name, "GET %s %v: %s, #%d", key, header, r, r.serial())
 	if r.failed() {
 		return
@@ -420,8 +420,8 @@ func (b *bucket) get() {
 		b.checkBytes(key, r, from)
 	}
 	// A write in doubt that shows has taken effect, and must not do so again (I3).
-	if d := b.doubts[key]; d != nil && r.serial() != b.keys[key].current() {
-		if after := d.on(key).after; len(after) > 0 && after[0].id == "" {
+	if d := b.inDoubt[key]; d != nil && r.serial() != b.keys[key].current() {
+		if after := d.effectOn(key).after; len(after) > 0 && after[0].id == "" {
 			if after[0].id = r.header.Get("x-amz-version-id"); after[0].id == "" {
 				return
 			}
@@ -442,12 +442,12 @@ func (b *bucket) checkBytes(what string, r *response, from int) {
 // list compares a listing with the model (I4).
 func (b *bucket) list() {
 	prefix := pick(b.rng, prefixes)
-	keys, r := b.at.listKeys(b.name, prefix)
+	keys, r := b.primary.listKeys(b.name, prefix)
 	if !b.stepDone("listing", r) {
 		return
 	}
 	for _, key := range append(keysOf(b.keys), keys...) {
-		if isListed := slices.Contains(keys, key); strings.HasPrefix(key, prefix) && b.doubts[key] == nil && isListed != (b.keys[key].current() != 0) {
+		if isListed := slices.Contains(keys, key); strings.HasPrefix(key, prefix) && b.inDoubt[key] == nil && isListed != (b.keys[key].current() != 0) {
 			b.failf("a listing has %v, but %s has %v", keys, key, b.keys[key])
 		}
 	}
@@ -462,10 +462,10 @@ const expiringPrefix = "tmp/"
 // putExpiring writes an object under the lifecycle rule, and checks that none has expired early.
 func (b *bucket) putExpiring() {
 	key, began := fmt.Sprint(expiringPrefix, b.rng.Uint32()), time.Now()
-	if b.stepDone("writing "+key, b.at.send(request{method: http.MethodPut, target: b.name + "/" + key, body: b.newContent().bytes()})) {
+	if b.stepDone("writing "+key, b.primary.send(request{method: http.MethodPut, target: b.name + "/" + key, body: b.newContent().bytes()})) {
 		b.expiring[key] = began
 	}
-	keys, r := b.at.listKeys(b.name, expiringPrefix)
+	keys, r := b.primary.listKeys(b.name, expiringPrefix)
 	for key, began := range b.expiring {
 		if r.ok() && !b.clocksJump() && time.Since(began) < lifecycleDay && !slices.Contains(keys, key) {
 			b.failf("%s has expired after %v", key, time.Since(began))
