@@ -72,11 +72,11 @@ func (h *Host) Listen(_ context.Context, _, address string) (net.Listener, error
 	defer n.mu.Unlock()
 	switch {
 	case at.Addr() != h.IP:
-		return nil, failure("listen", at, syscall.EADDRNOTAVAIL)
+		return nil, opError("listen", at, syscall.EADDRNOTAVAIL)
 	case at.Port() == 0:
 		at = h.freePort()
 	case n.listeners[at] != nil:
-		return nil, failure("listen", at, syscall.EADDRINUSE)
+		return nil, opError("listen", at, syscall.EADDRINUSE)
 	}
 	l := &listener{host: h, at: at, waiting: make(chan *conn, backlog), closed: make(chan struct{})}
 	if n.listeners == nil {
@@ -94,16 +94,16 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	}
 	n := h.network
 	if err := n.awaitLink(ctx, h.IP, to.Addr()); err != nil {
-		return nil, failure("dial", to, err)
+		return nil, opError("dial", to, err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.listeners[to]
 	switch {
 	case h.cut:
-		return nil, failure("dial", to, syscall.ENETUNREACH)
+		return nil, opError("dial", to, syscall.ENETUNREACH)
 	case l == nil || l.host.cut || len(l.waiting) == backlog:
-		return nil, failure("dial", to, syscall.ECONNREFUSED)
+		return nil, opError("dial", to, syscall.ECONNREFUSED)
 	}
 	from := h.freePort()
 	up, down := newPipe(), newPipe()
@@ -165,7 +165,7 @@ func (h *Host) Replace() *Host {
 	return &Host{IP: h.IP, network: n}
 }
 
-func failure(op string, at netip.AddrPort, err error) error {
+func opError(op string, at netip.AddrPort, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: err}
 }
 
@@ -232,7 +232,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	case c := <-l.waiting:
 		return c, nil
 	case <-l.closed:
-		return nil, failure("accept", l.at, net.ErrClosed)
+		return nil, opError("accept", l.at, net.ErrClosed)
 	}
 }
 
@@ -246,7 +246,7 @@ func (l *listener) Close() error {
 	l.closing.Do(func() { open = true; close(l.closed) })
 	n.mu.Unlock()
 	if !open {
-		return failure("close", l.at, net.ErrClosed)
+		return opError("close", l.at, net.ErrClosed)
 	}
 	for {
 		select {

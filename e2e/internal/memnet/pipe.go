@@ -23,7 +23,7 @@ type pipe struct {
 	packets []packet // divide data, in order
 
 	link, back     Link // towards the reader, and towards the writer
-	reader, writer end
+	reader, writer endpoint
 }
 
 // packet is the bytes of one write that have not been read.
@@ -32,8 +32,8 @@ type packet struct {
 	arrives time.Time
 }
 
-// end is the state of the reader or the writer of a pipe.
-type end struct {
+// endpoint is the state of the reader or the writer of a pipe.
+type endpoint struct {
 	closed   bool
 	deadline time.Time
 }
@@ -45,7 +45,7 @@ func newPipe() *pipe {
 }
 
 // err returns why the end cannot be used.
-func (e *end) err() error {
+func (e *endpoint) err() error {
 	switch {
 	case e.closed:
 		return net.ErrClosed

@@ -24,7 +24,7 @@ func connect(t *testing.T) (client, server net.Conn) {
 }
 
 // net/http interrupts a read with a deadline in the past after each request, and then clears it.
-func TestAClearedDeadlineHasNoEffect(t *testing.T) {
+func TestClearedDeadlineHasNoEffect(t *testing.T) {
 	client, server := connect(t)
 	go func() { _, _ = io.Copy(client, client) }()
 	defer server.Close()
@@ -54,7 +54,7 @@ func TestDeadlinesEndBlockedCalls(t *testing.T) {
 	})
 }
 
-func TestWhatWasSentIsReadAfterClose(t *testing.T) {
+func TestSentDataIsReadableAfterClose(t *testing.T) {
 	client, server := connect(t)
 	_, err := io.WriteString(client, "last words")
 	require.NoError(t, err)
