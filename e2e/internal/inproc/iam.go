@@ -55,16 +55,16 @@ func (p *Store) Query(service string, who Caller, into any, action string, param
 }
 
 // CreateUser makes a user of an account, with a key and a policy.
-func (p *Store) CreateUser(of Caller, name, policy string) Caller {
+func (p *Store) CreateUser(account Caller, name, policy string) Caller {
 	p.T.Helper()
-	require.Empty(p.T, p.IAM(of, nil, "CreateUser", "UserName", name))
+	require.Empty(p.T, p.IAM(account, nil, "CreateUser", "UserName", name))
 	if policy != "" {
-		require.Empty(p.T, p.IAM(of, nil, "PutUserPolicy", "UserName", name, "PolicyName", "p", "PolicyDocument", policy))
+		require.Empty(p.T, p.IAM(account, nil, "PutUserPolicy", "UserName", name, "PolicyName", "p", "PolicyDocument", policy))
 	}
 	var made struct {
 		Key struct{ AccessKeyId, SecretAccessKey string } `xml:"CreateAccessKeyResult>AccessKey"`
 	}
-	require.Empty(p.T, p.IAM(of, &made, "CreateAccessKey", "UserName", name))
+	require.Empty(p.T, p.IAM(account, &made, "CreateAccessKey", "UserName", name))
 	require.NotEmpty(p.T, made.Key.SecretAccessKey)
 	return Caller{name, made.Key.AccessKeyId, made.Key.SecretAccessKey}
 }

@@ -165,16 +165,16 @@ func (n *Node) Kill() {
 	n.run.killed.Store(true)
 	n.Node, n.Host = nil, n.Host.Replace()
 	n.FS = n.FS.CrashClone(vfs.Survival{})
-	remains.Go(func() { _ = running.Close() }) // nobody sees the old host and disk
+	closingNodes.Go(func() { _ = running.Close() }) // nobody sees the old host and disk
 }
 
-// remains are the killed nodes that are still closing, to free their memory. That takes seconds,
-// because they wait for a leader.
-var remains sync.WaitGroup
+// closingNodes are the killed nodes that are still closing, to free their memory. That takes
+// seconds, because they wait for a leader.
+var closingNodes sync.WaitGroup
 
 // AwaitKilled waits until all killed nodes have closed. Call it after the tests, before a search
 // for goroutines that are left.
-func AwaitKilled() { remains.Wait() }
+func AwaitKilled() { closingNodes.Wait() }
 
 // Log returns what the node has logged, over all its starts.
 func (n *Node) Log() string { return n.log.String() }

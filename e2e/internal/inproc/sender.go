@@ -74,7 +74,7 @@ func (x *Sender) Reset() {
 // SendOperation sends the simplest request that is the operation.
 func (x *Sender) SendOperation(op *s3.Operation, who Caller) string {
 	if op.Name == "PostObject" { // signed in its fields
-		return x.Send(x.URL, Caller{}, op.Method, "/bkt", FormOf(who, x.tokenOf(who)...), op.Header, FormType)
+		return x.Send(x.URL, Caller{}, op.Method, "/bkt", FormOf(who, x.tokenField(who)...), op.Header, FormType)
 	}
 	target, header := x.RequestOf(op)
 	return x.Send(x.URL, who, op.Method, target, S3Bodies[op.Name], header...)
@@ -189,7 +189,7 @@ func (x *Sender) Do(base string, who Caller, method, target, body string, header
 		req.Host = host
 	}
 	token := ""
-	if field := x.tokenOf(who); field != nil {
+	if field := x.tokenField(who); field != nil {
 		token = field[1]
 	}
 	signer := sigv4.Signer{AccessKey: who.Key, SecretKey: who.Secret, Region: "us-east-1", Service: "s3"}
@@ -223,8 +223,8 @@ func (x *Sender) Do(base string, who Caller, method, target, body string, header
 	return a, b
 }
 
-// tokenOf is the field of a form with the session's token; nil: the caller has none.
-func (x *Sender) tokenOf(who Caller) []string {
+// tokenField is the field of a form with the session's token; nil: the caller has none.
+func (x *Sender) tokenField(who Caller) []string {
 	if who.Key == "" || who != x.Session {
 		return nil
 	}

@@ -33,13 +33,13 @@ import (
 // Store is a node with one disk in memory, on a loopback port. Staging, compression, soft delete
 // and the workers are off, unless a test turns them on.
 type Store struct {
-	T       testing.TB
-	URL     string
-	Node    *node.Node
-	Blobs   *CountingVolume
-	Gateway *gateway.Gateway
-	options gateway.Options // of further gateways
-	instead objects.Volume  // of volume; nil: none
+	T              testing.TB
+	URL            string
+	Node           *node.Node
+	Blobs          *CountingVolume
+	Gateway        *gateway.Gateway
+	options        gateway.Options // of further gateways
+	volumeOverride objects.Volume  // of volume; nil: none
 
 	Meta      objects.Metadata
 	Objects   *objects.Objects
@@ -70,19 +70,19 @@ func Start(t testing.TB, change ...func(*gateway.Options)) *Store {
 }
 
 // StartWithVolume is Start with another volume, unless that is nil.
-func StartWithVolume(t testing.TB, instead objects.Volume, change ...func(*gateway.Options)) *Store {
+func StartWithVolume(t testing.TB, override objects.Volume, change ...func(*gateway.Options)) *Store {
 	t.Helper()
-	return StartWithDay(t, instead, 0, change...)
+	return StartWithDay(t, override, 0, change...)
 }
 
 // StartWithDay also says how long a day is for lifecycle rules.
-func StartWithDay(t testing.TB, instead objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
+func StartWithDay(t testing.TB, override objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
-	return StartAtLevel(t, 0, instead, day, change...)
+	return StartAtLevel(t, 0, override, day, change...)
 }
 
 // StartAtLevel also sets the format level of the new store; 0: the newest.
-func StartAtLevel(t testing.TB, level uint32, instead objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
+func StartAtLevel(t testing.TB, level uint32, override objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
 	cfg, err := LoadConfig([]string{
 		"--s3=127.0.0.1:0", "--rest=127.0.0.1:0", "--console.address=off", "--shutdown-delay=0s", "--log-level=error",
@@ -90,7 +90,7 @@ func StartAtLevel(t testing.TB, level uint32, instead objects.Volume, day time.D
 	}, nil)
 	require.NoError(t, err)
 	cfg.LifecycleDay, cfg.ShutdownTimeout = cmp.Or(day, cfg.LifecycleDay), 0
-	p, accounts := &Store{T: t, instead: instead}, gateway.NewAccounts(Users, nil)
+	p, accounts := &Store{T: t, volumeOverride: override}, gateway.NewAccounts(Users, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), openMax)
 	defer cancel()
 	p.Node, err = node.Open(ctx, node.Options{
@@ -166,8 +166,8 @@ func (p *Store) AnotherGateway(change ...func(*gateway.Options)) string {
 
 // Volume implements objects.Volumes.
 func (p *Store) Volume(n uint32) (objects.Volume, bool) {
-	if p.instead != nil {
-		return p.instead, n == 1
+	if p.volumeOverride != nil {
+		return p.volumeOverride, n == 1
 	}
 	return p.Blobs, n == 1
 }
