@@ -115,15 +115,15 @@ func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*
 	if class == metered {
 		return c.proposeMetered(ctx, cmd)
 	}
-	return nil, c.noRoom(errDiskFull)
+	return nil, c.noRoomError(errDiskFull)
 }
 
 // proposeMetered charges what a command adds to the allowance, and credits what it removes. Such
 // commands run one at a time, so that each is measured against the rows that it replaces.
 func (c *Coordinator) proposeMetered(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	select {
-	case c.metering <- struct{}{}:
-		defer func() { <-c.metering }()
+	case c.meteredLock <- struct{}{}:
+		defer func() { <-c.meteredLock }()
 	case <-ctx.Done():
 		return nil, errs.WrapKind("coordinator.Propose", errs.NotProposed, ctx.Err())
 	}
@@ -131,17 +131,17 @@ func (c *Coordinator) proposeMetered(ctx context.Context, cmd *metapb.Command) (
 	charge := max(growth, 0)
 	switch {
 	case creates:
-		return nil, c.noRoom(errDiskFull)
-	case !c.space.grow(charge):
-		return nil, c.noRoom(errAllowance)
+		return nil, c.noRoomError(errDiskFull)
+	case !c.space.chargeAllowance(charge):
+		return nil, c.noRoomError(errAllowance)
 	}
 	r, err := c.proposeAllowed(ctx, cmd)
 	switch {
 	case errs.Is(err, errs.IndeterminateResult): // it may take effect, so the charge stays
 	case err != nil || r.Failed:
-		c.space.grow(-charge)
+		c.space.chargeAllowance(-charge)
 	default:
-		c.space.grow(growth - charge)
+		c.space.chargeAllowance(growth - charge)
 	}
 	return r, err
 }
@@ -158,14 +158,14 @@ func (c *Coordinator) growthOf(cmd *metapb.Command) (bytes int, creates bool) {
 			bytes = proto.Size(&metapb.Document{Name: set.Name, Document: set.Document, Bound: set.Bound})
 		}
 		q := &metapb.GetConfigQuery{Bucket: set.GetBucket().GetName(), Names: []string{set.GetName()}}
-		for _, old := range c.stored(&metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: q}}).GetGetConfig().GetDocuments() {
+		for _, old := range c.peekAnswer(&metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: q}}).GetGetConfig().GetDocuments() {
 			bytes -= proto.Size(old)
 		}
 		return bytes, set.GetOrigin()
 	case *metapb.Command_PutAcl:
 		put := op.PutAcl
 		q := &metapb.GetObjectQuery{Bucket: put.GetBucket().GetName(), Key: put.GetKey(), Version: put.GetVersion()}
-		old := c.stored(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}}).GetGetObject().GetRow().GetAcl()
+		old := c.peekAnswer(&metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}}).GetGetObject().GetRow().GetAcl()
 		return proto.Size(put.GetAcl()) - proto.Size(old), false
 	case *metapb.Command_SetRing:
 		return proto.Size(&metapb.RingRow{Slots: op.SetRing.GetSlots()}), false
@@ -184,7 +184,7 @@ func (c *Coordinator) identityGrowth(op *metapb.ChangeIdentity) (bytes int, crea
 	for _, key := range op.GetPutKeys() {
 		q.AccessKeys = append(q.AccessKeys, key.AccessKey)
 	}
-	old := c.stored(&metapb.Query{Q: &metapb.Query_Identities{Identities: q}}).GetIdentities()
+	old := c.peekAnswer(&metapb.Query{Q: &metapb.Query_Identities{Identities: q}}).GetIdentities()
 	rows, keys := map[string]bool{}, map[string]bool{}
 	for _, row := range old.GetRows() {
 		rows[row.Id] = true
@@ -220,9 +220,9 @@ func keySize(key *metapb.AccessKeyRow) int {
 	return proto.Size(key)
 }
 
-// stored answers a query from the rows of this leader; nil if there is no answer, as for a bucket
-// that does not exist.
-func (c *Coordinator) stored(q *metapb.Query) *metapb.Answer {
+// peekAnswer answers a query from the rows of this leader; nil if there is no answer, as for a
+// bucket that does not exist.
+func (c *Coordinator) peekAnswer(q *metapb.Query) *metapb.Answer {
 	q.Asker = &metapb.Asker{Level: meta.Level}
 	a, _ := c.node.Peek(q)
 	return a

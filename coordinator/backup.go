@@ -24,7 +24,7 @@ import (
 func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
 	const op = "coordinator.Backup"
 	return c.node.Backup(ctx, func(at consensus.Checkpointed, tar io.Reader) error {
-		out, err := backup.NewWriter(w, header(at, c.cfg.Clock.Now()))
+		out, err := backup.NewWriter(w, backupHeader(at, c.cfg.Clock.Now()))
 		if err != nil {
 			return errs.Wrap(op, err)
 		}
@@ -46,7 +46,7 @@ func Salvage(fs vfs.FS, dir string, w io.Writer) (backup.Header, error) {
 func SalvageDamaged(fs vfs.FS, dir string, w io.Writer) (h backup.Header, loss *consensus.Loss, err error) {
 	const op = "coordinator.Salvage"
 	err = consensus.Export(fs, dir, func(at consensus.Checkpointed, written time.Time, tar io.Reader) error {
-		h, loss = header(at, written), at.Loss
+		h, loss = backupHeader(at, written), at.Loss
 		out, err := backup.NewWriter(w, h)
 		if err != nil {
 			return errs.Wrap(op, err)
@@ -72,7 +72,7 @@ func (r ctxReader) Read(p []byte) (int, error) {
 	return r.r.Read(p)
 }
 
-func header(at consensus.Checkpointed, now time.Time) backup.Header {
+func backupHeader(at consensus.Checkpointed, now time.Time) backup.Header {
 	version, _ := buildinfo.Get()
 	l := at.Layout
 	h := backup.Header{

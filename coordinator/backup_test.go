@@ -23,9 +23,10 @@ func layoutOf(t *testing.T, c *coordinator.Coordinator) *metapb.Layout {
 	return a.GetLayout()
 }
 
-// TestABackupIsRestored: what was there is, as another cluster with higher epochs and no sessions;
-// a crash of the machine right after the restore, and one after the first start, lose nothing.
-func TestABackupIsRestored(t *testing.T) {
+// TestBackupRestoresAsNewCluster: what was there is, as another cluster with higher epochs and no
+// sessions; a crash of the machine right after the restore, and one after the first start, lose
+// nothing.
+func TestBackupRestoresAsNewCluster(t *testing.T) {
 	fs := vfs.NewMem()
 	c := open(t, testConfig(t, fs, "/c"))
 	m := connect(t, c)
@@ -69,9 +70,9 @@ func TestABackupIsRestored(t *testing.T) {
 	must(t, third.TickOnce(t.Context()))
 }
 
-// TestARestoredClusterGivesNewIds, though its log goes on from a backup after which the old cluster
-// made buckets, too; also when it is a restored cluster that was backed up.
-func TestARestoredClusterGivesNewIds(t *testing.T) {
+// TestRestoredClusterDoesNotReuseIDs, though its log goes on from a backup after which the old
+// cluster made buckets, too; also when it is a restored cluster that was backed up.
+func TestRestoredClusterDoesNotReuseIDs(t *testing.T) {
 	fs := vfs.NewMem()
 	c := open(t, testConfig(t, fs, "/c0"))
 	last, seen := []byte{}, uint64(0)
@@ -92,8 +93,9 @@ func TestARestoredClusterGivesNewIds(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses what is there, and what is cut short or damaged; then nothing is left.
-func TestRestoreRefuses(t *testing.T) {
+// TestRestoreRefusesExistingDirAndDamagedBackup what is there, and what is cut short or damaged;
+// then nothing is left.
+func TestRestoreRefusesExistingDirAndDamagedBackup(t *testing.T) {
 	fs := vfs.NewMem()
 	c := open(t, testConfig(t, fs, "/c"))
 	var file bytes.Buffer

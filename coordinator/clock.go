@@ -26,27 +26,27 @@ const (
 	clockEvery  = time.Second
 	// A leader hands over after so many checks in a row in which most nodes disagree with its clock,
 	// and tries again after clockRetryChecks. While a clock is being set, reports are briefly stale.
-	clockAstrayChecks = 3
-	clockRetryChecks  = 15
+	clockOutlierChecks = 3
+	clockRetryChecks   = 15
 )
 
-// clockGuard is what a coordinator remembers of time.
-type clockGuard struct {
+// clockState is what a coordinator remembers of time.
+type clockState struct {
 	started   time.Time     // by the wall clock
 	startedAt time.Duration // by the monotonic clock
 
-	mu     sync.Mutex    // guards what follows
-	sureMs int64         // the trusted time when it was last read
-	sureAt time.Duration // by the monotonic clock, when it was first seen to have that value
+	mu            sync.Mutex    // guards what follows
+	trustedMs     int64         // the trusted time when it was last read
+	trustedSeenAt time.Duration // by the monotonic clock, when it was first seen to have that value
 }
 
 // clockReading holds the clocks at one moment.
 type clockReading struct {
-	cluster *metapb.ClusterRow
-	wall    time.Time
-	steady  time.Time // what wall would be if nobody had set it since this coordinator started
-	trusted time.Time // the cluster's trusted time plus the time since it moved; zero: there is none
-	agreed  bool      // most nodes have the same wall clock
+	cluster        *metapb.ClusterRow
+	wall           time.Time
+	monotonic      time.Time // what wall would be if nobody had set it since this coordinator started
+	trusted        time.Time // the cluster's trusted time plus the time since it moved; zero: there is none
+	majorityAgrees bool      // most nodes have the same wall clock
 }
 
 // localClock is readClock without the other nodes.
@@ -55,20 +55,20 @@ func (c *Coordinator) localClock() clockReading {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	elapsed := c.cfg.Clock.Elapsed()
-	r := clockReading{cluster: c.node.Cluster(), wall: c.cfg.Clock.Now().Round(0), steady: g.started.Add(elapsed - g.startedAt)}
-	if r.cluster != nil && r.cluster.SureMs != g.sureMs {
-		g.sureMs, g.sureAt = r.cluster.SureMs, elapsed
+	r := clockReading{cluster: c.node.Cluster(), wall: c.cfg.Clock.Now().Round(0), monotonic: g.started.Add(elapsed - g.startedAt)}
+	if r.cluster != nil && r.cluster.SureMs != g.trustedMs {
+		g.trustedMs, g.trustedSeenAt = r.cluster.SureMs, elapsed
 	}
-	if g.sureMs != 0 {
-		r.trusted = time.UnixMilli(g.sureMs).Add(elapsed - g.sureAt)
+	if g.trustedMs != 0 {
+		r.trusted = time.UnixMilli(g.trustedMs).Add(elapsed - g.trustedSeenAt)
 	}
 	return r
 }
 
 func (c *Coordinator) readClock() clockReading {
 	r, now := c.localClock(), c.cfg.Clock.Now()
-	heardAll := c.cfg.Raft.Transport == nil || c.heard.Volumes.Age(now) >= nodesSettle
-	r.agreed = heardAll && c.heard.Nodes.AgreeOnClock(now)
+	heardAll := c.cfg.Raft.Transport == nil || c.registry.Volumes.Age(now) >= heartbeatSettleTime
+	r.majorityAgrees = heardAll && c.registry.Nodes.AgreeOnClock(now)
 	return r
 }
 
@@ -80,18 +80,18 @@ func (r clockReading) ahead() time.Duration {
 	return r.wall.Sub(r.trusted)
 }
 
-func (r clockReading) near() bool   { return r.ahead().Abs() <= clockSlack }
-func (r clockReading) jumped() bool { return r.wall.Sub(r.steady) > clockJump }
+func (r clockReading) nearTrusted() bool { return r.ahead().Abs() <= clockSlack }
+func (r clockReading) jumped() bool      { return r.wall.Sub(r.monotonic) > clockJump }
 
 func (r clockReading) beyondDowntime() bool {
 	sure := r.cluster.GetSureMs()
 	return sure != 0 && r.wall.Sub(time.UnixMilli(sure)) > downtimeMax
 }
 
-// believed reports whether the wall clock is near the trusted time, or ahead of it in a way that a
+// credible reports whether the wall clock is near the trusted time, or ahead of it in a way that a
 // downtime explains.
-func (r clockReading) believed() bool {
-	return r.agreed && (r.near() || r.ahead() > 0 && !r.jumped() && !r.beyondDowntime())
+func (r clockReading) credible() bool {
+	return r.majorityAgrees && (r.nearTrusted() || r.ahead() > 0 && !r.jumped() && !r.beyondDowntime())
 }
 
 // warning says why the leader does not go by its wall clock, and what to do; empty: it does.
@@ -105,12 +105,12 @@ func (r clockReading) warning() string {
 		by = fmt.Sprintf("%.0f days", days)
 	}
 	switch {
-	case r.near(), r.believed() && Unsure(r.cluster, r.wall) == 0:
+	case r.nearTrusted(), r.credible() && Unsure(r.cluster, r.wall) == 0:
 		return ""
 	case r.ahead() < 0:
 		return fmt.Sprintf("the leader's clock is %s behind the trusted time, which dates new objects and ends retention periods: "+
 			"correct the clock or, if it is right, run %s", by, accept)
-	case r.believed():
+	case r.credible():
 		return fmt.Sprintf("the leader's clock is %s ahead of the trusted time, as after a downtime: objects and retention periods expire late "+
 			"for up to as long, or until you run %s", by, accept)
 	}
@@ -118,9 +118,10 @@ func (r clockReading) warning() string {
 		"correct the clock or, if it is right, run %s", by, accept)
 }
 
-// stamp is the time of new entries. A clock that is behind must not make new objects old. Nor must
-// it date a change before the last one, which would make histories take that one's time for wrong.
-func (c *Coordinator) stamp() time.Time {
+// entryTime is the time of new entries. A clock that is behind must not make new objects old. Nor
+// must it date a change before the last one, which would make histories take that one's time for
+// wrong.
+func (c *Coordinator) entryTime() time.Time {
 	r := c.localClock()
 	at := later(r.wall, time.UnixMilli(r.cluster.GetSureMs()))
 	if r.ahead() < -clockSlack {
@@ -139,8 +140,8 @@ func (c *Coordinator) stamp() time.Time {
 func (c *Coordinator) expiryTime() time.Time {
 	r := c.readClock()
 	limit := r.trusted
-	if r.believed() && Unsure(r.cluster, r.wall) == 0 {
-		limit = later(limit, r.steady)
+	if r.credible() && Unsure(r.cluster, r.wall) == 0 {
+		limit = later(limit, r.monotonic)
 	}
 	if limit.Before(r.wall) {
 		return later(limit, time.UnixMilli(0))
@@ -189,13 +190,13 @@ func (c *Coordinator) Times() (wall, trusted time.Time) {
 func (c *Coordinator) AcceptClock(ctx context.Context) error {
 	const op = "coordinator.AcceptClock"
 	if c.cfg.Raft.Transport != nil {
-		c.settle(ctx)
+		c.awaitHeartbeats(ctx)
 	}
 	r := c.readClock()
 	switch level := r.cluster.GetLevel(); {
 	case level < object.LevelLimits:
 		return errs.E(op, errs.Conflict, "the metadata has format level %d, and this needs %d: run minikv format raise first", level, object.LevelLimits)
-	case !r.agreed:
+	case !r.majorityAgrees:
 		return errs.E(op, errs.Conflict, "the clocks of most nodes differ from the leader's: first correct the clocks that minikv status lists")
 	}
 	_, err := upkeep.Propose(ctx, c, op, &metapb.Command{Op: &metapb.Command_AcceptClock{AcceptClock: &metapb.AcceptClock{TimeMs: r.wall.UnixMilli()}}})
@@ -209,14 +210,14 @@ func (c *Coordinator) AcceptClock(ctx context.Context) error {
 func (c *Coordinator) clockDuty() upkeep.Duty {
 	astray, warned := 0, false
 	return upkeep.Duty{Name: "check the clock", Next: upkeep.Every(clockEvery), Step: func(ctx context.Context, now time.Time) error {
-		if c.cfg.StatusOf == nil || !c.heard.Nodes.LeaderAstray(now) {
+		if c.cfg.StatusOf == nil || !c.registry.Nodes.LeaderAstray(now) {
 			astray = 0
-		} else if astray++; astray%clockRetryChecks == clockAstrayChecks {
+		} else if astray++; astray%clockRetryChecks == clockOutlierChecks {
 			return c.handOverForClock(ctx)
 		}
 		r := c.readClock()
 		warning := r.warning()
-		if warning != "" && r.agreed && r.wall.Year() > 2020 && r.cluster.GetLevel() >= object.LevelLimits && c.unused(ctx) {
+		if warning != "" && r.majorityAgrees && r.wall.Year() > 2020 && r.cluster.GetLevel() >= object.LevelLimits && c.isUnused(ctx) {
 			return c.AcceptClock(ctx) // the clock of a new machine is often set after the first start
 		}
 		if warning != "" && !warned {
@@ -237,9 +238,9 @@ func (c *Coordinator) handOverForClock(ctx context.Context) error {
 	return c.node.TransferTo(to.Incarnation)
 }
 
-// unused reports whether the store has no data that time could affect: no objects, uploads or
+// isUnused reports whether the store has no data that time could affect: no objects, uploads or
 // history, and no bucket but that of the REST API.
-func (c *Coordinator) unused(ctx context.Context) bool {
+func (c *Coordinator) isUnused(ctx context.Context) bool {
 	if s := c.Counts(); s == nil || s.Objects+s.Uploads+s.KeptRows > 0 || s.Buckets > 1 {
 		return false
 	}

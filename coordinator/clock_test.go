@@ -19,8 +19,8 @@ import (
 
 const day = 24 * time.Hour
 
-// timed is a store whose clock a test sets. Its bucket has a default retention of one day.
-type timed struct {
+// clockFixture is a store whose clock a test sets. Its bucket has a default retention of one day.
+type clockFixture struct {
 	*coordinator.Coordinator
 	t      *testing.T
 	cfg    coordinator.Config
@@ -29,8 +29,8 @@ type timed struct {
 	bucket *metapb.BucketRef
 }
 
-func openTimed(t *testing.T, level uint32) *timed {
-	s := &timed{t: t, cfg: testConfig(t, vfs.NewMem(), "/c"), real: time.UnixMilli(1_800_000_000_000)}
+func openClockFixture(t *testing.T, level uint32) *clockFixture {
+	s := &clockFixture{t: t, cfg: testConfig(t, vfs.NewMem(), "/c"), real: time.UnixMilli(1_800_000_000_000)}
 	s.clock = &clock{now: s.real}
 	s.cfg.Clock, s.cfg.FoundLevel = s.clock, level
 	s.cfg.MinFree = func(uint64) uint64 { return 0 }
@@ -45,13 +45,13 @@ func openTimed(t *testing.T, level uint32) *timed {
 	return s
 }
 
-func atBothLevels(t *testing.T, f func(t *testing.T, s *timed)) {
+func atBothLevels(t *testing.T, f func(t *testing.T, s *clockFixture)) {
 	for _, level := range []uint32{object.LevelSealed, object.LevelLimits} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { f(t, openTimed(t, level)) })
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { f(t, openClockFixture(t, level)) })
 	}
 }
 
-func (s *timed) do(cmd *metapb.Command) *metapb.Result {
+func (s *clockFixture) do(cmd *metapb.Command) *metapb.Result {
 	s.t.Helper()
 	r, err := s.Propose(s.t.Context(), cmd)
 	require.NoError(s.t, err)
@@ -59,15 +59,15 @@ func (s *timed) do(cmd *metapb.Command) *metapb.Result {
 	return r
 }
 
-func (s *timed) putCommand() *metapb.Command {
+func (s *clockFixture) putCommand() *metapb.Command {
 	sum := md5.Sum(nil)
 	return &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{Bucket: s.bucket, Key: "k", Object: &metapb.NewObject{Etag: sum[:]}}}}
 }
 
-func (s *timed) put() *metapb.PutResult { return s.do(s.putCommand()).GetPut() }
+func (s *clockFixture) put() *metapb.PutResult { return s.do(s.putCommand()).GetPut() }
 
 // pass lets hours pass, with a tick after each.
-func (s *timed) pass(hours int) {
+func (s *clockFixture) pass(hours int) {
 	for range hours {
 		s.clock.move(time.Hour)
 		s.real = s.real.Add(time.Hour)
@@ -77,7 +77,7 @@ func (s *timed) pass(hours int) {
 }
 
 // restart sets the wall clock while the coordinator is off.
-func (s *timed) restart(jump time.Duration) {
+func (s *clockFixture) restart(jump time.Duration) {
 	must(s.t, s.Close())
 	s.clock.jump(jump)
 	s.Coordinator = open(s.t, s.cfg)
@@ -85,7 +85,7 @@ func (s *timed) restart(jump time.Duration) {
 }
 
 // lockedHours counts the hours until the version can be deleted.
-func (s *timed) lockedHours(p *metapb.PutResult) (hours int) {
+func (s *clockFixture) lockedHours(p *metapb.PutResult) (hours int) {
 	for ; hours < 100; hours++ {
 		r := s.do(&metapb.Command{Op: &metapb.Command_DeleteObjects{DeleteObjects: &metapb.DeleteObjects{
 			Bucket: s.bucket, Keys: []*metapb.DeleteKey{{Key: "k", Version: object.VersionText(p.Version, false)}},
@@ -98,17 +98,17 @@ func (s *timed) lockedHours(p *metapb.PutResult) (hours int) {
 	return hours
 }
 
-// TestAWrongClockChangesNoRetention (I15) by more than two hours, and lets nothing expire early.
-func TestAWrongClockChangesNoRetention(t *testing.T) {
-	for name, wrong := range map[string]func(s *timed){
-		"jumps ahead":      func(s *timed) { s.clock.jump(365 * day) },
-		"jumps a day":      func(s *timed) { s.clock.jump(day) },
-		"jumps back":       func(s *timed) { s.clock.jump(-40 * day) },
-		"starts far ahead": func(s *timed) { s.restart(40 * day) },
-		"starts behind":    func(s *timed) { s.restart(-40 * day) },
+// TestWrongClockDoesNotChangeRetention (I15) by more than two hours, and lets nothing expire early.
+func TestWrongClockDoesNotChangeRetention(t *testing.T) {
+	for name, wrong := range map[string]func(s *clockFixture){
+		"jumps ahead":      func(s *clockFixture) { s.clock.jump(365 * day) },
+		"jumps a day":      func(s *clockFixture) { s.clock.jump(day) },
+		"jumps back":       func(s *clockFixture) { s.clock.jump(-40 * day) },
+		"starts far ahead": func(s *clockFixture) { s.restart(40 * day) },
+		"starts behind":    func(s *clockFixture) { s.restart(-40 * day) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			atBothLevels(t, func(t *testing.T, s *timed) {
+			atBothLevels(t, func(t *testing.T, s *clockFixture) {
 				p := s.put()
 				wrong(s)
 				require.InDelta(t, 23, s.lockedHours(p), 1)
@@ -119,9 +119,9 @@ func TestAWrongClockChangesNoRetention(t *testing.T) {
 	}
 }
 
-// TestAClockBehindDatesNothingBack, however long it stays behind.
-func TestAClockBehindDatesNothingBack(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, s *timed) {
+// TestClockBehindDoesNotBackdateObjects, however long it stays behind.
+func TestClockBehindDoesNotBackdateObjects(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		s.restart(-40 * day)
 		s.pass(5)
 		s.clock.move(time.Minute)
@@ -133,9 +133,10 @@ func TestAClockBehindDatesNothingBack(t *testing.T) {
 	})
 }
 
-// TestAClockAheadForOneEntry leaves no trace in later ones, and locks nothing for years.
-func TestAClockAheadForOneEntry(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, s *timed) {
+// TestClockBrieflyAheadHasNoLastingEffect leaves no trace in later ones, and locks nothing for
+// years.
+func TestClockBrieflyAheadHasNoLastingEffect(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		s.clock.jump(3650 * day)
 		r, err := s.Propose(t.Context(), s.putCommand())
 		must(t, s.TickOnce(t.Context()))
@@ -151,9 +152,10 @@ func TestAClockAheadForOneEntry(t *testing.T) {
 	})
 }
 
-// TestADowntimeIsCaughtUp without the operator if it is short, and by AcceptClock if it is long.
-func TestADowntimeIsCaughtUp(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, s *timed) {
+// TestTrustedTimeCatchesUpAfterDowntime without the operator if it is short, and by AcceptClock if
+// it is long.
+func TestTrustedTimeCatchesUpAfterDowntime(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		s.restart(3 * day)
 		require.Contains(t, s.Status().ClockWarning, "as after a downtime")
 		s.pass(25)
@@ -175,8 +177,9 @@ func TestADowntimeIsCaughtUp(t *testing.T) {
 	})
 }
 
-// TestAnUnusedStoreAcceptsItsClock: new machines often get the time after their first start.
-func TestAnUnusedStoreAcceptsItsClock(t *testing.T) {
+// TestUnusedStoreAcceptsClockAutomatically: new machines often get the time after their first
+// start.
+func TestUnusedStoreAcceptsClockAutomatically(t *testing.T) {
 	cfg, ck := testConfig(t, vfs.NewMem(), "/c"), &clock{now: time.UnixMilli(1_800_000_000_000)}
 	cfg.Clock = ck
 	c := open(t, cfg)
@@ -188,9 +191,9 @@ func TestAnUnusedStoreAcceptsItsClock(t *testing.T) {
 	}
 }
 
-// TestALeaderDoubtsAClockThatMostNodesDoNotHave, even if a downtime could explain it.
-func TestALeaderDoubtsAClockThatMostNodesDoNotHave(t *testing.T) {
-	s := openTimed(t, object.LevelLimits)
+// TestLeaderDistrustsClockThatDiffersFromMajority, even if a downtime could explain it.
+func TestLeaderDistrustsClockThatDiffersFromMajority(t *testing.T) {
+	s := openClockFixture(t, object.LevelLimits)
 	s.restart(day)
 	for i, at := range []time.Time{s.clock.Now(), s.real, s.real} {
 		_, err := s.Join(t.Context(), &coordpb.JoinRequest{Node: fmt.Sprint("n", i), Fsync: "always", Info: &coordpb.NodeInfo{ClockMs: at.UnixMilli()}})
@@ -200,9 +203,10 @@ func TestALeaderDoubtsAClockThatMostNodesDoNotHave(t *testing.T) {
 	require.ErrorContains(t, s.AcceptClock(t.Context()), "most nodes")
 }
 
-// TestTheLeaderEnforcesLimits below the level at which Apply does, and does not raise the store.
-func TestTheLeaderEnforcesLimits(t *testing.T) {
-	s := openTimed(t, object.LevelSealed)
+// TestLeaderEnforcesLimitsAtOldFormatLevel below the level at which Apply does, and does not raise
+// the store.
+func TestLeaderEnforcesLimitsAtOldFormatLevel(t *testing.T) {
+	s := openClockFixture(t, object.LevelSealed)
 	put := s.putCommand()
 	put.GetPutObject().Object.Tags = []*metapb.Pair{{Name: "n", Value: string(make([]byte, 10<<10))}}
 	s.do(put)
@@ -218,9 +222,9 @@ func TestTheLeaderEnforcesLimits(t *testing.T) {
 	require.EqualValues(t, object.LevelSealed, s.LastLayout().Cluster.Level)
 }
 
-// TestARestorePausesTTLs until expiry is resumed, at both levels.
-func TestARestorePausesTTLs(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, s *timed) {
+// TestRestorePausesTTLExpiry until expiry is resumed, at both levels.
+func TestRestorePausesTTLExpiry(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		put := s.putCommand()
 		put.GetPutObject().Object.TtlMs = 1
 		s.do(put)

@@ -65,22 +65,22 @@ func codeFor(text string, rows []*metapb.VolumeRow) (object.Code, error) {
 
 // SuggestCode returns the erasure code that suits the volumes of a layout, or 0 for replicas.
 func SuggestCode(l *metapb.Layout) object.Code {
-	code, _ := codeFor(CodeAuto, takers(l.GetVolumes()))
+	code, _ := codeFor(CodeAuto, volumesTakingShards(l.GetVolumes()))
 	return code
 }
 
-func takers(rows []*metapb.VolumeRow) []*metapb.VolumeRow {
+func volumesTakingShards(rows []*metapb.VolumeRow) []*metapb.VolumeRow {
 	return slices.DeleteFunc(slices.Clone(rows), func(row *metapb.VolumeRow) bool { return !meta.TakesShards(row) })
 }
 
 // foundingPool adds the pool of Config.Code to a new cluster.
 func (c *Coordinator) foundingPool(op *metapb.CreateCluster) error {
-	code, err := codeFor(c.cfg.Code, takers(op.Volumes))
+	code, err := codeFor(c.cfg.Code, volumesTakingShards(op.Volumes))
 	if err != nil || code == 0 {
 		return err
 	}
 	for _, row := range op.Volumes {
-		if _, heard := c.heard.Volumes.Silent(row.Id, c.cfg.Clock.Now()); heard.Last.GetFormat() >= object.VolumeFormatPieces {
+		if _, heard := c.registry.Volumes.Silent(row.Id, c.cfg.Clock.Now()); heard.Last.GetFormat() >= object.VolumeFormatPieces {
 			row.Format = heard.Last.Format
 		}
 	}
@@ -96,7 +96,7 @@ func (c *Coordinator) foundingPool(op *metapb.CreateCluster) error {
 // suits the other volumes. NarrowPool returns a sentence about that, or "" if nothing has changed.
 func (c *Coordinator) NarrowPool(ctx context.Context, name string) (string, error) {
 	const op = "coordinator.NarrowPool"
-	l, without, err := c.named(ctx, name)
+	l, without, err := c.volumesNamed(ctx, name)
 	if err != nil {
 		return "", errs.Wrap(op, err)
 	}
@@ -105,7 +105,7 @@ func (c *Coordinator) NarrowPool(ctx context.Context, name string) (string, erro
 		meta.StatsOfPool(c.Counts(), uint32(old)).GetStripes() > 0 {
 		return "", nil
 	}
-	rest := slices.DeleteFunc(takers(l.Volumes), func(v *metapb.VolumeRow) bool { return slices.Contains(without, v) })
+	rest := slices.DeleteFunc(volumesTakingShards(l.Volumes), func(v *metapb.VolumeRow) bool { return slices.Contains(without, v) })
 	code, err := codeFor(CodeAuto, rest)
 	if err != nil || code == old || len(rest) < int(l.Pools[0].Replication) {
 		return "", err
@@ -154,7 +154,7 @@ func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.C
 	}
 	create := &metapb.CreatePool{MakeDefault: q.Default}
 	cmd := &metapb.Command{Op: &metapb.Command_CreatePool{CreatePool: create}}
-	rows, left := c.slotVolumes(l)
+	rows, excluded := c.slotVolumes(l)
 	code, err = codeFor(q.Code, rows)
 	create.Pool = uint32(code)
 	switch {
@@ -169,10 +169,10 @@ func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.C
 	case c.cfg.Moves == nil:
 		return 0, nil, errs.E(op, errs.Conflict, "this store has one disk; erasure coding needs several: repeat --data, or create a cluster")
 	case err != nil:
-		return 0, nil, errs.E(op, errs.Conflict, "%s%s", errs.Message(err), inBrackets(left))
+		return 0, nil, errs.E(op, errs.Conflict, "%s%s", errs.Message(err), inBrackets(excluded))
 	case code == 0:
 		return 0, nil, errs.E(op, errs.Conflict, "no erasure code is as safe as replicas on these %d disks%s: it takes 4 or more, "+
-			"and with several nodes or zones, at most 2 of those 4 in each", len(rows), inBrackets(left))
+			"and with several nodes or zones, at most 2 of those 4 in each", len(rows), inBrackets(excluded))
 	case len(layout.Coded(l)) >= object.CodedPoolsMax:
 		return 0, nil, errs.E(op, errs.LimitExceeded, "a store has at most %d erasure-coded pools: remove one first", object.CodedPoolsMax)
 	}
@@ -181,7 +181,7 @@ func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.C
 	if risk != "" && !q.Confirmed {
 		return 0, nil, errs.E(op, errs.Conflict, "%s; add --yes to create it anyway", risk)
 	}
-	done, err := c.allow(ctx, op, cmd)
+	done, err := c.allowLevel(ctx, op, cmd)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -193,12 +193,12 @@ func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.C
 		return 0, nil, err
 	}
 	c.cfg.Log.Info("an erasure-coded pool was created", zap.Stringer("code", code), zap.Bool("default", q.Default))
-	c.keepLayout(ctx)
+	c.refreshLayout(ctx)
 	if risk != "" {
 		warnings = append(warnings, risk)
 	}
-	if len(left) > 0 {
-		warnings = append(warnings, "some volumes got no slots for now"+inBrackets(left))
+	if len(excluded) > 0 {
+		warnings = append(warnings, "some volumes got no slots for now"+inBrackets(excluded))
 	}
 	return code, warnings, nil
 }
@@ -212,7 +212,7 @@ func inBrackets(reasons []string) string {
 
 // slotVolumes returns the volumes that can take slots, as they will be once they have raised their
 // format, and why others cannot.
-func (t *Topology) slotVolumes(l *metapb.Layout) (rows []*metapb.VolumeRow, left []string) {
+func (t *Topology) slotVolumes(l *metapb.Layout) (rows []*metapb.VolumeRow, excluded []string) {
 	for _, v := range t.volumeStatuses(l, nil) {
 		why := whyNoShards(v)
 		if why == "" && v.Row.Format == 0 && v.Last != nil && v.Last.Format == 0 {
@@ -221,14 +221,14 @@ func (t *Topology) slotVolumes(l *metapb.Layout) (rows []*metapb.VolumeRow, left
 		switch {
 		case v.Row.State == meta.VolumeRemoved:
 		case why != "":
-			left = append(left, fmt.Sprintf("volume %d on %s %s", v.Row.Number, v.Row.Node, why))
+			excluded = append(excluded, fmt.Sprintf("volume %d on %s %s", v.Row.Number, v.Row.Node, why))
 		default:
 			row := proto.CloneOf(v.Row)
 			row.Format = object.VolumeFormatPieces
 			rows = append(rows, row)
 		}
 	}
-	return rows, left
+	return rows, excluded
 }
 
 // riskOf says why a pool with these members needs a confirmation, or returns "".
@@ -294,13 +294,13 @@ func (c *Coordinator) RemovePool(ctx context.Context, text string) error {
 	}
 	if err == nil {
 		c.cfg.Log.Info("an erasure-coded pool was removed", zap.Stringer("code", code))
-		c.keepLayout(ctx)
+		c.refreshLayout(ctx)
 	}
 	return err
 }
 
-// slotsCanLeave refuses with errs.Conflict if the slots of the volumes have nowhere to go.
-func slotsCanLeave(op string, l *metapb.Layout, rows []*metapb.VolumeRow) error {
+// checkSlotsCanLeave refuses with errs.Conflict if the slots of the volumes have nowhere to go.
+func checkSlotsCanLeave(op string, l *metapb.Layout, rows []*metapb.VolumeRow) error {
 	switch code, zones := rebalance.Stranded(l, rows); {
 	case zones:
 		return errs.E(op, errs.Conflict, "the pool %v has no spare disk for this: every other zone or node already holds %d pieces of a blob, "+
@@ -311,16 +311,17 @@ func slotsCanLeave(op string, l *metapb.Layout, rows []*metapb.VolumeRow) error 
 	return nil
 }
 
-// leavesPieces refuses if a group of the volumes that go would have fewer than k slots that are up.
-func (t *Topology) leavesPieces(l *metapb.Layout, goes func(uint32) bool) error {
+// checkPiecesRemain refuses if a group of the volumes that go would have fewer than k slots that
+// are up.
+func (t *Topology) checkPiecesRemain(l *metapb.Layout, removing func(uint32) bool) error {
 	for _, p := range layout.Coded(l) {
 		code := object.Code(p.Pool)
 		for group := range layout.GroupsOf(l, p.Pool) {
 			affected, others := false, 0
 			for _, row := range group {
-				if v := row.Members[0]; goes(v) {
+				if v := row.Members[0]; removing(v) {
 					affected = true
-				} else if t.up(v) {
+				} else if t.isUsable(v) {
 					others++
 				}
 			}
@@ -332,14 +333,14 @@ func (t *Topology) leavesPieces(l *metapb.Layout, goes func(uint32) bool) error 
 	return nil
 }
 
-// unfit returns the volumes that stripes should avoid, because they are silent or full.
-func (t *Topology) unfit(l *metapb.Layout) (away, full []uint32) {
+// unfitForStripes returns the volumes that stripes should avoid, because they are silent or full.
+func (t *Topology) unfitForStripes(l *metapb.Layout) (away, full []uint32) {
 	if len(l.GetSlots()) == 0 {
 		return nil, nil
 	}
 	now := t.cfg.Clock.Now()
 	for _, row := range l.Volumes {
-		switch silent, v := t.heard.Silent(row.Id, now); {
+		switch silent, v := t.heartbeats.Silent(row.Id, now); {
 		case row.State >= meta.VolumeOut || row.Address != "" && t.healthOf(silent, v) != Up:
 			away = append(away, row.Number)
 		case v.Last.GetFull():

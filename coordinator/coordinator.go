@@ -24,44 +24,44 @@ import (
 type Coordinator struct {
 	*Topology
 
-	cfg   Config
-	node  *consensus.Node
-	space *space
-	heard register.Register
+	cfg      Config
+	node     *consensus.Node
+	space    *spaceMonitor
+	registry register.Register
 
-	lacking atomic.Pointer[string] // why there is no cluster yet, while this coordinator leads; nil: nothing is known to be wrong
-	lost    atomic.Pointer[lost]   // nil: nothing that this coordinator knows of
-	founded atomic.Bool
+	foundingProblem atomic.Pointer[string]    // why there is no cluster yet, while this coordinator leads; nil: nothing is known to be wrong
+	lostEntries     atomic.Pointer[entryLoss] // nil: nothing that this coordinator knows of
+	founded         atomic.Bool
 	// levelUsed is a command level that the cluster was seen to use; it never falls.
 	levelUsed atomic.Uint32
-	raising   chan struct{}    // 1: full while a higher level is asked about and proposed, and while an older coordinator becomes a member
+	levelLock chan struct{}    // 1: full while a higher level is asked about and proposed, and while an older coordinator becomes a member
 	repair    *repair.Queue    // nil: nothing is repaired
-	compare   *repair.Comparer // as repair
+	comparer  *repair.Comparer // as repair
 	locator   *repair.Locator  // as repair
 
-	metering chan struct{} // 1: full while a metered command is proposed on a full disk
-	handover handover
-	scrubber scrubber
+	meteredLock chan struct{} // 1: full while a metered command is proposed on a full disk
+	handover    handover
+	scrubber    scrubber
 
-	held     heldCache
-	ages     ages
-	epochAge epochAge
-	clock    clockGuard
-	checking chan struct{} // 1: full while a command is checked against the limits
+	held           heldCache
+	entryAges      entryAges
+	epochAge       epochAge
+	clock          clockState
+	limitCheckLock chan struct{} // 1: full while a command is checked against the limits
 
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	close  sync.Once
-	closed error
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
+	closeOnce sync.Once
+	closeErr  error
 
-	collecting pace.Mutex // held while the deletion queue is gone through; guards what follows
-	collected  upkeep.Place
-	backlog    atomic.Bool            // the last step left rows that are due and can be collected
-	clusterID  atomic.Pointer[[]byte] // nil until it is known; reading it decodes the whole layout
-	hurryUntil atomic.Int64           // of the steady clock: see hurried
-	counted    atomic.Bool            // all buckets were, or are from their beginning
-	collectAt  time.Duration          // when the next step is due
+	collectMu      pace.Mutex // held while the deletion queue is gone through; guards what follows
+	queuePlace     upkeep.Place
+	backlog        atomic.Bool            // the last step left rows that are due and can be collected
+	clusterID      atomic.Pointer[[]byte] // nil until it is known; reading it decodes the whole layout
+	skipDelayUntil atomic.Int64           // of the steady clock: see hurried
+	bucketsCounted atomic.Bool            // all buckets were, or are from their beginning
+	collectAt      time.Duration          // when the next step is due
 }
 
 // Open opens the folder and starts. It does not wait for a leader: see WaitReady.
@@ -76,24 +76,26 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	if err := vfs.MkdirAll(cfg.FS, cfg.Dir, 0o700); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	c := &Coordinator{cfg: cfg, raising: make(chan struct{}, 1), metering: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
-	c.scrubber.turn = make(chan struct{}, 1)
-	c.space = newSpace(&c.cfg)
-	c.ages.delay = cfg.QueueDelay
+	c := &Coordinator{cfg: cfg, levelLock: make(chan struct{}, 1), meteredLock: make(chan struct{}, 1), limitCheckLock: make(chan struct{}, 1)}
+	c.scrubber.lock = make(chan struct{}, 1)
+	c.space = newSpaceMonitor(&c.cfg)
+	c.entryAges.delay = cfg.QueueDelay
 	c.collectAt = cfg.Clock.Elapsed() + collectPause(cfg.QueueDelay, upkeep.Collected{}, false)
-	c.epochAge.fs, c.epochAge.name = cfg.FS, cfg.FS.PathJoin(cfg.Dir, tickName)
+	c.epochAge.fs, c.epochAge.name = cfg.FS, cfg.FS.PathJoin(cfg.Dir, tickFileName)
 	c.clock.started, c.clock.startedAt = cfg.Clock.Now().Round(0), cfg.Clock.Elapsed()
 	c.locator = c.newLocator()
-	c.repair, c.compare = c.newRepair(), c.newCompare()
-	c.Topology = &Topology{cfg: &c.cfg, meta: c, heard: &c.heard.Volumes, replaced: c.replacedVolumes}
+	c.repair, c.comparer = c.newRepair(), c.newComparer()
+	c.Topology = &Topology{cfg: &c.cfg, meta: c, heartbeats: &c.registry.Volumes, replaced: c.replacedVolumes}
 	if cfg.LevelOf != nil {
-		c.Topology.upgraded = func(ctx context.Context) error { return c.allKnow(ctx, "coordinator.Rebalance", object.LevelWorkers) }
+		c.Topology.checkUpgraded = func(ctx context.Context) error {
+			return c.checkCoordinatorsSupport(ctx, "coordinator.Rebalance", object.LevelWorkers)
+		}
 	}
-	if c.compare != nil {
-		c.Topology.started = c.compare.StartedAt
+	if c.comparer != nil {
+		c.Topology.startedAt = c.comparer.StartedAt
 	}
 	o := cfg.Raft
-	o.FS, o.Dir, o.Log, o.KV, o.Fatal, o.Now = cfg.FS, cfg.Dir, cfg.Log, cfg.KV, cfg.Fatal, c.stamp
+	o.FS, o.Dir, o.Log, o.KV, o.Fatal, o.Now = cfg.FS, cfg.Dir, cfg.Log, cfg.KV, cfg.Fatal, c.entryTime
 	o.Bootstrap = o.Transport == nil
 	var err error
 	if c.node, err = consensus.Open(o); err != nil {
@@ -101,9 +103,9 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.readClock() // notes the trusted time
-	c.wg.Go(c.lead)
+	c.wg.Go(c.leaderLoop)
 	c.wg.Go(func() { c.watchTrustedTime(c.ctx) })
-	c.wg.Go(func() { c.watchAges(c.ctx) })
+	c.wg.Go(func() { c.watchEntryAges(c.ctx) })
 	c.wg.Go(func() { c.reclaim(c.ctx) })
 	if cfg.ScrubRegularly {
 		c.wg.Go(func() { c.scrubRegularly(c.ctx) })
@@ -134,7 +136,7 @@ func (c *Coordinator) proposeAllowed(ctx context.Context, cmd *metapb.Command) (
 	if err := c.enforceLimits(ctx, cmd); err != nil {
 		return nil, err
 	}
-	done, err := c.allow(ctx, "coordinator.Propose", cmd)
+	done, err := c.allowLevel(ctx, "coordinator.Propose", cmd)
 	if errs.Is(err, errs.Outdated) {
 		return nil, err
 	}
@@ -219,10 +221,10 @@ func (c *Coordinator) Status() Status {
 		st.ClockWarning = c.readClock().warning()
 		st.Searching = c.locator != nil && !c.locator.Searched()
 	}
-	if why := c.lacking.Load(); why != nil {
+	if why := c.foundingProblem.Load(); why != nil {
 		st.Waiting = *why
 	}
-	if l := c.lost.Load(); l != nil && l.term == st.Term {
+	if l := c.lostEntries.Load(); l != nil && l.term == st.Term {
 		st.LostEntries = l.entries
 	}
 	return st
@@ -237,13 +239,13 @@ func (c *Coordinator) Snapshot() error { return c.node.Snapshot(c.ctx) }
 // Close ends the duties, lets proposals finish for some seconds and closes the files. It
 // is safe to call again.
 func (c *Coordinator) Close() error {
-	c.close.Do(func() {
+	c.closeOnce.Do(func() {
 		c.cancel()
 		c.wg.Wait()
-		c.epochAge.keep(c.cfg.Clock.Elapsed())
-		c.closed = c.node.Close()
+		c.epochAge.persist(c.cfg.Clock.Elapsed())
+		c.closeErr = c.node.Close()
 	})
-	return c.closed
+	return c.closeErr
 }
 
 func (c *Coordinator) layout(ctx context.Context) (*metapb.Layout, error) {
@@ -251,12 +253,12 @@ func (c *Coordinator) layout(ctx context.Context) (*metapb.Layout, error) {
 	return a.GetLayout(), err
 }
 
-// lead founds the cluster and runs the duties of each term that this coordinator leads.
-func (c *Coordinator) lead() {
+// leaderLoop founds the cluster and runs the duties of each term that this coordinator leads.
+func (c *Coordinator) leaderLoop() {
 	for {
 		changed := c.node.Changed()
 		if term, err := c.node.Ready(); err == nil {
-			c.term(term)
+			c.leadTerm(term)
 		}
 		select {
 		case <-changed:
@@ -268,16 +270,16 @@ func (c *Coordinator) lead() {
 
 const foundRetry = 200 * time.Millisecond
 
-// term runs until this coordinator no longer leads the term.
-func (c *Coordinator) term(term uint64) {
+// leadTerm runs until this coordinator no longer leads the term.
+func (c *Coordinator) leadTerm(term uint64) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	defer c.lacking.Store(nil)
-	c.heard.Volumes.Begin(c.cfg.Clock.Now())
+	defer c.foundingProblem.Store(nil)
+	c.registry.Volumes.Begin(c.cfg.Clock.Now())
 	wg.Go(func() {
-		c.awaitEnd(ctx, term)
+		c.awaitTermEnd(ctx, term)
 		cancel()
 	})
 	for last := ""; ; {
@@ -286,14 +288,14 @@ func (c *Coordinator) term(term uint64) {
 			break
 		}
 		why := errs.Message(err)
-		c.lacking.Store(&why)
+		c.foundingProblem.Store(&why)
 		if now := err.Error(); now != last {
 			last = now
-			tell := c.cfg.Log.Warn
+			logAt := c.cfg.Log.Warn
 			if errs.Is(err, errs.Unavailable) || errs.Is(err, errs.NotLeader) { // volumes have yet to join, or another one leads by now
-				tell = c.cfg.Log.Info
+				logAt = c.cfg.Log.Info
 			}
-			tell("cannot read or initialize the cluster yet", zap.Error(err))
+			logAt("cannot read or initialize the cluster yet", zap.Error(err))
 		}
 		select {
 		case <-c.cfg.Clock.After(foundRetry):
@@ -301,13 +303,13 @@ func (c *Coordinator) term(term uint64) {
 			return
 		}
 	}
-	c.lacking.Store(nil)
+	c.foundingProblem.Store(nil)
 	c.node.Announce()
 	c.runDuties(ctx)
 }
 
-// awaitEnd returns when the term is no longer ours.
-func (c *Coordinator) awaitEnd(ctx context.Context, term uint64) {
+// awaitTermEnd returns when the term is no longer ours.
+func (c *Coordinator) awaitTermEnd(ctx context.Context, term uint64) {
 	for {
 		changed := c.node.Changed()
 		if now, err := c.node.Ready(); err != nil || now != term {

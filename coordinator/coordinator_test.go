@@ -75,7 +75,7 @@ func exists(t testing.TB, m *metaclient.Client, bucket, key string) bool {
 	return a.GetGetObject().GetRow() != nil
 }
 
-func TestWhatWasAcknowledgedIsThereAfterReopening(t *testing.T) {
+func TestAcknowledgedWritesSurviveReopening(t *testing.T) {
 	for name, fs := range map[string]vfs.FS{"os": vfs.OS(), "mem": vfs.NewMem()} {
 		t.Run(name, func(t *testing.T) {
 			cfg := testConfig(t, fs, t.TempDir())

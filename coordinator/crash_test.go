@@ -18,25 +18,25 @@ import (
 
 var crashClones = flag.Int("crash.clones", 40, "power cuts per crash test")
 
-// cut is a disk as a power cut left it, and how many keys had been acknowledged before.
-type cut struct {
+// powerCut is a disk as a power cut left it, and how many keys had been acknowledged before.
+type powerCut struct {
 	fs    *vfs.Mem
 	acked int
 	seed  uint64
 }
 
-// cutter cuts the power of clones at random operations of a run.
-type cutter struct {
+// powerCutter cuts the power of clones at random operations of a run.
+type powerCutter struct {
 	mem   *vfs.Mem
 	every int // mean operations between cuts
 
 	mu    sync.Mutex
 	acked int
-	cuts  []cut
+	cuts  []powerCut
 	rng   *rand.Rand
 }
 
-func (c *cutter) after(op vfs.Op, _ error) {
+func (c *powerCutter) after(op vfs.Op, _ error) {
 	if !op.Kind.Changes() {
 		return
 	}
@@ -48,7 +48,7 @@ func (c *cutter) after(op vfs.Op, _ error) {
 	seed := c.rng.Uint64()
 	s := vfs.Survivals[seed%uint64(len(vfs.Survivals))]
 	s.Seed = seed
-	c.cuts = append(c.cuts, cut{c.mem.CrashClone(s), c.acked, seed})
+	c.cuts = append(c.cuts, powerCut{c.mem.CrashClone(s), c.acked, seed})
 }
 
 func crashConfig(t testing.TB, fs vfs.FS) coordinator.Config {
@@ -70,8 +70,8 @@ func TestPowerCuts(t *testing.T) {
 	mem := vfs.NewMem()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	c := &cutter{mem: mem, every: 12, rng: rand.New(rand.NewPCG(seed, 0))}
-	work(t, c, crashConfig(t, vfs.NewInject(mem, vfs.Hooks{After: c.after})))
+	c := &powerCutter{mem: mem, every: 12, rng: rand.New(rand.NewPCG(seed, 0))}
+	writeUntilEnoughCuts(t, c, crashConfig(t, vfs.NewInject(mem, vfs.Hooks{After: c.after})))
 	pick := c.cuts
 	if len(pick) > *crashClones {
 		c.rng.Shuffle(len(pick), func(i, j int) { pick[i], pick[j] = pick[j], pick[i] })
@@ -98,8 +98,8 @@ func TestPowerCuts(t *testing.T) {
 	wg.Wait()
 }
 
-// work stores keys until enough cuts were made, closing and reopening now and then.
-func work(t *testing.T, c *cutter, cfg coordinator.Config) {
+// writeUntilEnoughCuts stores keys until enough cuts were made, closing and reopening now and then.
+func writeUntilEnoughCuts(t *testing.T, c *powerCutter, cfg coordinator.Config) {
 	total := 0
 	for round := 0; len(c.cuts) < *crashClones+*crashClones/4 && round < 200; round++ {
 		co := open(t, cfg)
@@ -117,10 +117,10 @@ func work(t *testing.T, c *cutter, cfg coordinator.Config) {
 	}
 }
 
-func checkCut(t *testing.T, x cut) error {
+func checkCut(t *testing.T, x powerCut) error {
 	fs := x.fs
 	for life := range 2 {
-		if err := checkLife(t, fs, x.acked, life); err != nil {
+		if err := checkAfterRestart(t, fs, x.acked, life); err != nil {
 			return fmt.Errorf("life %d: %w", life, err)
 		}
 		fs = fs.CrashClone(vfs.Survival{Percent: 50, Torn: true, Seed: x.seed})
@@ -128,7 +128,7 @@ func checkCut(t *testing.T, x cut) error {
 	return nil
 }
 
-func checkLife(t *testing.T, fs vfs.FS, acked, life int) error {
+func checkAfterRestart(t *testing.T, fs vfs.FS, acked, life int) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	co, err := coordinator.Open(ctx, crashConfig(t, fs))
@@ -147,7 +147,7 @@ func checkLife(t *testing.T, fs vfs.FS, acked, life int) error {
 	if acked == 0 {
 		return nil
 	}
-	have, err := listed(ctx, m)
+	have, err := listKeys(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -164,8 +164,8 @@ func checkLife(t *testing.T, fs vfs.FS, acked, life int) error {
 	return put(ctx, m, createBucketOnce(t, m), fmt.Sprintf("life-%d", life))
 }
 
-// listed is every key of the bucket.
-func listed(ctx context.Context, m *metaclient.Client) (map[string]bool, error) {
+// listKeys is every key of the bucket.
+func listKeys(ctx context.Context, m *metaclient.Client) (map[string]bool, error) {
 	have, after := map[string]bool{}, ""
 	for {
 		a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{

@@ -21,11 +21,11 @@ func (c *Coordinator) runDuties(ctx context.Context) {
 		wg.Go(func() { d.Run(ctx, c.cfg.Clock, c.cfg.Log) })
 	}
 	if c.cfg.Moves != nil {
-		wg.Go(func() { c.move(ctx) })
+		wg.Go(func() { c.runMover(ctx) })
 	}
 	if c.repair != nil {
 		wg.Go(func() { c.repair.Run(ctx) })
-		wg.Go(func() { c.compare.Run(ctx) })
+		wg.Go(func() { c.comparer.Run(ctx) })
 	}
 	wg.Wait()
 }
@@ -54,7 +54,7 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		c.feedDuty(),
 		c.restoreDuty(),
 	}
-	return append(duties, c.expire()...)
+	return append(duties, c.expiryDuties()...)
 }
 
 // untilTick looks at least every tenth of an interval, and often enough to remember most of it when
@@ -69,7 +69,7 @@ func (c *Coordinator) TickIfDue(ctx context.Context) error {
 	if err != nil || len(l.GetCluster().GetId()) == 0 {
 		return err
 	}
-	if c.epochAge.of(l.Cluster.Epoch, c.cfg.Clock.Elapsed()) < c.cfg.EpochInterval {
+	if c.epochAge.observe(l.Cluster.Epoch, c.cfg.Clock.Elapsed()) < c.cfg.EpochInterval {
 		return nil
 	}
 	return c.TickOnce(ctx)
@@ -77,9 +77,9 @@ func (c *Coordinator) TickIfDue(ctx context.Context) error {
 
 // TickOnce ticks the epoch now.
 func (c *Coordinator) TickOnce(ctx context.Context) error {
-	row, err := upkeep.Tick(ctx, c, c.cfg.HorizonLag, c.epochAge.present(c.cfg.Clock.Elapsed()), c.readClock().believed())
+	row, err := upkeep.Tick(ctx, c, c.cfg.HorizonLag, c.epochAge.current(c.cfg.Clock.Elapsed()), c.readClock().credible())
 	if err == nil {
-		c.epochAge.of(row.GetEpoch(), c.cfg.Clock.Elapsed())
+		c.epochAge.observe(row.GetEpoch(), c.cfg.Clock.Elapsed())
 		c.cfg.Log.Info("epoch", zap.Uint64("epoch", row.GetEpoch()), zap.Uint64("horizon", row.GetHorizon()))
 	}
 	return err
@@ -94,27 +94,27 @@ func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error)
 		return upkeep.Collected{}, nil
 	}
 	now := c.cfg.Clock.Elapsed()
-	c.ages.note(c.node.Applied(), now)
-	upTo := c.ages.old(now)
+	c.entryAges.record(c.node.Applied(), now)
+	upTo := c.entryAges.newestOldEnough(now)
 	switch {
 	case c.cfg.QueueDelay == 0:
 		upTo = math.MaxUint64
-	case c.hurried():
-		upTo = max(upTo, c.unread())
+	case c.skipsQueueDelay():
+		upTo = max(upTo, c.safeDeleteIndex())
 	}
-	c.collecting.Lock()
-	defer c.collecting.Unlock()
-	c.collected.Full = c.short()
-	did, err := upkeep.Collect(ctx, c, v, upTo, &c.collected)
-	c.backlog.Store(c.collected.Midway() && did.Runs+did.Parts > did.Waited)
-	c.collectAt = c.cfg.Clock.Elapsed() + collectPause(c.cfg.QueueDelay, did, c.collected.Midway())
+	c.collectMu.Lock()
+	defer c.collectMu.Unlock()
+	c.queuePlace.Full = c.anyDiskFull()
+	did, err := upkeep.Collect(ctx, c, v, upTo, &c.queuePlace)
+	c.backlog.Store(c.queuePlace.Midway() && did.Runs+did.Parts > did.Waited)
+	c.collectAt = c.cfg.Clock.Elapsed() + collectPause(c.cfg.QueueDelay, did, c.queuePlace.Midway())
 	return did, err
 }
 
 // untilCollect looks often enough to notice that space is short.
 func (c *Coordinator) untilCollect(time.Time) time.Duration {
-	c.collecting.Lock()
-	defer c.collecting.Unlock()
+	c.collectMu.Lock()
+	defer c.collectMu.Unlock()
 	return min(collectSoon, max(c.collectAt-c.cfg.Clock.Elapsed(), time.Millisecond))
 }
 

@@ -124,9 +124,9 @@ const (
 	none, dying, alive = 0, 1, 2
 )
 
-// TestTheDeletedIsCollected after its delay, once its volume confirmed, and never what is alive
-// (T2).
-func TestTheDeletedIsCollected(t *testing.T) {
+// TestDeletedRunsAreCollectedAfterDelay after its delay, once its volume confirmed, and never what
+// is alive (T2).
+func TestDeletedRunsAreCollectedAfterDelay(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	v := &fakeVolumes{deleted: map[object.BlobID]int{}}
@@ -177,9 +177,9 @@ func TestTheDeletedIsCollected(t *testing.T) {
 	collect(0)
 }
 
-// TestTheEpochTicks when it has lasted for the interval, restarts notwithstanding; the
-// horizon follows behind.
-func TestTheEpochTicks(t *testing.T) {
+// TestEpochTicksByMonotonicTimeAcrossRestarts when it has lasted for the interval, restarts
+// notwithstanding; the horizon follows behind.
+func TestEpochTicksByMonotonicTimeAcrossRestarts(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	cfg.Clock, cfg.HorizonLag = ck, 3
@@ -285,10 +285,10 @@ func TestFullDisk(t *testing.T) {
 	must(t, put(t.Context(), connect(t, c), b, "c"))
 }
 
-// TestFullDiskGetsItsSpaceBack (I11): bytes in the metadata that are deleted while nothing
+// TestFullDiskReclaimsDeletedInlineData (I11): bytes in the metadata that are deleted while nothing
 // else can be written leave the disk: memtables are flushed, and snapshots let go of the
 // tables that held them.
-func TestFullDiskGetsItsSpaceBack(t *testing.T) {
+func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 	fs, dir := vfs.OS(), t.TempDir()
 	cfg := testConfig(t, fs, dir)
 	var full atomic.Bool
@@ -361,9 +361,9 @@ func TestFullDiskGetsItsSpaceBack(t *testing.T) {
 	}
 }
 
-// TestAFullDiskKeepsNothingFromEnding: a snapshot waits for room, and a coordinator that is closed
+// TestFullDiskDoesNotBlockClose: a snapshot waits for room, and a coordinator that is closed
 // does not wait for the snapshot.
-func TestAFullDiskKeepsNothingFromEnding(t *testing.T) {
+func TestFullDiskDoesNotBlockClose(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 	cfg := testConfig(t, fs, "/c")
 	var full atomic.Bool
@@ -407,8 +407,8 @@ func TestAFullDiskKeepsNothingFromEnding(t *testing.T) {
 	}
 }
 
-// TestCloseWithWritersOnTheirWay ends, and what was acknowledged is there.
-func TestCloseWithWritersOnTheirWay(t *testing.T) {
+// TestCloseWithWritesInFlight ends, and what was acknowledged is there.
+func TestCloseWithWritesInFlight(t *testing.T) {
 	fs := vfs.NewMem()
 	cfg := testConfig(t, fs, "/c")
 	c := open(t, cfg)
@@ -453,11 +453,11 @@ func TestCloseWithWritersOnTheirWay(t *testing.T) {
 	}
 }
 
-// TestLostAnswers: a command whose answers are lost at random takes effect once in the real state
-// machine too (I3).
-func TestLostAnswers(t *testing.T) {
+// TestRetryAfterLostResponseTakesEffectOnce: a command whose answers are lost at random takes
+// effect once in the real state machine too (I3).
+func TestRetryAfterLostResponseTakesEffectOnce(t *testing.T) {
 	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
-	m := connect(t, lossy{c})
+	m := connect(t, lossyCoordinator{c})
 	b := createBucket(t, m, "bucket")
 	var wg sync.WaitGroup
 	sum := md5.Sum(nil)
@@ -477,10 +477,10 @@ func TestLostAnswers(t *testing.T) {
 	wg.Wait()
 }
 
-// lossy loses a third of the answers, and a third of the questions.
-type lossy struct{ *coordinator.Coordinator }
+// lossyCoordinator loses a third of the answers, and a third of the questions.
+type lossyCoordinator struct{ *coordinator.Coordinator }
 
-func (l lossy) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (l lossyCoordinator) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 	if rand.IntN(6) == 0 {
 		return nil, errs.E("test", errs.NotProposed, "lost")
 	}
@@ -494,9 +494,9 @@ func (l lossy) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, 
 	return r, err
 }
 
-// TestAFullDiskOfAFollower is nobody's business: whoever asks it is told that it does not lead, and
-// finds the leader, which may have room.
-func TestAFullDiskOfAFollower(t *testing.T) {
+// TestFollowerWithFullDiskReturnsNotLeader is nobody's business: whoever asks it is told that it
+// does not lead, and finds the leader, which may have room.
+func TestFollowerWithFullDiskReturnsNotLeader(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.MinFree = func(uint64) uint64 { return 10 << 20 }
 	cfg.Space = func() (uint64, uint64, error) { return 1, 1 << 30, nil }

@@ -98,12 +98,12 @@ func (c *Coordinator) drainQueue(ctx context.Context, _ *meta.Traces) (left []st
 		if queued, err := upkeep.Queued(ctx, c, upTo); !queued {
 			return nil, err
 		}
-		for late := time.Now().Add(readersWaitMax); c.unread() < upTo && time.Now().Before(late); {
+		for deadline := time.Now().Add(readersWaitMax); c.safeDeleteIndex() < upTo && time.Now().Before(deadline); {
 			if err := pace.Sleep(ctx, eraseEvery); err != nil {
 				return nil, err
 			}
 		}
-		if unread := c.unread(); unread < upTo {
+		if unread := c.safeDeleteIndex(); unread < upTo {
 			upTo = unread
 			left = append(left, "deleted data stays for reads that may need it: a long download is in progress, or a gateway does not answer")
 		}
@@ -131,9 +131,9 @@ func (c *Coordinator) collectAll(job context.Context, upTo uint64) (all upkeep.C
 	defer context.AfterFunc(job, cancel)()
 	var place upkeep.Place
 	for more := true; more; more = place.Midway() {
-		c.collecting.Lock()
+		c.collectMu.Lock()
 		did, err := upkeep.Collect(ctx, c, c.cfg.Blobs, upTo, &place)
-		c.collecting.Unlock()
+		c.collectMu.Unlock()
 		all.Waited += did.Waited
 		if err != nil && did.Waited == 0 || ctx.Err() != nil {
 			return all, cmp.Or(err, ctx.Err())
@@ -145,7 +145,7 @@ func (c *Coordinator) collectAll(job context.Context, upTo uint64) (all upkeep.C
 // dropChanges trims each feed up to the last change of a purged object, but not beyond what its
 // targets have got.
 func (c *Coordinator) dropChanges(ctx context.Context, t *meta.Traces) (left []string, err error) {
-	for late := time.Now().Add(deliveryWaitMax); len(t.Changes) > 0; {
+	for deadline := time.Now().Add(deliveryWaitMax); len(t.Changes) > 0; {
 		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Feeds{Feeds: &metapb.FeedsQuery{ForTrimming: true}}})
 		if err != nil {
 			return nil, err
@@ -166,7 +166,7 @@ func (c *Coordinator) dropChanges(ctx context.Context, t *meta.Traces) (left []s
 				return nil, err
 			}
 		}
-		if len(left) == 0 || time.Now().After(late) {
+		if len(left) == 0 || time.Now().After(deadline) {
 			break
 		}
 		if err := pace.Sleep(ctx, eraseEvery); err != nil {
@@ -214,8 +214,8 @@ func (c *Coordinator) EraseFiles(ctx context.Context, index uint64) error {
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	select {
-	case c.scrubber.turn <- struct{}{}:
-		defer func() { <-c.scrubber.turn }()
+	case c.scrubber.lock <- struct{}{}:
+		defer func() { <-c.scrubber.lock }()
 	case <-ctx.Done():
 		return errs.Wrap(op, ctx.Err())
 	}

@@ -14,17 +14,17 @@ import (
 
 // Times of the duties by which objects expire.
 const (
-	walkPause = 100 * time.Millisecond // between two pages of 1,000 rows: 100 million take 3 hours, and 1 % of a core
-	walkSlow  = 10                     // times walkPause while the deletion queue has a backlog
-	walkIdle  = time.Minute            // until the leader looks again whether a day has begun
-	dueEvery  = time.Second            // for objects with a time of their own
+	walkPause         = 100 * time.Millisecond // between two pages of 1,000 rows: 100 million take 3 hours, and 1 % of a core
+	walkBacklogFactor = 10                     // times walkPause while the deletion queue has a backlog
+	walkIdle          = time.Minute            // until the leader looks again whether a day has begun
+	dueEvery          = time.Second            // for objects with a time of their own
 	// ClockAhead is how far the clock may be ahead of the trusted time: past that, objects expire by
 	// the trusted time.
 	ClockAhead = 48 * time.Hour
 )
 
-// expire is what has objects go by themselves.
-func (c *Coordinator) expire() []upkeep.Duty {
+// expiryDuties is what has objects go by themselves.
+func (c *Coordinator) expiryDuties() []upkeep.Duty {
 	w := &expiry.Walker{Metadata: c, Day: lifecycle.Day(c.cfg.Day)}
 	idle, pause := min(walkIdle, c.cfg.Day/10), min(walkPause, c.cfg.Day/100)
 	next := pause
@@ -38,7 +38,7 @@ func (c *Coordinator) expire() []upkeep.Duty {
 			if more && err == nil {
 				next = pause
 				if c.backlog.Load() {
-					next *= walkSlow
+					next *= walkBacklogFactor
 				}
 			}
 			return err

@@ -16,10 +16,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestExpirySparesWhatChanges: clients overwrite, tag and delete while walks of several leaders,
-// one after the other and with pages that were read long ago, remove what is due. What was written
-// or tagged anew stays, and all else goes.
-func TestExpirySparesWhatChanges(t *testing.T) {
+// TestExpirySkipsObjectsChangedSinceScan: clients overwrite, tag and delete while walks of several
+// leaders, one after the other and with pages that were read long ago, remove what is due. What was
+// written or tagged anew stays, and all else goes.
+func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/meta")
 	cfg.Clock = &clock{now: time.Now()} // no duty runs by itself
 	c := open(t, cfg)
@@ -62,7 +62,7 @@ func TestExpirySparesWhatChanges(t *testing.T) {
 	late := make(chan *metapb.Command, 100)
 	soon := time.Now().Add(72 * time.Hour)
 	walk := func(steps int) (more bool) {
-		w := &expiry.Walker{Metadata: slow{c, late}, Day: lifecycle.Day(24 * time.Hour)}
+		w := &expiry.Walker{Metadata: delayingMetadata{c, late}, Day: lifecycle.Day(24 * time.Hour)}
 		for range steps {
 			var err error
 			if more, err = w.Step(t.Context(), soon); err != nil || !more {
@@ -119,8 +119,9 @@ func TestExpirySparesWhatChanges(t *testing.T) {
 	}
 }
 
-// TestUnsure: objects wait while a clock is far ahead of the time that has surely come.
-func TestUnsure(t *testing.T) {
+// TestUnsureReportsClockFarAheadOfTrustedTime: objects wait while a clock is far ahead of the time
+// that has surely come.
+func TestUnsureReportsClockFarAheadOfTrustedTime(t *testing.T) {
 	now := time.Now()
 	for ahead, unsure := range map[time.Duration]bool{-time.Hour: false, 47 * time.Hour: false, 49 * time.Hour: true, 87600 * time.Hour: true} {
 		c := &metapb.ClusterRow{SureMs: now.Add(-ahead).UnixMilli()}
@@ -130,8 +131,8 @@ func TestUnsure(t *testing.T) {
 	}
 }
 
-// slow is a coordinator whose leader's commands wait.
-type slow struct {
+// delayingMetadata is a coordinator whose leader's commands wait.
+type delayingMetadata struct {
 	upkeepMetadata
 	late chan *metapb.Command
 }
@@ -141,7 +142,7 @@ type upkeepMetadata interface {
 	Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
 }
 
-func (s slow) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (s delayingMetadata) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 	if s.late == nil {
 		return s.upkeepMetadata.Propose(ctx, c)
 	}

@@ -25,9 +25,9 @@ type handover struct {
 	next    time.Duration // by the monotonic clock: no attempt before; only the duty uses it
 }
 
-// noRoom is the answer to a command for which this leader's disk has no room. Clients do not retry
-// a 507, so while another voter may take over, the gateway is asked to try again instead.
-func (c *Coordinator) noRoom(full error) error {
+// noRoomError is the answer to a command for which this leader's disk has no room. Clients do not
+// retry a 507, so while another voter may take over, the gateway is asked to try again instead.
+func (c *Coordinator) noRoomError(full error) error {
 	if term, err := c.node.Ready(); err == nil && c.cfg.StatusOf != nil && c.founded.Load() && c.handover.stuckIn.Load() != term {
 		return errs.E("coordinator.Propose", errs.NotProposed, "the leader's disk is almost full, and it is handing over leadership")
 	}
@@ -84,7 +84,7 @@ func (c *Coordinator) successor(ctx context.Context) (best *coordpb.StatusReply)
 		if s == nil {
 			continue
 		}
-		_, wrongClock := c.heard.Nodes.ClockOf(s.Node, c.cfg.Clock.Now()) // it would hand leadership back
+		_, wrongClock := c.registry.Nodes.ClockOf(s.Node, c.cfg.Clock.Now()) // it would hand leadership back
 		fit := !s.StorageFull && !wrongClock && s.Leader == own.ID && s.KeptFrom == 0 && s.AppliedIndex+successorLagMax >= own.AppliedIndex
 		if fit && (best == nil || s.AppliedIndex > best.AppliedIndex) {
 			best = s

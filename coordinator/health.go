@@ -92,7 +92,7 @@ func (t *Topology) volumeStatuses(l *metapb.Layout, missing map[uint32]uint64) [
 	}
 	out := make([]VolumeStatus, 0, len(l.GetVolumes()))
 	for _, row := range l.GetVolumes() {
-		silent, v := t.heard.Silent(row.Id, now)
+		silent, v := t.heartbeats.Silent(row.Id, now)
 		if row.Address == "" {
 			silent = 0 // it lives in this process
 		}
@@ -117,8 +117,8 @@ func (t *Topology) WatchOnce(ctx context.Context) error {
 	if len(l.GetCluster().GetId()) == 0 || len(l.GetPools()) == 0 {
 		return nil
 	}
-	t.heard.Keep(l)
-	for _, row := range t.silentOnes(l) {
+	t.heartbeats.Keep(l)
+	for _, row := range t.volumesToTakeOut(l) {
 		_, err := t.meta.propose(ctx, op, &metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{
 			Number: row.Number, From: meta.VolumeIn, To: meta.VolumeOut, Silent: true,
 		}}})
@@ -131,14 +131,14 @@ func (t *Topology) WatchOnce(ctx context.Context) error {
 	return nil
 }
 
-// silentOnes are the volumes to be taken out. None is unless those that are in and live can hold
-// every replica: moving what has nowhere to go helps nobody.
-func (t *Topology) silentOnes(l *metapb.Layout) []*metapb.VolumeRow {
+// volumesToTakeOut are the volumes to be taken out. None is unless those that are in and live can
+// hold every replica: moving what has nowhere to go helps nobody.
+func (t *Topology) volumesToTakeOut(l *metapb.Layout) []*metapb.VolumeRow {
 	now := t.cfg.Clock.Now()
 	living := 0
 	var silent []*metapb.VolumeRow
 	for _, row := range l.Volumes {
-		age, v := t.heard.Silent(row.Id, now)
+		age, v := t.heartbeats.Silent(row.Id, now)
 		switch {
 		case row.State != meta.VolumeIn:
 		case !meta.TakesShards(row) && age < t.cfg.OutAfter: // it takes none of the others' shards

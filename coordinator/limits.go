@@ -21,8 +21,8 @@ func (c *Coordinator) enforceLimits(ctx context.Context, cmd *metapb.Command) er
 		return err
 	}
 	select {
-	case c.checking <- struct{}{}: // a check takes as much memory as Apply does
-		defer func() { <-c.checking }()
+	case c.limitCheckLock <- struct{}{}: // a check takes as much memory as Apply does
+		defer func() { <-c.limitCheckLock }()
 	case <-ctx.Done():
 		return errs.WrapKind(op, errs.NotProposed, ctx.Err())
 	}
@@ -42,7 +42,7 @@ func (c *Coordinator) checkRetentionStart(cmd *metapb.Command) error {
 		return nil
 	}
 	r := c.readClock()
-	if r.agreed && !r.jumped() {
+	if r.majorityAgrees && !r.jumped() {
 		return nil // the store may have been off for so long
 	}
 	a, err := c.node.Peek(&metapb.Query{

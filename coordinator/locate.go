@@ -21,9 +21,9 @@ func (c *Coordinator) newLocator() *repair.Locator {
 	return &repair.Locator{Metadata: c, Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Presences: c.presences}
 }
 
-// located is the metadata for moves, repairs and verifications. Its calls wait for the search: by
-// an outdated shard table, they would copy data that is already where it belongs.
-func (c *Coordinator) located() rebalance.Metadata { return afterSearch{c} }
+// metadataAfterSearch is the metadata for moves, repairs and verifications. Its calls wait for the
+// search: by an outdated shard table, they would copy data that is already where it belongs.
+func (c *Coordinator) metadataAfterSearch() rebalance.Metadata { return afterSearch{c} }
 
 type afterSearch struct{ c *Coordinator }
 
@@ -73,10 +73,10 @@ func (c *Coordinator) Search(ctx context.Context) error {
 // presences says what this leader has heard of each volume, for the locator.
 func (c *Coordinator) presences(l *metapb.Layout) (all map[uint32]repair.Presence, complete bool) {
 	now := c.cfg.Clock.Now()
-	nodes := c.heard.Nodes.All(now)
+	nodes := c.registry.Nodes.All(now)
 	all = map[uint32]repair.Presence{}
 	for _, row := range l.Volumes {
-		silent, heard := c.heard.Volumes.Silent(row.Id, now)
+		silent, heard := c.registry.Volumes.Silent(row.Id, now)
 		switch {
 		case row.State == meta.VolumeRemoved:
 			all[row.Number] = repair.Down
@@ -90,7 +90,7 @@ func (c *Coordinator) presences(l *metapb.Layout) (all map[uint32]repair.Presenc
 			all[row.Number] = repair.Expected
 		}
 	}
-	return all, c.cfg.Moves == nil || c.heard.Volumes.Age(now) >= nodesSettle
+	return all, c.cfg.Moves == nil || c.registry.Volumes.Age(now) >= heartbeatSettleTime
 }
 
 // hasRetired reports whether a volume was on a node that no longer lists its disk. A node with
@@ -99,7 +99,7 @@ func (c *Coordinator) presences(l *metapb.Layout) (all map[uint32]repair.Presenc
 func (c *Coordinator) hasRetired(n *coordpb.KnownNode, v *metapb.VolumeRow) bool {
 	disks := n.Info.GetDisks()
 	alone := c.cfg.FoundWith == 0
-	own := alone || v.Node == n.Node && slices.ContainsFunc(c.heard.Volumes.All(), func(h register.HeardVolume) bool {
+	own := alone || v.Node == n.Node && slices.ContainsFunc(c.registry.Volumes.All(), func(h register.HeardVolume) bool {
 		return h.Node == n.Node && h.Last.Blobs > 0
 	})
 	return own && slices.ContainsFunc(disks, func(d *coordpb.NodeDisk) bool { return d.Id != "" }) &&

@@ -34,7 +34,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	if err := register.Check(r); err != nil {
 		return nil, err
 	}
-	l, err := c.lately(ctx, r)
+	l, err := c.layoutForJoin(ctx, r)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
@@ -43,28 +43,28 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 		return reply, nil
 	}
 	reply.Taken = c.admitName(l, r)
-	c.heard.Readers.Heard(r, reply.Taken != "", c.cfg.Clock.Now())
+	c.registry.Readers.Heard(r, reply.Taken != "", c.cfg.Clock.Now())
 	if reply.Taken != "" || r.Info.GetLeaving() {
 		return reply, nil
 	}
 	if len(r.Incarnation) > 0 && r.RaftAddress != "" {
-		if err := c.admit(ctx, r); err != nil {
+		if err := c.admitCoordinator(ctx, r); err != nil {
 			return nil, err
 		}
 	}
-	c.noticeLost(ctx, r)
-	c.heard.Volumes.Heard(r, c.cfg.Clock.Now())
-	reply.Differences = register.DifferencesOf(c.heard.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
+	c.detectLostEntries(ctx, r)
+	c.registry.Volumes.Heard(r, c.cfg.Clock.Now())
+	reply.Differences = register.DifferencesOf(c.registry.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
 	reply.Predecessors, reply.Slow = predecessors(l, r), c.slowVolumes()
-	reply.Away, reply.Full = c.unfit(l)
+	reply.Away, reply.Full = c.unfitForStripes(l)
 	reply.Claimed = c.claimedVolumes()
 	reply.Decided, reply.Held = c.node.Applied(), c.HeldIfShort()
 	if id := r.Info.GetCoordinator(); id != "" && id != c.ID() {
-		reply.Readers = c.heard.Readers.Tell(c.cfg.Clock.Now())
+		reply.Readers = c.registry.Readers.Tell(c.cfg.Clock.Now())
 	}
-	reply.AheadMs, reply.Astray = c.heard.Nodes.ClockOf(r.Node, c.cfg.Clock.Now())
+	reply.AheadMs, reply.Astray = c.registry.Nodes.ClockOf(r.Node, c.cfg.Clock.Now())
 	for _, v := range r.Volumes {
-		number, err := c.register(ctx, l, r, v)
+		number, err := c.registerVolume(ctx, l, r, v)
 		if err != nil {
 			reply.Refused = errs.Message(err)
 		}
@@ -76,22 +76,22 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 // nodeVolumesMax bounds the volumes of a node.
 const nodeVolumesMax = 256
 
-// lately is the layout as this leader last read it, if it agrees with what the node says of
+// layoutForJoin is the layout as this leader last read it, if it agrees with what the node says of
 // itself; else as it is.
-func (c *Coordinator) lately(ctx context.Context, r *coordpb.JoinRequest) (*metapb.Layout, error) {
-	if l := c.heard.Volumes.Layout(); l != nil && !slices.ContainsFunc(r.Volumes, func(v *coordpb.NodeVolume) bool {
-		return !registered(l, r, v)
+func (c *Coordinator) layoutForJoin(ctx context.Context, r *coordpb.JoinRequest) (*metapb.Layout, error) {
+	if l := c.registry.Volumes.Layout(); l != nil && !slices.ContainsFunc(r.Volumes, func(v *coordpb.NodeVolume) bool {
+		return !isRegistered(l, r, v)
 	}) {
 		return l, nil
 	}
 	return c.layout(ctx)
 }
 
-// register makes a volume of the node known when it is not, or follows a change. It gives the
+// registerVolume makes a volume of the node known when it is not, or follows a change. It gives the
 // volume's number; 0: there is no cluster yet, or it was refused.
-func (c *Coordinator) register(ctx context.Context, l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) (uint32, error) {
+func (c *Coordinator) registerVolume(ctx context.Context, l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) (uint32, error) {
 	row := rowOf(l, v.Incarnation)
-	if len(l.GetCluster().GetId()) == 0 || registered(l, r, v) {
+	if len(l.GetCluster().GetId()) == 0 || isRegistered(l, r, v) {
 		return row.GetNumber(), nil
 	}
 	if row.GetState() == meta.VolumeRemoved { // as Apply would say, each second
@@ -119,8 +119,8 @@ func weightOf(row *metapb.VolumeRow, v *coordpb.NodeVolume) *uint64 {
 	return v.Weight
 }
 
-// registered says that a volume's row says what the node says.
-func registered(l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) bool {
+// isRegistered says that a volume's row says what the node says.
+func isRegistered(l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) bool {
 	row := rowOf(l, v.Incarnation)
 	return row != nil && !row.Silent && row.State != meta.VolumeRemoved && row.Format >= formatOf(l, v) &&
 		row.Node == r.Node && row.Zone == r.Zone && row.Address == v.Address && sameSize(row.Capacity, v.DiskTotal)
@@ -143,7 +143,7 @@ func rowOf(l *metapb.Layout, id []byte) *metapb.VolumeRow {
 
 // propose makes a recorded refusal an error.
 func (c *Coordinator) propose(ctx context.Context, op string, cmd *metapb.Command) (*metapb.Result, error) {
-	done, err := c.allow(ctx, op, cmd)
+	done, err := c.allowLevel(ctx, op, cmd)
 	if err != nil {
 		return nil, err
 	}

@@ -17,10 +17,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// move carries out moves of shards until ctx ends, and waits for what runs.
-func (t *Topology) move(ctx context.Context) {
+// runMover carries out moves of shards until ctx ends, and waits for what runs.
+func (t *Topology) runMover(ctx context.Context) {
 	// Without a layout every volume counts as down: moves would be canceled, and shards measure 0.
-	for t.keepLayout(ctx); t.heard.Layout() == nil; t.keepLayout(ctx) {
+	for t.refreshLayout(ctx); t.heartbeats.Layout() == nil; t.refreshLayout(ctx) {
 		select {
 		case <-t.cfg.Clock.After(watchEvery):
 		case <-ctx.Done():
@@ -28,37 +28,37 @@ func (t *Topology) move(ctx context.Context) {
 		}
 	}
 	cfg := rebalance.Config{
-		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.up, Started: t.started, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
-		Report: t.report, Probe: t.cfg.Probe, Upgraded: t.upgraded, Replaced: t.replaced,
+		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.isUsable, Started: t.startedAt, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
+		Report: t.lastHeartbeat, Probe: t.cfg.Probe, Upgraded: t.checkUpgraded, Replaced: t.replaced,
 	}
 	if t.cfg.Care != nil {
 		cfg.Digests = t.cfg.Care.Digests
 	}
-	m := rebalance.New(t.meta.located(), t.cfg.Moves, cfg)
+	m := rebalance.New(t.meta.metadataAfterSearch(), t.cfg.Moves, cfg)
 	t.mover.Store(m)
 	defer t.mover.Store(nil)
 	m.Run(ctx)
 }
 
-// up reports whether moves may count on a volume: it is not down. One that was declared lost must
-// not be suspected either.
-func (t *Topology) up(number uint32) bool {
-	for _, row := range t.heard.Layout().GetVolumes() {
+// isUsable reports whether moves may count on a volume: it is not down. One that was declared lost
+// must not be suspected either.
+func (t *Topology) isUsable(number uint32) bool {
+	for _, row := range t.heartbeats.Layout().GetVolumes() {
 		if row.Number == number {
-			health := t.healthOf(t.heard.Silent(row.Id, t.cfg.Clock.Now()))
+			health := t.healthOf(t.heartbeats.Silent(row.Id, t.cfg.Clock.Now()))
 			return row.Address == "" || health == Up || health == Suspect && !meta.DeclaredLost(row)
 		}
 	}
 	return false
 }
 
-// report returns the last heartbeat of a volume. One in this process sends none.
-func (t *Topology) report(row *metapb.VolumeRow) (*coordpb.NodeVolume, time.Time) {
+// lastHeartbeat returns the last heartbeat of a volume. One in this process sends none.
+func (t *Topology) lastHeartbeat(row *metapb.VolumeRow) (*coordpb.NodeVolume, time.Time) {
 	if row.Address == "" {
 		return &coordpb.NodeVolume{}, time.Time{}
 	}
 	now := t.cfg.Clock.Now()
-	_, v := t.heard.Silent(row.Id, now)
+	_, v := t.heartbeats.Silent(row.Id, now)
 	if now.Sub(v.At) > t.cfg.DownAfter { // of an earlier term
 		return nil, v.At
 	}
@@ -107,7 +107,7 @@ func (t *Topology) Moves() (rebalance.Progress, bool) {
 // VolumeCounts counts the volumes by state and health, as this leader last looked; nil: it does not
 // lead, or has not looked yet.
 func (t *Topology) VolumeCounts() map[string]map[Health]int {
-	l := t.heard.Layout()
+	l := t.heartbeats.Layout()
 	if l == nil || t.mover.Load() == nil {
 		return nil
 	}
@@ -170,9 +170,9 @@ func volumesOf(l *metapb.Layout, name string) ([]*metapb.VolumeRow, error) {
 	return out, nil
 }
 
-// enoughLeft refuses with errs.Conflict when, without the rows, fewer volumes than
+// checkEnoughVolumesRemain refuses with errs.Conflict when, without the rows, fewer volumes than
 // replicas would take shards, or their slots could not move.
-func enoughLeft(op string, l *metapb.Layout, without []*metapb.VolumeRow) error {
+func checkEnoughVolumesRemain(op string, l *metapb.Layout, without []*metapb.VolumeRow) error {
 	left := 0
 	for _, row := range l.Volumes {
 		if meta.TakesShards(row) && !slices.Contains(without, row) {
@@ -182,7 +182,7 @@ func enoughLeft(op string, l *metapb.Layout, without []*metapb.VolumeRow) error 
 	if need := int(l.GetPools()[0].GetReplication()); left < need {
 		return errs.E(op, errs.Conflict, "only %d volumes would be left to hold shards, but blobs have %d replicas: add a disk or a node first", left, need)
 	}
-	return slotsCanLeave(op, l, without)
+	return checkSlotsCanLeave(op, l, without)
 }
 
 // AddNode takes the volumes of a node, or one by its number, in again: drained, lost or removed
@@ -196,7 +196,7 @@ func (t *Topology) AddNode(ctx context.Context, name string) error {
 func (t *Topology) DrainNode(ctx context.Context, name string) error {
 	const op = "coordinator.DrainNode"
 	return t.setStates(ctx, op, name, meta.VolumeDraining, func(l *metapb.Layout, rows []*metapb.VolumeRow) error {
-		if err := enoughLeft(op, l, rows); err != nil {
+		if err := checkEnoughVolumesRemain(op, l, rows); err != nil {
 			return err
 		}
 		for _, row := range rows {
@@ -216,14 +216,14 @@ func (t *Topology) DrainNode(ctx context.Context, name string) error {
 // and are removed once their shards have been rebuilt from the last replicas.
 func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (lost repair.Last, err error) {
 	const op = "coordinator.RemoveNode"
-	l, rows, err := t.named(ctx, name)
+	l, rows, err := t.volumesNamed(ctx, name)
 	if err != nil {
 		return lost, errs.Wrap(op, err)
 	}
-	goes := func(v uint32) bool {
+	removing := func(v uint32) bool {
 		return slices.ContainsFunc(rows, func(r *metapb.VolumeRow) bool { return r.Number == v })
 	}
-	if lost, err = repair.LastCopies(ctx, t.meta, goes); err != nil {
+	if lost, err = repair.LastCopies(ctx, t.meta, removing); err != nil {
 		return lost, errs.Wrap(op, err)
 	}
 	if !force && lost.Count > 0 {
@@ -231,7 +231,7 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 	}
 	quorum := true
 	if force {
-		if quorum, err = t.leavesQuorum(l, goes); err != nil {
+		if quorum, err = t.leavesQuorum(l, removing); err != nil {
 			return lost, errs.Wrap(op, err)
 		}
 		if lost.Count > 0 {
@@ -256,7 +256,7 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 // leavesQuorum reports whether every shard of the volumes that go keeps a quorum of live members.
 // It refuses if a shard would have no live replica, or a stripe fewer than k pieces, and if a
 // volume that works would cost a shard its quorum.
-func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool, error) {
+func (t *Topology) leavesQuorum(l *metapb.Layout, removing func(uint32) bool) (bool, error) {
 	volumes := map[uint32]VolumeStatus{}
 	heard := map[string]time.Time{} // the last heartbeat of each node
 	for _, v := range t.volumeStatuses(l, nil) {
@@ -267,10 +267,10 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool,
 	}
 	all := true
 	for _, s := range l.Shards {
-		affected, works, live, voting := slices.ContainsFunc(s.Joining, goes), false, 0, 0
+		affected, works, live, voting := slices.ContainsFunc(s.Joining, removing), false, 0, 0
 		for _, number := range s.Members {
 			switch v := volumes[number]; {
-			case goes(number):
+			case removing(number):
 				affected, works = true, works || v.Health == Up && v.Row.State != meta.VolumeRemoved && v.Heard.Equal(heard[v.Row.Node])
 			case v.Health != Down && v.Row.GetState() != meta.VolumeRemoved:
 				live++
@@ -290,12 +290,12 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool,
 			all = false
 		}
 	}
-	return all, t.leavesPieces(l, goes)
+	return all, t.checkPiecesRemain(l, removing)
 }
 
-// named returns the layout and the volumes that a name stands for. Volumes that were removed
+// volumesNamed returns the layout and the volumes that a name stands for. Volumes that were removed
 // before are left out unless it stands only for such.
-func (t *Topology) named(ctx context.Context, name string) (*metapb.Layout, []*metapb.VolumeRow, error) {
+func (t *Topology) volumesNamed(ctx context.Context, name string) (*metapb.Layout, []*metapb.VolumeRow, error) {
 	l, err := t.meta.layout(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -310,7 +310,7 @@ func (t *Topology) named(ctx context.Context, name string) (*metapb.Layout, []*m
 // setStates moves the volumes of a node to a state, one entry each, once check has nothing against
 // it.
 func (t *Topology) setStates(ctx context.Context, op, name string, to uint32, check func(*metapb.Layout, []*metapb.VolumeRow) error) error {
-	l, rows, err := t.named(ctx, name)
+	l, rows, err := t.volumesNamed(ctx, name)
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -338,6 +338,6 @@ func (t *Topology) setState(ctx context.Context, op string, row *metapb.VolumeRo
 	}
 	t.cfg.Log.Info("a volume's state was changed", zap.Uint32("volume", row.Number), zap.String("node", row.Node),
 		zap.Uint32("from", row.State), zap.Uint32("to", to))
-	t.keepLayout(ctx)
+	t.refreshLayout(ctx)
 	return nil
 }

@@ -18,27 +18,27 @@ import (
 
 // Times of asking for nodes.
 const (
-	nodesSettle = 1500 * time.Millisecond // into its term a leader has heard of all that live
-	nodesAnswer = 300 * time.Millisecond  // is left of a question's time, in any case, for the answer
+	heartbeatSettleTime = 1500 * time.Millisecond // into its term a leader has heard of all that live
+	responseMargin      = 300 * time.Millisecond  // is left of a question's time, in any case, for the answer
 )
 
 // Nodes tells of the nodes that this leader has heard of, and in which settings they differ. A new
 // leader first lets nodes tell of themselves, as far as the context has time for it. Only the
 // leader knows: errs.NotLeader.
 func (c *Coordinator) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
-	c.settle(ctx)
+	c.awaitHeartbeats(ctx)
 	if _, err := c.node.Ready(); err != nil {
 		return nil, err
 	}
 	now := c.cfg.Clock.Now()
-	return &coordpb.NodesReply{Nodes: c.heard.Nodes.All(now), Differences: c.heard.Nodes.Differences(now), Copies: c.heard.Processes.Copies(now)}, nil
+	return &coordpb.NodesReply{Nodes: c.registry.Nodes.All(now), Differences: c.registry.Nodes.Differences(now), Copies: c.registry.Processes.Copies(now)}, nil
 }
 
-// settle waits until this term is nodesSettle old.
-func (c *Coordinator) settle(ctx context.Context) {
-	left := min(nodesSettle, nodesSettle-c.heard.Volumes.Age(c.cfg.Clock.Now()))
+// awaitHeartbeats waits until this term is heartbeatSettleTime old.
+func (c *Coordinator) awaitHeartbeats(ctx context.Context) {
+	left := min(heartbeatSettleTime, heartbeatSettleTime-c.registry.Volumes.Age(c.cfg.Clock.Now()))
 	if end, ok := ctx.Deadline(); ok {
-		left = min(left, time.Until(end)-nodesAnswer)
+		left = min(left, time.Until(end)-responseMargin)
 	}
 	if left <= 0 {
 		return
@@ -53,7 +53,7 @@ func (c *Coordinator) settle(ctx context.Context) {
 // watchSettings logs settings in which nodes differ, when that begins or changes, and when it is
 // over.
 func (c *Coordinator) watchSettings() {
-	begun, over := c.heard.Nodes.Changes(c.heard.Nodes.Differences(c.cfg.Clock.Now()))
+	begun, over := c.registry.Nodes.Changes(c.registry.Nodes.Differences(c.cfg.Clock.Now()))
 	for _, d := range begun {
 		c.cfg.Log.Warn("a setting that must be the same differs between nodes", zap.String("setting", d.Setting), zap.Strings("nodes", register.GroupTexts(d)))
 	}
@@ -64,20 +64,20 @@ func (c *Coordinator) watchSettings() {
 
 // admitName says whether the name is the node's, and notes whom it replaces.
 func (c *Coordinator) admitName(l *metapb.Layout, r *coordpb.JoinRequest) (taken string) {
-	taken, again, before := c.heard.Nodes.Heard(r, c.established(l, r), c.cfg.Clock.Now())
+	taken, repeated, replacedID := c.registry.Nodes.Heard(r, c.isEstablished(l, r), c.cfg.Clock.Now())
 	switch {
-	case again: // it was told
+	case repeated: // it was told
 	case taken != "":
 		c.cfg.Log.Warn("a node was refused: its name is taken", zap.String("node", r.Node), zap.String("address", r.Address), zap.String("cause", taken))
-	case before != nil:
+	case replacedID != nil:
 		c.cfg.Log.Warn("a node has restarted with a different data directory", zap.String("node", r.Node), zap.String("address", r.Address),
-			zap.String("id", hex.EncodeToString(r.Info.GetId())), zap.String("before", hex.EncodeToString(before)))
+			zap.String("id", hex.EncodeToString(r.Info.GetId())), zap.String("before", hex.EncodeToString(replacedID)))
 	}
 	return taken
 }
 
-// established says that the metadata or the Raft group knows the node.
-func (c *Coordinator) established(l *metapb.Layout, r *coordpb.JoinRequest) bool {
+// isEstablished says that the metadata or the Raft group knows the node.
+func (c *Coordinator) isEstablished(l *metapb.Layout, r *coordpb.JoinRequest) bool {
 	for _, v := range r.Volumes {
 		if row := rowOf(l, v.Incarnation); row != nil && row.Node == r.Node {
 			return true
@@ -107,7 +107,7 @@ func predecessors(l *metapb.Layout, r *coordpb.JoinRequest) (numbers []uint32) {
 
 // admitProcess notes a process, and logs when two have the same coordinator or volume.
 func (c *Coordinator) admitProcess(r *coordpb.JoinRequest) (copied string, end bool) {
-	copied, end, begun := c.heard.Processes.Heard(r, c.cfg.Clock.Now())
+	copied, end, begun := c.registry.Processes.Heard(r, c.cfg.Clock.Now())
 	if begun != nil {
 		c.cfg.Log.Error("two processes run with copies of the same data directory; stop the second one",
 			zap.String("first", begun.First), zap.String("second", begun.Second))
@@ -118,6 +118,6 @@ func (c *Coordinator) admitProcess(r *coordpb.JoinRequest) (copied string, end b
 // HeardOfReaders takes in what the leader's answer to a Join says of gateways.
 func (c *Coordinator) HeardOfReaders(r *coordpb.JoinReply) {
 	if len(r.Readers) > 0 { // a program of before tells none
-		c.heard.Readers.Listen(r.Readers, c.cfg.Clock.Now())
+		c.registry.Readers.Listen(r.Readers, c.cfg.Clock.Now())
 	}
 }

@@ -50,7 +50,7 @@ func (c *Coordinator) onlyGarbageIsMissing(ctx context.Context) bool {
 // CodedPools is Pools of the erasure-coded ones without waiting, for metrics. It returns nil unless
 // this coordinator leads.
 func (c *Coordinator) CodedPools() []PoolReport {
-	l := c.heard.Volumes.Layout()
+	l := c.registry.Volumes.Layout()
 	if len(l.GetSlots()) == 0 || c.mover.Load() == nil {
 		return nil
 	}

@@ -49,7 +49,7 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 	if q.Replication < was && !q.Fewer {
 		return nil, errs.E(op, errs.Conflict, "going from %d replicas to %d deletes copies of all data: add --yes to confirm", was, q.Replication)
 	}
-	if warnings, err = t.roomFor(l, q); err != nil {
+	if warnings, err = t.checkReplicationFits(l, q); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	_, err = t.meta.propose(ctx, op, &metapb.Command{Op: &metapb.Command_SetReplication{SetReplication: &metapb.SetReplication{
@@ -59,13 +59,13 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 		return nil, err
 	}
 	t.cfg.Log.Info("a pool's replication was changed", zap.Uint32("pool", q.Pool), zap.Uint32("from", was), zap.Uint32("to", q.Replication))
-	t.keepLayout(ctx)
+	t.refreshLayout(ctx)
 	return warnings, nil
 }
 
-// roomFor refuses a replication for which there are too few volumes that are up and take
-// shards, or too few nodes.
-func (t *Topology) roomFor(l *metapb.Layout, q ReplicationChange) (warnings []string, err error) {
+// checkReplicationFits refuses a replication for which there are too few volumes that are up and
+// take shards, or too few nodes.
+func (t *Topology) checkReplicationFits(l *metapb.Layout, q ReplicationChange) (warnings []string, err error) {
 	nodes, zones, takes := map[string]bool{}, map[string]bool{}, 0
 	var others []string
 	for _, v := range t.volumeStatuses(l, nil) {
@@ -127,7 +127,7 @@ func (t *Topology) SetWeight(ctx context.Context, name string, weight *uint64) e
 		return errs.Wrap(op, err)
 	}
 	if weight != nil && *weight == 0 {
-		if err := enoughLeft(op, l, rows); err != nil {
+		if err := checkEnoughVolumesRemain(op, l, rows); err != nil {
 			return err
 		}
 	}
@@ -140,13 +140,13 @@ func (t *Topology) SetWeight(ctx context.Context, name string, weight *uint64) e
 		}
 		t.cfg.Log.Info("a volume's weight was changed", zap.Uint32("volume", row.Number), zap.String("node", row.Node), zap.Uint64p("weight", weight))
 	}
-	t.keepLayout(ctx)
+	t.refreshLayout(ctx)
 	return nil
 }
 
-// keepLayout has those who ask for the health of volumes see what was just changed.
-func (t *Topology) keepLayout(ctx context.Context) {
+// refreshLayout has those who ask for the health of volumes see what was just changed.
+func (t *Topology) refreshLayout(ctx context.Context) {
 	if now, err := t.meta.layout(ctx); err == nil {
-		t.heard.Keep(now)
+		t.heartbeats.Keep(now)
 	}
 }

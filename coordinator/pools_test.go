@@ -18,23 +18,25 @@ import (
 	"minikv/proto/metapb"
 )
 
-// stillVolumes move nothing.
-type stillVolumes struct{}
+// unavailableVolumes move nothing.
+type unavailableVolumes struct{}
 
-var errStill = errs.E("test", errs.Unavailable, "nothing moves here")
+var errVolumeUnavailable = errs.E("test", errs.Unavailable, "nothing moves here")
 
-func (stillVolumes) Fence(context.Context, uint32, uint32, uint32, uint64) error { return errStill }
-func (stillVolumes) ListShard(context.Context, uint32, uint32, uint32, object.BlobID, int) ([]object.BlobInfo, error) {
-	return nil, errStill
+func (unavailableVolumes) Fence(context.Context, uint32, uint32, uint32, uint64) error {
+	return errVolumeUnavailable
 }
-func (stillVolumes) Fetch(context.Context, uint32, []object.Want) ([]object.Fetched, error) {
-	return nil, errStill
+func (unavailableVolumes) ListShard(context.Context, uint32, uint32, uint32, object.BlobID, int) ([]object.BlobInfo, error) {
+	return nil, errVolumeUnavailable
+}
+func (unavailableVolumes) Fetch(context.Context, uint32, []object.Want) ([]object.Fetched, error) {
+	return nil, errVolumeUnavailable
 }
 
 // poolConfig has volumes on nodes in zones, written as node/zone.
 func poolConfig(t *testing.T, replication uint32, at ...string) coordinator.Config {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
-	cfg.Pool.Replication, cfg.Moves, cfg.Volumes = replication, stillVolumes{}, nil
+	cfg.Pool.Replication, cfg.Moves, cfg.Volumes = replication, unavailableVolumes{}, nil
 	cfg.DownAfter = time.Hour // nobody tells of them
 	for i, s := range at {
 		node, zone, _ := strings.Cut(s, "/")
@@ -50,9 +52,9 @@ func replicationOf(t *testing.T, c *coordinator.Coordinator) uint32 {
 	return l.Pools[0].Replication
 }
 
-// TestReplicationNeedsRoom: volumes, and nodes unless that is forced; zones are told of.
-// Fewer must be meant.
-func TestReplicationNeedsRoom(t *testing.T) {
+// TestSetReplicationNeedsEnoughVolumesAndNodes: volumes, and nodes unless that is forced; zones are
+// told of. Fewer must be meant.
+func TestSetReplicationNeedsEnoughVolumesAndNodes(t *testing.T) {
 	c := open(t, poolConfig(t, 2, "n1/a", "n2/a", "n3/b", "n3/b", "n4/c"))
 	refused := func(kind errs.Kind, text string, q coordinator.ReplicationChange) {
 		t.Helper()
@@ -93,8 +95,8 @@ func TestReplicationNeedsRoom(t *testing.T) {
 	set(coordinator.ReplicationChange{Replication: 3}, "[]") // as it is
 }
 
-// TestAloneThereIsOneReplica, and the refusal says why.
-func TestAloneThereIsOneReplica(t *testing.T) {
+// TestSingleProcessRefusesMoreReplicas, and the refusal says why.
+func TestSingleProcessRefusesMoreReplicas(t *testing.T) {
 	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
 	if _, err := c.SetReplication(t.Context(), coordinator.ReplicationChange{Replication: 1}); err != nil {
 		t.Error(err)
@@ -104,9 +106,9 @@ func TestAloneThereIsOneReplica(t *testing.T) {
 	}
 }
 
-// TestLevelsAreAskedFor: a command of a newer level is proposed when every coordinator has said
-// that it knows it, and then on.
-func TestLevelsAreAskedFor(t *testing.T) {
+// TestNewLevelNeedsSupportOfAllCoordinators: a command of a newer level is proposed when every
+// coordinator has said that it knows it, and then on.
+func TestNewLevelNeedsSupportOfAllCoordinators(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1", "n2", "n3")
 	cfg.FoundLevel = 1
 	var level atomic.Int32
@@ -159,9 +161,9 @@ func TestLevelsAreAskedFor(t *testing.T) {
 	}
 }
 
-// TestNoOldCoordinatorSlipsIn while the others are asked whether they know a level: it would stop
-// at the first entry of it.
-func TestNoOldCoordinatorSlipsIn(t *testing.T) {
+// TestOldCoordinatorCannotJoinWhileLevelIsRaised while the others are asked whether they know a
+// level: it would stop at the first entry of it.
+func TestOldCoordinatorCannotJoinWhileLevelIsRaised(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1", "n2", "n3")
 	cfg.FoundLevel = 1
 	var c *coordinator.Coordinator

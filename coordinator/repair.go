@@ -21,28 +21,28 @@ func (c *Coordinator) newRepair() *repair.Queue {
 		return nil
 	}
 	return repair.NewQueue(repair.Config{
-		Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
+		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
 	})
 }
 
-// newCompare makes what finds replicas that lack blobs unnoticed; nil without volumes
+// newComparer makes what finds replicas that lack blobs unnoticed; nil without volumes
 // that could be asked.
-func (c *Coordinator) newCompare() *repair.Comparer {
+func (c *Coordinator) newComparer() *repair.Comparer {
 	if c.cfg.Care == nil {
 		return nil
 	}
 	return &repair.Comparer{
-		Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("compare"), Every: c.cfg.CompareEvery,
+		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("compare"), Every: c.cfg.CompareEvery,
 		Found: func() { c.repair.Nudge(false) },
 	}
 }
 
 // CompareStats is what this coordinator has compared while it led.
 func (c *Coordinator) CompareStats() repair.CompareStats {
-	if c.compare == nil {
+	if c.comparer == nil {
 		return repair.CompareStats{}
 	}
-	return c.compare.Stats()
+	return c.comparer.Stats()
 }
 
 // RepairStats is what this coordinator has repaired while it led, and how that stands.
@@ -68,8 +68,8 @@ func (c *Coordinator) Report(ctx context.Context, r *coordpb.ReportRequest) (*co
 	if _, err := c.node.Ready(); err != nil {
 		return nil, err
 	}
-	if r.Volume != 0 && len(r.Boot) > 0 && c.compare != nil {
-		c.compare.Booted(r.Volume, r.Boot, time.Duration(r.UptimeMs)*time.Millisecond)
+	if r.Volume != 0 && len(r.Boot) > 0 && c.comparer != nil {
+		c.comparer.Booted(r.Volume, r.Boot, time.Duration(r.UptimeMs)*time.Millisecond)
 	}
 	rows := make([]*metapb.MissingRow, len(r.Suspects))
 	for i, s := range r.Suspects {
@@ -100,7 +100,7 @@ func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, proble
 	if c.cfg.Care == nil {
 		return repair.Verified{}, errs.E("coordinator.Verify", errs.Unsupported, "there are no volumes to query")
 	}
-	v := &repair.Verifier{Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Refused: c.repair.Refused}
+	v := &repair.Verifier{Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Refused: c.repair.Refused}
 	did, err := v.Verify(ctx, o, problem, progress)
 	if did.Reported > 0 || o.Repair && did.Bad > 0 {
 		c.repair.Nudge(o.Repair)

@@ -15,20 +15,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// noCare fails a test that copies.
-type noCare struct {
+// noCopyVolumes fails a test that copies.
+type noCopyVolumes struct {
 	repair.Volumes // nothing else is called
 	t              *testing.T
 }
 
-func (c noCare) Fetch(context.Context, *metapb.VolumeRow, []object.Want, []*metapb.VolumeRow) ([]object.Fetched, error) {
+func (c noCopyVolumes) Fetch(context.Context, *metapb.VolumeRow, []object.Want, []*metapb.VolumeRow) ([]object.Fetched, error) {
 	c.t.Error("something was copied")
 	return nil, errs.E("test", errs.Unavailable, "no")
 }
 
-// TestTheDyingIsNotMissing: what was overwritten or deleted needs no further replica, and is no
-// longer counted as lacking one.
-func TestTheDyingIsNotMissing(t *testing.T) {
+// TestRepairClearsMissingRowsOfDeletedObjects: what was overwritten or deleted needs no further
+// replica, and is no longer counted as lacking one.
+func TestRepairClearsMissingRowsOfDeletedObjects(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.Pool.Replication = 3
 	cfg.Volumes = []*metapb.VolumeRow{{Number: 1, Id: []byte("volume-1")}, {Number: 2, Id: []byte("volume-2")}, {Number: 3, Id: []byte("volume-3")}}
@@ -55,7 +55,7 @@ func TestTheDyingIsNotMissing(t *testing.T) {
 	deleteKey(t, m, b, "key")
 	// Repair begins only now: its first look could otherwise find the object alive.
 	must(t, c.Close())
-	cfg.Care = noCare{t: t}
+	cfg.Care = noCopyVolumes{t: t}
 	c = open(t, cfg)
 	c.RepairNow()
 	// It is counted once it was answered.
@@ -65,9 +65,9 @@ func TestTheDyingIsNotMissing(t *testing.T) {
 	}
 }
 
-// TestNodesWithTheOnlyCopyAreNotRemovedUnnoticed: the refusal counts and names the blobs, and
+// TestRemoveNodeReportsLastCopies: the refusal counts and names the blobs, and
 // force says what it lost.
-func TestNodesWithTheOnlyCopyAreNotRemovedUnnoticed(t *testing.T) {
+func TestRemoveNodeReportsLastCopies(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.Pool.Replication = 3
 	cfg.Volumes = []*metapb.VolumeRow{{Number: 1, Id: []byte("volume-1")}, {Number: 2, Id: []byte("volume-2")}, {Number: 3, Id: []byte("volume-3")}}

@@ -20,8 +20,8 @@ const replacementFresh = 3 * time.Second
 
 // replacedVolumes returns the volumes whose running node reports a replacement that is in.
 func (c *Coordinator) replacedVolumes() (numbers []uint32) {
-	l := c.heard.Volumes.Layout()
-	for _, node := range c.heard.Nodes.All(c.cfg.Clock.Now()) {
+	l := c.registry.Volumes.Layout()
+	for _, node := range c.registry.Nodes.All(c.cfg.Clock.Now()) {
 		if node.SilentMs > replacementFresh.Milliseconds() {
 			continue
 		}
@@ -41,20 +41,20 @@ func (c *Coordinator) replacedVolumes() (numbers []uint32) {
 // runs. Either is removed once no data depends on it.
 func (c *Coordinator) retireVolumes(ctx context.Context, _ time.Time) error {
 	const op = "coordinator.Replace"
-	l, replacedOnes := c.heard.Volumes.Layout(), c.replacedVolumes()
-	waits := func(v *metapb.VolumeRow) bool {
+	l, replacedOnes := c.registry.Volumes.Layout(), c.replacedVolumes()
+	retiring := func(v *metapb.VolumeRow) bool {
 		return v.State != meta.VolumeRemoved && (meta.DeclaredLost(v) || slices.Contains(replacedOnes, v.Number))
 	}
 	lastCopies := map[uint32]int64{}
 	defer c.lastCopies.Store(&lastCopies)
-	if !slices.ContainsFunc(l.GetVolumes(), waits) {
+	if !slices.ContainsFunc(l.GetVolumes(), retiring) {
 		return nil
 	}
 	var all []error
 	for _, v := range c.volumeStatuses(l, nil) {
 		var err error
 		switch {
-		case !waits(v.Row):
+		case !retiring(v.Row):
 		case !meta.DeclaredLost(v.Row) && v.Health == Down:
 			err = c.declareLost(ctx, op, v.Row)
 		case v.Row.State == meta.VolumeIn:

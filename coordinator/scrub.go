@@ -43,7 +43,7 @@ type Damage struct {
 }
 
 type scrubber struct {
-	turn chan struct{} // 1: full during a scrub
+	lock chan struct{} // 1: full during a scrub
 	last atomic.Pointer[Damage]
 }
 
@@ -54,8 +54,8 @@ type scrubber struct {
 func (c *Coordinator) Scrub(ctx context.Context, rate int64, repair bool) ([]integrity.Finding, error) {
 	const op = "coordinator.Scrub"
 	select {
-	case c.scrubber.turn <- struct{}{}:
-		defer func() { <-c.scrubber.turn }()
+	case c.scrubber.lock <- struct{}{}:
+		defer func() { <-c.scrubber.lock }()
 	case <-ctx.Done():
 		return nil, errs.Wrap(op, ctx.Err())
 	}

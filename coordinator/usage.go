@@ -19,7 +19,7 @@ const (
 // countBuckets goes on with the first bucket whose count is not exact yet. New ones are exact from
 // their beginning, so there is an end.
 func (c *Coordinator) countBuckets(ctx context.Context, _ time.Time) error {
-	if c.counted.Load() {
+	if c.bucketsCounted.Load() {
 		return nil
 	}
 	l, err := c.layout(ctx)
@@ -48,7 +48,7 @@ func (c *Coordinator) countBuckets(ctx context.Context, _ time.Time) error {
 			}
 		}
 		if !a.GetUsage().GetTruncated() {
-			c.counted.Store(true)
+			c.bucketsCounted.Store(true)
 			return nil
 		}
 	}

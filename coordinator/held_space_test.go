@@ -11,9 +11,9 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestAFullDiskWaitsForReadersOnly: what was deleted is gone at once where no reader can need it,
-// and after its delay where one does.
-func TestAFullDiskWaitsForReadersOnly(t *testing.T) {
+// TestFullDiskFreesDeletedDataUnlessItIsBeingRead: what was deleted is gone at once where no reader
+// can need it, and after its delay where one does.
+func TestFullDiskFreesDeletedDataUnlessItIsBeingRead(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	v := &fakeVolumes{deleted: map[object.BlobID]int{}}
@@ -50,9 +50,9 @@ func TestAFullDiskWaitsForReadersOnly(t *testing.T) {
 	check("full, and he has ended", none, none)
 }
 
-// TestAllGatewaysSayWhatTheyRead, before anything is freed early: one that was not heard of of late
-// may still read, and a program of before does not say.
-func TestAllGatewaysSayWhatTheyRead(t *testing.T) {
+// TestEarlyCollectionWaitsForAllGateways, before anything is freed early: one that was not heard of
+// of late may still read, and a program of before does not say.
+func TestEarlyCollectionWaitsForAllGateways(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	v := &fakeVolumes{deleted: map[object.BlobID]int{}}

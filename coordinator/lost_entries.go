@@ -9,14 +9,15 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// lost is what a leader of the term noticed.
-type lost struct {
+// entryLoss is what a leader of the term noticed.
+type entryLoss struct {
 	term, entries uint64
 }
 
-// noticeLost compares what a node has heard of with the log. Coordinators that have forgotten what
-// they acknowledged, as their folders were put back from copies, can't tell by themselves.
-func (c *Coordinator) noticeLost(ctx context.Context, r *coordpb.JoinRequest) {
+// detectLostEntries compares what a node has heard of with the log. Coordinators that have
+// forgotten what they acknowledged, as their folders were put back from copies, can't tell by
+// themselves.
+func (c *Coordinator) detectLostEntries(ctx context.Context, r *coordpb.JoinRequest) {
 	heard := r.Info.GetDecided()
 	if heard <= c.node.Applied() {
 		return
@@ -27,10 +28,10 @@ func (c *Coordinator) noticeLost(ctx context.Context, r *coordpb.JoinRequest) {
 		return // or the entry is of a cluster that was here before
 	}
 	st := c.node.Status()
-	if was := c.lost.Load(); heard <= st.LastIndex || was != nil && was.term == st.Term {
+	if was := c.lostEntries.Load(); heard <= st.LastIndex || was != nil && was.term == st.Term {
 		return
 	}
-	c.lost.Store(&lost{st.Term, heard - st.LastIndex})
+	c.lostEntries.Store(&entryLoss{st.Term, heard - st.LastIndex})
 	c.cfg.Log.Error("acknowledged writes are lost: a node has seen Raft log entries that this leader never had; start the coordinators that are down",
 		zap.String("node", r.Node), zap.Uint64("from_entry", st.LastIndex+1), zap.Uint64("to_entry", heard))
 }

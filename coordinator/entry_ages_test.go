@@ -7,33 +7,33 @@ import (
 	"minikv/coordinator/upkeep"
 )
 
-// TestAges: what was applied a delay ago is old, not much later and never sooner, and
-// little is remembered.
-func TestAges(t *testing.T) {
+// TestEntryAgesTrackDelayWithFewSamples: what was applied a delay ago is old, not much later and
+// never sooner, and little is remembered.
+func TestEntryAgesTrackDelayWithFewSamples(t *testing.T) {
 	const delay = 15 * time.Minute
-	a := &ages{delay: delay}
+	a := &entryAges{delay: delay}
 	applied := map[uint64]time.Duration{}
 	index := uint64(0)
 	for now := time.Duration(0); now < 10*delay; now += 10 * time.Second {
 		index++
 		applied[index] = now
-		a.note(index, now)
-		old := a.old(now)
+		a.record(index, now)
+		old := a.newestOldEnough(now)
 		if old > 0 && now-applied[old] < delay {
 			t.Fatalf("at %v the entry of %v is old", now, applied[old])
 		}
-		if now > 2*delay && now-applied[old] > delay+2*a.every() {
+		if now > 2*delay && now-applied[old] > delay+2*a.sampleInterval() {
 			t.Fatalf("at %v only the entry of %v is old", now, applied[old])
 		}
-		if len(a.seen) > 2*agesSteps {
-			t.Fatalf("%d are remembered", len(a.seen))
+		if len(a.samples) > 2*samplesPerDelay {
+			t.Fatalf("%d are remembered", len(a.samples))
 		}
 	}
 }
 
 // A queue that grows by thousands a second is caught up with; one that waits for a volume is not
 // gone through all the time.
-func TestCollectingKeepsUp(t *testing.T) {
+func TestCollectPauseIsShortWithBacklog(t *testing.T) {
 	for _, x := range []struct {
 		delay  time.Duration
 		did    upkeep.Collected

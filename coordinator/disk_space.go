@@ -21,30 +21,31 @@ const (
 	reclaimEvery = 30 * time.Second
 )
 
-// space watches the coordinator's file system (I11): it refuses writes before they are proposed,
-// and holds a ballast that is given up when space is short, so that deletes and Raft go on.
-type space struct {
+// spaceMonitor watches the coordinator's file system (I11): it refuses writes before they are
+// proposed, and holds a ballast that is given up when space is short, so that deletes and Raft go
+// on.
+type spaceMonitor struct {
 	cfg *Config
 
-	mu      sync.Mutex // guards all below
-	checked time.Time
-	short   bool
-	lacking uint64 // bytes that must become free before writes are taken; 0: none
-	ballast bool   // the file is there in full
-	grown   int    // bytes that metered commands have added since space became short
+	mu            sync.Mutex // guards all below
+	checked       time.Time
+	short         bool
+	lacking       uint64 // bytes that must become free before writes are taken; 0: none
+	hasBallast    bool   // the file is there in full
+	allowanceUsed int    // bytes that metered commands have added since space became short
 }
 
-func newSpace(cfg *Config) *space {
-	s := &space{cfg: cfg}
+func newSpaceMonitor(cfg *Config) *spaceMonitor {
+	s := &spaceMonitor{cfg: cfg}
 	s.check()
 	return s
 }
 
-func (s *space) name() string { return s.cfg.FS.PathJoin(s.cfg.Dir, ballastName) }
+func (s *spaceMonitor) ballastPath() string { return s.cfg.FS.PathJoin(s.cfg.Dir, ballastName) }
 
 // state says whether space is short, and how many bytes must become free. It is at most spaceEvery
 // old.
-func (s *space) state() (short bool, lacking uint64) {
+func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cfg.Clock.Now().Sub(s.checked).Abs() >= spaceEvery {
@@ -53,19 +54,19 @@ func (s *space) state() (short bool, lacking uint64) {
 	return s.short, s.lacking
 }
 
-// grow books a change in the size of the metadata while space is short. It refuses growth beyond
-// allowanceBytes.
-func (s *space) grow(bytes int) bool {
+// chargeAllowance books a change in the size of the metadata while space is short. It refuses
+// growth beyond allowanceBytes.
+func (s *spaceMonitor) chargeAllowance(bytes int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if bytes > 0 && s.grown+bytes > allowanceBytes {
+	if bytes > 0 && s.allowanceUsed+bytes > allowanceBytes {
 		return false
 	}
-	s.grown = max(0, s.grown+bytes)
+	s.allowanceUsed = max(0, s.allowanceUsed+bytes)
 	return true
 }
 
-func (s *space) check() {
+func (s *spaceMonitor) check() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.checkLocked()
@@ -73,7 +74,7 @@ func (s *space) check() {
 
 // checkLocked compares the free space with the bound. The ballast is rebuilt before writes resume,
 // so there must be room for it above the bound.
-func (s *space) checkLocked() {
+func (s *spaceMonitor) checkLocked() {
 	s.checked = s.cfg.Clock.Now()
 	free, total, err := s.cfg.Space()
 	if err != nil {
@@ -81,14 +82,14 @@ func (s *space) checkLocked() {
 		return
 	}
 	need := s.cfg.MinFree(total)
-	if s.cfg.BallastBytes > 0 && !s.ballast && !s.found() {
+	if s.cfg.BallastBytes > 0 && !s.hasBallast && !s.findBallast() {
 		need += uint64(s.cfg.BallastBytes)
 	}
-	if free >= need && (s.ballast || s.cfg.BallastBytes <= 0 || s.build() == nil) {
+	if free >= need && (s.hasBallast || s.cfg.BallastBytes <= 0 || s.createBallast() == nil) {
 		if s.short {
 			s.cfg.Log.Info("the coordinator's disk has free space again", zap.Uint64("free", free))
 		}
-		s.short, s.lacking, s.grown = false, 0, 0
+		s.short, s.lacking, s.allowanceUsed = false, 0, 0
 		return
 	}
 	s.lacking = max(need, free+1) - free
@@ -96,11 +97,11 @@ func (s *space) checkLocked() {
 		s.cfg.Log.Error("the coordinator's disk is almost full; writes are refused", zap.Uint64("free", free), zap.Uint64("needed", need))
 	}
 	s.short = true
-	s.release()
+	s.releaseBallast()
 }
 
 // isShort looks now.
-func (s *space) isShort() bool {
+func (s *spaceMonitor) isShort() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.checkLocked()
@@ -131,16 +132,16 @@ func (c *Coordinator) reclaim(ctx context.Context) {
 	}
 }
 
-// found looks for the ballast of an earlier process.
-func (s *space) found() bool {
-	st, err := s.cfg.FS.Stat(s.name())
-	s.ballast = err == nil && st.Size() == s.cfg.BallastBytes
-	return s.ballast
+// findBallast looks for the ballast of an earlier process.
+func (s *spaceMonitor) findBallast() bool {
+	st, err := s.cfg.FS.Stat(s.ballastPath())
+	s.hasBallast = err == nil && st.Size() == s.cfg.BallastBytes
+	return s.hasBallast
 }
 
-// build makes the ballast.
-func (s *space) build() error {
-	fs, name := s.cfg.FS, s.name()
+// createBallast makes the ballast.
+func (s *spaceMonitor) createBallast() error {
+	fs, name := s.cfg.FS, s.ballastPath()
 	f, err := vfs.OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -152,12 +153,12 @@ func (s *space) build() error {
 		s.cfg.Log.Warn("cannot create the ballast file", zap.Error(err))
 		return err
 	}
-	s.ballast = true
+	s.hasBallast = true
 	return nil
 }
 
-func (s *space) release() {
-	if err := s.cfg.FS.Remove(s.name()); err == nil || vfs.IsNotExist(err) {
-		s.ballast = false
+func (s *spaceMonitor) releaseBallast() {
+	if err := s.cfg.FS.Remove(s.ballastPath()); err == nil || vfs.IsNotExist(err) {
+		s.hasBallast = false
 	}
 }

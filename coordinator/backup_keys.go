@@ -9,16 +9,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// outerMax bounds each list of keys in the header of a backup, in bytes: a header has up to 1 MiB.
-// What is beyond is not looked at before a restore.
-const outerMax = 256 << 10
+// headerKeysBytesMax bounds each list of keys in the header of a backup, in bytes: a header has up
+// to 1 MiB. What is beyond is not looked at before a restore.
+const headerKeysBytesMax = 256 << 10
 
 // outerHeader has the header of a backup say which outer keys it needs; nil: none.
 func outerHeader(o meta.Outer) *backup.Outer {
 	if len(o.Ring)+len(o.Vault) == 0 {
 		return nil
 	}
-	return &backup.Outer{Ring: packed(o.Ring), Vault: packed(o.Vault)}
+	return &backup.Outer{Ring: marshalKeyRows(o.Ring), Vault: marshalKeyRows(o.Vault)}
 }
 
 // OuterKeys is what keys open that a backup does not have.
@@ -44,8 +44,8 @@ func OuterKeys(h backup.Header) (ring []*metapb.RingRow, vault []*metapb.DataKey
 	return ring, vault, nil
 }
 
-func packed[M proto.Message](rows []M) (all [][]byte) {
-	left := outerMax
+func marshalKeyRows[M proto.Message](rows []M) (all [][]byte) {
+	left := headerKeysBytesMax
 	for _, row := range rows {
 		b, _ := proto.Marshal(row) // never fails for a row that was read
 		if left -= len(b); left < 0 {

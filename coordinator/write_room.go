@@ -133,5 +133,5 @@ func (c *Coordinator) metadataLacksRoom(ctx context.Context) bool {
 		return true
 	}
 	// After an election, a voter with room may need a moment to follow this leader.
-	return c.successor(ctx) == nil && c.heard.Volumes.Age(c.cfg.Clock.Now()) >= suspectAfter
+	return c.successor(ctx) == nil && c.registry.Volumes.Age(c.cfg.Clock.Now()) >= suspectAfter
 }

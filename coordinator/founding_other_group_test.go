@@ -12,18 +12,18 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// retrying is a clock whose waits end at once.
-type retrying struct{ *clock }
+// noWaitClock is a clock whose waits end at once.
+type noWaitClock struct{ *clock }
 
-func (retrying) After(time.Duration) <-chan time.Time { return time.After(time.Millisecond) }
+func (noWaitClock) After(time.Duration) <-chan time.Time { return time.After(time.Millisecond) }
 
 // A coordinator that was wiped, and is the only one that founds the cluster, founds no other one
 // while a coordinator of the first is there, nor before that one could tell of itself.
-func TestNoClusterIsFoundedBesideItsMetadata(t *testing.T) {
+func TestFoundingWaitsWhileAnotherRaftGroupExists(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "coordinator")
 	cfg.FoundWith, cfg.Pool.Replication = 1, 1
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
-	cfg.Clock = retrying{ck}
+	cfg.Clock = noWaitClock{ck}
 	c, err := coordinator.Open(t.Context(), cfg)
 	must(t, err)
 	t.Cleanup(func() { c.Close() })

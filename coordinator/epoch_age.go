@@ -18,44 +18,45 @@ type epochAge struct {
 	fs   vfs.FS
 	name string
 
-	mu    sync.Mutex // guards what follows
-	epoch uint64
-	known bool
-	had   time.Duration // of the epoch, before since
-	since time.Duration // of the clock
+	mu          sync.Mutex // guards what follows
+	epoch       uint64
+	known       bool
+	carriedOver time.Duration // of the epoch, before since
+	since       time.Duration // of the clock
 }
 
-const tickName = "TICK"
+const tickFileName = "TICK"
 
-// of is the age of the epoch at a time of the clock; an epoch that was not seen before begins now.
-func (a *epochAge) of(epoch uint64, now time.Duration) time.Duration {
+// observe is the age of the epoch at a time of the clock; an epoch that was not seen before begins
+// now.
+func (a *epochAge) observe(epoch uint64, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.known || a.epoch != epoch {
 		a.epoch, a.known, a.since = epoch, true, now
-		a.had = a.load(epoch)
+		a.carriedOver = a.load(epoch)
 	}
-	age := a.had + now - a.since
+	age := a.carriedOver + now - a.since
 	a.save(age)
 	return age
 }
 
-// present is the age of the epoch that was last asked for.
-func (a *epochAge) present(now time.Duration) time.Duration {
+// current is the age of the epoch that was last asked for.
+func (a *epochAge) current(now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.known {
 		return 0
 	}
-	return a.had + now - a.since
+	return a.carriedOver + now - a.since
 }
 
-// keep remembers the age before the process ends.
-func (a *epochAge) keep(now time.Duration) {
+// persist remembers the age before the process ends.
+func (a *epochAge) persist(now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.known {
-		a.save(a.had + now - a.since)
+		a.save(a.carriedOver + now - a.since)
 	}
 }
 
@@ -64,11 +65,11 @@ func (a *epochAge) load(epoch uint64) time.Duration {
 	if err != nil || len(b) != 16 || binary.BigEndian.Uint64(b) != epoch {
 		return 0
 	}
-	return time.Duration(min(binary.BigEndian.Uint64(b[8:]), uint64(ageMax/time.Millisecond))) * time.Millisecond
+	return time.Duration(min(binary.BigEndian.Uint64(b[8:]), uint64(epochAgeMax/time.Millisecond))) * time.Millisecond
 }
 
-// ageMax keeps a damaged file from overflowing.
-const ageMax = 1000 * time.Hour
+// epochAgeMax keeps a damaged file from overflowing.
+const epochAgeMax = 1000 * time.Hour
 
 func (a *epochAge) save(age time.Duration) {
 	b := binary.BigEndian.AppendUint64(nil, a.epoch)

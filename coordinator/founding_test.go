@@ -12,12 +12,12 @@ import (
 
 // Volumes that hold blobs are of an earlier cluster, whose metadata is elsewhere or lost: a new one
 // would have them collected as nobody's.
-func TestNoClusterIsFoundedOverBlobs(t *testing.T) {
+func TestFoundingRefusesVolumesWithBlobs(t *testing.T) {
 	c := &Coordinator{cfg: Config{FoundWith: 2, Pool: Pool{Shards: 4, Replication: 2}}}
 	join := func(node string, blobs uint64) {
 		id := make([]byte, 16)
 		copy(id, node)
-		c.heard.Volumes.Heard(&coordpb.JoinRequest{Node: node, Volumes: []*coordpb.NodeVolume{{Incarnation: id, DiskTotal: 1 << 30, Blobs: blobs}}}, time.Now())
+		c.registry.Volumes.Heard(&coordpb.JoinRequest{Node: node, Volumes: []*coordpb.NodeVolume{{Incarnation: id, DiskTotal: 1 << 30, Blobs: blobs}}}, time.Now())
 	}
 	join("v1", 0)
 	join("v2", 7)

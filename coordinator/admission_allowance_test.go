@@ -15,9 +15,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestAFullDiskBoundsWhatRestrictionsAdd (I11): policies can't use up the reserve, and who has used
+// TestFullDiskLimitsGrowthOfPolicies (I11): policies can't use up the reserve, and who has used
 // up their allowance can still be disabled and removed.
-func TestAFullDiskBoundsWhatRestrictionsAdd(t *testing.T) {
+func TestFullDiskLimitsGrowthOfPolicies(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	var free atomic.Uint64

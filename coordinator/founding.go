@@ -32,7 +32,7 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 	}
 	volumes, shards, err := c.foundingVolumes()
 	if err == nil {
-		err = c.metadataElsewhere()
+		err = c.checkNoOtherGroup()
 	}
 	if err != nil {
 		return err
@@ -84,13 +84,13 @@ func (c *Coordinator) foundingVolumes() ([]*metapb.VolumeRow, []*metapb.ShardRow
 	}
 	rows := c.joinedVolumes()
 	if len(rows) < max(c.cfg.FoundWith, int(c.cfg.Pool.Replication)) {
-		return nil, nil, errs.E("coordinator.found", errs.Unavailable, "%d of %d volumes needed to initialize the cluster have joined%s", len(rows), max(c.cfg.FoundWith, int(c.cfg.Pool.Replication)), ofNodes(rows))
+		return nil, nil, errs.E("coordinator.found", errs.Unavailable, "%d of %d volumes needed to initialize the cluster have joined%s", len(rows), max(c.cfg.FoundWith, int(c.cfg.Pool.Replication)), nodeListText(rows))
 	}
 	if nodes := len(slices.CompactFunc(slices.Clone(rows), func(a, b *metapb.VolumeRow) bool { return a.Node == b.Node })); nodes < c.cfg.FoundWithNodes {
 		return nil, nil, errs.E("coordinator.found", errs.Unavailable, "the volumes of %d of %d nodes needed to initialize the cluster have joined%s; "+
-			"set cluster-volumes to begin with fewer nodes", nodes, c.cfg.FoundWithNodes, ofNodes(rows))
+			"set cluster-volumes to begin with fewer nodes", nodes, c.cfg.FoundWithNodes, nodeListText(rows))
 	}
-	if err := c.blobsOfNobody(); err != nil {
+	if err := c.checkVolumesEmpty(); err != nil {
 		return nil, nil, err
 	}
 	takes := 0
@@ -105,8 +105,8 @@ func (c *Coordinator) foundingVolumes() ([]*metapb.VolumeRow, []*metapb.ShardRow
 	return rows, placedShards(c.cfg.Pool, rows), nil
 }
 
-// ofNodes names the nodes of volumes.
-func ofNodes(rows []*metapb.VolumeRow) string {
+// nodeListText names the nodes of volumes.
+func nodeListText(rows []*metapb.VolumeRow) string {
 	if len(rows) == 0 {
 		return ""
 	}
@@ -119,12 +119,12 @@ func ofNodes(rows []*metapb.VolumeRow) string {
 	return ": on nodes " + strings.Join(names, ", ")
 }
 
-// blobsOfNobody refuses volumes with blobs: there was a cluster, and a new one without its metadata
-// would have them collected.
-func (c *Coordinator) blobsOfNobody() error {
+// checkVolumesEmpty refuses volumes with blobs: there was a cluster, and a new one without its
+// metadata would have them collected.
+func (c *Coordinator) checkVolumesEmpty() error {
 	var nodes []string
 	blobs := uint64(0)
-	for _, h := range c.heard.Volumes.All() {
+	for _, h := range c.registry.Volumes.All() {
 		if h.Last.Blobs > 0 {
 			nodes, blobs = append(nodes, h.Node), blobs+h.Last.Blobs
 		}
@@ -137,11 +137,11 @@ func (c *Coordinator) blobsOfNobody() error {
 		"a backup (minikv restore); for an empty cluster, move those volumes away", blobs, strings.Join(slices.Compact(nodes), ", "))
 }
 
-// metadataElsewhere refuses to found a cluster while a node has a coordinator of another group:
+// checkNoOtherGroup refuses to found a cluster while a node has a coordinator of another group:
 // this one was wiped, and alone it can't tell that there is a cluster.
-func (c *Coordinator) metadataElsewhere() error {
+func (c *Coordinator) checkNoOtherGroup() error {
 	const op = "coordinator.found"
-	if c.cfg.FoundWith > 0 && c.heard.Volumes.Age(c.cfg.Clock.Now()) < nodesSettle {
+	if c.cfg.FoundWith > 0 && c.registry.Volumes.Age(c.cfg.Clock.Now()) < heartbeatSettleTime {
 		return errs.E(op, errs.Unavailable, "waiting for other nodes to report data of an earlier cluster")
 	}
 	members, err := c.node.Members()
@@ -149,7 +149,7 @@ func (c *Coordinator) metadataElsewhere() error {
 		return errs.Wrap(op, err)
 	}
 	var nodes []string
-	for _, k := range c.heard.Nodes.All(c.cfg.Clock.Now()) {
+	for _, k := range c.registry.Nodes.All(c.cfg.Clock.Now()) {
 		id := k.Info.GetCoordinator()
 		if id != "" && !slices.ContainsFunc(members, func(m consensus.Member) bool { return m.ID == id }) {
 			nodes = append(nodes, k.Node)
@@ -165,7 +165,7 @@ func (c *Coordinator) metadataElsewhere() error {
 // joinedVolumes are numbered in the order of their nodes' names.
 func (c *Coordinator) joinedVolumes() []*metapb.VolumeRow {
 	var rows []*metapb.VolumeRow
-	for _, h := range c.heard.Volumes.All() {
+	for _, h := range c.registry.Volumes.All() {
 		rows = append(rows, &metapb.VolumeRow{Id: h.Last.Incarnation, Node: h.Node, Zone: h.Zone, Capacity: h.Last.DiskTotal, Address: h.Last.Address, Weight: h.Last.Weight})
 	}
 	slices.SortFunc(rows, func(a, b *metapb.VolumeRow) int {

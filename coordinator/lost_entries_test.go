@@ -7,9 +7,9 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestANodeHasHeardOfMore than the leader has: acknowledged writes are lost, though no coordinator
-// that still has them is there.
-func TestANodeHasHeardOfMore(t *testing.T) {
+// TestLeaderDetectsLostEntriesFromHeartbeat than the leader has: acknowledged writes are lost,
+// though no coordinator that still has them is there.
+func TestLeaderDetectsLostEntriesFromHeartbeat(t *testing.T) {
 	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
 	connect(t, c)
 	var in string

@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func TestRoomIsThatOfTheBestWriteQuorum(t *testing.T) {
+func TestReplicaRoomUsesBestWriteQuorum(t *testing.T) {
 	l := &metapb.Layout{Shards: []*metapb.ShardRow{{Members: []uint32{1, 2, 3}}, {Members: []uint32{2, 3, 4}}}}
 	for name, c := range map[string]struct {
 		room map[uint32]int64
@@ -26,7 +26,7 @@ func TestRoomIsThatOfTheBestWriteQuorum(t *testing.T) {
 	}
 }
 
-func TestRoomOfAPool(t *testing.T) {
+func TestStripeRoomNeedsEnoughWritableGroups(t *testing.T) {
 	code, err := object.ParseCode("2+2")
 	require.NoError(t, err)
 	pool := uint32(code)

@@ -40,7 +40,7 @@ func openMirror(fs vfs.FS) (*disks.Set, *disks.Mirror, error) {
 func TestPowerCutsOnAMirror(t *testing.T) {
 	mem, seed := vfs.NewMem(), rand.Uint64()
 	t.Logf("seed %d", seed)
-	c := &cutter{mem: mem, every: 25, rng: rand.New(rand.NewPCG(seed, 0))}
+	c := &powerCutter{mem: mem, every: 25, rng: rand.New(rand.NewPCG(seed, 0))}
 	var failed atomic.Bool
 	set, mirror, err := openMirror(vfs.NewInject(mem, vfs.Hooks{After: c.after, Before: func(op vfs.Op) (f vfs.Fault) {
 		if failed.Load() && strings.HasPrefix(op.Path, "/d0") {
@@ -79,7 +79,7 @@ func TestPowerCutsOnAMirror(t *testing.T) {
 				continue
 			}
 			must(t, err)
-			if err := errors.Join(checkLife(t, mirror, x.acked, 0), set.Close()); err != nil {
+			if err := errors.Join(checkAfterRestart(t, mirror, x.acked, 0), set.Close()); err != nil {
 				t.Fatalf("cut with seed %d after %d acknowledged keys, without %s: %v", x.seed, x.acked, lost, err)
 			}
 		}

@@ -19,7 +19,7 @@ func (c *Coordinator) WhileLeading(ctx context.Context) (leading context.Context
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		c.awaitEnd(leading, term)
+		c.awaitTermEnd(leading, term)
 		stop()
 	}()
 	unhook := context.AfterFunc(c.ctx, stop)

@@ -14,9 +14,9 @@ import (
 
 // Bounds of counting what takes room and is in no object.
 const (
-	heldRowsMax = 200000      // looked at
-	heldCostMax = 50          // a count is made again after so many times what the last one took,
-	heldAgeMax  = time.Minute // but no later: the process may have stood still
+	heldRowsMax     = 200000      // looked at
+	heldCacheFactor = 50          // a count is made again after so many times what the last one took,
+	heldAgeMax      = time.Minute // but no later: the process may have stood still
 )
 
 // heldCache is the last count.
@@ -26,13 +26,13 @@ type heldCache struct {
 	next time.Time
 }
 
-// short reports whether this coordinator's disk or any volume is full. Writes may still work.
-func (c *Coordinator) short() bool {
+// anyDiskFull reports whether this coordinator's disk or any volume is full. Writes may still work.
+func (c *Coordinator) anyDiskFull() bool {
 	if c.space.isShort() || c.cfg.VolumeFull != nil && c.cfg.VolumeFull() {
 		return true
 	}
 	now := c.cfg.Clock.Now()
-	for _, h := range c.heard.Volumes.All() {
+	for _, h := range c.registry.Volumes.All() {
 		if h.Last.Full && now.Sub(h.At) < suspectAfter {
 			return true
 		}
@@ -40,22 +40,22 @@ func (c *Coordinator) short() bool {
 	return false
 }
 
-// unread is an entry up to which no reader needs what was deleted. 0: none is known.
-func (c *Coordinator) unread() uint64 {
+// safeDeleteIndex is an entry up to which no reader needs what was deleted. 0: none is known.
+func (c *Coordinator) safeDeleteIndex() uint64 {
 	if c.cfg.Unread != nil {
 		return c.cfg.Unread(c.node.Applied())
 	}
 	now := c.cfg.Clock.Now()
-	return c.heard.Readers.Unread(now, c.heard.Volumes.Age(now))
+	return c.registry.Readers.Unread(now, c.registry.Volumes.Age(now))
 }
 
 // CollectIfDue goes through the deletion queue when it is time for that, and at once
 // while space is short.
 func (c *Coordinator) CollectIfDue(ctx context.Context) error {
-	c.collecting.Lock()
+	c.collectMu.Lock()
 	due := c.cfg.Clock.Elapsed() >= c.collectAt
-	c.collecting.Unlock()
-	if !due && !c.hurried() {
+	c.collectMu.Unlock()
+	if !due && !c.skipsQueueDelay() {
 		return nil
 	}
 	_, err := c.CollectOnce(ctx)
@@ -78,12 +78,12 @@ func (c *Coordinator) Held() *coordpb.Held {
 	if err != nil {
 		return nil
 	}
-	c.held.next = began.Add(min(heldCostMax*time.Since(began), heldAgeMax))
+	c.held.next = began.Add(min(heldCacheFactor*time.Since(began), heldAgeMax))
 	c.held.last = &coordpb.Held{
 		DeletedBytes: h.Deleted, UploadBytes: h.Uploads, UploadOldestMs: h.UploadOldest, More: h.More,
 	}
 	if h.Deleted > 0 {
-		delay := c.cfg.QueueDelay + c.cfg.QueueDelay/agesSteps + collectPause(c.cfg.QueueDelay, upkeep.Collected{}, false)
+		delay := c.cfg.QueueDelay + c.cfg.QueueDelay/samplesPerDelay + collectPause(c.cfg.QueueDelay, upkeep.Collected{}, false)
 		if h.InParts {
 			delay *= 2
 		}
@@ -94,7 +94,7 @@ func (c *Coordinator) Held() *coordpb.Held {
 
 // HeldIfShort is Held while a disk is full; else nil.
 func (c *Coordinator) HeldIfShort() *coordpb.Held {
-	if !c.short() {
+	if !c.anyDiskFull() {
 		return nil
 	}
 	return c.Held()

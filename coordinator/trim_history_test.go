@@ -18,8 +18,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// keeping is a store with soft delete whose trimmer the test runs.
-type keeping struct {
+// trimFixture is a store with soft delete whose trimmer the test runs.
+type trimFixture struct {
 	*coordinator.Coordinator
 	t     *testing.T
 	cfg   coordinator.Config
@@ -31,10 +31,10 @@ type keeping struct {
 
 // atHistoryLevels runs a test in an upgraded store and in a new one. Their disk has a size, and
 // their limit is so many blobs.
-func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *keeping)) {
+func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *trimFixture)) {
 	for _, level := range []uint32{object.LevelPools, meta.Level} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			s, cfg := &keeping{t: t, clock: &clock{now: time.UnixMilli(1_800_000_000_000)}}, testConfig(t, vfs.NewMem(), "/c")
+			s, cfg := &trimFixture{t: t, clock: &clock{now: time.UnixMilli(1_800_000_000_000)}}, testConfig(t, vfs.NewMem(), "/c")
 			cfg.Clock, cfg.FoundLevel, cfg.SoftDelete, cfg.SoftDeleteLimit = s.clock, level, time.Hour, limit*testBlobSize
 			cfg.Space = func() (uint64, uint64, error) { return 1 << 40, disk, nil }
 			cfg.MinFree, cfg.VolumeFull = func(uint64) uint64 { return 0 }, s.full.Load
@@ -46,24 +46,24 @@ func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *keeping)) {
 	}
 }
 
-func (s *keeping) open() {
+func (s *trimFixture) open() {
 	s.Coordinator = open(s.t, s.cfg)
 	s.m, s.trim = connect(s.t, s.Coordinator), s.Trimmer()
 }
 
-func (s *keeping) step() {
+func (s *trimFixture) step() {
 	s.clock.move(5 * time.Second)
 	must(s.t, s.trim(s.t.Context(), s.clock.Now()))
 }
 
-func (s *keeping) do(cmd *metapb.Command) *metapb.Result {
+func (s *trimFixture) do(cmd *metapb.Command) *metapb.Result {
 	r, err := s.m.Do(s.t.Context(), cmd)
 	must(s.t, err)
 	return r
 }
 
 // bucket creates a bucket whose history has so many objects of a size in blobs, which may be 0.
-func (s *keeping) bucket(name, owner string, objects int, blobs uint32) *metapb.BucketRef {
+func (s *trimFixture) bucket(name, owner string, objects int, blobs uint32) *metapb.BucketRef {
 	row := s.do(&metapb.Command{Op: &metapb.Command_CreateBucket{CreateBucket: &metapb.CreateBucket{Name: name, Owner: owner}}}).GetBucket()
 	b := &metapb.BucketRef{Name: name, Id: row.Id}
 	for i := range objects {
@@ -82,7 +82,7 @@ func (s *keeping) bucket(name, owner string, objects int, blobs uint32) *metapb.
 }
 
 // rows returns how many rows the history of each bucket has, by name.
-func (s *keeping) rows() (rows []uint64) {
+func (s *trimFixture) rows() (rows []uint64) {
 	a, err := s.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{}}})
 	must(s.t, err)
 	for _, b := range a.GetHistory().Buckets {
@@ -91,12 +91,12 @@ func (s *keeping) rows() (rows []uint64) {
 	return rows
 }
 
-func (s *keeping) copy(b *metapb.BucketRef, from, to string) {
+func (s *trimFixture) copy(b *metapb.BucketRef, from, to string) {
 	s.do(&metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{Bucket: b, Key: to, Source: &metapb.Source{Bucket: b, Key: from}}}})
 }
 
-func TestAWritePushesOutItsBucketThenItsAccountThenTheStore(t *testing.T) {
-	atHistoryLevels(t, 1<<40, 4, func(s *keeping) {
+func TestWriteTrimsHistoryOfBucketThenAccountThenStore(t *testing.T) {
+	atHistoryLevels(t, 1<<40, 4, func(s *trimFixture) {
 		s.bucket("a", "other", 2, 1)
 		s.bucket("b", "writer", 2, 1)
 		c := s.bucket("c", "writer", 0, 0)
@@ -123,8 +123,8 @@ func TestAWritePushesOutItsBucketThenItsAccountThenTheStore(t *testing.T) {
 }
 
 // Copies store no bytes, so they take no store above its limit, also before its level is raised.
-func TestCopiesPushOutNothing(t *testing.T) {
-	atHistoryLevels(t, 1<<40, 8, func(s *keeping) {
+func TestCopiesDoNotTrimHistory(t *testing.T) {
+	atHistoryLevels(t, 1<<40, 8, func(s *trimFixture) {
 		victim, b := s.bucket("a", "victim", 2, 1), s.bucket("b", "writer", 0, 0)
 		putRun(s.t, s.m, b, "source", 4)
 		for range 11 {
@@ -140,17 +140,17 @@ func TestCopiesPushOutNothing(t *testing.T) {
 	})
 }
 
-func TestAFloodOfRowsPushesOutItsOwn(t *testing.T) {
+func TestFloodOfRowsTrimsOnlyItsOwnHistory(t *testing.T) {
 	const limit = 20 << 10
-	for name, flood := range map[string]func(s *keeping, b *metapb.BucketRef, i int){
-		"copies": func(s *keeping, b *metapb.BucketRef, _ int) { s.copy(b, "source", "copy") },
-		"tags": func(s *keeping, b *metapb.BucketRef, i int) {
+	for name, flood := range map[string]func(s *trimFixture, b *metapb.BucketRef, i int){
+		"copies": func(s *trimFixture, b *metapb.BucketRef, _ int) { s.copy(b, "source", "copy") },
+		"tags": func(s *trimFixture, b *metapb.BucketRef, i int) {
 			tags := []*metapb.Pair{{Name: fmt.Sprint(i), Value: strings.Repeat("v", 1000)}}
 			s.do(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "source", Tags: tags}}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			atHistoryLevels(t, 10*limit, 1000, func(s *keeping) {
+			atHistoryLevels(t, 10*limit, 1000, func(s *trimFixture) {
 				s.bucket("a", "victim", 5, 0)
 				b := s.bucket("b", "writer", 0, 0)
 				must(s.t, put(s.t.Context(), s.m, b, "source"))
@@ -168,8 +168,8 @@ func TestAFloodOfRowsPushesOutItsOwn(t *testing.T) {
 }
 
 // I11: below the limit, the history gives way only while writes are refused.
-func TestHistoryGivesWayWhileWritesLackSpace(t *testing.T) {
-	atHistoryLevels(t, 1<<30, 1000, func(s *keeping) {
+func TestHistoryIsTrimmedWhileWritesLackSpace(t *testing.T) {
+	atHistoryLevels(t, 1<<30, 1000, func(s *trimFixture) {
 		s.bucket("a", "o", 4, 8)
 		s.full.Store(true)
 		s.step()
@@ -180,8 +180,8 @@ func TestHistoryGivesWayWhileWritesLackSpace(t *testing.T) {
 }
 
 // I15: a change under a clock that has jumped back does not redate the changes before it.
-func TestAClockThatJumpsBackKeepsTheTimesOfChanges(t *testing.T) {
-	atHistoryLevels(t, 1<<40, 1000, func(s *keeping) {
+func TestClockJumpingBackKeepsTimesOfChanges(t *testing.T) {
+	atHistoryLevels(t, 1<<40, 1000, func(s *trimFixture) {
 		b := s.bucket("bucket", "o", 0, 0)
 		s.clock.move(30 * time.Minute)
 		putRun(s.t, s.m, b, "a", 1)
@@ -204,9 +204,9 @@ func TestAClockThatJumpsBackKeepsTheTimesOfChanges(t *testing.T) {
 }
 
 // I15: a start with a clock that is ahead ends no period, also if only a deleted bucket is left.
-func TestAClockThatIsAheadErasesNoHistory(t *testing.T) {
+func TestClockAheadDoesNotEraseHistory(t *testing.T) {
 	for _, ahead := range []time.Duration{30 * time.Hour, 400 * 24 * time.Hour} {
-		atHistoryLevels(t, 1<<40, 1000, func(s *keeping) {
+		atHistoryLevels(t, 1<<40, 1000, func(s *trimFixture) {
 			b := s.bucket("bucket", "o", 1, 1)
 			s.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
 			must(s.t, s.Close())

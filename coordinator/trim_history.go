@@ -18,13 +18,13 @@ import (
 
 // Timing of trimming.
 const (
-	trimEvery    = time.Second
-	trimCost     = 50               // a pass is repeated after so many times what reading the buckets took
-	trimFullWait = 3 * time.Second  // on a full disk, for deleted data to be freed before more is dropped
-	trimHurry    = 10 * time.Second // for which the deletion queue has no delay after a trim for a disk's sake
-	trimTimes    = time.Hour        // between two trims of the table of times, which is kept that much longer
-	trimCommands = 64               // for one bucket in one pass, so that the others get their turn
-	trimSlices   = 64               // for space, all buckets give up their oldest 1/64 of the time before any gives more
+	trimEvery         = time.Second
+	trimPauseFactor   = 50               // a pass is repeated after so many times what reading the buckets took
+	trimFullWait      = 3 * time.Second  // on a full disk, for deleted data to be freed before more is dropped
+	skipDelayPeriod   = 10 * time.Second // for which the deletion queue has no delay after a trim for a disk's sake
+	timesTrimInterval = time.Hour        // between two trims of the table of times, which is kept that much longer
+	trimCommands      = 64               // for one bucket in one pass, so that the others get their turn
+	trimSlices        = 64               // for space, all buckets give up their oldest 1/64 of the time before any gives more
 )
 
 // Writes are about to lack space if there is no room for those of so many more steps. So that one
@@ -40,8 +40,8 @@ const fullStepMin = 32 << 20
 
 // Bounds of finding the shared bytes in the histories of a store below object.LevelRecovery.
 const (
-	overcountRowsMax = 1_000_000
-	overcountCost    = 10 // it is repeated after so many times what it took
+	overcountRowsMax     = 1_000_000
+	overcountPauseFactor = 10 // it is repeated after so many times what it took
 )
 
 // trimmer ends what soft delete keeps: by age, above the space limit, and while writes lack space.
@@ -52,22 +52,22 @@ type trimmer struct {
 	ageAt   time.Duration // when the periods are looked at next
 	timesAt time.Duration // when the table of times is trimmed next
 
-	owed    meta.Writes   // writes that have not been compared with the limit yet
-	limitAt time.Duration // when they are
+	pendingWrites meta.Writes   // writes that have not been compared with the limit yet
+	limitAt       time.Duration // when they are
 
-	fullAt   time.Duration // when a full disk may take more
-	fullFree int64         // the room for writes at the last look
-	percent  uint64        // of the disk that a full disk took last; 0: it is not full
+	fullAt      time.Duration // when a full disk may take more
+	fullFree    int64         // the room for writes at the last look
+	fullPercent uint64        // of the disk that a full disk took last; 0: it is not full
 }
 
-// hurried reports whether deleted data is freed without the queue's delay.
-func (c *Coordinator) hurried() bool {
-	return c.cfg.Clock.Elapsed() < time.Duration(c.hurryUntil.Load()) || c.short()
+// skipsQueueDelay reports whether deleted data is freed without the queue's delay.
+func (c *Coordinator) skipsQueueDelay() bool {
+	return c.cfg.Clock.Elapsed() < time.Duration(c.skipDelayUntil.Load()) || c.anyDiskFull()
 }
 
 func (c *Coordinator) trimDuty() upkeep.Duty {
 	c.node.TakeWrites() // the previous leader has dealt with them
-	t := &trimmer{c: c, pause: trimEvery, owed: meta.Writes{}}
+	t := &trimmer{c: c, pause: trimEvery, pendingWrites: meta.Writes{}}
 	return upkeep.Duty{Name: "trim soft-deleted objects", Next: func(time.Time) time.Duration { return t.pause }, Step: t.step}
 }
 
@@ -78,7 +78,7 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 		return nil
 	}
 	writes := c.node.TakeWrites()
-	counted, err := t.count(ctx)
+	counted, err := t.finishCounts(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,8 +90,8 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 		}
 	}
 	if n := c.Counts(); n.GetKeptRows() == 0 && n.GetKeptMetadataBytes() == 0 {
-		t.percent = 0
-		clear(t.owed)
+		t.fullPercent = 0
+		clear(t.pendingWrites)
 		return nil
 	}
 	l, err := c.layout(ctx)
@@ -106,7 +106,7 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 		return err
 	}
 	for by, s := range writes {
-		t.owed.Add(by, s)
+		t.pendingWrites.Add(by, s)
 	}
 	if !counted || c.cfg.Clock.Elapsed() < t.limitAt {
 		return nil
@@ -114,12 +114,13 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	return t.enforceLimit(ctx, meta.Space{Volumes: cmp.Or(c.cfg.SoftDeleteLimit, size.Volumes/10), Metadata: size.Metadata / 10})
 }
 
-// count has the state machine finish the sums that were too much work for one command, and reports
-// whether it has. The same command corrects the times of changes after a clock that was ahead.
-func (t *trimmer) count(ctx context.Context) (done bool, err error) {
+// finishCounts has the state machine finish the sums that were too much work for one command, and
+// reports whether it has. The same command corrects the times of changes after a clock that was
+// ahead.
+func (t *trimmer) finishCounts(ctx context.Context) (done bool, err error) {
 	c := t.c
 	more := c.Counts().GetUncounted() > 0 ||
-		c.node.Cluster().GetLevel() >= object.LevelRecovery && c.node.LastChangeMs() > c.stamp().UnixMilli()
+		c.node.Cluster().GetLevel() >= object.LevelRecovery && c.node.LastChangeMs() > c.entryTime().UnixMilli()
 	for n := 0; more && n < trimCommands; n++ {
 		r, err := t.trim(ctx, &metapb.TrimHistory{})
 		if err != nil {
@@ -141,7 +142,7 @@ func (t *trimmer) trimByAge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.ageAt = c.cfg.Clock.Elapsed() + min(trimCost*time.Since(began), time.Minute)
+	t.ageAt = c.cfg.Clock.Elapsed() + min(trimPauseFactor*time.Since(began), time.Minute)
 	longest := kept.KeepS
 	for _, b := range kept.Buckets {
 		longest = max(longest, b.KeepS)
@@ -157,10 +158,10 @@ func (t *trimmer) trimByAge(ctx context.Context) error {
 		}
 	}
 	if t.timesAt == 0 {
-		t.timesAt = c.cfg.Clock.Elapsed() + trimTimes
+		t.timesAt = c.cfg.Clock.Elapsed() + timesTrimInterval
 	} else if c.cfg.Clock.Elapsed() >= t.timesAt {
 		t.timesAt = 0
-		if _, err := t.trim(ctx, &metapb.TrimHistory{BeforeMs: now - int64(longest)*1000 - trimTimes.Milliseconds()}); err != nil {
+		if _, err := t.trim(ctx, &metapb.TrimHistory{BeforeMs: now - int64(longest)*1000 - timesTrimInterval.Milliseconds()}); err != nil {
 			return err
 		}
 	}
@@ -187,8 +188,8 @@ func (t *trimmer) trim(ctx context.Context, op *metapb.TrimHistory) (*metapb.Tri
 	return r.GetTrimmed(), err
 }
 
-// kept returns the sums of all histories.
-func (t *trimmer) kept() meta.Space {
+// keptTotals returns the sums of all histories.
+func (t *trimmer) keptTotals() meta.Space {
 	s := t.c.Counts()
 	return meta.Space{Volumes: s.GetKeptBytes(), Metadata: s.GetKeptMetadataBytes()}
 }
@@ -196,22 +197,22 @@ func (t *trimmer) kept() meta.Space {
 // enforceLimit lets the writes since its last call push out as much as they have added, as far as
 // the histories are above the limit. Deletes take no new room, and so push out nothing.
 func (t *trimmer) enforceLimit(ctx context.Context, limit meta.Space) error {
-	c, writes := t.c, t.owed
-	t.owed = meta.Writes{}
-	excess := t.kept().Minus(limit)
-	if excess.Volumes > 0 && total(writes).Volumes > 0 && c.node.Cluster().GetLevel() < object.LevelRecovery {
+	c, writes := t.c, t.pendingWrites
+	t.pendingWrites = meta.Writes{}
+	excess := t.keptTotals().Minus(limit)
+	if excess.Volumes > 0 && totalWrites(writes).Volumes > 0 && c.node.Cluster().GetLevel() < object.LevelRecovery {
 		began := time.Now()
 		shared, err := c.node.Overcount(overcountRowsMax)
 		if err != nil {
 			return err
 		}
-		t.limitAt = c.cfg.Clock.Elapsed() + min(overcountCost*time.Since(began), time.Minute)
+		t.limitAt = c.cfg.Clock.Elapsed() + min(overcountPauseFactor*time.Since(began), time.Minute)
 		excess = excess.Minus(meta.Space{Volumes: shared})
 	}
 	return t.pushOut(ctx, writes, excess)
 }
 
-func total(writes meta.Writes) (sum meta.Space) {
+func totalWrites(writes meta.Writes) (sum meta.Space) {
 	for _, s := range writes {
 		sum = sum.Plus(s)
 	}
@@ -222,7 +223,7 @@ func total(writes meta.Writes) (sum meta.Space) {
 // with its own history first, then with those of its account, and then with all. The largest writer
 // comes first, so that a flood does not cost the others anything while it has a history of its own.
 func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Space) error {
-	if total(writes).Min(most) == (meta.Space{}) {
+	if totalWrites(writes).Min(most) == (meta.Space{}) {
 		return nil
 	}
 	all, err := t.buckets(ctx, t.c.cfg.Clock.Now().UnixMilli())
@@ -259,14 +260,14 @@ func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Spa
 // makeRoom drops history, also below the limit, while writes lack space or are about to. In the
 // second case, it takes the bytes on volumes out of writes, because they have had their effect.
 func (t *trimmer) makeRoom(ctx context.Context, l *metapb.Layout, size meta.Space, writes meta.Writes) error {
-	c, written := t.c, total(writes).Volumes
+	c, written := t.c, totalWrites(writes).Volumes
 	margin := int64(min(almostFullSteps*written, max(almostFullBytes, size.Volumes/100), size.Volumes/10))
 	free, err := c.writeRoom(ctx, l, margin)
 	if err != nil {
 		return err
 	}
-	if written > 0 && free < margin && t.kept().Volumes > 0 {
-		c.hurryUntil.Store(int64(c.cfg.Clock.Elapsed() + trimHurry))
+	if written > 0 && free < margin && t.keptTotals().Volumes > 0 {
+		c.skipDelayUntil.Store(int64(c.cfg.Clock.Elapsed() + skipDelayPeriod))
 		if err := t.pushOut(ctx, writes, meta.Space{Volumes: written}); err != nil {
 			return err
 		}
@@ -288,26 +289,26 @@ func (t *trimmer) makeRoom(ctx context.Context, l *metapb.Layout, size meta.Spac
 // forFullDisk returns what to drop while writes are refused: a hundredth of the disks, and twice as
 // much each time that this has been freed and was not enough.
 func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (drop meta.Space) {
-	c, now, kept := t.c, t.c.cfg.Clock.Elapsed(), t.kept()
+	c, now, kept := t.c, t.c.cfg.Clock.Elapsed(), t.keptTotals()
 	if free >= 0 && !metadataFull {
-		t.percent = 0
+		t.fullPercent = 0
 		return drop
 	}
 	if now < t.fullAt {
 		return drop
 	}
-	freeing := t.percent > 0 && (c.backlog.Load() || free > t.fullFree+int64(size.Volumes/1000))
+	freeing := t.fullPercent > 0 && (c.backlog.Load() || free > t.fullFree+int64(size.Volumes/1000))
 	t.fullAt, t.fullFree = now+trimFullWait, free
 	if freeing {
 		return drop
 	}
-	t.percent = min(max(1, 2*t.percent), 100)
-	drop.Volumes = min(kept.Volumes, max(fullStepMin, size.Volumes/100)*t.percent)
+	t.fullPercent = min(max(1, 2*t.fullPercent), 100)
+	drop.Volumes = min(kept.Volumes, max(fullStepMin, size.Volumes/100)*t.fullPercent)
 	if metadataFull {
 		// The same share of the rows. A hundredth of the disk in rows could be the whole history.
-		share := float64(size.Metadata/100*t.percent) / float64(max(1, kept.Volumes+kept.Metadata))
+		share := float64(size.Metadata/100*t.fullPercent) / float64(max(1, kept.Volumes+kept.Metadata))
 		drop.Metadata = kept.Metadata
-		if share < 1 && t.percent < 100 {
+		if share < 1 && t.fullPercent < 100 {
 			drop.Metadata = uint64(share * float64(kept.Metadata))
 		}
 	}
@@ -369,7 +370,7 @@ func (t *trimmer) dropOldest(ctx context.Context, histories []*metapb.BucketHist
 // refresh reads again what a bucket keeps. One that is gone keeps nothing.
 func (t *trimmer) refresh(b *metapb.BucketHistory) {
 	b.OldestMs, b.Kept = 0, nil
-	a := t.c.stored(&metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{Bucket: b.Bucket.Name}}})
+	a := t.c.peekAnswer(&metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{Bucket: b.Bucket.Name}}})
 	for _, now := range a.GetHistory().GetBuckets() {
 		if bytes.Equal(now.Bucket.Id, b.Bucket.Id) {
 			b.OldestMs, b.Kept = now.OldestMs, now.Kept

@@ -13,13 +13,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// allow refuses a command of a level that the cluster does not use yet, unless every coordinator
-// has said that it knows it: one that does not would stop for good when it applies it. The caller
-// calls done once it has proposed: until then no older coordinator becomes a member.
+// allowLevel refuses a command of a level that the cluster does not use yet, unless every
+// coordinator has said that it knows it: one that does not would stop for good when it applies it.
+// The caller calls done once it has proposed: until then no older coordinator becomes a member.
 // errs.Unavailable: one did not say; errs.Unsupported: one is too old. From documents of buckets
 // on, which gateways must heed, they are asked, too, and each such refusal is errs.Outdated. In one
 // process there is nobody to ask, but others may join later.
-func (c *Coordinator) allow(ctx context.Context, op string, cmd *metapb.Command) (done func(), err error) {
+func (c *Coordinator) allowLevel(ctx context.Context, op string, cmd *metapb.Command) (done func(), err error) {
 	if c.levelUsed.Load() >= meta.Level {
 		return func() {}, nil
 	}
@@ -48,11 +48,11 @@ func (c *Coordinator) allow(ctx context.Context, op string, cmd *metapb.Command)
 		return nil, err
 	}
 	if !alone {
-		err = c.allKnow(ctx, op, need)
+		err = c.checkCoordinatorsSupport(ctx, op, need)
 	}
 	if need >= object.LevelDocuments {
 		if err == nil && !alone {
-			err = c.gatewaysKnow(ctx, op, need)
+			err = c.checkGatewaysSupport(ctx, op, need)
 		}
 		err = errs.WrapKind(op, errs.Outdated, err)
 		if err == nil && cmd.GetRaiseLevel() == nil {
@@ -69,8 +69,8 @@ func (c *Coordinator) allow(ctx context.Context, op string, cmd *metapb.Command)
 // lockLevel keeps older coordinators from becoming members until the caller calls unlock.
 func (c *Coordinator) lockLevel(ctx context.Context, op string) (unlock func(), err error) {
 	select {
-	case c.raising <- struct{}{}:
-		return func() { <-c.raising }, nil
+	case c.levelLock <- struct{}{}:
+		return func() { <-c.levelLock }, nil
 	case <-ctx.Done():
 		return nil, errs.WrapKind(op, errs.Unavailable, ctx.Err())
 	}
@@ -83,14 +83,14 @@ func (c *Coordinator) foundingLevel(ctx context.Context, op string, need uint32)
 	if c.cfg.LevelOf == nil {
 		return level, nil
 	}
-	err := c.allKnow(ctx, op, level)
-	if !errs.Is(err, errs.Unsupported) && c.heard.Nodes.OlderGateway(level, c.cfg.Clock.Now()) == "" {
+	err := c.checkCoordinatorsSupport(ctx, op, level)
+	if !errs.Is(err, errs.Unsupported) && c.registry.Nodes.OlderGateway(level, c.cfg.Clock.Now()) == "" {
 		return level, err
 	}
 	if need <= 1 {
 		return need, nil
 	}
-	return need, c.allKnow(ctx, op, need)
+	return need, c.checkCoordinatorsSupport(ctx, op, need)
 }
 
 // RaiseFormat raises the cluster to the newest format level, and returns the level that it had.
@@ -101,7 +101,7 @@ func (c *Coordinator) RaiseFormat(ctx context.Context) (from uint32, err error) 
 	if from = l.GetCluster().GetLevel(); err != nil || from >= meta.Level {
 		return from, errs.Wrap(op, err)
 	}
-	done, err := c.allow(ctx, op, raiseTo(meta.Level))
+	done, err := c.allowLevel(ctx, op, raiseTo(meta.Level))
 	if err != nil {
 		return from, err
 	}
@@ -123,17 +123,17 @@ func (c *Coordinator) raiseLevel(ctx context.Context, to uint32) error {
 	return err
 }
 
-// gatewaysKnow is allKnow for the gateways that live. One that comes back later is refused where it
-// would do harm: see meta.Read.
-func (c *Coordinator) gatewaysKnow(ctx context.Context, op string, need uint32) error {
-	c.settle(ctx)
-	if old := c.heard.Nodes.OlderGateway(need, c.cfg.Clock.Now()); old != "" {
+// checkGatewaysSupport is checkCoordinatorsSupport for the gateways that live. One that comes back
+// later is refused where it would do harm: see meta.Read.
+func (c *Coordinator) checkGatewaysSupport(ctx context.Context, op string, need uint32) error {
+	c.awaitHeartbeats(ctx)
+	if old := c.registry.Nodes.OlderGateway(need, c.cfg.Clock.Now()); old != "" {
 		return errs.E(op, errs.Unsupported, "the gateway of node %s runs an older version that does not support this command: upgrade it first", old)
 	}
 	return nil
 }
 
-func (c *Coordinator) allKnow(ctx context.Context, op string, need uint32) error {
+func (c *Coordinator) checkCoordinatorsSupport(ctx context.Context, op string, need uint32) error {
 	members, err := c.node.Members()
 	if err != nil {
 		return errs.Wrap(op, err)
@@ -153,9 +153,9 @@ func (c *Coordinator) allKnow(ctx context.Context, op string, need uint32) error
 	return nil
 }
 
-// admit makes a coordinator a member. errs.Conflict: its program is too old; errs.Unavailable:
-// perhaps it is about to be.
-func (c *Coordinator) admit(ctx context.Context, r *coordpb.JoinRequest) error {
+// admitCoordinator makes a coordinator a member. errs.Conflict: its program is too old;
+// errs.Unavailable: perhaps it is about to be.
+func (c *Coordinator) admitCoordinator(ctx context.Context, r *coordpb.JoinRequest) error {
 	const op = "coordinator.Join"
 	members, err := c.node.Members()
 	if err != nil {
@@ -164,21 +164,21 @@ func (c *Coordinator) admit(ctx context.Context, r *coordpb.JoinRequest) error {
 	member := slices.ContainsFunc(members, func(m consensus.Member) bool { return m.ID == string(r.Incarnation) })
 	if !member && r.Level < meta.Level {
 		select {
-		case c.raising <- struct{}{}:
-			defer func() { <-c.raising }()
+		case c.levelLock <- struct{}{}:
+			defer func() { <-c.levelLock }()
 		default:
 			return errs.E(op, errs.Unavailable, "the cluster may start to use commands that the minikv version of node %s does not support", r.Node)
 		}
 	}
-	if err := c.knowsEnough(ctx, r); err != nil {
+	if err := c.checkJoinerLevel(ctx, r); err != nil {
 		return err
 	}
 	return errs.Wrap(op, c.node.Admit(r.Incarnation, r.RaftAddress))
 }
 
-// knowsEnough refuses a coordinator whose program does not know the level that the cluster uses: it
-// would stop at the first such entry.
-func (c *Coordinator) knowsEnough(ctx context.Context, r *coordpb.JoinRequest) error {
+// checkJoinerLevel refuses a coordinator whose program does not know the level that the cluster
+// uses: it would stop at the first such entry.
+func (c *Coordinator) checkJoinerLevel(ctx context.Context, r *coordpb.JoinRequest) error {
 	const op = "coordinator.Join"
 	l, err := c.layout(ctx)
 	if err != nil {
