@@ -52,7 +52,7 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	c := collector{m: m, v: v, down: map[uint32]bool{}}
 	var err error
 	if c.layout, err = readLayout(ctx, m); err != nil {
-		return c.did, errs.Wrap(op, err)
+		return c.result, errs.Wrap(op, err)
 	}
 	if cluster := c.layout.Cluster; cluster.Keep && !from.Full && (from.after == nil || queuedBy(from.after) < meta.RestoredAt(cluster)) {
 		from.after = binary.BigEndian.AppendUint64(nil, meta.RestoredAt(cluster))
@@ -60,23 +60,23 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	for range stepEntriesMax {
 		page, err := c.page(ctx, from.after)
 		if err != nil {
-			return c.did, errs.Wrap(op, err)
+			return c.result, errs.Wrap(op, err)
 		}
-		due := slices.IndexFunc(page, func(e *metapb.QueueEntry) bool { return queuedBy(e.Key) > upTo })
+		firstTooNew := slices.IndexFunc(page, func(e *metapb.QueueEntry) bool { return queuedBy(e.Key) > upTo })
 		rows := page
-		if due >= 0 {
-			rows = page[:due]
+		if firstTooNew >= 0 {
+			rows = page[:firstTooNew]
 		}
 		if err := c.collect(ctx, rows); err != nil {
-			return c.did, errs.Wrap(op, err)
+			return c.result, errs.Wrap(op, err)
 		}
-		if due >= 0 || len(page) < queuePage {
+		if firstTooNew >= 0 || len(page) < queuePage {
 			from.after = nil
 			break
 		}
 		from.after = page[len(page)-1].Key
 	}
-	return c.did, errs.Wrap(op, c.failed)
+	return c.result, errs.Wrap(op, c.firstErr)
 }
 
 // Queued reports whether the deletion queue has a row of an entry up to an index.
@@ -95,12 +95,12 @@ func queuedBy(key []byte) uint64 {
 }
 
 type collector struct {
-	m      Metadata
-	v      Volumes
-	layout *metapb.Layout
-	did    Collected
-	down   map[uint32]bool // volumes that failed in this step
-	failed error           // the first of them
+	m        Metadata
+	v        Volumes
+	layout   *metapb.Layout
+	result   Collected
+	down     map[uint32]bool // volumes that failed in this step
+	firstErr error           // the first of them
 }
 
 func (c *collector) page(ctx context.Context, after []byte) ([]*metapb.QueueEntry, error) {
@@ -135,7 +135,7 @@ func (c *collector) release(ctx context.Context, e *metapb.QueueEntry) error {
 		if err != nil {
 			return err
 		}
-		c.did.Parts += int(r.GetReleased().GetReleased())
+		c.result.Parts += int(r.GetReleased().GetReleased())
 		if r.GetReleased() == nil || r.GetReleased().Done {
 			break
 		}
@@ -161,7 +161,7 @@ func (c *collector) deleteRuns(ctx context.Context, runs []*metapb.QueueEntry) e
 					replicas[i] = append(replicas[i], volume)
 				}
 			}
-			if len(byVolume) > 0 && c.tooMany(byVolume) {
+			if len(byVolume) > 0 && c.batchFull(byVolume) {
 				c.flush(ctx, byVolume)
 			}
 		}
@@ -170,23 +170,23 @@ func (c *collector) deleteRuns(ctx context.Context, runs []*metapb.QueueEntry) e
 	var gone [][]byte
 	for i, e := range runs {
 		if unknown[i] || slices.ContainsFunc(replicas[i], func(v uint32) bool { return c.down[v] }) {
-			c.did.Waited++
+			c.result.Waited++
 			continue
 		}
 		gone = append(gone, e.Key)
-		c.did.Blobs += blobCount(e.Row.Run)
+		c.result.Blobs += blobCount(e.Row.Run)
 	}
 	if len(gone) == 0 {
 		return ctx.Err()
 	}
 	_, err := Propose(ctx, c.m, "upkeep.Collect", &metapb.Command{Op: &metapb.Command_CollectRuns{CollectRuns: &metapb.CollectRuns{QueueKeys: gone}}})
 	if err == nil {
-		c.did.Runs += len(gone)
+		c.result.Runs += len(gone)
 	}
 	return err
 }
 
-func (c *collector) tooMany(byVolume map[uint32][]object.BlobID) bool {
+func (c *collector) batchFull(byVolume map[uint32][]object.BlobID) bool {
 	for _, ids := range byVolume {
 		if len(ids) >= deleteMax {
 			return true
@@ -205,8 +205,8 @@ func (c *collector) flush(ctx context.Context, byVolume map[uint32][]object.Blob
 		}
 		if err := c.v.Delete(ctx, volume, ids...); err != nil {
 			c.down[volume] = true
-			if c.failed == nil {
-				c.failed = err
+			if c.firstErr == nil {
+				c.firstErr = err
 			}
 		}
 	}

@@ -27,9 +27,9 @@ type RealClock struct{}
 func (RealClock) Now() time.Time { return time.Now() }
 
 // Elapsed is the time since the process started.
-func (RealClock) Elapsed() time.Duration { return time.Since(started) }
+func (RealClock) Elapsed() time.Duration { return time.Since(processStart) }
 
-var started = time.Now()
+var processStart = time.Now()
 
 // After is time.After.
 func (RealClock) After(d time.Duration) <-chan time.Time { return time.After(d) }

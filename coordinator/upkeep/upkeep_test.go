@@ -17,8 +17,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// queue is metadata with a deletion queue and a layout of two shards, each on a volume of its own.
-type queue struct {
+// fakeMetadata is metadata with a deletion queue and a layout of two shards, each on a volume of
+// its own.
+type fakeMetadata struct {
 	rows     []*metapb.QueueEntry
 	parts    map[string]uint32 // left of a body, by queue key
 	largest  int               // rows asked for, parts released by one entry
@@ -26,7 +27,7 @@ type queue struct {
 	restored uint64 // index of the restore after which the store is paused; 0: none
 }
 
-func (q *queue) Read(_ context.Context, query *metapb.Query) (*metapb.Answer, error) {
+func (q *fakeMetadata) Read(_ context.Context, query *metapb.Query) (*metapb.Answer, error) {
 	if query.GetLayout() != nil {
 		return &metapb.Answer{A: &metapb.Answer_Layout{Layout: &metapb.Layout{
 			Cluster: &metapb.ClusterRow{Id: []byte{1}, Epoch: 7, Keep: q.restored > 0, IdentityFloor: q.restored},
@@ -42,7 +43,7 @@ func (q *queue) Read(_ context.Context, query *metapb.Query) (*metapb.Answer, er
 	return &metapb.Answer{A: &metapb.Answer_Queue{Queue: &metapb.QueueAnswer{Entries: page}}}, nil
 }
 
-func (q *queue) Propose(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (q *fakeMetadata) Propose(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
 	switch op := c.Op.(type) {
 	case *metapb.Command_ReleaseParts:
 		key := string(op.ReleaseParts.QueueKey)
@@ -69,7 +70,7 @@ func (q *queue) Propose(_ context.Context, c *metapb.Command) (*metapb.Result, e
 	return &metapb.Result{Failed: true, Kind: uint32(errs.Invalid), Message: "what?"}, nil
 }
 
-func (q *queue) drop(key []byte) {
+func (q *fakeMetadata) drop(key []byte) {
 	for i, e := range q.rows {
 		if bytes.Equal(e.Key, key) {
 			q.rows = append(q.rows[:i:i], q.rows[i+1:]...)
@@ -79,14 +80,14 @@ func (q *queue) drop(key []byte) {
 }
 
 // add queues by the entry of an index.
-func (q *queue) add(index uint64, row *metapb.QueueRow) []byte {
+func (q *fakeMetadata) add(index uint64, row *metapb.QueueRow) []byte {
 	key := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, index), uint32(len(q.rows)+1))
 	q.rows = append(q.rows, &metapb.QueueEntry{Key: key, Row: row})
 	return key
 }
 
-// run is a run of one blob in the shard.
-func run(shard uint32, n int) *metapb.Run {
+// runInShard is a run of one blob in the shard.
+func runInShard(shard uint32, n int) *metapb.Run {
 	for i := uint32(0); ; i++ {
 		var random [12]byte
 		binary.BigEndian.PutUint32(random[:], uint32(n))
@@ -97,13 +98,13 @@ func run(shard uint32, n int) *metapb.Run {
 	}
 }
 
-// volumes counts deletions; some are down.
-type volumes struct {
+// fakeVolumes counts deletions; some are down.
+type fakeVolumes struct {
 	down    map[uint32]bool
 	deleted map[uint32]int
 }
 
-func (v *volumes) Delete(_ context.Context, volume uint32, ids ...object.BlobID) error {
+func (v *fakeVolumes) Delete(_ context.Context, volume uint32, ids ...object.BlobID) error {
 	if v.down[volume] {
 		return errors.New("down")
 	}
@@ -111,20 +112,20 @@ func (v *volumes) Delete(_ context.Context, volume uint32, ids ...object.BlobID)
 	return nil
 }
 
-// TestCollectGoesThroughTheQueue: pages, bounds, the first young row, and a leaving volume
+// TestCollectProcessesDueRowsInPages: pages, bounds, the first young row, and a leaving volume
 // that is down (T2, T3).
-func TestCollectGoesThroughTheQueue(t *testing.T) {
-	q := &queue{parts: map[string]uint32{}}
+func TestCollectProcessesDueRowsInPages(t *testing.T) {
+	q := &fakeMetadata{parts: map[string]uint32{}}
 	q.parts[string(q.add(1, &metapb.QueueRow{BodyId: []byte{1}}))] = 2500
 	for i := range 400 {
-		q.add(2, &metapb.QueueRow{Run: run(uint32(i%2), i)})
+		q.add(2, &metapb.QueueRow{Run: runInShard(uint32(i%2), i)})
 	}
 	for i := range 5 {
 		q.add(3, &metapb.QueueRow{Inline: []byte{byte(i)}}) // no volume is asked
 	}
-	q.add(100, &metapb.QueueRow{Run: run(0, 1000)}) // too young
-	q.add(101, &metapb.QueueRow{Run: run(0, 1001)}) // behind it: its turn comes later
-	v := &volumes{down: map[uint32]bool{3: true}, deleted: map[uint32]int{}}
+	q.add(100, &metapb.QueueRow{Run: runInShard(0, 1000)}) // too young
+	q.add(101, &metapb.QueueRow{Run: runInShard(0, 1001)}) // behind it: its turn comes later
+	v := &fakeVolumes{down: map[uint32]bool{3: true}, deleted: map[uint32]int{}}
 	var at Place
 	did, err := Collect(t.Context(), q, v, 50, &at)
 	if err == nil {
@@ -143,11 +144,11 @@ func TestCollectGoesThroughTheQueue(t *testing.T) {
 	}
 }
 
-// TestAPausedStoreKeepsTheQueueOfItsBackup, unless a disk is full.
-func TestAPausedStoreKeepsTheQueueOfItsBackup(t *testing.T) {
-	q, v := &queue{restored: 10}, &volumes{deleted: map[uint32]int{}}
-	q.add(9, &metapb.QueueRow{Run: run(0, 1)})
-	q.add(11, &metapb.QueueRow{Run: run(0, 2)})
+// TestPausedStoreKeepsQueueRowsFromBackup, unless a disk is full.
+func TestPausedStoreKeepsQueueRowsFromBackup(t *testing.T) {
+	q, v := &fakeMetadata{restored: 10}, &fakeVolumes{deleted: map[uint32]int{}}
+	q.add(9, &metapb.QueueRow{Run: runInShard(0, 1)})
+	q.add(11, &metapb.QueueRow{Run: runInShard(0, 2)})
 	if _, err := Collect(t.Context(), q, v, 50, &Place{}); err != nil || len(q.rows) != 1 || queuedBy(q.rows[0].Key) != 9 {
 		t.Fatalf("%v, rows %v", err, q.rows)
 	}
@@ -156,18 +157,18 @@ func TestAPausedStoreKeepsTheQueueOfItsBackup(t *testing.T) {
 	}
 }
 
-// TestRunsThatWaitKeepNoneFromTheirTurn: whatever waits at the head for a volume that is away, the
+// TestWaitingRunsDoNotStarveOthers: whatever waits at the head for a volume that is away, the
 // others' bytes go (T3).
-func TestRunsThatWaitKeepNoneFromTheirTurn(t *testing.T) {
-	q := &queue{}
+func TestWaitingRunsDoNotStarveOthers(t *testing.T) {
+	q := &fakeMetadata{}
 	const waiting = stepEntriesMax*queuePage + 100
 	for i := range waiting {
-		q.add(1, &metapb.QueueRow{Run: run(1, i)})
+		q.add(1, &metapb.QueueRow{Run: runInShard(1, i)})
 	}
 	for i := range 300 {
-		q.add(2, &metapb.QueueRow{Run: run(0, waiting+i)})
+		q.add(2, &metapb.QueueRow{Run: runInShard(0, waiting+i)})
 	}
-	v := &volumes{down: map[uint32]bool{3: true}, deleted: map[uint32]int{}}
+	v := &fakeVolumes{down: map[uint32]bool{3: true}, deleted: map[uint32]int{}}
 	var at Place
 	for range 2 {
 		if _, err := Collect(t.Context(), q, v, 50, &at); err == nil {
@@ -193,8 +194,8 @@ func TestRunsThatWaitKeepNoneFromTheirTurn(t *testing.T) {
 	}
 }
 
-func TestOneStepDuties(t *testing.T) {
-	q := &queue{}
+func TestTickEpochPruneCompletedAndPropose(t *testing.T) {
+	q := &fakeMetadata{}
 	row, err := TickEpoch(t.Context(), q, 48, time.Hour)
 	if err != nil || row.Epoch != 8 {
 		t.Fatalf("%v, %v", row, err)
@@ -208,8 +209,8 @@ func TestOneStepDuties(t *testing.T) {
 	}
 }
 
-// TestADutyGoesOnAfterAFailure, at its pace, until its context ends.
-func TestADutyGoesOnAfterAFailure(t *testing.T) {
+// TestDutyContinuesAfterFailure, at its pace, until its context ends.
+func TestDutyContinuesAfterFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		start, steps := time.Now(), 0
