@@ -21,7 +21,7 @@ type page struct {
 // read looks at the next rows, and says whether there are more.
 func (p *page) read(ctx context.Context) (more bool, err error) {
 	if p.walk.Uploads {
-		return p.uploads(ctx)
+		return p.readUploads(ctx)
 	}
 	a, err := p.Metadata.Read(ctx, &metapb.Query{Asker: asker, Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{
 		Bucket: p.walk.Bucket, After: p.walk.After, AfterVersion: p.walk.AfterId, Limit: pageRows,
@@ -31,14 +31,14 @@ func (p *page) read(ctx context.Context) (more bool, err error) {
 	}
 	entries := a.GetListVersions().GetEntries()
 	for i, e := range entries {
-		alone := i+1 == len(entries) || entries[i+1].Key != e.Key // if the next page says otherwise, Apply does
-		p.version(e, alone)
+		lastOfKey := i+1 == len(entries) || entries[i+1].Key != e.Key // if the next page says otherwise, Apply does
+		p.checkVersion(e, lastOfKey)
 		p.next.After, p.next.AfterId = e.Key, e.Row.Version
 	}
 	return a.GetListVersions().GetTruncated(), nil
 }
 
-func (p *page) version(e *metapb.VersionEntry, alone bool) {
+func (p *page) checkVersion(e *metapb.VersionEntry, lastOfKey bool) {
 	row, item := e.Row, &metapb.ExpireItem{Key: e.Key, Id: e.Row.Version, Seen: meta.ExpirySeen(e.Row)}
 	o := lifecycle.Object{Key: e.Key, Size: row.Size, Marker: row.DeleteMarker, Tags: func(yield func(k, v string) bool) {
 		for _, t := range row.Tags {
@@ -48,22 +48,22 @@ func (p *page) version(e *metapb.VersionEntry, alone bool) {
 		}
 	}}
 	modified, age := time.UnixMilli(row.ModifiedMs), lifecycle.Age{Since: time.UnixMilli(row.ModifiedMs)}
-	if e.Latest || p.older.key != e.Key {
-		p.older = older{key: e.Key}
+	if e.Latest || p.noncurrent.key != e.Key {
+		p.noncurrent = noncurrentCount{key: e.Key}
 	}
 	switch {
 	case !e.Latest:
 		due, keep := p.rules.Older(p.Day, o, time.UnixMilli(row.ReplacedMs), p.now)
-		if due && p.older.n >= keep {
+		if due && p.noncurrent.n >= keep {
 			item.What, item.Keep = meta.ExpireVersion, uint32(keep)
 		}
-		age = lifecycle.Age{Since: time.UnixMilli(row.ReplacedMs), Noncurrent: true, Newer: p.older.n}
-		p.older.n++
+		age = lifecycle.Age{Since: time.UnixMilli(row.ReplacedMs), Noncurrent: true, Newer: p.noncurrent.n}
+		p.noncurrent.n++
 	case row.DeleteMarker:
-		if alone && p.due(p.rules.Alone(p.Day, e.Key, modified)) {
+		if lastOfKey && p.isDue(p.rules.Alone(p.Day, e.Key, modified)) {
 			item.What = meta.ExpireMarker
 		}
-	case p.due(p.rules.Object(p.Day, o, modified)):
+	case p.isDue(p.rules.Object(p.Day, o, modified)):
 		item.What = meta.ExpireObject
 	}
 	if item.What == 0 {
@@ -77,9 +77,9 @@ func (p *page) version(e *metapb.VersionEntry, alone bool) {
 	}
 }
 
-func (p *page) due(d lifecycle.Due) bool { return !d.At.IsZero() && !d.At.After(p.now) }
+func (p *page) isDue(d lifecycle.Due) bool { return !d.At.IsZero() && !d.At.After(p.now) }
 
-func (p *page) uploads(ctx context.Context) (more bool, err error) {
+func (p *page) readUploads(ctx context.Context) (more bool, err error) {
 	a, err := p.Metadata.Read(ctx, &metapb.Query{Asker: asker, Q: &metapb.Query_ListUploads{ListUploads: &metapb.ListUploadsQuery{
 		Bucket: p.walk.Bucket, KeyMarker: p.walk.After, UploadIdMarker: p.walk.AfterId, Limit: pageRows,
 	}}})
@@ -88,7 +88,7 @@ func (p *page) uploads(ctx context.Context) (more bool, err error) {
 	}
 	for _, e := range a.GetListUploads().GetEntries() {
 		u := e.Upload
-		if p.due(p.rules.Upload(p.Day, u.Key, time.UnixMilli(u.InitiatedMs))) {
+		if p.isDue(p.rules.Upload(p.Day, u.Key, time.UnixMilli(u.InitiatedMs))) {
 			p.items = append(p.items, &metapb.ExpireItem{What: meta.ExpireUpload, Key: u.Key, Id: u.Id})
 		}
 		p.next.After, p.next.AfterId = u.Key, u.Id

@@ -29,13 +29,13 @@ type Walker struct {
 	Day      lifecycle.Day
 	By       string // the actor of its commands; empty below object.LevelSoftDelete
 
-	walk    *metapb.Walk // nil: not read yet
-	unsaved int          // pages
-	older   older
+	walk       *metapb.Walk // nil: not read yet
+	unsaved    int          // pages
+	noncurrent noncurrentCount
 }
 
-// older counts the older versions of a key, across pages.
-type older struct {
+// noncurrentCount counts the older versions of a key, across pages.
+type noncurrentCount struct {
 	key string
 	n   int
 }
@@ -57,7 +57,7 @@ func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error)
 	}
 	ctx, span := tracing.StartRoot(ctx, "lifecycle.page")
 	span.Text("aws.s3.bucket", w.walk.GetBucket())
-	err = w.page(ctx, now)
+	err = w.scanPage(ctx, now)
 	span.End(err)
 	return true, errs.Wrap(op, err)
 }
@@ -68,7 +68,7 @@ func (w *Walker) begin(ctx context.Context, now time.Time) (bool, error) {
 	if w.walk != nil && w.Day.Number(time.UnixMilli(w.walk.StartedMs)) == today { // by this length of a day
 		return false, nil
 	}
-	first, err := w.next(ctx, "")
+	first, err := w.nextBucket(ctx, "")
 	if err != nil || first == "" {
 		return false, err
 	}
@@ -76,8 +76,8 @@ func (w *Walker) begin(ctx context.Context, now time.Time) (bool, error) {
 	return true, nil
 }
 
-// next is the first bucket with rules after another one; "": there is none.
-func (w *Walker) next(ctx context.Context, after string) (string, error) {
+// nextBucket is the first bucket with rules after another one; "": there is none.
+func (w *Walker) nextBucket(ctx context.Context, after string) (string, error) {
 	for {
 		a, err := w.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: &metapb.ListBucketsQuery{After: after, Limit: pageRows}}})
 		if err != nil {
@@ -97,21 +97,21 @@ func (w *Walker) next(ctx context.Context, after string) (string, error) {
 
 var asker = &metapb.Asker{Level: meta.Level}
 
-// page looks at the next rows of the walk's bucket and has removed what is due.
-func (w *Walker) page(ctx context.Context, now time.Time) error {
+// scanPage looks at the next rows of the walk's bucket and has removed what is due.
+func (w *Walker) scanPage(ctx context.Context, now time.Time) error {
 	a, err := w.Metadata.Read(ctx, &metapb.Query{Asker: asker, Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
 		Bucket: w.walk.Bucket, Names: []string{meta.ExpiresName},
 	}}})
 	docs := a.GetGetConfig().GetDocuments()
 	if errs.Is(err, errs.NoSuchBucket) || err == nil && len(docs) == 0 || object.ReadOnly(a.GetGetConfig().GetBucket()) != "" {
-		return w.leave(ctx, now)
+		return w.skipBucket(ctx, now)
 	}
 	if err != nil {
 		return err
 	}
 	rules, err := lifecycle.Parse(docs[0].Document)
 	if err != nil { // it keeps no other bucket from its turn
-		return cmp.Or(w.leave(ctx, now), err)
+		return cmp.Or(w.skipBucket(ctx, now), err)
 	}
 	p := page{Walker: w, rules: rules, now: now, next: &metapb.Walk{
 		Day: w.walk.Day, Bucket: w.walk.Bucket, Uploads: w.walk.Uploads, StartedMs: w.walk.StartedMs,
@@ -126,7 +126,7 @@ func (w *Walker) page(ctx context.Context, now time.Time) error {
 		more = true
 	}
 	if !more {
-		if p.next, err = w.after(ctx, now); err != nil {
+		if p.next, err = w.positionAfterBucket(ctx, now); err != nil {
 			return err
 		}
 	}
@@ -135,18 +135,18 @@ func (w *Walker) page(ctx context.Context, now time.Time) error {
 	})
 }
 
-// leave goes on with the next bucket.
-func (w *Walker) leave(ctx context.Context, now time.Time) error {
-	next, err := w.after(ctx, now)
+// skipBucket goes on with the next bucket.
+func (w *Walker) skipBucket(ctx context.Context, now time.Time) error {
+	next, err := w.positionAfterBucket(ctx, now)
 	if err != nil {
 		return err
 	}
 	return w.save(ctx, &metapb.Expire{Walk: next})
 }
 
-// after is the place behind the walk's bucket.
-func (w *Walker) after(ctx context.Context, now time.Time) (*metapb.Walk, error) {
-	bucket, err := w.next(ctx, w.walk.Bucket)
+// positionAfterBucket is the place behind the walk's bucket.
+func (w *Walker) positionAfterBucket(ctx context.Context, now time.Time) (*metapb.Walk, error) {
+	bucket, err := w.nextBucket(ctx, w.walk.Bucket)
 	walk := &metapb.Walk{Day: w.walk.Day, Bucket: bucket, StartedMs: w.walk.StartedMs}
 	if bucket == "" {
 		walk.EndedMs = now.UnixMilli()
@@ -160,7 +160,7 @@ func (w *Walker) save(ctx context.Context, e *metapb.Expire) error {
 	if w.unsaved++; len(e.Items) > 0 || w.unsaved >= savePages || e.Walk.Bucket != w.walk.Bucket {
 		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", &metapb.Command{By: w.By, Op: &metapb.Command_Expire{Expire: e}})
 		if errs.Is(err, errs.StaleIAM) || errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.NoSuchBucket) {
-			w.older = older{}
+			w.noncurrent = noncurrentCount{}
 			return nil
 		}
 		if err != nil {

@@ -31,7 +31,7 @@ func (*busyStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, erro
 	return &metapb.Answer{}, nil
 }
 
-func TestRulesRunWhateverTheDeletionQueueHolds(t *testing.T) {
+func TestRulesRunDespiteLongDeletionQueue(t *testing.T) {
 	s := new(busyStore)
 	w := &Walker{Metadata: s, Day: lifecycle.Day(24 * time.Hour)}
 	_, err := w.Step(t.Context(), time.Now())
