@@ -19,8 +19,8 @@ func idOf(n int) (id object.BlobID) {
 	return id
 }
 
-// volume lists what it has, as a volume does.
-func volume(has []object.BlobInfo) Read {
+// readerOf lists what it has, as a volume does.
+func readerOf(has []object.BlobInfo) Read {
 	slices.SortFunc(has, func(a, b object.BlobInfo) int { return compare(a.ID, b.ID) })
 	return func(_ context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 		var page []object.BlobInfo
@@ -33,9 +33,9 @@ func volume(has []object.BlobInfo) Read {
 	}
 }
 
-// TestMergedLists have each blob once, in order, with all who list it, from wherever one begins
-// (L1).
-func TestMergedLists(t *testing.T) {
+// TestMergeReturnsEachBlobOnceInOrder have each blob once, in order, with all who list it, from
+// wherever one begins (L1).
+func TestMergeReturnsEachBlobOnceInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		blobs := rapid.IntRange(0, 60).Draw(t, "blobs")
 		want := map[object.BlobID]Blob{}
@@ -62,7 +62,7 @@ func TestMergedLists(t *testing.T) {
 		}
 		m := New(after, rapid.IntRange(1, 9).Draw(t, "page"))
 		for v := range has {
-			require.NoError(t, m.Add(context.Background(), volume(has[v])))
+			require.NoError(t, m.Add(context.Background(), readerOf(has[v])))
 		}
 		var last object.BlobID
 		for {
@@ -80,9 +80,9 @@ func TestMergedLists(t *testing.T) {
 	})
 }
 
-// TestListsThatFail are errors and no ends (L2): also a volume that gives the same page for ever,
-// which would not end otherwise.
-func TestListsThatFail(t *testing.T) {
+// TestBadPageIsAnErrorNotTheEnd are errors and no ends (L2): also a volume that gives the same page
+// for ever, which would not end otherwise.
+func TestBadPageIsAnErrorNotTheEnd(t *testing.T) {
 	ids := []object.BlobInfo{{ID: idOf(1)}, {ID: idOf(2)}, {ID: idOf(3)}, {ID: idOf(4)}}
 	slices.SortFunc(ids, func(a, b object.BlobInfo) int { return compare(a.ID, b.ID) })
 	for name, second := range map[string]Read{
@@ -98,7 +98,7 @@ func TestListsThatFail(t *testing.T) {
 		},
 	} {
 		m := New(object.BlobID{}, 2)
-		require.NoError(t, m.Add(t.Context(), volume(ids)))
+		require.NoError(t, m.Add(t.Context(), readerOf(ids)))
 		pages := 0
 		require.NoError(t, m.Add(t.Context(), func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 			if pages++; pages > 1 {
@@ -120,7 +120,7 @@ func TestListsThatFail(t *testing.T) {
 	}))
 	require.Zero(t, m.Len())
 	for range SourcesMax {
-		require.NoError(t, m.Add(t.Context(), volume(nil)))
+		require.NoError(t, m.Add(t.Context(), readerOf(nil)))
 	}
-	require.True(t, errs.Is(m.Add(t.Context(), volume(nil)), errs.LimitExceeded))
+	require.True(t, errs.Is(m.Add(t.Context(), readerOf(nil)), errs.LimitExceeded))
 }
