@@ -54,9 +54,9 @@ func Fill(shard, replication uint32, volumes []Volume, keep []uint32) []uint32 {
 
 type candidate struct {
 	Volume
-	closed bool // takes nothing
-	score  float64
-	taken  bool
+	ineligible bool // takes nothing
+	score      float64
+	taken      bool
 }
 
 type placer struct {
@@ -69,13 +69,13 @@ func newPlacer(volumes []Volume) *placer {
 	p := &placer{nodes: make(map[string]bool), zones: make(map[string]bool)}
 	for _, v := range volumes {
 		closed := !(v.Weight > 0) || math.IsInf(v.Weight, 0)
-		p.all = append(p.all, candidate{Volume: named(v), closed: closed})
+		p.all = append(p.all, candidate{Volume: withDefaultDomains(v), ineligible: closed})
 	}
 	return p
 }
 
-// named gives a volume without a node or zone one of its own.
-func named(v Volume) Volume {
+// withDefaultDomains gives a volume without a node or zone one of its own.
+func withDefaultDomains(v Volume) Volume {
 	if v.Node == "" {
 		v.Node = fmt.Sprintf("%d\x00volume", v.Number)
 	}
@@ -93,7 +93,7 @@ func (p *placer) fill(shard uint32, replication int, keep []uint32) []uint32 {
 	for i := range p.all {
 		c := &p.all[i]
 		c.score, c.taken = 0, false
-		if !c.closed {
+		if !c.ineligible {
 			c.score = score(shard, c.Number, c.Weight)
 		}
 	}
@@ -117,7 +117,7 @@ func (p *placer) fill(shard uint32, replication int, keep []uint32) []uint32 {
 	} {
 		for i := range p.all {
 			c := &p.all[i]
-			if len(out) < replication && !c.taken && !c.closed && free(c) {
+			if len(out) < replication && !c.taken && !c.ineligible && free(c) {
 				c.taken, p.nodes[c.Node], p.zones[c.Zone] = true, true, true
 				out = append(out, c.Number)
 			}

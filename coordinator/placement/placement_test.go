@@ -45,7 +45,7 @@ func TestFailureDomains(t *testing.T) { // P4
 	}
 }
 
-func TestUnnamedDomainsAreTheirOwn(t *testing.T) {
+func TestUnnamedVolumesAreSeparateFailureDomains(t *testing.T) {
 	for _, row := range Table(64, 3, []Volume{{Number: 1, Weight: 1}, {Number: 2, Weight: 1}, {Number: 3, Weight: 1}}) {
 		slices.Sort(row)
 		if !slices.Equal(row, []uint32{1, 2, 3}) {
@@ -116,7 +116,7 @@ func TestMovementIsMinimal(t *testing.T) { // P2
 	}
 }
 
-func TestTableIsAFunction(t *testing.T) { // P1
+func TestTableIgnoresVolumeOrder(t *testing.T) { // P1
 	rapid.Check(t, func(t *rapid.T) {
 		vs := topology(rapid.IntRange(1, 4).Draw(t, "zones"), rapid.IntRange(1, 3).Draw(t, "nodes"), rapid.IntRange(1, 3).Draw(t, "disks"))
 		for i := range vs {
@@ -142,8 +142,9 @@ func TestTableIsAFunction(t *testing.T) { // P1
 	})
 }
 
-// TestVolumesOfNoWeight get nothing, and count for failure domains where they are kept.
-func TestVolumesOfNoWeight(t *testing.T) {
+// TestVolumeWithZeroWeightGetsNoReplicas get nothing, and count for failure domains where they are
+// kept.
+func TestVolumeWithZeroWeightGetsNoReplicas(t *testing.T) {
 	vs := []Volume{{Number: 1, Weight: 0, Zone: "a"}, {Number: 2, Weight: 1, Zone: "a"}, {Number: 3, Weight: 1, Zone: "b"}, {Number: 4, Weight: 1, Zone: "a"}}
 	for s := range uint32(64) {
 		if row := Shard(s, 3, vs); slices.Contains(row, 1) || len(row) != 3 {

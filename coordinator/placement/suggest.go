@@ -13,7 +13,7 @@ func Suggest(volumes []Volume) (data, parity int) {
 	for _, v := range volumes {
 		if v.Weight > 0 {
 			weights = append(weights, v.Weight)
-			zones[named(v).Zone]++
+			zones[withDefaultDomains(v).Zone]++
 			count++
 		}
 	}
