@@ -19,7 +19,7 @@ func Call[Q, A any](ctx context.Context, c Caller, op Op[Q, A], q *Q, progress f
 	if err != nil {
 		return nil, errs.WrapKind(op.Name, errs.Invalid, err)
 	}
-	answer, err := c.Operate(ctx, op.Spec, request, listener{progress})
+	answer, err := c.Operate(ctx, op.Spec, request, eventSink{progress})
 	if err != nil {
 		return nil, err
 	}
@@ -30,15 +30,15 @@ func Call[Q, A any](ctx context.Context, c Caller, op Op[Q, A], q *Q, progress f
 	return a, nil
 }
 
-type listener struct {
+type eventSink struct {
 	progress func(json.RawMessage) error
 }
 
-func (l listener) Event(b []byte) error {
+func (l eventSink) Event(b []byte) error {
 	if l.progress == nil {
 		return nil
 	}
 	return l.progress(b)
 }
 
-func (listener) Chunk([]byte) error { return nil }
+func (eventSink) Chunk([]byte) error { return nil }

@@ -41,32 +41,32 @@ func (d *Dispatcher) Add(handlers ...Handler) *Dispatcher {
 
 // How long and how often Operate looks for a leader.
 const (
-	leaderWait  = 5 * time.Second
-	leaderEvery = 100 * time.Millisecond
+	leaderWait          = 5 * time.Second
+	leaderRetryInterval = 100 * time.Millisecond
 )
 
 // Operate implements Caller. An operation that finds no leader waits some seconds for an election.
 func (d *Dispatcher) Operate(ctx context.Context, op Spec, request []byte, sink Sink) ([]byte, error) {
 	for began := (time.Time{}); ; {
-		answer, err := d.once(ctx, op, request, sink)
+		answer, err := d.operateOnce(ctx, op, request, sink)
 		began = cmp.Or(began, time.Now())
 		if !errs.Is(err, errs.NotProposed) || op.placeOf(request) != Leader || time.Since(began) > leaderWait {
 			return answer, err
 		}
-		if pace.Sleep(ctx, leaderEvery) != nil {
+		if pace.Sleep(ctx, leaderRetryInterval) != nil {
 			return nil, err
 		}
 	}
 }
 
 // Once returns a Caller that does not wait for an election.
-func (d *Dispatcher) Once() Caller { return callerFunc(d.once) }
+func (d *Dispatcher) Once() Caller { return callerFunc(d.operateOnce) }
 
 // Leading returns a Caller that runs operations only while this node's coordinator leads, and
 // never forwards them.
 func (d *Dispatcher) Leading() Caller { return callerFunc(d.runAsLeader) }
 
-func (d *Dispatcher) once(ctx context.Context, op Spec, request []byte, sink Sink) (answer []byte, err error) {
+func (d *Dispatcher) operateOnce(ctx context.Context, op Spec, request []byte, sink Sink) (answer []byte, err error) {
 	switch {
 	case op.placeOf(request) != Leader:
 		answer, err = d.run(ctx, op, request, sink)

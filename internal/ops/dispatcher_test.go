@@ -12,22 +12,22 @@ import (
 	"minikv/internal/errs"
 )
 
-// term is a Coordinator that leads until its context ends.
-type term struct{ context.Context }
+// fakeCoordinator is a Coordinator that leads until its context ends.
+type fakeCoordinator struct{ context.Context }
 
-func (c term) Leads() error { return c.Err() }
+func (c fakeCoordinator) Leads() error { return c.Err() }
 
-func (c term) WhileLeading(context.Context) (context.Context, context.CancelFunc, error) {
+func (c fakeCoordinator) WhileLeading(context.Context) (context.Context, context.CancelFunc, error) {
 	return c, func() {}, c.Err()
 }
 
-func following() term {
+func newFollower() fakeCoordinator {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	return term{ctx}
+	return fakeCoordinator{ctx}
 }
 
-func answering(s Spec, answer string) Handler {
+func constantHandler(s Spec, answer string) Handler {
 	return Handler{Spec: s, run: func(context.Context, []byte, Sink) ([]byte, error) { return []byte(answer), nil }}
 }
 
@@ -40,32 +40,32 @@ func TestOperationsRunAtTheirPlace(t *testing.T) {
 		request     string
 		want        string
 	}{
-		{"the leader", term{t.Context()}, RaftList.Spec, "", "here"},
-		{"a follower", following(), RaftList.Spec, "", "remote"},
+		{"the leader", fakeCoordinator{t.Context()}, RaftList.Spec, "", "here"},
+		{"a follower", newFollower(), RaftList.Spec, "", "remote"},
 		{"no coordinator", nil, RaftList.Spec, "", "remote"},
 		{"every node", nil, Status.Spec, "", "here"},
-		{"a gateway", following(), UndoStatus.Spec, "", "here"},
-		{"a job of the leader", following(), JobStart.Spec, `{"operation":"verify"}`, "remote"},
-		{"a job of a gateway", following(), JobStart.Spec, `{"operation":"verify/contents"}`, "here"},
-		{"an invalid job", following(), JobStart.Spec, `{"operation":"raft/list"}`, "here"},
+		{"a gateway", newFollower(), UndoStatus.Spec, "", "here"},
+		{"a job of the leader", newFollower(), JobStart.Spec, `{"operation":"verify"}`, "remote"},
+		{"a job of a gateway", newFollower(), JobStart.Spec, `{"operation":"verify/contents"}`, "here"},
+		{"an invalid job", newFollower(), JobStart.Spec, `{"operation":"raft/list"}`, "here"},
 	} {
 		d := &Dispatcher{Coordinator: c.coordinator, Remote: remote}
-		answer, err := d.Add(answering(c.op, "here")).Operate(t.Context(), c.op, []byte(c.request), nil)
+		answer, err := d.Add(constantHandler(c.op, "here")).Operate(t.Context(), c.op, []byte(c.request), nil)
 		require.NoError(t, err, c.name)
 		require.Equal(t, c.want, string(answer), c.name)
 	}
 }
 
 func TestLeadingNeverForwards(t *testing.T) {
-	d := &Dispatcher{Coordinator: following(), Remote: callerFunc(func(context.Context, Spec, []byte, Sink) ([]byte, error) {
+	d := &Dispatcher{Coordinator: newFollower(), Remote: callerFunc(func(context.Context, Spec, []byte, Sink) ([]byte, error) {
 		t.Error("the operation was forwarded")
 		return nil, nil
 	})}
-	_, err := d.Add(answering(RaftList.Spec, "here")).Leading().Operate(t.Context(), RaftList.Spec, nil, nil)
+	_, err := d.Add(constantHandler(RaftList.Spec, "here")).Leading().Operate(t.Context(), RaftList.Spec, nil, nil)
 	require.Equal(t, errs.NotProposed, errs.KindOf(err))
 }
 
-func TestOnlyWhatDidNotBeginIsRepeated(t *testing.T) {
+func TestOnlyUnstartedOperationsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls, kind := 0, errs.NotProposed
 		d := &Dispatcher{Remote: callerFunc(func(context.Context, Spec, []byte, Sink) ([]byte, error) {
@@ -75,7 +75,7 @@ func TestOnlyWhatDidNotBeginIsRepeated(t *testing.T) {
 		began := time.Now()
 		_, err := d.Operate(t.Context(), RaftAdd.Spec, nil, nil)
 		require.Equal(t, kind, errs.KindOf(err))
-		require.Equal(t, leaderWait+leaderEvery, time.Since(began))
+		require.Equal(t, leaderWait+leaderRetryInterval, time.Since(began))
 
 		calls = 0
 		_, _ = d.Once().Operate(t.Context(), RaftAdd.Spec, nil, nil)
@@ -87,9 +87,9 @@ func TestOnlyWhatDidNotBeginIsRepeated(t *testing.T) {
 	})
 }
 
-func TestLostLeadershipLeavesTheResultOpen(t *testing.T) {
+func TestLostLeadershipGivesIndeterminateResult(t *testing.T) {
 	leading, lose := context.WithCancel(t.Context())
-	d := &Dispatcher{Coordinator: term{leading}}
+	d := &Dispatcher{Coordinator: fakeCoordinator{leading}}
 	d.Add(Resume.Handle(func(ctx context.Context, _ *ResumeRequest, _ Progress) (*ResumeAnswer, error) {
 		lose()
 		return nil, ctx.Err()
@@ -98,14 +98,14 @@ func TestLostLeadershipLeavesTheResultOpen(t *testing.T) {
 	require.Equal(t, errs.IndeterminateResult, errs.KindOf(err))
 }
 
-func TestLayoutIsReadAfterItHasChanged(t *testing.T) {
+func TestLayoutIsRefreshedAfterChange(t *testing.T) {
 	refreshed := 0
-	d := &Dispatcher{Coordinator: term{t.Context()}, RefreshLayout: func(context.Context) error {
+	d := &Dispatcher{Coordinator: fakeCoordinator{t.Context()}, RefreshLayout: func(context.Context) error {
 		refreshed++
 		return errors.New("this does not fail the operation")
 	}}
 	for _, op := range []Spec{PoolList.Spec, PoolAdd.Spec, FormatRaise.Spec} {
-		_, err := d.Add(answering(op, "{}")).Operate(t.Context(), op, nil, nil)
+		_, err := d.Add(constantHandler(op, "{}")).Operate(t.Context(), op, nil, nil)
 		require.NoError(t, err)
 	}
 	require.Equal(t, 2, refreshed)

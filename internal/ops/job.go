@@ -46,7 +46,7 @@ func (s Spec) placeOf(request []byte) Place {
 		return s.Place
 	}
 	var q JobStartRequest
-	if decode(s.Name, request, &q) != nil || declared[q.Operation].Place != Leader {
+	if decode(s.Name, request, &q) != nil || specsByName[q.Operation].Place != Leader {
 		return Here
 	}
 	return Leader

@@ -78,18 +78,18 @@ func (s Spec) PerBucket() bool {
 // Repeatable says that doing it twice is doing it once.
 func (s Spec) Repeatable() bool { return s.Kind == Ask }
 
-// declared has the operations that newOp has made, by name.
-var declared = map[string]Spec{}
+// specsByName has the operations that newOp has made, by name.
+var specsByName = map[string]Spec{}
 
 // Find finds an operation by its name.
 func Find(name string) (Spec, bool) {
-	s, ok := declared[name]
+	s, ok := specsByName[name]
 	return s, ok
 }
 
 // All returns the operations in the order of their names.
 func All() []Spec {
-	return slices.SortedFunc(maps.Values(declared), func(a, b Spec) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(maps.Values(specsByName), func(a, b Spec) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Op is an operation that takes a Q and answers an A, both JSON.
@@ -100,11 +100,11 @@ type None struct{}
 
 // newOp declares an operation.
 func newOp[Q, A any](s Spec) Op[Q, A] {
-	if _, taken := declared[s.Name]; taken {
+	if _, taken := specsByName[s.Name]; taken {
 		panic("ops: " + s.Name + " is declared twice")
 	}
 	s.Timeout = cmp.Or(s.Timeout, TimeoutDefault)
-	declared[s.Name] = s
+	specsByName[s.Name] = s
 	return Op[Q, A]{s}
 }
 
@@ -141,8 +141,8 @@ type Handler struct {
 	run  func(ctx context.Context, request []byte, sink Sink) ([]byte, error)
 }
 
-// checked requests can say what is wrong with them.
-type checked interface{ Check() error }
+// checker requests can say what is wrong with them.
+type checker interface{ Check() error }
 
 // Handle makes a Handler of a function. A request whose *Q has Check() error is
 // checked before f sees it.
@@ -152,7 +152,7 @@ func (o Op[Q, A]) Handle(f func(ctx context.Context, q *Q, progress Progress) (*
 		if err := decode(o.Name, request, q); err != nil {
 			return nil, err
 		}
-		a, err := f(ctx, q, func(v any) error { return event(o.Name, sink, v) })
+		a, err := f(ctx, q, func(v any) error { return sendEvent(o.Name, sink, v) })
 		if err != nil {
 			return nil, err
 		}
@@ -171,7 +171,7 @@ func (o Op[Q, A]) HandleBytes(f func(ctx context.Context, q *Q, w io.Writer) err
 		if err := decode(o.Name, request, q); err != nil {
 			return nil, err
 		}
-		return nil, f(ctx, q, chunks{sink})
+		return nil, f(ctx, q, chunkWriter{sink})
 	}}
 }
 
@@ -190,13 +190,13 @@ func decode(op string, request []byte, q any) error {
 			return errs.E(op, errs.Invalid, "the request is more than one JSON value")
 		}
 	}
-	if c, ok := q.(checked); ok {
+	if c, ok := q.(checker); ok {
 		return c.Check()
 	}
 	return nil
 }
 
-func event(op string, sink Sink, v any) error {
+func sendEvent(op string, sink Sink, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return errs.Wrap(op, err)
@@ -207,10 +207,10 @@ func event(op string, sink Sink, v any) error {
 	return sink.Event(b)
 }
 
-// chunks cuts what is written.
-type chunks struct{ sink Sink }
+// chunkWriter cuts what is written.
+type chunkWriter struct{ sink Sink }
 
-func (c chunks) Write(p []byte) (n int, err error) {
+func (c chunkWriter) Write(p []byte) (n int, err error) {
 	for n < len(p) {
 		m := min(len(p)-n, ChunkMax)
 		if err := c.sink.Chunk(p[n : n+m]); err != nil {

@@ -12,18 +12,18 @@ import (
 	"minikv/internal/errs"
 )
 
-type sink struct{ events, chunks []string }
+type recordingSink struct{ events, chunks []string }
 
-func (s *sink) Event(b []byte) error { s.events = append(s.events, string(b)); return nil }
-func (s *sink) Chunk(b []byte) error { s.chunks = append(s.chunks, string(b)); return nil }
+func (s *recordingSink) Event(b []byte) error { s.events = append(s.events, string(b)); return nil }
+func (s *recordingSink) Chunk(b []byte) error { s.chunks = append(s.chunks, string(b)); return nil }
 
-func TestRequestsAreRead(t *testing.T) {
-	table := new(Dispatcher).Add(RaftAdd.Handle(func(_ context.Context, q *RaftAddRequest, progress Progress) (*RaftMembers, error) {
+func TestRequestsAreDecodedAndValidated(t *testing.T) {
+	dispatcher := new(Dispatcher).Add(RaftAdd.Handle(func(_ context.Context, q *RaftAddRequest, progress Progress) (*RaftMembers, error) {
 		require.NoError(t, progress(map[string]int{"n": 1}))
 		return &RaftMembers{Members: []RaftMember{{Address: q.Address}}}, nil
 	}))
-	var s sink
-	b, err := table.run(t.Context(), declared["raft/add"], []byte(`{"address":"h:1"}`), &s)
+	var s recordingSink
+	b, err := dispatcher.run(t.Context(), specsByName["raft/add"], []byte(`{"address":"h:1"}`), &s)
 	require.NoError(t, err)
 	require.Equal(t, []string{`{"n":1}`}, s.events)
 	var a RaftMembers
@@ -35,16 +35,16 @@ func TestRequestsAreRead(t *testing.T) {
 		`{"address":"h:1"}{}`: errs.Invalid, `{"address":"h:1"`: errs.Invalid, `[]`: errs.Invalid,
 		`{"address":"` + strings.Repeat("x", RequestMax) + `"}`: errs.LimitExceeded,
 	} {
-		_, err := table.run(t.Context(), declared["raft/add"], []byte(request), &s)
+		_, err := dispatcher.run(t.Context(), specsByName["raft/add"], []byte(request), &s)
 		require.Equal(t, kind, errs.KindOf(err), "%.40s: %v", request, err)
 	}
-	_, err = table.run(t.Context(), declared["raft/list"], nil, &s)
+	_, err = dispatcher.run(t.Context(), specsByName["raft/list"], nil, &s)
 	require.Equal(t, errs.Unsupported, errs.KindOf(err))
 }
 
-func TestBytesComeInPieces(t *testing.T) {
+func TestBytesAreSentInChunks(t *testing.T) {
 	spec := Op[None, None]{Spec{Name: "bytes", Kind: Bytes, Timeout: TimeoutDefault}}
-	var s sink
+	var s recordingSink
 	want := strings.Repeat("abc", ChunkMax)
 	_, err := new(Dispatcher).Add(spec.HandleBytes(func(_ context.Context, _ *None, w io.Writer) error {
 		_, err := io.WriteString(w, want)

@@ -62,12 +62,12 @@ type RaftTransferAnswer struct {
 }
 
 // Check refuses a request without an address.
-func (r *RaftAddRequest) Check() error { return needed(RaftAdd.Name, "address", r.Address) }
+func (r *RaftAddRequest) Check() error { return requireField(RaftAdd.Name, "address", r.Address) }
 
 // Check refuses a request without a member.
-func (r *RaftRemoveRequest) Check() error { return needed(RaftRemove.Name, "member", r.Member) }
+func (r *RaftRemoveRequest) Check() error { return requireField(RaftRemove.Name, "member", r.Member) }
 
-func needed(op, field, value string) error {
+func requireField(op, field, value string) error {
 	if value == "" {
 		return errs.E(op, errs.Invalid, "%s is missing", field)
 	}
