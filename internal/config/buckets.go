@@ -23,14 +23,14 @@ var Anonymous = []string{"download", "upload", "public"}
 
 // ParseBucket reads a name with options: photos:versioned:download.
 func ParseBucket(s string) (Bucket, error) {
-	name, options, some := strings.Cut(s, ":")
+	name, options, hasOptions := strings.Cut(s, ":")
 	b := Bucket{Name: name}
 	if _, err := object.ParseBucket(name); err != nil {
 		return b, err
 	}
 	for option := range strings.SplitSeq(strings.ToLower(options), ":") {
 		switch {
-		case !some:
+		case !hasOptions:
 		case option == "versioned":
 			b.Versioned = true
 		case option == "locked":
@@ -44,8 +44,8 @@ func ParseBucket(s string) (Bucket, error) {
 	return b, nil
 }
 
-// defaultBuckets sets the names and, apart from them, what is to be special about the buckets.
-func defaultBuckets(c *Config, s string) error {
+// setDefaultBuckets sets the names and, apart from them, what is to be special about the buckets.
+func setDefaultBuckets(c *Config, s string) error {
 	var names []string
 	var special []Bucket
 	for _, text := range parseList(s) {

@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-// member are the flags of a node that may be started.
-func member(more ...string) []string {
+// memberFlags are the flags of a node that may be started.
+func memberFlags(more ...string) []string {
 	return append([]string{"--node", "n1", "--cluster", "n1=10.0.0.1:5001,n2=10.0.0.2:5001"}, more...)
 }
 
-// secrets come by the environment.
-var secrets = []string{"MINIKV_CLUSTER_SECRET=0123456789abcdef", "MINIKV_ROOT_USER=rootkey", "MINIKV_ROOT_PASSWORD=root-secret-key-01"}
+// secretEnv come by the environment.
+var secretEnv = []string{"MINIKV_CLUSTER_SECRET=0123456789abcdef", "MINIKV_ROOT_USER=rootkey", "MINIKV_ROOT_PASSWORD=root-secret-key-01"}
 
-func TestANodeOfACluster(t *testing.T) {
-	c, err := load(t, "", secrets, member())
+func TestClusterNodeSettings(t *testing.T) {
+	c, err := load(t, "", secretEnv, memberFlags())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestANodeOfACluster(t *testing.T) {
 			t.Errorf("no role %s", role)
 		}
 	}
-	c, err = load(t, "", secrets, []string{"--node", "v1", "--join", "h1:5001,h2:5001", "--roles", "volume", "--rpc", "h3:5001"})
+	c, err = load(t, "", secretEnv, []string{"--node", "v1", "--join", "h1:5001,h2:5001", "--roles", "volume", "--rpc", "h3:5001"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,12 +40,12 @@ func TestANodeOfACluster(t *testing.T) {
 	}
 }
 
-// TestNodesWithTheSameSettings found a cluster and join it later: with roles auto, cluster says who
-// is a coordinator, and rpc-advertise may repeat what it says.
-func TestNodesWithTheSameSettings(t *testing.T) {
+// TestAutoRolesFollowClusterList found a cluster and join it later: with roles auto, cluster says
+// who is a coordinator, and rpc-advertise may repeat what it says.
+func TestAutoRolesFollowClusterList(t *testing.T) {
 	for node, want := range map[string][]string{"n1": {RoleGateway, RoleCoordinator, RoleVolume}, "n3": {RoleGateway, RoleVolume}} {
 		address := map[string]string{"n1": "10.0.0.1:5001", "n3": "10.0.0.3:5001"}[node]
-		c, err := load(t, "", secrets, member("--node", node, "--roles", "auto", "--rpc-advertise", address))
+		c, err := load(t, "", secretEnv, memberFlags("--node", node, "--roles", "auto", "--rpc-advertise", address))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,30 +58,30 @@ func TestNodesWithTheSameSettings(t *testing.T) {
 	}
 }
 
-// TestClusterRefusals name the setting and what is allowed.
-func TestClusterRefusals(t *testing.T) {
+// TestInvalidClusterSettingsAreRefused name the setting and what is allowed.
+func TestInvalidClusterSettingsAreRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		args []string
 		says string
 	}{
 		"a cluster without a name":       {[]string{"--cluster", "n1=h:5001"}, "cluster: requires node"},
 		"no way to others":               {[]string{"--node", "n1"}, "cluster and join: both are empty"},
-		"two ways to others":             {member("--join", "h:5001"), "cluster and join: both are set"},
-		"not listed":                     {member("--node", "n3"), "does not list node"},
-		"another address than listed":    {member("--rpc-advertise", "10.0.0.9:5001"), "rpc-advertise"},
-		"listed without the role":        {member("--roles", "volume"), "no role coordinator"},
-		"a peer without a name":          {member("--cluster", "10.0.0.1:5001"), "cluster"},
-		"a peer without a port":          {member("--cluster", "n1=10.0.0.1"), "cluster"},
-		"a peer twice":                   {member("--cluster", "n1=10.0.0.1:5001,n1=10.0.0.2:5001"), "cluster"},
-		"an address twice":               {member("--cluster", "n1=10.0.0.1:5001,n2=10.0.0.1:5001"), "cluster"},
-		"an address that nobody reaches": {member("--cluster", "n1=0.0.0.0:5001,n2=10.0.0.2:5001"), "cluster"},
-		"a role that is none":            {member("--roles", "gateway,leader"), "roles"},
-		"no role":                        {member("--roles", ""), "roles"},
-		"too many replicas":              {member("--replication", "8"), "replication"},
-		"a weight that is none":          {member("--volume-weight", "heavy"), "volume-weight"},
-		"a weight below none":            {member("--volume-weight", "-1"), "volume-weight"},
+		"two ways to others":             {memberFlags("--join", "h:5001"), "cluster and join: both are set"},
+		"not listed":                     {memberFlags("--node", "n3"), "does not list node"},
+		"another address than listed":    {memberFlags("--rpc-advertise", "10.0.0.9:5001"), "rpc-advertise"},
+		"listed without the role":        {memberFlags("--roles", "volume"), "no role coordinator"},
+		"a peer without a name":          {memberFlags("--cluster", "10.0.0.1:5001"), "cluster"},
+		"a peer without a port":          {memberFlags("--cluster", "n1=10.0.0.1"), "cluster"},
+		"a peer twice":                   {memberFlags("--cluster", "n1=10.0.0.1:5001,n1=10.0.0.2:5001"), "cluster"},
+		"an address twice":               {memberFlags("--cluster", "n1=10.0.0.1:5001,n2=10.0.0.1:5001"), "cluster"},
+		"an address that nobody reaches": {memberFlags("--cluster", "n1=0.0.0.0:5001,n2=10.0.0.2:5001"), "cluster"},
+		"a role that is none":            {memberFlags("--roles", "gateway,leader"), "roles"},
+		"no role":                        {memberFlags("--roles", ""), "roles"},
+		"too many replicas":              {memberFlags("--replication", "8"), "replication"},
+		"a weight that is none":          {memberFlags("--volume-weight", "heavy"), "volume-weight"},
+		"a weight below none":            {memberFlags("--volume-weight", "-1"), "volume-weight"},
 	} {
-		_, err := load(t, "", secrets, c.args)
+		_, err := load(t, "", secretEnv, c.args)
 		if err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v; want %q", name, err, c.says)
 		}
@@ -91,20 +91,21 @@ func TestClusterRefusals(t *testing.T) {
 	}
 }
 
-// TestTheClusterSecret is needed, and long enough; what is wrong with it does not show it.
-func TestTheClusterSecret(t *testing.T) {
-	for _, environ := range [][]string{secrets[1:], append([]string{"MINIKV_CLUSTER_SECRET=tooshort"}, secrets[1:]...)} {
-		_, err := load(t, "", environ, member())
+// TestMissingOrShortClusterSecretIsRefused is needed, and long enough; what is wrong with it does
+// not show it.
+func TestMissingOrShortClusterSecretIsRefused(t *testing.T) {
+	for _, environ := range [][]string{secretEnv[1:], append([]string{"MINIKV_CLUSTER_SECRET=tooshort"}, secretEnv[1:]...)} {
+		_, err := load(t, "", environ, memberFlags())
 		if err == nil || !strings.Contains(err.Error(), "cluster-secret") || strings.Contains(err.Error(), "tooshort") {
 			t.Errorf("%v", err)
 		}
 	}
 }
 
-// TestTheWeight is unset, by capacity, unless it is a number; 0 is one.
-func TestTheWeight(t *testing.T) {
+// TestVolumeWeightIsParsed is unset, by capacity, unless it is a number; 0 is one.
+func TestVolumeWeightIsParsed(t *testing.T) {
 	for text, want := range map[string]any{"auto": nil, "0": uint64(0), "7": uint64(7), "4TiB": uint64(4 << 40)} {
-		c, err := load(t, "", secrets, member("--volume-weight", text))
+		c, err := load(t, "", secretEnv, memberFlags("--volume-weight", text))
 		if err != nil {
 			t.Fatal(err)
 		}

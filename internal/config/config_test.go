@@ -73,7 +73,7 @@ func TestConfigFileFromEnvironment(t *testing.T) {
 }
 
 // C2
-func TestRefusals(t *testing.T) {
+func TestInvalidSettingsAreRefused(t *testing.T) {
 	for name, tc := range map[string]struct {
 		file    string
 		environ []string
@@ -154,7 +154,7 @@ users:
 	}, bob)
 }
 
-func TestAFileOfSecretsThatAllCanRead(t *testing.T) {
+func TestWorldReadableSecretsFileWarns(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "c.yaml")
 	require.NoError(t, os.WriteFile(name, []byte("users: [{access_key: alice, secret_key: secret-of-alice}]\n"), 0o600))
 	for mode, want := range map[os.FileMode]int{0o600: 0, 0o640: 0, 0o644: 1} {
@@ -199,7 +199,7 @@ func TestKeysAreUniqueAndDefaultsAllowed(t *testing.T) {
 }
 
 // The manifest for Kubernetes sets only what exists.
-func TestManifestNamesSettings(t *testing.T) {
+func TestKubernetesManifestUsesKnownSettings(t *testing.T) {
 	b, err := os.ReadFile("../../deploy/kubernetes.yaml")
 	require.NoError(t, err)
 	names := regexp.MustCompile(`name: (MINIKV_\w+)`).FindAllStringSubmatch(string(b), -1)
@@ -213,11 +213,11 @@ func TestManifestNamesSettings(t *testing.T) {
 // nothing are taken, too.
 func TestDefaultBucketsHaveOptions(t *testing.T) {
 	c := new(Config)
-	require.NoError(t, defaultBuckets(c, "plain, logs:versioned,site:download:versioned,old:none,records:locked"))
+	require.NoError(t, setDefaultBuckets(c, "plain, logs:versioned,site:download:versioned,old:none,records:locked"))
 	require.Equal(t, []string{"plain", "logs", "site", "old", "records"}, c.DefaultBuckets)
 	require.Equal(t, []Bucket{{Name: "logs", Versioned: true}, {Name: "site", Versioned: true, Anonymous: "download"},
 		{Name: "records", Versioned: true, Locked: true}}, c.SpecialBuckets)
 	for _, wrong := range []string{"up", "photos:", "photos:fast", "photos:download:upload", ":public"} {
-		require.Error(t, defaultBuckets(new(Config), wrong), wrong)
+		require.Error(t, setDefaultBuckets(new(Config), wrong), wrong)
 	}
 }

@@ -17,7 +17,7 @@ func TestConsoleURLs(t *testing.T) {
 	}
 }
 
-func TestConsoleSettingsFitTogether(t *testing.T) {
+func TestConflictingConsoleSettingsAreRefused(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"also the address": func(c *Config) { c.Console.Address = c.S3 },
 		"loopback":         func(c *Config) { c.Dev, c.Console.Address = true, ":9001" },

@@ -34,20 +34,20 @@ type Disks struct {
 var diskSettings = []*setting{
 	{key: pathsKey, typ: "list", def: "", group: groupStore, allowed: "paths, separated by commas",
 		usage: "data directories, one on each disk, in place of data; for the environment, where data cannot be repeated",
-		set:   to(func(c *Config) *[]string { return &c.Disks.Paths }, func(s string) ([]string, error) { return parseList(s), nil })},
+		set:   fieldSetter(func(c *Config) *[]string { return &c.Disks.Paths }, func(s string) ([]string, error) { return parseList(s), nil })},
 	{key: "disks.shared", typ: "bool", def: "false", group: groupStore, allowed: allowedBool,
 		usage: "allow several data directories on one file system, and create missing ones at the first start; for tests, because they fail together",
-		set:   to(func(c *Config) *bool { return &c.Disks.Shared }, parseBool)},
+		set:   fieldSetter(func(c *Config) *bool { return &c.Disks.Shared }, parseBool)},
 	{key: "disks.lost", typ: "list", def: "", group: groupStore, allowed: "disk ids or paths, separated by commas",
 		usage: "permanently lost disks, for one start with half of the disks or fewer",
-		set:   to(func(c *Config) *[]string { return &c.Disks.Lost }, func(s string) ([]string, error) { return parseList(s), nil })},
+		set:   fieldSetter(func(c *Config) *[]string { return &c.Disks.Lost }, func(s string) ([]string, error) { return parseList(s), nil })},
 	{key: "disks.timeout", typ: "duration", def: "30s", group: groupStore, allowed: "a duration from 1s to 1m",
 		usage: "with several disks, time after which a disk that does not complete an operation counts as failed",
-		set:   to(func(c *Config) *time.Duration { return &c.Disks.Timeout }, durationIn(time.Second, time.Minute))},
+		set:   fieldSetter(func(c *Config) *time.Duration { return &c.Disks.Timeout }, durationIn(time.Second, time.Minute))},
 	{key: "code", typ: "string", def: CodeAuto, group: groupStore,
 		allowed: "auto, off, or K+M such as 4+2, with K at least 2, M from 1 to 4 and at most K, and K+M at most 16",
 		usage:   "erasure code of a new store; auto chooses one for a single process with 4 or more disks, and off keeps replicas. A new cluster waits for K+M disks; set it on every node",
-		set:     to(func(c *Config) *string { return &c.Disks.Code }, parseCode)},
+		set:     fieldSetter(func(c *Config) *string { return &c.Disks.Code }, parseCode)},
 }
 
 func init() {
@@ -115,10 +115,10 @@ func dataList(value any) (paths []string) {
 	return paths
 }
 
-// settleDisks chooses between data, whose list is given, and disks.paths. The later source wins,
-// and disks.paths within one source, because container images set MINIKV_DATA.
-func (c *Config) settleDisks(data []string, sources []source) {
-	last := func(key string) (n int) {
+// resolveDataPaths chooses between data, whose list is given, and disks.paths. The later source
+// wins, and disks.paths within one source, because container images set MINIKV_DATA.
+func (c *Config) resolveDataPaths(data []string, sources []source) {
+	lastSource := func(key string) (n int) {
 		for i, s := range sources {
 			if s.values.Exists(key) {
 				n = i + 1
@@ -126,14 +126,14 @@ func (c *Config) settleDisks(data []string, sources []source) {
 		}
 		return n
 	}
-	for _, s := range sources[:max(last(dataKey)-1, 0)] {
+	for _, s := range sources[:max(lastSource(dataKey)-1, 0)] {
 		if len(dataList(s.values.Get(dataKey))) > 1 {
 			c.warn("data: the list of disks in %s is not used, because data is set by %s", s.name, c.sources[dataKey])
 		}
 	}
 	switch paths := c.Disks.Paths; {
-	case len(paths) > 0 && last(pathsKey) >= last(dataKey):
-		if last(dataKey) > 0 && !slices.Contains(paths, c.Data) {
+	case len(paths) > 0 && lastSource(pathsKey) >= lastSource(dataKey):
+		if lastSource(dataKey) > 0 && !slices.Contains(paths, c.Data) {
 			c.warn("data: %q from %s is not used, because %s is set", c.Data, c.sources[dataKey], pathsKey)
 		}
 		c.Data = paths[0]
@@ -145,7 +145,7 @@ func (c *Config) settleDisks(data []string, sources []source) {
 		if len(data) > 1 {
 			c.texts[dataKey] = strings.Join(data, ", ")
 		} else if strings.Contains(c.Data, ",/") {
-			c.warn("data: %q is used as one directory; for several disks, repeat --data or set %s", c.Data, find(pathsKey).Env())
+			c.warn("data: %q is used as one directory; for several disks, repeat --data or set %s", c.Data, findSetting(pathsKey).Env())
 		}
 	}
 }

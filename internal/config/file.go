@@ -31,7 +31,7 @@ func readFile(name string) (*file, error) {
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
 	}
-	if err := f.typed.Load(rawbytes.Provider(b), decoder(typed)); err != nil {
+	if err := f.typed.Load(rawbytes.Provider(b), decoder(decodeTyped)); err != nil {
 		return nil, fmt.Errorf("config: %s is not YAML: %w", name, err)
 	}
 	if err := f.Load(rawbytes.Provider(b), decoder(Texts)); err != nil {
@@ -72,7 +72,7 @@ func FileValues(name string) (map[string]string, error) {
 	values := map[string]string{}
 	for _, s := range settings {
 		if f.Exists(s.key) {
-			values[s.Env()], _ = text(f.Get(s.key)) // Load reports what is no text
+			values[s.Env()], _ = valueText(f.Get(s.key)) // Load reports what is no text
 		}
 	}
 	return values, nil

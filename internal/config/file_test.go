@@ -8,7 +8,7 @@ import (
 )
 
 // What looks like a number to YAML is meant as it is written, where a text is wanted.
-func TestTextsAreTakenAsWritten(t *testing.T) {
+func TestStringSettingsAreReadAsWritten(t *testing.T) {
 	for _, typed := range []string{"0123456789", "12345678901234567890123", "1234_5678", "12345678e3", "0x1234abcd", "0123456701", "2026-01-02", "True"} {
 		c, err := load(t, "root-user: "+typed+"\nroot-password: "+typed+typed+"\nusers:\n- access_key: "+typed+"-\n  secret_key: "+typed+"12345678\n  display_name: "+typed+"\n", nil, nil)
 		require.NoError(t, err, typed)
@@ -24,7 +24,7 @@ func TestTextsAreTakenAsWritten(t *testing.T) {
 }
 
 // Numbers stay what they were.
-func TestNumbersAreReadAsYAMLHasThem(t *testing.T) {
+func TestNumericSettingsAcceptYAMLNumbers(t *testing.T) {
 	c, err := load(t, "shards: 0x10\nbody.budget: 1_000_000_000\nvolume:\n  reserve: 1e9\nconnections.per-address: 017\ndev: True\n", nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, 16, c.Shards)
@@ -36,7 +36,7 @@ func TestNumbersAreReadAsYAMLHasThem(t *testing.T) {
 }
 
 // The store may have buckets and owners by what earlier versions read.
-func TestFormerReadingsAreKnown(t *testing.T) {
+func TestFormerNumericNamesAreRecorded(t *testing.T) {
 	c, err := load(t, `
 rest-bucket: 0123456
 default-buckets: [photos, 1e4]
@@ -72,7 +72,7 @@ users:
 }
 
 // What an environment file or a template left in a value is told, and secrets are not shown.
-func TestRemains(t *testing.T) {
+func TestSuspiciousValuesWarn(t *testing.T) {
 	for _, c := range []struct {
 		file    string
 		environ []string

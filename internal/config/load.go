@@ -30,9 +30,10 @@ var clientEnv = []string{
 // service called minikv or minikv-something, and tests.
 var foreignEnv = regexp.MustCompile(`^MINIKV_(BIN|TEST_.*|([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?))$`)
 
-// foreign says whether a variable is of others. Theirs that end in _PORT, but for _SERVICE_PORT and
-// links' parts, are URLs, so that a port alone is what somebody took for a setting.
-func foreign(name, value string) bool {
+// isForeignEnv says whether a variable is of others. Theirs that end in _PORT, but for
+// _SERVICE_PORT and links' parts, are URLs, so that a port alone is what somebody took for a
+// setting.
+func isForeignEnv(name, value string) bool {
 	if !foreignEnv.MatchString(name) {
 		return false
 	}
@@ -71,25 +72,25 @@ func Load(fs *pflag.FlagSet, environ []string) (*Config, error) {
 	if file.empty {
 		c.warn("config: %s is empty and has no effect", c.File)
 	}
-	users, userErr := c.users(file)
+	users, userErr := c.loadUsers(file)
 	vars, envErr := c.envSource(environ)
 	flags := koanf.New(".")
-	if err := flags.Load(posflag.ProviderWithFlag(fs, ".", nil, changed), nil); err != nil {
+	if err := flags.Load(posflag.ProviderWithFlag(fs, ".", nil, changedFlag), nil); err != nil {
 		return nil, err
 	}
 	err = errors.Join(checkKeys(file.Koanf, c.File), userErr, envErr, c.apply(
 		source{"the file " + c.File, file.Koanf, file.typed}, source{"the environment", vars, nil}, source{"a flag", flags, nil}))
-	c.Users, err = users, errors.Join(err, c.notifyTargets(environ))
+	c.Users, err = users, errors.Join(err, c.loadNotifyTargets(environ))
 	if err != nil {
 		for _, w := range c.Warnings { // they may be the cause
 			err = errors.Join(err, errors.New(w))
 		}
 		return nil, err
 	}
-	c.readers(file.Koanf)
-	c.minioRoot(environ)
-	c.formerNode(file)
-	c.settleRoles()
+	c.warnIfWorldReadable(file.Koanf)
+	c.warnOfMinIOCredentials(environ)
+	c.keepFormerNodeName(file)
+	c.resolveAutoRoles()
 	return c, c.Validate()
 }
 
@@ -131,12 +132,12 @@ func (c *Config) apply(sources ...source) error {
 				value, typed = data[0], nil
 			}
 		}
-		t, ok := text(value)
+		t, ok := valueText(value)
 		if _, list := value.([]any); list && s.key == dataKey { // with an entry that is no path
 			ok, typed = false, nil
 		}
 		if typed != nil {
-			t, ok = c.fromFile(s, t, ok, typed)
+			t, ok = c.resolveFileValue(s, t, ok, typed)
 		}
 		err := errValue
 		if ok {
@@ -152,29 +153,29 @@ func (c *Config) apply(sources ...source) error {
 		} else if s.secret {
 			shown = "the value (not shown)"
 		}
-		all = append(all, fmt.Errorf("%s: %s from %s is not allowed%s; allowed: %s", s.key, shown, from, why(err), s.allowed))
+		all = append(all, fmt.Errorf("%s: %s from %s is not allowed%s; allowed: %s", s.key, shown, from, reasonSuffix(err), s.allowed))
 	}
-	c.settleDisks(data, sources)
+	c.resolveDataPaths(data, sources)
 	return errors.Join(all...)
 }
 
 // Check reports whether the setting of this key accepts a value. The error does not show a secret.
 func Check(key, value string) error {
-	s := find(key)
+	s := findSetting(key)
 	if err := s.set.put(new(Config), value); err != nil {
-		return fmt.Errorf("the value %s is not allowed%s; allowed: %s", shown(strconv.Quote(value), s.secret), why(err), s.allowed)
+		return fmt.Errorf("the value %s is not allowed%s; allowed: %s", displayValue(strconv.Quote(value), s.secret), reasonSuffix(err), s.allowed)
 	}
 	return nil
 }
 
-func changed(f *pflag.Flag) (string, any) {
-	if !f.Changed || find(f.Name) == nil {
+func changedFlag(f *pflag.Flag) (string, any) {
+	if !f.Changed || findSetting(f.Name) == nil {
 		return "", nil
 	}
 	return f.Name, flagValue(f)
 }
 
-func find(key string) *setting {
+func findSetting(key string) *setting {
 	for _, s := range settings {
 		if s.key == key {
 			return s
@@ -199,9 +200,9 @@ func fileName(fs *pflag.FlagSet, environ []string) string {
 func checkKeys(file *koanf.Koanf, name string) error {
 	var all []error
 	for _, key := range file.Keys() {
-		if key != usersKey && !strings.HasPrefix(key, usersKey+".") && find(key) == nil {
+		if key != usersKey && !strings.HasPrefix(key, usersKey+".") && findSetting(key) == nil {
 			shown := ""
-			if t, ok := text(file.Get(key)); ok && !secretLooking(key) {
+			if t, ok := valueText(file.Get(key)); ok && !mayHoldSecret(key) {
 				shown = fmt.Sprintf(" (value %q)", t)
 			}
 			all = append(all, fmt.Errorf("%s: unknown key in %s%s; %s", key, name, shown, DidYouMean(key, allowedKeys())))
@@ -221,15 +222,15 @@ func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 	known := func(name, value string) (string, any) {
 		s, ok := byEnv[name]
 		if ok && (s.key != notifyKey || value == "") { // YAML may end in white space and have comments
-			c.remark(name, value, s.secret)
+			c.warnOfValue(name, value, s.secret)
 		}
 		switch {
 		case ok && value != "":
 			return s.key, value
-		case ok, name == envPrefix+"CONFIG", slices.Contains(clientEnv, name), foreign(name, value):
+		case ok, name == envPrefix+"CONFIG", slices.Contains(clientEnv, name), isForeignEnv(name, value):
 		case value != "": // an unknown one that is empty counts as unset, too
 			shown := ""
-			if !secretLooking(name) {
+			if !mayHoldSecret(name) {
 				shown = fmt.Sprintf(" (value %q)", value)
 			}
 			all = append(all, fmt.Errorf("%s: unknown environment variable%s; %s", name, shown, DidYouMean(name, allowedEnv())))
@@ -243,8 +244,8 @@ func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 	return k, errors.Join(append(all, err)...)
 }
 
-// secretLooking says that a misspelt name may well hold a secret.
-func secretLooking(name string) bool {
+// mayHoldSecret says that a misspelt name may well hold a secret.
+func mayHoldSecret(name string) bool {
 	n := strings.ToLower(name)
 	return strings.Contains(n, "pass") || strings.Contains(n, "secret") || strings.Contains(n, "key") || strings.Contains(n, "token") || strings.Contains(n, "audit") || strings.Contains(n, "notif") || strings.Contains(n, "root")
 }

@@ -31,8 +31,8 @@ func notifyAsText(f *file) error {
 	return err
 }
 
-// notifyTargets reads the targets of notify.targets and of MinIO's variables.
-func (c *Config) notifyTargets(environ []string) error {
+// loadNotifyTargets reads the targets of notify.targets and of MinIO's variables.
+func (c *Config) loadNotifyTargets(environ []string) error {
 	targets, warnings := notifyconfig.FromMinIO(environ)
 	c.NotifyTargets, c.Warnings = targets, append(c.Warnings, warnings...)
 	own, err := parseNotifyTargets(c.texts[notifyKey])
@@ -61,7 +61,7 @@ func parseNotifyTargets(text string) ([]notifyconfig.Target, error) {
 	if root == nil {
 		return nil, nil
 	}
-	asWritten(root)
+	tagAsStrings(root)
 	var list any
 	if root.Decode(&list) != nil { // its errors may quote a value
 		return nil, fmt.Errorf("%s: not a valid list; check that no target has a key twice", notifyKey)

@@ -147,8 +147,8 @@ func userText(field func(*User) *string, parse func(string) (string, error)) fun
 	}
 }
 
-// users reads the list of users of the file and fills in what they leave out.
-func (c *Config) users(file *file) ([]User, error) {
+// loadUsers reads the list of users of the file and fills in what they leave out.
+func (c *Config) loadUsers(file *file) ([]User, error) {
 	if !file.Exists(usersKey) {
 		return nil, nil
 	}
@@ -164,12 +164,12 @@ func (c *Config) users(file *file) ([]User, error) {
 	for i, entry := range list {
 		u, err := parseUser(i, entry)
 		users, all = append(users, u), append(all, err)
-		c.remark(fmt.Sprintf("users[%d].secret_key", i), u.SecretKey, true)
+		c.warnOfValue(fmt.Sprintf("users[%d].secret_key", i), u.SecretKey, true)
 		if i >= len(typed) {
 			continue
 		}
 		if former, err := parseUser(i, typed[i]); err == nil {
-			c.formerUser(i, u, former)
+			c.recordFormerUser(i, u, former)
 		}
 	}
 	return users, errors.Join(all...)
@@ -191,7 +191,7 @@ func parseUser(i int, entry any) (User, error) {
 			continue
 		}
 		left--
-		if s, ok := text(v); !ok || f.set(&u, s) != nil {
+		if s, ok := valueText(v); !ok || f.set(&u, s) != nil {
 			shown := fmt.Sprintf("%q", fmt.Sprint(v))
 			if f.secret {
 				shown = "the value (not shown)"
@@ -213,7 +213,7 @@ func parseUser(i int, entry any) (User, error) {
 		return u, fmt.Errorf("users[%d]: canonical_id or account_id is missing; both are derived from access_key, so with a new key the user would lose its buckets; "+
 			"allowed: the previous IDs, by default %s and %q", i, id, account)
 	}
-	u.fill()
+	u.setDefaults()
 	return u, nil
 }
 
@@ -231,8 +231,8 @@ func unknownFields(i int, m map[string]any) error {
 	return errors.Join(all...)
 }
 
-// fill makes what a user left out from the access key, the same at every start.
-func (u *User) fill() {
+// setDefaults makes what a user left out from the access key, the same at every start.
+func (u *User) setDefaults() {
 	id, account := DefaultIDs(u.AccessKey)
 	if u.CanonicalID == "" {
 		u.CanonicalID = id

@@ -28,15 +28,15 @@ func reasonOf(err error) reason {
 	return r
 }
 
-// why gives what the error of a parser adds to "is not allowed", or "".
-func why(err error) string {
+// reasonSuffix gives what the error of a parser adds to "is not allowed", or "".
+func reasonSuffix(err error) string {
 	if r := reasonOf(err); r != "" {
 		return " (" + string(r) + ")"
 	}
 	return ""
 }
 
-func within[T ~int64](n, lo, hi T) error {
+func checkRange[T ~int64](n, lo, hi T) error {
 	switch {
 	case n < lo:
 		return reason("it is below the minimum")
@@ -85,7 +85,7 @@ func durationIn(lo, hi time.Duration) func(string) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
-		return d, within(d, lo, hi)
+		return d, checkRange(d, lo, hi)
 	}
 }
 
@@ -109,7 +109,7 @@ func sizeIn(lo, hi int64, auto bool) func(string) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		return n, within(n, lo, hi)
+		return n, checkRange(n, lo, hi)
 	}
 }
 
@@ -152,8 +152,8 @@ func parseList(s string) []string {
 	return out
 }
 
-// text is a file value as a flag would have given it; lists become comma-separated.
-func text(v any) (string, bool) {
+// valueText is a file value as a flag would have given it; lists become comma-separated.
+func valueText(v any) (string, bool) {
 	switch v := v.(type) {
 	case nil:
 		return "", true
@@ -172,7 +172,7 @@ func text(v any) (string, bool) {
 	case []any:
 		parts := make([]string, 0, len(v))
 		for _, e := range v {
-			s, ok := text(e)
+			s, ok := valueText(e)
 			if !ok || strings.Contains(s, ",") {
 				return "", false
 			}

@@ -113,18 +113,18 @@ func decodeYAML(b []byte, prepare func(*yaml.Node)) (out map[string]any, err err
 	return out, err
 }
 
-func typed(b []byte) (map[string]any, error) { return decodeYAML(b, func(*yaml.Node) {}) }
+func decodeTyped(b []byte) (map[string]any, error) { return decodeYAML(b, func(*yaml.Node) {}) }
 
 // Texts reads YAML in which every value is meant as it is written.
-func Texts(b []byte) (map[string]any, error) { return decodeYAML(b, asWritten) }
+func Texts(b []byte) (map[string]any, error) { return decodeYAML(b, tagAsStrings) }
 
-// asWritten makes texts of what YAML takes for numbers, booleans and dates.
-func asWritten(n *yaml.Node) {
+// tagAsStrings makes texts of what YAML takes for numbers, booleans and dates.
+func tagAsStrings(n *yaml.Node) {
 	switch n.Tag {
 	case "!!int", "!!float", "!!bool", "!!timestamp":
 		n.Tag = "!!str"
 	}
 	for _, c := range n.Content {
-		asWritten(c)
+		tagAsStrings(c)
 	}
 }

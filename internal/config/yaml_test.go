@@ -37,7 +37,7 @@ func TestYAMLErrorsNameTheCause(t *testing.T) {
 	require.Equal(t, map[string]any{"a": "b\u00a0c", "l": []any{"d\u00a0e"}}, got)
 }
 
-func TestValuesAsPeopleWriteThem(t *testing.T) {
+func TestCheckAcceptsAnyCaseAndCommonUnits(t *testing.T) {
 	for key, value := range map[string]string{
 		"log-level": "INFO", "fsync": "Always", "roles": "Gateway", "volume.reserve": "2G", "memory.limit": "AUTO", "volume-weight": "1.5TB",
 		"queue.delay": "7d", "rates": "caller=10/1.5mi", "root-password": "correct horse battery",

@@ -14,7 +14,7 @@ func (c *Config) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (c *Config) remark(name, value string, secret bool) {
+func (c *Config) warnOfValue(name, value string, secret bool) {
 	if r := Remark(name, value, secret); r != "" {
 		c.Warnings = append(c.Warnings, r)
 	}
@@ -38,8 +38,8 @@ func Remark(name, value string, secret bool) string {
 	return ""
 }
 
-// readers warns of a file with secrets that every user of the machine can read.
-func (c *Config) readers(file *koanf.Koanf) {
+// warnIfWorldReadable warns of a file with secrets that every user of the machine can read.
+func (c *Config) warnIfWorldReadable(file *koanf.Koanf) {
 	secret := file.Exists(usersKey)
 	for _, s := range settings {
 		secret = secret || s.secret && file.Exists(s.key)
@@ -51,8 +51,9 @@ func (c *Config) readers(file *koanf.Koanf) {
 	}
 }
 
-// minioRoot warns who brought the credentials of a MinIO server, which count for nothing here.
-func (c *Config) minioRoot(environ []string) {
+// warnOfMinIOCredentials warns who brought the credentials of a MinIO server, which count for
+// nothing here.
+func (c *Config) warnOfMinIOCredentials(environ []string) {
 	for _, line := range environ {
 		name, value, _ := strings.Cut(line, "=")
 		if value != "" && c.RootUser == "" && (name == "MINIO_ROOT_USER" || name == "MINIO_ACCESS_KEY") {
@@ -65,36 +66,36 @@ func quoted(s string) bool {
 	return len(s) > 1 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0]
 }
 
-// fromFile decides what a value of the file means that YAML may take for a number: written is the
-// text in the file, typed what YAML makes of it, as earlier versions did.
-func (c *Config) fromFile(s *setting, written string, ok bool, typed any) (string, bool) {
+// resolveFileValue decides what a value of the file means that YAML may take for a number: written
+// is the text in the file, typed what YAML makes of it, as earlier versions did.
+func (c *Config) resolveFileValue(s *setting, written string, ok bool, typed any) (string, bool) {
 	if s.secret && s.key != notifyKey {
-		c.remark(s.key, written, true)
+		c.warnOfValue(s.key, written, true)
 	}
-	former, wasText := text(typed)
+	former, wasText := valueText(typed)
 	if !wasText || former == written || s.key == nodeKey {
 		return written, ok
 	}
-	if !s.set.text { // 1_000, 0x10 and 1e6 are numbers
+	if !s.set.isText { // 1_000, 0x10 and 1e6 are numbers
 		return former, true
 	}
 	if !ok || s.set.put(new(Config), written) != nil {
-		c.warn("%s: the value is not valid as written, so it is read as the number %s; put it in quotes", s.key, shown(former, s.secret))
+		c.warn("%s: the value is not valid as written, so it is read as the number %s; put it in quotes", s.key, displayValue(former, s.secret))
 		return former, true
 	}
 	if s.set.put(new(Config), former) == nil {
-		c.formerValue(s.key, written, former, s.secret)
+		c.recordFormerValue(s.key, written, former, s.secret)
 	}
 	return written, true
 }
 
-// formerValue remembers how earlier versions read a text, and says that it changed.
-func (c *Config) formerValue(key, written, former string, secret bool) {
+// recordFormerValue remembers how earlier versions read a text, and says that it changed.
+func (c *Config) recordFormerValue(key, written, former string, secret bool) {
 	if key == "rest-bucket" || key == "default-buckets" {
 		was := parseList(former)
 		for i, name := range parseList(written) {
 			if i < len(was) && name != was[i] {
-				c.Former.Buckets = with(c.Former.Buckets, name, was[i])
+				c.Former.Buckets = withEntry(c.Former.Buckets, name, was[i])
 			}
 		}
 	}
@@ -105,11 +106,11 @@ func (c *Config) formerValue(key, written, former string, secret bool) {
 	c.warn("%s: used as written, not as the number that earlier versions read%s; put it in quotes to remove this warning", key, values)
 }
 
-// formerNode keeps the name of a node that joined a cluster by what earlier versions read. One of
-// those that found it is in cluster as it is written.
-func (c *Config) formerNode(f *file) {
-	written, _ := text(f.Get(nodeKey))
-	former, _ := text(f.typed.Get(nodeKey))
+// keepFormerNodeName keeps the name of a node that joined a cluster by what earlier versions read.
+// One of those that found it is in cluster as it is written.
+func (c *Config) keepFormerNodeName(f *file) {
+	written, _ := valueText(f.Get(nodeKey))
+	former, _ := valueText(f.typed.Get(nodeKey))
 	if _, founds := c.Founding(); founds || former == "" || former == written || c.Node != written {
 		return
 	}
@@ -117,20 +118,20 @@ func (c *Config) formerNode(f *file) {
 	c.warn("%s: %s is read as a number, %s, because the cluster may already know the node by that name; put it in quotes to use it as written", nodeKey, written, former)
 }
 
-// formerUser does the same for a user.
-func (c *Config) formerUser(i int, u, former User) {
+// recordFormerUser does the same for a user.
+func (c *Config) recordFormerUser(i int, u, former User) {
 	if u.AccessKey != former.AccessKey {
-		c.formerValue(fmt.Sprintf("users[%d].access_key", i), u.AccessKey, former.AccessKey, false)
+		c.recordFormerValue(fmt.Sprintf("users[%d].access_key", i), u.AccessKey, former.AccessKey, false)
 	}
 	if u.SecretKey != former.SecretKey {
-		c.formerValue(fmt.Sprintf("users[%d].secret_key", i), u.SecretKey, former.SecretKey, true)
+		c.recordFormerValue(fmt.Sprintf("users[%d].secret_key", i), u.SecretKey, former.SecretKey, true)
 	}
 	if u.CanonicalID != former.CanonicalID {
-		c.Former.Owners = with(c.Former.Owners, u.CanonicalID, former.CanonicalID)
+		c.Former.Owners = withEntry(c.Former.Owners, u.CanonicalID, former.CanonicalID)
 	}
 }
 
-func with(m map[string]string, k, v string) map[string]string {
+func withEntry(m map[string]string, k, v string) map[string]string {
 	if m == nil {
 		m = make(map[string]string)
 	}
@@ -138,7 +139,7 @@ func with(m map[string]string, k, v string) map[string]string {
 	return m
 }
 
-func shown(value string, secret bool) string {
+func displayValue(value string, secret bool) string {
 	if secret {
 		return "(not shown)"
 	}

@@ -8,8 +8,8 @@ func FlagHint(name string) string {
 	case "address", "listen", "port":
 		name = "s3"
 	}
-	best := similar(name, allowedKeys())
-	s := find(best)
+	best := closestName(name, allowedKeys())
+	s := findSetting(best)
 	switch {
 	case s == nil:
 		return ""
@@ -22,17 +22,17 @@ func FlagHint(name string) string {
 
 // DidYouMean names what was probably meant, else it lists all.
 func DidYouMean(name string, all []string) string {
-	if best := similar(name, all); best != "" {
+	if best := closestName(name, all); best != "" {
 		return "did you mean " + best + "?"
 	}
 	return "allowed: " + strings.Join(all, ", ")
 }
 
-// similar is a name with few other letters, or one that goes on in the given one, else "".
-func similar(name string, all []string) string {
+// closestName is a name with few other letters, or one that goes on in the given one, else "".
+func closestName(name string, all []string) string {
 	best, least := "", min(3, (len(name)+1)/2) // letters: a name of which half differs is another one
 	for _, known := range all {
-		d := distance(name, known)
+		d := editDistance(name, known)
 		if strings.HasPrefix(name, known+"_") {
 			d = 2
 		}
@@ -43,8 +43,8 @@ func similar(name string, all []string) string {
 	return best
 }
 
-// distance is Levenshtein's: how many letters have to be put in, left out or replaced.
-func distance(a, b string) int {
+// editDistance is Levenshtein's: how many letters have to be put in, left out or replaced.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
