@@ -12,11 +12,14 @@ import (
 	"minikv/internal/node/process"
 )
 
-// rootName is what root's ids are made of, so that root keeps its buckets when its access key
-// changes. No access key has parentheses.
+// rootName is the name from which root's IDs are derived. It is not root's access key, so root
+// keeps its buckets when that key changes. It cannot collide with an access key, which never
+// contains parentheses.
 const rootName = "(root)"
 
-// loadUsers finds root's credentials and the configured users; root comes first.
+// loadUsers returns root, followed by the configured users. An account with an old access key has a
+// second entry for that key. If the settings have no root credentials, loadUsers reads them from
+// the data directory, or generates them there.
 func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 	key, secret := cfg.RootUser, cfg.RootPassword
 	switch {
@@ -38,7 +41,7 @@ func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 		Account:   iam.Account{AccessKey: key, CanonicalID: id, AccountID: account, DisplayName: "root", Root: true},
 		SecretKey: secret,
 	}}
-	addOldKey := func(key, secret string) { // of the account before
+	addOldKey := func(key, secret string) { // adds a second access key for the user that was appended last
 		if key != "" {
 			u := users[len(users)-1]
 			u.AccessKey, u.SecretKey = key, secret
@@ -61,9 +64,10 @@ func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 	return users, nil
 }
 
-// printCredentials shows new credentials, once, with lines to paste. They make a profile of
-// their own: the default one may be of a real cloud. The journal, which others read, gets only
-// the name of their file.
+// printCredentials prints newly generated root credentials, with commands that the user can paste.
+// The commands create a separate AWS profile, because the default profile may belong to a real AWS
+// account. If out is the systemd journal, which other users can read, only the name of the
+// credentials file is printed.
 func (n *Node) printCredentials(out io.Writer) {
 	if process.IntoJournal(out, os.Stderr, os.Getenv("JOURNAL_STREAM")) {
 		fmt.Fprintf(out, "New root credentials: %s\n", n.dir.CredentialsFile())
@@ -82,7 +86,9 @@ func (n *Node) printCredentials(out io.Writer) {
   aws --profile minikv --endpoint-url %s://%s s3 ls
 
 `, n.dir.CredentialsFile(), key, secret, n.cfg.Region, scheme, Reachable(n.s3L.Addr().String()))
-	if os.Getpid() == 1 { // of a container, to which all clients are on other machines: Basic is refused
+	// PID 1 means a container, whose clients never connect over loopback. Their Basic authentication
+	// would be refused without TLS, so the curl examples are omitted.
+	if os.Getpid() == 1 {
 		return
 	}
 	fmt.Fprintf(out, `  echo hello | curl -u %[1]s:%[2]s -T - %[3]s://%[4]s/greeting
@@ -91,7 +97,8 @@ func (n *Node) printCredentials(out io.Writer) {
 `, key, secret, scheme, Reachable(n.restL.Addr().String()))
 }
 
-// Reachable is an address to paste for a listen address.
+// Reachable converts a listen address to one that a local client can connect to: a wildcard host
+// becomes 127.0.0.1.
 func Reachable(addr string) string {
 	for _, any := range []string{"0.0.0.0:", "[::]:", ":"} {
 		if port, ok := strings.CutPrefix(addr, any); ok {
@@ -101,7 +108,8 @@ func Reachable(addr string) string {
 	return addr
 }
 
-// describeAddr is where a listener is reached, for people.
+// describeAddr returns the address of a listener for messages, with a note if it listens on all
+// interfaces.
 func describeAddr(addr net.Addr) string {
 	if to := Reachable(addr.String()); to != addr.String() {
 		return to + " (and this machine's other addresses)"

@@ -11,7 +11,8 @@ import (
 	"minikv/internal/node/datadir"
 )
 
-// TestSettingsCannotReuseStoredRootKey: the stored one, which the settings do not know.
+// The settings must not reuse the access key of root's stored credentials. Package config cannot
+// check this, because the key is in the data directory.
 func TestSettingsCannotReuseStoredRootKey(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.RootUser, cfg.RootPassword = "", ""
@@ -31,8 +32,8 @@ func TestSettingsCannotReuseStoredRootKey(t *testing.T) {
 	}), &refused)
 }
 
-// TestPrintedAddressIsTheFirstWord: scripts take the second word of the lines that say
-// where the ports are.
+// Scripts read a port's address as the second word of the line that announces it, so any note must
+// follow after a space.
 func TestPrintedAddressIsTheFirstWord(t *testing.T) {
 	for at, want := range map[string]string{"[::]:9000": "127.0.0.1:9000", "0.0.0.0:9000": "127.0.0.1:9000", "10.0.0.1:9000": "10.0.0.1:9000"} {
 		addr, err := net.ResolveTCPAddr("tcp", at)

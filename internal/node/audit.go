@@ -5,7 +5,7 @@ import (
 	"minikv/internal/reach"
 )
 
-// openAudit opens the audit log, if the settings name a place for it.
+// openAudit opens the audit log, if the settings name a file, a webhook or a bucket for it.
 func (n *Node) openAudit() (err error) {
 	if n.cfg.AuditFile == "" && n.cfg.AuditWebhook == "" && n.cfg.AuditBucket == "" {
 		return nil

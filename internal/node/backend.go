@@ -27,33 +27,34 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// backend is what the gateway of a node stands on: the coordinator and the volumes of this process,
-// and the connections to those of other nodes. A single process is a cluster of one node without
-// ports. Package member has the node's life among the others.
+// backend is the storage side of a node, on which its gateway is built: the coordinator and the
+// volumes of this process, and the connections to those of other nodes. A single process is a
+// cluster of one node without RPC or Raft ports. Package member handles joining the cluster and
+// heartbeats.
 type backend struct {
 	*volumes
 	cfg       *config.Config
 	opt       *Options
 	dir       *datadir.Dir
 	fatal     func(error)
-	nodeLog   *zap.Logger // without a name
+	nodeLog   *zap.Logger // the node's unnamed root logger
 	log       *zap.Logger
 	volumeLog *zap.Logger
-	diskSet   *disks.Set // nil: the node has one disk
+	diskSet   *disks.Set // nil if the node has one disk
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	tasks  sync.WaitGroup // that end with ctx
+	tasks  sync.WaitGroup // goroutines that end when ctx is canceled
 
 	security    *secure.Config
 	ports       *member.Ports
 	pool        *rpc.Pool
 	server      *rpc.Server
 	serveDone   chan error
-	rpcVolumes  atomic.Pointer[[]rpc.LocalVolume] // the open volumes, for server
+	rpcVolumes  atomic.Pointer[[]rpc.LocalVolume] // the open volumes, as the RPC server serves them
 	remote      *rpc.CoordinatorClient
 	leader      *member.Leader
-	coord       *coordinator.Coordinator // nil: not here
+	coord       *coordinator.Coordinator // nil without the coordinator role
 	peers       *peers
 	relay       *rpc.Relay
 	badReplicas atomic.Uint64
@@ -61,7 +62,7 @@ type backend struct {
 	reports     *metaclient.Reports
 
 	operations *ops.Dispatcher
-	gateway    atomic.Pointer[gateway.Gateway] // nil: none yet, or never
+	gateway    atomic.Pointer[gateway.Gateway] // nil until the gateway is attached
 
 	info     *nodeInfo
 	awaiting member.Waiting
@@ -82,8 +83,8 @@ func newBackend(n *Node, self *nodeInfo) *backend {
 	return b
 }
 
-// openInCluster starts the roles of a cluster's node; enter makes it one of the cluster. After a
-// failure, the caller closes the backend.
+// openInCluster opens the roles of a cluster node and starts its RPC server. The node joins the
+// cluster later, in enter. If openInCluster fails, the caller must close the backend.
 func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (err error) {
 	cfg := b.cfg
 	b.peers, b.relay = &peers{b: b}, rpc.NewRelay(b.ctx)
@@ -148,12 +149,14 @@ func (b *backend) openVolumes() error {
 	b.addVolume(v)
 	b.info.disks.setSingleDisk(v, b.cfg.Has(config.RoleCoordinator))
 	if b.cfg.Disks.NamesCode() && v.Stats().Blobs == 0 {
-		return v.RaiseFormat() // a new cluster places its pool only on volumes that accept pieces
+		// A new cluster places its erasure-coded pool only on volumes whose format accepts pieces.
+		return v.RaiseFormat()
 	}
 	return nil
 }
 
-// watchDisks follows the failures of several disks and their changes, until Close.
+// watchDisks starts the background work that reacts to failed and added disks, which runs until
+// Close. It does nothing on a node with one disk.
 func (b *backend) watchDisks() error {
 	if b.diskSet == nil {
 		return nil
@@ -166,8 +169,8 @@ func (b *backend) watchDisks() error {
 	return err
 }
 
-// openOperations makes the dispatcher of the admin operations. The monitor and the gateway add
-// theirs when they open.
+// openOperations creates the dispatcher of the admin operations. The monitor and the gateway add
+// their handlers when they open.
 func (b *backend) openOperations() {
 	name, _ := b.Self()
 	p := admin.Parts{
@@ -188,7 +191,7 @@ func (b *backend) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	}
 }
 
-// setVolumes replaces the open volumes of this node. One goroutine at a time calls it.
+// setVolumes replaces the list of this node's open volumes. It must not be called concurrently.
 func (b *backend) setVolumes(all []*localVolume) {
 	served := make([]rpc.LocalVolume, len(all))
 	for i, v := range all {
@@ -198,7 +201,7 @@ func (b *backend) setVolumes(all []*localVolume) {
 	b.rpcVolumes.Store(&served)
 }
 
-// serve answers other nodes.
+// serve starts the RPC server that handles the calls of other nodes.
 func (b *backend) serve() (err error) {
 	if b.server, err = rpc.NewServer(rpc.ServerConfig{Security: b.security, Log: b.log}); err != nil {
 		return err
@@ -227,7 +230,7 @@ func (b *backend) serve() (err error) {
 	return nil
 }
 
-// enter makes this node one of the cluster, and its gateway ready.
+// enter joins the cluster and, if the node has a gateway, opens the gateway's metadata client.
 func (b *backend) enter(ctx context.Context) error {
 	if !b.oneDisk() {
 		if err := b.member.Enter(ctx); err != nil || !b.cfg.Has(config.RoleGateway) {
@@ -245,10 +248,10 @@ func (b *backend) enter(ctx context.Context) error {
 	return err
 }
 
-// Waiting is what keeps this node from serving; empty: nothing that it knows of.
+// Waiting returns the known reasons why this node cannot serve yet.
 func (b *backend) Waiting() []string { return b.awaiting.Get() }
 
-// handleJoinReply takes in what the leader says of the store.
+// handleJoinReply processes the leader's reply to a join request or heartbeat.
 func (b *backend) handleJoinReply(r *coordpb.JoinReply) {
 	b.hints.update(r)
 	if b.coord != nil {
@@ -256,10 +259,13 @@ func (b *backend) handleJoinReply(r *coordpb.JoinReply) {
 	}
 }
 
-// heartbeatInfo is what this node tells of itself.
+// heartbeatInfo returns the description of this node that is sent to the leader with each
+// heartbeat.
 func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 	i := b.info.toProto(b.cfg.Roles)
-	if b.cfg.ClusterSecretOld == "" && !b.alone() { // else those of other nodes may be made with the other secret
+	// The fingerprints are keyed with the cluster secret. They are omitted while the secret is being
+	// rotated, because other nodes may be using the other secret.
+	if b.cfg.ClusterSecretOld == "" && !b.alone() {
 		i.Settings = b.info.settingFingerprints(b.cfg, b.security.Secret, b.layout.Load() != nil)
 	}
 	if b.coord != nil {
@@ -272,11 +278,11 @@ func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 	return i
 }
 
-// Close stops in an order that keeps what others rely on until the end: leadership is handed over
-// first.
+// Close stops the backend. It transfers leadership and leaves the cluster before it stops the RPC
+// server, the coordinator and the volumes, on which other nodes rely until then.
 func (b *backend) Close() error {
 	b.cancel()
-	if b.member == nil { // it got no further than its ports
+	if b.member == nil { // the start failed early, so at most the ports are open
 		if b.ports != nil {
 			b.ports.Close()
 		}
@@ -309,7 +315,7 @@ func (b *backend) Close() error {
 	if b.pool != nil {
 		all = append(all, errs.Wrap("rpc", b.pool.Close()))
 	}
-	b.ports.Close() // their servers have, as a rule
+	b.ports.Close() // usually the servers have already closed their listeners
 	closed := make([]error, len(b.own()))
 	var wg sync.WaitGroup
 	for i, v := range b.own() {
@@ -319,7 +325,8 @@ func (b *backend) Close() error {
 	return errors.Join(append(all, closed...)...)
 }
 
-// leave hands leadership over, and tells whoever leads then that this node ends.
+// leave transfers leadership if this node has it, and notifies the leader that this node is
+// shutting down.
 func (b *backend) leave() {
 	led := b.leader.IsHere()
 	if b.coord != nil {
@@ -337,12 +344,15 @@ func (b *backend) metadata() objects.Metadata {
 	return nil
 }
 
-// badReplica counts and logs a replica that failed.
+// badReplica counts and logs a failed access to a replica. If the replica is damaged or missing, it
+// also queues a report for the leader.
 func (b *backend) badReplica(volume uint32, blob object.BlobID, err error) {
 	b.badReplicas.Add(1)
 	b.reports.Bad(volume, blob, err)
 	level := zap.DebugLevel
-	if b.oneDisk() && !errs.Is(err, errs.StorageFull) { // there is no other replica; the volume logs a full disk once
+	// With one disk there is no other replica, so the failure deserves a warning. A full disk is the
+	// exception, because the volume already logs it once.
+	if b.oneDisk() && !errs.Is(err, errs.StorageFull) {
 		level = zap.WarnLevel
 	}
 	b.nodeLog.Log(level, "a replica failed", zap.Uint32("volume", volume), zap.Stringer("blob", blob), zap.Error(err))

@@ -45,11 +45,12 @@ func (v *localVolume) statsReply() *volumepb.StatsReply {
 	}
 }
 
-// readyMax bounds the question whether this node can serve.
+// readyMax is the timeout of the readiness check.
 const readyMax = 2 * time.Second
 
-// ready says whether a leader answers, without which nothing can be read or decided, and whether a
-// gateway can check signatures.
+// ready returns an error unless the node can serve requests. That needs a reachable leader, because
+// all reads and writes go through it. A gateway also needs a clock that is accurate enough to
+// verify signatures.
 func (b *backend) ready(ctx context.Context) error {
 	if b.oneDisk() {
 		return b.coord.Ready()
@@ -70,7 +71,7 @@ func (b *backend) Stats(ctx context.Context) (*metapb.StatsAnswer, error) {
 	return a.GetStats(), err
 }
 
-// status shows the cluster as it is seen from this node.
+// status returns the state of the cluster as this node sees it, for /admin/status.
 func (b *backend) status(ctx context.Context) (map[string]any, error) {
 	counts, err := b.Stats(ctx)
 	if err != nil {
@@ -98,13 +99,13 @@ func (b *backend) status(ctx context.Context) (map[string]any, error) {
 		}
 	}
 	out["coordinators"] = coordinators
-	if b.alone() { // as with one disk
+	if b.alone() { // a single process has this field with any number of disks
 		out["coordinator"] = coordinatorStatus(b.coord.Status(), b.Known())
 	}
 	return out, nil
 }
 
-// volumesMax bounds one question to all volumes.
+// volumesMax is the timeout for collecting the statistics of all volumes.
 const volumesMax = time.Second
 
 func (b *backend) volumesStatus(ctx context.Context) map[string]any {
@@ -138,9 +139,9 @@ func (b *backend) Coordinators(ctx context.Context) []*coordpb.StatusReply {
 }
 
 func (b *backend) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
-	if b.alone() { // which need not wait for its own heartbeat
+	if b.alone() { // a single process need not wait for its own heartbeat
 		self := &coordpb.KnownNode{Node: admin.Alone, Info: b.heartbeatInfo()}
-		if !b.oneDisk() { // whose volume has no zone
+		if !b.oneDisk() { // with one disk, the volume has no zone, so none is shown
 			self.Zone = b.cfg.Zone
 		}
 		return &coordpb.NodesReply{Nodes: []*coordpb.KnownNode{self}}, nil
@@ -155,7 +156,7 @@ func (b *backend) unresolved() int {
 	return 0
 }
 
-// samples are the numbers for metrics.
+// samples returns the metrics of the backend and of its roles.
 func (b *backend) samples() []telemetry.Sample {
 	out := []telemetry.Sample{
 		telemetry.GatewayCommandsUnresolved.Sample(float64(b.unresolved())),
@@ -164,14 +165,16 @@ func (b *backend) samples() []telemetry.Sample {
 	if b.coord != nil {
 		out = append(out, collectors.Coordinator(b.coord)...)
 	}
-	if !b.oneDisk() { // these come from heartbeats
+	if !b.oneDisk() { // these metrics need heartbeats, which one disk does not send
 		out = append(append(out, b.member.Samples()...), b.volumeInfo()...)
 		if b.coord != nil {
 			out = append(out, collectors.Cluster(b.coord)...)
 		}
 	}
 	for _, v := range b.own() {
-		if number := v.number.Load(); number != 0 || b.diskSet == nil { // several would have the same label
+		// With several disks, volumes that have no number yet are skipped, because they would all have
+		// the same label.
+		if number := v.number.Load(); number != 0 || b.diskSet == nil {
 			out = append(out, collectors.Volume(v.Server, number)...)
 		}
 	}
@@ -185,14 +188,14 @@ func (b *backend) CurrentLayout(ctx context.Context) *metapb.Layout {
 	if err != nil {
 		l = b.lastLayout()
 	}
-	if rows := l.GetVolumes(); b.oneDisk() && len(rows) == 1 && rows[0].Node == "" { // it has never registered
+	if rows := l.GetVolumes(); b.oneDisk() && len(rows) == 1 && rows[0].Node == "" { // the volume of a store with one disk never registers
 		l = proto.CloneOf(l)
 		l.Volumes[0].Node = admin.Alone
 	}
 	return l
 }
 
-// lastLayout is the newest one that this node has heard of.
+// lastLayout returns the newest layout that this node has, without contacting the leader.
 func (b *backend) lastLayout() *metapb.Layout {
 	l := b.Known()
 	if b.coord != nil {
@@ -203,13 +206,15 @@ func (b *backend) lastLayout() *metapb.Layout {
 	return l
 }
 
-// WhySilent is why a coordinator did not answer when it was last asked.
+// WhySilent returns the error of the last status request to the coordinator at addr, or nil if it
+// responded.
 func (b *backend) WhySilent(addr string) error { return b.member.WhySilent(addr) }
 
-// Certificates are those of this node.
+// Certificates returns the expiry dates of this node's TLS certificates.
 func (b *backend) Certificates() []*coordpb.Certificate { return b.info.certs.toProto() }
 
-// volumeInfo joins the addresses of calls with the numbers of volumes.
+// volumeInfo returns a metric that maps each volume number to its node and address, so that queries
+// can join it with the RPC metrics, which are labeled by address.
 func (b *backend) volumeInfo() (out []telemetry.Sample) {
 	for _, v := range b.layout.Load().GetVolumes() {
 		out = append(out, telemetry.VolumeInfo.Sample(1, strconv.Itoa(int(v.Number)), v.Node, v.Address))
@@ -219,7 +224,9 @@ func (b *backend) volumeInfo() (out []telemetry.Sample) {
 
 var _ admin.StatsQuerier = (*backend)(nil)
 
-// QueryStats reads the counts of the metadata, after the bad replicas that reads have found here.
+// QueryStats reads the statistics of the metadata. It first sends the pending reports of bad
+// replicas to the leader, so that the result includes the damage that reads on this node have
+// found.
 func (b *backend) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
 	b.reports.Flush(ctx)
 	a, err := b.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: q}})

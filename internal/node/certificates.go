@@ -13,31 +13,34 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Times of looking after certificates.
+// The intervals of the certificate expiry checks.
 const (
-	certReadInterval    = 5 * time.Second // their files, at most so often
+	certReadInterval    = 5 * time.Second // minimum time between reads of the files
 	certCheckInterval   = time.Minute
-	expiringLogInterval = 24 * time.Hour // what was said of one that ends soon is said again
-	expiredLogInterval  = 10 * time.Minute
+	expiringLogInterval = 24 * time.Hour // between warnings about a certificate that expires soon
+	// between errors about an expired certificate
+	expiredLogInterval = 10 * time.Minute
 )
 
-// certificates knows when those of this node end.
+// certificates tracks when this node's TLS certificates expire, for the log, the metrics and the
+// status.
 type certificates struct {
 	cfg *config.Config
 	log *zap.Logger
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	readAt   time.Time
 	all      []certs.Expiry
-	loggedAt map[string]time.Time // by file
+	loggedAt map[string]time.Time // time of the last log message, by file name
 }
 
 func newCertificates(cfg *config.Config, log *zap.Logger) *certificates {
 	return &certificates{cfg: cfg, log: log, loggedAt: map[string]time.Time{}}
 }
 
-// expiries reads the files. One that can't be read is told as it was: the certificate in
-// force stays the old one.
+// expiries returns the expiry dates of the certificates, reading their files at most once per
+// certReadInterval. A file that cannot be read keeps its previous date, because the previous
+// certificate stays in use.
 func (c *certificates) expiries() []certs.Expiry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,7 +71,7 @@ func (c *certificates) expiries() []certs.Expiry {
 	return found
 }
 
-// watch logs those that end soon, until ctx ends.
+// watch periodically logs the certificates that have expired or expire soon, until ctx is canceled.
 func (c *certificates) watch(ctx context.Context) {
 	t := time.NewTicker(certCheckInterval)
 	defer t.Stop()
@@ -109,7 +112,7 @@ func (c *certificates) samples() (out []telemetry.Sample) {
 	return out
 }
 
-// toProto is what other nodes are told.
+// toProto returns the expiry dates in the form that is sent to other nodes.
 func (c *certificates) toProto() (out []*coordpb.Certificate) {
 	for _, e := range c.expiries() {
 		out = append(out, &coordpb.Certificate{File: e.File, NotAfter: e.NotAfter.Unix(), Soon: e.Soon.Unix()})

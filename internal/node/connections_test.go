@@ -29,7 +29,8 @@ func TestConnectionShares(t *testing.T) {
 	}
 }
 
-// With all places of the REST port taken, health and metrics are answered, and nothing else is.
+// When the REST port has reached its connection limit, it still serves health checks and metrics,
+// and responds to all other requests with 503.
 func TestHealthIsNotStarved(t *testing.T) {
 	for _, name := range []string{"http", "https"} {
 		t.Run(name, func(t *testing.T) {
@@ -37,7 +38,7 @@ func TestHealthIsNotStarved(t *testing.T) {
 			require.NoError(t, err)
 			client, tlsConfig := &http.Client{Transport: &http.Transport{}}, (*tls.Config)(nil)
 			if name == "https" {
-				s := httptest.NewTLSServer(nil) // for its certificate
+				s := httptest.NewTLSServer(nil) // only its certificate and client are used
 				defer s.Close()
 				client, tlsConfig = s.Client(), &tls.Config{Certificates: s.TLS.Certificates}
 			}
@@ -73,7 +74,9 @@ func TestHealthIsNotStarved(t *testing.T) {
 				require.Equal(t, want, resp.StatusCode, path)
 			}
 			const asked = 5
-			for range process.SpareConnections/asked + 1 { // more than there are spare ones, before the silent ones are let go
+			// Send more requests than there are spare connections, while the idle connections still fill the
+			// limit.
+			for range process.SpareConnections/asked + 1 {
 				ask("/health/live", 200)
 				ask("/health/ready", 200)
 				ask("/metrics", 200)
@@ -84,8 +87,8 @@ func TestHealthIsNotStarved(t *testing.T) {
 	}
 }
 
-// What can be read in two ways is refused on the REST port as on the S3 port, and what follows
-// it is not looked at.
+// The REST port, like the S3 port, refuses requests that HTTP parsers could interpret in different
+// ways. It then closes the connection without processing the bytes that follow.
 func TestRESTRefusesAmbiguousRequests(t *testing.T) {
 	r := start(t, testConfig(t))
 	addr := strings.TrimPrefix(r.rest, "http://")

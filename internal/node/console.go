@@ -9,7 +9,8 @@ import (
 	"minikv/internal/config"
 )
 
-// consoleOptions translates the settings of the web console. nil: this node has none.
+// consoleOptions converts the settings of the web console to gateway options. It returns nil if
+// this node has no console.
 func (n *Node) consoleOptions() *gateway.ConsoleOptions {
 	c := &n.cfg.Console
 	if c.Address == config.ConsoleOff || !n.cfg.Has(config.RoleGateway) {
@@ -22,12 +23,12 @@ func (n *Node) consoleOptions() *gateway.ConsoleOptions {
 		},
 	}
 	if c.URL != "" {
-		opt.URL, _ = url.Parse(c.URL + "/") // the setting is valid
+		opt.URL, _ = url.Parse(c.URL + "/") // the configuration has already validated the URL
 	}
 	return opt
 }
 
-// announceConsole prints the URL to open in a browser.
+// announceConsole prints the URL of the web console.
 func (n *Node) announceConsole(out io.Writer, scheme string) {
 	switch c := &n.cfg.Console; {
 	case c.Address == config.ConsoleOff:

@@ -9,7 +9,8 @@ import (
 	"minikv/internal/rpc/raftnet"
 )
 
-// baseCoordinatorConfig is what a coordinator alone and one of several have in common.
+// baseCoordinatorConfig returns the coordinator settings that apply to all stores, including one
+// with a single disk.
 func (b *backend) baseCoordinatorConfig() coordinator.Config {
 	cfg := b.cfg
 	cc := coordinator.Config{
@@ -29,7 +30,8 @@ func (b *backend) baseCoordinatorConfig() coordinator.Config {
 	return cc
 }
 
-// disabledIfZero turns 0, which other packages take for their default, into their "none".
+// disabledIfZero converts 0, which turns a setting off, to -1. The options of other packages use 0
+// for their default and a negative value for "off".
 func disabledIfZero[T ~int64](v T) T {
 	if v == 0 {
 		return -1
@@ -37,7 +39,8 @@ func disabledIfZero[T ~int64](v T) T {
 	return v
 }
 
-// coordinatorConfig is that of a coordinator that moves shards and watches volumes.
+// coordinatorConfig returns the settings of a coordinator that moves shards and monitors volumes:
+// that of a cluster node, or of a single process with several disks.
 func (b *backend) coordinatorConfig() coordinator.Config {
 	cc := b.baseCoordinatorConfig()
 	cc.DownAfter, cc.OutAfter = b.cfg.DownAfter, b.cfg.OutAfter
@@ -49,7 +52,7 @@ func (b *backend) coordinatorConfig() coordinator.Config {
 	return cc
 }
 
-// openCoordinator opens the coordinator of a cluster's node.
+// openCoordinator opens the coordinator of a cluster node.
 func (b *backend) openCoordinator(ctx context.Context) (err error) {
 	cc := b.coordinatorConfig()
 	cc.Pool.Replication = uint32(b.cfg.Replication)
@@ -58,7 +61,7 @@ func (b *backend) openCoordinator(ctx context.Context) (err error) {
 		cc.FoundWith = max(b.cfg.Replication, len(b.cfg.Cluster))
 		cc.FoundWithNodes = cc.FoundWith
 	}
-	if b.cfg.Disks.NamesCode() { // auto keeps replicas in a cluster
+	if b.cfg.Disks.NamesCode() { // in a cluster, the code "auto" means replicas
 		cc.Code = b.cfg.Disks.Code
 	}
 	cc.LevelOf, cc.StatusOf = b.member.LevelOf, b.member.StatusOf

@@ -12,8 +12,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// coordinatorReply is this node's coordinator as it tells others. An empty one names
-// itself as its only server.
+// coordinatorReply returns the status that this node's coordinator reports to other nodes. A
+// coordinator that has no Raft state yet lists itself as the only server.
 func (b *backend) coordinatorReply() *coordpb.StatusReply {
 	st := b.coord.Status()
 	version, _ := buildinfo.Get()

@@ -8,14 +8,15 @@ import (
 	"minikv/internal/rpc"
 )
 
-// stalledCallsMax bounds the reads and writes inside a volume whose disk does not answer. Each
-// keeps its buffer until the disk answers or is taken out of use.
+// stalledCallsMax limits the concurrent reads and writes of a volume whose disk has stalled. Each
+// of them holds its buffer until the disk responds or is taken out of use.
 const stalledCallsMax = 64
 
-// diskVolume is the volume of one of several disks, as gateways use it.
+// diskVolume wraps the volume on one of several disks, and passes its reads and writes through
+// guardedCall.
 type diskVolume struct{ *localVolume }
 
-// blobs returns what serves the reads and writes of a volume.
+// blobs returns the implementation that serves the volume's reads and writes.
 func (v *localVolume) blobs() rpc.Volume {
 	if v.disk == nil {
 		return v.Server
@@ -23,8 +24,9 @@ func (v *localVolume) blobs() rpc.Volume {
 	return diskVolume{v}
 }
 
-// guardedCall bounds the calls, and reports a failed disk as unavailable: its blobs are not
-// damaged.
+// guardedCall runs f, unless the disk has stalled and already has stalledCallsMax calls. If the
+// disk has failed, it replaces f's error with errs.Unavailable, so that the blobs are not reported
+// as damaged.
 func guardedCall[T any](v diskVolume, f func() (T, error)) (result T, err error) {
 	defer v.calls.Add(-1)
 	if v.calls.Add(1) > stalledCallsMax && v.disk.FS.Stalled() {

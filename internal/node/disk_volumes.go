@@ -29,7 +29,7 @@ func (b *backend) openDisk(d *disks.Disk) (v *localVolume, err error) {
 		}
 	}()
 	dir, recorded := datadir.VolumeOn(d), b.diskSet.VolumeOf(d.ID)
-	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // a new volume would hide the loss
+	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // creating a new volume here would hide the loss of the old one
 		return nil, cmp.Or(d.FS.Err(), fmt.Errorf("%s is missing or empty", dir))
 	}
 	if v, err = b.openVolume(d.FS, dir, b.volumeLog.With(zap.String("disk", d.Path))); err != nil {
@@ -47,7 +47,9 @@ func (b *backend) openDisk(d *disks.Disk) (v *localVolume, err error) {
 	return v, nil
 }
 
-// openDisks opens the volumes of all disks at once. It fails only for what no disk can cause.
+// openDisks opens the volumes of all disks in parallel. A volume that fails to open normally only
+// takes its disk out of use. The exceptions are a new store, which needs all its disks, and
+// errs.Unsupported, such as for a newer format.
 func (b *backend) openDisks() error {
 	b.setVolumes(nil)
 	all := b.diskSet.InUse()
@@ -62,13 +64,15 @@ func (b *backend) openDisks() error {
 			b.addVolume(v)
 		}
 	}
-	if b.diskSet.Record().Metadata || !b.alone() && len(b.own()) > 0 { // else it is a new store, which needs all
+	// Failed disks are tolerated if the node already has metadata, or if it is a cluster node that has
+	// opened at least one volume.
+	if b.diskSet.Record().Metadata || !b.alone() && len(b.own()) > 0 {
 		failures = slices.DeleteFunc(failures, func(err error) bool { return !errs.Is(err, errs.Unsupported) })
 	}
 	return errors.Join(failures...)
 }
 
-// addVolume starts serving a volume.
+// addVolume starts serving a volume, and starts its reports to the leader.
 func (b *backend) addVolume(v *localVolume) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	v.stopReports = cancel
@@ -76,12 +80,12 @@ func (b *backend) addVolume(v *localVolume) {
 	b.setVolumes(append(slices.Clone(b.own()), v))
 }
 
-// followDisks closes the volumes of disks that fail, and opens those of disks that come, until the
-// node closes.
+// followDisks closes the volumes of disks that fail, and opens the volumes of disks that are added
+// or come back. It runs until the node closes.
 func (b *backend) followDisks() {
 	type opening struct {
 		disk   *disks.Disk
-		volume *localVolume // nil: it has failed
+		volume *localVolume // nil if the volume failed to open
 	}
 	opened := make(chan opening, 1)
 	busy := map[*disks.Disk]bool{}
@@ -98,7 +102,7 @@ func (b *backend) followDisks() {
 		case <-b.ctx.Done():
 			for range busy {
 				if o := <-opened; o.volume != nil {
-					b.addVolume(o.volume) // for Close
+					b.addVolume(o.volume) // so that Close closes the volume
 				}
 			}
 			return
@@ -108,7 +112,7 @@ func (b *backend) followDisks() {
 			if !busy[d] && !slices.ContainsFunc(b.own(), func(v *localVolume) bool { return v.disk == d }) {
 				busy[d] = true
 				go func() {
-					v, _ := b.openDisk(d) // the set logs the failure
+					v, _ := b.openDisk(d) // the disk set logs the failure
 					opened <- opening{d, v}
 				}()
 			}
@@ -121,12 +125,13 @@ func (b *backend) dropFailedVolumes() {
 		if v.failed() {
 			b.setVolumes(slices.DeleteFunc(slices.Clone(b.own()), func(x *localVolume) bool { return x == v }))
 			v.stopReports()
-			b.tasks.Go(func() { _ = v.Close() }) // it can write nothing
+			b.tasks.Go(func() { _ = v.Close() }) // the disk has failed, so Close cannot write anything
 		}
 	}
 }
 
-// settleDisks keeps the disks in step with the layout, until the node closes.
+// settleDisks applies the cluster layout to the disk set until the node closes. It updates the
+// number and the preferred disks of the metadata copies, and finishes adding new disks.
 func (b *backend) settleDisks() {
 	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
 		l := b.Known()
@@ -142,13 +147,15 @@ func (b *backend) settleDisks() {
 			if e.Added && rowWithID(l, e.Volume) != nil {
 				if err := b.settleAdded(b.Known(), e); err != nil && b.ctx.Err() == nil {
 					b.log.Warn("cannot finish adding a disk", zap.String("disk", e.Path), zap.Error(err))
-					_ = pace.Sleep(b.ctx, b.cfg.Disks.Timeout) // the loop sees the end
+					_ = pace.Sleep(b.ctx, b.cfg.Disks.Timeout) // the outer loop handles cancellation
 				}
 			}
 		}
 	}
 }
 
+// rankOf returns how suitable a volume's disk is for a copy of the metadata. Disks that are full or
+// being emptied are avoided, and disks that take no shards are preferred.
 func rankOf(row *metapb.VolumeRow, v *localVolume) disks.Rank {
 	switch {
 	case row.State != meta.VolumeIn || v.Stats().Full:
@@ -168,8 +175,9 @@ func rowWithID(l *metapb.Layout, id string) *metapb.VolumeRow {
 	return nil
 }
 
-// settleAdded does what follows from a new disk: the disk that it replaces is released once the
-// leader has removed its volume, and a store that lacked disks gets another replica.
+// settleAdded finishes adding a disk. If it replaces another disk, the old one is released once the
+// leader has removed its volume. Otherwise, a single process that had too few disks for its
+// configured replication gets one more replica.
 func (b *backend) settleAdded(l *metapb.Layout, e disks.Entry) error {
 	if old := volumeRow(l, e.Replaces); old != nil {
 		if old.State != meta.VolumeRemoved {
@@ -190,8 +198,8 @@ func (b *backend) settleAdded(l *metapb.Layout, e disks.Entry) error {
 	return b.diskSet.Settle(e.ID)
 }
 
-// addReplica raises the replication of a single process by one, if it had no more replicas only
-// because it had no more disks.
+// addReplica raises the replication factor of a single process by one, if it is below the
+// configured factor only because there were too few disks.
 func (b *backend) addReplica(l *metapb.Layout) error {
 	settled := 0
 	for _, e := range b.diskSet.Record().Disks {
@@ -208,11 +216,12 @@ func (b *backend) addReplica(l *metapb.Layout) error {
 	return b.Refresh(b.ctx)
 }
 
-// replicationLevel is the format level that a change of the replication needs.
+// replicationLevel is the format level that is needed to change the replication factor.
 const replicationLevel = 2
 
-// replicasAfterRestore returns the replication that addReplica has given a single process since the
-// backup from which it was just restored, or 0 if that of the backup stands.
+// replicasAfterRestore handles a single process that was just restored from a backup. If disks were
+// added after the backup was taken, it returns the higher replication factor that addReplica had
+// set for them. It returns 0 if the backup's factor still applies.
 func replicasAfterRestore(stored *metapb.Layout, own []*localVolume, configured int) uint32 {
 	if !stored.GetCluster().GetKeep() || stored.Cluster.Level < replicationLevel {
 		return 0
@@ -236,8 +245,8 @@ func replicasAfterRestore(stored *metapb.Layout, own []*localVolume, configured 
 	return uint32(want)
 }
 
-// raiseReplication raises the replication once enough volumes have registered, unless an operator
-// changes it first.
+// raiseReplication raises the replication factor once enough volumes have registered, unless an
+// operator changes it first.
 func (b *backend) raiseReplication(from, to uint32) {
 	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
 		if l := b.coord.LastLayout(); l != nil && l.Pools[0].Replication != from {

@@ -24,7 +24,8 @@ import (
 // openDataDirectories opens the data directory, or all disks.
 func (n *Node) openDataDirectories() (err error) {
 	set, mounts := n.cfg.Disks, disks.ReadMounts
-	if n.opt.FS != nil { // the mounts of the process say nothing about it
+	// The mount table of the process does not describe a file system that the caller has supplied.
+	if n.opt.FS != nil {
 		mounts = nil
 	}
 	n.dir, err = datadir.OpenDisks(n.cfg.DataPaths(), disks.Options{
@@ -42,8 +43,8 @@ func (n *Node) openDataDirectories() (err error) {
 	return nil
 }
 
-// checkCode refuses to create a store whose disks cannot hold the erasure code. A new cluster
-// waits for the disks of its other nodes instead.
+// checkCode refuses to create a store that has too few disks for the configured erasure code. A new
+// cluster is not checked, because it waits for the disks of its other nodes.
 func (n *Node) checkCode(disks int) error {
 	if n.cfg.Clustered() {
 		return nil
@@ -54,17 +55,21 @@ func (n *Node) checkCode(disks int) error {
 	return nil
 }
 
-// ownDisks reports and changes the disks of this process, be they one or several.
+// ownDisks reports on the disks of this process, and adds and removes disks. It works with one disk
+// as well as with several.
 type ownDisks struct {
 	dir *datadir.Dir
 
 	mu          sync.Mutex
-	volume      []byte     // id of the volume of a process with one disk; nil: it has none
-	coordinator bool       // that process has one
-	growing     *disks.Set // the disks of its next start; nil: none was added
+	volume      []byte // ID of the volume, if the process has one disk and a volume
+	coordinator bool   // whether a process with one disk has a coordinator
+	// growing is the disk set that a process with one disk will use from its next start. It is nil
+	// until a change of the disks is requested.
+	growing *disks.Set
 }
 
-// setSingleDisk tells what a process with one disk has on it.
+// setSingleDisk records the volume of a process with one disk, and whether the process has a
+// coordinator.
 func (o *ownDisks) setSingleDisk(v *localVolume, coordinator bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -79,12 +84,14 @@ func (o *ownDisks) close() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.growing != nil {
-		_ = o.growing.Close() // without a mirror it writes nothing
+		// This set does not mirror the metadata, so closing it writes nothing and cannot lose data.
+		_ = o.growing.Close()
 	}
 	return o.dir.Close()
 }
 
-// set returns the disks that can be changed.
+// set returns the disk set to which disks can be added. For a process with one disk, it creates the
+// set for the next start.
 func (o *ownDisks) set() (_ *disks.Set, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -128,7 +135,7 @@ func (o *ownDisks) describe(info *coordpb.NodeInfo) {
 
 func nodeDisk(st disks.Status) *coordpb.NodeDisk {
 	d := &coordpb.NodeDisk{Id: st.ID, Path: st.Path, State: ops.DiskUp, Metadata: st.Current && st.InUse, Replaces: st.Replaces, Unlisted: !st.Listed}
-	d.Volume, _ = hex.DecodeString(st.Volume) // SetVolume got it from an encoder
+	d.Volume, _ = hex.DecodeString(st.Volume) // the ID was hex-encoded for SetVolume, so it is valid
 	d.Warning = strings.ToValidUTF8(st.Warning, "?")
 	switch {
 	case st.InUse:
@@ -167,14 +174,16 @@ func (o *ownDisks) samples() (out []telemetry.Sample) {
 	return append(out, telemetry.DiskMetadataCopies.Sample(float64(copies)), telemetry.DiskMetadataCopiesWanted.Sample(float64(set.CopiesWanted())))
 }
 
-// diskCall is the name of the call with which a node changes the disks of another one.
+// diskCall is the name of the node-to-node call that adds or removes a disk of the called node.
 const diskCall = "disk/change"
 
-// diskChange travels between nodes of different versions, so it may only grow.
+// diskChange is the request of diskCall. It is sent between nodes of different releases, so fields
+// may only be added.
 type diskChange struct {
-	Add      string `json:"add,omitempty"` // path
+	Add string `json:"add,omitempty"` // path of the disk to add
+	// number of the volume that the added disk replaces
 	Replaces uint32 `json:"replaces,omitempty"`
-	Remove   string `json:"remove,omitempty"` // id
+	Remove   string `json:"remove,omitempty"` // ID of the disk to remove
 }
 
 func (o *ownDisks) change(c diskChange) error {
@@ -189,7 +198,8 @@ func (o *ownDisks) change(c diskChange) error {
 	return err
 }
 
-// wrapHandler adds diskCall to the calls of other nodes that next answers.
+// wrapHandler returns a handler for node-to-node calls that serves diskCall and passes all other
+// calls to next.
 func (o *ownDisks) wrapHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
 		if name != diskCall {
@@ -206,8 +216,8 @@ func (o *ownDisks) wrapHandler(next func(context.Context, string, []byte) ([]byt
 // allDisks implements admin.Disks.
 type allDisks struct {
 	own    *ownDisks
-	name   string // of this node
-	others *peers // nil: this process is alone
+	name   string // the name of this node
+	others *peers // nil for a single process
 }
 
 func (a allDisks) AddDisk(ctx context.Context, node, path string, replaces uint32) error {

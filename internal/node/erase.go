@@ -21,20 +21,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// eraseCall is the name of the call with which the leader has a node erase purged data.
+// eraseCall is the name of the call with which the leader makes a node erase purged data from its
+// files.
 const eraseCall = "undo/erase"
 
-// eraser does the steps of an erasure on this node, and implements admin.Erasers.
+// eraser runs the steps of an erasure (see ops.UndoErase) on this node, or sends them to another
+// node. It implements admin.Erasers.
 type eraser struct {
 	info    *nodeInfo
-	fs      vfs.FS                   // of a process with one disk
-	coord   *coordinator.Coordinator // nil: not here
+	fs      vfs.FS                   // used if the process has one disk
+	coord   *coordinator.Coordinator // nil without the coordinator role
 	volumes func() []*localVolume
 	leader  interface {
 		RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error)
 		Layout(ctx context.Context) (*metapb.Layout, error)
 	}
-	pool    *rpc.Pool // nil: this process is alone
+	pool    *rpc.Pool // nil for a single process
 	address string
 }
 
@@ -66,7 +68,8 @@ func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCal
 	return result, err
 }
 
-// wrapHandler adds eraseCall to the calls of other nodes that next answers.
+// wrapHandler returns a handler for node-to-node calls that serves eraseCall and passes all other
+// calls to next.
 func (e eraser) wrapHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
 		if name != eraseCall {
@@ -128,7 +131,7 @@ func (e eraser) eraseVolumes(ctx context.Context) (result admin.Erased, err erro
 		id := v.ID()
 		i := slices.IndexFunc(l.GetVolumes(), func(row *metapb.VolumeRow) bool { return string(row.Id) == string(id[:]) || len(row.Id) == 0 })
 		if i < 0 || v.failed() {
-			continue // the leader names the volumes that it misses
+			continue // the leader reports the volumes that are absent from the result
 		}
 		number := l.Volumes[i].Number
 		wg.Go(func() {
@@ -166,9 +169,9 @@ func (e eraser) eraseVolume(ctx context.Context, v *localVolume, number uint32, 
 	return left, undecided, err
 }
 
-// unerasedPaths names the disks that are out of use, and the directories that nothing here
-// rewrites. The copies of the metadata among them were kept because they may have writes that the
-// store lacks, which only an operator can rule out.
+// unerasedPaths describes the places on this node that an erasure does not reach: disks that are
+// out of use, unused volumes and old copies of the metadata. Those copies are not deleted because
+// they may have writes that the store lacks, which only an operator can rule out.
 func (e eraser) unerasedPaths() (left []string) {
 	look := func(fs vfs.FS, path string) {
 		names, err := fs.List(path)

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// explainError says of what failed for want of space or rights where that is and what helps.
+// explainError adds a remedy to an error that was caused by damaged metadata, a full disk or
+// missing permissions on the data directory. It returns other errors unchanged.
 func (n *Node) explainError(err error) error {
 	path := n.cfg.Data
 	if abs, absErr := filepath.Abs(path); absErr == nil {
@@ -35,7 +36,8 @@ func (n *Node) explainError(err error) error {
 	return err
 }
 
-// SettingError is a setting whose value no start can use, as one that package config refuses.
+// SettingError reports an invalid setting that is only detected while the node starts. As with an
+// error from package config, starting again with the same value cannot succeed.
 type SettingError struct{ error }
 
 func (e SettingError) Unwrap() error { return e.error }

@@ -8,7 +8,8 @@ import (
 	"minikv/internal/config"
 )
 
-// Earlier versions took names like 0123456 for numbers. What a store has by them stays.
+// Earlier releases parsed unquoted names like 0123456 in the configuration file as numbers. Owners
+// and buckets that a store has under those numeric names must keep working.
 func TestNamesOnceParsedAsNumbersAreKept(t *testing.T) {
 	cfg := testConfig(t)
 	alice := config.User{AccessKey: testUser + "2", SecretKey: testSecret, CanonicalID: "42798", AccountID: "000000000001"}

@@ -10,8 +10,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// ringSlots returns what opens the key ring: the cluster's secrets that are long enough, and
-// ring.key if it exists. A process alone makes that file when it keeps its first secret.
+// ringSlots returns the ways to unlock the key ring. A cluster node uses the current and the old
+// cluster secret, if they are long enough, and ring.key if that file exists. A single process uses
+// ring.key, and creates the file when it stores its first secret.
 func (n *Node) ringSlots() []keyring.Slot {
 	file := keyring.File{Read: n.dir.RingKey, Repair: n.dir.RepairRingKey}
 	if !n.cfg.Clustered() {
@@ -31,7 +32,7 @@ func (n *Node) ringSlots() []keyring.Slot {
 	return slots
 }
 
-// RingTrouble is why the key ring does not open at this node; "": it does.
+// RingTrouble returns the reason why this node cannot unlock the key ring, or "" if it can.
 func (b *backend) RingTrouble(ctx context.Context) string {
 	if ring := b.info.ring.Load(); ring != nil {
 		if err := ring.Check(ctx); err != nil {
@@ -41,7 +42,7 @@ func (b *backend) RingTrouble(ctx context.Context) string {
 	return ""
 }
 
-// Vault is the one that the settings name; nil: none.
+// Vault returns a client for the Vault server in the settings, or nil if none is configured.
 func Vault(cfg *config.Config) *kms.Vault {
 	if cfg.VaultAddress == "" {
 		return nil
@@ -52,7 +53,7 @@ func Vault(cfg *config.Config) *kms.Vault {
 	}
 }
 
-// vault is Vault with the node's dialer.
+// vault is like the function Vault, but the client uses Options.DialOutside.
 func (n *Node) vault() *kms.Vault {
 	v := Vault(n.cfg)
 	if v != nil && n.opt.DialOutside != nil {

@@ -12,26 +12,28 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// leaderHints is what the coordinators and the gateway of this process know of each other.
+// leaderHints caches the leader's replies to heartbeats for this node's gateway, such as which
+// volumes are slow, down or full. In the other direction, it tells the leader which deleted data
+// the gateway's reads no longer need.
 type leaderHints struct {
-	objects atomic.Pointer[objects.Objects] // nil: none yet, or never
-	decided atomic.Uint64                   // an entry that the leader says is decided
-	newest  atomic.Pointer[decidedEntry]    // the newest one that any leader of the cluster said is
-	held    atomic.Pointer[coordpb.Held]    // nil: there is room
+	objects atomic.Pointer[objects.Objects] // nil until the gateway is attached
+	decided atomic.Uint64                   // a committed Raft index, from the leader's last reply
+	newest  atomic.Pointer[decidedEntry]    // the highest committed index that any leader has reported
+	held    atomic.Pointer[coordpb.Held]    // nil unless writes are refused for lack of space
 	slow    atomic.Pointer[[]uint32]        // volumes that the leader has found to be slow
-	away    atomic.Pointer[[]uint32]        // to be down
-	full    atomic.Pointer[[]uint32]        // to have no space
-	claimed atomic.Pointer[[]uint32]        // to need their free space for a rebuild
+	away    atomic.Pointer[[]uint32]        // volumes that are down
+	full    atomic.Pointer[[]uint32]        // volumes that are full
+	claimed atomic.Pointer[[]uint32]        // volumes whose free space is needed for a rebuild
 }
 
-// decidedEntry is an entry of a cluster's log. Another cluster may answer at the same addresses
-// later.
+// decidedEntry identifies a committed entry of the Raft log. It includes the cluster's ID, because
+// a different cluster may later run at the same addresses.
 type decidedEntry struct {
 	cluster string
 	index   uint64
 }
 
-// update takes in what the leader says.
+// update stores the hints from the leader's reply to a heartbeat.
 func (f *leaderHints) update(r *coordpb.JoinReply) {
 	f.decided.Store(r.Decided)
 	if was := f.newest.Load(); was == nil || was.cluster != r.Cluster || was.index < r.Decided {
@@ -44,7 +46,9 @@ func (f *leaderHints) update(r *coordpb.JoinReply) {
 	f.claimed.Store(&r.Claimed)
 }
 
-// unread is what this node tells: see coordpb.NodeInfo.
+// unread returns the value of coordpb.NodeInfo.Unread: a log index such that no read through this
+// node needs data that was deleted at or before it, or 0 if none is known. A node without a gateway
+// reads nothing, so it returns the maximum.
 func (f *leaderHints) unread(gateway bool) uint64 {
 	if !gateway {
 		return math.MaxUint64
@@ -59,14 +63,15 @@ func (f *leaderHints) unreadAt(decided uint64) uint64 {
 	return 0
 }
 
-// attach adds the gateway of this process, once its parts exist.
+// attach connects the gateway of this process to the backend, once the gateway's parts exist.
 func (b *backend) attach(g *gateway.Gateway) {
 	b.hints.objects.Store(g.Objects)
 	b.gateway.Store(g)
 	b.operations.Add(g.Operations()...)
 }
 
-// held returns what space will come back while writes are refused for lack of it, and else nil.
+// held returns the disk space that deleted data and unfinished uploads occupy. It returns nil
+// unless writes are being refused for lack of space.
 func (b *backend) held() *coordpb.Held {
 	if b.oneDisk() {
 		return b.coord.HeldIfShort()
@@ -90,7 +95,8 @@ func containsVolume(volumes *[]uint32, volume uint32) bool {
 	return volumes != nil && slices.Contains(*volumes, volume)
 }
 
-// reclaimNotice is what a client that is refused for want of space is told besides.
+// reclaimNotice returns a sentence that says how much space will be reclaimed and when, to be
+// appended to 507 error messages. It returns "" if no space is about to be reclaimed.
 func (n *Node) reclaimNotice() string {
 	s := n.servingBackend.Load()
 	if s == nil {

@@ -15,8 +15,8 @@ import (
 	"minikv/internal/node/process"
 )
 
-// listen takes the ports, so that a busy one is known before anything else happens. Nothing
-// is accepted yet (N1).
+// listen opens the S3, REST and console ports, so that a port in use is detected before the store
+// is opened. No connections are accepted yet (N1).
 func (n *Node) listen() error {
 	s3Max, restMax := process.ConnectionShares(process.Descriptors())
 	for _, l := range []struct {

@@ -26,14 +26,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The least copies of the metadata. A node of a cluster needs fewer, because other nodes have it.
+// The minimum number of disks of a process that hold a copy of the metadata. A cluster node needs
+// fewer than a single process, because other nodes also have the metadata.
 const (
 	copiesAlone   = 3
 	copiesCluster = 2
 )
 
-// copiesWanted returns how many disks of this process hold the metadata. A single process has
-// enough to survive whatever one of its pools survives.
+// copiesWanted returns how many disks of this process should hold the metadata. A single process
+// keeps enough copies to survive as many disk losses as its most resilient pool.
 func (b *backend) copiesWanted(l *metapb.Layout) int {
 	if !b.alone() {
 		return copiesCluster
@@ -41,20 +42,23 @@ func (b *backend) copiesWanted(l *metapb.Layout) int {
 	return max(copiesAlone, layout.MostLosses(l)+1)
 }
 
-// foundingLayout has the pools of a new store, as far as they decide about its copies.
+// foundingLayout returns the pools that a new store will have, with only the fields that
+// copiesWanted needs.
 func foundingLayout(cc *coordinator.Config) *metapb.Layout {
 	l := &metapb.Layout{Pools: []*metapb.PoolRow{{Replication: cc.Pool.Replication}}}
-	if code, err := object.ParseCode(cc.Code); err == nil { // an automatic code needs no more than copiesAlone
+	// The code "auto" does not parse and is skipped. It never needs more than copiesAlone copies.
+	if code, err := object.ParseCode(cc.Code); err == nil {
 		l.Pools = append(l.Pools, &metapb.PoolRow{Pool: uint32(code)})
 	}
 	return l
 }
 
-// openOwnCoordinator opens the coordinator on one disk, or on the copies of its directory.
+// openOwnCoordinator opens this node's coordinator. With several disks, the coordinator's directory
+// is mirrored across them.
 func (b *backend) openOwnCoordinator(ctx context.Context, cc coordinator.Config) (err error) {
 	if b.diskSet != nil {
 		if !b.alone() {
-			cc.Raft.AppendHangMax = 15 * time.Second // a copy that hangs is dropped before that
+			cc.Raft.AppendHangMax = 15 * time.Second // a hanging copy of the metadata is dropped before this timeout
 		}
 		cc.Dir, cc.Copies = disks.MetadataDir, b.diskSet
 		if cc.FS, err = b.diskSet.Mirror(b.copiesWanted(nil)); err != nil {
@@ -68,10 +72,10 @@ func (b *backend) openOwnCoordinator(ctx context.Context, cc coordinator.Config)
 	return err
 }
 
-// openOrReplaceCoordinator is openOwnCoordinator for a node of a cluster. A coordinator whose
-// metadata is unusable may have lost entries that it has acknowledged, so it must not vote. It
-// waits until the others have a leader without it, moves its directory aside, and joins as a new
-// member.
+// openOrReplaceCoordinator is openOwnCoordinator for a cluster node. A coordinator whose metadata
+// is unusable may have lost entries that it has acknowledged, so it must not vote. It waits until
+// the other coordinators have elected a leader without it, moves its directory aside, and joins as
+// a new member.
 func (b *backend) openOrReplaceCoordinator(ctx context.Context, cc coordinator.Config) error {
 	err := b.openOwnCoordinator(ctx, cc)
 	unusable, ok := errors.AsType[*integrity.UnusableError](err)
@@ -92,16 +96,18 @@ func (b *backend) openOrReplaceCoordinator(ctx context.Context, cc coordinator.C
 	return b.openOwnCoordinator(ctx, cc)
 }
 
-// salvageCommand shows what can be read of damaged metadata.
+// salvageCommand returns the command line that shows the operator what can be recovered from
+// damaged metadata.
 func salvageCommand(e *integrity.UnusableError, dir *datadir.Dir) string {
 	data := dir.Path
-	if filepath.IsAbs(e.Dir) { // else it is that of the mirror
+	if filepath.IsAbs(e.Dir) { // a relative path is inside the mirror, and names no disk
 		data = filepath.Dir(e.Dir)
 	}
 	return strings.Join(append([]string{"minikv restore --from-coordinator", errs.ShellWord(data)}, dir.RestoreFlags(data)...), " ")
 }
 
-// backupOfLeader writes a backup that the leader makes. An election may have to end first.
+// backupOfLeader requests a metadata backup from the leader and writes it to w. It retries for a
+// while if an election is in progress.
 func (b *backend) backupOfLeader(ctx context.Context, w io.Writer) error {
 	const electionMax, retryDelay = 10 * time.Second, 200 * time.Millisecond
 	for began := time.Now(); ; {
@@ -112,6 +118,7 @@ func (b *backend) backupOfLeader(ctx context.Context, w io.Writer) error {
 	}
 }
 
+// writerSink is an ops.Sink that writes an operation's bytes to a Writer and ignores its events.
 type writerSink struct{ io.Writer }
 
 func (writerSink) Event([]byte) error { return nil }
@@ -121,7 +128,8 @@ func (c writerSink) Chunk(b []byte) error {
 	return err
 }
 
-// withDamage adds what the last scrub and repair have left to the status of a coordinator.
+// withDamage adds the damage that the last metadata scrub and the blob repair could not fix to a
+// coordinator's status.
 func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.StatusReply {
 	repairs := c.RepairStats()
 	r.Unrepairable, r.Refused = uint64(repairs.Lost), uint64(repairs.Refused)
@@ -131,10 +139,12 @@ func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.Sta
 	return r
 }
 
-// scrubCall is the name of the call with which the leader has another coordinator scrub.
+// scrubCall is the name of the call with which the leader makes another coordinator scrub its
+// metadata.
 const scrubCall = "metadata/scrub"
 
-// wrapScrubHandler adds scrubCall to the calls of other nodes that next answers.
+// wrapScrubHandler returns a handler for node-to-node calls that serves scrubCall and passes all
+// other calls to next.
 func (b *backend) wrapScrubHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
 		if name != scrubCall || b.coord == nil {

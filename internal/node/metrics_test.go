@@ -15,7 +15,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 	r := start(t, testConfig(t))
 	r.do("PUT", "/k", "value")
 	r.s3Do("PUT", "/minikv/s", "value")
-	status, answer := r.do("POST", "/admin/v1/iam/CreateUser", `{"UserName": "ann"}`) // from then on buckets are counted
+	status, answer := r.do("POST", "/admin/v1/iam/CreateUser", `{"UserName": "ann"}`) // the usage of buckets is counted from this point on
 	require.Equal(t, 200, status, answer)
 	r.s3Do("PUT", "/counted", "")
 	r.s3Do("PUT", "/counted/k", "value")

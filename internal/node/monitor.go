@@ -12,7 +12,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// openMonitor opens what the node records about itself.
+// openMonitor creates the node's monitor, and loads its metrics history and job records from the
+// data directory.
 func (n *Node) openMonitor() {
 	name := cmp.Or(n.cfg.Node, admin.Alone)
 	fs, history, jobs := n.dir.Records()
@@ -24,7 +25,8 @@ func (n *Node) openMonitor() {
 	}
 }
 
-// startMonitor starts sampling the open store, and adds the operations that ask all nodes.
+// startMonitor starts recording the metrics history of the open store, and registers the monitor's
+// admin operations, which collect records from all nodes.
 func (n *Node) startMonitor() {
 	b := n.backend
 	var others monitor.Cluster
@@ -66,7 +68,8 @@ func measureRoles(coord *coordinator.Coordinator, volumes []*localVolume, set fu
 	}
 }
 
-// settings returns the values in effect: those of the start, and the live ones of the last reload.
+// settings returns the settings in effect. Reloadable settings have their values from the last
+// reload, and all others have their values from the start.
 func (n *Node) settings(name string) (all []ops.SettingInfo) {
 	reloaded := cmp.Or(n.reloaded.Load(), n.cfg).Effective()
 	for i, s := range n.cfg.Effective() {

@@ -1,13 +1,19 @@
 // Package node assembles a running node from the three roles: gateway, coordinator and volume.
-// Besides the command line and the end-to-end tests, it is the only code that sees them all.
+// Besides the command line and the end-to-end tests, it is the only code that imports all three.
 //
-// Open returns a node with any roles. Run is Open for a server that has the process to itself.
+// Open starts a Node with any set of roles, as Options specify. Run wraps Open for a server that
+// has the process to itself. Begin reading at Open, which calls Node.prepare and then Node.start.
+// The unexported type backend holds the coordinator, the volumes and the connections to other
+// nodes.
 //
-//	N1 Nothing but /health is answered before the store behind it answers.
-//	N2 On the way down everything stops in the reverse order of its start, within shutdown-timeout: listeners first, so that
-//	   what was acknowledged is safe and nothing else is promised.
-//	N3 What makes going on unsafe goes to Options.Fatal at once, with the reason.
-//	N4 A shutdown that hangs is logged, and goes to Options.Fatal.
+// The package maintains these invariants:
+//
+//   - N1: Only /health is served until the store is ready.
+//   - N2: On shutdown, the parts stop in the reverse order of their start. The listeners close
+//     first and running requests get shutdown-timeout to finish, so acknowledged writes are safe
+//     and no new ones are acknowledged.
+//   - N3: A failure that makes it unsafe to continue is passed to Options.Fatal immediately.
+//   - N4: A shutdown that hangs is logged and reported to Options.Fatal.
 package node
 
 import (
@@ -35,20 +41,20 @@ import (
 	"minikv/internal/tracing/otlp"
 )
 
-// Node is a running minikv.
+// Node is a running minikv node. Open creates it, and Close stops it.
 type Node struct {
 	cfg            *config.Config
 	opt            Options
 	log            *zap.Logger
-	audit          *audit.Log     // nil: none
-	spans          *otlp.Exporter // nil: tracing is off
+	audit          *audit.Log     // nil if no audit log is configured
+	spans          *otlp.Exporter // nil if tracing is off
 	rates          *rates.Limits
 	level          zap.AtomicLevel
 	dir            *datadir.Dir
 	disks          *ownDisks
-	plan           *setup.Plan // of what there should be
-	users          []iam.User  // root first, as the node started
-	newCredentials bool        // root's credentials were made by this process
+	plan           *setup.Plan // the buckets, users and policies to create at the start
+	users          []iam.User  // root and the configured users, as they were at the start
+	newCredentials bool        // this process generated root's credentials
 	tlsc           *tls.Config
 	certs          *certificates
 
@@ -63,14 +69,14 @@ type Node struct {
 	s3L             net.Listener // nil without the gateway role
 	restL           net.Listener
 	consoleL        net.Listener            // nil if the console has no port of its own
-	refused         atomic.Uint64           // connections
-	startingBackend atomic.Pointer[backend] // of a cluster's node, from the beginning of its start
-	servingBackend  atomic.Pointer[backend] // once it serves
+	refused         atomic.Uint64           // connections refused because of the connection limits
+	startingBackend atomic.Pointer[backend] // set on a cluster node before its backend opens
+	servingBackend  atomic.Pointer[backend] // set once the gateway is attached to the backend
 	stopWatchdog    func()
-	manager         *process.Manager // who started this process
-	serving         atomic.Bool      // from the end of the start until all requests have ended
-	closers         []closer         // in the order of their start
-	closing         atomic.Value     // string: the name of the closer that runs
+	manager         *process.Manager // the service manager that started this process
+	serving         atomic.Bool      // true from the end of the start until the last request has ended
+	closers         []closer         // in the order in which the parts were started
+	closing         atomic.Value     // the name of the running closer, as a string
 }
 
 type closer struct {
@@ -78,8 +84,8 @@ type closer struct {
 	close func() error
 }
 
-// ErrStopped is the error of Open if its context ends before the node is ready, and all that had
-// been opened has closed cleanly.
+// ErrStopped is returned by Open if its context is canceled before the node is ready, and the parts
+// that were already open have closed cleanly.
 var ErrStopped = errors.New("the node was stopped before it was ready")
 
 // Open starts a node and returns once it serves requests. A node of a cluster waits for the
@@ -130,7 +136,8 @@ func (n *Node) RESTAddr() net.Addr { return n.restL.Addr() }
 // Close lets the running requests finish within shutdown-timeout, and stops the node. Call it once.
 func (n *Node) Close() error { return n.shutdown(nil) }
 
-// shutdown is Close. failed is the error of a listener, if that is the reason.
+// shutdown implements Close. failed is the error of a listener whose failure causes the shutdown,
+// or nil.
 func (n *Node) shutdown(failed error) error {
 	stopping, stop := context.WithCancel(context.Background())
 	stop()
@@ -148,12 +155,12 @@ func (n *Node) shutdown(failed error) error {
 	return n.finish(failed)
 }
 
-// finish closes what is open, and returns the failures together with err.
+// finish closes all open parts, and returns their errors joined with err.
 func (n *Node) finish(err error) error {
 	n.stopWatchdog()
 	err = errors.Join(n.explainError(err), n.close())
 	if err == nil {
-		n.log.Info("stopped") // without it, the process was killed
+		n.log.Info("stopped") // a log that lacks this line shows that the process was killed
 	}
 	_ = n.log.Sync()
 	return err
@@ -161,7 +168,7 @@ func (n *Node) finish(err error) error {
 
 func (n *Node) onClose(name string, f func() error) { n.closers = append(n.closers, closer{name, f}) }
 
-// background runs f until the node closes; its context ends then.
+// background runs f in a goroutine. Closing the node cancels f's context and waits for f to return.
 func (n *Node) background(name string, f func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -169,7 +176,7 @@ func (n *Node) background(name string, f func(context.Context)) {
 	n.onClose(name, func() error { cancel(); <-ended; return nil })
 }
 
-// close stops in reverse order (N2).
+// close stops the node's parts in the reverse order of their start (N2).
 func (n *Node) close() error {
 	var all []error
 	for i := len(n.closers) - 1; i >= 0; i-- {
@@ -192,7 +199,8 @@ func (n *Node) openLog() (err error) {
 	return err
 }
 
-// prepare does what needs no store: data directory, sockets, credentials.
+// prepare runs the steps of the start that do not need the store, such as opening the data
+// directory and the ports, and loading the credentials.
 func (n *Node) prepare() (err error) {
 	for _, w := range n.cfg.Warnings {
 		n.log.Warn(w)
@@ -235,8 +243,8 @@ func (n *Node) fatal(err error) {
 	n.opt.Fatal(err)
 }
 
-// drain lets running requests end, for a bounded time; what is left is broken, which is not a
-// failure of the shutdown.
+// drain waits up to shutdown-timeout for the running requests to finish. The remaining ones are
+// aborted, which does not count as a failure of the shutdown.
 func (n *Node) drain() error {
 	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ShutdownTimeout)
 	defer cancel()

@@ -18,19 +18,20 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// nodeInfo is what a node knows of itself, to be told to others.
+// nodeInfo holds the facts that a node reports about itself, mainly in its heartbeats to the
+// leader.
 type nodeInfo struct {
-	id       []byte // of the data directory; nil: a process alone
-	startID  []byte // of this process
+	id       []byte // identifies the data directory; nil for a single process
+	startID  []byte // random ID of this process
 	started  time.Time
 	now      func() time.Time // the node's wall clock
 	version  string
-	s3, rest string // host:port, as listened on; empty: none
+	s3, rest string // listen addresses as host:port; s3 is empty without a gateway
 	certs    *certificates
 	monitor  *monitor.Monitor
 	disks    *ownDisks
 
-	users atomic.Pointer[[]iam.User] // root first
+	users atomic.Pointer[[]iam.User] // root comes first
 	ring  atomic.Pointer[keyring.Ring]
 }
 
@@ -44,7 +45,8 @@ func newNodeInfo(id []byte, s3, rest string, users []iam.User, own *certificates
 
 func (a *nodeInfo) setUsers(users []iam.User) { a.users.Store(&users) }
 
-// toProto is what the leader is told.
+// toProto returns the node's description for a heartbeat. backend.heartbeatInfo adds the state of
+// the roles.
 func (a *nodeInfo) toProto(roles []string) *coordpb.NodeInfo {
 	trouble := ""
 	if ring := a.ring.Load(); ring != nil {
@@ -60,9 +62,10 @@ func (a *nodeInfo) toProto(roles []string) *coordpb.NodeInfo {
 	return info
 }
 
-// settingFingerprints are the settings that must be the same on all nodes of a role, as
-// fingerprints: gateways that differ answer clients differently, and coordinators do other things
-// when another one leads. Those of the founding count until there is a cluster.
+// settingFingerprints returns fingerprints of the settings that must be the same on all nodes of a
+// role. Otherwise gateways would respond differently to the same request, and the cluster's
+// behavior would change with its leader. The settings that only apply to a new cluster are included
+// until it is founded.
 func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret, founded bool) (all []*coordpb.Fingerprint) {
 	add := func(setting, value string) {
 		all = append(all, &coordpb.Fingerprint{Setting: setting, Mac: secret.Fingerprint(setting, []byte(value))})
@@ -83,7 +86,7 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	add("lifecycle.day", cfg.LifecycleDay.String())
 	add("epoch.lag", fmt.Sprint(cfg.HorizonLag))
 	add("queue.delay", cfg.QueueDelay.String())
-	if cfg.SoftDeleteLimit > 0 { // older programs have no such setting
+	if cfg.SoftDeleteLimit > 0 { // older releases do not have this setting
 		add("soft-delete.limit", fmt.Sprint(cfg.SoftDeleteLimit))
 	}
 	add("down-after", cfg.DownAfter.String())
@@ -99,7 +102,8 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	return all
 }
 
-// encodeUsers is an unambiguous text of all that users are, in the order of their access keys.
+// encodeUsers returns an unambiguous encoding of the users' keys, IDs and names, sorted by access
+// key.
 func encodeUsers(users []iam.User) string {
 	users = slices.Clone(users)
 	slices.SortFunc(users, func(a, b iam.User) int { return strings.Compare(a.AccessKey, b.AccessKey) })

@@ -10,7 +10,7 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// TestSettingFingerprints stand for their values, under the cluster's secret only.
+// A setting's fingerprint changes exactly when its value or the cluster secret changes.
 func TestSettingFingerprints(t *testing.T) {
 	user := func(key, secret string) iam.User {
 		return iam.User{Account: iam.Account{AccessKey: key}, SecretKey: secret}

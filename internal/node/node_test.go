@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreTopFunction("internal/poll.runtime_pollWait"))
 }
 
-// lockedBuffer is what a node prints.
+// lockedBuffer collects a node's output. It is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -51,7 +51,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// testNode is a node of a test.
+// testNode is a node that runs inside the test process.
 type testNode struct {
 	t        *testing.T
 	cfg      *config.Config
@@ -71,7 +71,7 @@ func testConfig(t *testing.T) *config.Config {
 	return c
 }
 
-// start runs a node in this process until it has said where it listens.
+// start runs a node in this process, and returns once the node has printed its addresses.
 func start(t *testing.T, cfg *config.Config) *testNode {
 	t.Helper()
 	return startWith(t, cfg, Options{})
@@ -91,7 +91,7 @@ func startWith(t *testing.T, cfg *config.Config, opt Options) *testNode {
 	}()
 	t.Cleanup(func() {
 		cancel()
-		r.done <- <-r.done // the directory goes when it has ended
+		r.done <- <-r.done // the node must end before its directory is removed
 		if t.Failed() {
 			t.Log(r.log.String())
 		}
@@ -119,7 +119,7 @@ func runQuietly(ctx context.Context, t *testing.T, cfg *config.Config) error {
 	return Run(ctx, Options{Config: cfg, Log: io.Discard, Fatal: func(err error) { t.Errorf("fatal: %v", err) }}, io.Discard)
 }
 
-// shutdown stops the node and gives the error of Run.
+// shutdown stops the node and returns the error of Run.
 func (r *testNode) shutdown() error {
 	r.t.Helper()
 	r.stop()
@@ -178,7 +178,7 @@ func TestServeRestartAndReadBack(t *testing.T) {
 	require.NoError(t, r.shutdown())
 }
 
-// Pages through a real store, in both directions, with a prefix, whatever the page size.
+// The test pages through the keys with a prefix in a real store, in both directions, using cursors.
 func TestRangePagesOfARealStore(t *testing.T) {
 	r := start(t, testConfig(t))
 	var ops []string
@@ -249,7 +249,8 @@ func TestMetricsStatusAndSecrets(t *testing.T) {
 	}
 }
 
-// upload begins a PUT of n bytes by hand and returns when its handler waits for the body.
+// upload sends the headers of a PUT of n bytes over a raw connection, and returns when the handler
+// waits for the body.
 func (r *testNode) upload(path string, n int) net.Conn {
 	r.t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(r.rest, "http://"))
@@ -265,7 +266,8 @@ func (r *testNode) upload(path string, n int) net.Conn {
 	return c
 }
 
-// N2: what runs at SIGTERM is answered; nothing new is accepted.
+// Requests that are running when the node is stopped get their response, and no new connections are
+// accepted (N2).
 func TestShutdownFinishesRunningRequests(t *testing.T) {
 	r := start(t, testConfig(t))
 	c := r.upload("/slow", len("first half, second half"))
@@ -292,7 +294,7 @@ func TestShutdownFinishesRunningRequests(t *testing.T) {
 	require.NoError(t, r.shutdown())
 }
 
-// A request that never ends does not keep the process.
+// A request that never ends delays the shutdown only by shutdown-timeout.
 func TestDrainIsBounded(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.ShutdownTimeout = 100 * time.Millisecond
@@ -321,7 +323,7 @@ func TestBucketsAtStart(t *testing.T) {
 	err := runQuietly(t.Context(), t, cfg)
 	require.ErrorContains(t, err, "alice")
 	cfg.Users = nil
-	cfg.RESTBucket = "one-bucket" // made as an ordinary one
+	cfg.RESTBucket = "one-bucket" // this bucket was created as an ordinary bucket
 	cfg.DefaultBuckets = nil
 	r = start(t, cfg)
 	status, text := r.s3Do("DELETE", "/one-bucket", "")
@@ -333,7 +335,7 @@ func TestBucketsAtStart(t *testing.T) {
 	status, text = r.s3Do("DELETE", "/one-bucket", "")
 	require.Equal(t, 204, status, text)
 	require.NoError(t, r.shutdown())
-	cfg.RootUser = "renamed" // root's bucket under a new access key
+	cfg.RootUser = "renamed" // root must keep its bucket when its access key changes
 	r = start(t, cfg)
 	require.NoError(t, r.shutdown())
 }
@@ -382,7 +384,8 @@ func (r *testNode) s3As(key, method, path, body string) (int, string) {
 	return resp.StatusCode, string(b)
 }
 
-// REST and S3 show the same objects; the bound bucket cannot be deleted.
+// The REST and S3 APIs show the same objects, and the bucket that the REST API uses cannot be
+// deleted.
 func TestSameObjectsOnBothPorts(t *testing.T) {
 	r := start(t, testConfig(t))
 	status, text := r.s3Do("PUT", "/minikv/a%20b/ü", "from S3")
@@ -401,8 +404,8 @@ func TestSameObjectsOnBothPorts(t *testing.T) {
 	require.NoError(t, r.shutdown())
 }
 
-// TestStoreCreatedOnFullDiskReturns507: a store that begins on a full disk has no bucket for its
-// REST API, and says why.
+// A store that is created on a full disk cannot create the bucket of its REST API. Writes get 507,
+// which names the cause.
 func TestStoreCreatedOnFullDiskReturns507(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.VolumeReserve = 1 << 49
@@ -413,7 +416,7 @@ func TestStoreCreatedOnFullDiskReturns507(t *testing.T) {
 	require.NoError(t, r.shutdown())
 }
 
-// I11: a full disk refuses writes on both ports, and only those.
+// On a full disk, both ports refuse writes, while reads and deletes keep working (I11).
 func TestFullDisk(t *testing.T) {
 	cfg := testConfig(t)
 	r := start(t, cfg)
@@ -440,7 +443,7 @@ func TestFullDisk(t *testing.T) {
 	require.NoError(t, r.shutdown())
 }
 
-// A batch of a thousand keys of full length is one decision.
+// A batch of 1,000 keys of the maximum length fits into one Raft command.
 func TestLargeBatch(t *testing.T) {
 	r := start(t, testConfig(t))
 	var b strings.Builder

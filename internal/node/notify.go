@@ -6,14 +6,15 @@ import (
 	"minikv/gateway"
 )
 
-// notifier is the gateway that gets the notification targets of a reload.
+// notifier holds the gateway that receives the notification targets when the settings are reloaded.
 type notifier struct {
 	sync.Mutex
-	gateway *gateway.Gateway // nil until it is open
+	gateway *gateway.Gateway // nil until the gateway is open
 }
 
-// updateNotifyTargets gives the gateway the targets of the last reload, which may have come while
-// it was opening. opened names the gateway once it is open.
+// updateNotifyTargets passes the notification targets of the last reload to the gateway. It is
+// called with nil after each reload, and with the gateway once that is open, because a reload may
+// have happened while the gateway was opening.
 func (n *Node) updateNotifyTargets(opened *gateway.Gateway) {
 	n.notifier.Lock()
 	defer n.notifier.Unlock()

@@ -18,21 +18,21 @@ import (
 	"minikv/volume"
 )
 
-// Options configure a node. Config and Fatal are required. The zero values of the others give a
-// node that uses the disks, the network and the clock of this machine.
+// Options configure a node. Config and Fatal are required. With the zero values of the other
+// fields, the node uses the disks, the network and the clock of this machine.
 type Options struct {
 	Config *config.Config // must be valid
-	// Fatal is called after a failure that makes it unsafe to go on, or even to close (N3). A server
-	// ends its process there. If Fatal returns, the node refuses all work.
+	// Fatal is called after a failure that makes it unsafe to continue, or even to close (N3). A
+	// server ends its process in this function. If Fatal returns, the node refuses all work.
 	Fatal func(error)
-	Log   io.Writer // nil: standard error
+	Log   io.Writer // defaults to standard error
 
-	// Reload reads the configuration again, for each value of Reloads.
+	// Reload reads the configuration again. The node calls it each time it receives from Reloads.
 	Reload  func() (*config.Config, error)
 	Reloads <-chan struct{}
 
-	// FS holds the data directories. Files that the settings name, such as certificates and the audit
-	// log, are always those of the operating system.
+	// FS is the file system of the data directories. Other files that the settings name, such as
+	// certificates and the audit log, are always accessed through the operating system.
 	FS vfs.FS
 	// Listen opens all ports. The address of a listener must be a *net.TCPAddr.
 	Listen member.ListenFunc
@@ -42,31 +42,36 @@ type Options struct {
 	// Vault and the audit webhook. Host names are resolved by the operating system.
 	DialOutside reach.Dialer
 
-	// Now reads the node's wall clock, which may be offset from this machine's. It gives the time of
-	// the coordinator, of heartbeats, of signatures and of the moments of soft delete. As with
-	// time.Now, the difference of two results must not change when the clock is set.
+	// Now reads the node's wall clock, which may be offset from this machine's. It is used for the
+	// coordinator, heartbeats, signatures and the moments of soft delete. As with time.Now, the
+	// difference between two results must not change when the clock is set.
 	Now       func() time.Time
 	Intervals Intervals
 
-	// These let a test change what no setting offers, such as the format level of a new store or the
-	// size of segments, just before the role opens.
+	// The Adjust functions are called just before their role opens. They let a test change options
+	// that have no setting, such as the format level of a new store or the size of segments.
 	AdjustCoordinator func(*coordinator.Config)
 	AdjustGateway     func(*gateway.Options)
 	AdjustVolume      func(*volume.Config)
 
-	// ownsProcess is set by Run. Only then does the node change what the whole process shares: the
-	// runtime's limits, tracing and the state at the service manager.
+	// ownsProcess is set by Run. Only then does the node change process-wide state: the runtime's
+	// limits, tracing, and the status that the service manager shows.
 	ownsProcess bool
 }
 
-// Intervals are the periods of the background work that has no setting. Zero values are the
-// defaults.
+// Intervals are the periods of background work that cannot be changed through settings. A zero
+// value selects the default.
 type Intervals struct {
-	Election  time.Duration // Raft's election timeout; 1 s, or 50 ms without other nodes
-	Heartbeat time.Duration // of a node to the leader; 1 s
-	Workers   time.Duration // the gateway looks for work for its workers; 1 s
-	Reports   time.Duration // a volume looks for damage to report; 2 s
-	Disks     time.Duration // the volumes are compared with the disks; 250 ms
+	// Election is Raft's election timeout. The default is 1 s, or 50 ms without other nodes.
+	Election time.Duration
+	// Heartbeat is the time between a node's heartbeats to the leader. The default is 1 s.
+	Heartbeat time.Duration
+	// Workers is how often the gateway looks for work for its background workers. The default is 1 s.
+	Workers time.Duration
+	// Reports is how often a volume checks for damage to report to the leader. The default is 2 s.
+	Reports time.Duration
+	// Disks is how often the node checks for failed and added disks. The default is 250 ms.
+	Disks time.Duration
 }
 
 func (o *Options) setDefaults() error {

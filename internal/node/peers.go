@@ -19,12 +19,16 @@ import (
 )
 
 const (
-	peersEvery   = 15 * time.Second // between refreshes, so that a list exists when the leader is lost
-	peersTimeout = 2 * time.Second  // for the leader's list
-	relayRetry   = time.Second      // before a gateway polls a coordinator again after a failure
+	// peersEvery is the time between background refreshes of the list of nodes, which ensure that
+	// there is a list when the leader is lost.
+	peersEvery   = 15 * time.Second
+	peersTimeout = 2 * time.Second // for fetching the list of nodes from the leader
+	relayRetry   = time.Second     // delay before a gateway retries a failed poll of a coordinator
 )
 
-// peers finds and calls all nodes of the cluster, with or without a leader.
+// peers finds and calls all nodes of the cluster, and keeps working without a leader. Nodes with
+// only the gateway role are not called directly. They poll the coordinators, which relay calls to
+// them.
 type peers struct {
 	b    *backend
 	list atomic.Pointer[peerList] // nil before the first refresh
@@ -38,11 +42,11 @@ type peerList struct {
 }
 
 type peer struct {
-	address string   // of its RPC port
+	address string   // host:port of the node's RPC server
 	roles   []string // nil if unknown
 	version string   // empty if unknown
-	heard   bool     // the leader has heard of it within the last seconds
-	relays  []relay  // the coordinators that it polls
+	heard   bool     // the leader has received a heartbeat within the last 2 s
+	relays  []relay  // the coordinators that the node polls for calls
 }
 
 type relay struct {
@@ -65,8 +69,9 @@ func (p *peers) Peers(ctx context.Context, maxAge time.Duration) (all []monitor.
 	return all
 }
 
-// refresh combines the leader's list, the shard table, the Raft group and the gateways that poll.
-// Without a leader, the previous list takes the place of the leader's.
+// refresh rebuilds the list of nodes from the leader's list, the volumes in the layout, the members
+// of the Raft group and the gateways that poll the coordinators. If there is no leader, the
+// previous list stands in for the leader's.
 func (p *peers) refresh(ctx context.Context) *peerList {
 	b := p.b
 	var coordinators []*coordpb.StatusReply
@@ -122,7 +127,9 @@ func (p *peers) refresh(ctx context.Context) *peerList {
 			all[g.Node] = n
 		}
 	}
-	for _, address := range members { // those that did not answer and that nobody has named
+	// Add the coordinators that did not respond and whose names are still unknown, under their
+	// configured name or else their address.
+	for _, address := range members {
 		if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(n peer) bool { return n.address == address && !gatewayOnly(n.roles) }) {
 			name := address
 			if i := slices.IndexFunc(b.cfg.Cluster, func(f config.Peer) bool { return f.Address == address }); i >= 0 {
@@ -146,7 +153,7 @@ func (p *peers) Ask(ctx context.Context, node, name string, request []byte) ([]b
 	}
 	call := &coordpb.NodeCall{Node: node, Name: name, Body: request}
 	if node == n.address {
-		call.Node = "" // its name is unknown
+		call.Node = "" // the node is listed under its address, so its name is unknown
 	}
 	version := cmp.Or(n.version, "unknown")
 	if n.address != "" && !gatewayOnly(n.roles) {
@@ -162,7 +169,7 @@ func (p *peers) Ask(ctx context.Context, node, name string, request []byte) ([]b
 	call.Relayed = true
 	for _, r := range n.relays {
 		answer, err := p.b.pool.AskNode(ctx, r.address, call)
-		if !errs.Is(err, errs.Unavailable) && !errs.Is(err, errs.NoSuchKey) { // else another coordinator may reach it
+		if !errs.Is(err, errs.Unavailable) && !errs.Is(err, errs.NoSuchKey) { // on these two errors, another coordinator may reach the gateway
 			return answer, err
 		}
 	}
@@ -205,12 +212,12 @@ func (p *peers) maintain(ctx context.Context) {
 	}
 }
 
-// poll answers the calls that one coordinator relays. It checks the coordinator's status first,
-// since an older one would log each poll as a refused call.
+// poll serves the calls that one coordinator relays to this gateway. It checks the coordinator's
+// status first, because an older release would log each poll as a refused call.
 func (p *peers) poll(ctx context.Context, address string) {
 	for {
 		if s, err := p.b.remote.StatusOf(ctx, address); err == nil && s.Relays {
-			_ = p.b.pool.ServeRelayed(ctx, address, p.b.info.monitor.Answer) // callers see this node as missing
+			_ = p.b.pool.ServeRelayed(ctx, address, p.b.info.monitor.Answer) // during a failure, callers report this node as missing
 		}
 		if pace.Sleep(ctx, relayRetry) != nil {
 			return

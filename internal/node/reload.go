@@ -12,10 +12,12 @@ import (
 	"minikv/internal/config"
 )
 
-// live are the settings that a running node takes; certificates are read anew by themselves.
+// live lists the settings that a reload applies to a running node. Certificates are not listed,
+// because they are reloaded automatically when their files change.
 var live = []string{"log-level", "users", "root-user", "root-password", "root-user-old", "root-password-old", "rates", "notify.targets"}
 
-// reloadLoop reads the configuration again whenever it is asked to.
+// reloadLoop reloads the configuration each time Options.Reloads delivers a value, until ctx is
+// canceled.
 func (n *Node) reloadLoop(ctx context.Context, self *nodeInfo) {
 	before := n.cfg
 	for {
@@ -38,8 +40,9 @@ func ratesOf(c *config.Config) []rates.Rate {
 	return all
 }
 
-// reload puts what may change while the node serves in force, and names what has to wait for the
-// next start. What is wrong changes nothing.
+// reload reads the configuration, applies the settings that can change at run time, and logs the
+// changed settings that need a restart. It returns the new configuration. If that is invalid, it
+// changes no settings and returns before.
 func (n *Node) reload(before *config.Config, self *nodeInfo) *config.Config {
 	if err := n.audit.Reopen(); err != nil {
 		n.log.Error("cannot reopen the audit log; still writing to the previous file", zap.Error(err))
@@ -65,7 +68,9 @@ func (n *Node) reload(before *config.Config, self *nodeInfo) *config.Config {
 		n.rates.Set(ratesOf(next))
 	}
 	n.level.SetLevel(min(level, n.level.Level()))
-	defer n.logLines.Configure(level) // what follows is logged if it was, or will be
+	// The new log level is applied last, so that the messages below appear if either the old or the
+	// new level allows them.
+	defer n.logLines.Configure(level)
 	for _, w := range next.Warnings {
 		n.log.Warn(w)
 	}

@@ -12,8 +12,8 @@ import (
 	"minikv/internal/config"
 )
 
-// A node that reads its settings again takes credentials and the level of its log at once, names
-// what has to wait, and keeps all when one is wrong.
+// A reload applies new credentials, log levels and rate limits immediately. If the new
+// configuration is invalid, the node keeps all previous settings.
 func TestReload(t *testing.T) {
 	cfg := testConfig(t)
 	next, reloads := make(chan *config.Config, 1), make(chan struct{})

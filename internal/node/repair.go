@@ -20,13 +20,14 @@ var (
 	_ volume.Source  = (*rpc.VolumeClient)(nil)
 )
 
-// localRepairVolume is what a volume of this process does for its blobs.
+// localRepairVolume implements rpc.Care, the repair and maintenance calls, for a volume of this
+// process.
 type localRepairVolume struct {
 	*localVolume
 	others repairVolumes
 }
 
-// Fetch gets blobs from other volumes.
+// Fetch copies the wanted blobs from the source volumes to this volume.
 func (v *localRepairVolume) Fetch(ctx context.Context, wants []object.Want, sources []rpc.VolumeAt) ([]object.Fetched, error) {
 	return v.Server.Fetch(ctx, wants, func(number uint32) (volume.Source, error) {
 		for i := range sources {
@@ -52,15 +53,17 @@ func (v *localRepairVolume) source(at *rpc.VolumeAt) (volume.Source, error) {
 	return other, nil
 }
 
-// repairVolumes reaches volumes for the leader: those here in process, all others over RPC.
+// repairVolumes sends the leader's repair and maintenance calls to any volume. It calls the volumes
+// of this process directly, and all others over RPC.
 type repairVolumes struct {
 	own  func() []*localVolume
-	pool *rpc.Pool // nil: there are no other nodes
+	pool *rpc.Pool // nil for a single process
 }
 
 func (v *volumes) repairVolumes() repairVolumes { return repairVolumes{v.own, v.pool} }
 
-// volumeWithID returns the volume with an id, or nil.
+// volumeWithID returns the volume with the given ID, or nil if there is none or its disk has
+// failed.
 func volumeWithID(all []*localVolume, id []byte) *localVolume {
 	for _, v := range all {
 		if own := v.ID(); bytes.Equal(own[:], id) && !v.failed() {
@@ -70,7 +73,7 @@ func volumeWithID(all []*localVolume, id []byte) *localVolume {
 	return nil
 }
 
-// forRow finds a volume by its row.
+// forRow returns the local volume or the RPC client for a volume's row in the layout.
 func (c repairVolumes) forRow(row *metapb.VolumeRow) (rpc.Care, error) {
 	id, err := object.BlobIDFrom(row.Id)
 	if err != nil {
@@ -89,7 +92,7 @@ func (c repairVolumes) forRow(row *metapb.VolumeRow) (rpc.Care, error) {
 	return other, nil
 }
 
-// Fetch has a volume get blobs from others.
+// Fetch makes a volume copy the wanted blobs from the source volumes.
 func (c repairVolumes) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Want, sources []*metapb.VolumeRow) ([]object.Fetched, error) {
 	v, err := c.forRow(to)
 	if err != nil {
@@ -106,7 +109,7 @@ func (c repairVolumes) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []
 	return v.Fetch(ctx, wants, from)
 }
 
-// Check asks a volume what it has of blobs.
+// Check asks a volume for the state of its copies of the given blobs.
 func (c repairVolumes) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
 	v, err := c.forRow(at)
 	if err != nil {
@@ -115,18 +118,18 @@ func (c repairVolumes) Check(ctx context.Context, at *metapb.VolumeRow, q object
 	return v.Check(ctx, q)
 }
 
-// Digests tells what the volume holds of each shard.
+// Digests returns a digest of the volume's blobs for each shard.
 func (v *localRepairVolume) Digests(_ context.Context, shards uint32) ([]object.ShardDigest, error) {
 	return v.ShardDigests(int(shards))
 }
 
-// Compact rewrites segments that are mostly dead.
+// Compact rewrites the segments in which at least the fraction dead of the bytes is garbage.
 func (v *localRepairVolume) Compact(ctx context.Context, dead float64) (object.Compacted, error) {
 	r, err := v.CompactNow(ctx, dead, nil)
 	return object.Compacted{Segments: int64(r.Segments), CopiedBytes: r.Copied, FreedBytes: r.Returned}, err
 }
 
-// List gives a page of what a volume has.
+// List returns a page of a volume's blobs.
 func (c repairVolumes) List(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	switch v, err := c.forRow(at); v := v.(type) {
 	case *localRepairVolume:
@@ -138,7 +141,8 @@ func (c repairVolumes) List(ctx context.Context, at *metapb.VolumeRow, after obj
 	}
 }
 
-// ListPrepared gives a page of what a volume does not know to be committed.
+// ListPrepared returns a page of the blobs that are in doubt on a volume: they are prepared, and
+// not known to be committed.
 func (c repairVolumes) ListPrepared(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	switch v, err := c.forRow(at); v := v.(type) {
 	case *localRepairVolume:
@@ -150,7 +154,7 @@ func (c repairVolumes) ListPrepared(ctx context.Context, at *metapb.VolumeRow, a
 	}
 }
 
-// ListShard gives a page of what a volume has of a shard.
+// ListShard returns a page of a volume's blobs in one shard.
 func (c repairVolumes) ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	switch v, err := c.forRow(at); v := v.(type) {
 	case *localRepairVolume:
@@ -162,7 +166,7 @@ func (c repairVolumes) ListShard(ctx context.Context, at *metapb.VolumeRow, shar
 	}
 }
 
-// Digests tells what a volume holds of each shard.
+// Digests returns a digest of a volume's blobs for each shard.
 func (c repairVolumes) Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error) {
 	v, err := c.forRow(at)
 	if err != nil {
@@ -171,7 +175,8 @@ func (c repairVolumes) Digests(ctx context.Context, at *metapb.VolumeRow, shards
 	return v.Digests(ctx, shards)
 }
 
-// Compact has a volume rewrite segments that are mostly dead.
+// Compact makes a volume rewrite the segments in which at least the fraction dead of the bytes is
+// garbage.
 func (c repairVolumes) Compact(ctx context.Context, at *metapb.VolumeRow, dead float64) (object.Compacted, error) {
 	v, err := c.forRow(at)
 	if err != nil {

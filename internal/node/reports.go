@@ -19,31 +19,33 @@ var (
 	_ metaclient.Reporter = (*coordinator.Coordinator)(nil)
 )
 
-// Times and bounds of a volume's reports.
+// The intervals and limits of a volume's reports to the leader.
 const (
-	reportKeepalive = 30 * time.Second // at least so often, so that a leader knows since when the volume runs
-	reportRepeat    = 5 * time.Minute  // of what was told and is still bad
-	reportMax       = 1024             // suspects at once
+	// reportKeepalive is the longest time between two reports, so that every new leader learns how
+	// long the volume has been running.
+	reportKeepalive = 30 * time.Second
+	reportRepeat    = 5 * time.Minute // before a blob that is still damaged is reported again
+	reportMax       = 1024            // blobs per report
 	reportTimeout   = 10 * time.Second
 )
 
-// reportVolume tells the leader what a volume finds wrong in itself, until ctx ends.
+// reportVolume reports a volume's uptime and damaged blobs to the leader, until ctx is canceled.
 func reportVolume(ctx context.Context, to metaclient.Reporter, v *localVolume, every time.Duration, log *zap.Logger) {
 	own := &volumeReporter{v: v, to: to, log: log, opened: time.Now(), boot: make([]byte, 16), reportedAt: map[object.BlobID]time.Time{}}
 	rand.Read(own.boot)
 	own.run(ctx, every)
 }
 
-// volumeReporter are those of the volume here about itself.
+// volumeReporter holds the state of the reports that a local volume sends to the leader.
 type volumeReporter struct {
 	v      *localVolume
 	to     metaclient.Reporter
 	log    *zap.Logger
 	opened time.Time
-	boot   []byte // drawn at the start
+	boot   []byte // random ID by which the leader recognizes a restart of the volume
 
-	lastReport time.Time                   // when the leader last heard
-	reportedAt map[object.BlobID]time.Time // bad blobs, and when the leader was told
+	lastReport time.Time                   // time of the last successful report
+	reportedAt map[object.BlobID]time.Time // when each damaged blob was last reported
 }
 
 func (o *volumeReporter) run(ctx context.Context, every time.Duration) {
@@ -64,7 +66,8 @@ func (o *volumeReporter) run(ctx context.Context, every time.Duration) {
 	}
 }
 
-// report tells of what is newly bad, of what still is, and that the volume runs.
+// report sends the damaged blobs that are due to the leader. If there are none, it sends an empty
+// report once per reportKeepalive.
 func (o *volumeReporter) report(ctx context.Context, number uint32) error {
 	now := time.Now()
 	bad := o.blobsToReport(now)
@@ -87,7 +90,8 @@ func (o *volumeReporter) report(ctx context.Context, number uint32) error {
 	return nil
 }
 
-// blobsToReport are bad blobs that the leader was not told of lately.
+// blobsToReport returns up to reportMax damaged blobs that have not been reported within
+// reportRepeat.
 func (o *volumeReporter) blobsToReport(now time.Time) (bad []object.BlobID) {
 	if o.v.Stats().Bad == 0 {
 		clear(o.reportedAt)

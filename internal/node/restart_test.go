@@ -13,8 +13,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// What was fixed when the data directory was made is told when a start asks for something else; a
-// default asks for nothing.
+// A start logs a warning if a setting differs from the value that was fixed when the store was
+// created, unless the setting has its default value.
 func TestChangedFixedSettingsAreLogged(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.Shards, cfg.BlobSize = 16, 1<<20
@@ -34,7 +34,8 @@ func TestChangedFixedSettingsAreLogged(t *testing.T) {
 	}
 }
 
-// On a full disk a start says that it cannot make a bucket only of one that is not there.
+// A start on a full disk logs that it cannot create a bucket only if that bucket does not exist
+// yet.
 func TestStartOnFullDiskLogsOnlyMissingBuckets(t *testing.T) {
 	cfg := testConfig(t)
 	require.NoError(t, start(t, cfg).shutdown())
@@ -45,7 +46,8 @@ func TestStartOnFullDiskLogsOnlyMissingBuckets(t *testing.T) {
 	require.NotContains(t, r.log.String(), `no disk space to create a bucket	{"bucket": "minikv"}`)
 }
 
-// What settings say there should be, and what can't be made yet, keeps no node from serving.
+// A node serves requests even if a full disk keeps it from creating the buckets that its setup
+// declares.
 func TestSetupOnFullDiskDoesNotBlockStart(t *testing.T) {
 	cfg := testConfig(t)
 	require.NoError(t, start(t, cfg).shutdown())
@@ -62,8 +64,8 @@ func TestSetupOnFullDiskDoesNotBlockStart(t *testing.T) {
 	require.Contains(t, r.log.String(), `setup: bucket created	{"bucket": "later"}`)
 }
 
-// A coordinator that is gone is not replaced by an empty one beside a volume with blobs: they would
-// be nobody's, and be collected.
+// A missing coordinator directory must not be replaced by an empty one if the volume has blobs.
+// They would be unreferenced, and would be garbage collected.
 func TestBlobsWithoutMetadataAreRefused(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.StagingMode = "off"
@@ -73,7 +75,7 @@ func TestBlobsWithoutMetadataAreRefused(t *testing.T) {
 	require.NoError(t, r.shutdown())
 	coordinator := filepath.Join(cfg.Data, "coordinator")
 	require.NoError(t, os.Rename(coordinator, coordinator+".away"))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // of one that serves
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // ends the node if it wrongly starts
 	defer cancel()
 	for range 2 {
 		err := runQuietly(ctx, t, cfg)
@@ -86,13 +88,14 @@ func TestBlobsWithoutMetadataAreRefused(t *testing.T) {
 	require.NoError(t, start(t, cfg).shutdown(), "an empty store")
 }
 
-// The same of a store whose bytes were all in the metadata: it has a volume without blobs.
+// A missing coordinator directory is also refused if the volume has no blobs, because all objects
+// may have been stored inline in the metadata.
 func TestEmptyVolumeWithoutMetadataIsRefused(t *testing.T) {
 	cfg := testConfig(t)
 	require.NoError(t, start(t, cfg).shutdown())
 	coordinator := filepath.Join(cfg.Data, "coordinator")
 	require.NoError(t, os.Rename(coordinator, coordinator+".away"))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // of one that serves
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // ends the node if it wrongly starts
 	defer cancel()
 	err := runQuietly(ctx, t, cfg)
 	require.True(t, errs.Is(err, errs.Conflict), "%v", err)
@@ -102,12 +105,14 @@ func TestEmptyVolumeWithoutMetadataIsRefused(t *testing.T) {
 	require.NoError(t, start(t, cfg).shutdown(), "it came back")
 
 	require.NoError(t, os.RemoveAll(coordinator))
-	require.NoError(t, os.Remove(filepath.Join(cfg.Data, "FOUNDED"))) // as of a first start that was cut off before it had metadata
+	// Simulate a first start that was interrupted before it had created the metadata.
+	require.NoError(t, os.Remove(filepath.Join(cfg.Data, "FOUNDED")))
 	require.NoError(t, start(t, cfg).shutdown())
 }
 
-// The leader checks a volume when it hears of its start, which must not wait for an interval: until
-// then, the status does not show what the volume has lost.
+// The leader compares a volume's replicas when the volume reports its start. That report must not
+// wait for the report interval, because until then the status does not show the blobs that the
+// volume has lost.
 func TestVolumeReportsItsStartImmediately(t *testing.T) {
 	cfg := testConfig(t)
 	require.NoError(t, start(t, cfg).shutdown())

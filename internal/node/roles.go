@@ -8,9 +8,9 @@ import (
 	"minikv/internal/config"
 )
 
-// keepCoordinatorRole has a node whose roles follow from cluster go on as the coordinator that it
-// was, when cluster does not list it any more: the others count on its vote, and may have no
-// majority without it.
+// keepCoordinatorRole adds the coordinator role to a node whose roles are derived from the cluster
+// setting, if that setting no longer lists the node but its data directory has a coordinator. The
+// other coordinators still count on its vote, and may have no majority without it.
 func (n *Node) keepCoordinatorRole() error {
 	if !n.cfg.RolesAuto || n.cfg.Has(config.RoleCoordinator) {
 		return nil

@@ -14,7 +14,8 @@ import (
 	"minikv/internal/tracing/otlp"
 )
 
-// releasePagesDelay is when nothing of the start goes on any more.
+// releasePagesDelay is how long Run waits after the start before it releases the memory pages that
+// only the start needed. By then, all startup work has ended.
 const releasePagesDelay = 5 * time.Second
 
 // Run opens a node that has the process to itself, and serves until ctx ends or a listener fails.
@@ -28,7 +29,7 @@ func Run(ctx context.Context, opt Options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	announced := n.boundShutdown(ctx) // nobody may be reading out
+	announced := n.boundShutdown(ctx) // announce blocks if nothing reads from out
 	n.announce(out)
 	announced()
 	n.manager.Ready(n.statusLine())
@@ -58,7 +59,7 @@ func (n *Node) setUpProcess() (err error) {
 	return nil
 }
 
-// writesLogs says whether the node syncs files while requests wait for it.
+// writesLogs reports whether the node has a role that syncs a log file while requests wait.
 func writesLogs(c *config.Config) bool {
 	return c.Has(config.RoleVolume) || c.Has(config.RoleCoordinator)
 }

@@ -12,7 +12,7 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// setUpSecurity prepares the authentication and encryption between nodes.
+// setUpSecurity configures the authentication and encryption between nodes.
 func (b *backend) setUpSecurity() error {
 	roles, err := certs.ParseRoles(strings.Join(b.cfg.Roles, ","))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"minikv/internal/pace"
 )
 
-// startTask runs f beside what follows, until end is called, which waits for it.
+// startTask runs f in a new goroutine. Calling end cancels f's context and waits for f to return.
 func startTask(f func(context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -16,11 +16,13 @@ func startTask(f func(context.Context)) (end func()) {
 	return func() { cancel(); <-ended }
 }
 
-// feedWatchdog tells the service manager's watchdog that the node is alive.
+// feedWatchdog notifies the service manager's watchdog that the node is alive, until ctx is
+// canceled.
 func (n *Node) feedWatchdog(ctx context.Context) { n.manager.Watch(ctx, n.probeLiveness) }
 
-// probeLiveness returns once every part has told its numbers: for these each takes the locks that
-// its work needs. Other nodes and disks have no say, because a new start would not mend them.
+// probeLiveness blocks if the node is deadlocked. It collects the backend's metrics, for which each
+// role takes the locks that its normal work needs. It does not depend on other nodes or on disks,
+// because restarting this process would not fix them.
 func (n *Node) probeLiveness() {
 	if n.serving.Load() {
 		n.backend.samples()
@@ -29,8 +31,9 @@ func (n *Node) probeLiveness() {
 
 const waitingEvery = time.Second
 
-// reportStartup tells the service manager what the start waits for. When only other nodes are
-// missing it counts as over: whoever starts one node after the other would wait for ever.
+// reportStartup sends the progress of the start to the service manager. It reports the node as
+// ready as soon as it only waits for other nodes, because a tool that starts the nodes one after
+// the other would otherwise wait forever.
 func (n *Node) reportStartup(ctx context.Context) {
 	if !n.manager.Listens() {
 		return
@@ -44,7 +47,7 @@ func (n *Node) reportStartup(ctx context.Context) {
 	}
 }
 
-// statusLine is what the node does, in a line.
+// statusLine returns a one-line summary of the node's state for the service manager.
 func (n *Node) statusLine() string {
 	switch {
 	case !n.serving.Load():

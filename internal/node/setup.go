@@ -8,7 +8,8 @@ import (
 	"minikv/internal/node/setup"
 )
 
-// readSetup reads what there should be, before anything is begun.
+// readSetup parses the buckets, users and policies that the settings declare. It runs before the
+// data directory is opened, so that a mistake in them has no side effects.
 func (n *Node) readSetup() (err error) {
 	if !n.cfg.Has(config.RoleGateway) {
 		return nil
@@ -19,7 +20,8 @@ func (n *Node) readSetup() (err error) {
 	return nil
 }
 
-// provision returns the function that creates what is missing of the plan.
+// provision returns a function that creates the buckets, users, groups and policies of the plan
+// that do not exist yet.
 func (n *Node) provision(g *gateway.Gateway) func(context.Context) error {
 	if n.plan.Empty() {
 		return func(context.Context) error { return nil }

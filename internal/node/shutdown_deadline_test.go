@@ -15,8 +15,8 @@ import (
 	"minikv/internal/config"
 )
 
-// TestHungShutdownEndsTheProcess (N4), also when nobody reads the log. The deadline starts with the
-// signal.
+// A shutdown that hangs calls Options.Fatal (N4), even if writing the log blocks. The deadline
+// counts from the stop signal.
 func TestHungShutdownEndsTheProcess(t *testing.T) {
 	hang := func(t *testing.T, log io.Writer) time.Duration {
 		exited := make(chan error)
@@ -28,7 +28,7 @@ func TestHungShutdownEndsTheProcess(t *testing.T) {
 		n.onClose("the store", func() error { <-t.Context().Done(); return nil })
 		stopping, signal := context.WithCancel(t.Context())
 		defer n.boundShutdown(stopping)()
-		<-time.After(time.Hour) // of the bubble
+		<-time.After(time.Hour) // fake time in the synctest bubble
 		signal()
 		began := time.Now()
 		go func() { _ = n.close() }()

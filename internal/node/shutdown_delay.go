@@ -6,9 +6,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// awaitShutdownDelay keeps a gateway's ports open for shutdown-delay: balancers send new
-// connections until they have heard that it is not ready. It returns the error of a listener that
-// fails meanwhile.
+// awaitShutdownDelay marks the gateway as not ready and keeps its ports open for shutdown-delay,
+// because load balancers send new connections until they notice the change. If a listener fails
+// during the wait, it returns that error.
 func (n *Node) awaitShutdownDelay() error {
 	if n.s3L == nil || n.cfg.ShutdownDelay == 0 {
 		return nil

@@ -16,29 +16,31 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A single process is a cluster of one node that has no ports. With several disks, it moves shards
-// and watches its volumes as a cluster does.
+// A single process is a cluster of one node that has no RPC or Raft ports. With several disks, it
+// moves shards and monitors its volumes as a cluster does.
 //
-// With one disk it sends itself no heartbeats, and so never registers its volume. The volume's row
-// keeps an empty address, which means "always up" to every release: with an address, a release that
-// sends no heartbeats would take its only volume for down after a downgrade.
+// With one disk, it sends itself no heartbeats and so never registers its volume. The volume's row
+// keeps an empty address, which every release treats as "always up". If the row had an address, a
+// downgrade to a release that sends no heartbeats would make the only volume count as down.
 
-// volumeNumber is that of the volume of a node with one disk.
+// volumeNumber is the number of the volume of a single process with one disk. It also names the
+// volume's directory on any node with one disk.
 const volumeNumber = 1
 
 // aloneAddress is the address of the volumes of a single process with several disks.
 const aloneAddress = "in-process"
 
-// startTimeout bounds the wait for the coordinator, which may have a log to replay.
+// startTimeout limits the wait for the coordinator, which may have to replay its log.
 const startTimeout = 10 * time.Minute
 
+// alone reports whether the store is a single process, as opposed to a cluster.
 func (b *backend) alone() bool { return !b.cfg.Clustered() }
 
-// oneDisk reports whether the whole store is this process and one disk.
+// oneDisk reports whether the whole store is a single process with one disk.
 func (b *backend) oneDisk() bool { return b.alone() && b.diskSet == nil }
 
-// openAlone opens the volumes and the coordinator of a single process, and waits until that
-// answers. After a failure, the caller closes the backend.
+// openAlone opens the volumes and the coordinator of a single process, and waits until the
+// coordinator is ready. If it fails, the caller must close the backend.
 func (b *backend) openAlone(ctx context.Context) (err error) {
 	sole := new(struct{ member.Coordinator })
 	b.ports, b.leader = &member.Ports{RPCAddress: aloneAddress}, member.NewLeader(sole)
@@ -61,13 +63,14 @@ func (b *backend) openAlone(ctx context.Context) (err error) {
 	if err = b.openOwnCoordinator(ctx, cc); err != nil {
 		return err
 	}
-	stored := b.coord.LastLayout() // before any volume registers
+	stored := b.coord.LastLayout() // read before any volume registers and changes the layout
 	sole.Coordinator = b.coord
 	b.leader.Own(b.coord)
 	if err = requireSoleVoter(b.coord, b.dir.Path); err != nil {
 		return err
 	}
-	if b.diskSet != nil && !b.diskSet.Record().Metadata { // a new store has all its copies before the first write
+	// A new store creates all copies of its metadata before it accepts the first write.
+	if b.diskSet != nil && !b.diskSet.Record().Metadata {
 		b.diskSet.SetCopiesWanted(b.copiesWanted(foundingLayout(&cc)))
 	}
 	if err = b.watchDisks(); err != nil {
@@ -114,13 +117,16 @@ func (b *backend) openOnlyDisk() (cc coordinator.Config, err error) {
 	return cc, v.checkMetadata(b.dir, old)
 }
 
-// startOnlyVolume lets that volume serve, if it is the one that the metadata names.
+// startOnlyVolume starts the volume of a store with one disk, after checking that it is the volume
+// that the metadata expects.
 func (b *backend) startOnlyVolume(l *metapb.Layout) error {
 	v := b.own()[0]
 	if err := v.check(l, v.dir); err != nil {
 		return err
 	}
-	if err := b.dir.Found(); err != nil { // on a full disk what is stored is served all the same
+	// A full disk must not keep the node from serving its data, so a failure to write the marker is
+	// only logged.
+	if err := b.dir.Found(); err != nil {
 		b.nodeLog.Warn("cannot write the FOUNDED marker", zap.Error(err))
 	}
 	b.Found(l)
@@ -141,7 +147,9 @@ func (b *backend) openSeveralDisks() (cc coordinator.Config, err error) {
 	return cc, err
 }
 
-// foundWithOwnVolumes says what a new store is created with.
+// foundWithOwnVolumes sets the volumes, the replication factor and the erasure code with which a
+// new store is created. It returns errs.Conflict if a volume holds blobs although no disk has
+// metadata.
 func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
 	for i, v := range b.own() {
 		report := memberVolume{b.volumes, v}.Told()
@@ -159,7 +167,8 @@ func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
 	return nil
 }
 
-// requireSoleVoter refuses a coordinator that needs others, which a process alone never hears.
+// requireSoleVoter returns an error if the coordinator's Raft group has several voters. A single
+// process has no connections to other coordinators, so it could never elect a leader.
 func requireSoleVoter(c *coordinator.Coordinator, data string) error {
 	members, err := c.Members()
 	if err != nil {
@@ -178,8 +187,8 @@ func requireSoleVoter(c *coordinator.Coordinator, data string) error {
 		"If the other nodes are permanently lost, see minikv restore --help", data, voters)
 }
 
-// warnFsyncPolicy tells when the running policy is not the one the store was founded with. A single
-// process may change it.
+// warnFsyncPolicy logs a warning if the fsync policy differs from the one that the store was
+// created with, which a single process allows, or if the policy can lose acknowledged writes.
 func warnFsyncPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
 	if was := l.GetCluster().GetFsync(); was != cfg.Fsync {
 		log.Warn("the fsync policy differs from the one this store was created with", zap.String("was", was), zap.String("now", cfg.Fsync))
@@ -189,8 +198,8 @@ func warnFsyncPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
 	}
 }
 
-// warnFixedSettings tells of settings that were fixed when the store was made and are others now.
-// Defaults ask for nothing.
+// warnFixedSettings logs a warning for each setting that was fixed when the store was created and
+// is configured differently. A setting at its default value causes no warning.
 func warnFixedSettings(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
 	pools := l.GetPools()
 	if len(pools) == 0 {

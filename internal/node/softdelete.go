@@ -12,8 +12,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// announceSoftDelete reports how long deleted data stays on the disks, and warns of a period
-// in the settings that the store does not have.
+// announceSoftDelete prints how long deleted objects are kept. It logs a warning if
+// soft-delete.period is set to a different period than the store has.
 func (n *Node) announceSoftDelete(out io.Writer) {
 	meta := n.backend.metadata()
 	if meta == nil || meta.Layout().GetCluster() == nil {

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// start opens the gateway, which opens the store once it answers health checks.
+// start opens the gateway. The gateway first begins to serve health checks, and then calls connect
+// to open the store.
 func (n *Node) start(ctx context.Context) error {
 	if n.opt.ownsProcess {
 		n.stopWatchdog = startTask(n.feedWatchdog)
@@ -40,11 +41,11 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.onClose("the gateway", func() error { n.gateway.Close(); return nil })
-	n.onClose("the jobs", n.monitor.Jobs.Close) // first, since they use the gateway
+	n.onClose("the jobs", n.monitor.Jobs.Close) // jobs use the gateway, so they must be closed before it
 	return nil
 }
 
-// gatewayOptions translates the settings.
+// gatewayOptions converts the settings to the options of the gateway.
 func (n *Node) gatewayOptions() gateway.Options {
 	c := n.cfg
 	compression, _ := object.ParseCompression(c.Compression)
@@ -94,7 +95,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *node
 	}
 	n.backend = store
 	n.onClose("the store", store.Close)
-	n.onClose("the jobs", n.monitor.Jobs.Close) // also if the gateway fails to open
+	n.onClose("the jobs", n.monitor.Jobs.Close) // also registered here in case the gateway fails to open
 	for _, samples := range []func() []telemetry.Sample{store.samples, n.disks.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples} {
 		if err := registry.Register(&telemetry.Gauges{Samples: samples}); err != nil {
 			return gateway.Backend{}, err
@@ -129,7 +130,7 @@ func (n *Node) listenerSamples() []telemetry.Sample {
 	return []telemetry.Sample{telemetry.GatewayConnectionsRefused.Sample(float64(n.refused.Load()))}
 }
 
-// buildNodeInfo is what this node tells others of itself.
+// buildNodeInfo returns the description that this node reports to other nodes.
 func (n *Node) buildNodeInfo() (*nodeInfo, error) {
 	s3 := ""
 	if n.s3L != nil {
@@ -145,7 +146,7 @@ func (n *Node) buildNodeInfo() (*nodeInfo, error) {
 	return newNodeInfo(id, s3, n.restL.Addr().String(), n.users, n.certs), nil
 }
 
-// waiting is what the start waits for; empty: nothing that is known.
+// waiting returns the known reasons why the start of a cluster node has not finished.
 func (n *Node) waiting() []string {
 	if c := n.startingBackend.Load(); c != nil {
 		return c.Waiting()
@@ -153,8 +154,8 @@ func (n *Node) waiting() []string {
 	return nil
 }
 
-// writeLimit keeps one request shorter than half of the time in which the horizon gives its blobs
-// up.
+// writeLimit returns the maximum duration of a write request, at most 24 hours. It is half of the
+// time after which the horizon passes the request's blobs, so that they can no longer be published.
 func (n *Node) writeLimit() time.Duration {
 	return min(24*time.Hour, n.cfg.EpochInterval*time.Duration(n.cfg.HorizonLag)/2)
 }

@@ -9,10 +9,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// metricsRegistry is what metrics are registered with and read from.
+// metricsRegistry is the Prometheus registry of a node's metrics.
 type metricsRegistry = *prometheus.Registry
 
-// status is the answer of /admin/status below "store".
+// status returns the "store" field of the /admin/status response.
 func (n *Node) status(ctx context.Context) (any, error) {
 	st, err := n.backend.status(ctx)
 	if err != nil {

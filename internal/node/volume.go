@@ -27,24 +27,24 @@ var (
 	_ volume.Runs    = runResolver{}
 )
 
-// localVolume is a volume of this process.
+// localVolume is an open volume of this process.
 type localVolume struct {
 	*volume.Server
 	fs      vfs.FS
 	dir     string
-	number  atomic.Uint32 // 0: not known yet
-	started chan struct{} // wakes the reports
+	number  atomic.Uint32 // the volume's number in the cluster, or 0 until it is known
+	started chan struct{} // signaled by start, to trigger an immediate report to the leader
 
-	disk        *disks.Disk // nil: the process has one disk
+	disk        *disks.Disk // nil if the process has one disk
 	usage       atomic.Pointer[vfs.DiskUsage]
-	calls       atomic.Int64 // of diskVolume
+	calls       atomic.Int64 // running calls of diskVolume; see guardedCall
 	measuring   atomic.Bool
 	stopReports context.CancelFunc
 }
 
 func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolume, error) {
 	cfg := b.cfg
-	if b.opt.FS == nil { // else its files have no descriptors
+	if b.opt.FS == nil { // the files of a supplied file system use no descriptors
 		process.WarnDescriptors(dir, process.Descriptors(), log)
 	}
 	policy, err := store.ParsePolicy(cfg.Fsync)
@@ -56,7 +56,7 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 			OwnIDs: true,
 			FS:     fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: disabledIfZero(cfg.Ballast),
 			Logf: func(format string, args ...any) {
-				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // else the disk's failure says it all
+				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // the errors of a failed disk would only repeat its failure
 					log.Sugar().Warnf(format, args...)
 				}
 			},
@@ -75,7 +75,8 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 	return v, nil
 }
 
-// start lets a volume that has its number settle its blobs, and reports to the leader at once.
+// start starts the garbage collector of a volume that has its number, and triggers an immediate
+// report to the leader.
 func (v *localVolume) start(leader *member.Leader) {
 	v.Start(runResolver{leader})
 	select {
@@ -84,23 +85,25 @@ func (v *localVolume) start(leader *member.Leader) {
 	}
 }
 
-// failed reports whether the volume's disk is out of use. The volume then takes everything on it
-// for damaged, so nobody asks it any more.
+// failed reports whether the volume's disk has been taken out of use. Such a volume considers all
+// its blobs damaged, so it must no longer be called.
 func (v *localVolume) failed() bool { return v.disk != nil && v.disk.FS.Err() != nil }
 
-// measure reads the size of the file system. Without a size, every volume weighs the same.
+// measure reads the size and usage of the volume's file system. If the size is unknown, it is
+// stored as 0, which gives all volumes the same weight.
 func (v *localVolume) measure() {
 	u, err := v.fs.GetDiskUsage(v.dir)
 	if err != nil {
 		u = vfs.DiskUsage{AvailBytes: uint64(v.Stats().FreeBytes)}
 	}
-	if err == nil || v.disk == nil { // a disk that fails keeps its size
+	if err == nil || v.disk == nil { // one of several disks keeps its last known size after an error
 		v.usage.Store(&u)
 	}
 }
 
-// diskUsage returns the size of the file system. With several disks it is that of the previous
-// call, so that one that hangs does not delay the heartbeat of the others.
+// diskUsage returns the size and usage of the volume's file system. With several disks, it returns
+// the previous measurement and takes a new one in the background, so that a hanging disk does not
+// delay the node's heartbeat.
 func (v *localVolume) diskUsage() vfs.DiskUsage {
 	if v.disk == nil {
 		v.measure()
@@ -113,14 +116,14 @@ func (v *localVolume) diskUsage() vfs.DiskUsage {
 	return *v.usage.Load()
 }
 
-// row is what a new cluster learns of the volume.
+// row returns the volume's row for the layout of a new store with one disk.
 func (v *localVolume) row() *metapb.VolumeRow {
 	id := v.ID()
 	return &metapb.VolumeRow{Number: volumeNumber, Id: id[:]}
 }
 
-// check refuses a folder that is not the volume which the metadata speaks of: its blobs
-// would all be missing.
+// check returns errs.Conflict if the volume in dir is not the one that the metadata names. All
+// blobs of the store would be missing from it.
 func (v *localVolume) check(layout *metapb.Layout, dir string) error {
 	id := v.ID()
 	for _, row := range layout.GetVolumes() {
@@ -131,9 +134,10 @@ func (v *localVolume) check(layout *metapb.Layout, dir string) error {
 	return nil
 }
 
-// checkMetadata refuses a volume beside which there is no coordinator: a new one would know of none
-// of its blobs, and have them collected, and of no object whose bytes were in the metadata. old
-// says that the volume was there before this start; one that begins may have none yet.
+// checkMetadata returns errs.Conflict if the volume belongs to a store whose coordinator directory
+// is missing. A new coordinator would not know the volume's blobs and would have them garbage
+// collected, and all inline objects would be lost. old says whether the volume existed before this
+// start. An empty volume is accepted if it is new or if the store was never founded.
 func (v *localVolume) checkMetadata(dir *datadir.Dir, old bool) error {
 	there, err := dir.HasCoordinator()
 	if err != nil || there {
@@ -147,7 +151,8 @@ func (v *localVolume) checkMetadata(dir *datadir.Dir, old bool) error {
 	return err
 }
 
-// Delete drops blobs that the coordinator has let go.
+// Delete deletes blobs that the metadata no longer references. It implements upkeep.Volumes for a
+// store with one disk.
 func (v *localVolume) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
 	if number != volumeNumber {
 		return errs.E("node.Delete", errs.BlobMissing, "there is no volume %d", number)
@@ -155,7 +160,8 @@ func (v *localVolume) Delete(ctx context.Context, number uint32, ids ...object.B
 	return v.Server.Delete(ctx, ids...)
 }
 
-// runResolver answers the volume's collector from the coordinator.
+// runResolver implements volume.Runs. It asks the coordinator which runs are still referenced, for
+// a volume's garbage collector.
 type runResolver struct {
 	coord interface {
 		RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error)
@@ -179,7 +185,8 @@ func (r runResolver) RunStates(ctx context.Context, bases []object.RunBase) ([]o
 	return out, a.Horizon, nil
 }
 
-// lifeOf reads the state of a run. An unknown one must not pass for "none", which drops blobs.
+// lifeOf decodes the state of a run. An unknown state is an error, because treating it as
+// object.RunNone would delete the run's blobs.
 func lifeOf(state uint32) (object.RunLife, error) {
 	switch state {
 	case 0:
@@ -192,7 +199,7 @@ func lifeOf(state uint32) (object.RunLife, error) {
 	return 0, errs.E("node.RunStates", errs.Unsupported, "run state %d", state)
 }
 
-// status is the volume's part of /admin/status.
+// status returns the volume's part of the /admin/status response.
 func (v *localVolume) status() map[string]any {
 	st := v.Stats()
 	damage := []string{}

@@ -25,23 +25,26 @@ import (
 	"minikv/volume"
 )
 
-// volumes are those of the cluster, found by the newest layout that this node has read: those
-// here are called in process, the others over RPC.
+// volumes gives access to all volumes of the cluster by number, using the newest layout that this
+// node has read. It calls the volumes of this process directly, and all others over RPC.
 type volumes struct {
 	cfg     *config.Config
 	log     *zap.Logger
 	leader  *member.Leader
-	pool    *rpc.Pool                      // nil: the process is alone
-	address string                         // of this node
-	local   atomic.Pointer[[]*localVolume] // the open ones of this node
+	pool    *rpc.Pool                      // nil for a single process
+	address string                         // this node's RPC address
+	local   atomic.Pointer[[]*localVolume] // the open volumes of this node
 	layout  atomic.Pointer[metapb.Layout]
-	meta    atomic.Pointer[metaclient.Client] // of this node's gateway, which reads the layout, too; nil: none
+	// meta is the metadata client of this node's gateway, or nil if there is none. It has its own copy
+	// of the layout, which may be newer.
+	meta atomic.Pointer[metaclient.Client]
 
 	mu      sync.Mutex // guards clients
 	clients map[uint32]cachedClient
 }
 
-// cachedClient is a way to a volume.
+// cachedClient is the RPC client of a remote volume, with the values from the layout that it was
+// created for.
 type cachedClient struct {
 	client            *rpc.VolumeClient
 	id, address, node string
@@ -54,10 +57,10 @@ var (
 	_ objects.Volume    = (*rpc.VolumeClient)(nil)
 )
 
-// Found is the first layout that this node has read.
+// Found stores the first layout that this node has read.
 func (v *volumes) Found(l *metapb.Layout) { v.layout.Store(l) }
 
-// Known is the newest layout that this node has read.
+// Known returns the newest layout that this node has read, or nil.
 func (v *volumes) Known() *metapb.Layout {
 	l := v.layout.Load()
 	if m := v.meta.Load(); m != nil {
@@ -70,7 +73,8 @@ func (v *volumes) Known() *metapb.Layout {
 	return l
 }
 
-// Refresh reads the layout, also for the gateway, and forgets the way to volumes that have moved.
+// Refresh reads the layout from the leader, which also updates the gateway's copy. It drops the
+// clients of volumes that are gone or whose ID, address or node has changed.
 func (v *volumes) Refresh(ctx context.Context) error {
 	const op = "node.Layout"
 	if m := v.meta.Load(); m != nil {
@@ -112,7 +116,8 @@ func (v *volumes) own() []*localVolume {
 	return nil
 }
 
-// localByNumber returns the open volume of this node that has a number, or nil.
+// localByNumber returns this node's open volume with the given number, or nil if there is none or
+// its disk has failed.
 func (v *volumes) localByNumber(number uint32) *localVolume {
 	for _, own := range v.own() {
 		if number != 0 && own.number.Load() == number && !own.failed() {
@@ -122,7 +127,7 @@ func (v *volumes) localByNumber(number uint32) *localVolume {
 	return nil
 }
 
-// members returns them for package member.
+// members returns this node's open volumes in the form that package member needs.
 func (v *volumes) members() (all []member.Volume) {
 	for _, own := range v.own() {
 		all = append(all, memberVolume{v, own})
@@ -130,7 +135,7 @@ func (v *volumes) members() (all []member.Volume) {
 	return all
 }
 
-// client is that of another node's volume.
+// client returns the RPC client for a volume of another node.
 func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 	const op = "node.Volume"
 	v.mu.Lock()
@@ -153,7 +158,7 @@ func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 	return c, nil
 }
 
-// Volume finds a volume by its number.
+// Volume returns the volume with the given number, and reports whether it was found.
 func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
 	if own := v.localByNumber(number); own != nil {
 		return own.blobs(), true
@@ -162,7 +167,7 @@ func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
 	return c, err == nil
 }
 
-// Delete drops blobs that the coordinator has let go.
+// Delete deletes blobs that the metadata no longer references from a volume.
 func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
 	if own := v.localByNumber(number); own != nil {
 		return own.Server.Delete(ctx, ids...)
@@ -174,7 +179,8 @@ func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobI
 	return c.Delete(ctx, ids...)
 }
 
-// Fence has a volume refuse prepares of the shard by older epochs.
+// Fence makes a volume refuse prepares for the shard that carry an older shard epoch than the given
+// one.
 func (v *volumes) Fence(ctx context.Context, number, shard, shards uint32, epoch uint64) error {
 	if own := v.localByNumber(number); own != nil {
 		return own.Fence(ctx, shard, shards, epoch)
@@ -186,7 +192,7 @@ func (v *volumes) Fence(ctx context.Context, number, shard, shards uint32, epoch
 	return c.Fence(ctx, shard, shards, epoch)
 }
 
-// ListShard lists a page of what a volume has of a shard.
+// ListShard returns a page of a volume's blobs in one shard.
 func (v *volumes) ListShard(ctx context.Context, number, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	if own := v.localByNumber(number); own != nil {
 		return own.ListShard(int(shard), int(shards), after, limit)
@@ -198,7 +204,7 @@ func (v *volumes) ListShard(ctx context.Context, number, shard, shards uint32, a
 	return c.ListShard(ctx, shard, shards, after, limit)
 }
 
-// Fetch has a volume get blobs from others.
+// Fetch makes a volume copy the wanted blobs from other volumes.
 func (v *volumes) Fetch(ctx context.Context, number uint32, wants []object.Want) ([]object.Fetched, error) {
 	sources := sourcesOf(v.Known(), wants)
 	if own := v.localByNumber(number); own != nil {
@@ -211,7 +217,7 @@ func (v *volumes) Fetch(ctx context.Context, number uint32, wants []object.Want)
 	return c.Fetch(ctx, wants, sources)
 }
 
-// sourcesOf says where the volumes are that blobs are got from.
+// sourcesOf returns the addresses of the volumes from which the wanted blobs can be fetched.
 func sourcesOf(l *metapb.Layout, wants []object.Want) (out []rpc.VolumeAt) {
 	var numbers []uint32
 	for i := range wants {
@@ -240,8 +246,8 @@ func (v *volumes) VolumeStats(ctx context.Context, number uint32) (*volumepb.Sta
 	return c.Stats(ctx)
 }
 
-// distance is 0 for a volume of this process, 1 on this machine, 2 in this zone, else 3. Gateways
-// read from the nearest.
+// distance returns 0 for a volume of this process, 1 for a volume on this machine, 2 for a volume
+// in this zone, and otherwise 3. Gateways read from the nearest replica.
 func (v *volumes) distance(row *metapb.VolumeRow) int {
 	if volumeWithID(v.own(), row.Id) != nil {
 		return 0
@@ -257,7 +263,7 @@ func (v *volumes) distance(row *metapb.VolumeRow) int {
 	return 3
 }
 
-// isOwnAddress says that an IP address is one of this machine's.
+// isOwnAddress reports whether host is one of this machine's IP addresses.
 func isOwnAddress(host string) bool {
 	ip := net.ParseIP(host)
 	if ip == nil {
@@ -275,7 +281,7 @@ func isOwnAddress(host string) bool {
 	return false
 }
 
-// memberVolume is a volume of this node as the cluster's member.
+// memberVolume adapts a volume of this node to member.Volume.
 type memberVolume struct {
 	*volumes
 	part *localVolume
@@ -287,7 +293,7 @@ func (v memberVolume) ID() object.BlobID { return v.part.ID() }
 
 func (v memberVolume) Number() uint32 { return v.part.number.Load() }
 
-// Told is the volume as the leader is told.
+// Told returns the volume's report for the heartbeat: its identity, capacity and usage.
 func (v memberVolume) Told() *coordpb.NodeVolume {
 	id, st := v.part.ID(), v.part.Stats()
 	disk := v.part.diskUsage()
@@ -298,7 +304,9 @@ func (v memberVolume) Told() *coordpb.NodeVolume {
 	}
 }
 
-// TakePart lets the volume serve under its number, and settle what it does not know.
+// TakePart makes the volume serve under the number that the cluster has assigned to it, and starts
+// its garbage collector. It is called repeatedly, and also raises the volume's format once the
+// cluster's format level allows erasure coding.
 func (v memberVolume) TakePart(number uint32) {
 	if v.Known().GetCluster().GetLevel() >= object.LevelPools {
 		if err := v.part.RaiseFormat(); err != nil {
