@@ -52,7 +52,7 @@ func New(p Parts) *ops.Dispatcher {
 	d := new(ops.Dispatcher)
 	group := raftGroup{coord: p.Coordinator, cfg: p.Config}
 	if p.Remote != nil {
-		d.Remote, group.statusOf = olderLeaders{p.Remote}, p.Remote.StatusOf
+		d.Remote, group.statusOf = raiseCheckingCaller{p.Remote}, p.Remote.StatusOf
 	}
 	if p.Layout != nil {
 		d.RefreshLayout = p.Layout.Refresh

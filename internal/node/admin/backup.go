@@ -13,7 +13,7 @@ import (
 func backupOps(c *coordinator.Coordinator) []ops.Handler {
 	return []ops.Handler{
 		ops.Backup.HandleBytes(func(ctx context.Context, _ *ops.None, w io.Writer) error {
-			return elsewhere(c.Backup(ctx, w))
+			return retryAtLeader(c.Backup(ctx, w))
 		}),
 		ops.Resume.Handle(func(ctx context.Context, q *ops.ResumeRequest, _ ops.Progress) (*ops.ResumeAnswer, error) {
 			err := c.ResumeExpiry(ctx)

@@ -10,8 +10,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestCertificatesThatEnd are told with the time that is left.
-func TestCertificatesThatEnd(t *testing.T) {
+// TestExpiringCertificatesAreReported are told with the time that is left.
+func TestExpiringCertificatesAreReported(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	n := ops.StatusNode{Node: "n3", Certificates: []ops.StatusCertificate{
 		{File: "later.crt", NotAfter: now.Add(time.Hour)}, {File: "soon.crt", NotAfter: now.Add(217 * time.Hour), Soon: true},
@@ -21,8 +21,8 @@ func TestCertificatesThatEnd(t *testing.T) {
 	judgeCertificates(&n, now, r)
 	a := new(ops.StatusAnswer)
 	r.conclude(a)
-	told := a.Reasons
-	require.Len(t, told, 2)
-	require.True(t, strings.HasPrefix(told[0], "the certificate soon.crt of n3 expires in 9 days"), told[0])
-	require.True(t, strings.HasPrefix(told[1], "the certificate over.crt of n3 has expired"), told[1])
+	reasons := a.Reasons
+	require.Len(t, reasons, 2)
+	require.True(t, strings.HasPrefix(reasons[0], "the certificate soon.crt of n3 expires in 9 days"), reasons[0])
+	require.True(t, strings.HasPrefix(reasons[1], "the certificate over.crt of n3 has expired"), reasons[1])
 }

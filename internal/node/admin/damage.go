@@ -43,9 +43,9 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	}
 }
 
-// survivesDamage lowers the number of disks that a pool may lose to that of its most damaged blob.
-// The replicated pool has the small blobs of every pool.
-func survivesDamage(a *ops.StatusAnswer, pool uint32, volumes int) int {
+// toleranceAfterDamage lowers the number of disks that a pool may lose to that of its most damaged
+// blob. The replicated pool has the small blobs of every pool.
+func toleranceAfterDamage(a *ops.StatusAnswer, pool uint32, volumes int) int {
 	if a.Damage != nil {
 		for _, p := range a.Damage.Pools {
 			if p.Pool == pool || p.Pool == 0 {
@@ -71,7 +71,7 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		judgeUnreadable(a, l, r)
 	}
 	if d.UnreadableKept > 0 {
-		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", counted(int(d.UnreadableKept), "blob")))
+		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", pluralize(int(d.UnreadableKept), "blob")))
 	}
 	if d.Repairable == 0 {
 		return
@@ -95,7 +95,7 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 // judgeUnreadable reports blobs with too few intact replicas or pieces. They are lost only if
 // repair has failed, and no volume that may have them is still to be asked.
 func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	blobs := counted(int(a.Damage.Unreadable), "blob")
+	blobs := pluralize(int(a.Damage.Unreadable), "blob")
 	if a.Damage.Partial {
 		blobs = "at least " + blobs
 	}
@@ -127,7 +127,7 @@ func noteWeakReplicas(a *ops.StatusAnswer, l *metapb.Layout) {
 	for _, p := range layout.Coded(l) {
 		if code := object.Code(p.Pool); code.Pieces()-code.Data() >= int(a.Replicas) {
 			a.Notes = append(a.Notes, fmt.Sprintf("small objects of the pool %v, and those written while it lacked disks, have %s and survive "+
-				"fewer failures than its code: see minikv pool list", code, counted(int(a.Replicas), "replica")))
+				"fewer failures than its code: see minikv pool list", code, pluralize(int(a.Replicas), "replica")))
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Data is called lost only after repair has failed with every volume there.
-func TestDamageHasACodeForEachOutlook(t *testing.T) {
+func TestDamageProblemCodesAndRemedies(t *testing.T) {
 	l := &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 1}}}
 	for name, c := range map[string]struct {
 		damage       ops.StatusDamage

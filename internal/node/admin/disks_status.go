@@ -117,7 +117,7 @@ func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 		return fmt.Sprintf("%s has the only copy of %d blobs; minikv verify names their objects. %s; to give them up, run minikv disk remove %s --force",
 			name, lastCopies(moves, d.Number), back, handle)
 	case d.ReplacedBy != 0 && d.Shards > 0:
-		return fmt.Sprintf("%s is being replaced by disk %d, with %d shards to go%s", name, d.ReplacedBy, d.Shards, outlook(moves))
+		return fmt.Sprintf("%s is being replaced by disk %d, with %d shards to go%s", name, d.ReplacedBy, d.Shards, movesOutlook(moves))
 	case d.ReplacedBy != 0:
 		return fmt.Sprintf("%s was replaced by disk %d, and is about to be removed", name, d.ReplacedBy)
 	case broken && d.Shards == 0:
@@ -127,7 +127,7 @@ func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 			"and run minikv disk add PATH --replace %d, or rebuild it on the other disks with minikv disk remove %[2]d --force", trouble, d.Number)
 	case broken && !in:
 		return fmt.Sprintf("%s. Its %d shards are to be rebuilt on other disks%s. To replace it, mount an empty disk and run %s --replace %d",
-			trouble, d.Shards, outlook(moves), add, d.Number)
+			trouble, d.Shards, movesOutlook(moves), add, d.Number)
 	case d.Health == ops.DiskFailed:
 		return fmt.Sprintf("%s. If it is repaired, run %s; to replace it, mount an empty disk and run %[2]s --replace %d", trouble, add, d.Number)
 	case broken:
@@ -135,7 +135,7 @@ func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	case d.Number != 0 && !in && d.Shards == 0:
 		return fmt.Sprintf("%s is empty: remove it with minikv disk remove %s", name, handle)
 	case d.Number != 0 && !in:
-		return fmt.Sprintf("%s is being drained, with %d shards to go%s", name, d.Shards, outlook(moves))
+		return fmt.Sprintf("%s is being drained, with %d shards to go%s", name, d.Shards, movesOutlook(moves))
 	case d.Full:
 		return name + " is full and accepts no new objects: free space on it, delete objects, or add a disk with minikv disk add PATH"
 	case d.Unlisted:

@@ -13,7 +13,7 @@ import (
 
 // A replacement that fails during the rebuild leaves two missing disks with one path. The next disk
 // there can replace only one of them.
-func TestNoDiskIsToBeAddedAtAPathInUse(t *testing.T) {
+func TestRemedyDoesNotAddDiskAtPathInUse(t *testing.T) {
 	l := &metapb.Layout{
 		Volumes: []*metapb.VolumeRow{{Number: 6, Id: []byte{6}, State: meta.VolumeIn}, {Number: 8, Id: []byte{8}, State: meta.VolumeIn}},
 		Shards:  []*metapb.ShardRow{{Members: []uint32{6}}},

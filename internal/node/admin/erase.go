@@ -72,16 +72,16 @@ type erasure struct {
 }
 
 func eraseOp(p Parts) ops.Handler {
-	return ops.UndoErase.Handle(func(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Progress) (*ops.UndoEraseAnswer, error) {
+	return ops.UndoErase.Handle(func(ctx context.Context, q *ops.UndoEraseRequest, progress ops.Progress) (*ops.UndoEraseAnswer, error) {
 		e := &erasure{Parts: p}
-		err := e.run(ctx, q, tell)
+		err := e.run(ctx, q, progress)
 		slices.Sort(e.answer.Left)
 		e.answer.Left = slices.Compact(e.answer.Left)
 		return &e.answer, err
 	})
 }
 
-func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Progress) error {
+func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, progress ops.Progress) error {
 	c, scope := e.Coordinator, meta.Scope{Bucket: q.Bucket, Prefix: q.Prefix, Exact: q.Exact}
 	l, err := c.Layout(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Pro
 		return err
 	}
 	step := func(format string, args ...any) error {
-		return cmp.Or(ctx.Err(), tell(ops.UndoEraseEvent{Step: fmt.Sprintf(format, args...)}))
+		return cmp.Or(ctx.Err(), progress(ops.UndoEraseEvent{Step: fmt.Sprintf(format, args...)}))
 	}
 	if err := step("waiting for reads, and deleting the data"); err != nil {
 		return err
@@ -110,14 +110,14 @@ func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Pro
 	if err != nil {
 		return err
 	}
-	e.onAll(ctx, nodes, EraseCatchUp) // so that no follower needs a snapshot when the leader shortens its log
+	e.runStepOnAll(ctx, nodes, EraseCatchUp) // so that no follower needs a snapshot when the leader shortens its log
 	if err := e.eraseMetadata(ctx, nodes, step); err != nil {
 		return err
 	}
 	if err := step("rewriting the segments of the volumes"); err != nil {
 		return err
 	}
-	e.onAll(ctx, nodes, EraseVolumes)
+	e.runStepOnAll(ctx, nodes, EraseVolumes)
 	return ctx.Err()
 }
 
@@ -149,7 +149,7 @@ func (e *erasure) nodes(ctx context.Context) ([]*eraseNode, error) {
 		} else if n := at(m.At()); n.coordinator == "" && n != nodes[0] {
 			n.coordinator = m.ID
 		} else {
-			e.left(n, "the former coordinator %s is still a member: see minikv raft list", m.ID)
+			e.addLeftover(n, "the former coordinator %s is still a member: see minikv raft list", m.ID)
 		}
 	}
 	for _, v := range l.GetVolumes() {
@@ -173,63 +173,63 @@ func (e *erasure) eraseMetadata(ctx context.Context, nodes []*eraseNode, step fu
 		if n.coordinator == "" || n.down {
 			continue
 		}
-		if err := step("rewriting the metadata%s", e.on(n)); err != nil {
+		if err := step("rewriting the metadata%s", e.nodeSuffix(n)); err != nil {
 			return err
 		}
-		e.do(ctx, n, EraseMetadata)
+		e.runStep(ctx, n, EraseMetadata)
 	}
 	return nil
 }
 
-func (e *erasure) onAll(ctx context.Context, nodes []*eraseNode, step string) {
+func (e *erasure) runStepOnAll(ctx context.Context, nodes []*eraseNode, step string) {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		if !n.down {
-			wg.Go(func() { e.do(ctx, n, step) })
+			wg.Go(func() { e.runStep(ctx, n, step) })
 		}
 	}
 	wg.Wait()
 }
 
-// do has a node do a step, and counts only what the node confirms.
-func (e *erasure) do(ctx context.Context, n *eraseNode, step string) {
+// runStep has a node do a step, and counts only what the node confirms.
+func (e *erasure) runStep(ctx context.Context, n *eraseNode, step string) {
 	call := EraseCall{Step: step}
 	if n.coordinator != "" {
 		call.Index = e.index
 	}
-	did, err := e.ask(ctx, n, call)
+	result, err := e.callWithProbes(ctx, n, call)
 	switch {
 	case errs.Is(err, errs.Unsupported):
 		n.down = true
-		e.left(n, "nothing is erased, because its version of minikv cannot do that: upgrade it")
+		e.addLeftover(n, "nothing is erased, because its version of minikv cannot do that: upgrade it")
 	case err != nil:
 		n.down = step == EraseCatchUp
-		e.left(n, "%s: %s", map[string]string{
+		e.addLeftover(n, "%s: %s", map[string]string{
 			EraseCatchUp: "nothing is erased", EraseMetadata: "the metadata is not erased", EraseVolumes: "the volumes are not erased",
 		}[step], errs.Plain(err))
-	case step == EraseMetadata && did.Coordinator != n.coordinator:
-		e.left(n, "the coordinator %s is not there", n.coordinator)
+	case step == EraseMetadata && result.Coordinator != n.coordinator:
+		e.addLeftover(n, "the coordinator %s is not there", n.coordinator)
 	case step == EraseVolumes:
 		for _, v := range n.volumes {
-			if !slices.Contains(did.Volumes, v) {
-				e.left(n, "volume %d is not reachable", v)
+			if !slices.Contains(result.Volumes, v) {
+				e.addLeftover(n, "volume %d is not reachable", v)
 			}
 		}
 	}
-	for _, text := range did.Left {
-		e.left(n, "%s", text)
+	for _, text := range result.Left {
+		e.addLeftover(n, "%s", text)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.answer.Undecided += did.Undecided
-	if did.Coordinator != "" {
+	e.answer.Undecided += result.Undecided
+	if result.Coordinator != "" {
 		e.answer.Coordinators++
 	}
-	e.answer.Volumes += len(did.Volumes)
+	e.answer.Volumes += len(result.Volumes)
 }
 
-// ask gives up on a node that stops answering probes.
-func (e *erasure) ask(ctx context.Context, n *eraseNode, call EraseCall) (Erased, error) {
+// callWithProbes gives up on a node that stops answering probes.
+func (e *erasure) callWithProbes(ctx context.Context, n *eraseNode, call EraseCall) (Erased, error) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -251,15 +251,15 @@ func (e *erasure) ask(ctx context.Context, n *eraseNode, call EraseCall) (Erased
 	return did, err
 }
 
-// on names a node of a cluster.
-func (e *erasure) on(n *eraseNode) string {
+// nodeSuffix names a node of a cluster.
+func (e *erasure) nodeSuffix(n *eraseNode) string {
 	if e.Remote == nil {
 		return ""
 	}
 	return " on " + n.name
 }
 
-func (e *erasure) left(n *eraseNode, format string, args ...any) {
+func (e *erasure) addLeftover(n *eraseNode, format string, args ...any) {
 	text := strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
 	if e.Remote != nil {
 		text = n.name + ": " + text

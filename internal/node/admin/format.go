@@ -21,10 +21,10 @@ func formatOps(coord *coordinator.Coordinator) []ops.Handler {
 	}
 }
 
-// olderLeaders forwards operations to a leader, which may run an older version.
-type olderLeaders struct{ ops.Caller }
+// raiseCheckingCaller forwards operations to a leader, which may run an older version.
+type raiseCheckingCaller struct{ ops.Caller }
 
-func (l olderLeaders) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
+func (l raiseCheckingCaller) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
 	answer, err := l.Caller.Operate(ctx, op, request, sink)
 	if err == nil && op.Name == ops.FormatRaise.Name {
 		err = checkRaised(answer)

@@ -57,10 +57,10 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 		r.add(ops.ProblemRestoreSearching, "the store was restored, and is searching its volumes for the data: some objects may be unreadable until it is done")
 	}
 	judgeCoordinators(a, r)
-	judgeReplicas(a, r)
+	judgeMetadataConsistency(a, r)
 	judgeMetadata(a, r)
 	judgeNodes(a, r)
-	judgeCopies(a, r)
+	judgeCopiedDirectories(a, r)
 	judgeClocks(a, r)
 	judgeDisks(a, r)
 	judgeVolumes(a, l, r)
@@ -68,19 +68,19 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgePools(a, l, r)
 	judgeMoves(a, l, r)
 	judgeFailureDomains(a, l, r)
-	judgeRoom(a, r)
+	judgeSpace(a, r)
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)
 	judgeDamage(a, l, r)
 	if a.Searching {
-		r.awaitSearch()
+		r.withholdRemedies()
 	}
 	r.conclude(a)
 }
 
-// awaitSearch withholds the remedies that give up a volume. Until the search of a restored store
-// has ended, they follow from the shard table of the backup.
-func (r *report) awaitSearch() {
+// withholdRemedies withholds the remedies that give up a volume. Until the search of a restored
+// store has ended, they follow from the shard table of the backup.
+func (r *report) withholdRemedies() {
 	kinds := []ops.ProblemKind{
 		ops.ProblemVolumeGone, ops.ProblemVolumeUnreachable, ops.ProblemShardsUnreadable, ops.ProblemShardsReadOnly,
 		ops.ProblemNoWritableShard, ops.ProblemPoolUnreadable, ops.ProblemPoolDegraded,
@@ -92,16 +92,16 @@ func (r *report) awaitSearch() {
 	}
 }
 
-// untilFree says what a full disk waits for; nothing of nodes that do not tell.
-func untilFree(lacking uint64) string {
+// spaceNeededText says what a full disk waits for; nothing of nodes that do not tell.
+func spaceNeededText(lacking uint64) string {
 	if lacking == 0 {
 		return ""
 	}
 	return fmt.Sprintf(" until %s more are free", ops.BytesText(lacking))
 }
 
-// judgeRoom says what comes back by itself where a disk is full.
-func judgeRoom(a *ops.StatusAnswer, r *report) {
+// judgeSpace says what comes back by itself where a disk is full.
+func judgeSpace(a *ops.StatusAnswer, r *report) {
 	full := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.StorageFull }) ||
 		slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Full })
 	if !full || a.Counts == nil {
@@ -121,18 +121,18 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	}
 	switch {
 	case a.Leader == "":
-		r.add(ops.ProblemNoLeader, "the cluster has no leader: nothing can be read or written%s", lostMajority(a))
+		r.add(ops.ProblemNoLeader, "the cluster has no leader: nothing can be read or written%s", lostMajorityAdvice(a))
 	case a.Counts == nil:
 		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
 	}
 	for _, c := range a.Coordinators {
 		switch {
-		case !c.Up && slices.ContainsFunc(a.Coordinators, func(old ops.StatusCoordinator) bool { return outdates(a, c, old) }):
-		case slices.ContainsFunc(a.Coordinators, func(member ops.StatusCoordinator) bool { return outdates(a, member, c) }):
+		case !c.Up && slices.ContainsFunc(a.Coordinators, func(old ops.StatusCoordinator) bool { return hasReplaced(a, c, old) }):
+		case slices.ContainsFunc(a.Coordinators, func(member ops.StatusCoordinator) bool { return hasReplaced(a, member, c) }):
 			r.add(ops.ProblemCoordinatorOutdated, "coordinator %s runs with an old directory, which a newer one has replaced in the Raft group: "+
 				"stop its node, put back its current disks or move the directory coordinator aside on each disk, and start it", c.Node)
 		case !c.Up:
-			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, because(c.Cause))
+			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, causeSuffix(c.Cause))
 		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // it was removed, and its node goes on
 			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
 		case !c.Voter:
@@ -146,16 +146,16 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 		switch {
 		case c.StorageFull && c.State == "leader":
 			note, remedy := leaderSuccessor(a)
-			r.addWithRemedy(ops.ProblemLeaderFull, remedy, "the disk of the leader %s is full: writes are refused%s%s", c.Node, untilFree(c.SpaceLacking), note)
+			r.addWithRemedy(ops.ProblemLeaderFull, remedy, "the disk of the leader %s is full: writes are refused%s%s", c.Node, spaceNeededText(c.SpaceLacking), note)
 		case c.StorageFull:
-			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, untilFree(c.SpaceLacking))
+			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, spaceNeededText(c.SpaceLacking))
 		}
 	}
 }
 
-// outdates reports whether the coordinator old, which has a log but is no member, answers at the
+// hasReplaced reports whether the coordinator old, which has a log but is no member, answers at the
 // address of a member that is down.
-func outdates(a *ops.StatusAnswer, member, old ops.StatusCoordinator) bool {
+func hasReplaced(a *ops.StatusAnswer, member, old ops.StatusCoordinator) bool {
 	return a.Leader != "" && !member.Up && old.Up && old.Address == "" && old.LastIndex > 0 &&
 		slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == old.Node && n.Address == member.Address })
 }
@@ -185,8 +185,8 @@ func leaderSuccessor(a *ops.StatusAnswer) (note, remedy string) {
 	return "; no other reachable voter has free space", ""
 }
 
-// lostMajority says what helps when too few coordinators are left to elect a leader.
-func lostMajority(a *ops.StatusAnswer) string {
+// lostMajorityAdvice says what helps when too few coordinators are left to elect a leader.
+func lostMajorityAdvice(a *ops.StatusAnswer) string {
 	voters, up := 0, 0
 	for _, c := range a.Coordinators {
 		if c.Voter {
@@ -227,9 +227,9 @@ func judgeNodes(a *ops.StatusAnswer, r *report) {
 	}
 }
 
-// successor is another volume of the node of a volume, one that is up: the node has come back with
-// another data directory.
-func successor(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
+// successorVolume is another volume of the node of a volume, one that is up: the node has come back
+// with another data directory.
+func successorVolume(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
 	for _, v := range a.Volumes {
 		if v.Node == of.Node && v.Number != of.Number && v.Up {
 			number = v.Number
@@ -242,37 +242,37 @@ func successor(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
 func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume, r *report) {
 	name, giveUp := fmt.Sprintf("volume %d on %s", v.Number, v.Node), giveUpCommand(a, l, v.Number)
 	unneeded := v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0
-	next := successor(a, v)
+	next := successorVolume(a, v)
 	switch lost := declaredLost(l, v.Number); {
 	case lost && v.Shards > 0:
-		r.add(ops.ProblemVolumeLost, "%s was declared lost, with %d shards to rebuild%s", name, v.Shards, outlook(a.Rebalance))
+		r.add(ops.ProblemVolumeLost, "%s was declared lost, with %d shards to rebuild%s", name, v.Shards, movesOutlook(a.Rebalance))
 	case lost && lastCopies(a.Rebalance, v.Number) > 0:
 		r.add(ops.ProblemVolumeLost, "%s has the only copy of %d blobs; minikv verify names their objects. If it can be read again, bring it back; "+
 			"to give them up, run %s --force", name, lastCopies(a.Rebalance, v.Number), removeCommand(a, v.Number))
 	case lost, unneeded && next > 0:
 	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // it may have just joined
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
 	case unneeded && slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return !w.Up && w.Shards > 0 }): // a rebuild may need it
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
 	case unneeded:
 		remedy := removeCommand(a, v.Number)
 		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {
 			remedy = "minikv node remove " + errs.ShellWord(v.Node)
 		}
-		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s", name, because(v.Cause), remedy)
+		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s", name, causeSuffix(v.Cause), remedy)
 	case next > 0 && a.Leader != "" && (next > v.Number || hasSeveralDisks(a.Disks, v.Node)): // only the leader knows the disks of a node
-		why, way := fmt.Sprintf("restarted with a different data directory, which has volume %d", next), "Bring it back: other volumes cannot replace it"
+		why, advice := fmt.Sprintf("restarted with a different data directory, which has volume %d", next), "Bring it back: other volumes cannot replace it"
 		if hasSeveralDisks(a.Disks, v.Node) {
 			why = "no longer has its disk"
 		}
 		if giveUp != "" {
-			way = "To rebuild its data from the other volumes now, run " + giveUp
+			advice = "To rebuild its data from the other volumes now, run " + giveUp
 		}
-		r.addWithRemedy(ops.ProblemVolumeGone, giveUp, "volume %d is gone: %s %s. %s", v.Number, v.Node, why, way)
+		r.addWithRemedy(ops.ProblemVolumeGone, giveUp, "volume %d is gone: %s %s. %s", v.Number, v.Node, why, advice)
 	case giveUp != "":
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; if it is permanently lost, run %s", name, because(v.Cause), giveUp)
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; if it is permanently lost, run %s", name, causeSuffix(v.Cause), giveUp)
 	default:
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
 	}
 }
 
@@ -283,7 +283,7 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		case !v.Up:
 			judgeUnreachable(a, l, &v, r)
 		case v.Full:
-			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, untilFree(v.SpaceLacking))
+			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, spaceNeededText(v.SpaceLacking))
 		}
 		if v.Damaged > 0 {
 			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read: "+
@@ -294,22 +294,22 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 
 // judgeShards counts the shards that cannot be read, or not be written.
 func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	up, roomy := map[uint32]bool{}, map[uint32]bool{}
+	up, accepting := map[uint32]bool{}, map[uint32]bool{}
 	for _, v := range a.Volumes {
-		up[v.Number], roomy[v.Number] = v.Up, v.Up && !v.Full
+		up[v.Number], accepting[v.Number] = v.Up, v.Up && !v.Full
 	}
-	unread, unwritten, silent, awaited, few := 0, 0, 0, 0, 0
+	unreadable, unwritable, noQuorum, awaited, underReplicated := 0, 0, 0, 0, 0
 	for _, s := range l.GetShards() {
 		if len(s.Members) < int(a.Replicas) {
-			few++
+			underReplicated++
 		}
-		readable, writable, answer := false, 0, 0
+		readable, writable, responding := false, 0, 0
 		for _, m := range s.Members {
 			readable = readable || up[m]
 			if up[m] {
-				answer++
+				responding++
 			}
-			if roomy[m] {
+			if accepting[m] {
 				writable++
 			}
 		}
@@ -317,47 +317,47 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			readable = readable || up[m]
 		}
 		if !readable {
-			unread++
+			unreadable++
 		}
 		if writable < len(s.Members)/2+1 {
-			unwritten++
+			unwritable++
 		}
-		if answer < len(s.Members)/2+1 {
-			silent++
+		if responding < len(s.Members)/2+1 {
+			noQuorum++
 			if slices.ContainsFunc(s.Members, func(m uint32) bool { return !up[m] && !declaredLost(l, m) }) {
 				awaited++
 			}
 		}
 	}
-	if unread > 0 {
+	if unreadable > 0 {
 		r.add(ops.ProblemShardsUnreadable, "%d of %d shards have no reachable volume: their objects cannot be read. "+
-			"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", unread, len(l.GetShards()))
+			"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", unreadable, len(l.GetShards()))
 	}
-	if few > 0 {
-		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s", few, len(l.GetShards()), a.Replicas, outlook(a.Rebalance))
+	if underReplicated > 0 {
+		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s", underReplicated, len(l.GetShards()), a.Replicas, movesOutlook(a.Rebalance))
 	}
-	if unwritten == 0 {
+	if unwritable == 0 {
 		return
 	}
 	kind := ops.ProblemShardsReadOnly // writes go to other shards
-	if unwritten == len(l.GetShards()) {
+	if unwritable == len(l.GetShards()) {
 		kind = ops.ProblemNoWritableShard
 	}
-	way := ""
+	advice := ""
 	switch {
-	case silent <= unread:
+	case noQuorum <= unreadable:
 	case awaited > 0:
-		way = ". Bring those volumes back. If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
+		advice = ". Bring those volumes back. If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
 			"minikv node remove --force: the shards are then rebuilt from their last replicas"
 	default:
-		way = ". They accept writes again once they are rebuilt" + outlook(a.Rebalance)
+		advice = ". They accept writes again once they are rebuilt" + movesOutlook(a.Rebalance)
 	}
-	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritten, len(l.GetShards()), way)
+	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritable, len(l.GetShards()), advice)
 }
 
-// judgeReplicas tells of coordinators whose metadata differ, or that have what the others have
-// lost.
-func judgeReplicas(a *ops.StatusAnswer, r *report) {
+// judgeMetadataConsistency tells of coordinators whose metadata differ, or that have what the
+// others have lost.
+func judgeMetadataConsistency(a *ops.StatusAnswer, r *report) {
 	var same []string
 	for _, c := range a.Coordinators {
 		if c.Metadata == "same" {
@@ -379,7 +379,7 @@ func judgeReplicas(a *ops.StatusAnswer, r *report) {
 	}
 }
 
-func judgeCopies(a *ops.StatusAnswer, r *report) {
+func judgeCopiedDirectories(a *ops.StatusAnswer, r *report) {
 	for _, x := range a.Copies {
 		r.add(ops.ProblemDataDirectoryCopied, "%s and %s run with copies of the same data directory; the second is rejected: stop it permanently", x.First, x.Second)
 	}

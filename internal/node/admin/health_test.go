@@ -22,7 +22,7 @@ func TestHealthAfterALostDisk(t *testing.T) {
 	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
 }
 
-func TestHealthNamesTheWayOutOfALostMajority(t *testing.T) {
+func TestHealthExplainsLostMajority(t *testing.T) {
 	a := &ops.StatusAnswer{Coordinators: []ops.StatusCoordinator{{Voter: true, Up: true}, {Voter: true}, {Voter: true}}}
 	judge(a, &metapb.Layout{})
 	require.Contains(t, strings.Join(a.Reasons, "\n"), "1 of 3 coordinators are reachable, but a quorum needs a majority")
@@ -33,7 +33,7 @@ func TestHealthNamesTheWayOutOfALostMajority(t *testing.T) {
 
 // A coordinator that was started and has not heard the leader is no help if the next one is
 // stopped.
-func TestHealthOfACoordinatorThatIsBack(t *testing.T) {
+func TestCoordinatorWithoutLeaderContactIsReported(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
 		{Node: "n1", State: "leader", Up: true, Voter: true, CommitIndex: 9, AppliedIndex: 9}, {Node: "n2", State: "follower", Up: true, Voter: true, AppliedIndex: 8},
 	}}
@@ -77,7 +77,7 @@ func TestALostVolumeThatIsBackIsNamed(t *testing.T) {
 }
 
 // n3 has come back with an empty disk, and restarts. Its new volume is to replace the old one.
-func TestAVolumeThatARebuildMayNeedIsNotToBeRemoved(t *testing.T) {
+func TestRemedyKeepsVolumeThatRebuildMayNeed(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{
 		{Number: 3, Node: "n3", Shards: 256}, {Number: 6, Node: "n3"},
 	}}
@@ -123,7 +123,7 @@ func TestProblemCodesAreUnique(t *testing.T) {
 
 // A volume that has just joined can be unknown to the node that is asked. Removing it would take
 // away the replacement of a lost one.
-func TestANewVolumeIsNotToBeRemoved(t *testing.T) {
+func TestRemedyKeepsNewlyJoinedVolume(t *testing.T) {
 	a := &ops.StatusAnswer{
 		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Nodes: []ops.StatusNode{{Node: "n4", Up: true}},
 		Volumes: []ops.StatusVolume{{Number: 5, Node: "n4"}},

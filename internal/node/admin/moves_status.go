@@ -17,8 +17,9 @@ const (
 	resumeRemedy = "minikv rebalance resume"
 )
 
-// obstacle says what keeps the moves from finishing by themselves, or returns "". moves may be nil.
-func obstacle(moves *ops.RebalanceAnswer) string {
+// movesObstacle says what keeps the moves from finishing by themselves, or returns "". moves may be
+// nil.
+func movesObstacle(moves *ops.RebalanceAnswer) string {
 	switch {
 	case moves == nil:
 		return "no moves run without a leader"
@@ -33,9 +34,9 @@ func obstacle(moves *ops.RebalanceAnswer) string {
 	return ""
 }
 
-// outlook ends a sentence about data that has to move. It advises to wait only if that helps.
-func outlook(moves *ops.RebalanceAnswer) string {
-	if why := obstacle(moves); why != "" {
+// movesOutlook ends a sentence about data that has to move. It advises to wait only if that helps.
+func movesOutlook(moves *ops.RebalanceAnswer) string {
+	if why := movesObstacle(moves); why != "" {
 		return ", but " + why
 	}
 	return ": wait, or see minikv rebalance status"
@@ -108,7 +109,7 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		return
 	}
 	if moves.State == movesPaused && moves.Rebuilds > 0 {
-		r.addWithRemedy(ops.ProblemRebuildPaused, resumeRemedy, "%d shard moves would restore redundancy, but %s", moves.Rebuilds, obstacle(moves))
+		r.addWithRemedy(ops.ProblemRebuildPaused, resumeRemedy, "%d shard moves would restore redundancy, but %s", moves.Rebuilds, movesObstacle(moves))
 	}
 	for _, b := range moves.Blocks {
 		if b.Rebuilds == 0 || b.Cause == rebalance.CauseMeasuring {
@@ -162,16 +163,16 @@ func judgeFailureDomains(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			return v.Volume == row.Number && v.DiskPercent > roomyPercent
 		})
 	}
-	remedy, way := "", ". Rebalancing spreads them"+outlook(moves)
+	remedy, advice := "", ". Rebalancing spreads them"+movesOutlook(moves)
 	switch {
 	case moves.State == movesPaused:
 		remedy = resumeRemedy
 	case moves.Moving+moves.Planned+moves.Blocked > 0:
 	case layout.Crowded(l, roomy) == 0:
-		way = ". The disks of the other zones or nodes are too full to take them: add a disk there, or free disk space"
+		advice = ". The disks of the other zones or nodes are too full to take them: add a disk there, or free disk space"
 	default:
 		remedy = "minikv rebalance start"
-		way = ". Run " + remedy + " to spread them now"
+		advice = ". Run " + remedy + " to spread them now"
 	}
-	r.addWithRemedy(ops.ProblemFailureDomainShared, remedy, "%d shards or groups have too many of their replicas or pieces in one zone or on one node%s", crowded, way)
+	r.addWithRemedy(ops.ProblemFailureDomainShared, remedy, "%d shards or groups have too many of their replicas or pieces in one zone or on one node%s", crowded, advice)
 }

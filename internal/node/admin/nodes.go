@@ -139,7 +139,7 @@ func (n nodeOperator) nodes(ctx context.Context, volumes []coordinator.VolumeSta
 	}
 	for _, v := range volumes {
 		if v.Row.State != meta.VolumeRemoved || v.Shards > 0 {
-			list.role(cmp.Or(v.Row.Node, Alone), v.Row.Address, config.RoleVolume, "", v.Health == coordinator.Up)
+			list.addRole(cmp.Or(v.Row.Node, Alone), v.Row.Address, config.RoleVolume, "", v.Health == coordinator.Up)
 		}
 	}
 	return list.sorted()

@@ -69,7 +69,7 @@ func limitByMetadata(ctx context.Context, a *ops.PoolListAnswer, l *metapb.Layou
 	}
 	if lowered {
 		a.Notes = append(a.Notes, fmt.Sprintf("The objects alone survive more, but the metadata is on %s of %s in %s.",
-			counted(whole.Volumes+1, "disk"), counted(whole.Nodes+1, "node"), counted(whole.Zones+1, "zone")))
+			pluralize(whole.Volumes+1, "disk"), pluralize(whole.Nodes+1, "node"), pluralize(whole.Zones+1, "zone")))
 	}
 	return nil
 }

@@ -28,30 +28,30 @@ func (g raftGroup) handlers() []ops.Handler {
 	return []ops.Handler{
 		ops.RaftList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RaftMembers, error) { return g.list(ctx) }),
 		ops.RaftAdd.Handle(func(ctx context.Context, q *ops.RaftAddRequest, _ ops.Progress) (*ops.RaftMembers, error) {
-			return g.after(ctx, g.add(ctx, q.Address))
+			return g.listAfter(ctx, g.add(ctx, q.Address))
 		}),
 		ops.RaftRemove.Handle(func(ctx context.Context, q *ops.RaftRemoveRequest, _ ops.Progress) (*ops.RaftMembers, error) {
-			return g.after(ctx, g.remove(ctx, q.Member))
+			return g.listAfter(ctx, g.remove(ctx, q.Member))
 		}),
 		ops.RaftTransfer.Handle(func(ctx context.Context, q *ops.RaftTransferRequest, _ ops.Progress) (*ops.RaftTransferAnswer, error) {
 			a, err := g.transfer(ctx, q.Member)
-			return a, elsewhere(err)
+			return a, retryAtLeader(err)
 		}),
 	}
 }
 
-// elsewhere makes of "this one does not lead" what is asked again at the one that does.
-func elsewhere(err error) error {
+// retryAtLeader makes of "this one does not lead" what is asked again at the one that does.
+func retryAtLeader(err error) error {
 	if errs.Is(err, errs.NotLeader) {
 		return errs.WrapKind("raft", errs.NotProposed, err)
 	}
 	return err
 }
 
-// after lists the members after a change.
-func (g raftGroup) after(ctx context.Context, err error) (*ops.RaftMembers, error) {
+// listAfter lists the members after a change.
+func (g raftGroup) listAfter(ctx context.Context, err error) (*ops.RaftMembers, error) {
 	if err != nil {
-		return nil, elsewhere(err)
+		return nil, retryAtLeader(err)
 	}
 	return g.list(ctx)
 }
@@ -87,7 +87,7 @@ func (g raftGroup) member(ctx context.Context, m consensus.Member, own coordinat
 	}
 	if m.ID != own.ID {
 		r.Node = nodeAt(g.cfg, r.Address)
-		if s := g.answer(ctx, m); s != nil {
+		if s := g.memberStatus(ctx, m); s != nil {
 			r.Node, r.Up, r.Applied = s.Node, true, s.AppliedIndex
 		}
 	}
@@ -95,8 +95,8 @@ func (g raftGroup) member(ctx context.Context, m consensus.Member, own coordinat
 	return r
 }
 
-// answer is what a member says of itself; nil: it does not answer, or is another one by now.
-func (g raftGroup) answer(ctx context.Context, m consensus.Member) *coordpb.StatusReply {
+// memberStatus is what a member says of itself; nil: it does not answer, or is another one by now.
+func (g raftGroup) memberStatus(ctx context.Context, m consensus.Member) *coordpb.StatusReply {
 	addr, _, err := raftnet.SplitAddress(m.Address)
 	if err != nil || g.statusOf == nil {
 		return nil
@@ -129,7 +129,7 @@ func (g raftGroup) add(ctx context.Context, addr string) error {
 	case s.State == "Shutdown":
 		return errs.E(op, errs.Conflict, "node %s was removed from the group and has not been restarted since; restart it, then add it", s.Node)
 	case s.Formed && s.Cluster != hex.EncodeToString(g.coord.ClusterID()):
-		return errs.E(op, errs.Conflict, "node %s belongs to another cluster, %s", s.Node, orNoneText(s.Cluster))
+		return errs.E(op, errs.Conflict, "node %s belongs to another cluster, %s", s.Node, clusterText(s.Cluster))
 	}
 	members, err := g.coord.Members()
 	if err != nil {
@@ -143,7 +143,7 @@ func (g raftGroup) add(ctx context.Context, addr string) error {
 	return g.coord.Admit(s.Incarnation, raftnet.JoinAddresses(addr, s.RaftAddress))
 }
 
-func orNoneText(s string) string {
+func clusterText(s string) string {
 	if s == "" {
 		return "which was never initialized"
 	}
@@ -200,8 +200,8 @@ func (g raftGroup) find(ctx context.Context, name string) (found consensus.Membe
 	return found, up, nil
 }
 
-// transferred bounds the wait for the new leader.
-const transferred = 5 * time.Second
+// transferTimeout bounds the wait for the new leader.
+const transferTimeout = 5 * time.Second
 
 // transfer hands the lead over and waits until another one has it.
 func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransferAnswer, error) {
@@ -219,7 +219,7 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 		if !up[m.ID] {
 			return nil, errs.E(op, errs.Conflict, "%s is unreachable and cannot become the leader", name)
 		}
-		if !before.StorageFull && g.answer(ctx, m).GetStorageFull() {
+		if !before.StorageFull && g.memberStatus(ctx, m).GetStorageFull() {
 			return nil, errs.E(op, errs.Conflict, "the disk of %s is full, so it would hand leadership back: free space there first", name)
 		}
 		id = m.ID
@@ -227,7 +227,7 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 	if err := g.coord.TransferTo(id); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	late := time.NewTimer(transferred)
+	late := time.NewTimer(transferTimeout)
 	defer late.Stop()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -258,7 +258,7 @@ func (g raftGroup) nodeOf(ctx context.Context, id string) string {
 		if m.ID == g.coord.ID() {
 			return g.cfg.Node
 		}
-		if s := g.answer(context.WithoutCancel(ctx), m); s != nil {
+		if s := g.memberStatus(context.WithoutCancel(ctx), m); s != nil {
 			return s.Node
 		}
 	}

@@ -39,41 +39,41 @@ type repairer struct {
 // findingOfKind has the kinds of problems that get no missing row.
 var findingOfKind = map[string]string{"dangling": findings.References, "checksum": findings.Checksums}
 
-func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Progress) (*ops.VerifyAnswer, error) {
+func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, progress ops.Progress) (*ops.VerifyAnswer, error) {
 	var metadata *ops.VerifyMetadata
 	if q.Deep { // first, because reading a damaged table ends the process
 		var err error
-		if metadata, err = r.metadata.run(ctx, q, tell); err != nil || metadata.Stopped {
+		if metadata, err = r.metadata.run(ctx, q, progress); err != nil || metadata.Stopped {
 			return &ops.VerifyAnswer{Metadata: metadata}, err
 		}
 	}
-	found, totals := findings.Set{}, tell.Throttled()
-	did, err := r.coord.Verify(ctx, repair.VerifyOptions{Deep: q.Deep, Rate: q.BytesPerSecond, Repair: q.Repair},
+	found, totals := findings.Set{}, progress.Throttled()
+	result, err := r.coord.Verify(ctx, repair.VerifyOptions{Deep: q.Deep, Rate: q.BytesPerSecond, Repair: q.Repair},
 		func(p repair.Problem) error {
 			if name := findingOfKind[p.Kind]; name != "" {
 				found.Add(name, p.Text)
 			}
-			return tell(ops.VerifyEvent{Problem: &ops.VerifyProblem{Kind: p.Kind, Blob: p.Blob, Volume: p.Volume, Text: p.Text}})
+			return progress(ops.VerifyEvent{Problem: &ops.VerifyProblem{Kind: p.Kind, Blob: p.Blob, Volume: p.Volume, Text: p.Text}})
 		},
-		func(v repair.Verified) error { return totals(ops.VerifyEvent{Progress: verified(&v)}) })
+		func(v repair.Verified) error { return totals(ops.VerifyEvent{Progress: verifyAnswer(&v)}) })
 	complete := err == nil
 	store := findings.Store{Read: r.coord.Read, Do: func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 		return upkeep.Propose(ctx, r.coord, ops.Verify.Name, c)
 	}}
 	err = cmp.Or(err, found.Record(ctx, store, func(name string) bool {
-		return complete && (name == findings.References || name == findings.Checksums && q.Deep && did.Unchecked == 0)
+		return complete && (name == findings.References || name == findings.Checksums && q.Deep && result.Unchecked == 0)
 	}))
 	if err != nil {
 		return nil, err
 	}
-	a := verified(&did)
+	a := verifyAnswer(&result)
 	missing, err := r.missing(ctx)
 	a.UnderReplicated = int64(missing)
 	a.Metadata, a.Sound = metadata, a.Sound && (metadata == nil || metadata.Unchecked+metadata.Damaged+metadata.Repaired == 0)
 	return a, err
 }
 
-func verified(v *repair.Verified) *ops.VerifyAnswer {
+func verifyAnswer(v *repair.Verified) *ops.VerifyAnswer {
 	return &ops.VerifyAnswer{
 		Sound: v.Sound(), Phase: v.Phase, Objects: v.Objects, Parts: v.Parts, Dangling: v.Dangling, Sums: v.Sums, SumsUnread: v.SumsUnread,
 		WrongSums: v.WrongSums, Runs: v.Runs, Blobs: v.Blobs, Replicas: v.Replicas, Bytes: v.Bytes, Unchecked: v.Unchecked, Bad: v.Bad,
@@ -92,9 +92,9 @@ const idleMax = 20 * time.Second
 
 // repair has the queue try everything now, and tells how it stands until nothing is left or
 // nothing moves any more.
-func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, tell ops.Progress) (*ops.RepairAnswer, error) {
+func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, progress ops.Progress) (*ops.RepairAnswer, error) {
 	if q.DryRun {
-		return r.list(ctx, tell)
+		return r.list(ctx, progress)
 	}
 	began := r.coord.RepairStats()
 	if err := r.coord.Search(ctx); err != nil {
@@ -119,7 +119,7 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, tell ops.Pro
 		if n == 0 || time.Since(moved) > idleMax {
 			return a, r.countUnreachable(ctx, a)
 		}
-		if err := tell(ops.RepairEvent{Progress: a}); err != nil {
+		if err := progress(ops.RepairEvent{Progress: a}); err != nil {
 			return nil, err
 		}
 		select {
@@ -148,7 +148,7 @@ func (r repairer) countUnreachable(ctx context.Context, a *ops.RepairAnswer) err
 var missingReasons = map[uint32]string{meta.MissingUnconfirmed: "unconfirmed", meta.MissingDamaged: "damaged", meta.MissingLost: "lost"}
 
 // list tells of every replica that is to be made.
-func (r repairer) list(ctx context.Context, tell ops.Progress) (*ops.RepairAnswer, error) {
+func (r repairer) list(ctx context.Context, progress ops.Progress) (*ops.RepairAnswer, error) {
 	a := &ops.RepairAnswer{}
 	q := &metapb.MissingQuery{}
 	for {
@@ -158,7 +158,7 @@ func (r repairer) list(ctx context.Context, tell ops.Progress) (*ops.RepairAnswe
 		}
 		for _, row := range page.GetMissing().GetRows() {
 			a.Missing++
-			err := tell(ops.RepairEvent{Missing: &ops.RepairMissing{
+			err := progress(ops.RepairEvent{Missing: &ops.RepairMissing{
 				Blob: hex.EncodeToString(row.Blob), Volume: row.Volume, Reason: missingReasons[row.Reason], SinceMs: row.SinceMs,
 			}})
 			if err != nil {
@@ -176,7 +176,7 @@ func (r repairer) list(ctx context.Context, tell ops.Progress) (*ops.RepairAnswe
 const compactDead = 0.2
 
 // compact has volumes rewrite what is mostly dead, side by side.
-func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, tell ops.Progress) (*ops.CompactAnswer, error) {
+func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, progress ops.Progress) (*ops.CompactAnswer, error) {
 	l, err := r.coord.Layout(ctx)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, tell ops.P
 	for v := range done {
 		a.Volumes = append(a.Volumes, v)
 		if failed == nil {
-			failed = tell(v)
+			failed = progress(v)
 		}
 	}
 	if failed == nil && q.Volume != 0 && len(a.Volumes) == 0 {

@@ -45,7 +45,7 @@ type metadataCheck struct {
 
 // run has all coordinators scrub. This one comes last, because a repair may take its leadership.
 // The error is then errs.NotProposed, so that the new leader repeats the verification.
-func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.Progress) (*ops.VerifyMetadata, error) {
+func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, progress ops.Progress) (*ops.VerifyMetadata, error) {
 	members, err := m.coord.Members()
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.P
 			problems = append(problems, ops.VerifyProblem{Kind: kind, Text: strings.Replace(f.Text, ": ", where+": ", 1)})
 		}
 		for _, p := range problems {
-			if err := tell(ops.VerifyEvent{Problem: &p}); err != nil {
+			if err := progress(ops.VerifyEvent{Problem: &p}); err != nil {
 				return nil, err
 			}
 		}

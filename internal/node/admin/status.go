@@ -49,7 +49,7 @@ func queryStats(ctx context.Context, v View, q *metapb.StatsQuery) (*metapb.Stat
 
 func statusOp(p Parts, moves func(context.Context) *ops.RebalanceAnswer) ops.Handler {
 	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
-		a := statusNow(ctx, p.View, p.Config, moves)
+		a := collectStatus(ctx, p.View, p.Config, moves)
 		if p.Notes != nil {
 			p.Notes.AddStatusNotes(ctx, a)
 		}
@@ -60,8 +60,8 @@ func statusOp(p Parts, moves func(context.Context) *ops.RebalanceAnswer) ops.Han
 // statusMax bounds one question for a status.
 const statusMax = time.Second
 
-// statusNow asks everyone at once; who does not answer in time is down.
-func statusNow(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
+// collectStatus asks everyone at once; who does not answer in time is down.
+func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
 	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
 	defer cancel()
 	layout := v.CurrentLayout(ctx)
@@ -103,7 +103,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config, askMoves func(co
 	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == a.Node }); i >= 0 && ownRing != "" {
 		a.Nodes[i].Keyring = ownRing
 	}
-	explain(a, v, cfg)
+	addDiagnostics(a, v, cfg)
 	describeStaging(a, layout.GetCluster(), cfg)
 	describeCompression(a, cfg)
 	a.CollectionPaused = layout.GetCluster().GetKeep()

@@ -42,14 +42,14 @@ func describeStaging(a *ops.StatusAnswer, c *metapb.ClusterRow, cfg *config.Conf
 
 // judgeFinding reports the row of a finding. It returns false for the row of a real worker.
 func judgeFinding(w *ops.StatusWorker, r *report) bool {
-	again := "minikv verify --deep"
+	command := "minikv verify --deep"
 	if !strings.HasPrefix(w.Name, findings.Prefix) {
 		return false
 	} else if w.Name == findings.References {
-		again = "minikv verify"
+		command = "minikv verify"
 	}
-	r.addWithRemedy(ops.ProblemObjectsWrong, again, "a verification has found objects whose data is gone or wrong: %s. "+
-		"Upload them again or delete them, and then run %s", w.Error, again)
+	r.addWithRemedy(ops.ProblemObjectsWrong, command, "a verification has found objects whose data is gone or wrong: %s. "+
+		"Upload them again or delete them, and then run %s", w.Error, command)
 	return true
 }
 

@@ -49,16 +49,16 @@ func shortID(id []byte) string { return hex.EncodeToString(id[:min(4, len(id))])
 // nodeList puts together what is known of nodes, each by its name.
 type nodeList map[string]*ops.StatusNode
 
-func (l nodeList) at(name string) *ops.StatusNode {
+func (l nodeList) get(name string) *ops.StatusNode {
 	if l[name] == nil {
 		l[name] = &ops.StatusNode{Node: name}
 	}
 	return l[name]
 }
 
-// role notes that a node has a role, seen from elsewhere than the leader.
-func (l nodeList) role(name, address, role, version string, up bool) {
-	n := l.at(name)
+// addRole notes that a node has a role, seen from elsewhere than the leader.
+func (l nodeList) addRole(name, address, role, version string, up bool) {
+	n := l.get(name)
 	if !slices.Contains(n.Roles, role) {
 		n.Roles = append(n.Roles, role)
 	}
@@ -86,13 +86,13 @@ func statusNodes(a *ops.StatusAnswer, v View, known *coordpb.NodesReply) []ops.S
 	}
 	self, roles := v.Self()
 	for _, role := range roles {
-		list.role(self, "", role, a.Version, true)
+		list.addRole(self, "", role, a.Version, true)
 	}
 	for _, c := range a.Coordinators {
-		list.role(c.Node, c.Address, config.RoleCoordinator, c.Version, c.Up)
+		list.addRole(c.Node, c.Address, config.RoleCoordinator, c.Version, c.Up)
 	}
 	for _, vol := range a.Volumes {
-		list.role(vol.Node, vol.Address, config.RoleVolume, "", vol.Up)
+		list.addRole(vol.Node, vol.Address, config.RoleVolume, "", vol.Up)
 	}
 	return list.sorted()
 }

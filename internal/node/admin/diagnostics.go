@@ -11,9 +11,9 @@ import (
 	"minikv/internal/rpc"
 )
 
-// explain adds to a status why coordinators do not answer, and the certificates of the
+// addDiagnostics adds to a status why coordinators do not answer, and the certificates of the
 // node that was asked.
-func explain(a *ops.StatusAnswer, v View, cfg *config.Config) {
+func addDiagnostics(a *ops.StatusAnswer, v View, cfg *config.Config) {
 	for i := range a.Coordinators {
 		if c := &a.Coordinators[i]; !c.Up {
 			c.Cause = rpc.WhySilent(v.WhySilent(c.Address))
@@ -50,8 +50,8 @@ func versionNotes(a *ops.StatusAnswer, cfg *config.Config) (notes []string) {
 	return notes
 }
 
-// because adds a cause to a sentence.
-func because(cause string) string {
+// causeSuffix adds a cause to a sentence.
+func causeSuffix(cause string) string {
 	if cause == "" {
 		return ""
 	}

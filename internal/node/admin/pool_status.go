@@ -12,7 +12,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func counted(n int, thing string) string {
+func pluralize(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing
 	}
@@ -33,16 +33,16 @@ func survivalText(s layout.Survival, l *metapb.Layout) string {
 			nodes[v.Node], zones[v.Zone] = true, true
 		}
 	}
-	text := "survives the loss of any " + counted(s.Volumes, "disk")
+	text := "survives the loss of any " + pluralize(s.Volumes, "disk")
 	if len(nodes) == 1 {
 		return text + ", but not of the whole machine"
 	}
 	alternatives := false
 	if s.Nodes > 0 {
-		text, alternatives = text+" or any "+counted(s.Nodes, "node"), s.Nodes < s.Volumes
+		text, alternatives = text+" or any "+pluralize(s.Nodes, "node"), s.Nodes < s.Volumes
 	}
 	if s.Zones > 0 && len(zones) > 1 {
-		text, alternatives = text+" or any "+counted(s.Zones, "zone"), alternatives || s.Zones < s.Volumes
+		text, alternatives = text+" or any "+pluralize(s.Zones, "zone"), alternatives || s.Zones < s.Volumes
 	}
 	if alternatives {
 		text += " (not at the same time)"
@@ -94,7 +94,7 @@ func judgePools(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 				"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", h.Unreadable, object.Groups, code, code.Data())
 		case h.Degraded > 0:
 			r.add(ops.ProblemPoolDegraded, "%d of %d groups of the pool %v lack a volume; the pool now %s. %s", h.Degraded, object.Groups, code,
-				toleranceText(min(survivesDamage(a, p.Pool, h.Volumes), layout.HealthOf(l, 0, up, nil).Volumes)), rebuildAdvice(a, l, p.Pool, up))
+				toleranceText(min(toleranceAfterDamage(a, p.Pool, h.Volumes), layout.HealthOf(l, 0, up, nil).Volumes)), rebuildAdvice(a, l, p.Pool, up))
 		}
 	}
 }
@@ -103,7 +103,7 @@ func toleranceText(volumes int) string {
 	if volumes <= 0 {
 		return "has no redundancy"
 	}
-	return "survives the loss of " + counted(volumes, "more disk")
+	return "survives the loss of " + pluralize(volumes, "more disk")
 }
 
 // rebuildAdvice says how a pool with unreachable volumes becomes whole again.
@@ -124,10 +124,10 @@ func rebuildAdvice(a *ops.StatusAnswer, l *metapb.Layout, pool uint32, up func(u
 	switch {
 	case usable < object.Code(pool).Pieces():
 		return "There is no spare disk to rebuild on: bring the volume back, or add a disk. Until then, new objects are stored as replicas"
-	case len(waiting) > 0 && (giveUp == "" || obstacle(a.Rebalance) != ""):
+	case len(waiting) > 0 && (giveUp == "" || movesObstacle(a.Rebalance) != ""):
 		return fmt.Sprintf("Bring volume %s back", strings.Join(waiting, ", "))
 	case len(waiting) > 0:
 		return fmt.Sprintf("Bring volume %s back; otherwise its pieces are rebuilt after out-after, or at once after %s", strings.Join(waiting, ", "), giveUp)
 	}
-	return "The pieces are to be rebuilt on other disks" + outlook(a.Rebalance)
+	return "The pieces are to be rebuilt on other disks" + movesOutlook(a.Rebalance)
 }

@@ -11,9 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestAnEmptyPoolThatCannotBeRebuilt: no object is unreadable, but the moves of a group that has
-// lost too many volumes stay blocked, so the status must name the way out.
-func TestAnEmptyPoolThatCannotBeRebuilt(t *testing.T) {
+// TestEmptyPoolThatCannotBeRebuiltIsReported: no object is unreadable, but the moves of a group
+// that has lost too many volumes stay blocked, so the status must name the way out.
+func TestEmptyPoolThatCannotBeRebuiltIsReported(t *testing.T) {
 	code, err := object.ParseCode("2+2")
 	require.NoError(t, err)
 	l := &metapb.Layout{Pools: []*metapb.PoolRow{{}, {Pool: uint32(code), Shards: object.Groups}}}
