@@ -24,17 +24,17 @@ func (s *session) admin() *cobra.Command {
 		group("service", "", command("restart ALIAS", "Tell that nothing needs a restart", 1, 1, func(_ context.Context, args []string) error {
 			_, err := s.remote(args[0])
 			if err == nil { // scripts do this behind other changes
-				s.say(fields{"serviceAction": "restart"}, "`%s` needs no restart: what mc changes counts at once.", args[0])
+				s.printResult(fields{"serviceAction": "restart"}, "`%s` needs no restart: what mc changes counts at once.", args[0])
 			}
 			return err
 		})),
 		s.adminConfig(),
-		refused("prometheus", "metrics are at /metrics of the REST port (docs/guides/monitoring.md)"),
-		refused("heal", "minikv repairs by itself; `minikv verify` checks, `minikv repair` waits"),
-		refused("trace", "use `minikv trace`, or MinIO's own mc"),
-		refused("logs", "use `minikv log`, or MinIO's own mc"), refused("replicate", "there is no site replication; `minikv replicate` replicates buckets"),
-		refused("kms", "keys are those of `minikv keyring`"), refused("decommission", "`minikv node drain` empties a node"),
-		refused("rebalance", "minikv does it by itself; see `minikv rebalance`"),
+		unsupportedCommand("prometheus", "metrics are at /metrics of the REST port (docs/guides/monitoring.md)"),
+		unsupportedCommand("heal", "minikv repairs by itself; `minikv verify` checks, `minikv repair` waits"),
+		unsupportedCommand("trace", "use `minikv trace`, or MinIO's own mc"),
+		unsupportedCommand("logs", "use `minikv log`, or MinIO's own mc"), unsupportedCommand("replicate", "there is no site replication; `minikv replicate` replicates buckets"),
+		unsupportedCommand("kms", "keys are those of `minikv keyring`"), unsupportedCommand("decommission", "`minikv node drain` empties a node"),
+		unsupportedCommand("rebalance", "minikv does it by itself; see `minikv rebalance`"),
 	)
 }
 
@@ -67,7 +67,7 @@ func (s *session) users() *cobra.Command {
 		return s.adminCommand(use+" ALIAS USER", use+" a user", 2, 2, use+" user", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodPut, Path: "set-user-status", Query: query("accessKey", args[0], "status", status)}, nil)
 			if err == nil {
-				s.say(fields{"accessKey": args[0], "userStatus": status}, "%sd user `%s` successfully.", strings.ToUpper(use[:1])+use[1:], args[0])
+				s.printResult(fields{"accessKey": args[0], "userStatus": status}, "%sd user `%s` successfully.", strings.ToUpper(use[:1])+use[1:], args[0])
 			}
 			return err
 		})
@@ -75,16 +75,16 @@ func (s *session) users() *cobra.Command {
 	show := func(name string, u userInfo, long bool) {
 		f := fields{"accessKey": name, "policyName": u.PolicyName, "userStatus": u.Status, "memberOf": u.MemberOf}
 		if long {
-			s.say(f, "AccessKey: %s\nStatus: %s\nPolicyName: %s\nMemberOf: %v", name, u.Status, u.PolicyName, u.MemberOf)
+			s.printResult(f, "AccessKey: %s\nStatus: %s\nPolicyName: %s\nMemberOf: %v", name, u.Status, u.PolicyName, u.MemberOf)
 		} else {
-			s.say(f, "%-8s  %-20s  %s", u.Status, name, u.PolicyName)
+			s.printResult(f, "%-8s  %-20s  %s", u.Status, name, u.PolicyName)
 		}
 	}
 	return group("user", "Users",
 		s.adminCommand("add ALIAS ACCESSKEY SECRETKEY", "Add a user", 1, 3, "add new user", func(ctx context.Context, on *store, args []string) error {
 			for i, name := range []string{"Access Key", "Secret Key"} {
 				if len(args) <= i {
-					v, err := s.ask(name)
+					v, err := s.prompt(name)
 					if err != nil {
 						return err
 					}
@@ -94,19 +94,19 @@ func (s *session) users() *cobra.Command {
 			err := on.admin(ctx, call{Method: http.MethodPut, Path: "add-user", Query: query("accessKey", args[0]), Sealed: true,
 				Body: map[string]string{"secretKey": args[1], "status": "enabled"}}, nil)
 			if err == nil {
-				s.say(fields{"accessKey": args[0], "userStatus": "enabled"}, "Added user `%s` successfully.", args[0])
+				s.printResult(fields{"accessKey": args[0], "userStatus": "enabled"}, "Added user `%s` successfully.", args[0])
 			}
 			return err
 		}),
-		as(s.adminCommand("remove ALIAS USER", "Remove a user", 2, 2, "remove user", func(ctx context.Context, on *store, args []string) error {
+		withAliases(s.adminCommand("remove ALIAS USER", "Remove a user", 2, 2, "remove user", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodDelete, Path: "remove-user", Query: query("accessKey", args[0])}, nil)
 			if err == nil {
-				s.say(fields{"accessKey": args[0]}, "Removed user `%s` successfully.", args[0])
+				s.printResult(fields{"accessKey": args[0]}, "Removed user `%s` successfully.", args[0])
 			}
 			return err
 		}), "rm"),
 		status("enable", "enabled"), status("disable", "disabled"),
-		as(s.adminCommand("list ALIAS", "List users", 1, 1, "list user", func(ctx context.Context, on *store, _ []string) error {
+		withAliases(s.adminCommand("list ALIAS", "List users", 1, 1, "list user", func(ctx context.Context, on *store, _ []string) error {
 			var all map[string]userInfo
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "list-users"}, &all)
 			for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -134,7 +134,7 @@ func (s *session) groups() *cobra.Command {
 		return s.adminCommand(use+" ALIAS GROUP USER ...", use+" users", least, -1, use+" users to group", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodPut, Path: "update-group-members", Body: fields{"group": args[0], "members": args[1:], "isRemove": remove}}, nil)
 			if err == nil {
-				s.say(fields{"groupName": args[0], "members": args[1:]}, text, strings.Join(args[1:], ","), args[0])
+				s.printResult(fields{"groupName": args[0], "members": args[1:]}, text, strings.Join(args[1:], ","), args[0])
 			}
 			return err
 		})
@@ -143,19 +143,19 @@ func (s *session) groups() *cobra.Command {
 		return s.adminCommand(use+" ALIAS GROUP", use+" a group", 2, 2, use+" group", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodPut, Path: "set-group-status", Query: query("group", args[0], "status", status)}, nil)
 			if err == nil {
-				s.say(fields{"groupName": args[0], "groupStatus": status}, "%sd group `%s` successfully.", strings.ToUpper(use[:1])+use[1:], args[0])
+				s.printResult(fields{"groupName": args[0], "groupStatus": status}, "%sd group `%s` successfully.", strings.ToUpper(use[:1])+use[1:], args[0])
 			}
 			return err
 		})
 	}
 	return group("group", "Groups of users",
-		change("add", "Added members `%s` to group `%s` successfully.", false), as(change("remove", "Removed members `%s` from group `%s` successfully.", true), "rm"),
+		change("add", "Added members `%s` to group `%s` successfully.", false), withAliases(change("remove", "Removed members `%s` from group `%s` successfully.", true), "rm"),
 		status("enable", "enabled"), status("disable", "disabled"),
-		as(s.adminCommand("list ALIAS", "List groups", 1, 1, "list groups", func(ctx context.Context, on *store, _ []string) error {
+		withAliases(s.adminCommand("list ALIAS", "List groups", 1, 1, "list groups", func(ctx context.Context, on *store, _ []string) error {
 			var all []string
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "groups"}, &all)
 			for _, name := range all {
-				s.say(fields{"groupName": name}, "%s", name)
+				s.printResult(fields{"groupName": name}, "%s", name)
 			}
 			return err
 		}), "ls"),
@@ -166,7 +166,7 @@ func (s *session) groups() *cobra.Command {
 			}
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "group", Query: query("group", args[0])}, &g)
 			if err == nil {
-				s.say(fields{"groupName": g.Name, "groupStatus": g.Status, "groupPolicy": g.Policy, "members": g.Members},
+				s.printResult(fields{"groupName": g.Name, "groupStatus": g.Status, "groupPolicy": g.Policy, "members": g.Members},
 					"Group: %s\nStatus: %s\nPolicy: %s\nMembers: %s", g.Name, g.Status, g.Policy, strings.Join(g.Members, ","))
 			}
 			return err
@@ -194,7 +194,7 @@ func (s *session) info() *cobra.Command {
 			fmt.Fprintf(&text, "●  %s\n   State: %s\n   Version: %s\n\n", server.Endpoint, server.State, server.Version)
 		}
 		fmt.Fprintf(&text, "%s Used, %d Buckets, %d Objects\n%d drive(s) online, %d drives offline", size(i.Usage.Size), i.Buckets.Count, i.Objects.Count, i.Backend.OnlineDisks, i.Backend.OfflineDisks)
-		s.say(fields{"info": raw}, "%s", text.String())
+		s.printResult(fields{"info": raw}, "%s", text.String())
 		return nil
 	})
 }
@@ -209,7 +209,7 @@ func (s *session) quota() *cobra.Command {
 		return p.store.admin(ctx, call{Method: http.MethodPut, Path: "set-bucket-quota", Query: query("bucket", p.bucket), Body: fields{"quota": n, "quotatype": "hard"}}, nil)
 	}
 	put := command("set ALIAS/BUCKET", "Set the quota", 1, 1, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args, "set bucket quota of", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "set bucket quota of", func(ctx context.Context, p place) error {
 			n, err := units.ParseSize(bytes)
 			if err != nil {
 				return fmt.Errorf("--size: %w", err)
@@ -217,34 +217,34 @@ func (s *session) quota() *cobra.Command {
 			if err := set(ctx, p, n); err != nil {
 				return err
 			}
-			s.say(fields{"bucket": p.bucket, "quota": n, "type": "hard"}, "Successfully set bucket quota of %s on `%s`", size(n), p.bucket)
+			s.printResult(fields{"bucket": p.bucket, "quota": n, "type": "hard"}, "Successfully set bucket quota of %s on `%s`", size(n), p.bucket)
 			return nil
 		})
 	})
 	put.Flags().StringVar(&bytes, "size", "", "such as 100GiB")
 	return group("quota", "Bounds of buckets", put,
 		command("clear ALIAS/BUCKET", "Remove the quota", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "clear bucket quota of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "clear bucket quota of", func(ctx context.Context, p place) error {
 				err := set(ctx, p, 0)
 				if err == nil {
-					s.say(fields{"bucket": p.bucket}, "Successfully cleared bucket quota configured on `%s`", p.bucket)
+					s.printResult(fields{"bucket": p.bucket}, "Successfully cleared bucket quota configured on `%s`", p.bucket)
 				}
 				return err
 			})
 		}),
 		command("info ALIAS/BUCKET", "Tell the quota", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "get bucket quota of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "get bucket quota of", func(ctx context.Context, p place) error {
 				var q struct{ Quota int64 }
 				if err := p.store.admin(ctx, call{Method: http.MethodGet, Path: "get-bucket-quota", Query: query("bucket", p.bucket)}, &q); err != nil {
 					return err
 				}
-				s.say(fields{"bucket": p.bucket, "quota": q.Quota, "type": "hard"}, "Bucket `%s` has hard quota of %s", p.bucket, size(q.Quota))
+				s.printResult(fields{"bucket": p.bucket, "quota": q.Quota, "type": "hard"}, "Bucket `%s` has hard quota of %s", p.bucket, size(q.Quota))
 				return nil
 			})
 		}))
 }
 
-func readFile(name string) (json.RawMessage, error) {
+func readJSONFile(name string) (json.RawMessage, error) {
 	b, err := os.ReadFile(name)
 	if b = saved.Text(b); err == nil && !json.Valid(b) {
 		err = fmt.Errorf("%s is not JSON", name)

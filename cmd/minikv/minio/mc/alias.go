@@ -26,7 +26,7 @@ type alias struct {
 	API          string `json:"api"`
 	Path         string `json:"path"`
 
-	unnamed bool // the certificate need not be for the name in the URL
+	skipVerify bool // the certificate need not be for the name in the URL
 }
 
 type configuration struct {
@@ -37,9 +37,9 @@ type configuration struct {
 
 var aliasName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]*$`)
 
-// file is where aliases are kept.
-func (s *session) file() string {
-	dir := cmp.Or(s.dir, os.Getenv("MC_CONFIG_DIR"))
+// configFile is where aliases are kept.
+func (s *session) configFile() string {
+	dir := cmp.Or(s.configDir, os.Getenv("MC_CONFIG_DIR"))
 	if dir == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
@@ -52,7 +52,7 @@ func (s *session) file() string {
 
 func (s *session) configuration() (*configuration, error) {
 	c := &configuration{Version: "10", Aliases: map[string]alias{}}
-	b, err := os.ReadFile(s.file())
+	b, err := os.ReadFile(s.configFile())
 	if errors.Is(err, os.ErrNotExist) {
 		return c, nil
 	}
@@ -60,7 +60,7 @@ func (s *session) configuration() (*configuration, error) {
 		err = json.Unmarshal(b, c)
 	}
 	if err != nil {
-		return nil, unable(err, "read the configuration `%s`", s.file())
+		return nil, unable(err, "read the configuration `%s`", s.configFile())
 	}
 	if c.Aliases == nil {
 		c.Aliases = map[string]alias{}
@@ -74,12 +74,12 @@ func (s *session) configuration() (*configuration, error) {
 	return c, nil
 }
 
-func (s *session) save(c *configuration) error {
+func (s *session) saveConfiguration(c *configuration) error {
 	b, err := json.MarshalIndent(c, "", "\t")
 	if err != nil {
 		return err
 	}
-	name := s.file()
+	name := s.configFile()
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return unable(err, "write the configuration; MC_CONFIG_DIR names another folder")
 	}
@@ -94,7 +94,7 @@ func (s *session) save(c *configuration) error {
 // `local`, on this machine.
 func (s *session) alias(name string) (a alias, found bool, err error) {
 	if v := os.Getenv("MC_HOST_" + name); v != "" {
-		a, err = fromVariable(v)
+		a, err = parseHostVariable(v)
 		return a, true, unable(err, "read MC_HOST_%s", name)
 	}
 	c, err := s.configuration()
@@ -104,13 +104,13 @@ func (s *session) alias(name string) (a alias, found bool, err error) {
 	if a, found = c.Aliases[name]; found || name != "local" {
 		return a, found, nil
 	}
-	a, err = s.local()
+	a, err = s.localAlias()
 	return a, true, err
 }
 
-// fromVariable reads SCHEME://KEY:SECRET[:TOKEN]@HOST, in which a secret may have any
+// parseHostVariable reads SCHEME://KEY:SECRET[:TOKEN]@HOST, in which a secret may have any
 // character but a colon.
-func fromVariable(v string) (alias, error) {
+func parseHostVariable(v string) (alias, error) {
 	scheme, rest, ok := strings.Cut(v, "://")
 	if !ok || scheme != "http" && scheme != "https" {
 		return alias{}, errors.New("it is not of the form http://KEY:SECRET@HOST:PORT")
@@ -124,8 +124,8 @@ func fromVariable(v string) (alias, error) {
 	return a, nil
 }
 
-// local is the server of this machine, or container, whose variables tell root's credentials.
-func (s *session) local() (a alias, err error) {
+// localAlias is the server of this machine, or container, whose variables tell root's credentials.
+func (s *session) localAlias() (a alias, err error) {
 	port := "9000"
 	if p := s.vars["MINIO_API_PORT_NUMBER"]; p != "" {
 		port = p
@@ -134,7 +134,7 @@ func (s *session) local() (a alias, err error) {
 	}
 	scheme := "http"
 	if certs, _ := s.vars.Certificates(""); certs != "" || s.vars["MINIO_SCHEME"] == "https" {
-		scheme, a.unnamed = "https", true
+		scheme, a.skipVerify = "https", true
 	}
 	a.URL = scheme + "://127.0.0.1:" + port
 	a.AccessKey, a.SecretKey, err = s.vars.Root()
@@ -143,24 +143,24 @@ func (s *session) local() (a alias, err error) {
 
 func (s *session) aliasCommand() *cobra.Command {
 	return group("alias", "Give stores names",
-		s.setAlias("set", "s"), as(s.removeAlias("remove"), "rm"), as(s.listAliases("list"), "ls"))
+		s.setAlias("set", "s"), withAliases(s.removeAlias("remove"), "rm"), withAliases(s.listAliases("list"), "ls"))
 }
 
 // configCommand is what older scripts call.
 func (s *session) configCommand() *cobra.Command {
 	return group("config", "The same, as older scripts have it",
-		group("host", "Give stores names", s.setAlias("add"), as(s.removeAlias("remove"), "rm"), as(s.listAliases("list"), "ls")))
+		group("host", "Give stores names", s.setAlias("add"), withAliases(s.removeAlias("remove"), "rm"), withAliases(s.listAliases("list"), "ls")))
 }
 
 func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 	var api, path, lookup string
-	c := as(command(name+" ALIAS URL ACCESSKEY SECRETKEY", "Name a store", 2, 4, func(ctx context.Context, args []string) error {
+	c := withAliases(command(name+" ALIAS URL ACCESSKEY SECRETKEY", "Name a store", 2, 4, func(ctx context.Context, args []string) error {
 		if !aliasName.MatchString(args[0]) {
 			return fmt.Errorf("Invalid alias `%s`: it has letters, digits, - and _, and begins with a letter", args[0]) //nolint:staticcheck // as the original
 		}
 		for i, name := range []string{"Access Key", "Secret Key"} {
 			if len(args) < 3+i {
-				v, err := s.ask(name)
+				v, err := s.prompt(name)
 				if err != nil {
 					return err
 				}
@@ -181,7 +181,7 @@ func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 		if !strings.HasPrefix(a.URL, "http://") && !strings.HasPrefix(a.URL, "https://") {
 			return fmt.Errorf("Invalid URL `%s`: it begins with http:// or https://", args[1]) //nolint:staticcheck // as the original
 		}
-		if err := s.try(ctx, a); err != nil {
+		if err := s.checkCredentials(ctx, a); err != nil {
 			return unable(err, "initialize new alias from the provided credentials")
 		}
 		all, err := s.configuration()
@@ -189,10 +189,10 @@ func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 			return err
 		}
 		all.Aliases[args[0]] = a
-		if err := s.save(all); err != nil {
+		if err := s.saveConfiguration(all); err != nil {
 			return err
 		}
-		s.say(fields{"alias": args[0], "URL": a.URL, "accessKey": a.AccessKey, "api": a.API, "path": a.Path}, "Added `%s` successfully.", args[0])
+		s.printResult(fields{"alias": args[0], "URL": a.URL, "accessKey": a.AccessKey, "api": a.API, "path": a.Path}, "Added `%s` successfully.", args[0])
 		return nil
 	}), aliases...)
 	c.Flags().StringVar(&api, "api", "", "S3v4")
@@ -202,8 +202,8 @@ func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 	return c
 }
 
-// ask reads a line that was not given as an argument.
-func (s *session) ask(what string) (string, error) {
+// prompt reads a line that was not given as an argument.
+func (s *session) prompt(what string) (string, error) {
 	if !s.json {
 		fmt.Fprintf(s.err, "Enter %s: ", what)
 	}
@@ -227,10 +227,10 @@ func (s *session) removeAlias(name string) *cobra.Command {
 			return fmt.Errorf("No such alias `%s` found", args[0]) //nolint:staticcheck // as the original
 		}
 		delete(all.Aliases, args[0])
-		if err := s.save(all); err != nil {
+		if err := s.saveConfiguration(all); err != nil {
 			return err
 		}
-		s.say(fields{"alias": args[0]}, "Removed `%s` successfully.", args[0])
+		s.printResult(fields{"alias": args[0]}, "Removed `%s` successfully.", args[0])
 		return nil
 	})
 }
@@ -242,7 +242,7 @@ func (s *session) listAliases(name string) *cobra.Command {
 			return err
 		}
 		if _, ok := all.Aliases["local"]; !ok {
-			if all.Aliases["local"], err = s.local(); err != nil {
+			if all.Aliases["local"], err = s.localAlias(); err != nil {
 				return err
 			}
 		}
@@ -255,7 +255,7 @@ func (s *session) listAliases(name string) *cobra.Command {
 		}
 		for _, name := range slices.Sorted(maps.Keys(all.Aliases)) {
 			a := all.Aliases[name]
-			s.say(fields{"alias": name, "URL": a.URL, "accessKey": a.AccessKey, "api": a.API, "path": a.Path},
+			s.printResult(fields{"alias": name, "URL": a.URL, "accessKey": a.AccessKey, "api": a.API, "path": a.Path},
 				"%s\n  URL       : %s\n  AccessKey : %s\n  API       : %s\n  Path      : %s\n", name, a.URL, a.AccessKey, a.API, a.Path)
 		}
 		return nil

@@ -24,28 +24,28 @@ func (s *session) anonymous() *cobra.Command {
 		if _, ok := access[args[0]]; !ok {
 			return fmt.Errorf("unknown permission `%s`; allowed: %s", args[0], accessWords)
 		}
-		return s.each(ctx, args[1:], "set anonymous access of", func(ctx context.Context, p place) error {
-			if err := p.allow(ctx, args[0]); err != nil {
+		return s.forEachArg(ctx, args[1:], "set anonymous access of", func(ctx context.Context, p place) error {
+			if err := p.setAnonymousAccess(ctx, args[0]); err != nil {
 				return err
 			}
-			s.say(fields{"operation": "set", "bucket": p.arg, "permission": args[0]}, "Access permission for `%s` is set to `%s`", p.arg, args[0])
+			s.printResult(fields{"operation": "set", "bucket": p.arg, "permission": args[0]}, "Access permission for `%s` is set to `%s`", p.arg, args[0])
 			return nil
 		})
 	}
-	c := as(group("anonymous", "What everybody may do in a bucket",
+	c := withAliases(group("anonymous", "What everybody may do in a bucket",
 		command("set PERMISSION ALIAS/BUCKET[/PREFIX]", "Let everybody download, upload, both (public) or neither (none)", 2, 2, set),
 		command("get ALIAS/BUCKET[/PREFIX]", "Tell what everybody may do", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "get anonymous access of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "get anonymous access of", func(ctx context.Context, p place) error {
 				g, err := p.grants(ctx)
 				if err == nil {
 					word := g.permission()
-					s.say(fields{"operation": "get", "bucket": p.arg, "permission": word}, "Access permission for `%s` is `%s`", p.arg, word)
+					s.printResult(fields{"operation": "get", "bucket": p.arg, "permission": word}, "Access permission for `%s` is `%s`", p.arg, word)
 				}
 				return err
 			})
 		}),
 		command("set-json FILE ALIAS/BUCKET", "Set the policy of a bucket", 2, 2, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args[1:], "set the policy of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args[1:], "set the policy of", func(ctx context.Context, p place) error {
 				b, err := os.ReadFile(args[0])
 				if err != nil {
 					return err
@@ -54,12 +54,12 @@ func (s *session) anonymous() *cobra.Command {
 				if _, err := p.store.s3.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &p.bucket, Policy: &text}); err != nil {
 					return err
 				}
-				s.say(fields{"operation": "set-json", "bucket": p.arg}, "Access permission for `%s` is set from `%s`", p.arg, args[0])
+				s.printResult(fields{"operation": "set-json", "bucket": p.arg}, "Access permission for `%s` is set from `%s`", p.arg, args[0])
 				return nil
 			})
 		}),
 		command("get-json ALIAS/BUCKET", "Print the policy of a bucket", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "get the policy of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "get the policy of", func(ctx context.Context, p place) error {
 				text, err := p.policy(ctx)
 				if err == nil {
 					fmt.Fprintln(s.out, cmp.Or(text, "{}"))
@@ -69,7 +69,7 @@ func (s *session) anonymous() *cobra.Command {
 		})), "policy")
 	help := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error { // `mc policy download x/b`, as it was once
-		if _, ok := access[first(args)]; ok && len(args) == 2 {
+		if _, ok := access[firstArg(args)]; ok && len(args) == 2 {
 			return set(c.Context(), args)
 		}
 		return help(c, args)
@@ -77,7 +77,7 @@ func (s *session) anonymous() *cobra.Command {
 	return c
 }
 
-func first(args []string) string {
+func firstArg(args []string) string {
 	if len(args) == 0 {
 		return ""
 	}
@@ -86,7 +86,7 @@ func first(args []string) string {
 
 func (p *place) policy(ctx context.Context) (text string, err error) {
 	out, err := p.store.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &p.bucket})
-	if code(err) == "NoSuchBucketPolicy" {
+	if errorCode(err) == "NoSuchBucketPolicy" {
 		return "", nil
 	}
 	if err != nil {
@@ -103,9 +103,9 @@ func (p *place) grants(ctx context.Context) (*grants, error) {
 	return parseGrants(*p, text)
 }
 
-// allow sets what anonymous users may do with the objects of a place. Grants for other prefixes
-// stay, so closing a place fails if one of them still covers some of its objects.
-func (p *place) allow(ctx context.Context, word string) error {
+// setAnonymousAccess sets what anonymous users may do with the objects of a place. Grants for other
+// prefixes stay, so closing a place fails if one of them still covers some of its objects.
+func (p *place) setAnonymousAccess(ctx context.Context, word string) error {
 	g, err := p.grants(ctx)
 	if err != nil {
 		return err

@@ -26,15 +26,15 @@ type plan func(firstPass bool, do func(job) error) error
 // batch checks and runs the copies of one cp, mv or mirror command.
 type batch struct {
 	*session
-	*uploads
+	*uploadFlags
 	sources                     []place // prefixes and paths that the jobs read from
 	move, keepGoing, retry, dry bool
 	skipUnsafe                  bool // report a job that cannot be written safely, and run the others
 
-	ordered      bool // some jobs touch the sources of others
-	otherBucket  bool // a move between buckets of the same name is between two stores
-	count, bytes atomic.Int64
-	failed       atomic.Bool
+	ordered         bool // some jobs touch the sources of others
+	differentStores bool // a move between buckets of the same name is between two stores
+	count, bytes    atomic.Int64
+	failed          atomic.Bool
 }
 
 // run returns nil also if some jobs failed and were reported; see failed.
@@ -80,11 +80,11 @@ func (b *batch) check(ctx context.Context, j job, sourcePrefixes []string) error
 		b.ordered = b.ordered || slices.ContainsFunc(sourcePrefixes, func(p string) bool { return strings.HasPrefix(to, p) })
 		return nil
 	}
-	if b.move && !b.otherBucket {
+	if b.move && !b.differentStores {
 		if j.to.store == nil || sameBucket(ctx, j.from, j.to) {
 			return fmt.Errorf("`%s` and `%s` are the same, so nothing was moved; `mc cp` changes an object in place", j.from.arg, j.to.arg)
 		}
-		b.otherBucket = len(b.sources) == 1
+		b.differentStores = len(b.sources) == 1
 	}
 	return nil
 }
@@ -171,20 +171,20 @@ func (b *batch) runOne(ctx context.Context, j job) (err error) {
 		err = unable(j.from.remove(ctx), "remove `%s`", j.from.arg)
 	}
 	var network *url.Error
-	if err != nil && (!b.keepGoing || ctx.Err() != nil || errors.As(err, &network) || code(err) == "NoSuchBucket") {
+	if err != nil && (!b.keepGoing || ctx.Err() != nil || errors.As(err, &network) || errorCode(err) == "NoSuchBucket") {
 		return err
 	}
-	b.told.Lock()
-	defer b.told.Unlock()
+	b.outputMu.Lock()
+	defer b.outputMu.Unlock()
 	if err != nil {
 		b.failed.Store(true)
-		b.fail(err)
+		b.printError(err)
 		return nil
 	}
 	b.count.Add(1)
 	b.bytes.Add(j.from.bytes)
 	if !b.quiet || b.json || b.dry {
-		b.say(fields{"source": j.from.arg, "target": j.to.arg, "size": j.from.bytes}, "`%s` -> `%s`", j.from.arg, j.to.arg)
+		b.printResult(fields{"source": j.from.arg, "target": j.to.arg, "size": j.from.bytes}, "`%s` -> `%s`", j.from.arg, j.to.arg)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (b *batch) runOne(ctx context.Context, j job) (err error) {
 // result is the outcome of a command whose failures were reported one by one.
 func (b *batch) result() error {
 	if b.failed.Load() {
-		return errSilent
+		return errReported
 	}
 	return nil
 }

@@ -14,24 +14,24 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var errThere = errors.New("Your previous request to create the named bucket succeeded and you already own it") //nolint:staticcheck // as the original
+var errBucketExists = errors.New("Your previous request to create the named bucket succeeded and you already own it") //nolint:staticcheck // as the original
 
 func (s *session) mb() *cobra.Command {
 	var ignore, lock, versions bool
 	var region string
 	c := command("mb ALIAS/BUCKET[/FOLDER] ...", "Make buckets and folders", 1, -1, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args, "make bucket", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "make bucket", func(ctx context.Context, p place) error {
 			in := &s3.CreateBucketInput{Bucket: &p.bucket, ObjectLockEnabledForBucket: aws.Bool(lock)}
 			if region != "" && region != "us-east-1" {
 				in.CreateBucketConfiguration = &types.CreateBucketConfiguration{LocationConstraint: types.BucketLocationConstraint(region)}
 			}
 			if !ignore && p.key == "" { // to make one's own bucket again is no error in S3
 				if _, err := p.store.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &p.bucket}); err == nil {
-					return errThere
+					return errBucketExists
 				}
 			}
 			_, err := p.store.s3.CreateBucket(ctx, in)
-			if there := code(err); err != nil && !((ignore || p.key != "") && (there == "BucketAlreadyOwnedByYou" || there == "BucketAlreadyExists")) {
+			if there := errorCode(err); err != nil && !((ignore || p.key != "") && (there == "BucketAlreadyOwnedByYou" || there == "BucketAlreadyExists")) {
 				return err
 			}
 			if p.key != "" { // a folder marker
@@ -44,7 +44,7 @@ func (s *session) mb() *cobra.Command {
 					return err
 				}
 			}
-			s.say(fields{"bucket": p.arg, "region": region}, "Bucket created successfully `%s`.", p.arg)
+			s.printResult(fields{"bucket": p.arg, "region": region}, "Bucket created successfully `%s`.", p.arg)
 			return nil
 		})
 	})
@@ -58,12 +58,12 @@ func (s *session) mb() *cobra.Command {
 func (s *session) rb() *cobra.Command {
 	var force, dangerous bool
 	c := command("rb ALIAS/BUCKET ...", "Remove buckets", 1, -1, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args, "remove bucket", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "remove bucket", func(ctx context.Context, p place) error {
 			if p.key != "" && !force {
 				return errors.New("It is a prefix, not a bucket; --force removes every version below it")
 			}
 			if force {
-				if _, err := p.store.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &p.bucket}); code(err) == "NotFound" {
+				if _, err := p.store.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &p.bucket}); errorCode(err) == "NotFound" {
 					return nil
 				}
 				if err := s.removeListed(ctx, p, &removal{scope: scope{recursive: true, versions: true}}, func(place, string) {}); err != nil {
@@ -75,7 +75,7 @@ func (s *session) rb() *cobra.Command {
 					return err
 				}
 			}
-			s.say(fields{"bucket": p.arg}, "Removed `%s` successfully.", p.arg)
+			s.printResult(fields{"bucket": p.arg}, "Removed `%s` successfully.", p.arg)
 			return nil
 		})
 	})
@@ -93,11 +93,11 @@ func setVersions(ctx context.Context, p place, status types.BucketVersioningStat
 func (s *session) version() *cobra.Command {
 	set := func(use, text string, status types.BucketVersioningStatus) *cobra.Command {
 		return command(use+" ALIAS/BUCKET", "Versions: "+use, 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, use+" versioning on", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, use+" versioning on", func(ctx context.Context, p place) error {
 				if err := setVersions(ctx, p, status); err != nil {
 					return err
 				}
-				s.say(fields{"op": use, "url": p.arg, "versioning": fields{"status": status}}, "%s versioning is %s", p.arg, text)
+				s.printResult(fields{"op": use, "url": p.arg, "versioning": fields{"status": status}}, "%s versioning is %s", p.arg, text)
 				return nil
 			})
 		})
@@ -105,7 +105,7 @@ func (s *session) version() *cobra.Command {
 	return group("version", "Whether a bucket keeps versions",
 		set("enable", "enabled", types.BucketVersioningStatusEnabled), set("suspend", "suspended", types.BucketVersioningStatusSuspended),
 		command("info ALIAS/BUCKET", "Tell whether a bucket keeps versions", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "get versioning of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "get versioning of", func(ctx context.Context, p place) error {
 				out, err := p.store.s3.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.bucket})
 				if err != nil {
 					return err
@@ -114,7 +114,7 @@ func (s *session) version() *cobra.Command {
 				if out.Status != "" {
 					text = "versioning is " + strings.ToLower(string(out.Status))
 				}
-				s.say(fields{"op": "info", "url": p.arg, "versioning": fields{"status": out.Status}}, "%s %s", p.arg, text)
+				s.printResult(fields{"op": "info", "url": p.arg, "versioning": fields{"status": out.Status}}, "%s %s", p.arg, text)
 				return nil
 			})
 		}))
@@ -123,7 +123,7 @@ func (s *session) version() *cobra.Command {
 func (s *session) tag() *cobra.Command {
 	return group("tag", "Tags of buckets and objects",
 		command("set ALIAS/BUCKET[/KEY] KEY=VALUE&...", "Set tags", 2, 2, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args[:1], "set tags for", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args[:1], "set tags for", func(ctx context.Context, p place) error {
 				tags, err := tagsOf(args[1])
 				if err == nil && len(tags) == 0 {
 					err = errors.New("No tags are given; `mc tag remove` removes all tags")
@@ -134,13 +134,13 @@ func (s *session) tag() *cobra.Command {
 					_, err = p.store.s3.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: &p.bucket, Key: &p.key, Tagging: &types.Tagging{TagSet: tags}})
 				}
 				if err == nil {
-					s.say(fields{"name": p.arg}, "Tags set for %s.", p.arg)
+					s.printResult(fields{"name": p.arg}, "Tags set for %s.", p.arg)
 				}
 				return err
 			})
 		}),
 		command("list ALIAS/BUCKET[/KEY]", "List tags", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "fetch tags for", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "fetch tags for", func(ctx context.Context, p place) error {
 				tags, err := p.tags(ctx)
 				if err != nil {
 					return err
@@ -150,19 +150,19 @@ func (s *session) tag() *cobra.Command {
 					set[*t.Key] = *t.Value
 					text += fmt.Sprintf("\n%s : %s", *t.Key, *t.Value)
 				}
-				s.say(fields{"tagset": set, "url": p.arg}, "%s", text)
+				s.printResult(fields{"tagset": set, "url": p.arg}, "%s", text)
 				return nil
 			})
 		}),
 		command("remove ALIAS/BUCKET[/KEY]", "Remove tags", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "remove tags of", func(ctx context.Context, p place) (err error) {
+			return s.forEachArg(ctx, args, "remove tags of", func(ctx context.Context, p place) (err error) {
 				if p.key == "" {
 					_, err = p.store.s3.DeleteBucketTagging(ctx, &s3.DeleteBucketTaggingInput{Bucket: &p.bucket})
 				} else {
 					_, err = p.store.s3.DeleteObjectTagging(ctx, &s3.DeleteObjectTaggingInput{Bucket: &p.bucket, Key: &p.key})
 				}
 				if err == nil {
-					s.say(fields{"name": p.arg}, "Tags removed for %s.", p.arg)
+					s.printResult(fields{"name": p.arg}, "Tags removed for %s.", p.arg)
 				}
 				return err
 			})

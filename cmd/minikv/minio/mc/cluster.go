@@ -29,7 +29,7 @@ func (s *session) cluster() *cobra.Command {
 			if err := writeSecret(name, archive); err != nil {
 				return unable(err, "write `%s`", name)
 			}
-			s.say(fields{"file": name}, "mc: %s successfully downloaded as %s", what, name)
+			s.printResult(fields{"file": name}, "mc: %s successfully downloaded as %s", what, name)
 			return nil
 		}
 	}
@@ -86,10 +86,10 @@ func (s *session) importIAM(ctx context.Context, args []string) error {
 		}
 		if t.Why != "" {
 			left++
-			s.say(fields{"kind": t.Kind, "name": t.Name, "error": t.Why}, "Not taken: %s %s: %s", t.Kind, t.Name, t.Why)
+			s.printResult(fields{"kind": t.Kind, "name": t.Name, "error": t.Why}, "Not taken: %s %s: %s", t.Kind, t.Name, t.Why)
 		}
 	}
-	s.say(fields{"made": made, "left": left}, "Made %d users, groups, policies and access keys.", made)
+	s.printResult(fields{"made": made, "left": left}, "Made %d users, groups, policies and access keys.", made)
 	if left > 0 {
 		return errors.New("not all could be taken as they are")
 	}
@@ -118,11 +118,11 @@ func (s *session) importBuckets(ctx context.Context, args []string) error {
 			}
 			if text != "" {
 				left++
-				s.say(fields{"bucket": bucket, "setting": what, "error": text}, "Not set: %s of %s: %s", what, bucket, text)
+				s.printResult(fields{"bucket": bucket, "setting": what, "error": text}, "Not set: %s of %s: %s", what, bucket, text)
 			}
 		}
 	}
-	s.say(fields{"buckets": len(a.Buckets), "left": left}, "Set %d buckets.", len(a.Buckets))
+	s.printResult(fields{"buckets": len(a.Buckets), "left": left}, "Set %d buckets.", len(a.Buckets))
 	if left > 0 {
 		return fmt.Errorf("%d settings could not be taken", left)
 	}

@@ -38,7 +38,7 @@ type job struct {
 }
 
 // copy runs a job.
-func (u *uploads) copy(ctx context.Context, j job) error {
+func (u *uploadFlags) copy(ctx context.Context, j job) error {
 	sameStore := j.from.store != nil && j.to.store != nil && j.from.store.URL == j.to.store.URL && j.from.store.AccessKey == j.to.store.AccessKey
 	if sameStore && j.from.bytes <= copyBytesMax && u.checksum == "" {
 		return u.copyOnServer(ctx, j)
@@ -76,7 +76,7 @@ func (u *uploads) copy(ctx context.Context, j job) error {
 }
 
 // read opens the source of a job, and returns the headers that the copy inherits.
-func (u *uploads) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser, http.Header, error) {
+func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser, http.Header, error) {
 	if j.from.store == nil {
 		name, h := j.from.key, http.Header{"Content-Type": {contentType(j.from.key)}}
 		if j.origin != "" {
@@ -130,7 +130,7 @@ func storedHeaders(response middleware.Metadata) http.Header {
 
 // copyOnServer copies within one store. S3 can only keep or replace all headers, so the source's
 // headers are read and sent again to combine them with --attr.
-func (u *uploads) copyOnServer(ctx context.Context, j job) error {
+func (u *uploadFlags) copyOnServer(ctx context.Context, j job) error {
 	source, err := j.from.head(ctx, "")
 	if err != nil {
 		return err

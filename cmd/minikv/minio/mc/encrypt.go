@@ -15,7 +15,7 @@ func (s *session) encrypt() *cobra.Command {
 	return group("encrypt", "How new objects of a bucket are encrypted",
 		command("set sse-s3|sse-kms [KEY] ALIAS/BUCKET", "Encrypt new objects", 2, 3, func(ctx context.Context, args []string) error {
 			last := len(args) - 1
-			return s.each(ctx, args[last:], "enable auto encryption for", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args[last:], "enable auto encryption for", func(ctx context.Context, p place) error {
 				rule := &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAes256}
 				switch kind := strings.ToLower(args[0]); {
 				case kind == "sse-kms":
@@ -30,21 +30,21 @@ func (s *session) encrypt() *cobra.Command {
 					ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{{ApplyServerSideEncryptionByDefault: rule}}}}); err != nil {
 					return err
 				}
-				s.say(fields{"op": "set", "url": p.arg}, "Auto encryption configuration has been set successfully for %s", p.arg)
+				s.printResult(fields{"op": "set", "url": p.arg}, "Auto encryption configuration has been set successfully for %s", p.arg)
 				return nil
 			})
 		}),
 		command("clear ALIAS/BUCKET", "Do as the store does", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "clear auto encryption of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "clear auto encryption of", func(ctx context.Context, p place) error {
 				_, err := p.store.s3.DeleteBucketEncryption(ctx, &s3.DeleteBucketEncryptionInput{Bucket: &p.bucket})
 				if err == nil {
-					s.say(fields{"op": "clear", "url": p.arg}, "Auto encryption configuration has been cleared successfully.")
+					s.printResult(fields{"op": "clear", "url": p.arg}, "Auto encryption configuration has been cleared successfully.")
 				}
 				return err
 			})
 		}),
 		command("info ALIAS/BUCKET", "Tell how", 1, 1, func(ctx context.Context, args []string) error {
-			return s.each(ctx, args, "get auto encryption of", func(ctx context.Context, p place) error {
+			return s.forEachArg(ctx, args, "get auto encryption of", func(ctx context.Context, p place) error {
 				out, err := p.store.s3.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &p.bucket})
 				if err != nil {
 					return err
@@ -58,7 +58,7 @@ func (s *session) encrypt() *cobra.Command {
 						} else if how != types.ServerSideEncryptionAes256 {
 							text = "Auto encryption 'sse-kms' is enabled"
 						}
-						s.say(fields{"op": "info", "url": p.arg, "algorithm": how, "encryption": fields{"algorithm": how, "keyId": key}}, "%s", text)
+						s.printResult(fields{"op": "info", "url": p.arg, "algorithm": how, "encryption": fields{"algorithm": how, "keyId": key}}, "%s", text)
 					}
 				}
 				return nil

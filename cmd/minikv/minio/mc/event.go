@@ -133,7 +133,7 @@ func (s *session) eventAdd() *cobra.Command {
 		ignore bool
 	)
 	c := command("add ALIAS/BUCKET ARN", "Send events to a target", 2, 2, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args[:1], "enable notification on", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args[:1], "enable notification on", func(ctx context.Context, p place) error {
 			r, err := f.rule(args[1])
 			if err == nil {
 				err = p.changeEventRules(ctx, func(all []eventRule) ([]eventRule, error) {
@@ -146,7 +146,7 @@ func (s *session) eventAdd() *cobra.Command {
 			if err != nil && (!ignore || !errors.Is(err, errRuleExists)) {
 				return err
 			}
-			s.say(fields{"arn": r.arn, "event": strings.Split(f.events, ","), "prefix": f.prefix, "suffix": f.suffix}, "Successfully added %s", r.arn)
+			s.printResult(fields{"arn": r.arn, "event": strings.Split(f.events, ","), "prefix": f.prefix, "suffix": f.suffix}, "Successfully added %s", r.arn)
 			return nil
 		})
 	})
@@ -165,7 +165,7 @@ func (s *session) eventRemove() *cobra.Command {
 		if arn == "" && !force {
 			return errors.New("--force is required to remove all notification rules of a bucket")
 		}
-		return s.each(ctx, args[:1], "disable notification on", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args[:1], "disable notification on", func(ctx context.Context, p place) error {
 			err := p.changeEventRules(ctx, func(all []eventRule) ([]eventRule, error) {
 				if arn == "" {
 					return nil, nil
@@ -184,19 +184,19 @@ func (s *session) eventRemove() *cobra.Command {
 				}
 			})
 			if err == nil {
-				s.say(fields{"arn": arn}, "Successfully removed %s", arn)
+				s.printResult(fields{"arn": arn}, "Successfully removed %s", arn)
 			}
 			return err
 		})
 	})
 	f.add(c)
 	c.Flags().BoolVar(&force, "force", false, "without an ARN, remove all rules")
-	return as(c, "rm")
+	return withAliases(c, "rm")
 }
 
 func (s *session) eventList() *cobra.Command {
-	return as(command("list ALIAS/BUCKET [ARN]", "List the rules", 1, 2, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args[:1], "list notifications on", func(ctx context.Context, p place) error {
+	return withAliases(command("list ALIAS/BUCKET [ARN]", "List the rules", 1, 2, func(ctx context.Context, args []string) error {
+		return s.forEachArg(ctx, args[:1], "list notifications on", func(ctx context.Context, p place) error {
 			all, _, err := p.eventRules(ctx)
 			for _, r := range all {
 				if len(args) == 2 && r.arn != args[1] {
@@ -213,7 +213,7 @@ func (s *session) eventList() *cobra.Command {
 				if suffix != "" {
 					filter += fmt.Sprintf("suffix=%q", suffix)
 				}
-				s.say(fields{"id": r.id, "arn": r.arn, "event": names, "prefix": prefix, "suffix": suffix},
+				s.printResult(fields{"id": r.id, "arn": r.arn, "event": names, "prefix": prefix, "suffix": suffix},
 					"%s   %s   Filter: %s", r.arn, strings.Join(names, ","), filter)
 			}
 			return err
@@ -229,12 +229,12 @@ func (s *session) adminConfig() *cobra.Command {
 			func(ctx context.Context, on *store, args []string) error {
 				err := on.admin(ctx, call{Method: http.MethodPut, Path: "set-config-kv", Body: []byte(strings.Join(args, " ")), Sealed: true}, nil)
 				if err == nil {
-					s.say(fields{}, "Successfully applied new settings.")
+					s.printResult(fields{}, "Successfully applied new settings.")
 				}
 				return err
 			}))
 	for _, name := range []string{"get", "reset", "history", "restore", "export", "import"} {
-		c.AddCommand(refused(name, instead))
+		c.AddCommand(unsupportedCommand(name, instead))
 	}
 	return c
 }

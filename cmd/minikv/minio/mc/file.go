@@ -36,14 +36,14 @@ func resolveParent(name string) (string, error) {
 	return filepath.Join(dir, filepath.Base(name)), err
 }
 
-// confined is a path inside a folder. Writes go through os.Root, so that they stay inside even if
-// somebody adds a symbolic link after the check.
-type confined struct{ folder, rel string }
+// confinedPath is a path inside a folder. Writes go through os.Root, so that they stay inside even
+// if somebody adds a symbolic link after the check.
+type confinedPath struct{ folder, rel string }
 
 // confine checks that a file, or a directory, can be written at name without leaving the folder.
 // Keys with ".." and symbolic links to directories can lead outside. A link in the place of a file
 // cannot, because it is replaced and not followed.
-func confine(folder, name string, directory bool) (c confined, err error) {
+func confine(folder, name string, directory bool) (c confinedPath, err error) {
 	if c.folder, err = resolve(folder); err != nil {
 		return c, err
 	}
@@ -68,14 +68,14 @@ func confine(folder, name string, directory bool) (c confined, err error) {
 	return c, err
 }
 
-func (c confined) open() (*os.Root, error) {
+func (c confinedPath) open() (*os.Root, error) {
 	if err := os.MkdirAll(c.folder, 0o777); err != nil {
 		return nil, err
 	}
 	return os.OpenRoot(c.folder)
 }
 
-func (c confined) mkdir() error {
+func (c confinedPath) mkdir() error {
 	root, err := c.open()
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (c confined) mkdir() error {
 }
 
 // write replaces the file once the new content is complete. attrs may be nil.
-func (c confined) write(body io.Reader, attrs fileAttrs) error {
+func (c confinedPath) write(body io.Reader, attrs fileAttrs) error {
 	root, err := c.open()
 	if err != nil {
 		return err
@@ -122,5 +122,5 @@ func writeFile(name string, body io.Reader, attrs fileAttrs) error {
 		_, err = io.Copy(f, body)
 		return errors.Join(err, f.Close())
 	}
-	return confined{filepath.Dir(name), filepath.Base(name)}.write(body, attrs)
+	return confinedPath{filepath.Dir(name), filepath.Base(name)}.write(body, attrs)
 }

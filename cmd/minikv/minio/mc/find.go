@@ -26,14 +26,14 @@ type search struct {
 	depth                                                   uint
 	versions                                                bool
 
-	expression   *regexp.Regexp
-	above, below int64 // bounds of the size; 0: none
+	expression       *regexp.Regexp
+	minSize, maxSize int64 // bounds of the size; 0: none
 }
 
 func (s *session) find() *cobra.Command {
 	q := &search{session: s}
 	c := command("find [PLACE]", "Search for objects and files", 0, 1, func(ctx context.Context, args []string) error {
-		arg := cmp.Or(first(args), ".")
+		arg := cmp.Or(firstArg(args), ".")
 		if err := q.parse(); err != nil {
 			return err
 		}
@@ -62,10 +62,10 @@ func (q *search) parse() (err error) {
 	if _, err := path.Match(q.name, ""); err != nil {
 		return fmt.Errorf("--name %s: %w", q.name, err)
 	}
-	if q.above, err = units.ParseSize(cmp.Or(q.larger, "0")); err != nil {
+	if q.minSize, err = units.ParseSize(cmp.Or(q.larger, "0")); err != nil {
 		return fmt.Errorf("--larger: %w", err)
 	}
-	if q.below, err = units.ParseSize(cmp.Or(q.smaller, "0")); err != nil {
+	if q.maxSize, err = units.ParseSize(cmp.Or(q.smaller, "0")); err != nil {
 		return fmt.Errorf("--smaller: %w", err)
 	}
 	return nil
@@ -114,13 +114,13 @@ func (q *search) matches(name string, i item) bool {
 	return (q.name == "" || named || slices.Contains(strings.Split(name, "/"), q.name)) &&
 		(q.path == "" || wildcard(q.path, name)) && (q.ignore == "" || !wildcard(q.ignore, name)) &&
 		q.expression.MatchString(name) && q.older.older(i.modified) && q.newer.newer(i.modified) &&
-		(q.above == 0 || i.bytes > q.above) && (q.below == 0 || i.bytes < q.below)
+		(q.minSize == 0 || i.bytes > q.minSize) && (q.maxSize == 0 || i.bytes < q.maxSize)
 }
 
 // report prints a match, or runs the command for it. The command is split into words before names
 // are inserted, so a name with spaces or quotes stays one argument.
 func (q *search) report(ctx context.Context, name string, i item) error {
-	values := map[string]string{"": name, "base": path.Base(name), "dir": path.Dir(name), "size": spacedSize(i.bytes), "time": stamp(&i.modified), "version": i.version}
+	values := map[string]string{"": name, "base": path.Base(name), "dir": path.Dir(name), "size": spacedSize(i.bytes), "time": formatTime(&i.modified), "version": i.version}
 	if strings.Contains(q.print+q.exec, "url") && i.store != nil {
 		var err error
 		if values["url"], err = i.downloadURL(ctx, i.version, shareMax); err != nil {
@@ -148,6 +148,6 @@ func (q *search) report(ctx context.Context, name string, i item) error {
 	if i.version != "" {
 		f["versionId"], text = i.version, text+" ("+i.version+")"
 	}
-	q.say(f, "%s", text)
+	q.printResult(f, "%s", text)
 	return nil
 }

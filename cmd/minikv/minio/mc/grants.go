@@ -21,8 +21,8 @@ var writeActions = []string{"s3:AbortMultipartUpload", "s3:DeleteObject", "s3:Li
 // statement is a statement of a bucket policy. Elements that are not edited keep their values.
 type statement map[string]any
 
-// texts returns a policy element that is a string or a list of strings.
-func texts(element any) []string {
+// stringList returns a policy element that is a string or a list of strings.
+func stringList(element any) []string {
 	switch v := element.(type) {
 	case string:
 		return []string{v}
@@ -31,7 +31,7 @@ func texts(element any) []string {
 	case []any:
 		var all []string
 		for _, one := range v {
-			all = append(all, texts(one)...)
+			all = append(all, stringList(one)...)
 		}
 		return all
 	}
@@ -44,7 +44,7 @@ func (s statement) public() bool {
 	if byKind, ok := principal.(map[string]any); ok {
 		principal = byKind["AWS"]
 	}
-	return s["Effect"] == "Allow" && (slices.Contains(texts(principal), "*") || s["NotPrincipal"] != nil)
+	return s["Effect"] == "Allow" && (slices.Contains(stringList(principal), "*") || s["NotPrincipal"] != nil)
 }
 
 // editable reports whether the statement is public, and lists its actions and resources.
@@ -58,11 +58,11 @@ func (s statement) conditional() bool {
 }
 
 func (s statement) allows(action string) bool {
-	return slices.ContainsFunc(texts(s["Action"]), func(pattern string) bool { return wildcard(strings.ToLower(pattern), strings.ToLower(action)) })
+	return slices.ContainsFunc(stringList(s["Action"]), func(pattern string) bool { return wildcard(strings.ToLower(pattern), strings.ToLower(action)) })
 }
 
 func (s statement) hasResource(resource string) bool {
-	return slices.Contains(texts(s["Resource"]), resource)
+	return slices.Contains(stringList(s["Resource"]), resource)
 }
 
 // prefixes returns the operator and values of a condition that tests s3:prefix and nothing else.
@@ -70,7 +70,7 @@ func (s statement) prefixes() (operator string, values []string) {
 	c, _ := s["Condition"].(map[string]any)
 	for _, operator := range []string{"StringEquals", "StringLike"} {
 		if keys, _ := c[operator].(map[string]any); len(c) == 1 && len(keys) == 1 && keys["s3:prefix"] != nil {
-			return operator, texts(keys["s3:prefix"])
+			return operator, stringList(keys["s3:prefix"])
 		}
 	}
 	return "", nil
@@ -151,7 +151,7 @@ func (g *grants) revoke() {
 		if s.conditional() || !s.hasResource(g.bucket) || !slices.ContainsFunc(unneeded, s.allows) {
 			return []statement{s}
 		}
-		all, onBucket := g.withoutResource(maps.Clone(s), g.bucket), slices.DeleteFunc(texts(s["Action"]), func(action string) bool {
+		all, onBucket := g.withoutResource(maps.Clone(s), g.bucket), slices.DeleteFunc(stringList(s["Action"]), func(action string) bool {
 			return !isBucketAction(action) || slices.Contains(unneeded, action) || g.prefix == "" && wildcard(action, listBucket)
 		})
 		if len(onBucket) == 0 {
@@ -186,10 +186,10 @@ func isBucketAction(action string) bool {
 // withoutResource removes a resource, and the actions that apply to none of the others: S3 refuses
 // a statement that has such actions.
 func (g *grants) withoutResource(s statement, resource string) []statement {
-	resources := without(texts(s["Resource"]), resource)
+	resources := without(stringList(s["Resource"]), resource)
 	onObjects := slices.ContainsFunc(resources, func(r string) bool { return r != g.bucket })
 	onBucket := slices.ContainsFunc(resources, func(r string) bool { return wildcard(r, g.bucket) })
-	actions := slices.DeleteFunc(texts(s["Action"]), func(action string) bool {
+	actions := slices.DeleteFunc(stringList(s["Action"]), func(action string) bool {
 		if isBucketAction(action) {
 			return !onBucket && !strings.Contains(action, "*")
 		}
@@ -204,7 +204,7 @@ func (g *grants) withoutResource(s statement, resource string) []statement {
 
 func (g *grants) anyObjectGrant(action string) bool {
 	return slices.ContainsFunc(g.statements, func(s statement) bool {
-		return s.editable() && s.allows(action) && len(without(texts(s["Resource"]), g.bucket)) > 0
+		return s.editable() && s.allows(action) && len(without(stringList(s["Resource"]), g.bucket)) > 0
 	})
 }
 
@@ -223,9 +223,9 @@ func (g *grants) grant(read, write bool) {
 	slices.Sort(onObjects)
 	if onBucket = slices.DeleteFunc(onBucket, g.allowsOnBucket); len(onBucket) > 0 {
 		if s := g.find(func(s statement) bool {
-			return !s.conditional() && slices.Equal(texts(s["Resource"]), []string{g.bucket})
+			return !s.conditional() && slices.Equal(stringList(s["Resource"]), []string{g.bucket})
 		}); s != nil {
-			s["Action"] = slices.Sorted(slices.Values(append(texts(s["Action"]), onBucket...)))
+			s["Action"] = slices.Sorted(slices.Values(append(stringList(s["Action"]), onBucket...)))
 		} else {
 			g.add(onBucket, g.bucket)
 		}
@@ -233,7 +233,7 @@ func (g *grants) grant(read, write bool) {
 	if read && g.prefix != "" {
 		s := g.find(func(s statement) bool {
 			operator, _ := s.prefixes()
-			return operator == "StringEquals" && s.hasResource(g.bucket) && slices.Equal(texts(s["Action"]), []string{listBucket})
+			return operator == "StringEquals" && s.hasResource(g.bucket) && slices.Equal(stringList(s["Action"]), []string{listBucket})
 		})
 		if s == nil {
 			s = g.add([]string{listBucket}, g.bucket)
@@ -241,8 +241,8 @@ func (g *grants) grant(read, write bool) {
 		_, values := s.prefixes()
 		s["Condition"] = prefixCondition("StringEquals", append(values, g.prefix))
 	}
-	if s := g.find(func(s statement) bool { return !s.conditional() && slices.Equal(texts(s["Action"]), onObjects) }); s != nil {
-		s["Resource"] = append(texts(s["Resource"]), g.objects)
+	if s := g.find(func(s statement) bool { return !s.conditional() && slices.Equal(stringList(s["Action"]), onObjects) }); s != nil {
+		s["Resource"] = append(stringList(s["Resource"]), g.objects)
 	} else {
 		g.add(onObjects, g.objects)
 	}
@@ -274,13 +274,13 @@ func (g *grants) stillPublic() []string {
 	var open []string
 	start := g.bucket + "/" + g.prefix
 	for _, s := range g.statements {
-		if !s.public() || s["Action"] != nil && !slices.ContainsFunc(texts(s["Action"]), func(a string) bool { return !strings.Contains(strings.ToLower(a), "bucket") }) {
+		if !s.public() || s["Action"] != nil && !slices.ContainsFunc(stringList(s["Action"]), func(a string) bool { return !strings.Contains(strings.ToLower(a), "bucket") }) {
 			continue
 		}
-		if s["NotResource"] != nil && !slices.Contains(texts(s["NotResource"]), g.objects) {
+		if s["NotResource"] != nil && !slices.Contains(stringList(s["NotResource"]), g.objects) {
 			open = append(open, "a statement with NotResource")
 		}
-		for _, resource := range texts(s["Resource"]) {
+		for _, resource := range stringList(s["Resource"]) {
 			fixed := resource
 			if i := strings.IndexAny(resource, "*?$"); i >= 0 {
 				fixed = resource[:i]
@@ -302,7 +302,7 @@ func (g *grants) permission() string {
 		if !s.editable() || s.conditional() {
 			continue
 		}
-		for _, resource := range texts(s["Resource"]) {
+		for _, resource := range stringList(s["Resource"]) {
 			if !wildcard(resource, g.objects) || len(resource) < len(best) {
 				continue
 			}

@@ -20,16 +20,16 @@ import (
 // ilm is lifecycle rules. Older versions have its commands without `rule`.
 func (s *session) ilm() *cobra.Command {
 	all := func() []*cobra.Command {
-		return []*cobra.Command{s.addRule(), as(s.listRules(), "list"), as(s.removeRule(), "remove"), s.importRules(), s.exportRules()}
+		return []*cobra.Command{s.addRule(), withAliases(s.listRules(), "list"), withAliases(s.removeRule(), "remove"), s.importRules(), s.exportRules()}
 	}
-	return group("ilm", "Rules by which objects expire", append(all(), group("rule", "Rules by which objects expire", all()...), refused("tier", "minikv keeps objects in one place"))...)
+	return group("ilm", "Rules by which objects expire", append(all(), group("rule", "Rules by which objects expire", all()...), unsupportedCommand("tier", "minikv keeps objects in one place"))...)
 }
 
 var errNoRules = errors.New("The lifecycle configuration does not exist")
 
 func rules(ctx context.Context, p place) ([]types.LifecycleRule, error) {
 	out, err := p.store.s3.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.bucket})
-	if code(err) == "NoSuchLifecycleConfiguration" {
+	if errorCode(err) == "NoSuchLifecycleConfiguration" {
 		return nil, nil
 	}
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *session) addRule() *cobra.Command {
 		case days > 0 && marker:
 			return errors.New("one rule cannot have both --expire-days and --expire-delete-marker; add two rules")
 		}
-		return s.each(ctx, args, "add a rule to", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "add a rule to", func(ctx context.Context, p place) error {
 			r := types.LifecycleRule{ID: &id, Status: types.ExpirationStatusEnabled}
 			if id == "" {
 				r.ID = aws.String(strings.ToLower(rand.Text()[:20]))
@@ -98,7 +98,7 @@ func (s *session) addRule() *cobra.Command {
 			if err := putRules(ctx, p, append(old, r)); err != nil {
 				return err
 			}
-			s.say(fields{"id": *r.ID, "target": p.arg}, "Lifecycle configuration rule added with ID `%s` to %s.", *r.ID, p.arg)
+			s.printResult(fields{"id": *r.ID, "target": p.arg}, "Lifecycle configuration rule added with ID `%s` to %s.", *r.ID, p.arg)
 			return nil
 		})
 	})
@@ -165,7 +165,7 @@ func (s *session) listRules() *cobra.Command {
 		if expiry && transition {
 			return errors.New("give only one of --expiry and --transition")
 		}
-		return s.each(ctx, args, "list the rules of", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "list the rules of", func(ctx context.Context, p place) error {
 			all, err := rules(ctx, p)
 			if err == nil && len(all) == 0 {
 				err = errNoRules
@@ -178,7 +178,7 @@ func (s *session) listRules() *cobra.Command {
 					transition && len(r.Transitions)+len(r.NoncurrentVersionTransitions) == 0
 			})
 			if s.json {
-				s.say(fields{"target": p.arg, "config": fields{"Rules": formatRules(all)}}, "")
+				s.printResult(fields{"target": p.arg, "config": fields{"Rules": formatRules(all)}}, "")
 				return nil
 			}
 			for _, r := range all {
@@ -199,7 +199,7 @@ func (s *session) removeRule() *cobra.Command {
 		if (id == "") == !all || all && !force {
 			return errors.New("give --id ID, or --all --force")
 		}
-		return s.each(ctx, args, "remove rules of", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "remove rules of", func(ctx context.Context, p place) error {
 			old, err := rules(ctx, p)
 			if err != nil {
 				return err
@@ -212,9 +212,9 @@ func (s *session) removeRule() *cobra.Command {
 				return err
 			}
 			if all {
-				s.say(fields{"target": p.arg, "all": true}, "Rules for `%s` removed.", p.arg)
+				s.printResult(fields{"target": p.arg, "all": true}, "Rules for `%s` removed.", p.arg)
 			} else {
-				s.say(fields{"target": p.arg, "id": id}, "Rule ID `%s` from target %s removed.", id, p.arg)
+				s.printResult(fields{"target": p.arg, "id": id}, "Rule ID `%s` from target %s removed.", id, p.arg)
 			}
 			return nil
 		})
@@ -227,7 +227,7 @@ func (s *session) removeRule() *cobra.Command {
 
 func (s *session) importRules() *cobra.Command {
 	return command("import ALIAS/BUCKET", "Set the rules to those of standard input (JSON)", 1, 1, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args, "import rules to", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "import rules to", func(ctx context.Context, p place) error {
 			all, err := s.parseRules(s.in)
 			if err != nil {
 				return err
@@ -235,7 +235,7 @@ func (s *session) importRules() *cobra.Command {
 			if err := putRules(ctx, p, all); err != nil {
 				return err
 			}
-			s.say(fields{"target": p.arg}, "Lifecycle configuration imported successfully to `%s`.", p.arg)
+			s.printResult(fields{"target": p.arg}, "Lifecycle configuration imported successfully to `%s`.", p.arg)
 			return nil
 		})
 	})
@@ -243,12 +243,12 @@ func (s *session) importRules() *cobra.Command {
 
 func (s *session) exportRules() *cobra.Command {
 	return command("export ALIAS/BUCKET", "Print the rules as JSON", 1, 1, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args, "export the rules of", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "export the rules of", func(ctx context.Context, p place) error {
 			all, err := rules(ctx, p)
 			if err != nil || len(all) == 0 {
 				return cmp.Or(err, errNoRules)
 			}
-			s.line(fields{"Rules": formatRules(all)})
+			s.printJSON(fields{"Rules": formatRules(all)})
 			return nil
 		})
 	})

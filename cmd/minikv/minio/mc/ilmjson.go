@@ -14,9 +14,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// singular names the elements that are one object in the JSON of MinIO's mc. The SDK has a list,
-// whose name ends with "s".
-var singular = []string{"Transition", "NoncurrentVersionTransition"}
+// singularElements names the elements that are one object in the JSON of MinIO's mc. The SDK has a
+// list, whose name ends with "s".
+var singularElements = []string{"Transition", "NoncurrentVersionTransition"}
 
 // minioOnly names the elements with which MinIO expires more than S3 can.
 var minioOnly = []string{"expiredobjectallversions", "allversionsexpiration", "delmarkerexpiration"}
@@ -36,7 +36,7 @@ func (s *session) parseRules(r io.Reader) ([]types.LifecycleRule, error) {
 	all := make([]types.LifecycleRule, len(document.Rules))
 	for n, given := range document.Rules {
 		prune(given, isZero)
-		for _, name := range singular {
+		for _, name := range singularElements {
 			if one, ok := given[name]; ok {
 				others, _ := given[name+"s"].([]any)
 				given[name+"s"] = append(others, one)
@@ -52,11 +52,11 @@ func (s *session) parseRules(r io.Reader) ([]types.LifecycleRule, error) {
 			return nil, err
 		}
 		for name, value := range given {
-			if unknown := dropped(value, kept["Filter"]); strings.EqualFold(name, "Filter") && len(unknown) > 0 {
+			if unknown := missingElements(value, kept["Filter"]); strings.EqualFold(name, "Filter") && len(unknown) > 0 {
 				return nil, fmt.Errorf("the Filter of rule %d has the unknown element %q; without it the rule would apply to more objects", n+1, unknown[0])
 			}
 		}
-		for _, name := range dropped(given, kept) {
+		for _, name := range missingElements(given, kept) {
 			if slices.Contains(minioOnly, strings.ToLower(name)) {
 				return nil, fmt.Errorf("rule %d has %s, which only MinIO supports; use NoncurrentVersionExpiration and ExpiredObjectDeleteMarker", n+1, name)
 			}
@@ -114,8 +114,9 @@ func prune(x any, unwanted func(name string, value any) bool) {
 	}
 }
 
-// dropped returns the names of the elements that given has and kept lacks, in any letter case.
-func dropped(given, kept any) (names []string) {
+// missingElements returns the names of the elements that given has and kept lacks, in any letter
+// case.
+func missingElements(given, kept any) (names []string) {
 	switch given := given.(type) {
 	case map[string]any:
 		known := map[string]any{}
@@ -126,7 +127,7 @@ func dropped(given, kept any) (names []string) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(given)) {
 			if value, ok := known[strings.ToLower(name)]; ok {
-				names = append(names, dropped(given[name], value)...)
+				names = append(names, missingElements(given[name], value)...)
 			} else {
 				names = append(names, name)
 			}
@@ -134,7 +135,7 @@ func dropped(given, kept any) (names []string) {
 	case []any:
 		kept, _ := kept.([]any)
 		for n := range min(len(given), len(kept)) {
-			names = append(names, dropped(given[n], kept[n])...)
+			names = append(names, missingElements(given[n], kept[n])...)
 		}
 	}
 	return names
@@ -156,7 +157,7 @@ func formatRule(rule types.LifecycleRule) json.RawMessage {
 	var x map[string]any
 	_ = convert(rule, &x) // the SDK's type has only strings, numbers and times
 	prune(x, func(_ string, value any) bool { return value == nil })
-	for _, name := range singular {
+	for _, name := range singularElements {
 		if list, _ := x[name+"s"].([]any); len(list) == 1 {
 			x[name] = list[0]
 			delete(x, name+"s")

@@ -21,13 +21,13 @@ type key struct {
 func (s *session) keys(use string) *cobra.Command {
 	var id, secret, name, description, file string
 	var expiry duration
-	create := as(s.adminCommand("create ALIAS [USER]", "Make an access key", 1, 2, "add a new service account", func(ctx context.Context, on *store, args []string) error {
+	create := withAliases(s.adminCommand("create ALIAS [USER]", "Make an access key", 1, 2, "add a new service account", func(ctx context.Context, on *store, args []string) error {
 		body := fields{"accessKey": id, "secretKey": secret, "name": name, "description": description}
 		if len(args) > 0 {
 			body["targetUser"] = args[0]
 		}
 		if file != "" {
-			document, err := readFile(file)
+			document, err := readJSONFile(file)
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ func (s *session) keys(use string) *cobra.Command {
 		if k.Expiration.Year() > 1970 {
 			until = k.Expiration.String()
 		}
-		s.say(fields{"accessKey": k.AccessKey, "secretKey": k.SecretKey, "accountStatus": "enabled"}, "Access Key: %s\nSecret Key: %s\nExpiration: %s", k.AccessKey, k.SecretKey, until)
+		s.printResult(fields{"accessKey": k.AccessKey, "secretKey": k.SecretKey, "accountStatus": "enabled"}, "Access Key: %s\nSecret Key: %s\nExpiration: %s", k.AccessKey, k.SecretKey, until)
 		return nil
 	}), "add")
 	f := create.Flags()
@@ -65,16 +65,16 @@ func (s *session) keys(use string) *cobra.Command {
 		return s.adminCommand(use+" ALIAS ACCESSKEY", use+" an access key", 2, 2, use+" the access key", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodPost, Path: "update-service-account", Query: query("accessKey", args[0]), Body: fields{"newStatus": status}, Sealed: true}, nil)
 			if err == nil {
-				s.say(fields{"accessKey": args[0], "accountStatus": status}, "Service account `%s` %sd successfully.", args[0], use)
+				s.printResult(fields{"accessKey": args[0], "accountStatus": status}, "Service account `%s` %sd successfully.", args[0], use)
 			}
 			return err
 		})
 	}
 	return group(use, "Access keys of users", create, status("enable", "on"), status("disable", "off"),
-		as(s.adminCommand("remove ALIAS ACCESSKEY", "Remove an access key", 2, 2, "remove the access key", func(ctx context.Context, on *store, args []string) error {
+		withAliases(s.adminCommand("remove ALIAS ACCESSKEY", "Remove an access key", 2, 2, "remove the access key", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodDelete, Path: "delete-service-account", Query: query("accessKey", args[0])}, nil)
 			if err == nil {
-				s.say(fields{"accessKey": args[0]}, "Service account `%s` removed successfully.", args[0])
+				s.printResult(fields{"accessKey": args[0]}, "Service account `%s` removed successfully.", args[0])
 			}
 			return err
 		}), "rm"),
@@ -82,21 +82,21 @@ func (s *session) keys(use string) *cobra.Command {
 			var k key
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "info-service-account", Query: query("accessKey", args[0])}, &k)
 			if err == nil {
-				s.say(fields{"accessKey": args[0], "parentUser": k.ParentUser, "accountStatus": k.AccountStatus, "policy": k.Policy},
+				s.printResult(fields{"accessKey": args[0], "parentUser": k.ParentUser, "accountStatus": k.AccountStatus, "policy": k.Policy},
 					"Access Key: %s\nParent User: %s\nStatus: %s\nName: %s", args[0], k.ParentUser, k.AccountStatus, k.Name)
 			}
 			return err
 		}),
-		as(s.adminCommand("list ALIAS [USER]", "List access keys", 1, 2, "list access keys", func(ctx context.Context, on *store, args []string) error {
+		withAliases(s.adminCommand("list ALIAS [USER]", "List access keys", 1, 2, "list access keys", func(ctx context.Context, on *store, args []string) error {
 			if len(args) == 0 && use == "accesskey" {
-				if err := s.listAllKeys(ctx, on); code(err) != "AccessDenied" {
+				if err := s.listAllKeys(ctx, on); errorCode(err) != "AccessDenied" {
 					return err
 				}
 			}
 			var all struct{ Accounts []key }
-			err := on.admin(ctx, call{Method: http.MethodGet, Path: "list-service-accounts", Query: query("user", first(args))}, &all)
+			err := on.admin(ctx, call{Method: http.MethodGet, Path: "list-service-accounts", Query: query("user", firstArg(args))}, &all)
 			for _, k := range all.Accounts {
-				s.say(fields{"accessKey": k.AccessKey, "accountStatus": k.AccountStatus}, "%s", k.AccessKey)
+				s.printResult(fields{"accessKey": k.AccessKey, "accountStatus": k.AccountStatus}, "%s", k.AccessKey)
 			}
 			return err
 		}), "ls"))
@@ -108,7 +108,7 @@ func (s *session) listAllKeys(ctx context.Context, on *store) error {
 	err := on.admin(ctx, call{Method: http.MethodGet, Path: "list-access-keys-bulk", Query: query("listType", "all", "all", "true")}, &all)
 	for _, user := range slices.Sorted(maps.Keys(all)) {
 		for _, k := range all[user].ServiceAccounts {
-			s.say(fields{"accessKey": k.AccessKey, "accountStatus": k.AccountStatus, "user": user}, "%s", k.AccessKey)
+			s.printResult(fields{"accessKey": k.AccessKey, "accountStatus": k.AccountStatus, "user": user}, "%s", k.AccessKey)
 		}
 	}
 	return err

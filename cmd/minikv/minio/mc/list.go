@@ -21,10 +21,10 @@ func (s *session) ls() *cobra.Command {
 		for _, arg := range args {
 			l := &listing{session: s}
 			if err := l.list(ctx, arg, in); err != nil {
-				s.fail(unable(err, "list folder"))
-				failed = errSilent
+				s.printError(unable(err, "list folder"))
+				failed = errReported
 			} else if summary {
-				s.say(fields{"totalObjects": l.count, "totalSize": l.bytes}, "\nTotal Size: %s\nTotal Objects: %d", spacedSize(l.bytes), l.count)
+				s.printResult(fields{"totalObjects": l.count, "totalSize": l.bytes}, "\nTotal Size: %s\nTotal Objects: %d", spacedSize(l.bytes), l.count)
 			}
 		}
 		return failed
@@ -118,5 +118,5 @@ func (l *listing) entry(i item, ordinal int) {
 		f["versionId"], f["versionOrdinal"] = i.version, ordinal
 		details += fmt.Sprintf("%s v%d %s ", i.version, ordinal, kind)
 	}
-	l.say(f, "[%s] %6s %s%s", stamp(&i.modified), size(i.bytes), details, i.rel)
+	l.printResult(f, "[%s] %6s %s%s", formatTime(&i.modified), size(i.bytes), details, i.rel)
 }

@@ -20,7 +20,7 @@ import (
 func (s *session) retention() *cobra.Command {
 	var ofBucket, recursive bool
 	apply := func(ctx context.Context, arg, what string, onBucket, onObject func(context.Context, place) error) error {
-		return s.each(ctx, []string{arg}, what+" the retention of", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, []string{arg}, what+" the retention of", func(ctx context.Context, p place) error {
 			switch {
 			case ofBucket && (recursive || p.key != ""):
 				return errors.New("--default applies to a whole bucket; it takes neither a key nor --recursive")
@@ -28,8 +28,8 @@ func (s *session) retention() *cobra.Command {
 				var failed error
 				err := p.walk(ctx, scope{recursive: true}, func(i item) error {
 					if err := onObject(ctx, i.place); err != nil {
-						s.fail(unable(err, what+" the retention of `%s`", i.arg))
-						failed = errSilent
+						s.printError(unable(err, what+" the retention of `%s`", i.arg))
+						failed = errReported
 					}
 					return nil
 				})
@@ -101,9 +101,9 @@ func (s *session) setDefaultRetention(d *types.DefaultRetention) func(context.Co
 			return err
 		}
 		if d == nil {
-			s.say(fields{"op": "clear", "url": p.arg}, "Object locking configuration cleared successfully.")
+			s.printResult(fields{"op": "clear", "url": p.arg}, "Object locking configuration cleared successfully.")
 		} else {
-			s.say(fields{"op": "set", "mode": d.Mode, "validity": period(d), "url": p.arg}, "Object locking '%s' is configured for %s.", d.Mode, period(d))
+			s.printResult(fields{"op": "set", "mode": d.Mode, "validity": period(d), "url": p.arg}, "Object locking '%s' is configured for %s.", d.Mode, period(d))
 		}
 		return nil
 	}
@@ -122,7 +122,7 @@ func (s *session) setObjectRetention(d *types.DefaultRetention) func(context.Con
 		}
 		_, err := p.store.s3.PutObjectRetention(ctx, in)
 		if err == nil {
-			s.say(fields{"urlpath": p.arg, "mode": in.Retention.Mode}, "Object retention successfully %s for `%s`.", done, p.arg)
+			s.printResult(fields{"urlpath": p.arg, "mode": in.Retention.Mode}, "Object retention successfully %s for `%s`.", done, p.arg)
 		}
 		return err
 	}
@@ -134,24 +134,24 @@ func (s *session) showDefaultRetention(ctx context.Context, p place) error {
 		return err
 	}
 	if c := out.ObjectLockConfiguration; c == nil || c.Rule == nil || c.Rule.DefaultRetention == nil {
-		s.say(fields{"op": "info", "enabled": "Enabled", "url": p.arg}, "No object lock configuration is enabled")
+		s.printResult(fields{"op": "info", "enabled": "Enabled", "url": p.arg}, "No object lock configuration is enabled")
 		return nil
 	}
 	d := out.ObjectLockConfiguration.Rule.DefaultRetention
-	s.say(fields{"op": "info", "enabled": "Enabled", "mode": d.Mode, "validity": period(d), "url": p.arg}, "Object locking '%s' is configured for %s.", d.Mode, period(d))
+	s.printResult(fields{"op": "info", "enabled": "Enabled", "mode": d.Mode, "validity": period(d), "url": p.arg}, "Object locking '%s' is configured for %s.", d.Mode, period(d))
 	return nil
 }
 
 func (s *session) showObjectRetention(ctx context.Context, p place) error {
 	out, err := p.store.s3.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &p.bucket, Key: &p.key})
-	if err != nil && code(err) != "NoSuchObjectLockConfiguration" {
+	if err != nil && errorCode(err) != "NoSuchObjectLockConfiguration" {
 		return err
 	}
 	if err != nil || out.Retention == nil || out.Retention.Mode == "" {
-		s.say(fields{"urlpath": p.arg, "mode": ""}, "Name    : %s\nMode    : NO RETENTION", p.arg)
+		s.printResult(fields{"urlpath": p.arg, "mode": ""}, "Name    : %s\nMode    : NO RETENTION", p.arg)
 		return nil
 	}
 	r := out.Retention
-	s.say(fields{"urlpath": p.arg, "mode": r.Mode, "until": r.RetainUntilDate}, "Name    : %s\nMode    : %s, until %s", p.arg, r.Mode, stamp(r.RetainUntilDate))
+	s.printResult(fields{"urlpath": p.arg, "mode": r.Mode, "until": r.RetainUntilDate}, "Name    : %s\nMode    : %s, until %s", p.arg, r.Mode, formatTime(r.RetainUntilDate))
 	return nil
 }

@@ -33,10 +33,10 @@ type session struct {
 	out, err io.Writer
 
 	json, quiet, insecure bool
-	dir                   string // of the configuration
+	configDir             string // of the configuration
 	vars                  env.Vars
-	network               network
-	told                  sync.Mutex // one line after the other
+	network               networkFlags
+	outputMu              sync.Mutex // one line after the other
 }
 
 // Main runs a command, and gives the exit code.
@@ -52,7 +52,7 @@ func Main(args []string) int {
 	root := s.root()
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil {
-		s.fail(err)
+		s.printError(err)
 		return exitError
 	}
 	return exitOK
@@ -75,7 +75,7 @@ func (s *session) root() *cobra.Command {
 	root.SetOut(s.out)
 	root.SetErr(s.err)
 	f := root.PersistentFlags()
-	f.StringVarP(&s.dir, "config-dir", "C", "", "folder of the configuration (MC_CONFIG_DIR, by default ~/.mc)")
+	f.StringVarP(&s.configDir, "config-dir", "C", "", "folder of the configuration (MC_CONFIG_DIR, by default ~/.mc)")
 	f.BoolVar(&s.json, "json", isOn("MC_JSON"), "print lines of JSON")
 	f.BoolVarP(&s.quiet, "quiet", "q", isOn("MC_QUIET"), "show no progress")
 	f.BoolVar(&s.insecure, "insecure", isOn("MC_INSECURE"), "take any certificate")
@@ -97,7 +97,7 @@ func (s *session) root() *cobra.Command {
 		"batch": "minikv has no batch jobs", "idp": "identity providers are set up with `aws iam` (docs/guides/temporary-credentials.md)",
 		"sql": "minikv reads no objects for queries", "undo": "use `aws s3api delete-object --version-id`",
 	} {
-		root.AddCommand(refused(name, why))
+		root.AddCommand(unsupportedCommand(name, why))
 	}
 	return root
 }
@@ -105,8 +105,8 @@ func (s *session) root() *cobra.Command {
 // isOn says whether a variable is set to something that means yes.
 func isOn(name string) bool { return env.Vars{name: os.Getenv(name)}.On(name) }
 
-// refused is a command that the original has.
-func refused(name, why string) *cobra.Command {
+// unsupportedCommand is a command that the original has.
+func unsupportedCommand(name, why string) *cobra.Command {
 	return &cobra.Command{Use: name, Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
 		return fmt.Errorf("mc %s is not there: %s", name, why)
 	}}
@@ -135,10 +135,10 @@ func command(use, short string, least, most int, run func(ctx context.Context, a
 	}}
 }
 
-// as gives a command further names.
-func as(c *cobra.Command, aliases ...string) *cobra.Command {
+// withAliases gives a command further names.
+func withAliases(c *cobra.Command, aliases ...string) *cobra.Command {
 	c.Aliases = append(c.Aliases, aliases...)
 	return c
 }
 
-var errSilent = errors.New("told already")
+var errReported = errors.New("told already")

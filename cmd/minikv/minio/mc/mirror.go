@@ -16,24 +16,24 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// mirroring is one mirror command.
-type mirroring struct {
+// mirrorCommand is one mirror command.
+type mirrorCommand struct {
 	batch
 	from, to                 place
 	overwrite, remove, watch bool
 	exclude                  []string
-	existing                 map[string]*mirrored // the target's entries, by their relative names
+	existing                 map[string]*targetEntry // the target's entries, by their relative names
 }
 
-// mirrored is an entry of the target. It is small, because the whole target is kept in memory.
-type mirrored struct {
+// targetEntry is an entry of the target. It is small, because the whole target is kept in memory.
+type targetEntry struct {
 	bytes    int64
 	modified time.Time
 	inSource bool
 }
 
 func (s *session) mirror() *cobra.Command {
-	m := &mirroring{batch: batch{session: s, uploads: new(uploads)}, existing: map[string]*mirrored{}}
+	m := &mirrorCommand{batch: batch{session: s, uploadFlags: new(uploadFlags)}, existing: map[string]*targetEntry{}}
 	c := command("mirror SOURCE TARGET", "Bring a folder or bucket up to date", 2, 2, m.mirror)
 	m.add(c)
 	f := c.Flags()
@@ -50,14 +50,14 @@ func (s *session) mirror() *cobra.Command {
 	return c
 }
 
-func (m *mirroring) mirror(ctx context.Context, args []string) error {
+func (m *mirrorCommand) mirror(ctx context.Context, args []string) error {
 	if err := m.prepare(ctx, args[0], args[1]); err != nil {
 		return err
 	}
 	if _, err := os.Stat(m.to.key); m.to.store != nil || !errors.Is(err, fs.ErrNotExist) {
 		if err := m.to.walk(ctx, scope{recursive: true}, func(i item) error {
 			if i.mode.IsRegular() && !m.excluded(i) {
-				m.existing[i.rel] = &mirrored{bytes: i.bytes, modified: i.modified}
+				m.existing[i.rel] = &targetEntry{bytes: i.bytes, modified: i.modified}
 			}
 			return nil
 		}); err != nil {
@@ -70,7 +70,7 @@ func (m *mirroring) mirror(ctx context.Context, args []string) error {
 			if m.excluded(i) || !m.copyable(i, firstPass) {
 				return nil
 			}
-			j := into(i, m.to, i.rel)
+			j := jobInto(i, m.to, i.rel)
 			needed, conflict := m.compare(j)
 			if conflict != nil && firstPass {
 				conflicts = append(conflicts, conflict)
@@ -89,7 +89,7 @@ func (m *mirroring) mirror(ctx context.Context, args []string) error {
 	}
 	for _, err := range conflicts {
 		m.failed.Store(true)
-		m.fail(err)
+		m.printError(err)
 	}
 	if m.remove {
 		return cmp.Or(m.removeExtra(ctx), m.result())
@@ -99,7 +99,7 @@ func (m *mirroring) mirror(ctx context.Context, args []string) error {
 
 // prepare validates the arguments. A source that is missing must not count as empty, or --remove
 // would empty the target.
-func (m *mirroring) prepare(ctx context.Context, source, target string) (err error) {
+func (m *mirrorCommand) prepare(ctx context.Context, source, target string) (err error) {
 	if m.watch {
 		return errors.New("mc mirror --watch is not supported: use MinIO's own mc; `minikv import --follow` keeps up with another store")
 	}
@@ -124,12 +124,12 @@ func (m *mirroring) prepare(ctx context.Context, source, target string) (err err
 	return m.parse()
 }
 
-func (m *mirroring) excluded(i item) bool {
+func (m *mirrorCommand) excluded(i item) bool {
 	return slices.ContainsFunc(m.exclude, func(pattern string) bool { return wildcard(pattern, strings.TrimPrefix(i.rel, "/")) })
 }
 
 // compare decides whether a job must run. The conflict is set if only --overwrite is missing.
-func (m *mirroring) compare(j job) (needed bool, conflict error) {
+func (m *mirrorCommand) compare(j job) (needed bool, conflict error) {
 	rel := strings.TrimPrefix(j.from.rel, "/")
 	if j.to.store == nil {
 		rel = path.Clean(rel)
@@ -149,8 +149,8 @@ func (m *mirroring) compare(j job) (needed bool, conflict error) {
 	return false, conflict
 }
 
-// extra is the place of an entry of the target.
-func (m *mirroring) extra(rel string) place {
+// targetPlace is the place of an entry of the target.
+func (m *mirrorCommand) targetPlace(rel string) place {
 	if m.to.store != nil {
 		return m.to.at(m.to.key + rel) // below would drop a leading slash
 	}
@@ -159,7 +159,7 @@ func (m *mirroring) extra(rel string) place {
 
 // checkRemovals refuses a --remove that would delete a part of its own source, which happens if
 // one argument lies inside the other.
-func (m *mirroring) checkRemovals(ctx context.Context) error {
+func (m *mirrorCommand) checkRemovals(ctx context.Context) error {
 	source, target := m.from.prefixID(), m.to.prefixID()
 	if m.from.store == nil {
 		source, target = strings.TrimSuffix(source, "/")+"/", strings.TrimSuffix(target, "/")+"/"
@@ -172,7 +172,7 @@ func (m *mirroring) checkRemovals(ctx context.Context) error {
 		if !inside || m.existing[rel].inSource || m.excluded(item{rel: name}) {
 			continue
 		}
-		extra := m.extra(rel)
+		extra := m.targetPlace(rel)
 		if m.from.store != nil {
 			twin, err := m.from.at(m.from.key + name).describe(ctx)
 			if err != nil || twin.mode.IsDir() {
@@ -188,12 +188,12 @@ func (m *mirroring) checkRemovals(ctx context.Context) error {
 	return nil
 }
 
-func (m *mirroring) removeExtra(ctx context.Context) error {
+func (m *mirrorCommand) removeExtra(ctx context.Context) error {
 	for _, rel := range slices.Sorted(maps.Keys(m.existing)) {
 		if m.existing[rel].inSource {
 			continue
 		}
-		extra := m.extra(rel)
+		extra := m.targetPlace(rel)
 		var err error
 		if !m.dry {
 			err = unable(extra.remove(ctx), "remove `%s`", extra.arg)
@@ -203,9 +203,9 @@ func (m *mirroring) removeExtra(ctx context.Context) error {
 			return err
 		case err != nil:
 			m.failed.Store(true)
-			m.fail(err)
+			m.printError(err)
 		case m.dry || m.json || !m.quiet:
-			m.say(fields{"key": extra.arg}, "Removed `%s`.", extra.arg)
+			m.printResult(fields{"key": extra.arg}, "Removed `%s`.", extra.arg)
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ var (
 func (s *session) cat() *cobra.Command {
 	var version string
 	c := command("cat PLACE ...", "Print objects or files", 0, -1, func(ctx context.Context, args []string) error {
-		return s.contents(ctx, args, version, func(body io.Reader, _ string) error {
+		return s.readEachArg(ctx, args, version, func(body io.Reader, _ string) error {
 			_, err := io.Copy(s.out, body)
 			return err
 		})
@@ -41,7 +41,7 @@ func (s *session) head() *cobra.Command {
 		if lines < 0 {
 			lines = defaultLines
 		}
-		return s.contents(ctx, args, "", func(body io.Reader, contentType string) (err error) {
+		return s.readEachArg(ctx, args, "", func(body io.Reader, contentType string) (err error) {
 			if strings.Contains(contentType, "gzip") {
 				if body, err = gzip.NewReader(body); err != nil {
 					return err
@@ -56,8 +56,8 @@ func (s *session) head() *cobra.Command {
 	return c
 }
 
-// contents reads each argument. "-", or no argument, is standard input.
-func (s *session) contents(ctx context.Context, args []string, version string, do func(body io.Reader, contentType string) error) error {
+// readEachArg reads each argument. "-", or no argument, is standard input.
+func (s *session) readEachArg(ctx context.Context, args []string, version string, do func(body io.Reader, contentType string) error) error {
 	if len(args) == 0 {
 		args = []string{"-"}
 	}
@@ -115,7 +115,7 @@ func firstLines(w io.Writer, r io.Reader, lines int) error {
 }
 
 func (s *session) pipe() *cobra.Command {
-	var u uploads
+	var u uploadFlags
 	c := command("pipe PLACE", "Store standard input", 1, 1, func(ctx context.Context, args []string) error {
 		if err := u.parse(); err != nil {
 			return err

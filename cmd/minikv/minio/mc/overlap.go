@@ -60,5 +60,5 @@ func sameBucket(ctx context.Context, from item, to place) bool {
 		_, _ = to.store.s3.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &to.bucket, Key: &to.key, UploadId: upload.UploadId})
 	}()
 	_, err = from.store.s3.ListParts(ctx, &s3.ListPartsInput{Bucket: &from.bucket, Key: &from.key, UploadId: upload.UploadId})
-	return code(err) != "NoSuchUpload" && code(err) != "InvalidArgument"
+	return errorCode(err) != "NoSuchUpload" && errorCode(err) != "InvalidArgument"
 }

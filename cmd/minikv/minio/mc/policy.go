@@ -16,14 +16,14 @@ import (
 func (s *session) policies() *cobra.Command {
 	put := func(name string) *cobra.Command {
 		return s.adminCommand(name+" ALIAS POLICY FILE", "Make a policy, or replace it", 3, 3, "create new policy", func(ctx context.Context, on *store, args []string) error {
-			b, err := readFile(args[1])
+			b, err := readJSONFile(args[1])
 			if err != nil {
 				return err
 			}
 			if err := on.admin(ctx, call{Method: http.MethodPut, Path: "add-canned-policy", Query: query("name", args[0]), Body: []byte(b)}, nil); err != nil {
 				return err
 			}
-			s.say(fields{"policy": args[0]}, "Created policy `%s` successfully.", args[0])
+			s.printResult(fields{"policy": args[0]}, "Created policy `%s` successfully.", args[0])
 			return nil
 		})
 	}
@@ -36,24 +36,24 @@ func (s *session) policies() *cobra.Command {
 			err := on.admin(ctx, call{Method: http.MethodPut, Path: "set-user-or-group-policy",
 				Query: query("policyName", args[0], "userOrGroup", name, "isGroup", fmt.Sprint(kind == "group"))}, nil)
 			if err == nil {
-				s.say(fields{"policy": args[0], "userOrGroup": name}, "Policy `%s` is set on %s `%s`", args[0], kind, name)
+				s.printResult(fields{"policy": args[0], "userOrGroup": name}, "Policy `%s` is set on %s `%s`", args[0], kind, name)
 			}
 			return err
 		})
 	return group("policy", "Policies", s.entities(),
-		as(put("create"), "add", "update"), s.change("attach", "Attached"), as(s.change("detach", "Detached"), "unset"), old,
-		as(s.adminCommand("remove ALIAS POLICY", "Remove a policy", 2, 2, "remove policy", func(ctx context.Context, on *store, args []string) error {
+		withAliases(put("create"), "add", "update"), s.attachOrDetach("attach", "Attached"), withAliases(s.attachOrDetach("detach", "Detached"), "unset"), old,
+		withAliases(s.adminCommand("remove ALIAS POLICY", "Remove a policy", 2, 2, "remove policy", func(ctx context.Context, on *store, args []string) error {
 			err := on.admin(ctx, call{Method: http.MethodDelete, Path: "remove-canned-policy", Query: query("name", args[0])}, nil)
 			if err == nil {
-				s.say(fields{"policy": args[0]}, "Removed policy `%s` successfully.", args[0])
+				s.printResult(fields{"policy": args[0]}, "Removed policy `%s` successfully.", args[0])
 			}
 			return err
 		}), "rm"),
-		as(s.adminCommand("list ALIAS", "List policies", 1, 1, "list policy", func(ctx context.Context, on *store, _ []string) error {
+		withAliases(s.adminCommand("list ALIAS", "List policies", 1, 1, "list policy", func(ctx context.Context, on *store, _ []string) error {
 			var all map[string]json.RawMessage
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "list-canned-policies"}, &all)
 			for _, name := range slices.Sorted(maps.Keys(all)) {
-				s.say(fields{"policy": name}, "%s", name)
+				s.printResult(fields{"policy": name}, "%s", name)
 			}
 			return err
 		}), "ls"),
@@ -61,7 +61,7 @@ func (s *session) policies() *cobra.Command {
 			var document json.RawMessage
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "info-canned-policy", Query: query("name", args[0], "v", "2")}, &document)
 			if err == nil {
-				s.say(fields{"policy": args[0], "policyInfo": document}, "%s", document)
+				s.printResult(fields{"policy": args[0], "policyInfo": document}, "%s", document)
 			}
 			return err
 		}))
@@ -90,13 +90,13 @@ func (s *session) entities() *cobra.Command {
 			return err
 		}
 		for _, m := range all.UserMappings {
-			s.say(fields{"user": m.User, "policies": m.Policies}, "User: %s\n  Policies: %s", m.User, strings.Join(m.Policies, ", "))
+			s.printResult(fields{"user": m.User, "policies": m.Policies}, "User: %s\n  Policies: %s", m.User, strings.Join(m.Policies, ", "))
 		}
 		for _, m := range all.GroupMappings {
-			s.say(fields{"group": m.Group, "policies": m.Policies}, "Group: %s\n  Policies: %s", m.Group, strings.Join(m.Policies, ", "))
+			s.printResult(fields{"group": m.Group, "policies": m.Policies}, "Group: %s\n  Policies: %s", m.Group, strings.Join(m.Policies, ", "))
 		}
 		for _, m := range all.PolicyMappings {
-			s.say(fields{"policy": m.Policy, "users": m.Users, "groups": m.Groups}, "Policy: %s\n  Users: %s\n  Groups: %s",
+			s.printResult(fields{"policy": m.Policy, "users": m.Users, "groups": m.Groups}, "Policy: %s\n  Users: %s\n  Groups: %s",
 				m.Policy, strings.Join(m.Users, ", "), strings.Join(m.Groups, ", "))
 		}
 		return nil
@@ -107,9 +107,9 @@ func (s *session) entities() *cobra.Command {
 	return c
 }
 
-// change attaches policies to a user or group, or detaches them. That it was done before is no
-// error.
-func (s *session) change(use, done string) *cobra.Command {
+// attachOrDetach attaches policies to a user or group, or detaches them. That it was done before is
+// no error.
+func (s *session) attachOrDetach(use, done string) *cobra.Command {
 	var user, group string
 	c := s.adminCommand(use+" ALIAS POLICY ... --user USER | --group GROUP", strings.ToUpper(use[:1])+use[1:]+" policies", 2, -1, use+" the policy", func(ctx context.Context, on *store, args []string) error {
 		if (user == "") == (group == "") {
@@ -122,14 +122,14 @@ func (s *session) change(use, done string) *cobra.Command {
 		} else {
 			body["user"] = user
 		}
-		if err := on.admin(ctx, call{Method: http.MethodPost, Path: "idp/builtin/policy/" + use, Body: body, Sealed: true}, nil); err != nil && code(err) != "XMinioAdminPolicyChangeAlreadyApplied" {
+		if err := on.admin(ctx, call{Method: http.MethodPost, Path: "idp/builtin/policy/" + use, Body: body, Sealed: true}, nil); err != nil && errorCode(err) != "XMinioAdminPolicyChangeAlreadyApplied" {
 			return err
 		}
 		to := "To"
 		if use == "detach" {
 			to = "From"
 		}
-		s.say(fields{"policies" + done: args, strings.ToLower(kind): who}, "%s Policies: [%s]\n%s %s: %s", done, strings.Join(args, " "), to, kind, who)
+		s.printResult(fields{"policies" + done: args, strings.ToLower(kind): who}, "%s Policies: [%s]\n%s %s: %s", done, strings.Join(args, " "), to, kind, who)
 		return nil
 	})
 	c.Flags().StringVarP(&user, "user", "u", "", "a user")

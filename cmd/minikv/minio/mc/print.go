@@ -15,33 +15,33 @@ import (
 // fields are what a line of JSON tells.
 type fields map[string]any
 
-// say prints a line, or with --json the fields.
-func (s *session) say(f fields, format string, args ...any) {
+// printResult prints a line, or with --json the fields.
+func (s *session) printResult(f fields, format string, args ...any) {
 	if !s.json {
 		fmt.Fprintf(s.out, format+"\n", args...)
 		return
 	}
 	line := fields{"status": "success"}
 	maps.Copy(line, f)
-	s.line(line)
+	s.printJSON(line)
 }
 
-func (s *session) line(v any) {
+func (s *session) printJSON(v any) {
 	e := json.NewEncoder(s.out)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(v) // who closed the output wants no more
 }
 
-// fail tells an error as the original does.
-func (s *session) fail(err error) {
-	if errors.Is(err, errSilent) {
+// printError tells an error as the original does.
+func (s *session) printError(err error) {
+	if errors.Is(err, errReported) {
 		return
 	}
 	what, cause := "", err
 	if u := (*unableError)(nil); errors.As(err, &u) {
 		what, cause = "Unable to "+u.to+".", u.err
 	}
-	text := strings.TrimSpace(what + " " + plain(cause))
+	text := strings.TrimSpace(what + " " + errorText(cause))
 	if !strings.HasSuffix(text, ".") {
 		text += "."
 	}
@@ -49,7 +49,7 @@ func (s *session) fail(err error) {
 		fmt.Fprintln(s.err, "mc: <ERROR>", text)
 		return
 	}
-	s.line(fields{"status": "error", "error": fields{"message": text, "cause": fields{"message": plain(cause)}, "type": "error"}})
+	s.printJSON(fields{"status": "error", "error": fields{"message": text, "cause": fields{"message": errorText(cause)}, "type": "error"}})
 }
 
 // warn reports something that does not change the exit code.
@@ -68,14 +68,14 @@ func (e *unableError) Unwrap() error { return e.err }
 
 // unable says of an error what failed; nil stays nil.
 func unable(err error, format string, args ...any) error {
-	if err == nil || errors.Is(err, errSilent) {
+	if err == nil || errors.Is(err, errReported) {
 		return err
 	}
 	return &unableError{fmt.Sprintf(format, args...), err}
 }
 
-// plain is what the server said, or what kept it from answering, without the words of the SDK.
-func plain(err error) string {
+// errorText is what the server said, or what kept it from answering, without the words of the SDK.
+func errorText(err error) string {
 	var (
 		api smithy.APIError
 		get *url.Error
@@ -91,8 +91,8 @@ func plain(err error) string {
 	return err.Error()
 }
 
-// code is the code of an answer of S3, "" for other errors.
-func code(err error) string {
+// errorCode is the code of an answer of S3, "" for other errors.
+func errorCode(err error) string {
 	var api smithy.APIError
 	if errors.As(err, &api) {
 		return api.ErrorCode()
@@ -100,8 +100,8 @@ func code(err error) string {
 	return ""
 }
 
-// stamp is a time as listings show it.
-func stamp(t *time.Time) string {
+// formatTime is a time as listings show it.
+func formatTime(t *time.Time) string {
 	if t == nil {
 		return time.Time{}.Format("2006-01-02 15:04:05 MST")
 	}

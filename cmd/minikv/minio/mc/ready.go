@@ -13,7 +13,7 @@ import (
 	"minikv/internal/pace"
 )
 
-const askReadyEvery = time.Second
+const readyPollInterval = time.Second
 
 var errNotImplemented = errors.New("it answers 501 Not Implemented")
 
@@ -38,16 +38,16 @@ func (s *session) readyCommand() *cobra.Command {
 				return errors.New("this store does not report whether a node may be stopped; see `minikv status`")
 			}
 			if err == nil {
-				s.say(fields{"healthy": true}, "The cluster '%s' is ready", p.store.name)
+				s.printResult(fields{"healthy": true}, "The cluster '%s' is ready", p.store.name)
 				return nil
 			}
 			if s.json {
-				s.line(fields{"status": "error", "healthy": false, "error": plain(err)})
+				s.printJSON(fields{"status": "error", "healthy": false, "error": errorText(err)})
 			} else {
-				fmt.Fprintf(s.out, "The cluster '%s' is unreachable: %s\n", p.store.name, plain(err))
+				fmt.Fprintf(s.out, "The cluster '%s' is unreachable: %s\n", p.store.name, errorText(err))
 			}
-			if pace.Sleep(ctx, askReadyEvery) != nil {
-				return errSilent
+			if pace.Sleep(ctx, readyPollInterval) != nil {
+				return errReported
 			}
 		}
 	})
@@ -73,20 +73,20 @@ func (s *session) pingCommand() *cobra.Command {
 			began := time.Now()
 			err := p.store.healthy(ctx, "/minio/health/live")
 			if err != nil {
-				s.fail(unable(err, "reach `%s`", p.store.URL))
+				s.printError(unable(err, "reach `%s`", p.store.URL))
 			} else {
-				s.say(fields{"count": i, "time": time.Since(began).String()}, "%d: %s   time=%s", i, p.store.URL, time.Since(began).Round(time.Microsecond))
+				s.printResult(fields{"count": i, "time": time.Since(began).String()}, "%d: %s   time=%s", i, p.store.URL, time.Since(began).Round(time.Microsecond))
 			}
 			switch {
 			case err == nil && exit:
 				return nil
 			case count > 0 && i >= count:
 				if err != nil {
-					return errSilent
+					return errReported
 				}
 				return nil
 			case pace.Sleep(ctx, time.Second) != nil:
-				return errSilent
+				return errReported
 			}
 		}
 	})

@@ -38,7 +38,7 @@ func (s *session) rm() *cobra.Command {
 			return errors.New("Removal requires --force flag: --recursive, --versions and --stdin can remove many objects irreversibly")
 		}
 		remove := func(args ...string) error {
-			return s.each(ctx, args, "remove", func(ctx context.Context, p place) error { return s.removePlace(ctx, p, &r) })
+			return s.forEachArg(ctx, args, "remove", func(ctx context.Context, p place) error { return s.removePlace(ctx, p, &r) })
 		}
 		failed := remove(args...)
 		if !stdin {
@@ -69,7 +69,7 @@ func (s *session) removePlace(ctx context.Context, p place, r *removal) error {
 		return errors.New("It is a bucket: `mc rb` removes it, and `mc rm --recursive --force` removes its objects")
 	}
 	if r.recursive || r.versions {
-		return s.removeListed(ctx, p, r, s.removed)
+		return s.removeListed(ctx, p, r, s.printRemoved)
 	}
 	if r.version == "" || r.age.text != "" {
 		out, err := p.head(ctx, r.version)
@@ -85,16 +85,16 @@ func (s *session) removePlace(ctx context.Context, p place, r *removal) error {
 	}
 	_, err := p.store.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: optional(r.version)})
 	if err == nil {
-		s.removed(p, r.version)
+		s.printRemoved(p, r.version)
 	}
 	return err
 }
 
-func (s *session) removed(p place, version string) {
+func (s *session) printRemoved(p place, version string) {
 	if version == "" {
-		s.say(fields{"key": p.arg}, "Removed `%s`.", p.arg)
+		s.printResult(fields{"key": p.arg}, "Removed `%s`.", p.arg)
 	} else {
-		s.say(fields{"key": p.arg, "versionID": version}, "Removed `%s` (versionId=%s).", p.arg, version)
+		s.printResult(fields{"key": p.arg, "versionID": version}, "Removed `%s` (versionId=%s).", p.arg, version)
 	}
 }
 
@@ -115,8 +115,8 @@ func (s *session) removeListed(ctx context.Context, p place, r *removal, removed
 			removed(p.at(aws.ToString(o.Key)), aws.ToString(o.VersionId))
 		}
 		for _, e := range out.Errors {
-			s.fail(fmt.Errorf("Unable to remove `%s`. %s", p.at(aws.ToString(e.Key)).arg, aws.ToString(e.Message)))
-			failed = errSilent
+			s.printError(fmt.Errorf("Unable to remove `%s`. %s", p.at(aws.ToString(e.Key)).arg, aws.ToString(e.Message)))
+			failed = errReported
 		}
 		batch = batch[:0]
 		return nil

@@ -21,7 +21,7 @@ func (s *session) share() *cobra.Command {
 			if d < time.Second || d > shareMax {
 				return fmt.Errorf("--expire %s is out of range: a URL works for 1 second to 7 days", d)
 			}
-			return s.each(ctx, args, "share", func(ctx context.Context, p place) error { return run(ctx, p, d) })
+			return s.forEachArg(ctx, args, "share", func(ctx context.Context, p place) error { return run(ctx, p, d) })
 		})
 		c.Flags().VarP(&expire, "expire", "E", "how long it works")
 		return c
@@ -38,7 +38,7 @@ func (s *session) shareDownload(ctx context.Context, p place, expire time.Durati
 		}
 		address, err := i.downloadURL(ctx, "", expire)
 		if err == nil {
-			s.shared(i.place, address, expire)
+			s.printShare(i.place, address, expire)
 		}
 		return err
 	}
@@ -67,12 +67,12 @@ func (s *session) shareUpload(ctx context.Context, p place, expire time.Duration
 	}
 	r, err := s3.NewPresignClient(p.store.s3).PresignPutObject(ctx, &s3.PutObjectInput{Bucket: &p.bucket, Key: &p.key}, s3.WithPresignExpires(expire))
 	if err == nil {
-		s.shared(p, r.URL, expire)
+		s.printShare(p, r.URL, expire)
 	}
 	return err
 }
 
-func (s *session) shared(p place, address string, expire time.Duration) {
+func (s *session) printShare(p place, address string, expire time.Duration) {
 	plainURL := p.store.URL + "/" + p.bucket + "/" + p.key
-	s.say(fields{"url": plainURL, "share": address, "timeLeft": expire}, "URL: %s\nExpire: %s\nShare: %s\n", plainURL, expire, address)
+	s.printResult(fields{"url": plainURL, "share": address, "timeLeft": expire}, "URL: %s\nExpire: %s\nShare: %s\n", plainURL, expire, address)
 }

@@ -16,7 +16,7 @@ import (
 func (s *session) stat() *cobra.Command {
 	var recursive bool
 	c := command("stat ALIAS/BUCKET[/KEY] ...", "Describe buckets and objects", 1, -1, func(ctx context.Context, args []string) error {
-		return s.each(ctx, args, "stat", func(ctx context.Context, p place) error {
+		return s.forEachArg(ctx, args, "stat", func(ctx context.Context, p place) error {
 			if p.key == "" && !recursive {
 				return s.statBucket(ctx, p)
 			}
@@ -36,7 +36,7 @@ func (s *session) stat() *cobra.Command {
 				if !i.mode.IsDir() {
 					return s.statObject(ctx, i.place, name)
 				}
-				s.say(fields{"name": name, "size": 0, "type": "folder"}, "Name      : %s\nType      : folder\n", name)
+				s.printResult(fields{"name": name, "size": 0, "type": "folder"}, "Name      : %s\nType      : folder\n", name)
 				return nil
 			})
 			if err == nil && !found {
@@ -52,9 +52,9 @@ func (s *session) stat() *cobra.Command {
 func (s *session) statBucket(ctx context.Context, p place) error {
 	out, err := p.store.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &p.bucket})
 	if err != nil {
-		return missing(err, fmt.Errorf("Bucket `%s` does not exist", p.bucket))
+		return replaceNotFound(err, fmt.Errorf("Bucket `%s` does not exist", p.bucket))
 	}
-	s.say(fields{"name": p.bucket, "type": "folder", "url": p.store.URL + "/" + p.bucket},
+	s.printResult(fields{"name": p.bucket, "type": "folder", "url": p.store.URL + "/" + p.bucket},
 		"Name      : %s\nType      : folder\nLocation  : %s", p.bucket+"/", cmp.Or(aws.ToString(out.BucketRegion), "us-east-1"))
 	return nil
 }
@@ -68,7 +68,7 @@ func (s *session) statObject(ctx context.Context, p place, name string) error {
 	if strings.HasSuffix(name, "/") {
 		kind = "folder"
 	}
-	text := fmt.Sprintf("Name      : %s\nDate      : %s\nSize      : %s\nETag      : %s\n", name, stamp(out.LastModified), spacedSize(aws.ToInt64(out.ContentLength)), etag)
+	text := fmt.Sprintf("Name      : %s\nDate      : %s\nSize      : %s\nETag      : %s\n", name, formatTime(out.LastModified), spacedSize(aws.ToInt64(out.ContentLength)), etag)
 	if out.VersionId != nil {
 		text += "VersionID : " + *out.VersionId + "\n"
 	}
@@ -81,7 +81,7 @@ func (s *session) statObject(ctx context.Context, p place, name string) error {
 		meta[header] = h.Get(header)
 		text += fmt.Sprintf("  %s: %s\n", header, h.Get(header))
 	}
-	s.say(fields{"name": name, "lastModified": out.LastModified, "size": out.ContentLength, "etag": etag, "type": kind,
+	s.printResult(fields{"name": name, "lastModified": out.LastModified, "size": out.ContentLength, "etag": etag, "type": kind,
 		"metadata": meta, "versionID": aws.ToString(out.VersionId)}, "%s", text)
 	return nil
 }

@@ -32,9 +32,9 @@ func (s *session) open(name string, a alias) *store {
 	}).SDK, client}
 }
 
-// authorities are the system's and those in certs/CAs beside the configuration.
-func (s *session) authorities() *x509.CertPool {
-	files, _ := filepath.Glob(filepath.Join(filepath.Dir(s.file()), "certs", "CAs", "*"))
+// rootCAs are the system's and those in certs/CAs beside the configuration.
+func (s *session) rootCAs() *x509.CertPool {
+	files, _ := filepath.Glob(filepath.Join(filepath.Dir(s.configFile()), "certs", "CAs", "*"))
 	if len(files) == 0 {
 		return nil // the system's
 	}
@@ -50,13 +50,14 @@ func (s *session) authorities() *x509.CertPool {
 	return pool
 }
 
-// once is for questions whose answer is waited for in a loop of the caller.
-func once(o *s3.Options) { o.Retryer = aws.NopRetryer{} }
+// noRetries is for questions whose answer is waited for in a loop of the caller.
+func noRetries(o *s3.Options) { o.Retryer = aws.NopRetryer{} }
 
-// try asks a store whether credentials are good. Who may not list buckets has good ones, too.
-func (s *session) try(ctx context.Context, a alias) error {
-	_, err := s.open("", a).s3.ListBuckets(ctx, &s3.ListBucketsInput{}, once)
-	if code(err) == "AccessDenied" {
+// checkCredentials asks a store whether credentials are good. Who may not list buckets has good
+// ones, too.
+func (s *session) checkCredentials(ctx context.Context, a alias) error {
+	_, err := s.open("", a).s3.ListBuckets(ctx, &s3.ListBucketsInput{}, noRetries)
+	if errorCode(err) == "AccessDenied" {
 		return nil
 	}
 	return err
@@ -105,8 +106,8 @@ func (s *session) inBucket(arg string) (place, error) {
 	return p, err
 }
 
-// each does something with every bucket that arguments name, and goes on after a failure.
-func (s *session) each(ctx context.Context, args []string, what string, do func(context.Context, place) error) error {
+// forEachArg does something with every bucket that arguments name, and goes on after a failure.
+func (s *session) forEachArg(ctx context.Context, args []string, what string, do func(context.Context, place) error) error {
 	var failed error
 	for _, arg := range args {
 		p, err := s.inBucket(arg)
@@ -114,8 +115,8 @@ func (s *session) each(ctx context.Context, args []string, what string, do func(
 			err = do(ctx, p)
 		}
 		if err != nil {
-			s.fail(unable(err, what+" `%s`", arg))
-			failed = errSilent
+			s.printError(unable(err, what+" `%s`", arg))
+			failed = errReported
 		}
 	}
 	return failed

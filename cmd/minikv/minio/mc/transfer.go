@@ -22,7 +22,7 @@ func (s *session) mv() *cobra.Command {
 }
 
 func (s *session) transfer(use, short string, move bool) *cobra.Command {
-	var u uploads
+	var u uploadFlags
 	var recursive bool
 	c := command(use, short, 2, -1, func(ctx context.Context, args []string) error {
 		last := len(args) - 1
@@ -30,7 +30,7 @@ func (s *session) transfer(use, short string, move bool) *cobra.Command {
 		if err = cmp.Or(err, u.parse()); err != nil {
 			return err
 		}
-		b := &batch{session: s, uploads: &u, move: move, keepGoing: true}
+		b := &batch{session: s, uploadFlags: &u, move: move, keepGoing: true}
 		var plans []plan
 		for _, arg := range args[:last] {
 			from, err := s.place(arg)
@@ -97,8 +97,8 @@ func (s *session) target(arg string) (place, error) {
 	return to, nil
 }
 
-// into is the job that copies an item to a name inside a folder.
-func into(from item, folder place, rel string) job {
+// jobInto is the job that copies an item to a name inside a folder.
+func jobInto(from item, folder place, rel string) job {
 	j := job{from: from, to: folder.below(rel)}
 	if folder.store == nil {
 		j.folder = folder.key
@@ -117,7 +117,7 @@ func planOne(ctx context.Context, from, to place, several bool) (plan, error) {
 	}
 	j := job{from: one, to: to}
 	if several || to.isFolder(ctx) {
-		j = into(one, to, path.Base(from.key))
+		j = jobInto(one, to, path.Base(from.key))
 	}
 	return func(_ bool, do func(job) error) error { return do(j) }, nil
 }
@@ -144,7 +144,7 @@ func (s *session) planTree(ctx context.Context, from, to place) (plan, error) {
 			if !s.copyable(i, firstPass) || i.isMarker() && i.bytes == 0 {
 				return nil
 			}
-			return do(into(i, to, i.rel))
+			return do(jobInto(i, to, i.rel))
 		})
 	}, nil
 }
@@ -161,7 +161,7 @@ func (s *session) tree(ctx context.Context, from place) (treeWalk, error) {
 		start = from.bucket + "/"
 	}
 	found, err := from.hasKeys(ctx)
-	if code(err) == "AccessDenied" { // the credentials may cover only the object or the folder
+	if errorCode(err) == "AccessDenied" { // the credentials may cover only the object or the folder
 		one, err := from.describe(ctx)
 		if err != nil || !one.mode.IsDir() {
 			return func(do func(item) error) error { return do(one) }, err

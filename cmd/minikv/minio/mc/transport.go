@@ -23,8 +23,8 @@ import (
 // rateBurst is the most that a rate-limited body transfers at once.
 const rateBurst = 32 << 10
 
-// network holds the global flags that change how requests are sent.
-type network struct {
+// networkFlags holds the global flags that change how requests are sent.
+type networkFlags struct {
 	debug                      bool
 	limitUpload, limitDownload string
 	resolve, customHeaders     []string
@@ -34,7 +34,7 @@ type network struct {
 	headers          http.Header
 }
 
-func (n *network) add(f *pflag.FlagSet) {
+func (n *networkFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&n.debug, "debug", isOn("MC_DEBUG"), "log each request to standard error")
 	f.StringVar(&n.limitUpload, "limit-upload", "", "limit uploads to this many bytes a second, such as 10MiB")
 	f.StringVar(&n.limitDownload, "limit-download", "", "limit downloads to this many bytes a second")
@@ -42,7 +42,7 @@ func (n *network) add(f *pflag.FlagSet) {
 	f.StringArrayVarP(&n.customHeaders, "custom-header", "H", nil, "add a header to each request (NAME:VALUE)")
 }
 
-func (n *network) parse() (err error) {
+func (n *networkFlags) parse() (err error) {
 	if n.upload, err = limiter(cmp.Or(n.limitUpload, os.Getenv("MC_LIMIT_UPLOAD"))); err != nil {
 		return fmt.Errorf("--limit-upload: %w", err)
 	}
@@ -80,7 +80,7 @@ func limiter(text string) (*rate.Limiter, error) {
 
 // transport sends requests as the global flags say.
 type transport struct {
-	*network
+	*networkFlags
 	next http.RoundTripper
 	log  io.Writer
 }
@@ -95,7 +95,7 @@ func (s *session) transport(a alias) http.RoundTripper {
 		return dialer.DialContext(ctx, kind, address)
 	}
 	t.MaxIdleConnsPerHost = 2 * parallel
-	t.TLSClientConfig = &tls.Config{InsecureSkipVerify: s.insecure || a.unnamed, RootCAs: s.authorities(), MinVersion: tls.VersionTLS12}
+	t.TLSClientConfig = &tls.Config{InsecureSkipVerify: s.insecure || a.skipVerify, RootCAs: s.rootCAs(), MinVersion: tls.VersionTLS12}
 	t.DisableCompression = true
 	return &transport{&s.network, t, s.err}
 }

@@ -21,11 +21,11 @@ func (echo) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestRateLimits(t *testing.T) {
-	for _, n := range []*network{{limitUpload: "100KiB"}, {limitDownload: "100KiB/s"}} {
+	for _, n := range []*networkFlags{{limitUpload: "100KiB"}, {limitDownload: "100KiB/s"}} {
 		synctest.Test(t, func(t *testing.T) {
 			require.NoError(t, n.parse())
 			began := time.Now()
-			response, err := (&transport{network: n, next: echo{}}).RoundTrip(httptest.NewRequest(http.MethodPut, "/", bytes.NewReader(make([]byte, 1000<<10))))
+			response, err := (&transport{networkFlags: n, next: echo{}}).RoundTrip(httptest.NewRequest(http.MethodPut, "/", bytes.NewReader(make([]byte, 1000<<10))))
 			require.NoError(t, err)
 			b, err := io.ReadAll(response.Body)
 			require.NoError(t, err)

@@ -30,22 +30,22 @@ const (
 // contentHeaders are the standard headers that an object stores.
 var contentHeaders = []string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language"}
 
-// uploads holds the flags that cp, mv, mirror and pipe share.
-type uploads struct {
+// uploadFlags holds the flags that cp, mv, mirror and pipe share.
+type uploadFlags struct {
 	attr, tags, class, checksum string
 	preserve, md5, onePart      bool
 
 	headers http.Header // what the flags set on each new object; filled by parse
 }
 
-func (u *uploads) add(c *cobra.Command) {
+func (u *uploadFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&u.attr, "attr", "", "headers and metadata (a=b;c='d;e')")
 	c.Flags().StringVar(&u.tags, "tags", "", "tags (a=b&c=d)")
 	c.Flags().StringVar(&u.class, "storage-class", "", "name of a storage class")
 }
 
 // parse validates the flags before anything is written.
-func (u *uploads) parse() (err error) {
+func (u *uploadFlags) parse() (err error) {
 	for _, name := range []string{"MC_ENC_C", "MC_ENC_KMS", "MC_ENC_S3", "MC_ENCRYPT", "MC_ENCRYPT_KEY"} {
 		if os.Getenv(name) != "" {
 			return fmt.Errorf("%s is set, but this mc cannot request encryption; unset it and use `mc encrypt set` on the bucket", name)
@@ -155,7 +155,7 @@ func onOperations(change func(*middleware.Stack) error, names ...string) func(*s
 }
 
 // put stores a stream with the given headers. The size is 0 if it is unknown.
-func (u *uploads) put(ctx context.Context, p place, body io.Reader, size int64, h http.Header) error {
+func (u *uploadFlags) put(ctx context.Context, p place, body io.Reader, size int64, h http.Header) error {
 	options := []func(*s3.Options){withHeaders(h)}
 	if u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != "" { // S3 requires a digest with a lock
 		options = append(options, onOperations(smithyhttp.AddContentChecksumMiddleware, "PutObject", "UploadPart"))
@@ -177,7 +177,7 @@ func (u *uploads) put(ctx context.Context, p place, body io.Reader, size int64, 
 
 // putOnePart uploads in a single request. Signing reads the body twice, so a stream is first
 // written to a temporary file.
-func (u *uploads) putOnePart(ctx context.Context, client *s3.Client, p place, body io.Reader) error {
+func (u *uploadFlags) putOnePart(ctx context.Context, client *s3.Client, p place, body io.Reader) error {
 	if _, ok := body.(io.Seeker); !ok {
 		f, err := os.CreateTemp("", "mc-upload-")
 		if err != nil {

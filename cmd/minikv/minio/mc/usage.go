@@ -22,7 +22,7 @@ func (s *session) du() *cobra.Command {
 		if depth < 0 || depth == 0 && recursive {
 			depth = math.MaxInt
 		}
-		return s.each(ctx, args, "get the usage of", func(ctx context.Context, p place) error { return s.printUsage(ctx, p, depth, versions) })
+		return s.forEachArg(ctx, args, "get the usage of", func(ctx context.Context, p place) error { return s.printUsage(ctx, p, depth, versions) })
 	})
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "show every folder")
 	c.Flags().BoolVarP(&versions, "versions", "v", false, "count all versions")
@@ -43,7 +43,7 @@ func (s *session) printUsage(ctx context.Context, p place, depth int, versions b
 			unit += "s"
 		}
 		name := path.Join(p.bucket, p.key, u.prefix)
-		s.say(fields{"prefix": name, "size": u.bytes, "objects": u.objects, "isVersions": versions}, "%s\t%d %s\t%s", size(u.bytes), u.objects, unit, name)
+		s.printResult(fields{"prefix": name, "size": u.bytes, "objects": u.objects, "isVersions": versions}, "%s\t%d %s\t%s", size(u.bytes), u.objects, unit, name)
 	}
 	found := p.key == ""
 	if err := p.asFolder().walk(ctx, scope{recursive: true, versions: versions}, func(i item) error {

@@ -49,9 +49,9 @@ func (p place) walk(ctx context.Context, in scope, do func(item) error) error {
 	case p.bucket == "":
 		return p.walkBuckets(ctx, in, do)
 	case in.versions:
-		return noBucket(p.walkVersions(ctx, in.delimiter(), do), p)
+		return explainNoSuchBucket(p.walkVersions(ctx, in.delimiter(), do), p)
 	}
-	return noBucket(p.walkObjects(ctx, in.delimiter(), do), p)
+	return explainNoSuchBucket(p.walkObjects(ctx, in.delimiter(), do), p)
 }
 
 func (in scope) delimiter() *string {
@@ -224,7 +224,7 @@ func (p place) describe(ctx context.Context) (item, error) {
 			i.arg, i.rel = p.arg, path.Base(p.key)
 			return i, nil
 		}
-		if !errors.Is(err, errNoObject) && code(err) != "Forbidden" {
+		if !errors.Is(err, errNoObject) && errorCode(err) != "Forbidden" {
 			return item{}, err
 		}
 		absent = err // credentials that cannot read this key may still list the folder
@@ -239,13 +239,13 @@ func (p place) describe(ctx context.Context) (item, error) {
 // hasKeys reports whether any key starts with the place's key.
 func (p place) hasKeys(ctx context.Context) (bool, error) {
 	out, err := p.store.s3.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, MaxKeys: aws.Int32(1)})
-	return err == nil && len(out.Contents) > 0, noBucket(err, p)
+	return err == nil && len(out.Contents) > 0, explainNoSuchBucket(err, p)
 }
 
 // head reads the headers of an object, or of one version of it.
 func (p place) head(ctx context.Context, version string) (*s3.HeadObjectOutput, error) {
 	out, err := p.store.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: optional(version)})
-	return out, missing(err, errNoObject)
+	return out, replaceNotFound(err, errNoObject)
 }
 
 // optional is nil for an empty text.
@@ -282,16 +282,16 @@ func (p place) below(rel string) place {
 // parent is the part of a key up to its last slash.
 func parent(key string) string { return key[:strings.LastIndex(key, "/")+1] }
 
-func noBucket(err error, p place) error {
-	if code(err) == "NoSuchBucket" {
+func explainNoSuchBucket(err error, p place) error {
+	if errorCode(err) == "NoSuchBucket" {
 		return fmt.Errorf("Bucket `%s` does not exist", p.bucket)
 	}
 	return err
 }
 
-// missing replaces the error of a HEAD request that found nothing.
-func missing(err, otherwise error) error {
-	if c := code(err); c == "NotFound" || c == "NoSuchKey" || c == "NoSuchBucket" {
+// replaceNotFound replaces the error of a HEAD request that found nothing.
+func replaceNotFound(err, otherwise error) error {
+	if c := errorCode(err); c == "NotFound" || c == "NoSuchKey" || c == "NoSuchBucket" {
 		return otherwise
 	}
 	return err
