@@ -122,7 +122,7 @@ func (*Folder) readManifest(dir string) (*manifest, error) {
 	name := filepath.Join(dir, manifestName)
 	b, err := os.ReadFile(name)
 	if err != nil {
-		return nil, nil //nolint:nilerr // a folder of another kind
+		return nil, nil //nolint:nilerr // the directory is not an export
 	}
 	a := &manifest{}
 	if err := json.Unmarshal(saved.Text(b), a); err != nil || a.Format != exportFormat {
