@@ -56,17 +56,17 @@ type probe struct {
 	via                  api
 	method, target, body string
 	header               []string
-	open                 audience
+	audience             audience
 	// refusal is a further response that counts as one.
 	refusal string
-	// onBucket marks a request that a user with all rights sends at the end, to show that the
+	// checkAllowed marks a request that a user with all rights sends at the end, to show that the
 	// others were refused for their rights.
-	onBucket bool
+	checkAllowed bool
 }
 
 type adminRow struct {
-	request string
-	open    audience
+	request  string
+	audience audience
 }
 
 const (
@@ -93,12 +93,12 @@ var adminRows = map[string][]adminRow{
 	"worker/list": {{}}, "worker/skip": {{request: `{"all":true}`}}, "worker/acknowledge": {{request: `{"all":true}`}},
 	"notify/targets": {{}}, "notify/test": {{request: `{"target":"outside"}`}},
 
-	"undo/status":     {{request: victimBucket}, {open: ownBuckets}, {`{"deleted":true}`, ownBuckets}},
+	"undo/status":     {{request: victimBucket}, {audience: ownBuckets}, {`{"deleted":true}`, ownBuckets}},
 	"undo/deleted":    {{request: victimBucket}, {request: `{"bucket":"bkt","prefix":"secret"}`}, {request: `{"bucket":"gone"}`}},
 	"undo/diff":       {{request: `{"bucket":"bkt","from":"before"}`}},
 	"undo/plan":       {{request: `{"bucket":"bkt","to":"before"}`}, {`{"undelete":true}`, ownBuckets}, {`{"undelete":true,"all_accounts":true}`, ownBuckets}},
 	"undo/restore":    {{request: `{"bucket":"bkt","to":"before"}`}, {request: `{"bucket":"gone","undelete":true}`}, {`{"undelete":true,"all_accounts":true}`, ownBuckets}},
-	"undo/jobs":       {{open: ownBuckets}},
+	"undo/jobs":       {{audience: ownBuckets}},
 	"undo/cancel":     {{`{"ids":["JOB"]}`, ownBuckets}},
 	"undo/set":        {{request: `{"bucket":"bkt","period":"48h"}`}, {request: `{"period":"off"}`}},
 	"undo/erase":      {{request: `{"bucket":"bkt","dry_run":true}`}},
@@ -109,12 +109,12 @@ var adminRows = map[string][]adminRow{
 
 	"remote/add":        {{request: `{"bucket":"bkt",` + outsideKeys + `}`}},
 	"remote/set":        {{request: `{"bucket":"bkt","remote":"copy","allow_unencrypted":true}`}},
-	"remote/list":       {{request: victimBucket}, {open: ownBuckets}},
+	"remote/list":       {{request: victimBucket}, {audience: ownBuckets}},
 	"remote/remove":     {{request: `{"bucket":"bkt","remote":"copy"}`}},
 	"replicate/add":     {{request: `{"bucket":"bkt",` + outsideKeys + `}`}, {request: `{"bucket":"bkt","name":"copy","id":"more"}`}},
-	"replicate/list":    {{request: victimBucket}, {open: ownBuckets}},
+	"replicate/list":    {{request: victimBucket}, {audience: ownBuckets}},
 	"replicate/remove":  {{request: `{"bucket":"bkt","all":true}`}},
-	"replicate/status":  {{request: victimBucket}, {open: ownBuckets}},
+	"replicate/status":  {{request: victimBucket}, {audience: ownBuckets}},
 	"replicate/wait":    {{request: `{"bucket":"bkt","timeout_ms":1}`}},
 	"replicate/verify":  {{request: victimBucket}},
 	"replicate/resync":  {{request: victimBucket}},
@@ -131,9 +131,9 @@ var adminRows = map[string][]adminRow{
 // extensionRows has the requests for each name of gateway.Extensions, but for the calls of
 // minioRows and the standby's.
 var extensionRows = map[string][]probe{
-	"minio-s3 GetBucketReplicationMetrics": {{method: "GET", target: "/bkt?replication-metrics", onBucket: true}},
-	"minio-s3 GetBucketReplicationResync":  {{method: "GET", target: "/bkt?replication-reset-status", onBucket: true}},
-	"minio-s3 PutBucketReplicationResync":  {{method: "PUT", target: "/bkt?replication-reset", onBucket: true}},
+	"minio-s3 GetBucketReplicationMetrics": {{method: "GET", target: "/bkt?replication-metrics", checkAllowed: true}},
+	"minio-s3 GetBucketReplicationResync":  {{method: "GET", target: "/bkt?replication-reset-status", checkAllowed: true}},
+	"minio-s3 PutBucketReplicationResync":  {{method: "PUT", target: "/bkt?replication-reset", checkAllowed: true}},
 	"minio-s3 MinIOListen":                 {{method: "GET", target: "/bkt?events=s3:ObjectCreated:*"}},
 
 	"minio-admin trace":                  {{method: "GET", target: "?s3=true"}},
@@ -145,26 +145,26 @@ var extensionRows = map[string][]probe{
 	"minio-admin minikv-sync-iam":        {{method: "PUT"}},
 	"minio-admin export-bucket-metadata": {{method: "GET", target: "?bucket=bkt"}},
 	"minio-admin import-bucket-metadata": {{method: "PUT", target: "?bucket=bkt"}},
-	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", open: ownAccount}},
+	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", audience: ownAccount}},
 	"minio-admin minikv-import-record":   {{method: "GET", target: "?bucket=bkt"}, {method: "PUT", target: "?bucket=bkt", body: "{}"}},
-	"minio-admin minikv-storage-rules":   {{method: "GET", target: "?bucket=bkt", onBucket: true}, {method: "PUT", target: "?bucket=bkt", body: `[{"compress":"on"}]`}},
-	"minio-admin list-remote-targets":    {{method: "GET", target: "?bucket=bkt", onBucket: true}, {method: "GET", open: ownBuckets}},
-	"minio-admin remove-remote-target":   {{method: "DELETE", target: "?bucket=bkt&arn=copy", onBucket: true}},
-	"minio-admin set-remote-target": {{method: "PUT", target: "?bucket=bkt", onBucket: true,
+	"minio-admin minikv-storage-rules":   {{method: "GET", target: "?bucket=bkt", checkAllowed: true}, {method: "PUT", target: "?bucket=bkt", body: `[{"compress":"on"}]`}},
+	"minio-admin list-remote-targets":    {{method: "GET", target: "?bucket=bkt", checkAllowed: true}, {method: "GET", audience: ownBuckets}},
+	"minio-admin remove-remote-target":   {{method: "DELETE", target: "?bucket=bkt&arn=copy", checkAllowed: true}},
+	"minio-admin set-remote-target": {{method: "PUT", target: "?bucket=bkt", checkAllowed: true,
 		body: `{"type":"replication","endpoint":"HOST","targetbucket":"bkt","credentials":{"accessKey":"a","secretKey":"long-secret"}}`}},
 
-	"console GET /": {{open: everyone}}, "console HEAD /": {{open: everyone}},
-	"console GET /index.html": {{open: everyone}}, "console HEAD /index.html": {{open: everyone}},
-	"console GET /licenses.txt": {{open: everyone}}, "console HEAD /licenses.txt": {{open: everyone}},
-	"console GET /assets/": {{open: everyone}}, "console HEAD /assets/": {{open: everyone}},
-	"console GET /session":       {{open: everyone}},
-	"console DELETE /session":    {{open: everyone}},
+	"console GET /": {{audience: everyone}}, "console HEAD /": {{audience: everyone}},
+	"console GET /index.html": {{audience: everyone}}, "console HEAD /index.html": {{audience: everyone}},
+	"console GET /licenses.txt": {{audience: everyone}}, "console HEAD /licenses.txt": {{audience: everyone}},
+	"console GET /assets/": {{audience: everyone}}, "console HEAD /assets/": {{audience: everyone}},
+	"console GET /session":       {{audience: everyone}},
+	"console DELETE /session":    {{audience: everyone}},
 	"console POST /session":      {{body: `{"access_key":"rootkey","secret_key":"wrong"}`}},
-	"console POST /oidc/start":   {{open: everyone}},
-	"console GET /oidc/callback": {{open: everyone}},
-	"console POST /ticket":       {{body: `{"bucket":"bkt","key":"k","mode":"save"}`, onBucket: true}},
+	"console POST /oidc/start":   {{audience: everyone}},
+	"console GET /oidc/callback": {{audience: everyone}},
+	"console POST /ticket":       {{body: `{"bucket":"bkt","key":"k","mode":"save"}`, checkAllowed: true}},
 	"console /download": { // the body is that of the request for a ticket
-		{body: `{"bucket":"bkt","zip":{"keys":["k"]}}`, onBucket: true}, {body: `{"bucket":"bkt","zip":{"prefixes":[""]}}`}, {body: `{"backup":{"name":"b"}}`},
+		{body: `{"bucket":"bkt","zip":{"keys":["k"]}}`, checkAllowed: true}, {body: `{"bucket":"bkt","zip":{"prefixes":[""]}}`}, {body: `{"backup":{"name":"b"}}`},
 	},
 	"console /api/": {}, "console /s3/": {}, // see throughConsole
 }
@@ -190,17 +190,17 @@ func (v *victim) s3Probes() (all []probe) {
 		if !v.hasRow(op.Name, known) {
 			continue
 		}
-		p := probe{name: "s3 " + op.Name, method: op.Method, body: inproc.S3Bodies[op.Name], onBucket: op.Level != s3.LevelService}
+		p := probe{name: "s3 " + op.Name, method: op.Method, body: inproc.S3Bodies[op.Name], checkAllowed: op.Level != s3.LevelService}
 		p.target, p.header = v.RequestOf(&op)
 		switch {
-		case row == missing:
+		case row == notImplemented:
 			p.refusal = inproc.Unsupported
 		case op.Name == "PostObject":
 			p.via, p.header = viaForm, []string{"Content-Type", inproc.FormType}
 		case op.Name == "CreateBucket":
-			p.open = ownAccount
+			p.audience = ownAccount
 		case op.Name == "ListBuckets":
-			p.open = ownBuckets
+			p.audience = ownBuckets
 		case op.Name == "DeleteObjects": // which refuses each key
 			p.refusal = "200 AccessDenied"
 		}
@@ -212,8 +212,8 @@ func (v *victim) s3Probes() (all []probe) {
 	}
 	const alias = "/bkt--before-s3alias"
 	return append(all,
-		probe{name: "s3 GetObject of an alias", method: "GET", target: alias + "/secret-deleted", onBucket: true},
-		probe{name: "s3 ListObjects of an alias", method: "GET", target: alias, onBucket: true},
+		probe{name: "s3 GetObject of an alias", method: "GET", target: alias + "/secret-deleted", checkAllowed: true},
+		probe{name: "s3 ListObjects of an alias", method: "GET", target: alias, checkAllowed: true},
 		probe{name: "s3 CopyObject to a key of one's own", method: "PUT", target: "/bkt/theirs/k", header: []string{"x-amz-copy-source", "/bkt/k"}},
 		probe{name: "s3 CopyObject to a bucket of one's own", method: "PUT", target: "/theirs/k", header: []string{"x-amz-copy-source", alias + "/k"}},
 		probe{name: "s3 RenameObject to a key of one's own", method: "PUT", target: "/bkt/theirs/k?renameObject", header: []string{"x-amz-rename-source", "k"}},
@@ -223,7 +223,7 @@ func (v *victim) s3Probes() (all []probe) {
 func (v *victim) restProbes() (all []probe) {
 	for _, route := range rest.Routes() {
 		if service, verbs := strings.CutSuffix(route.Path, "/{verb}"); verbs {
-			all = append(all, v.verbProbes(strings.TrimPrefix(service, "/admin/v1/"))...)
+			all = append(all, v.actionProbes(strings.TrimPrefix(service, "/admin/v1/"))...)
 			continue
 		}
 		for _, method := range route.Methods { // adminProbes covers the route without methods
@@ -233,15 +233,15 @@ func (v *victim) restProbes() (all []probe) {
 				continue
 			}
 			for _, variant := range append(restVariants[name], "")[:max(1, len(restVariants[name]))] {
-				p := probe{name: "rest " + name + " " + variant, via: viaREST, method: method, onBucket: row.owner != inproc.Denied}
+				p := probe{name: "rest " + name + " " + variant, via: viaREST, method: method, checkAllowed: row.owner != inproc.Denied}
 				p.target = strings.NewReplacer("{key}", "k", "{profile}", "heap").Replace(route.Path)
 				if strings.HasPrefix(variant, "?") {
 					p.target += variant
 				} else {
 					p.body = variant
 				}
-				if row == open {
-					p.open, p.onBucket = everyone, false
+				if row == openToAll {
+					p.audience, p.checkAllowed = everyone, false
 				}
 				all = append(all, p)
 			}
@@ -250,33 +250,33 @@ func (v *victim) restProbes() (all []probe) {
 	return all
 }
 
-// verbProbes makes the requests of IAM, STS, KMS and their like, in each protocol that has them.
-func (v *victim) verbProbes(service string) (all []probe) {
+// actionProbes makes the requests of IAM, STS, KMS and their like, in each protocol that has them.
+func (v *victim) actionProbes(service string) (all []probe) {
 	names := strings.NewReplacer("111111111111", v.account, "222222222222", v.account, "KEY", v.key, "NEW", "new")
 	for _, verb := range identity.Names(service) {
 		name := service + "/" + verb
-		p := probe{name: name, via: viaREST, method: "POST", target: "/admin/v1/" + name, open: ownAccount}
+		p := probe{name: name, via: viaREST, method: "POST", target: "/admin/v1/" + name, audience: ownAccount}
 		if row, known := iamRows[verb]; known && service == identity.IAM {
 			switch {
 			case row.plain == "":
-				p.open = anyIdentity
+				p.audience = anyIdentity
 			case row.others == noAccess:
-				p.open = nobody
+				p.audience = nobody
 			}
 			query := p
 			query.name, query.via, query.target = name+" as a query", viaQuery, "/"
 			query.body = "Version=2010-05-08&Action=" + verb + "&" + names.Replace(row.query)
 			all, p.body = append(all, query), v.asJSON(names.Replace(row.query))
-		} else if row, known := verbPermissions[name]; v.hasRow(name, known) {
+		} else if row, known := actionPermissions[name]; v.hasRow(name, known) {
 			p.body = names.Replace(row.request)
 			if row.other == inproc.Denied {
-				p.open = nobody
+				p.audience = nobody
 			}
 			switch verb {
 			case "GetCallerIdentity", "GetSessionToken":
-				p.open = anyIdentity
+				p.audience = anyIdentity
 			case identity.WithWebIdentity:
-				p.open = everyone
+				p.audience = everyone
 			}
 		}
 		all = append(all, p)
@@ -305,7 +305,7 @@ func (v *victim) adminProbes() (all []probe) {
 			perBucket := strings.HasPrefix(spec.Right, "undo:") || strings.HasSuffix(spec.Right, "BucketTarget")
 			all = append(all, probe{
 				name: "admin " + spec.Name + " " + row.request, via: viaREST, method: "POST", target: "/admin/v1/" + spec.Name,
-				body: strings.Replace(row.request, "JOB", v.job, 1), open: row.open, onBucket: perBucket && i == 0,
+				body: strings.Replace(row.request, "JOB", v.job, 1), audience: row.audience, checkAllowed: perBucket && i == 0,
 			})
 		}
 	}
@@ -318,7 +318,7 @@ func (v *victim) extensionProbes() (all []probe) {
 		rows, known := extensionRows[name]
 		if row, found := minioRows[operation]; found && family == "minio-admin" {
 			names := strings.NewReplacer("=bucket", "=bkt", "key-of-uma", v.key, "uma", "u", "tom", "u2", "team", "g", "used", "p", "spare", "p2", "NEW", "new-name")
-			rows, known = []probe{{method: row.method, target: names.Replace(row.path), body: names.Replace(row.body), open: ownAccount}}, true
+			rows, known = []probe{{method: row.method, target: names.Replace(row.path), body: names.Replace(row.body), audience: ownAccount}}, true
 		}
 		if family == "standby" {
 			rows, known = []probe{v.standbyProbe(operation)}, true
@@ -353,7 +353,7 @@ func (v *victim) standbyProbe(operation string) probe {
 	body, err := proto.Marshal(request)
 	require.NoError(v.T, err)
 	return probe{
-		method: "POST", target: "/bkt", body: string(body), onBucket: true,
+		method: "POST", target: "/bkt", body: string(body), checkAllowed: true,
 		header: []string{"Minikv-Standby-Request", fmt.Sprintf("%d:%x", len(body), sha256.Sum256(body))},
 	}
 }
@@ -373,6 +373,6 @@ func throughConsole(p probe) (probe, bool) {
 	default:
 		return p, false
 	}
-	p.name, p.via, p.onBucket = p.name+" in the console", viaConsole, p.onBucket && p.method == http.MethodGet
+	p.name, p.via, p.checkAllowed = p.name+" in the console", viaConsole, p.checkAllowed && p.method == http.MethodGet
 	return p, true
 }

@@ -56,60 +56,60 @@ func TestAccessControl(t *testing.T) {
 	// What only reads goes first, and what removes something last.
 	slices.SortStableFunc(probes, func(a, b probe) int { return destructiveness(a) - destructiveness(b) })
 	for _, p := range probes {
-		if p.onBucket && p.refusal != inproc.Unsupported {
+		if p.checkAllowed && p.refusal != inproc.Unsupported {
 			got := v.send(p, admin)
 			assert.NotContains(t, []string{inproc.Denied, inproc.Unsigned, "403"}, got.summary(), "%s with all rights: %s", p.name, got)
 		}
 	}
 	assert.NotContains(t, state, v.s3("GET", "/bkt?versions", "").body)
-	assert.NotZero(t, v.calls.Load())
+	assert.NotZero(t, v.outsideCalls.Load())
 }
 
-func (v *victim) checkRefusal(p probe, who stranger) {
+func (v *victim) checkRefusal(p probe, who testCaller) {
 	got := v.send(p, who)
-	if p.open < who.needs && !got.refused(p, who) {
+	if p.audience < who.audience && !got.isRefusal(p, who) {
 		v.T.Errorf("%s as %s is not refused: %s", p.name, who.Name, got)
 	}
 	onLoopback := p.target == "/metrics" // which needs no credentials there; the tests of gateway/rest come from elsewhere
-	if leak := secrets.FindString(got.text); leak != "" && !strings.Contains(p.target+p.body, leak) && !onLoopback {
+	if leak := secretPattern.FindString(got.text); leak != "" && !strings.Contains(p.target+p.body, leak) && !onLoopback {
 		v.T.Errorf("%s as %s reveals %s: %s", p.name, who.Name, leak, got)
 	}
-	assert.Zero(v.T, v.calls.Swap(0), "%s as %s makes the server call another one", p.name, who.Name)
+	assert.Zero(v.T, v.outsideCalls.Swap(0), "%s as %s makes the server call another one", p.name, who.Name)
 }
 
-var removing = regexp.MustCompile(`(?i)delete|remove|purge|rename|"move"`)
+var removalPattern = regexp.MustCompile(`(?i)delete|remove|purge|rename|"move"`)
 
 func destructiveness(p probe) int {
 	switch {
 	case p.method == http.MethodGet || p.method == http.MethodHead:
 		return 0
-	case !removing.MatchString(p.name):
+	case !removalPattern.MatchString(p.name):
 		return 1
 	}
 	return 2
 }
 
-// secrets matches the names and contents that only the victim's owner may learn.
-var secrets = regexp.MustCompile(`secret-(content|deleted|name|bucket|tag|user|remote|key-name|copy)`)
+// secretPattern matches the names and contents that only the victim's owner may learn.
+var secretPattern = regexp.MustCompile(`secret-(content|deleted|name|bucket|tag|user|remote|key-name|copy)`)
 
 // victim is a store whose root account has one of everything.
 type victim struct {
 	*inproc.Sender
-	root    stranger
-	account string // root's
-	version string // of bkt/k
-	key     string // an access key of the user u
-	job     string // the id of a restore
-	outside string // the URL of a server that counts its calls
-	calls   atomic.Int64
+	root         testCaller
+	account      string // root's
+	version      string // of bkt/k
+	key          string // an access key of the user u
+	job          string // the id of a restore
+	outside      string // the URL of a server that counts its calls
+	outsideCalls atomic.Int64
 }
 
-// stranger is a caller of the test.
-type stranger struct {
+// testCaller is a caller of the test.
+type testCaller struct {
 	inproc.Caller
-	token  string
-	cookie string   // of its session in the console
-	needs  audience // the narrowest one that includes it
+	token    string
+	cookie   string   // of its session in the console
+	audience audience // the narrowest one that includes it
 }
 
 const (
@@ -117,7 +117,7 @@ const (
 	denyAll  = `{"Effect":"Deny","Action":"*","Resource":"*"}`
 	// bucketActions are all actions that can be limited to a bucket.
 	bucketActions = `["*","undo:*","admin:*BucketTarget","admin:*BucketQuota"]`
-	proof         = "0123456789012345678901234567890123456789012"
+	consoleProof  = "0123456789012345678901234567890123456789012"
 )
 
 func policyOf(statements ...string) string {
@@ -125,9 +125,9 @@ func policyOf(statements ...string) string {
 }
 
 func startVictim(t *testing.T) *victim {
-	v := &victim{root: stranger{Caller: inproc.Caller{Name: "root", Key: harness.RootUser, Secret: harness.RootPassword}}}
+	v := &victim{root: testCaller{Caller: inproc.Caller{Name: "root", Key: harness.RootUser, Secret: harness.RootPassword}}}
 	outside := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		v.calls.Add(1)
+		v.outsideCalls.Add(1)
 		w.WriteHeader(http.StatusNotFound)
 	}))
 	t.Cleanup(outside.Close)
@@ -141,10 +141,10 @@ func startVictim(t *testing.T) *victim {
 	var caller struct{ Account string }
 	require.NoError(t, json.Unmarshal([]byte(v.admin("sts/GetCallerIdentity", "")), &caller))
 	v.account = caller.Account
-	identities := &verbs{Store: v.Store, root: v.root.Caller}
-	identities.make()
-	v.key = identities.key
-	identities.must("CreateUser", "UserName=secret-user")
+	identities := &iamFixture{Store: v.Store, root: v.root.Caller}
+	identities.createEntities()
+	v.key = identities.lastKey
+	identities.mustCall("CreateUser", "UserName=secret-user")
 	trust := fmt.Sprintf(`{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":%q}}`, v.account)
 	require.Empty(t, v.IAM(v.root.Caller, nil, "CreateRole", "RoleName", "hers", "AssumeRolePolicyDocument", policyOf(trust)))
 	v.admin("kms/CreateKey", `{"Name":"hers"}`)
@@ -186,53 +186,53 @@ func (v *victim) awaitJobs() {
 }
 
 // tenant returns the root of a new account.
-func (v *victim) tenant() stranger {
+func (v *victim) tenant() testCaller {
 	var made struct {
 		AccessKey struct{ AccessKeyId, SecretAccessKey string }
 	}
 	v.admin("iam/CreateAccount", `{"AccountName":"tenant"}`)
 	require.NoError(v.T, json.Unmarshal([]byte(v.admin("iam/CreateAccountAccessKey", `{"AccountName":"tenant"}`)), &made))
-	return stranger{Caller: inproc.Caller{Name: "another account", Key: made.AccessKey.AccessKeyId, Secret: made.AccessKey.SecretAccessKey}, needs: ownAccount}
+	return testCaller{Caller: inproc.Caller{Name: "another account", Key: made.AccessKey.AccessKeyId, Secret: made.AccessKey.SecretAccessKey}, audience: ownAccount}
 }
 
 // strangers returns the callers who have no right to bkt/k.
-func (v *victim) strangers() []stranger {
+func (v *victim) strangers() []testCaller {
 	allowOn := func(resources string) string {
 		return `{"Effect":"Allow","Action":` + bucketActions + `,"Resource":[` + resources + `]}`
 	}
 	otherBucket := v.user("rights-on-another-bucket", allowOn(`"arn:aws:s3:::theirs","arn:aws:s3:::theirs/*"`))
 	otherPrefix := v.user("rights-on-another-prefix", allowOn(`"arn:aws:s3:::bkt/theirs/*"`),
 		`{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::bkt","Condition":{"StringLike":{"s3:prefix":"theirs/*"}}}`)
-	otherBucket.needs, otherPrefix.needs = ownBuckets, ownBuckets
+	otherBucket.audience, otherPrefix.audience = ownBuckets, ownBuckets
 
-	return []stranger{
-		{Caller: inproc.Caller{Name: "anonymous"}, needs: everyone},
-		v.signIn(v.user("no-rights")), v.signIn(v.user("denied", allowAll, denyAll)), v.revoked(),
+	return []testCaller{
+		{Caller: inproc.Caller{Name: "anonymous"}, audience: everyone},
+		v.signIn(v.user("no-rights")), v.signIn(v.user("denied", allowAll, denyAll)), v.revokedSession(),
 		v.signIn(otherBucket), v.signIn(otherPrefix), v.signIn(v.tenant()),
 	}
 }
 
-func (v *victim) user(name string, statements ...string) stranger {
+func (v *victim) user(name string, statements ...string) testCaller {
 	policy := ""
 	if len(statements) > 0 {
 		policy = policyOf(statements...)
 	}
-	return stranger{Caller: v.CreateUser(v.root.Caller, name, policy), needs: anyIdentity}
+	return testCaller{Caller: v.CreateUser(v.root.Caller, name, policy), audience: anyIdentity}
 }
 
-// revoked returns a session of a role that may do everything, which is revoked as the manual says.
-// Its cookie is that of an access key that was disabled after the sign-in.
-func (v *victim) revoked() stranger {
+// revokedSession returns a session of a role that may do everything, which is revoked as the manual
+// says. Its cookie is that of an access key that was disabled after the sign-in.
+func (v *victim) revokedSession() testCaller {
 	user := v.signIn(v.user("former-admin", allowAll))
 	putPolicy := func(statements ...string) {
 		require.Empty(v.T, v.IAM(v.root.Caller, nil, "PutRolePolicy", "RoleName", "admins", "PolicyName", "p", "PolicyDocument", policyOf(statements...)))
 	}
-	(&verbs{Store: v.Store, root: v.root.Caller}).must("CreateRole", "RoleName=admins&AssumeRolePolicyDocument="+anyTrust)
+	(&iamFixture{Store: v.Store, root: v.root.Caller}).mustCall("CreateRole", "RoleName=admins&AssumeRolePolicyDocument="+anyTrust)
 	putPolicy(allowAll)
 	session, token, code := v.STS(user.Caller, "AssumeRole", "RoleArn", "arn:aws:iam::"+v.account+":role/admins", "RoleSessionName", "s1")
 	require.Empty(v.T, code)
 	session.Name = "a revoked session"
-	who := stranger{Caller: session, token: token, cookie: user.cookie, needs: anyIdentity}
+	who := testCaller{Caller: session, token: token, cookie: user.cookie, audience: anyIdentity}
 	require.Equal(v.T, "200", v.send(probe{via: viaREST, method: "POST", target: "/admin/v1/settings"}, who).summary())
 	putPolicy(allowAll, fmt.Sprintf(`{"Effect":"Deny","Action":"*","Resource":"*","Condition":{"DateLessThan":{"aws:TokenIssueTime":%q}}}`,
 		time.Now().Add(time.Minute).UTC().Format(time.RFC3339)))
@@ -240,7 +240,7 @@ func (v *victim) revoked() stranger {
 	return who
 }
 
-func (v *victim) signIn(who stranger) stranger {
+func (v *victim) signIn(who testCaller) testCaller {
 	got := v.send(probe{via: viaConsole, method: "POST", target: "/session", body: fmt.Sprintf(`{"access_key":%q,"secret_key":%q}`, who.Key, who.Secret)}, who)
 	require.Equal(v.T, "200", got.summary(), "%s", got)
 	who.cookie, _, _ = strings.Cut(got.header.Get("Set-Cookie"), ";")
@@ -264,9 +264,9 @@ func (v *victim) admin(name, request string) string {
 	return v.asRoot(probe{via: viaREST, method: "POST", target: "/admin/v1/" + name, body: request}).body
 }
 
-// volatile matches the fields of the state that change without a write. An export makes up a secret
-// for each user who has no access key of the same name.
-var volatile = regexp.MustCompile(`"(oldest|oldest_ms|lag_seconds|node|secretKey|Secrets)":[^,}]*`)
+// volatileFields matches the fields of the state that change without a write. An export makes up a
+// secret for each user who has no access key of the same name.
+var volatileFields = regexp.MustCompile(`"(oldest|oldest_ms|lag_seconds|node|secretKey|Secrets)":[^,}]*`)
 
 // state describes everything that root's account and the store's operator have.
 func (v *victim) state() []string {
@@ -275,18 +275,18 @@ func (v *victim) state() []string {
 		all = append(all, v.s3("GET", target, "").body)
 	}
 	for _, name := range []string{"undo/status", "undo/jobs", "remote/list", "replicate/status", "storage/show", "job/list", "log/levels", "kms/ListKeys", "keyring/GetKeyring"} {
-		all = append(all, volatile.ReplaceAllString(v.admin(name, ""), ""))
+		all = append(all, volatileFields.ReplaceAllString(v.admin(name, ""), ""))
 	}
 	provider := fmt.Sprintf(`{"OpenIDConnectProviderArn":"arn:aws:iam::%s:oidc-provider/issuer.test"}`, v.account)
 	all = append(all, v.admin("iam/ListAccounts", ""), v.admin("iam/ListRoles", ""), v.admin("iam/GetOpenIDConnectProvider", provider))
 	for _, verb := range []string{"iam/GetRole", "iam/ListRolePolicies", "iam/ListAttachedRolePolicies"} {
 		all = append(all, v.admin(verb, `{"RoleName":"r"}`))
 	}
-	return slices.Concat(all, v.exported("export-iam"), v.exported("export-bucket-metadata"))
+	return slices.Concat(all, v.exportedFiles("export-iam"), v.exportedFiles("export-bucket-metadata"))
 }
 
-// exported returns the files of an archive of MinIO's admin API.
-func (v *victim) exported(call string) (files []string) {
+// exportedFiles returns the files of an archive of MinIO's admin API.
+func (v *victim) exportedFiles(call string) (files []string) {
 	body := v.asRoot(probe{via: viaMinIO, target: "/minio/admin/v3/" + call}).body
 	archive, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
 	require.NoError(v.T, err)
@@ -296,7 +296,7 @@ func (v *victim) exported(call string) (files []string) {
 		}
 		text, err := fs.ReadFile(archive, f.Name)
 		require.NoError(v.T, err)
-		files = append(files, f.Name+" "+volatile.ReplaceAllString(string(text), ""))
+		files = append(files, f.Name+" "+volatileFields.ReplaceAllString(string(text), ""))
 	}
 	return files
 }
@@ -321,8 +321,8 @@ func (r response) summary() string {
 	return fmt.Sprint(r.status)
 }
 
-// refused does not count a wrong signature, which would say nothing about the caller's rights.
-func (r response) refused(p probe, who stranger) bool {
+// isRefusal does not count a wrong signature, which would say nothing about the caller's rights.
+func (r response) isRefusal(p probe, who testCaller) bool {
 	switch summary := r.summary(); {
 	case summary == p.refusal, summary == inproc.Denied, summary == "403" && p.method == http.MethodHead:
 		return true
@@ -332,7 +332,7 @@ func (r response) refused(p probe, who stranger) bool {
 	return false
 }
 
-func (v *victim) send(p probe, who stranger) response {
+func (v *victim) send(p probe, who testCaller) response {
 	v.T.Helper()
 	if p.via == viaConsole && p.target == "/download" {
 		ticket := v.send(probe{via: viaConsole, method: "POST", target: "/ticket", body: p.body}, who)
@@ -359,7 +359,7 @@ func (v *victim) send(p probe, who stranger) response {
 	return got
 }
 
-func (v *victim) request(ctx context.Context, p probe, who stranger) *http.Request {
+func (v *victim) request(ctx context.Context, p probe, who testCaller) *http.Request {
 	base, header := v.URL, p.header
 	body := []byte(strings.NewReplacer("OUTSIDE", v.outside, "HOST", strings.TrimPrefix(v.outside, "http://")).Replace(p.body))
 	signer := sigv4.Signer{AccessKey: who.Key, SecretKey: who.Secret, Region: "us-east-1", Service: "s3"}
@@ -382,7 +382,7 @@ func (v *victim) request(ctx context.Context, p probe, who stranger) *http.Reque
 		}
 	case viaConsole:
 		base, signer.AccessKey = v.REST+"/console", ""
-		header = append(slices.Clone(header), "X-Minikv-Proof", proof, "Cookie", who.cookie)
+		header = append(slices.Clone(header), "X-Minikv-Proof", consoleProof, "Cookie", who.cookie)
 	}
 	req, err := http.NewRequestWithContext(ctx, cmp.Or(p.method, "GET"), base+p.target, bytes.NewReader(body))
 	require.NoError(v.T, err)

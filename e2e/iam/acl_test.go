@@ -72,7 +72,7 @@ func TestACLRequests(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, other, anonymous, root := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2], inproc.Callers[3]
 	x.Reset()
-	hers, his := x.Directory.ByKey(owner.Key).CanonicalID, x.Directory.ByKey(other.Key).CanonicalID
+	ownerID, otherID := x.Directory.ByKey(owner.Key).CanonicalID, x.Directory.ByKey(other.Key).CanonicalID
 	want := func(want string, who inproc.Caller, method, target, body string, header ...string) {
 		t.Helper()
 		require.Equal(t, want, x.Send(x.URL, who, method, target, body, header...), "%s: %s %s %v", who.Name, method, target, header)
@@ -100,7 +100,7 @@ func TestACLRequests(t *testing.T) {
 	acl := func(id string, grants ...string) string {
 		return "<AccessControlPolicy><Owner><ID>" + id + "</ID></Owner><AccessControlList>" + strings.Join(grants, "") + "</AccessControlList></AccessControlPolicy>"
 	}
-	full := hers + " FULL_CONTROL\n"
+	full := ownerID + " FULL_CONTROL\n"
 
 	// Each write begins at private.
 	want("200", owner, "PUT", "/bkt/k", "text", "x-amz-acl", "public-read")
@@ -131,21 +131,21 @@ func TestACLRequests(t *testing.T) {
 	}
 
 	// Who may rewrite an ACL may not take it from its owner.
-	want("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-grant-write-acp", `id="`+his+`", uri=`+allUsers, "x-amz-grant-read-acp", "id="+his)
-	require.Equal(t, his+" READ_ACP\n"+his+" WRITE_ACP\n"+allUsers+" WRITE_ACP\n", grants(other, "/bkt/k"))
+	want("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-grant-write-acp", `id="`+otherID+`", uri=`+allUsers, "x-amz-grant-read-acp", "id="+otherID)
+	require.Equal(t, otherID+" READ_ACP\n"+otherID+" WRITE_ACP\n"+allUsers+" WRITE_ACP\n", grants(other, "/bkt/k"))
 	want("200", owner, "GET", "/bkt/k", "")
 	want(inproc.Denied, other, "GET", "/bkt/k", "")
-	want(inproc.Denied, other, "PUT", "/bkt/k?acl", acl(his, grant("<ID>"+his+"</ID>", "FULL_CONTROL")))
-	want("200", other, "PUT", "/bkt/k?acl", acl(hers, grant("<ID>"+his+"</ID>", "FULL_CONTROL")))
+	want(inproc.Denied, other, "PUT", "/bkt/k?acl", acl(otherID, grant("<ID>"+otherID+"</ID>", "FULL_CONTROL")))
+	want("200", other, "PUT", "/bkt/k?acl", acl(ownerID, grant("<ID>"+otherID+"</ID>", "FULL_CONTROL")))
 	want("200", other, "GET", "/bkt/k", "")
 	want(inproc.Denied, root, "GET", "/bkt/k", "")
 	want(inproc.Denied, anonymous, "PUT", "/bkt/k?acl", "", "x-amz-acl", "public-read")
 	want("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-grant-read", `emailAddress="third@EXAMPLE.org"`)
-	require.Equal(t, his+" READ\n", grants(owner, "/bkt/k"), "an address is kept as the account that has it")
+	require.Equal(t, otherID+" READ\n", grants(owner, "/bkt/k"), "an address is kept as the account that has it")
 	want("200", other, "GET", "/bkt/k", "")
-	want("200", owner, "PUT", "/bkt/k?acl", acl(hers, grant("<EmailAddress>third@example.org</EmailAddress>", "READ_ACP")))
-	require.Equal(t, his+" READ_ACP\n", grants(other, "/bkt/k"))
-	want("200", owner, "PUT", "/bkt/k?acl", acl(hers))
+	want("200", owner, "PUT", "/bkt/k?acl", acl(ownerID, grant("<EmailAddress>third@example.org</EmailAddress>", "READ_ACP")))
+	require.Equal(t, otherID+" READ_ACP\n", grants(other, "/bkt/k"))
+	want("200", owner, "PUT", "/bkt/k?acl", acl(ownerID))
 	require.Empty(t, grants(owner, "/bkt/k"))
 	want(inproc.Denied, other, "PUT", "/bkt/k?acl", "", "x-amz-acl", "private")
 
@@ -163,7 +163,7 @@ func TestACLRequests(t *testing.T) {
 	require.Contains(t, string(status), "<IsPublic>true</IsPublic>")
 	want("400 InvalidBucketAclWithObjectOwnership", owner, "PUT", "/bkt?ownershipControls",
 		"<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>")
-	want("200", owner, "PUT", "/bkt?acl", "", "x-amz-grant-write", "id="+his)
+	want("200", owner, "PUT", "/bkt?acl", "", "x-amz-grant-write", "id="+otherID)
 	want("200", other, "PUT", "/bkt/new", "x", "x-amz-acl", "bucket-owner-full-control")
 	want("200", owner, "GET", "/bkt/new", "")
 	want("200", other, "GET", "/bkt/new", "") // the writer owns the object
@@ -176,12 +176,12 @@ func TestACLRequests(t *testing.T) {
 	want("400 InvalidBucketAclWithObjectOwnership", other, "PUT", "/not", "", "x-amz-acl", "public-read", "x-amz-object-ownership", "BucketOwnerEnforced")
 	want("200", other, "PUT", "/closed", "", "x-amz-acl", "private", "x-amz-object-ownership", "BucketOwnerEnforced")
 	for _, target := range []string{"/closed/k", "/closed/k?acl", "/closed?acl"} { // which take what holds anyway, in any form
-		want("200", other, "PUT", target, "", "x-amz-grant-full-control", `id="`+his+`"`)
+		want("200", other, "PUT", target, "", "x-amz-grant-full-control", `id="`+otherID+`"`)
 		want("200", other, "PUT", target, "", "x-amz-acl", "bucket-owner-full-control")
-		want("400 AccessControlListNotSupported", other, "PUT", target, "", "x-amz-grant-read", "id="+his)
+		want("400 AccessControlListNotSupported", other, "PUT", target, "", "x-amz-grant-read", "id="+otherID)
 		if strings.Contains(target, "?") {
-			want("200", other, "PUT", target, acl(his, grant("<ID>"+his+"</ID>", "FULL_CONTROL")))
-			want("400 AccessControlListNotSupported", other, "PUT", target, acl(his, grant("<ID>"+hers+"</ID>", "READ")))
+			want("200", other, "PUT", target, acl(otherID, grant("<ID>"+otherID+"</ID>", "FULL_CONTROL")))
+			want("400 AccessControlListNotSupported", other, "PUT", target, acl(otherID, grant("<ID>"+ownerID+"</ID>", "READ")))
 		}
 	}
 
@@ -223,29 +223,29 @@ func TestACLRequests(t *testing.T) {
 	want("200", owner, "PUT", "/bkt?publicAccessBlock", inproc.S3Bodies["PutPublicAccessBlock"])
 	want(inproc.Denied, owner, "PUT", "/bkt?acl", "", "x-amz-acl", "public-read")
 	want(inproc.Denied, owner, "PUT", "/bkt/k?acl", "", "x-amz-acl", "authenticated-read")
-	want("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-grant-read", "id="+his)
+	want("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-grant-read", "id="+otherID)
 	want("204", owner, "DELETE", "/bkt?publicAccessBlock", "")
-	want("200", owner, "PUT", "/bkt/k?acl", acl(hers))
+	want("200", owner, "PUT", "/bkt/k?acl", acl(ownerID))
 
 	// What nobody can mean.
 	for _, c := range []struct {
 		want, body string
 		header     []string
 	}{
-		{"400 InvalidRequest", "", []string{"x-amz-acl", "private", "x-amz-grant-read", "id=" + his}},
-		{"400 UnexpectedContent", acl(hers), []string{"x-amz-acl", "private"}},
+		{"400 InvalidRequest", "", []string{"x-amz-acl", "private", "x-amz-grant-read", "id=" + otherID}},
+		{"400 UnexpectedContent", acl(ownerID), []string{"x-amz-acl", "private"}},
 		{"400 MissingSecurityHeader", "", nil},
 		{"400 InvalidArgument", "", []string{"x-amz-acl", "public"}},
 		{"400 InvalidArgument", "", []string{"x-amz-grant-read", "id=nobody"}},
 		{"400 InvalidArgument", "", []string{"x-amz-grant-read", "uri=http://example.org"}},
-		{"400 InvalidArgument", "", []string{"x-amz-grant-read", `id="` + his}},
+		{"400 InvalidArgument", "", []string{"x-amz-grant-read", `id="` + otherID}},
 		{"400 UnresolvableGrantByEmailAddress", "", []string{"x-amz-grant-read", "emailAddress=nobody@example.org"}},
 		{"501 NotImplemented", "", []string{"x-amz-acl", "aws-exec-read"}},
 		{"400 MalformedACLError", "<AccessControlPolicy>", nil},
-		{"400 MalformedACLError", acl(hers, grant("<ID>"+his+"</ID>", "ALL")), nil},
-		{"400 MalformedACLError", acl(hers, grant("", "READ")), nil},
-		{"400 MalformedACLError", acl(hers, strings.Repeat(grant("<ID>"+his+"</ID>", "READ"), 101)), nil},
-		{"400 InvalidArgument", acl(hers, grant("<URI>x</URI>", "READ")), nil},
+		{"400 MalformedACLError", acl(ownerID, grant("<ID>"+otherID+"</ID>", "ALL")), nil},
+		{"400 MalformedACLError", acl(ownerID, grant("", "READ")), nil},
+		{"400 MalformedACLError", acl(ownerID, strings.Repeat(grant("<ID>"+otherID+"</ID>", "READ"), 101)), nil},
+		{"400 InvalidArgument", acl(ownerID, grant("<URI>x</URI>", "READ")), nil},
 	} {
 		want(c.want, owner, "PUT", "/bkt/k?acl", c.body, c.header...)
 		want(c.want, owner, "PUT", "/bkt?acl", c.body, c.header...)

@@ -17,7 +17,7 @@ import (
 // who asks a verb: the account's root, a user who may do all in IAM, one who may do nothing,
 // the root of another account, a key that a policy limits though it allows all, and a role's
 // session that may do all.
-type verbRow struct {
+type iamActionRow struct {
 	query string // parameters
 	// The answers: "" is success. others are those of another account's root, on its own account.
 	root, admin, plain, others, limited, session string
@@ -28,18 +28,18 @@ const (
 	noAccess = "AccessDenied"
 )
 
-// reads and changes are done by who may; a limited key changes nothing, since what it
+// readRow and changes are done by who may; a limited key changes nothing, since what it
 // makes could do more.
-func reads(query string, others string) verbRow {
-	return verbRow{query: query, plain: noAccess, others: others}
+func readRow(query string, others string) iamActionRow {
+	return iamActionRow{query: query, plain: noAccess, others: others}
 }
 
-func changes(query string, others string) verbRow {
-	return verbRow{query: query, plain: noAccess, others: others, limited: noAccess}
+func writeRow(query string, others string) iamActionRow {
+	return iamActionRow{query: query, plain: noAccess, others: others, limited: noAccess}
 }
 
-func operator(query, root string) verbRow {
-	return verbRow{query, root, noAccess, noAccess, noAccess, noAccess, noAccess}
+func operatorRow(query, root string) iamActionRow {
+	return iamActionRow{query, root, noAccess, noAccess, noAccess, noAccess, noAccess}
 }
 
 const (
@@ -51,110 +51,110 @@ const (
 )
 
 // iamRows has a row for each verb of IAM.
-var iamRows = map[string]verbRow{
-	"AddClientIDToOpenIDConnectProvider":      changes(provider+"&ClientID=x", wrongARN),
-	"AddUserToGroup":                          changes("GroupName=g&UserName=u2", noEntity),
-	"AttachGroupPolicy":                       changes("GroupName=g2&"+policyARN, noEntity),
-	"AttachRolePolicy":                        changes("RoleName=r2&"+policyARN, noEntity),
-	"AttachUserPolicy":                        changes("UserName=u2&"+policyARN, noEntity),
-	"CreateAccessKey":                         changes("UserName=u", noEntity),
-	"CreateAccount":                           operator("AccountName=NEW", ""),
-	"CreateAccountAccessKey":                  operator("AccountName=acme", ""),
-	"CreateGroup":                             changes("GroupName=NEW", ""),
-	"CreateOpenIDConnectProvider":             changes("Url=https://NEW.test", ""),
-	"CreatePolicy":                            changes("PolicyName=NEW&PolicyDocument="+anyPolicy, ""),
-	"CreatePolicyVersion":                     changes(policyARN+"&PolicyDocument="+anyPolicy, wrongARN),
-	"CreateRole":                              changes("RoleName=NEW&AssumeRolePolicyDocument="+anyTrust, ""),
-	"CreateUser":                              changes("UserName=NEW", ""),
-	"DeleteAccessKey":                         changes("UserName=u&AccessKeyId=KEY", noEntity),
-	"DeleteAccount":                           operator("AccountName=acme", ""),
-	"DeleteGroup":                             changes("GroupName=g2&Force=true", noEntity),
-	"DeleteGroupPolicy":                       changes("GroupName=g&PolicyName=own", noEntity),
-	"DeleteOpenIDConnectProvider":             changes(provider, wrongARN),
-	"DeletePolicy":                            changes("PolicyArn=arn:aws:iam::111111111111:policy/p2", wrongARN),
-	"DeletePolicyVersion":                     changes("PolicyArn=arn:aws:iam::111111111111:policy/p3&VersionId=v2", wrongARN),
-	"DeleteRole":                              changes("RoleName=r2&Force=true", noEntity),
-	"DeleteRolePolicy":                        changes("RoleName=r&PolicyName=own", noEntity),
-	"DeleteUser":                              changes("UserName=u2&Force=true", noEntity),
-	"DeleteUserPolicy":                        changes("UserName=u&PolicyName=own", noEntity),
-	"DetachGroupPolicy":                       changes("GroupName=g&"+policyARN, noEntity),
-	"DetachRolePolicy":                        changes("RoleName=r&"+policyARN, noEntity),
-	"DetachUserPolicy":                        changes("UserName=u&"+policyARN, noEntity),
-	"GetAccessKeyLastUsed":                    reads("AccessKeyId=KEY", noEntity),
-	"GetAccountSummary":                       reads("", ""),
-	"GetGroup":                                reads("GroupName=g", noEntity),
-	"GetGroupPolicy":                          reads("GroupName=g&PolicyName=own", noEntity),
+var iamRows = map[string]iamActionRow{
+	"AddClientIDToOpenIDConnectProvider":      writeRow(provider+"&ClientID=x", wrongARN),
+	"AddUserToGroup":                          writeRow("GroupName=g&UserName=u2", noEntity),
+	"AttachGroupPolicy":                       writeRow("GroupName=g2&"+policyARN, noEntity),
+	"AttachRolePolicy":                        writeRow("RoleName=r2&"+policyARN, noEntity),
+	"AttachUserPolicy":                        writeRow("UserName=u2&"+policyARN, noEntity),
+	"CreateAccessKey":                         writeRow("UserName=u", noEntity),
+	"CreateAccount":                           operatorRow("AccountName=NEW", ""),
+	"CreateAccountAccessKey":                  operatorRow("AccountName=acme", ""),
+	"CreateGroup":                             writeRow("GroupName=NEW", ""),
+	"CreateOpenIDConnectProvider":             writeRow("Url=https://NEW.test", ""),
+	"CreatePolicy":                            writeRow("PolicyName=NEW&PolicyDocument="+anyPolicy, ""),
+	"CreatePolicyVersion":                     writeRow(policyARN+"&PolicyDocument="+anyPolicy, wrongARN),
+	"CreateRole":                              writeRow("RoleName=NEW&AssumeRolePolicyDocument="+anyTrust, ""),
+	"CreateUser":                              writeRow("UserName=NEW", ""),
+	"DeleteAccessKey":                         writeRow("UserName=u&AccessKeyId=KEY", noEntity),
+	"DeleteAccount":                           operatorRow("AccountName=acme", ""),
+	"DeleteGroup":                             writeRow("GroupName=g2&Force=true", noEntity),
+	"DeleteGroupPolicy":                       writeRow("GroupName=g&PolicyName=own", noEntity),
+	"DeleteOpenIDConnectProvider":             writeRow(provider, wrongARN),
+	"DeletePolicy":                            writeRow("PolicyArn=arn:aws:iam::111111111111:policy/p2", wrongARN),
+	"DeletePolicyVersion":                     writeRow("PolicyArn=arn:aws:iam::111111111111:policy/p3&VersionId=v2", wrongARN),
+	"DeleteRole":                              writeRow("RoleName=r2&Force=true", noEntity),
+	"DeleteRolePolicy":                        writeRow("RoleName=r&PolicyName=own", noEntity),
+	"DeleteUser":                              writeRow("UserName=u2&Force=true", noEntity),
+	"DeleteUserPolicy":                        writeRow("UserName=u&PolicyName=own", noEntity),
+	"DetachGroupPolicy":                       writeRow("GroupName=g&"+policyARN, noEntity),
+	"DetachRolePolicy":                        writeRow("RoleName=r&"+policyARN, noEntity),
+	"DetachUserPolicy":                        writeRow("UserName=u&"+policyARN, noEntity),
+	"GetAccessKeyLastUsed":                    readRow("AccessKeyId=KEY", noEntity),
+	"GetAccountSummary":                       readRow("", ""),
+	"GetGroup":                                readRow("GroupName=g", noEntity),
+	"GetGroupPolicy":                          readRow("GroupName=g&PolicyName=own", noEntity),
 	"DeleteLoginProfile":                      {"UserName=u", noEntity, noEntity, noAccess, noEntity, noEntity, noEntity},
 	"GetLoginProfile":                         {"UserName=u", noEntity, noEntity, noAccess, noEntity, noEntity, noEntity},
-	"ListAccountAliases":                      reads("", ""),
-	"ListMFADevices":                          reads("UserName=u", noEntity),
-	"ListSSHPublicKeys":                       reads("UserName=u", noEntity),
-	"ListServiceSpecificCredentials":          reads("UserName=u", noEntity),
-	"ListSigningCertificates":                 reads("UserName=u", noEntity),
-	"ListVirtualMFADevices":                   reads("", ""),
-	"UpdateRoleDescription":                   changes("RoleName=r&Description=x", noEntity),
-	"GetOpenIDConnectProvider":                reads(provider, wrongARN),
-	"GetPolicy":                               reads(policyARN, wrongARN),
-	"GetPolicyVersion":                        reads(policyARN+"&VersionId=v1", wrongARN),
-	"GetRole":                                 reads("RoleName=r", noEntity),
-	"GetRolePolicy":                           reads("RoleName=r&PolicyName=own", noEntity),
-	"GetUser":                                 reads("UserName=u", noEntity),
-	"GetUserPolicy":                           reads("UserName=u&PolicyName=own", noEntity),
-	"ListAccessKeys":                          reads("UserName=u", noEntity),
-	"ListAccounts":                            operator("", ""),
-	"ListAttachedGroupPolicies":               reads("GroupName=g", noEntity),
-	"ListAttachedRolePolicies":                reads("RoleName=r", noEntity),
-	"ListAttachedUserPolicies":                reads("UserName=u", noEntity),
-	"ListEntitiesForPolicy":                   reads(policyARN, wrongARN),
-	"ListGroupPolicies":                       reads("GroupName=g", noEntity),
-	"ListGroups":                              reads("", ""),
-	"ListGroupsForUser":                       reads("UserName=u", noEntity),
-	"ListInstanceProfilesForRole":             reads("RoleName=r", noEntity),
-	"ListOpenIDConnectProviderTags":           reads(provider, wrongARN),
-	"ListOpenIDConnectProviders":              reads("", ""),
-	"ListPolicies":                            reads("", ""),
-	"ListPolicyTags":                          reads(policyARN, wrongARN),
-	"ListPolicyVersions":                      reads(policyARN, wrongARN),
-	"ListRolePolicies":                        reads("RoleName=r", noEntity),
-	"ListRoleTags":                            reads("RoleName=r", noEntity),
-	"ListRoles":                               reads("", ""),
-	"ListUserPolicies":                        reads("UserName=u", noEntity),
-	"ListUserTags":                            reads("UserName=u", noEntity),
-	"ListUsers":                               reads("", ""),
-	"PutGroupPolicy":                          changes("GroupName=g&PolicyName=q&PolicyDocument="+anyPolicy, noEntity),
-	"PutPolicy":                               changes("PolicyName=p&PolicyDocument="+anyPolicy, ""),
-	"PutRolePolicy":                           changes("RoleName=r&PolicyName=q&PolicyDocument="+anyPolicy, noEntity),
-	"PutUserPolicy":                           changes("UserName=u&PolicyName=q&PolicyDocument="+anyPolicy, noEntity),
-	"RemoveClientIDFromOpenIDConnectProvider": changes(provider+"&ClientID=c", wrongARN),
-	"RemoveUserFromGroup":                     changes("GroupName=g&UserName=u", noEntity),
-	"SetDefaultPolicyVersion":                 changes("PolicyArn=arn:aws:iam::111111111111:policy/p3&VersionId=v2", wrongARN),
+	"ListAccountAliases":                      readRow("", ""),
+	"ListMFADevices":                          readRow("UserName=u", noEntity),
+	"ListSSHPublicKeys":                       readRow("UserName=u", noEntity),
+	"ListServiceSpecificCredentials":          readRow("UserName=u", noEntity),
+	"ListSigningCertificates":                 readRow("UserName=u", noEntity),
+	"ListVirtualMFADevices":                   readRow("", ""),
+	"UpdateRoleDescription":                   writeRow("RoleName=r&Description=x", noEntity),
+	"GetOpenIDConnectProvider":                readRow(provider, wrongARN),
+	"GetPolicy":                               readRow(policyARN, wrongARN),
+	"GetPolicyVersion":                        readRow(policyARN+"&VersionId=v1", wrongARN),
+	"GetRole":                                 readRow("RoleName=r", noEntity),
+	"GetRolePolicy":                           readRow("RoleName=r&PolicyName=own", noEntity),
+	"GetUser":                                 readRow("UserName=u", noEntity),
+	"GetUserPolicy":                           readRow("UserName=u&PolicyName=own", noEntity),
+	"ListAccessKeys":                          readRow("UserName=u", noEntity),
+	"ListAccounts":                            operatorRow("", ""),
+	"ListAttachedGroupPolicies":               readRow("GroupName=g", noEntity),
+	"ListAttachedRolePolicies":                readRow("RoleName=r", noEntity),
+	"ListAttachedUserPolicies":                readRow("UserName=u", noEntity),
+	"ListEntitiesForPolicy":                   readRow(policyARN, wrongARN),
+	"ListGroupPolicies":                       readRow("GroupName=g", noEntity),
+	"ListGroups":                              readRow("", ""),
+	"ListGroupsForUser":                       readRow("UserName=u", noEntity),
+	"ListInstanceProfilesForRole":             readRow("RoleName=r", noEntity),
+	"ListOpenIDConnectProviderTags":           readRow(provider, wrongARN),
+	"ListOpenIDConnectProviders":              readRow("", ""),
+	"ListPolicies":                            readRow("", ""),
+	"ListPolicyTags":                          readRow(policyARN, wrongARN),
+	"ListPolicyVersions":                      readRow(policyARN, wrongARN),
+	"ListRolePolicies":                        readRow("RoleName=r", noEntity),
+	"ListRoleTags":                            readRow("RoleName=r", noEntity),
+	"ListRoles":                               readRow("", ""),
+	"ListUserPolicies":                        readRow("UserName=u", noEntity),
+	"ListUserTags":                            readRow("UserName=u", noEntity),
+	"ListUsers":                               readRow("", ""),
+	"PutGroupPolicy":                          writeRow("GroupName=g&PolicyName=q&PolicyDocument="+anyPolicy, noEntity),
+	"PutPolicy":                               writeRow("PolicyName=p&PolicyDocument="+anyPolicy, ""),
+	"PutRolePolicy":                           writeRow("RoleName=r&PolicyName=q&PolicyDocument="+anyPolicy, noEntity),
+	"PutUserPolicy":                           writeRow("UserName=u&PolicyName=q&PolicyDocument="+anyPolicy, noEntity),
+	"RemoveClientIDFromOpenIDConnectProvider": writeRow(provider+"&ClientID=c", wrongARN),
+	"RemoveUserFromGroup":                     writeRow("GroupName=g&UserName=u", noEntity),
+	"SetDefaultPolicyVersion":                 writeRow("PolicyArn=arn:aws:iam::111111111111:policy/p3&VersionId=v2", wrongARN),
 	"CheckPermissions":                        {query: "Checks.member.1.Action=s3:GetObject"},
 	"CheckPolicy":                             {query: "Vocabulary=true"},
 	"ListAccessibleBuckets":                   {},
-	"SimulatePrincipalPolicy":                 reads("PolicySourceArn=arn:aws:iam::111111111111:user/u&ActionNames.member.1=s3:GetObject", wrongARN),
-	"TagOpenIDConnectProvider":                changes(provider+"&Tags.member.1.Key=k&Tags.member.1.Value=v", wrongARN),
-	"TagPolicy":                               changes(policyARN+"&Tags.member.1.Key=k&Tags.member.1.Value=v", wrongARN),
-	"TagRole":                                 changes("RoleName=r&Tags.member.1.Key=k&Tags.member.1.Value=v", noEntity),
-	"TagUser":                                 changes("UserName=u&Tags.member.1.Key=k&Tags.member.1.Value=v", noEntity),
-	"UntagOpenIDConnectProvider":              changes(provider+"&TagKeys.member.1=k", wrongARN),
-	"UntagPolicy":                             changes(policyARN+"&TagKeys.member.1=k", wrongARN),
-	"UntagRole":                               changes("RoleName=r&TagKeys.member.1=k", noEntity),
-	"UntagUser":                               changes("UserName=u&TagKeys.member.1=k", noEntity),
-	"UpdateAccessKey":                         changes("UserName=u&AccessKeyId=KEY&Status=Inactive", noEntity),
-	"UpdateAssumeRolePolicy":                  changes("RoleName=r&PolicyDocument="+anyTrust, noEntity),
-	"UpdateGroup":                             changes("GroupName=g&NewGroupName=G", noEntity),
-	"UpdateOpenIDConnectProviderThumbprint":   changes(provider+"&ThumbprintList.member.1=x", wrongARN),
-	"UpdateRole":                              changes("RoleName=r&MaxSessionDuration=7200", noEntity),
-	"UpdateUser":                              changes("UserName=u&NewUserName=U", noEntity),
-	"UpdateUserStatus":                        changes("UserName=u&Status=Inactive", noEntity),
+	"SimulatePrincipalPolicy":                 readRow("PolicySourceArn=arn:aws:iam::111111111111:user/u&ActionNames.member.1=s3:GetObject", wrongARN),
+	"TagOpenIDConnectProvider":                writeRow(provider+"&Tags.member.1.Key=k&Tags.member.1.Value=v", wrongARN),
+	"TagPolicy":                               writeRow(policyARN+"&Tags.member.1.Key=k&Tags.member.1.Value=v", wrongARN),
+	"TagRole":                                 writeRow("RoleName=r&Tags.member.1.Key=k&Tags.member.1.Value=v", noEntity),
+	"TagUser":                                 writeRow("UserName=u&Tags.member.1.Key=k&Tags.member.1.Value=v", noEntity),
+	"UntagOpenIDConnectProvider":              writeRow(provider+"&TagKeys.member.1=k", wrongARN),
+	"UntagPolicy":                             writeRow(policyARN+"&TagKeys.member.1=k", wrongARN),
+	"UntagRole":                               writeRow("RoleName=r&TagKeys.member.1=k", noEntity),
+	"UntagUser":                               writeRow("UserName=u&TagKeys.member.1=k", noEntity),
+	"UpdateAccessKey":                         writeRow("UserName=u&AccessKeyId=KEY&Status=Inactive", noEntity),
+	"UpdateAssumeRolePolicy":                  writeRow("RoleName=r&PolicyDocument="+anyTrust, noEntity),
+	"UpdateGroup":                             writeRow("GroupName=g&NewGroupName=G", noEntity),
+	"UpdateOpenIDConnectProviderThumbprint":   writeRow(provider+"&ThumbprintList.member.1=x", wrongARN),
+	"UpdateRole":                              writeRow("RoleName=r&MaxSessionDuration=7200", noEntity),
+	"UpdateUser":                              writeRow("UserName=u&NewUserName=U", noEntity),
+	"UpdateUserStatus":                        writeRow("UserName=u&Status=Inactive", noEntity),
 }
 
-// TestVerbs asks each verb of IAM as each kind of caller. A verb without a row fails
+// TestIAMActionPermissions asks each verb of IAM as each kind of caller. A verb without a row fails
 // it: say there who may.
-func TestVerbs(t *testing.T) {
+func TestIAMActionPermissions(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
-	x := &verbs{Store: p, root: root}
+	x := &iamFixture{Store: p, root: root}
 	all := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}`
 	admin, plain := p.CreateUser(root, "admin", all), p.CreateUser(root, "plain", "")
 	var key struct {
@@ -162,12 +162,12 @@ func TestVerbs(t *testing.T) {
 	}
 	require.Empty(t, p.IAM(root, &key, "CreateAccessKey", "PolicyDocument", all))
 	limited := inproc.Caller{Name: "limited", Key: key.Key.AccessKeyId, Secret: key.Key.SecretAccessKey}
-	x.must("CreateRole", "RoleName=admins&AssumeRolePolicyDocument="+anyTrust)
-	x.must("PutRolePolicy", "RoleName=admins&PolicyName=all&PolicyDocument="+url.QueryEscape(all))
+	x.mustCall("CreateRole", "RoleName=admins&AssumeRolePolicyDocument="+anyTrust)
+	x.mustCall("PutRolePolicy", "RoleName=admins&PolicyName=all&PolicyDocument="+url.QueryEscape(all))
 	session, _, code := p.STS(admin, "AssumeRole", "RoleArn", "arn:aws:iam::111111111111:role/admins", "RoleSessionName", "s1")
 	require.Empty(t, code)
 
-	x.make()
+	x.createEntities()
 	for _, name := range identity.Names(identity.IAM) {
 		row, known := iamRows[name]
 		if !assert.True(t, known, "%s has no row", name) {
@@ -180,17 +180,17 @@ func TestVerbs(t *testing.T) {
 			{plain, row.plain}, {limited, row.limited}, {inproc.Caller{Name: "other", Key: inproc.OtherKey, Secret: inproc.OtherSecret}, row.others},
 			{admin, row.admin}, {session, row.session}, {root, row.root},
 		} {
-			got := x.ask(c.who, name, row.query)
+			got := x.call(c.who, name, row.query)
 			assert.Equal(t, c.want, got, "%s as %s", name, c.who.Name)
-			if again := remade[name]; got == "" && again != nil && c.who.Name != "other" {
-				x.must(again[0], again[1])
+			if again := iamRestoreActions[name]; got == "" && again != nil && c.who.Name != "other" {
+				x.mustCall(again[0], again[1])
 			}
 		}
 	}
 }
 
-// remade puts back what a verb has removed.
-var remade = map[string][]string{
+// iamRestoreActions puts back what a verb has removed.
+var iamRestoreActions = map[string][]string{
 	"DeleteAccessKey":                         {"CreateAccessKey", "UserName=u"},
 	"DeleteAccount":                           {"CreateAccount", "AccountName=acme"},
 	"DeleteGroup":                             {"CreateGroup", "GroupName=g2"},
@@ -209,38 +209,38 @@ var remade = map[string][]string{
 	"RemoveUserFromGroup":                     {"AddUserToGroup", "GroupName=g&UserName=u"},
 }
 
-// verbs is an account with one of everything.
-type verbs struct {
+// iamFixture is an account with one of everything.
+type iamFixture struct {
 	*inproc.Store
-	root inproc.Caller
-	key  string // that was made last
-	made int
+	root        inproc.Caller
+	lastKey     string // that was made last
+	nameCounter int
 }
 
-func (x *verbs) ask(who inproc.Caller, verb, query string) string {
+func (x *iamFixture) call(who inproc.Caller, verb, query string) string {
 	q, err := url.ParseQuery(query)
 	require.NoError(x.T, err)
 	var params []string
 	for name := range q {
-		x.made++
-		value := strings.NewReplacer("KEY", x.key, "NEW", "new"+strconv.Itoa(x.made)).Replace(q.Get(name))
+		x.nameCounter++
+		value := strings.NewReplacer("KEY", x.lastKey, "NEW", "new"+strconv.Itoa(x.nameCounter)).Replace(q.Get(name))
 		params = append(params, name, value)
 	}
 	var made struct {
 		Key struct{ AccessKeyId string } `xml:"CreateAccessKeyResult>AccessKey"`
 	}
 	code := x.IAM(who, &made, verb, params...)
-	x.key = cmp.Or(made.Key.AccessKeyId, x.key)
+	x.lastKey = cmp.Or(made.Key.AccessKeyId, x.lastKey)
 	return code
 }
 
-func (x *verbs) must(verb, query string) {
+func (x *iamFixture) mustCall(verb, query string) {
 	x.T.Helper()
-	require.Empty(x.T, x.ask(x.root, verb, query), "%s %s", verb, query)
+	require.Empty(x.T, x.call(x.root, verb, query), "%s %s", verb, query)
 }
 
-// make makes what the rows name.
-func (x *verbs) make() {
+// createEntities makes what the rows name.
+func (x *iamFixture) createEntities() {
 	for _, made := range [][2]string{
 		{"CreateAccount", "AccountName=acme"},
 		{"CreatePolicy", "PolicyName=p&PolicyDocument=" + anyPolicy}, {"CreatePolicy", "PolicyName=p2&PolicyDocument=" + anyPolicy},
@@ -251,12 +251,12 @@ func (x *verbs) make() {
 		{"CreateRole", "RoleName=r&AssumeRolePolicyDocument=" + anyTrust}, {"CreateRole", "RoleName=r2&AssumeRolePolicyDocument=" + anyTrust},
 		{"AddUserToGroup", "GroupName=g&UserName=u"}, {"CreateOpenIDConnectProvider", "Url=https://issuer.test&ClientIDList.member.1=c"},
 	} {
-		x.must(made[0], made[1])
+		x.mustCall(made[0], made[1])
 	}
 	for _, noun := range []string{"User", "Group", "Role"} {
 		who := noun + "Name=" + map[string]string{"User": "u", "Group": "g", "Role": "r"}[noun]
-		x.must("Attach"+noun+"Policy", who+"&PolicyArn=p")
-		x.must("Put"+noun+"Policy", who+"&PolicyName=own&PolicyDocument="+anyPolicy)
+		x.mustCall("Attach"+noun+"Policy", who+"&PolicyArn=p")
+		x.mustCall("Put"+noun+"Policy", who+"&PolicyName=own&PolicyDocument="+anyPolicy)
 	}
-	x.must("CreateAccessKey", "UserName=u")
+	x.mustCall("CreateAccessKey", "UserName=u")
 }

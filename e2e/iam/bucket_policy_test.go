@@ -190,9 +190,9 @@ func TestBucketPolicy(t *testing.T) {
 	try(request{anonymous, "PUT", "/bkt/anyone", inproc.Denied, nil}, request{owner, "GET", "/bkt?policy", "404 NoSuchBucketPolicy", nil})
 }
 
-// TestPolicyOfUploadsInParts: what a policy wants of an object's headers counts when the upload
-// begins; clients do not say it again with each part.
-func TestPolicyOfUploadsInParts(t *testing.T) {
+// TestPolicyConditionsApplyAtUploadCreation: what a policy wants of an object's headers counts when
+// the upload begins; clients do not say it again with each part.
+func TestPolicyConditionsApplyAtUploadCreation(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()

@@ -11,7 +11,7 @@ import (
 	"minikv/gateway"
 )
 
-func startConditioned(t *testing.T, change ...func(*gateway.Options)) *inproc.PolicyFixture {
+func startPolicyFixture(t *testing.T, change ...func(*gateway.Options)) *inproc.PolicyFixture {
 	x := &inproc.PolicyFixture{Sender: &inproc.Sender{Store: inproc.Start(t, change...), T: t}, Owner: inproc.Callers[0]}
 	x.Reset()
 	x.ServeREST()
@@ -21,7 +21,7 @@ func startConditioned(t *testing.T, change ...func(*gateway.Options)) *inproc.Po
 
 // A parameter or header satisfies a condition only in the operations that act on it.
 func TestConditionKeysBelongToActions(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	const form = "multipart/form-data; boundary=x"
 	for _, c := range []struct{ key, value, query, header, allowed string }{
 		{"s3:prefix", "ann/", "prefix=ann/", "", "GET /bkt?"},
@@ -81,8 +81,8 @@ func TestConditionKeysBelongToActions(t *testing.T) {
 	x.Expect(x.Ann, "200", "PUT /bkt/moved?renameObject", "x-amz-rename-source", "k", "x-amz-rename-source-if-match", "*")
 }
 
-func TestWriteOnceBindsEveryWrite(t *testing.T) {
-	x := startConditioned(t)
+func TestWriteOncePolicyAppliesToEveryWrite(t *testing.T) {
+	x := startPolicyFixture(t)
 	x.Give(inproc.AllowsAll, inproc.Statement("Deny", "s3:PutObject", "*", `'Null':{'s3:if-none-match':'true'}`))
 	x.Expect(x.Ann, "200", "PUT REST/new x", "If-None-Match", "*")
 	other := strings.Repeat("0", 32)
@@ -99,8 +99,8 @@ func TestWriteOnceBindsEveryWrite(t *testing.T) {
 	}
 }
 
-func TestListBucketsHasTheFactsOfItsRequest(t *testing.T) {
-	x := startConditioned(t)
+func TestListBucketsHasRequestConditionKeys(t *testing.T) {
+	x := startPolicyFixture(t)
 	for condition, want := range map[string]string{
 		`'NotIpAddress':{'aws:SourceIp':'127.0.0.0/8'}`:             "200",
 		`'StringNotEquals':{'aws:ResourceAccount':'222222222222'}`:  "200",
@@ -115,7 +115,7 @@ func TestListBucketsHasTheFactsOfItsRequest(t *testing.T) {
 }
 
 func TestTagNamesInConditionsIgnoreCase(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	require.Empty(t, x.IAM(x.Owner, nil, "TagUser", "UserName", "ann", "Tags.member.1.Key", "team", "Tags.member.1.Value", "k"))
 	x.Expect(x.Owner, "200", "PUT /bkt/k x", "x-amz-tagging", "secret=yes")
 	x.Expect(x.Owner, "200", "PUT /bkt/both x", "x-amz-tagging", "Secret=no&secret=yes")
@@ -138,7 +138,7 @@ func TestTagNamesInConditionsIgnoreCase(t *testing.T) {
 }
 
 func TestAnonymousCallersHaveAnAccountName(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	const rule = `"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bkt/*"`
 	for _, key := range []string{"aws:PrincipalAccount", "aws:userid"} {
 		x.Expect(x.Owner, "204", `PUT /bkt?policy {"Statement":[{"Effect":"Allow",`+rule+`},{"Effect":"Deny",`+rule+`,"Condition":{"StringEquals":{"`+key+`":"anonymous"}}}]}`)
@@ -153,8 +153,8 @@ func TestAnonymousCallersHaveAnAccountName(t *testing.T) {
 }
 
 // A move needs the rights that a PUT with the object's ACL and tags would need at the new key.
-func TestMovesAuthorizeWhatTheyCarry(t *testing.T) {
-	x := startConditioned(t)
+func TestMovesAuthorizeACLAndTags(t *testing.T) {
+	x := startPolicyFixture(t)
 	x.Expect(x.Owner, "200", "PUT /bkt/public x", "x-amz-acl", "public-read", "x-amz-tagging", "open=yes")
 	moves := func() {
 		t.Helper()

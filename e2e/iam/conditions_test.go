@@ -12,9 +12,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestTagsHaveOneValue: conditions see the tags that a request sets, whatever their case.
-func TestTagsHaveOneValue(t *testing.T) {
-	x := newDenier(t)
+// TestIAMTagKeysIgnoreCase: conditions see the tags that a request sets, whatever their case.
+func TestIAMTagKeysIgnoreCase(t *testing.T) {
+	x := newDenyFixture(t)
 	s3 := &inproc.Sender{Store: x.Store, T: t}
 	require.Empty(t, x.IAM(x.root, nil, "CreateRole", "RoleName", "tagged", "Tags.member.1.Key", "Team", "Tags.member.1.Value", "finance",
 		"AssumeRolePolicyDocument", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":["sts:AssumeRole","sts:TagSession"],
@@ -23,29 +23,29 @@ func TestTagsHaveOneValue(t *testing.T) {
 		"PolicyDocument", inproc.Allows("s3:PutObject", "arn:aws:s3:::bucket/${aws:PrincipalTag/team}/*")))
 	assume := []string{"RoleArn", "arn:aws:iam::111111111111:role/tagged", "RoleSessionName", "s1", "Tags.member.1.Key", "team", "Tags.member.1.Value", "sales"}
 	for _, second := range []string{"team", "TEAM"} {
-		_, _, code := x.STS(x.who, "AssumeRole", append(assume, "Tags.member.2.Key", second, "Tags.member.2.Value", "finance")...)
+		_, _, code := x.STS(x.user, "AssumeRole", append(assume, "Tags.member.2.Key", second, "Tags.member.2.Value", "finance")...)
 		require.Equal(t, "InvalidInput", code, second)
-		require.Equal(t, "InvalidInput", x.ask(x.root, "TagUser", "UserName=u&Tags.member.1.Key=team&Tags.member.2.Key="+second))
+		require.Equal(t, "InvalidInput", x.call(x.root, "TagUser", "UserName=u&Tags.member.1.Key=team&Tags.member.2.Key="+second))
 	}
-	session, token, code := x.STS(x.who, "AssumeRole", assume...)
+	session, token, code := x.STS(x.user, "AssumeRole", assume...)
 	require.Empty(t, code)
 	require.Equal(t, "200", s3.Send(x.URL, session, "PUT", "/bucket/sales/k", "v", "X-Amz-Security-Token", token))
 	require.Equal(t, inproc.Denied, s3.Send(x.URL, session, "PUT", "/bucket/finance/k", "v", "X-Amz-Security-Token", token))
 
-	x.must("TagUser", "UserName=u&Tags.member.1.Key=team&Tags.member.1.Value=sales")
-	x.allow(`{"Effect":"Allow","Action":"iam:*","Resource":"*","Condition":{"StringEquals":{"aws:ResourceTag/TEAM":"sales"}}}`)
-	require.Empty(t, x.ask(x.who, "GetUser", "UserName=u"))
-	x.allow(`{"Effect":"Allow","Action":"iam:*","Resource":"*","Condition":{"StringEquals":{"aws:RequestTag/note":"x"}}}`)
-	require.Equal(t, noAccess, x.ask(x.who, "UntagUser", "UserName=u&TagKeys.member.1=team&Tags.member.1.Key=note&Tags.member.1.Value=x"))
-	x.allow(`{"Effect":"Allow","Action":"iam:*","Resource":"*"},
+	x.mustCall("TagUser", "UserName=u&Tags.member.1.Key=team&Tags.member.1.Value=sales")
+	x.setPolicy(`{"Effect":"Allow","Action":"iam:*","Resource":"*","Condition":{"StringEquals":{"aws:ResourceTag/TEAM":"sales"}}}`)
+	require.Empty(t, x.call(x.user, "GetUser", "UserName=u"))
+	x.setPolicy(`{"Effect":"Allow","Action":"iam:*","Resource":"*","Condition":{"StringEquals":{"aws:RequestTag/note":"x"}}}`)
+	require.Equal(t, noAccess, x.call(x.user, "UntagUser", "UserName=u&TagKeys.member.1=team&Tags.member.1.Key=note&Tags.member.1.Value=x"))
+	x.setPolicy(`{"Effect":"Allow","Action":"iam:*","Resource":"*"},
 		{"Effect":"Deny","Action":"iam:*","Resource":"*","Condition":{"ForAnyValue:StringEquals":{"aws:TagKeys":"team"}}}`)
-	require.Equal(t, noAccess, x.ask(x.who, "TagUser", "UserName=u&Tags.member.1.Key=TEAM&Tags.member.1.Value=finance"))
-	require.Equal(t, noAccess, x.ask(x.who, "UntagUser", "UserName=u&TagKeys.member.1=TEAM"))
+	require.Equal(t, noAccess, x.call(x.user, "TagUser", "UserName=u&Tags.member.1.Key=TEAM&Tags.member.1.Value=finance"))
+	require.Equal(t, noAccess, x.call(x.user, "UntagUser", "UserName=u&TagKeys.member.1=TEAM"))
 }
 
 // TestClaimsInPolicies: azp names the client as on AWS, and a claim in a policy has a value.
 func TestClaimsInPolicies(t *testing.T) {
-	x := newDenier(t)
+	x := newDenyFixture(t)
 	i := newIssuer(t)
 	key, host := i.key("one"), strings.TrimPrefix(i.URL, "http://")
 	require.Empty(t, x.IAM(x.root, nil, "CreateOpenIDConnectProvider", "Url", i.URL, "ClientIDList.member.1", "minikv", "ClientIDList.member.2", "other"))
@@ -74,9 +74,9 @@ func TestClaimsInPolicies(t *testing.T) {
 		"PolicyDocument", inproc.Allows("s3:*", "arn:aws:s3:::bucket/${"+host+":email}/*")))
 }
 
-// TestPoliciesOfMcMeanTheSame has answers that a MinIO server gives.
-func TestPoliciesOfMcMeanTheSame(t *testing.T) {
-	x := newDenier(t)
+// TestMcPoliciesKeepMinIOSemantics has answers that a MinIO server gives.
+func TestMcPoliciesKeepMinIOSemantics(t *testing.T) {
+	x := newDenyFixture(t)
 	s3 := &inproc.Sender{Store: x.Store, T: t}
 	create := func(statements ...string) string {
 		return minioAdmin(x.Store, x.URL, x.root, "PUT", "add-canned-policy?name=mc", `{"Version":"2012-10-17","Statement":[`+strings.Join(statements, ",")+`]}`, nil)
@@ -85,19 +85,19 @@ func TestPoliciesOfMcMeanTheSame(t *testing.T) {
 		return fmt.Sprintf(`{"Effect":%q,"Action":%q,"Resource":"arn:aws:s3:::%s"}`, effect, action, resource)
 	}
 	require.Empty(t, create(rule("Allow", "s3:ListBucket", "bucket/"), rule("Allow", "s3:*Object", "bucket/*")))
-	x.must("AttachUserPolicy", "UserName=denier&PolicyArn=mc")
-	require.Equal(t, "200", s3.Send(x.URL, x.who, "GET", "/bucket", ""))
-	require.Equal(t, "200", s3.Send(x.URL, x.who, "PUT", "/bucket/k", "v", "x-amz-tagging", "a=b"))
-	require.Equal(t, "200", s3.Send(x.URL, x.who, "PUT", "/bucket/copy", "", "x-amz-copy-source", "bucket/k"))
-	require.Equal(t, "200", s3.Send(x.URL, x.who, "PUT", "/bucket/copy", "", "x-amz-copy-source", "bucket/k?versionId=null"))
+	x.mustCall("AttachUserPolicy", "UserName=denier&PolicyArn=mc")
+	require.Equal(t, "200", s3.Send(x.URL, x.user, "GET", "/bucket", ""))
+	require.Equal(t, "200", s3.Send(x.URL, x.user, "PUT", "/bucket/k", "v", "x-amz-tagging", "a=b"))
+	require.Equal(t, "200", s3.Send(x.URL, x.user, "PUT", "/bucket/copy", "", "x-amz-copy-source", "bucket/k"))
+	require.Equal(t, "200", s3.Send(x.URL, x.user, "PUT", "/bucket/copy", "", "x-amz-copy-source", "bucket/k?versionId=null"))
 
 	require.Empty(t, create(rule("Allow", "s3:*", "*"), rule("Deny", "s3:*", "bucket/"), rule("Deny", "s3:PutObjectTagging", "bucket/*")))
-	require.Equal(t, inproc.Denied, s3.Send(x.URL, x.who, "GET", "/bucket", ""))
-	require.Equal(t, "200", s3.Send(x.URL, x.who, "GET", "/bucket/k", ""))
-	require.Equal(t, inproc.Denied, s3.Send(x.URL, x.who, "PUT", "/bucket/k?tagging&versionId=null", "<Tagging><TagSet/></Tagging>"))
+	require.Equal(t, inproc.Denied, s3.Send(x.URL, x.user, "GET", "/bucket", ""))
+	require.Equal(t, "200", s3.Send(x.URL, x.user, "GET", "/bucket/k", ""))
+	require.Equal(t, inproc.Denied, s3.Send(x.URL, x.user, "PUT", "/bucket/k?tagging&versionId=null", "<Tagging><TagSet/></Tagging>"))
 
 	byID := rule("Deny", "s3:GetObject", "bucket/${aws:userid}/*")
 	require.Equal(t, "NotImplemented", create(byID))
 	x.deny("s3:GetObject", "*")
-	require.Equal(t, "NotImplemented", x.direct("minio", "add-service-account", `{"policy":{"Version":"2012-10-17","Statement":`+byID+`}}`))
+	require.Equal(t, "NotImplemented", x.callDirectly("minio", "add-service-account", `{"policy":{"Version":"2012-10-17","Statement":`+byID+`}}`))
 }

@@ -14,9 +14,9 @@ import (
 	"minikv/gateway"
 )
 
-// TestRefusalsNameTheirRule: the access log names the policy and the statement that refused a user,
-// a session or a verb.
-func TestRefusalsNameTheirRule(t *testing.T) {
+// TestAccessLogNamesDenyingStatement: the access log names the policy and the statement that
+// refused a user, a session or a verb.
+func TestAccessLogNamesDenyingStatement(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	p := inproc.Start(t, func(cfg *gateway.Options) { cfg.Log = zap.New(core) })
 	root := inproc.Root

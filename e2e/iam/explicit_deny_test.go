@@ -12,9 +12,9 @@ import (
 	"minikv/gateway/identity"
 )
 
-// sameOperations has a row for each call of `mc admin`: its admin action, and the verbs of the IAM
-// and REST APIs that do the same. A call without a row fails TestDenyBindsEveryAPI.
-var sameOperations = map[string]struct{ admin, verbs string }{
+// equivalentActions has a row for each call of `mc admin`: its admin action, and the verbs of the
+// IAM and REST APIs that do the same. A call without a row fails TestDenyAppliesToEveryAPI.
+var equivalentActions = map[string]struct{ admin, verbs string }{
 	"add-canned-policy":           {"CreatePolicy", "iam:CreatePolicy iam:CreatePolicyVersion iam:SetDefaultPolicyVersion iam:PutPolicy"},
 	"add-service-account":         {"CreateServiceAccount", "iam:CreateAccessKey"},
 	"add-user":                    {"CreateUser", "iam:CreateUser"},
@@ -45,43 +45,44 @@ var sameOperations = map[string]struct{ admin, verbs string }{
 	"user-info":                   {"GetUser", "iam:GetUser iam:ListGroupsForUser iam:ListAttachedUserPolicies"},
 }
 
-// ownVerbs has a request for each verb that only the REST API has.
-var ownVerbs = map[string]string{
+// restOnlyActions has a request for each verb that only the REST API has.
+var restOnlyActions = map[string]string{
 	"usage:ListUsage": `{}`, "usage:PutQuota": `{"BucketName":"bucket"}`,
 	"kms:CreateKey": `{"Name":"k"}`, "kms:DescribeKey": `{"KeyId":"k"}`, "kms:ListKeys": `{}`,
 	"kms:EnableKey": `{"KeyId":"k"}`, "kms:DisableKey": `{"KeyId":"k"}`,
 }
 
-// denier is a user who may do everything but what deny names.
-type denier struct {
-	*verbs
-	who inproc.Caller
+// denyFixture is a user who may do everything but what deny names.
+type denyFixture struct {
+	*iamFixture
+	user inproc.Caller
 }
 
-func newDenier(t *testing.T) *denier { return newDenierIn(inproc.Start(t)) }
+func newDenyFixture(t *testing.T) *denyFixture { return newDenyFixtureIn(inproc.Start(t)) }
 
-func newDenierIn(p *inproc.Store) *denier {
+func newDenyFixtureIn(p *inproc.Store) *denyFixture {
 	p.Bucket()
-	x := &verbs{Store: p, root: inproc.Root}
-	x.make()
-	return &denier{x, p.CreateUser(x.root, "denier", "")}
+	x := &iamFixture{Store: p, root: inproc.Root}
+	x.createEntities()
+	return &denyFixture{x, p.CreateUser(x.root, "denier", "")}
 }
 
-func (x *denier) deny(action, resource string) {
-	x.allow(fmt.Sprintf(`{"Effect":"Allow","Action":["*","admin:*"],"Resource":"*"},{"Effect":"Deny","Action":%q,"Resource":%q}`, action, resource))
+func (x *denyFixture) deny(action, resource string) {
+	x.setPolicy(fmt.Sprintf(`{"Effect":"Allow","Action":["*","admin:*"],"Resource":"*"},{"Effect":"Deny","Action":%q,"Resource":%q}`, action, resource))
 }
 
-func (x *denier) allow(statements string) {
+func (x *denyFixture) setPolicy(statements string) {
 	require.Empty(x.T, x.IAM(x.root, nil, "PutUserPolicy", "UserName", "denier", "PolicyName", "p",
 		"PolicyDocument", `{"Version":"2012-10-17","Statement":[`+statements+`]}`))
 }
 
-// direct does a verb as the REST API and the admin API do, without the cost of encrypted bodies.
-func (x *denier) direct(service, name, body string) string {
-	found, err := x.Gateway.Callers.Find(x.T.Context(), x.who.Key)
+// callDirectly does a verb as the REST API and the admin API do, without the cost of encrypted
+// bodies.
+func (x *denyFixture) callDirectly(service, name, body string) string {
+	found, err := x.Gateway.Callers.Find(x.T.Context(), x.user.Key)
 	require.NoError(x.T, err)
 	_, err = x.Gateway.Identities.Do(found.Context(x.T.Context()), service, name, identity.Ask{
-		Who: found.Account, Key: x.who.Key, Decode: func(q any) error { return identity.FillJSON([]byte(body), q) },
+		Who: found.Account, Key: x.user.Key, Decode: func(q any) error { return identity.FillJSON([]byte(body), q) },
 	})
 	if err == nil {
 		return ""
@@ -90,41 +91,41 @@ func (x *denier) direct(service, name, body string) string {
 	return code
 }
 
-func (x *denier) verb(action string) string {
+func (x *denyFixture) callAction(action string) string {
 	service, name, _ := strings.Cut(action, ":")
 	if service == identity.IAM {
-		return x.ask(x.who, name, strings.Replace(iamRows[name].query, "Inactive", "Active", 1))
+		return x.call(x.user, name, strings.Replace(iamRows[name].query, "Inactive", "Active", 1))
 	}
-	require.Contains(x.T, ownVerbs, action)
-	return x.direct(service, name, ownVerbs[action])
+	require.Contains(x.T, restOnlyActions, action)
+	return x.callDirectly(service, name, restOnlyActions[action])
 }
 
-func (x *denier) mc(call, query, body string) string {
-	return minioAdmin(x.Store, x.URL, x.who, minioRows[call].method, call+query, body, nil)
+func (x *denyFixture) mc(call, query, body string) string {
+	return minioAdmin(x.Store, x.URL, x.user, minioRows[call].method, call+query, body, nil)
 }
 
-// TestDenyBindsEveryAPI: a Deny refuses an operation under each of its names.
-func TestDenyBindsEveryAPI(t *testing.T) {
-	x := newDenier(t)
+// TestDenyAppliesToEveryAPI: a Deny refuses an operation under each of its names.
+func TestDenyAppliesToEveryAPI(t *testing.T) {
+	x := newDenyFixture(t)
 	x.deny("admin:*", "*")
 	for _, service := range []string{identity.IAM, identity.Usage, identity.KMS} {
 		for _, name := range identity.Names(service) {
 			if row, ofIAM := iamRows[name]; ofIAM && row.plain == "" { // it needs no permission
 				continue
 			}
-			assert.Equal(t, noAccess, x.verb(service+":"+name), "%s under a Deny of admin:*", name)
+			assert.Equal(t, noAccess, x.callAction(service+":"+name), "%s under a Deny of admin:*", name)
 		}
 	}
 	fresh := strings.NewReplacer("NEW", "fresh")
 	for _, call := range identity.Names(identity.MinIO) {
-		same, known := sameOperations[call]
+		same, known := equivalentActions[call]
 		if !assert.True(t, known, "%s has no row", call) {
 			continue
 		}
 		for _, verb := range strings.Fields(same.verbs) {
 			if verb != "iam:UpdateGroupStatus" { // only mc does it
 				x.deny("admin:"+same.admin, "*")
-				assert.Equal(t, noAccess, x.verb(verb), "%s under a Deny of admin:%s", verb, same.admin)
+				assert.Equal(t, noAccess, x.callAction(verb), "%s under a Deny of admin:%s", verb, same.admin)
 			}
 			x.deny(verb, "*")
 			row := minioRows[call]
@@ -132,51 +133,52 @@ func TestDenyBindsEveryAPI(t *testing.T) {
 		}
 	}
 	x.deny("admin:DisableUser", "*")
-	require.Equal(t, noAccess, x.ask(x.who, "UpdateUserStatus", "UserName=u&Status=Inactive"))
-	require.Empty(t, x.verb("iam:UpdateUserStatus"), "it may enable")
-	require.Empty(t, x.verb("iam:CreateUser"))
-	x.allow(`{"Effect":"Allow","Action":"admin:*"}`)
-	require.Equal(t, noAccess, x.verb("iam:CreateUser"), "an Allow is for mc only")
+	require.Equal(t, noAccess, x.call(x.user, "UpdateUserStatus", "UserName=u&Status=Inactive"))
+	require.Empty(t, x.callAction("iam:UpdateUserStatus"), "it may enable")
+	require.Empty(t, x.callAction("iam:CreateUser"))
+	x.setPolicy(`{"Effect":"Allow","Action":"admin:*"}`)
+	require.Equal(t, noAccess, x.callAction("iam:CreateUser"), "an Allow is for mc only")
 }
 
-// TestCallsAuthorizeAllTheyDo: a call of mc does nothing on the side that its caller may not do.
-func TestCallsAuthorizeAllTheyDo(t *testing.T) {
-	x := newDenier(t)
+// TestAdminCallsAuthorizeSideEffects: a call of mc does nothing on the side that its caller may not
+// do.
+func TestAdminCallsAuthorizeSideEffects(t *testing.T) {
+	x := newDenyFixture(t)
 	const account = "arn:aws:iam::111111111111:"
 	for _, c := range [][2]string{
 		{"iam:DeleteAccessKey", "user/u"}, {"iam:DetachUserPolicy", "user/u"}, {"iam:DeleteUserPolicy", "user/u"}, {"iam:RemoveUserFromGroup", "group/g"},
 	} {
 		x.deny(c[0], account+c[1])
 		assert.Equal(t, noAccess, x.mc("remove-user", "?accessKey=u", ""), c)
-		assert.Equal(t, noAccess, x.ask(x.who, "DeleteUser", "UserName=u&Force=true"), c)
+		assert.Equal(t, noAccess, x.call(x.user, "DeleteUser", "UserName=u&Force=true"), c)
 	}
 
 	x.deny("iam:GetPolicyVersion", account+"policy/p")
 	var policies map[string]any
-	require.Empty(t, minioAdmin(x.Store, x.URL, x.who, "GET", "list-canned-policies", "", &policies))
+	require.Empty(t, minioAdmin(x.Store, x.URL, x.user, "GET", "list-canned-policies", "", &policies))
 	require.Contains(t, policies, "p2")
 	require.NotContains(t, policies, "p")
 
-	x.allow(`{"Effect":"Allow","Action":["admin:AddUserToGroup","admin:CreateUser"]}`)
+	x.setPolicy(`{"Effect":"Allow","Action":["admin:AddUserToGroup","admin:CreateUser"]}`)
 	require.Empty(t, x.mc("update-group-members", "", `{"group":"g","members":["u2"],"groupStatus":"enabled"}`))
 	require.Equal(t, noAccess, x.mc("update-group-members", "", `{"group":"g","groupStatus":"disabled"}`))
-	require.Empty(t, x.direct(identity.MinIO, "add-user", `{"accessKey":"tom","secretKey":"long-secret"}`))
-	x.must("UpdateUserStatus", "UserName=tom&Status=Inactive")
-	require.Equal(t, noAccess, x.direct(identity.MinIO, "add-user", `{"accessKey":"tom","secretKey":"long-secret","status":"enabled"}`))
+	require.Empty(t, x.callDirectly(identity.MinIO, "add-user", `{"accessKey":"tom","secretKey":"long-secret"}`))
+	x.mustCall("UpdateUserStatus", "UserName=tom&Status=Inactive")
+	require.Equal(t, noAccess, x.callDirectly(identity.MinIO, "add-user", `{"accessKey":"tom","secretKey":"long-secret","status":"enabled"}`))
 }
 
-// TestOwnSessionsMakeNothingThatLasts: temporary credentials of a caller's own rights cannot be
+// TestSessionsWithoutRoleCannotChangeIAM: temporary credentials of a caller's own rights cannot be
 // turned into lasting ones.
-func TestOwnSessionsMakeNothingThatLasts(t *testing.T) {
-	x := newDenier(t)
+func TestSessionsWithoutRoleCannotChangeIAM(t *testing.T) {
+	x := newDenyFixture(t)
 	for _, action := range []string{"GetSessionToken", "AssumeRole"} {
 		session, _, code := x.STS(x.root, action)
 		require.Empty(t, code)
 		for name, row := range iamRows {
 			if row.limited == noAccess && name != "ListAccounts" {
-				assert.Equal(t, noAccess, x.ask(session, name, row.query), "%s by a session of %s", name, action)
+				assert.Equal(t, noAccess, x.call(session, name, row.query), "%s by a session of %s", name, action)
 			}
 		}
-		require.Empty(t, x.ask(session, "ListUsers", ""))
+		require.Empty(t, x.call(session, "ListUsers", ""))
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// ask calls an admin operation, and compares the status and the error's code.
-func (v *victim) ask(who stranger, want, name, request string) string {
+// expectAdmin calls an admin operation, and compares the status and the error's code.
+func (v *victim) expectAdmin(who testCaller, want, name, request string) string {
 	v.T.Helper()
 	got := v.send(probe{via: viaREST, method: "POST", target: "/admin/v1/" + name, body: request}, who)
 	require.Equal(v.T, want, got.summary(), "%s %s as %s: %s", name, request, who.Name, got)
@@ -33,21 +33,21 @@ func TestRestoresAreAuthorizedForTheirKeys(t *testing.T) {
 
 	notHR := v.user("not-hr", statement("Allow", all, "*"), statement("Deny", all, "bkt/hr/*"))
 	for _, prefix := range []string{"", "h", "hr/", "hr/new"} {
-		require.Contains(t, v.ask(notHR, inproc.Denied, "undo/restore", restore(prefix)), "denies")
-		v.ask(notHR, inproc.Denied, "undo/diff", `{"bucket":"bkt","from":"before","prefix":"`+prefix+`"}`)
+		require.Contains(t, v.expectAdmin(notHR, inproc.Denied, "undo/restore", restore(prefix)), "denies")
+		v.expectAdmin(notHR, inproc.Denied, "undo/diff", `{"bucket":"bkt","from":"before","prefix":"`+prefix+`"}`)
 	}
-	v.ask(notHR, inproc.Denied, "undo/purge", victimBucket)
-	v.ask(notHR, inproc.Denied, "undo/set", `{"bucket":"bkt","period":"off"}`)
-	v.ask(notHR, "200", "undo/plan", restore("uploads/"))
+	v.expectAdmin(notHR, inproc.Denied, "undo/purge", victimBucket)
+	v.expectAdmin(notHR, inproc.Denied, "undo/set", `{"bucket":"bkt","period":"off"}`)
+	v.expectAdmin(notHR, "200", "undo/plan", restore("uploads/"))
 
 	v.s3("PUT", "/bkt?policy", `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::bkt/uploads/*"}}`)
-	require.Contains(t, v.ask(v.root, inproc.Denied, "undo/restore", restore("")), "the bucket's policy denies s3:DeleteObject")
-	v.ask(v.root, "200", "undo/plan", `{"bucket":"bkt","undelete":true}`)
+	require.Contains(t, v.expectAdmin(v.root, inproc.Denied, "undo/restore", restore("")), "the bucket's policy denies s3:DeleteObject")
+	v.expectAdmin(v.root, "200", "undo/plan", `{"bucket":"bkt","undelete":true}`)
 	v.s3("DELETE", "/bkt?policy", "")
 
 	uploader := v.user("uploader", statement("Allow", all, "bkt/uploads/*"))
-	v.ask(uploader, inproc.Denied, "undo/restore", restore("upload"))
-	v.ask(uploader, "200", "undo/restore", restore("uploads/"))
+	v.expectAdmin(uploader, inproc.Denied, "undo/restore", restore("upload"))
+	v.expectAdmin(uploader, "200", "undo/restore", restore("uploads/"))
 	v.awaitJobs()
 	require.Equal(t, "404 NoSuchKey", v.send(probe{target: "/bkt/uploads/new"}, v.root).summary())
 	v.s3("GET", "/bkt/hr/new", "")
@@ -62,23 +62,23 @@ func TestRootAndTheBucketsOfOtherAccounts(t *testing.T) {
 	for _, target := range []string{"/tenants", "/tenants/kept", "/tenants/deleted"} {
 		require.Equal(t, "200", v.send(probe{method: "PUT", target: target}, tenant).summary())
 	}
-	v.ask(tenant, "200", "snapshot/add", `{"bucket":"tenants","name":"before"}`)
+	v.expectAdmin(tenant, "200", "snapshot/add", `{"bucket":"tenants","name":"before"}`)
 	v.send(probe{method: "DELETE", target: "/tenants/deleted"}, tenant)
 
 	for name, request := range map[string]string{
 		"undo/diff": `"from":"before"`, "undo/deleted": `"prefix":""`, "undo/plan": `"to":"before"`, "undo/restore": `"undelete":true`,
 		"replicate/add": outsideKeys, "replicate/primary": outsideKeys, "origin/set": `"from":"any",` + outsideKeys,
 	} {
-		require.Contains(t, v.ask(v.root, inproc.Denied, name, `{"bucket":"tenants",`+request+`}`), "another account")
+		require.Contains(t, v.expectAdmin(v.root, inproc.Denied, name, `{"bucket":"tenants",`+request+`}`), "another account")
 	}
-	require.Zero(t, v.calls.Load())
-	require.Contains(t, v.ask(v.root, "200", "undo/restore", `{"undelete":true}`), `"skipped":[{"bucket":"tenants"`)
+	require.Zero(t, v.outsideCalls.Load())
+	require.Contains(t, v.expectAdmin(v.root, "200", "undo/restore", `{"undelete":true}`), `"skipped":[{"bucket":"tenants"`)
 	require.Equal(t, "404 NoSuchKey", v.send(probe{target: "/tenants/deleted"}, tenant).summary())
 
 	var plan struct{ Buckets []struct{ Changes []any } }
-	require.NoError(t, json.Unmarshal([]byte(v.ask(v.root, "200", "undo/plan", `{"bucket":"tenants","undelete":true,"all_accounts":true}`)), &plan))
+	require.NoError(t, json.Unmarshal([]byte(v.expectAdmin(v.root, "200", "undo/plan", `{"bucket":"tenants","undelete":true,"all_accounts":true}`)), &plan))
 	require.Empty(t, plan.Buckets[0].Changes, "the plan names no keys")
-	v.ask(v.root, "200", "undo/restore", `{"undelete":true,"all_accounts":true}`)
+	v.expectAdmin(v.root, "200", "undo/restore", `{"undelete":true,"all_accounts":true}`)
 	v.awaitJobs()
 	require.Equal(t, "200", v.send(probe{target: "/tenants/deleted"}, tenant).summary())
 }
@@ -89,7 +89,7 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
 	v.admin("replicate/add", `{"bucket":"bkt","name":"copy","prefix":"secret-remote/","no_deletes":true}`)
-	putRule := func(who stranger, want, prefix, deletes string) {
+	putRule := func(who testCaller, want, prefix, deletes string) {
 		t.Helper()
 		got := v.send(probe{method: "PUT", target: "/bkt?replication", body: "<ReplicationConfiguration><Rule><Status>Enabled</Status><Priority>1</Priority>" +
 			"<Filter><Prefix>" + prefix + "</Prefix></Filter><DeleteMarkerReplication><Status>" + deletes + "</Status></DeleteMarkerReplication>" +
@@ -104,52 +104,52 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 
 	notHR := v.user("not-hr", statement("Allow", targets, "*"), statement("Deny", `"s3:GetObject"`, "bkt/hr/*"))
 	putRule(notHR, inproc.Denied, "", "Disabled")
-	v.ask(notHR, inproc.Denied, "replicate/add", `{"bucket":"bkt",`+outsideKeys+`}`)
-	v.ask(notHR, inproc.Denied, "replicate/primary", `{"bucket":"bkt",`+outsideKeys+`}`)
+	v.expectAdmin(notHR, inproc.Denied, "replicate/add", `{"bucket":"bkt",`+outsideKeys+`}`)
+	v.expectAdmin(notHR, inproc.Denied, "replicate/primary", `{"bucket":"bkt",`+outsideKeys+`}`)
 	putRule(notHR, "200", "public/", "Enabled")
 
 	// What root has set up keeps running, but the user cannot have more of it sent.
 	putRule(v.root, "200", "", "Disabled")
 	putRule(notHR, "200", "", "Disabled")
-	v.ask(notHR, inproc.Denied, "replicate/resync", victimBucket)
-	v.ask(notHR, inproc.Denied, "replicate/verify", victimBucket)
+	v.expectAdmin(notHR, inproc.Denied, "replicate/resync", victimBucket)
+	v.expectAdmin(notHR, inproc.Denied, "replicate/verify", victimBucket)
 	require.Equal(t, inproc.Denied, v.send(probe{method: "PUT", target: "/bkt?replication-reset"}, notHR).summary())
 
 	v.s3("PUT", "/bkt/pay/k", "x", "x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "hers")
-	require.Contains(t, v.ask(notHR, inproc.Denied, "replicate/add", `{"bucket":"bkt","prefix":"pay/",`+outsideKeys+`}`), "kms:Decrypt")
-	require.Zero(t, v.calls.Load())
+	require.Contains(t, v.expectAdmin(notHR, inproc.Denied, "replicate/add", `{"bucket":"bkt","prefix":"pay/",`+outsideKeys+`}`), "kms:Decrypt")
+	require.Zero(t, v.outsideCalls.Load())
 }
 
 // A Deny binds each effect of a rule or a job, also those that need no Allow.
-func TestDeniesBindTheEffectsOfRulesAndJobs(t *testing.T) {
+func TestDenyAppliesToEffectsOfRulesAndJobs(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
-	without := func(action string) stranger {
+	without := func(action string) testCaller {
 		return v.user("no-"+action, statement("Allow", `"s3:*","admin:SetBucketTarget","undo:*"`, "*"), statement("Deny", `"s3:`+action+`"`, "*"))
 	}
 	const outsideBucket = `{"bucket":"bkt",` + outsideKeys + `}`
 	noDelete, noList, noPut, noACL := without("DeleteObject"), without("ListBucket"), without("PutObject"), without("PutObjectAcl")
-	v.ask(noDelete, inproc.Denied, "replicate/add", outsideBucket)
-	v.ask(noDelete, inproc.Denied, "replicate/resync", `{"bucket":"bkt","delete":true}`)
-	v.ask(noList, inproc.Denied, "replicate/verify", victimBucket)
-	v.ask(noPut, inproc.Denied, "replicate/standby", `{"bucket":"empty",`+outsideKeys+`}`)
+	v.expectAdmin(noDelete, inproc.Denied, "replicate/add", outsideBucket)
+	v.expectAdmin(noDelete, inproc.Denied, "replicate/resync", `{"bucket":"bkt","delete":true}`)
+	v.expectAdmin(noList, inproc.Denied, "replicate/verify", victimBucket)
+	v.expectAdmin(noPut, inproc.Denied, "replicate/standby", `{"bucket":"empty",`+outsideKeys+`}`)
 	currentOnly := v.user("current-only", statement("Allow", `"s3:GetObject","admin:SetBucketTarget"`, "*"))
-	require.Contains(t, v.ask(currentOnly, inproc.Denied, "replicate/primary", outsideBucket), "s3:GetObjectVersion")
+	require.Contains(t, v.expectAdmin(currentOnly, inproc.Denied, "replicate/primary", outsideBucket), "s3:GetObjectVersion")
 
 	notify := probe{method: "PUT", target: "/empty?notification", body: "<NotificationConfiguration><QueueConfiguration>" +
 		"<Queue>arn:minio:sqs::outside:webhook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>"}
 	require.Equal(t, inproc.Denied, v.send(notify, noList).summary())
 	require.Equal(t, "200", v.send(notify, noPut).summary())
 	require.Equal(t, "200", v.send(notify, noList).summary(), "a stored rule may stay")
-	require.Zero(t, v.calls.Load())
+	require.Zero(t, v.outsideCalls.Load())
 
 	v.s3("PUT", "/theirs/page", "x", "x-amz-acl", "public-read")
 	v.admin("snapshot/add", `{"bucket":"theirs","name":"public"}`)
 	v.s3("PUT", "/theirs/page", "y")
-	v.ask(noACL, "200", "undo/restore", `{"bucket":"theirs","to":"public"}`)
+	v.expectAdmin(noACL, "200", "undo/restore", `{"bucket":"theirs","to":"public"}`)
 	v.awaitJobs()
 	require.Equal(t, "x", string(v.s3("GET", "/theirs/page", "").body))
-	require.Equal(t, inproc.Denied, v.send(probe{target: "/theirs/page"}, stranger{}).summary())
+	require.Equal(t, inproc.Denied, v.send(probe{target: "/theirs/page"}, testCaller{}).summary())
 }
 
 // Another primary cannot claim a new standby, although its credentials there have s3:*.

@@ -10,8 +10,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestKMSAPIAnswersInJSON: clients of AWS's KMS can read why their call is refused.
-func TestKMSAPIAnswersInJSON(t *testing.T) {
+// TestKMSAPIRespondsInJSON: clients of AWS's KMS can read why their call is refused.
+func TestKMSAPIRespondsInJSON(t *testing.T) {
 	p := inproc.Start(t)
 	res, body := p.Visit(http.MethodPost, p.URL+"/", "X-Amz-Target", "TrentService.CreateKey", "Content-Type", "application/x-amz-json-1.1")
 	require.Equal(t, http.StatusBadRequest, res.StatusCode)

@@ -16,20 +16,20 @@ import (
 func TestMembersOfGroupsAndPolicies(t *testing.T) {
 	const n = 110 // more than one change removes
 	for _, raiseAt := range []int{-1, n / 2} {
-		x := newDenierIn(inproc.StartAtLevel(t, object.LevelSealed, nil, 0))
+		x := newDenyFixtureIn(inproc.StartAtLevel(t, object.LevelSealed, nil, 0))
 		for i := range n {
 			if i == raiseAt {
 				require.NoError(t, metadata.RaiseLevel(t.Context(), x.Meta, object.LevelLimits))
 			}
 			name := fmt.Sprint("UserName=member", i)
-			x.must("CreateUser", name)
-			x.must("AddUserToGroup", name+"&GroupName=g2")
+			x.mustCall("CreateUser", name)
+			x.mustCall("AddUserToGroup", name+"&GroupName=g2")
 			if i%10 == 0 {
-				x.must("AttachUserPolicy", name+"&PolicyArn=p2")
+				x.mustCall("AttachUserPolicy", name+"&PolicyArn=p2")
 			}
 		}
-		x.must("DeleteUser", "UserName=member0&Force=true")
-		x.must("RemoveUserFromGroup", "UserName=member1&GroupName=g2")
+		x.mustCall("DeleteUser", "UserName=member0&Force=true")
+		x.mustCall("RemoveUserFromGroup", "UserName=member1&GroupName=g2")
 		var a struct {
 			Users  []string `xml:"GetGroupResult>Users>member>UserName"`
 			Counts []int    `xml:"ListPoliciesResult>Policies>member>AttachmentCount"`
@@ -38,17 +38,17 @@ func TestMembersOfGroupsAndPolicies(t *testing.T) {
 		require.Len(t, a.Users, n-2)
 		require.Empty(t, x.IAM(x.root, &a, "ListPolicies", "Scope", "Local", "OnlyAttached", "true"))
 		require.Equal(t, []int{3, n/10 - 1}, a.Counts)
-		require.Equal(t, "DeleteConflict", x.ask(x.root, "DeletePolicy", "PolicyArn=p2"))
-		require.Equal(t, "DeleteConflict", x.ask(x.root, "DeleteGroup", "GroupName=g2"))
-		x.must("DeleteGroup", "GroupName=g2&Force=true")
+		require.Equal(t, "DeleteConflict", x.call(x.root, "DeletePolicy", "PolicyArn=p2"))
+		require.Equal(t, "DeleteConflict", x.call(x.root, "DeleteGroup", "GroupName=g2"))
+		x.mustCall("DeleteGroup", "GroupName=g2&Force=true")
 		for i := 1; i < n; i++ {
 			name := fmt.Sprint("UserName=member", i)
 			if i%10 == 0 {
-				x.must("DetachUserPolicy", name+"&PolicyArn=p2")
+				x.mustCall("DetachUserPolicy", name+"&PolicyArn=p2")
 			}
-			x.must("DeleteUser", name) // refused if it still had the group
+			x.mustCall("DeleteUser", name) // refused if it still had the group
 		}
-		x.must("DeletePolicy", "PolicyArn=p2")
+		x.mustCall("DeletePolicy", "PolicyArn=p2")
 		require.Equal(t, raiseAt >= 0, x.Meta.Layout().GetCluster().GetLevel() == object.LevelLimits)
 	}
 }

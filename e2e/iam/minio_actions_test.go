@@ -55,8 +55,8 @@ var minioRows = map[string]minioRow{
 	"user-info":                   {"GET", "?accessKey=uma", "", noMinIOUser},
 }
 
-// minioRemade puts back what a call has changed.
-var minioRemade = map[string][2]string{
+// minioRestoreCalls puts back what a call has changed.
+var minioRestoreCalls = map[string][2]string{
 	"delete-service-account":    {"add-service-account", `{"targetUser":"uma","accessKey":"key-of-uma","secretKey":"long-secret"}`},
 	"idp/builtin/policy/attach": {"idp/builtin/policy/detach", `{"policies":["spare"],"user":"uma"}`},
 	"idp/builtin/policy/detach": {"idp/builtin/policy/attach", `{"policies":["used"],"user":"uma"}`},
@@ -64,9 +64,9 @@ var minioRemade = map[string][2]string{
 	"remove-user":               {"add-user?accessKey=tom", `{"secretKey":"long-secret"}`},
 }
 
-// TestMinIOVerbs asks each call of MinIO's admin API as each kind of caller. A call without a row
-// fails it: say there who may.
-func TestMinIOVerbs(t *testing.T) {
+// TestMinIOAdminCallPermissions asks each call of MinIO's admin API as each kind of caller. A call
+// without a row fails it: say there who may.
+func TestMinIOAdminCallPermissions(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()
 	root := inproc.Root
@@ -76,10 +76,10 @@ func TestMinIOVerbs(t *testing.T) {
 		require.Empty(t, minioAdmin(p, p.URL, root, minioRows[name].method, path, body, nil), path)
 	}
 	for _, made := range [][2]string{
-		{"add-user?accessKey=uma", `{"secretKey":"long-secret"}`}, minioRemade["remove-user"],
-		{"add-canned-policy?name=used", inproc.Allows("s3:*", "*")}, minioRemade["remove-canned-policy"],
+		{"add-user?accessKey=uma", `{"secretKey":"long-secret"}`}, minioRestoreCalls["remove-user"],
+		{"add-canned-policy?name=used", inproc.Allows("s3:*", "*")}, minioRestoreCalls["remove-canned-policy"],
 		{"update-group-members", `{"group":"team","members":["uma"]}`},
-		minioRemade["idp/builtin/policy/detach"], minioRemade["delete-service-account"],
+		minioRestoreCalls["idp/builtin/policy/detach"], minioRestoreCalls["delete-service-account"],
 	} {
 		must(made[0], made[1])
 	}
@@ -100,7 +100,7 @@ func TestMinIOVerbs(t *testing.T) {
 			fresh := strings.NewReplacer("NEW", fmt.Sprint("new-", made))
 			got := minioAdmin(p, p.URL, c.who, row.method, name+fresh.Replace(row.path), fresh.Replace(row.body), nil)
 			assert.Equal(t, c.want, got, "%s as %s", name, c.who.Name)
-			if again, gone := minioRemade[name]; gone && got == "" {
+			if again, gone := minioRestoreCalls[name]; gone && got == "" {
 				must(again[0], again[1])
 			}
 		}

@@ -15,9 +15,9 @@ func sendArchive(p *inproc.Store, who inproc.Caller, method, path string, body [
 	return c.Do(p.T.Context(), minioadmin.Call{Method: method, Path: path, Body: body}, into)
 }
 
-// TestArchivesGiveNoMoreRights: what this store saved means the same when it takes it back, and
-// nobody becomes root by an archive.
-func TestArchivesGiveNoMoreRights(t *testing.T) {
+// TestArchiveImportGrantsNoExtraRights: what this store saved means the same when it takes it back,
+// and nobody becomes root by an archive.
+func TestArchiveImportGrantsNoExtraRights(t *testing.T) {
 	p, other := inproc.Start(t), inproc.Start(t)
 	root := inproc.Root
 	const onlyMarkers = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":["s3:DeleteObject"],"Resource":"arn:aws:s3:::bucket/*"}}`
@@ -76,8 +76,9 @@ func TestArchivesGiveNoMoreRights(t *testing.T) {
 	require.Equal(t, "200", x.Send(p.URL, inproc.Caller{Name: "", Key: "roots-key", Secret: "former-secret"}, "GET", "/", ""))
 }
 
-// TestAKeyThatWasRoots: who gets a key that root had, with its secret, is not root anywhere.
-func TestAKeyThatWasRoots(t *testing.T) {
+// TestReusedRootAccessKeyHasNoRootRights: who gets a key that root had, with its secret, is not
+// root anywhere.
+func TestReusedRootAccessKeyHasNoRootRights(t *testing.T) {
 	p := inproc.Start(t)
 	root, bot := inproc.Root, inproc.Caller{Name: "bot", Key: "bot", Secret: "bots-secret"}
 	require.Empty(t, minioAdmin(p, p.URL, root, "PUT", "add-service-account", `{"accessKey":"bot","secretKey":"bots-secret"}`, nil))
@@ -124,9 +125,9 @@ func TestBucketArchives(t *testing.T) {
 	require.NotContains(t, string(all), "My_Bucket")
 }
 
-// TestMinIOsReadonly comes over beside the policy that is called so here, which allows to list,
-// too.
-func TestMinIOsReadonly(t *testing.T) {
+// TestImportRenamesMinIOReadonlyPolicy comes over beside the policy that is called so here, which
+// allows to list, too.
+func TestImportRenamesMinIOReadonlyPolicy(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	there := minioadmin.Identities{

@@ -13,8 +13,9 @@ import (
 
 const bucketOwnerFull = "bucket-owner-full-control"
 
-// letsWrite is a policy by which the account of askers[1] may write into bkt and list it.
-const letsWrite = `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"333333333333"},
+// otherAccountWritePolicy is a policy by which the account of askers[1] may write into bkt and list
+// it.
+const otherAccountWritePolicy = `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"333333333333"},
 	"Action":["s3:PutObject","s3:ListBucket","s3:ListBucketVersions"],"Resource":["arn:aws:s3:::bkt","arn:aws:s3:::bkt/*"]}]}`
 
 // TestObjectOwnership: ownership x way to write x ACL: who owns what another account writes, what
@@ -24,7 +25,7 @@ func TestObjectOwnership(t *testing.T) {
 	owner, writer := inproc.Callers[0], inproc.Callers[1]
 	x.Reset()
 	x.ServeREST()
-	require.Equal(t, "204", x.Send(x.URL, owner, "PUT", "/bkt?policy", letsWrite))
+	require.Equal(t, "204", x.Send(x.URL, owner, "PUT", "/bkt?policy", otherAccountWritePolicy))
 	require.Equal(t, "200", x.Send(x.URL, writer, "PUT", "/his", ""))
 	require.Equal(t, "200", x.Send(x.URL, writer, "PUT", "/his/k", "text"))
 	ways := map[string]func(acl ...string) string{
@@ -58,10 +59,10 @@ func TestObjectOwnership(t *testing.T) {
 				}
 				status := ways[key](header...)
 				require.Contains(t, []string{"200", "204"}, status, "%s of %s, %s", key, o, acl)
-				given := acl != "" && !rest
-				his := o == "" || o == "ObjectWriter" || o == "BucketOwnerPreferred" && !given
+				grantedToOwner := acl != "" && !rest
+				writerOwns := o == "" || o == "ObjectWriter" || o == "BucketOwnerPreferred" && !grantedToOwner
 				id := "other-id"
-				if his {
+				if writerOwns {
 					id = "third-id"
 				}
 				owners = append(owners, id)
@@ -75,12 +76,12 @@ func TestObjectOwnership(t *testing.T) {
 						assert.Equal(t, want, got, "%s: GET %s%s, %s, %s", who.Name, key, query, o, acl)
 					}
 				}
-				may(writer, his)
-				may(owner, !his || given)
+				may(writer, writerOwns)
+				may(owner, !writerOwns || grantedToOwner)
 				_, body := x.Do(x.URL, writer, "GET", "/bkt/"+key+"?acl", "")
-				if his {
+				if writerOwns {
 					assert.Contains(t, string(body), "<Owner><ID>third-id</ID>")
-					assert.Equal(t, given, strings.Contains(string(body), "<ID>other-id</ID>"), "%s", body)
+					assert.Equal(t, grantedToOwner, strings.Contains(string(body), "<ID>other-id</ID>"), "%s", body)
 				}
 			}
 			for _, query := range []string{"", "?list-type=2&fetch-owner=true", "?versions"} {
@@ -102,9 +103,9 @@ func TestObjectOwnership(t *testing.T) {
 	}
 }
 
-// TestObjectsOfOthers: what else its owner, the bucket's owner and everybody may do with an object
-// that another account owns.
-func TestObjectsOfOthers(t *testing.T) {
+// TestAccessToObjectsOfAnotherAccount: what else its owner, the bucket's owner and everybody may do
+// with an object that another account owns.
+func TestAccessToObjectsOfAnotherAccount(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, writer, anonymous := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2]
 	x.Reset()
@@ -117,7 +118,7 @@ func TestObjectsOfOthers(t *testing.T) {
 	_, controls := x.Do(x.URL, owner, "GET", "/open?ownershipControls", "")
 	require.Contains(t, string(controls), "ObjectWriter")
 	x.SetOwnership("/bkt", "ObjectWriter")
-	everybody := strings.Replace(letsWrite, "]}]}", `]},{"Effect":"Allow","Principal":"*","Action":["s3:GetObject","s3:GetObjectAcl"],"Resource":"arn:aws:s3:::bkt/*"}]}`, 1)
+	everybody := strings.Replace(otherAccountWritePolicy, "]}]}", `]},{"Effect":"Allow","Principal":"*","Action":["s3:GetObject","s3:GetObjectAcl"],"Resource":"arn:aws:s3:::bkt/*"}]}`, 1)
 	want("204", owner, "PUT", "/bkt?policy", everybody)
 	want("200", writer, "PUT", "/bkt/his", "text")
 	want("200", anonymous, "GET", "/bkt/k", "")
@@ -150,7 +151,7 @@ func TestObjectsOfOthers(t *testing.T) {
 	want("200", anonymous, "GET", "/bkt/his", "")
 	want("204", owner, "PUT", "/bkt?policy", strings.ReplaceAll(strings.Replace(everybody, `"Effect":"Allow","Principal":"*"`, `"Effect":"Deny","Principal":"*"`, 1), "bkt/*", "bkt/h*"))
 	want(inproc.Denied, writer, "GET", "/bkt/his", "")
-	want("204", owner, "PUT", "/bkt?policy", letsWrite)
+	want("204", owner, "PUT", "/bkt?policy", otherAccountWritePolicy)
 	want("204", owner, "DELETE", "/bkt/his", "")
 
 	// Who began an upload sees to it, whoever will own the object.

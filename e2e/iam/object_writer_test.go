@@ -13,8 +13,8 @@ import (
 	"minikv/internal/object"
 )
 
-// dropBox is a policy by which everybody may write into bkt; more are further statements.
-func dropBox(more string) string {
+// publicWritePolicy is a policy by which everybody may write into bkt; more are further statements.
+func publicWritePolicy(more string) string {
 	return `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::bkt/*"}` + more + `]}`
 }
 
@@ -25,7 +25,7 @@ func TestNewBucketsAreObjectWriter(t *testing.T) {
 	owner, writer, anonymous, root := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2], inproc.Callers[3]
 	x.Expect("200", owner, "PUT", "/acl", "", "x-amz-acl", "public-read-write")
 	x.Expect("200", owner, "PUT", "/bkt", "")
-	x.Expect("204", owner, "PUT", "/bkt?policy", dropBox(""))
+	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
 	for _, b := range []string{"/acl", "/bkt"} {
 		x.Expect("404 OwnershipControlsNotFoundError", owner, "GET", b+"?ownershipControls", "")
 		x.Expect("200", writer, "PUT", b+"/public", "text", "x-amz-acl", "public-read")
@@ -61,7 +61,7 @@ func TestAnonymousWritesWithACL(t *testing.T) {
 	owner, anonymous := inproc.Callers[0], inproc.Callers[2]
 	x.Expect("200", owner, "PUT", "/bkt", "")
 	x.Expect(inproc.Denied, anonymous, "PUT", "/bkt/k", "text", "x-amz-acl", "public-read")
-	x.Expect("204", owner, "PUT", "/bkt?policy", dropBox(""))
+	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
 	form := func(acl string) string {
 		return x.Send(x.URL, anonymous, "POST", "/bkt", inproc.FormOf(anonymous, "acl", acl), "Content-Type", "multipart/form-data; boundary=x")
 	}
@@ -84,21 +84,21 @@ func TestAnonymousWritesWithACL(t *testing.T) {
 			}
 		}
 	}
-	x.Expect("204", owner, "PUT", "/bkt?policy", dropBox(`,{"Effect":"Deny","Principal":"*","Action":"s3:PutObjectAcl","Resource":"arn:aws:s3:::bkt/*"}`))
+	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(`,{"Effect":"Deny","Principal":"*","Action":"s3:PutObjectAcl","Resource":"arn:aws:s3:::bkt/*"}`))
 	require.Equal(t, inproc.Denied, form("public-read"))
-	x.Expect("204", owner, "PUT", "/bkt?policy", dropBox(""))
+	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
 	x.Expect("200", owner, "PUT", "/bkt?publicAccessBlock", inproc.S3Bodies["PutPublicAccessBlock"])
 	require.Equal(t, inproc.Denied, form("public-read"))
 }
 
-// TestBucketsOfLevel9KeepTheirAnswers: raising the format level changes nobody's access to an
+// TestLevel9BucketsKeepAccessAfterUpgrade: raising the format level changes nobody's access to an
 // existing bucket, and no request that a store of level 9 serves raises it.
-func TestBucketsOfLevel9KeepTheirAnswers(t *testing.T) {
+func TestLevel9BucketsKeepAccessAfterUpgrade(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.StartAtLevel(t, object.LevelSealed, nil, 0), T: t}
 	owner, writer, anonymous := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2]
 	x.Expect("200", owner, "PUT", "/bkt", "", "x-amz-acl", "public-read-write")
 	x.Expect("200", owner, "PUT", "/ireland", "<CreateBucketConfiguration><LocationConstraint>EU</LocationConstraint></CreateBucketConfiguration>")
-	asBefore := func() {
+	checkLevel9Behavior := func() {
 		t.Helper()
 		x.Expect(inproc.Denied, writer, "PUT", "/bkt/k", "text", "x-amz-acl", "public-read")
 		x.Expect("200", writer, "PUT", "/bkt/k", "text", "x-amz-meta-city", "Zürich")
@@ -117,7 +117,7 @@ func TestBucketsOfLevel9KeepTheirAnswers(t *testing.T) {
 		return *out.Initiator.ID
 	}
 	emptyOrigin := strings.Replace(inproc.S3Bodies["PutBucketCors"], "*", "", 1)
-	asBefore()
+	checkLevel9Behavior()
 	require.Equal(t, "other-id", initiator())
 	x.Expect("400 InvalidRequest", owner, "PUT", "/bkt?cors", emptyOrigin)
 	require.NoError(t, x.Meta.RefreshLayout(t.Context()))
@@ -125,8 +125,8 @@ func TestBucketsOfLevel9KeepTheirAnswers(t *testing.T) {
 
 	require.NoError(t, metadata.RaiseLevel(t.Context(), x.Meta, object.LevelLimits))
 	require.NoError(t, x.Meta.RefreshLayout(t.Context()))
-	x.Expect("204", owner, "PUT", "/bkt?policy", dropBox(""))
-	asBefore()
+	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
+	checkLevel9Behavior()
 	require.Equal(t, "third-id", initiator())
 	x.Expect("200", owner, "PUT", "/bkt?cors", emptyOrigin)
 	x.Expect("200", owner, "PUT", "/new", "", "x-amz-acl", "public-read-write")
@@ -138,7 +138,7 @@ func TestUploadInitiator(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner := inproc.Callers[0]
 	x.Expect("200", owner, "PUT", "/bkt", "")
-	x.Expect("204", owner, "PUT", "/bkt?policy", dropBox(""))
+	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
 	x.SetOwnership("/bkt", "BucketOwnerEnforced")
 	ann := x.Store.CreateUser(owner, "ann", inproc.Allows("sts:AssumeRole", "*"))
 	require.Empty(t, x.IAM(owner, nil, "CreateRole", "RoleName", "ci", "AssumeRolePolicyDocument",

@@ -8,9 +8,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestOperatorsKeys: a further key of the store's root operates the store until it is removed or
-// limited, also where nothing else reads the metadata.
-func TestOperatorsKeys(t *testing.T) {
+// TestAdditionalRootKeysLoseRightsImmediately: a further key of the store's root operates the store
+// until it is removed or limited, also where nothing else reads the metadata.
+func TestAdditionalRootKeysLoseRightsImmediately(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	x := &inproc.Sender{Store: p, T: t}

@@ -16,162 +16,162 @@ import (
 	"minikv/gateway/s3"
 )
 
-// answers are what callers get: a status, with the code of an error. A user of the owner's account
-// whose policy allows all, and a session of that user, get what the owner gets.
-type answers struct{ owner, other, anonymous, root string }
+// wantResponses are what callers get: a status, with the code of an error. A user of the owner's
+// account whose policy allows all, and a session of that user, get what the owner gets.
+type wantResponses struct{ owner, other, anonymous, root string }
 
-// private answers the owner of the bucket only. Root is another account here.
-func private(owner string) answers {
-	return answers{owner, inproc.Denied, inproc.Denied, inproc.Denied}
+// ownerOnly answers the owner of the bucket only. Root is another account here.
+func ownerOnly(owner string) wantResponses {
+	return wantResponses{owner, inproc.Denied, inproc.Denied, inproc.Denied}
 }
 
-// missing is not implemented, whoever asks; only strangers are told less.
-var missing = answers{inproc.Unsupported, inproc.Unsupported, inproc.Denied, inproc.Unsupported}
+// notImplemented is not implemented, whoever asks; only strangers are told less.
+var notImplemented = wantResponses{inproc.Unsupported, inproc.Unsupported, inproc.Denied, inproc.Unsupported}
 
 // s3Permissions has a row for each operation of gateway/s3's table.
-var s3Permissions = map[string]answers{
-	"AbortMultipartUpload":                             private("204"),
-	"CompleteMultipartUpload":                          private("400 InvalidPart"),
-	"CopyObject":                                       private("200"),
+var s3Permissions = map[string]wantResponses{
+	"AbortMultipartUpload":                             ownerOnly("204"),
+	"CompleteMultipartUpload":                          ownerOnly("400 InvalidPart"),
+	"CopyObject":                                       ownerOnly("200"),
 	"CreateBucket":                                     {"200", "409 BucketAlreadyExists", inproc.Denied, "409 BucketAlreadyExists"},
-	"CreateBucketMetadataConfiguration":                missing,
-	"CreateBucketMetadataTableConfiguration":           missing,
-	"CreateMultipartUpload":                            private("200"),
-	"CreateSession":                                    missing,
-	"DeleteBucket":                                     private("204"),
-	"DeleteBucketAnalyticsConfiguration":               private("404 NoSuchConfiguration"),
-	"DeleteBucketCors":                                 private("204"),
-	"DeleteBucketEncryption":                           private("204"),
-	"DeleteBucketIntelligentTieringConfiguration":      private("404 NoSuchConfiguration"),
-	"DeleteBucketInventoryConfiguration":               private("404 NoSuchConfiguration"),
-	"DeleteBucketLifecycle":                            private("204"),
-	"DeleteBucketMetadataConfiguration":                private("204"),
-	"DeleteBucketMetadataTableConfiguration":           private("204"),
-	"DeleteBucketMetricsConfiguration":                 private("404 NoSuchConfiguration"),
-	"DeleteBucketOwnershipControls":                    private("204"),
-	"DeleteBucketPolicy":                               private("204"),
-	"DeleteBucketReplication":                          private("204"),
-	"DeleteBucketTagging":                              private("204"),
-	"DeleteBucketWebsite":                              private("204"),
-	"DeleteObject":                                     private("204"),
-	"DeleteObjectAnnotation":                           missing,
-	"DeleteObjects":                                    private("200"),
-	"DeleteObjectTagging":                              private("204"),
-	"DeletePublicAccessBlock":                          private("204"),
-	"GetBucketAbac":                                    private("200"),
-	"GetBucketAccelerateConfiguration":                 private("200"),
-	"GetBucketAcl":                                     private("200"),
-	"GetBucketAnalyticsConfiguration":                  private("404 NoSuchConfiguration"),
-	"GetBucketCors":                                    private("404 NoSuchCORSConfiguration"),
-	"GetBucketEncryption":                              private("404 ServerSideEncryptionConfigurationNotFoundError"),
-	"GetBucketIntelligentTieringConfiguration":         private("404 NoSuchConfiguration"),
-	"GetBucketInventoryConfiguration":                  private("404 NoSuchConfiguration"),
-	"GetBucketLifecycleConfiguration":                  private("404 NoSuchLifecycleConfiguration"),
-	"GetBucketLocation":                                private("200"),
-	"GetBucketLogging":                                 private("200"),
-	"GetBucketMetadataConfiguration":                   private("404 MetadataConfigurationNotFound"),
-	"GetBucketMetadataTableConfiguration":              private("404 MetadataConfigurationNotFound"),
-	"GetBucketMetricsConfiguration":                    private("404 NoSuchConfiguration"),
-	"GetBucketNotificationConfiguration":               private("200"),
-	"GetBucketOwnershipControls":                       private("404 OwnershipControlsNotFoundError"),
-	"GetBucketPolicy":                                  private("404 NoSuchBucketPolicy"),
-	"GetBucketPolicyStatus":                            private("404 NoSuchBucketPolicy"),
-	"GetBucketReplication":                             private("404 ReplicationConfigurationNotFoundError"),
-	"GetBucketRequestPayment":                          private("200"),
-	"GetBucketTagging":                                 private("404 NoSuchTagSet"),
-	"GetBucketVersioning":                              private("200"),
-	"GetBucketWebsite":                                 private("404 NoSuchWebsiteConfiguration"),
-	"GetObject":                                        private("200"),
-	"GetObjectAcl":                                     private("200"),
-	"GetObjectAnnotation":                              missing,
-	"GetObjectAttributes":                              private("200"),
-	"GetObjectLegalHold":                               private("400 InvalidRequest"),
-	"GetObjectLockConfiguration":                       private("404 ObjectLockConfigurationNotFoundError"),
-	"GetObjectRetention":                               private("400 InvalidRequest"),
-	"GetObjectTagging":                                 private("200"),
-	"GetObjectTorrent":                                 missing,
-	"GetPublicAccessBlock":                             private("404 NoSuchPublicAccessBlockConfiguration"),
-	"HeadBucket":                                       private("200"),
-	"HeadObject":                                       private("200"),
-	"ListBucketAnalyticsConfigurations":                private("200"),
-	"ListBucketIntelligentTieringConfigurations":       private("200"),
-	"ListBucketInventoryConfigurations":                private("200"),
-	"ListBucketMetricsConfigurations":                  private("200"),
+	"CreateBucketMetadataConfiguration":                notImplemented,
+	"CreateBucketMetadataTableConfiguration":           notImplemented,
+	"CreateMultipartUpload":                            ownerOnly("200"),
+	"CreateSession":                                    notImplemented,
+	"DeleteBucket":                                     ownerOnly("204"),
+	"DeleteBucketAnalyticsConfiguration":               ownerOnly("404 NoSuchConfiguration"),
+	"DeleteBucketCors":                                 ownerOnly("204"),
+	"DeleteBucketEncryption":                           ownerOnly("204"),
+	"DeleteBucketIntelligentTieringConfiguration":      ownerOnly("404 NoSuchConfiguration"),
+	"DeleteBucketInventoryConfiguration":               ownerOnly("404 NoSuchConfiguration"),
+	"DeleteBucketLifecycle":                            ownerOnly("204"),
+	"DeleteBucketMetadataConfiguration":                ownerOnly("204"),
+	"DeleteBucketMetadataTableConfiguration":           ownerOnly("204"),
+	"DeleteBucketMetricsConfiguration":                 ownerOnly("404 NoSuchConfiguration"),
+	"DeleteBucketOwnershipControls":                    ownerOnly("204"),
+	"DeleteBucketPolicy":                               ownerOnly("204"),
+	"DeleteBucketReplication":                          ownerOnly("204"),
+	"DeleteBucketTagging":                              ownerOnly("204"),
+	"DeleteBucketWebsite":                              ownerOnly("204"),
+	"DeleteObject":                                     ownerOnly("204"),
+	"DeleteObjectAnnotation":                           notImplemented,
+	"DeleteObjects":                                    ownerOnly("200"),
+	"DeleteObjectTagging":                              ownerOnly("204"),
+	"DeletePublicAccessBlock":                          ownerOnly("204"),
+	"GetBucketAbac":                                    ownerOnly("200"),
+	"GetBucketAccelerateConfiguration":                 ownerOnly("200"),
+	"GetBucketAcl":                                     ownerOnly("200"),
+	"GetBucketAnalyticsConfiguration":                  ownerOnly("404 NoSuchConfiguration"),
+	"GetBucketCors":                                    ownerOnly("404 NoSuchCORSConfiguration"),
+	"GetBucketEncryption":                              ownerOnly("404 ServerSideEncryptionConfigurationNotFoundError"),
+	"GetBucketIntelligentTieringConfiguration":         ownerOnly("404 NoSuchConfiguration"),
+	"GetBucketInventoryConfiguration":                  ownerOnly("404 NoSuchConfiguration"),
+	"GetBucketLifecycleConfiguration":                  ownerOnly("404 NoSuchLifecycleConfiguration"),
+	"GetBucketLocation":                                ownerOnly("200"),
+	"GetBucketLogging":                                 ownerOnly("200"),
+	"GetBucketMetadataConfiguration":                   ownerOnly("404 MetadataConfigurationNotFound"),
+	"GetBucketMetadataTableConfiguration":              ownerOnly("404 MetadataConfigurationNotFound"),
+	"GetBucketMetricsConfiguration":                    ownerOnly("404 NoSuchConfiguration"),
+	"GetBucketNotificationConfiguration":               ownerOnly("200"),
+	"GetBucketOwnershipControls":                       ownerOnly("404 OwnershipControlsNotFoundError"),
+	"GetBucketPolicy":                                  ownerOnly("404 NoSuchBucketPolicy"),
+	"GetBucketPolicyStatus":                            ownerOnly("404 NoSuchBucketPolicy"),
+	"GetBucketReplication":                             ownerOnly("404 ReplicationConfigurationNotFoundError"),
+	"GetBucketRequestPayment":                          ownerOnly("200"),
+	"GetBucketTagging":                                 ownerOnly("404 NoSuchTagSet"),
+	"GetBucketVersioning":                              ownerOnly("200"),
+	"GetBucketWebsite":                                 ownerOnly("404 NoSuchWebsiteConfiguration"),
+	"GetObject":                                        ownerOnly("200"),
+	"GetObjectAcl":                                     ownerOnly("200"),
+	"GetObjectAnnotation":                              notImplemented,
+	"GetObjectAttributes":                              ownerOnly("200"),
+	"GetObjectLegalHold":                               ownerOnly("400 InvalidRequest"),
+	"GetObjectLockConfiguration":                       ownerOnly("404 ObjectLockConfigurationNotFoundError"),
+	"GetObjectRetention":                               ownerOnly("400 InvalidRequest"),
+	"GetObjectTagging":                                 ownerOnly("200"),
+	"GetObjectTorrent":                                 notImplemented,
+	"GetPublicAccessBlock":                             ownerOnly("404 NoSuchPublicAccessBlockConfiguration"),
+	"HeadBucket":                                       ownerOnly("200"),
+	"HeadObject":                                       ownerOnly("200"),
+	"ListBucketAnalyticsConfigurations":                ownerOnly("200"),
+	"ListBucketIntelligentTieringConfigurations":       ownerOnly("200"),
+	"ListBucketInventoryConfigurations":                ownerOnly("200"),
+	"ListBucketMetricsConfigurations":                  ownerOnly("200"),
 	"ListBuckets":                                      {"200", "200", inproc.Denied, "200"},
-	"ListMultipartUploads":                             private("200"),
-	"ListObjectAnnotations":                            missing,
-	"ListObjects":                                      private("200"),
-	"ListObjectsV2":                                    private("200"),
-	"ListObjectVersions":                               private("200"),
-	"ListParts":                                        private("200"),
-	"PutBucketAbac":                                    private("200"),
-	"PutBucketAccelerateConfiguration":                 private("200"),
-	"PutBucketAcl":                                     private("200"),
-	"PutBucketAnalyticsConfiguration":                  missing,
-	"PutBucketCors":                                    private("200"),
-	"PutBucketEncryption":                              private("200"),
-	"PutBucketIntelligentTieringConfiguration":         missing,
-	"PutBucketInventoryConfiguration":                  missing,
-	"PutBucketLifecycleConfiguration":                  private("200"),
-	"PutBucketLogging":                                 private("200"),
-	"PutBucketMetricsConfiguration":                    missing,
-	"PutBucketNotificationConfiguration":               private("200"),
-	"PutBucketOwnershipControls":                       private("200"),
-	"PutBucketPolicy":                                  private("204"),
-	"PutBucketReplication":                             private("400 MissingRequestBodyError"),
-	"PutBucketRequestPayment":                          private("200"),
-	"PutBucketTagging":                                 private("204"),
-	"PutBucketVersioning":                              private("400 MissingRequestBodyError"),
-	"PutBucketWebsite":                                 private("200"),
-	"PutObject":                                        private("200"),
-	"PutObjectAcl":                                     private("200"),
-	"PutObjectAnnotation":                              missing,
-	"PutObjectLegalHold":                               private("400 MalformedXML"),
-	"PutObjectLockConfiguration":                       private("400 MissingRequestBodyError"),
-	"PutObjectRetention":                               private("400 MissingRequestBodyError"),
-	"PutObjectTagging":                                 private("200"),
-	"PutPublicAccessBlock":                             private("200"),
-	"RenameObject":                                     private("200"),
-	"RestoreObject":                                    private("403 InvalidObjectState"),
-	"SelectObjectContent":                              missing,
-	"UpdateBucketMetadataAnnotationTableConfiguration": missing,
-	"UpdateBucketMetadataInventoryTableConfiguration":  missing,
-	"UpdateBucketMetadataJournalTableConfiguration":    missing,
-	"UpdateObjectEncryption":                           missing,
-	"UploadPart":                                       private("200"),
-	"UploadPartCopy":                                   private("200"),
-	"WriteGetObjectResponse":                           missing,
-	"PostObject":                                       private("204"),
+	"ListMultipartUploads":                             ownerOnly("200"),
+	"ListObjectAnnotations":                            notImplemented,
+	"ListObjects":                                      ownerOnly("200"),
+	"ListObjectsV2":                                    ownerOnly("200"),
+	"ListObjectVersions":                               ownerOnly("200"),
+	"ListParts":                                        ownerOnly("200"),
+	"PutBucketAbac":                                    ownerOnly("200"),
+	"PutBucketAccelerateConfiguration":                 ownerOnly("200"),
+	"PutBucketAcl":                                     ownerOnly("200"),
+	"PutBucketAnalyticsConfiguration":                  notImplemented,
+	"PutBucketCors":                                    ownerOnly("200"),
+	"PutBucketEncryption":                              ownerOnly("200"),
+	"PutBucketIntelligentTieringConfiguration":         notImplemented,
+	"PutBucketInventoryConfiguration":                  notImplemented,
+	"PutBucketLifecycleConfiguration":                  ownerOnly("200"),
+	"PutBucketLogging":                                 ownerOnly("200"),
+	"PutBucketMetricsConfiguration":                    notImplemented,
+	"PutBucketNotificationConfiguration":               ownerOnly("200"),
+	"PutBucketOwnershipControls":                       ownerOnly("200"),
+	"PutBucketPolicy":                                  ownerOnly("204"),
+	"PutBucketReplication":                             ownerOnly("400 MissingRequestBodyError"),
+	"PutBucketRequestPayment":                          ownerOnly("200"),
+	"PutBucketTagging":                                 ownerOnly("204"),
+	"PutBucketVersioning":                              ownerOnly("400 MissingRequestBodyError"),
+	"PutBucketWebsite":                                 ownerOnly("200"),
+	"PutObject":                                        ownerOnly("200"),
+	"PutObjectAcl":                                     ownerOnly("200"),
+	"PutObjectAnnotation":                              notImplemented,
+	"PutObjectLegalHold":                               ownerOnly("400 MalformedXML"),
+	"PutObjectLockConfiguration":                       ownerOnly("400 MissingRequestBodyError"),
+	"PutObjectRetention":                               ownerOnly("400 MissingRequestBodyError"),
+	"PutObjectTagging":                                 ownerOnly("200"),
+	"PutPublicAccessBlock":                             ownerOnly("200"),
+	"RenameObject":                                     ownerOnly("200"),
+	"RestoreObject":                                    ownerOnly("403 InvalidObjectState"),
+	"SelectObjectContent":                              notImplemented,
+	"UpdateBucketMetadataAnnotationTableConfiguration": notImplemented,
+	"UpdateBucketMetadataInventoryTableConfiguration":  notImplemented,
+	"UpdateBucketMetadataJournalTableConfiguration":    notImplemented,
+	"UpdateObjectEncryption":                           notImplemented,
+	"UploadPart":                                       ownerOnly("200"),
+	"UploadPartCopy":                                   ownerOnly("200"),
+	"WriteGetObjectResponse":                           notImplemented,
+	"PostObject":                                       ownerOnly("204"),
 }
 
 // restPermissions has a row for each route of gateway/rest's table.
-var restPermissions = map[string]answers{
-	"GET /":                       open,
-	"HEAD /":                      open,
-	"GET /health/live":            open,
-	"HEAD /health/live":           open,
-	"GET /health/ready":           open,
-	"HEAD /health/ready":          open,
-	"GET /metrics":                open, // from this machine
-	"HEAD /metrics":               open,
-	"GET /admin/status":           operators("200"),
-	"HEAD /admin/status":          operators("200"),
-	"POST /admin/v1/{operation}":  operators("404 NotFound"),
-	"GET /debug/pprof/{profile}":  operators("200"),
-	"POST /debug/pprof/{profile}": operators("200"),
-	"POST /admin/v1/objects/find": signed("200"),
-	"POST /admin/v1/objects/zip":  signed("200"),
-	"GET /range":                  signed("200"),
-	"GET /watch":                  signed("200"),
-	"POST /batch":                 signed("200"),
-	"GET /kv/{key}":               signed("200"),
-	"HEAD /kv/{key}":              signed("200"),
-	"PUT /kv/{key}":               signed("200"),
-	"DELETE /kv/{key}":            signed("204"),
-	"GET /{key}":                  signed("200"),
-	"HEAD /{key}":                 signed("200"),
-	"PUT /{key}":                  signed("200"),
-	"DELETE /{key}":               signed("204"),
+var restPermissions = map[string]wantResponses{
+	"GET /":                       openToAll,
+	"HEAD /":                      openToAll,
+	"GET /health/live":            openToAll,
+	"HEAD /health/live":           openToAll,
+	"GET /health/ready":           openToAll,
+	"HEAD /health/ready":          openToAll,
+	"GET /metrics":                openToAll, // from this machine
+	"HEAD /metrics":               openToAll,
+	"GET /admin/status":           rootOnly("200"),
+	"HEAD /admin/status":          rootOnly("200"),
+	"POST /admin/v1/{operation}":  rootOnly("404 NotFound"),
+	"GET /debug/pprof/{profile}":  rootOnly("200"),
+	"POST /debug/pprof/{profile}": rootOnly("200"),
+	"POST /admin/v1/objects/find": restOwnerOnly("200"),
+	"POST /admin/v1/objects/zip":  restOwnerOnly("200"),
+	"GET /range":                  restOwnerOnly("200"),
+	"GET /watch":                  restOwnerOnly("200"),
+	"POST /batch":                 restOwnerOnly("200"),
+	"GET /kv/{key}":               restOwnerOnly("200"),
+	"HEAD /kv/{key}":              restOwnerOnly("200"),
+	"PUT /kv/{key}":               restOwnerOnly("200"),
+	"DELETE /kv/{key}":            restOwnerOnly("204"),
+	"GET /{key}":                  restOwnerOnly("200"),
+	"HEAD /{key}":                 restOwnerOnly("200"),
+	"PUT /{key}":                  restOwnerOnly("200"),
+	"DELETE /{key}":               restOwnerOnly("204"),
 }
 
 // restVariants are requests that one route takes and that do different things: one after the other,
@@ -189,14 +189,14 @@ var restVariants = map[string][]string{
 	"DELETE /{key}": {"", "?version=null"},
 }
 
-// open answers all, operators root only, and signed the owner of the bucket only.
-var open = answers{"200", "200", "200", "200"}
+// openToAll answers all, operators root only, and signed the owner of the bucket only.
+var openToAll = wantResponses{"200", "200", "200", "200"}
 
-func operators(root string) answers {
-	return answers{inproc.Denied, inproc.Denied, inproc.Unsigned, root}
+func rootOnly(root string) wantResponses {
+	return wantResponses{inproc.Denied, inproc.Denied, inproc.Unsigned, root}
 }
-func signed(owner string) answers {
-	return answers{owner, inproc.Denied, inproc.Unsigned, inproc.Denied}
+func restOwnerOnly(owner string) wantResponses {
+	return wantResponses{owner, inproc.Denied, inproc.Unsigned, inproc.Denied}
 }
 
 // TestPermissions asks each operation of S3 and each route of the REST API as each kind of caller.
@@ -212,20 +212,20 @@ func TestPermissions(t *testing.T) {
 	for _, op := range s3.Operations() {
 		want, known := s3Permissions[op.Name]
 		require.True(t, known, "%s has no row", op.Name)
-		askAll(x, op.Name, want, func(who inproc.Caller) string { return x.SendOperation(&op, who) })
+		checkAllCallers(x, op.Name, want, func(who inproc.Caller) string { return x.SendOperation(&op, who) })
 		if op.Name != "PostObject" { // which has its signature in the form
 			x.Presigns = true
-			askAll(x, op.Name+" by URL", want, func(who inproc.Caller) string { return x.SendOperation(&op, who) })
+			checkAllCallers(x, op.Name+" by URL", want, func(who inproc.Caller) string { return x.SendOperation(&op, who) })
 			x.Presigns = false
 		}
 	}
 	assert.Equal(t, inproc.Denied, x.Send(x.URL, inproc.Callers[1], "GET", "/bkt/k?retention&versionId=x", ""), "a version id that is none")
-	askWebsite(x)
+	checkWebsite(x)
 	x.ServeREST()
-	makeForVerbs(x)
+	createActionEntities(x)
 	for _, route := range rest.Routes() {
 		if service, verbs := strings.CutSuffix(route.Path, "/{verb}"); verbs {
-			askVerbs(x, strings.TrimPrefix(service, "/admin/v1/"))
+			checkActions(x, strings.TrimPrefix(service, "/admin/v1/"))
 			continue
 		}
 		methods := route.Methods
@@ -239,18 +239,18 @@ func TestPermissions(t *testing.T) {
 				t.Error(name)
 			}
 			for _, variant := range append(restVariants[name], "")[:max(1, len(restVariants[name]))] {
-				askAll(x, name+variant, want, func(who inproc.Caller) string { return sendRoute(x, method, route.Path, variant, who) })
+				checkAllCallers(x, name+variant, want, func(who inproc.Caller) string { return sendRoute(x, method, route.Path, variant, who) })
 			}
 		}
 	}
 }
 
-// askWebsite asks for a private object at its bucket's website, where everybody is anonymous.
-func askWebsite(x *inproc.Sender) {
+// checkWebsite asks for a private object at its bucket's website, where everybody is anonymous.
+func checkWebsite(x *inproc.Sender) {
 	op := inproc.FindOperation("PutBucketWebsite")
 	require.Equal(x.T, "200", x.SendOperation(op, inproc.Callers[0]))
 	for _, method := range []string{http.MethodGet, http.MethodHead} {
-		askAll(x, method+" of a website", answers{inproc.Denied, inproc.Denied, inproc.Denied, inproc.Denied}, func(who inproc.Caller) string {
+		checkAllCallers(x, method+" of a website", wantResponses{inproc.Denied, inproc.Denied, inproc.Denied, inproc.Denied}, func(who inproc.Caller) string {
 			a, body := x.Do(x.URL, who, method, "/k", "", "Host", "bkt.web.test")
 			_, page, _ := strings.Cut(string(body), "<li>Code: ")
 			code, _, _ := strings.Cut(page, "<")
@@ -259,8 +259,8 @@ func askWebsite(x *inproc.Sender) {
 	}
 }
 
-// askAll asks as each caller. What is refused changes nothing.
-func askAll(x *inproc.Sender, name string, want answers, send func(who inproc.Caller) string) {
+// checkAllCallers asks as each caller. What is refused changes nothing.
+func checkAllCallers(x *inproc.Sender, name string, want wantResponses, send func(who inproc.Caller) string) {
 	for i, expected := range []string{want.owner, want.other, want.anonymous, want.root, want.owner, want.owner} {
 		who := append(inproc.Callers[:len(inproc.Callers):len(inproc.Callers)], x.User, x.Session)[i]
 		if x.Presigns && who.Key == "" || who == x.Session && (strings.HasSuffix(name, " /") || name == "sts/GetSessionToken") {
@@ -271,7 +271,7 @@ func askAll(x *inproc.Sender, name string, want answers, send func(who inproc.Ca
 			expected, _, _ = strings.Cut(expected, " ")
 		}
 		assert.Equal(x.T, expected, got, "%s as %s", name, who.Name)
-		if !consuming.MatchString(name) {
+		if !destructiveNames.MatchString(name) {
 			continue
 		}
 		if strings.HasPrefix(got, "2") {
@@ -283,8 +283,9 @@ func askAll(x *inproc.Sender, name string, want answers, send func(who inproc.Ca
 	}
 }
 
-// consuming are names of operations and routes after which the object or the upload is another.
-var consuming = regexp.MustCompile(`^(Abort|Copy|Rename|Post|(Put|Delete)Objects?\b|DeleteBucket\b|PUT|POST|DELETE)`)
+// destructiveNames are names of operations and routes after which the object or the upload is
+// another.
+var destructiveNames = regexp.MustCompile(`^(Abort|Copy|Rename|Post|(Put|Delete)Objects?\b|DeleteBucket\b|PUT|POST|DELETE)`)
 
 // sendRoute sends the simplest request that takes the route.
 func sendRoute(x *inproc.Sender, method, path, variant string, who inproc.Caller) string {

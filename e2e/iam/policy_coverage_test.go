@@ -136,16 +136,16 @@ func TestPolicyHasNoGaps(t *testing.T) {
 	}
 }
 
-// TestPoliciesRuleEachOperation: a policy can deny each operation to the owner, and allow it to
-// another, by the action that the table of operations has for it.
-func TestPoliciesRuleEachOperation(t *testing.T) {
+// TestBucketPolicyControlsEachOperation: a policy can deny each operation to the owner, and allow
+// it to another, by the action that the table of operations has for it.
+func TestBucketPolicyControlsEachOperation(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()
 	owner, other := inproc.Callers[0], inproc.Callers[1]
 	more := map[string]bool{"CopyObject": true, "UploadPartCopy": true, "RenameObject": true, "GetObjectAttributes": true} // to read takes another
 	for _, op := range s3.Operations() {
-		if op.Action == "" || op.Level == s3.LevelService || op.Name == "CreateBucket" || op.Query == "policy" { // see TestWhoChangesPolicies
+		if op.Action == "" || op.Level == s3.LevelService || op.Name == "CreateBucket" || op.Query == "policy" { // see TestAccessToBucketPolicy
 			continue
 		}
 		as := func(effect string, who inproc.Caller) string {
@@ -173,9 +173,9 @@ func TestPoliciesRuleEachOperation(t *testing.T) {
 	}
 }
 
-// TestWhoChangesPolicies: a bucket's policy rules who of the owner's account may read and change
+// TestAccessToBucketPolicy: a bucket's policy rules who of the owner's account may read and change
 // it. The account's root always may, and no other account.
-func TestWhoChangesPolicies(t *testing.T) {
+func TestAccessToBucketPolicy(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()
@@ -203,8 +203,8 @@ func TestWhoChangesPolicies(t *testing.T) {
 	require.Equal(t, "400 InvalidArgument", x.Send(x.URL, owner, "PUT", "/bkt?policy", "{}", "x-amz-confirm-remove-self-bucket-access", "x"))
 }
 
-// TestWhereBucketsMayBe: a policy can say for which regions buckets are made.
-func TestWhereBucketsMayBe(t *testing.T) {
+// TestLocationConstraintCondition: a policy can say for which regions buckets are made.
+func TestLocationConstraintCondition(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	ann := p.CreateUser(inproc.Callers[0], "ann", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:CreateBucket","Resource":"*",
@@ -217,9 +217,9 @@ func TestWhereBucketsMayBe(t *testing.T) {
 	require.Equal(t, inproc.Denied, x.Send(p.URL, ann, "PUT", "/anywhere", ""))
 }
 
-// TestHeadersOfDocuments: what a request says of the bucket's owner and of its body counts for each
-// operation on a bucket's configuration.
-func TestHeadersOfDocuments(t *testing.T) {
+// TestBucketConfigChecksOwnerAndDigestHeaders: what a request says of the bucket's owner and of its
+// body counts for each operation on a bucket's configuration.
+func TestBucketConfigChecksOwnerAndDigestHeaders(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()

@@ -13,9 +13,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestPolicyBindsOtherGateways: what begins after a policy was changed at one gateway goes by it at
-// another, which remembers buckets and policies.
-func TestPolicyBindsOtherGateways(t *testing.T) {
+// TestPolicyChangeAppliesAtOtherGateways: what begins after a policy was changed at one gateway
+// goes by it at another, which remembers buckets and policies.
+func TestPolicyChangeAppliesAtOtherGateways(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()
@@ -57,9 +57,9 @@ func TestPolicyBindsOtherGateways(t *testing.T) {
 	wg.Wait()
 }
 
-// TestRulesBindOtherGateways: what a bucket takes since a moment ago another gateway does not
-// refuse.
-func TestRulesBindOtherGateways(t *testing.T) {
+// TestRelaxedRulesApplyAtOtherGateways: what a bucket takes since a moment ago another gateway does
+// not refuse.
+func TestRelaxedRulesApplyAtOtherGateways(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()

@@ -15,9 +15,9 @@ import (
 	"minikv/gateway/iam"
 )
 
-// TestNobodyGains: what is limited, removed or somebody else's gives nobody more than its owner
-// meant.
-func TestNobodyGains(t *testing.T) {
+// TestNoPrivilegeEscalation: what is limited, removed or somebody else's gives nobody more than its
+// owner meant.
+func TestNoPrivilegeEscalation(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	x := &inproc.Sender{Store: p, T: t}
@@ -175,8 +175,9 @@ func TestNobodyGains(t *testing.T) {
 	})
 }
 
-// TestAccountsStay: an account is removed on purpose only, and only when it has nothing.
-func TestAccountsStay(t *testing.T) {
+// TestAccountIsDeletedOnlyExplicitlyAndEmpty: an account is removed on purpose only, and only when
+// it has nothing.
+func TestAccountIsDeletedOnlyExplicitlyAndEmpty(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	x := &inproc.Sender{Store: p, T: t}
@@ -213,8 +214,9 @@ func TestAccountsStay(t *testing.T) {
 	}
 }
 
-// TestLargeUsers: many change an account at once, and who has much goes with all of it.
-func TestLargeUsers(t *testing.T) {
+// TestConcurrentUserCreationAndLargeGroupDeletion: many change an account at once, and who has much
+// goes with all of it.
+func TestConcurrentUserCreationAndLargeGroupDeletion(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	require.Empty(t, p.IAM(root, nil, "CreateUser", "UserName", "u"))

@@ -56,8 +56,9 @@ func TestCallerIdentity(t *testing.T) {
 	}
 }
 
-// TestUnsignedVerbs: what a request asks of IAM is in its body, so that its signature covers that.
-func TestUnsignedVerbs(t *testing.T) {
+// TestIAMRefusesUnsignedPayload: what a request asks of IAM is in its body, so that its signature
+// covers that.
+func TestIAMRefusesUnsignedPayload(t *testing.T) {
 	p := inproc.Start(t)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, p.URL+"/", strings.NewReader("Action=ListUsers"))
 	require.NoError(t, err)

@@ -19,8 +19,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestClientsOfSTS: AWS's and MinIO's SDKs get credentials for a while by themselves, and use them.
-func TestClientsOfSTS(t *testing.T) {
+// TestSDKCredentialProviders: AWS's and MinIO's SDKs get credentials for a while by themselves, and
+// use them.
+func TestSDKCredentialProviders(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	c, bucket := p.Bucket()
@@ -57,7 +58,7 @@ func TestClientsOfSTS(t *testing.T) {
 	require.ErrorContains(t, err, "AccessDenied", "without the external id")
 
 	web := func(s *miniocreds.STSWebIdentity) { s.RoleARN = role }
-	byWeb, err := miniocreds.NewSTSWebIdentity(p.URL, always(token), web)
+	byWeb, err := miniocreds.NewSTSWebIdentity(p.URL, staticToken(token), web)
 	require.NoError(t, err)
 	byRole, err := miniocreds.NewSTSAssumeRole(p.URL, miniocreds.STSAssumeRoleOptions{
 		AccessKey: inproc.RootKey, SecretKey: inproc.RootSecret, RoleARN: role, RoleSessionName: "s1", ExternalID: "x1",
@@ -76,6 +77,6 @@ func TestClientsOfSTS(t *testing.T) {
 	}
 }
 
-func always(token string) func() (*miniocreds.WebIdentityToken, error) {
+func staticToken(token string) func() (*miniocreds.WebIdentityToken, error) {
 	return func() (*miniocreds.WebIdentityToken, error) { return &miniocreds.WebIdentityToken{Token: token}, nil }
 }

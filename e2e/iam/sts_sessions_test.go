@@ -63,9 +63,9 @@ func TestSessionsInPolicies(t *testing.T) {
 	}
 }
 
-// TestSessionsHaveManagedLimits: a session may do no more than the policies of its
+// TestManagedPoliciesLimitSessions: a session may do no more than the policies of its
 // account that it names.
-func TestSessionsHaveManagedLimits(t *testing.T) {
+func TestManagedPoliciesLimitSessions(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	_, _ = p.Bucket()
@@ -89,8 +89,9 @@ func TestSessionsHaveManagedLimits(t *testing.T) {
 	require.Equal(t, "ValidationError", assume("arn:aws:iam::222222222222:policy/lists"))
 }
 
-// TestSessionsCostNothing in the metadata, and end with the key or the user that asked for them.
-func TestSessionsCostNothing(t *testing.T) {
+// TestSessionsAreNotStoredAndEndWithTheirKey in the metadata, and end with the key or the user that
+// asked for them.
+func TestSessionsAreNotStoredAndEndWithTheirKey(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	_, _ = p.Bucket()

@@ -85,8 +85,9 @@ func TestTagConditions(t *testing.T) {
 	try(owner, "204", "PUT", "/bkt?tagging", tags("a", "b", "team", "x"))
 }
 
-// TestCallersInConditions: what policies of users say by names and tags holds for who has them.
-func TestCallersInConditions(t *testing.T) {
+// TestPrincipalNameAndTagsInPolicies: what policies of users say by names and tags holds for who
+// has them.
+func TestPrincipalNameAndTagsInPolicies(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	p.Bucket()

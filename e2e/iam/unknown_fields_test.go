@@ -13,14 +13,14 @@ func TestAdminAPIRefusesUnknownFields(t *testing.T) {
 	x := startAdminAPI(t)
 	for _, service := range []string{identity.IAM, identity.STS, identity.KMS, identity.Usage, identity.Keyring} {
 		for _, verb := range identity.Names(service) {
-			x.refuses(400, verb+` has no field \"Misspelled\"`, inproc.Root, service+"/"+verb, fields{"Misspelled": nil})
+			x.expectError(400, verb+` has no field \"Misspelled\"`, inproc.Root, service+"/"+verb, fields{"Misspelled": nil})
 		}
 	}
-	x.refuses(400, "PolicyDocument", x.owner, "iam/CreateAccessKey", fields{"UserName": "ann", "Policy": homePolicy})
-	x.refuses(400, "Policy", x.ann, "sts/GetSessionToken", fields{"Policy": homePolicy})
-	x.refuses(400, "Checks[1].Bucket", x.ann, "iam/CheckPermissions", fields{"Checks": []fields{
+	x.expectError(400, "PolicyDocument", x.owner, "iam/CreateAccessKey", fields{"UserName": "ann", "Policy": homePolicy})
+	x.expectError(400, "Policy", x.ann, "sts/GetSessionToken", fields{"Policy": homePolicy})
+	x.expectError(400, "Checks[1].Bucket", x.ann, "iam/CheckPermissions", fields{"Checks": []fields{
 		{"Action": "s3:GetObject"}, {"Action": "s3:GetObject", "Bucket": "bkt"}}})
-	keys := answerOf[struct{ AccessKeyMetadata []identity.AccessKey }](x, x.owner, "iam/ListAccessKeys", fields{"UserName": "ann"})
+	keys := mustPost[struct{ AccessKeyMetadata []identity.AccessKey }](x, x.owner, "iam/ListAccessKeys", fields{"UserName": "ann"})
 	assert.Len(t, keys.AccessKeyMetadata, 1)
 
 	// Names in another case, parameters of AWS that change nothing here, and what the command line
@@ -36,6 +36,6 @@ func TestAdminAPIRefusesUnknownFields(t *testing.T) {
 		{"iam/CheckPermissions", fields{"Checks": []fields{{"Action": "s3:ListBucket", "Context": fields{"s3:prefix": []string{"a"}}}}}},
 		{"iam/DeleteAccessKey", fields{"UserName": "ann", "AccessKeyId": x.ann.Key, "Status": ""}},
 	} {
-		answerOf[any](x, x.owner, q.name, q.body)
+		mustPost[any](x, x.owner, q.name, q.body)
 	}
 }

@@ -112,8 +112,8 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// TestSimulate: what a user may do can be asked before he tries.
-func TestSimulate(t *testing.T) {
+// TestSimulatePrincipalPolicy: what a user may do can be asked before he tries.
+func TestSimulatePrincipalPolicy(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()
 	root := inproc.Root
@@ -142,9 +142,9 @@ func TestSimulate(t *testing.T) {
 	require.Empty(t, a.Results[0].Sid, "it is another account's policy")
 }
 
-// TestRefusalsSayWhy: the users of the account whose bucket it is are told which kind of policy
-// refuses them, and nobody else is.
-func TestRefusalsSayWhy(t *testing.T) {
+// TestAccessDeniedMessageNamesPolicyType: the users of the account whose bucket it is are told
+// which kind of policy refuses them, and nobody else is.
+func TestAccessDeniedMessageNamesPolicyType(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()
 	x := &inproc.Sender{Store: p, T: t}

@@ -44,7 +44,7 @@ func openWatch(x *inproc.PolicyFixture, who inproc.Caller) *http.Response {
 }
 
 func TestWatchersSeeWhatTheyMayList(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	_, start := changesAfter(x, x.Owner, "")
 	x.Expect(x.Owner, "200", "PUT /bkt/secret/a hello", "X-Amz-Meta-Color", "red", "X-Amz-Tagging", "open=yes")
 	x.Expect(x.Owner, "200", "PUT /bkt/home/a?renameObject", "X-Amz-Rename-Source", "/bkt/secret/a")
@@ -81,8 +81,8 @@ func TestWatchersSeeWhatTheyMayList(t *testing.T) {
 	require.Equal(t, "secret/a", changes[1].OtherKey)
 }
 
-func TestOnlyTheOwnersAccountTurnsAFeedOn(t *testing.T) {
-	x := startConditioned(t)
+func TestOnlyOwnerAccountEnablesChangeFeed(t *testing.T) {
+	x := startPolicyFixture(t)
 	other, anonymous := inproc.Callers[1], inproc.Callers[2]
 	x.Send(x.URL, x.Owner, "DELETE", "/bkt?publicAccessBlock", "")
 	x.Expect(x.Owner, "204", `PUT /bkt?policy {"Statement":[{"Effect":"Allow","Principal":"*","Action":["s3:ListBucket","s3:PutObject"],"Resource":["arn:aws:s3:::bkt","arn:aws:s3:::bkt/*"]}]}`)
@@ -108,7 +108,7 @@ func TestOnlyRootRaisesTheLevelByWatching(t *testing.T) {
 
 // No change that follows a revocation reaches an open stream.
 func TestRevokedRightsEndAWatch(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	for _, revoke := range []func(){
 		func() { x.Give(inproc.Statement("Allow", "s3:GetObject", "bkt/*", "")) },
 		func() {
@@ -139,7 +139,7 @@ func TestRevokedRightsEndAWatch(t *testing.T) {
 }
 
 func TestRefusedWatches(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	_, start := changesAfter(x, x.Owner, "")
 	feed, _, _ := strings.Cut(start, ".")
 	for request, want := range map[string]string{
@@ -162,7 +162,7 @@ func TestRefusedWatches(t *testing.T) {
 }
 
 func TestWatchesOfAnAccountAreLimited(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	for range 100 {
 		require.Equal(t, http.StatusOK, openWatch(x, x.Owner).StatusCode)
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // The further permissions that an upload or a new bucket needs are decided with its condition keys.
-func TestPartsOfAWriteHaveItsConditionKeys(t *testing.T) {
-	x := startConditioned(t)
+func TestExtraPermissionsUseConditionKeysOfWrite(t *testing.T) {
+	x := startPolicyFixture(t)
 	header := []string{
 		"x-amz-server-side-encryption", "AES256", "x-amz-acl", "bucket-owner-full-control",
 		"x-amz-storage-class", "STANDARD_IA", "x-amz-tagging", "team=a",
@@ -43,8 +43,8 @@ func TestPartsOfAWriteHaveItsConditionKeys(t *testing.T) {
 	x.Expect(x.Ann, "200", "PUT /fresh", "x-amz-object-ownership", "BucketOwnerEnforced", "x-amz-bucket-object-lock-enabled", "true")
 }
 
-func TestANewPolicyAllowsCreateBucketAtOnce(t *testing.T) {
-	x := startConditioned(t)
+func TestNewPolicyAllowsCreateBucketImmediately(t *testing.T) {
+	x := startPolicyFixture(t)
 	x.Expect(x.Ann, inproc.Denied, "PUT /fresh")
 	x.Give(inproc.AllowsAll)
 	x.Expect(x.Ann, "200", "PUT /fresh")
@@ -52,7 +52,7 @@ func TestANewPolicyAllowsCreateBucketAtOnce(t *testing.T) {
 
 // AWS documents this Deny as a way to refuse presigned uploads, which do not send the header.
 func TestPresignedURLsHaveAnUnsignedPayload(t *testing.T) {
-	x := startConditioned(t)
+	x := startPolicyFixture(t)
 	x.Give(inproc.AllowsAll, inproc.Statement("Deny", "s3:PutObject", "*", `'StringEquals':{'s3:x-amz-content-sha256':'UNSIGNED-PAYLOAD'}`))
 	x.Presigns = true
 	x.Expect(x.Ann, inproc.Denied, "PUT /bkt/new x")
@@ -63,8 +63,8 @@ func TestPresignedURLsHaveAnUnsignedPayload(t *testing.T) {
 	x.Expect(inproc.Caller{}, inproc.Denied, "POST /bkt "+inproc.FormOf(x.Ann, "x-amz-content-sha256", "abc"), "Content-Type", "multipart/form-data; boundary=x")
 }
 
-func TestDenyBindsAssumeRoleWithoutARole(t *testing.T) {
-	x := startConditioned(t)
+func TestDenyAppliesToAssumeRoleWithoutRole(t *testing.T) {
+	x := startPolicyFixture(t)
 	for resource, want := range map[string]string{"*": "AccessDenied", "arn:aws:iam::222222222222:role/admin": ""} {
 		x.Give(`{"Effect":"Deny","Action":"sts:AssumeRole","Resource":"` + resource + `"}`)
 		_, _, code := x.STS(x.Ann, "AssumeRole")
@@ -72,13 +72,13 @@ func TestDenyBindsAssumeRoleWithoutARole(t *testing.T) {
 	}
 }
 
-// overtaken runs a function once, between the authorization of a move and its commit.
-type overtaken struct {
+// racingMetadata runs a function once, between the authorization of a move and its commit.
+type racingMetadata struct {
 	objects.Metadata
 	before atomic.Pointer[func()]
 }
 
-func (m *overtaken) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
+func (m *racingMetadata) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	if cmd.GetRenameObject() != nil || cmd.GetBatch() != nil {
 		if f := m.before.Swap(nil); f != nil {
 			(*f)()
@@ -89,8 +89,8 @@ func (m *overtaken) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result
 
 // A move commits only with the ACL and tags that it was authorized for.
 func TestMovesAreAuthorizedAgainIfTheSourceChanges(t *testing.T) {
-	meta := new(overtaken)
-	x := startConditioned(t, func(o *gateway.Options) {
+	meta := new(racingMetadata)
+	x := startPolicyFixture(t, func(o *gateway.Options) {
 		connect := o.Connect
 		o.Connect = func(ctx context.Context) (gateway.Backend, error) {
 			b, err := connect(ctx)

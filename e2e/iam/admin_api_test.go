@@ -52,7 +52,7 @@ func (x *adminAPI) post(who inproc.Caller, name string, request any) (int, []byt
 	return a.StatusCode, body
 }
 
-func (x *adminAPI) refuses(status int, message string, who inproc.Caller, name string, request any) {
+func (x *adminAPI) expectError(status int, message string, who inproc.Caller, name string, request any) {
 	x.T.Helper()
 	got, body := x.post(who, name, request)
 	assert.Equal(x.T, status, got, "%s", body)
@@ -63,7 +63,7 @@ func (x *adminAPI) put(key, content string) {
 	x.Expect("200", x.owner, "PUT", "/bkt/"+url.PathEscape(key), content)
 }
 
-func answerOf[A any](x *adminAPI, who inproc.Caller, name string, request any) (a A) {
+func mustPost[A any](x *adminAPI, who inproc.Caller, name string, request any) (a A) {
 	x.T.Helper()
 	status, body := x.post(who, name, request)
 	require.Equal(x.T, 200, status, "%s", body)
@@ -84,7 +84,7 @@ func TestAccessibleBucketsRevealOnlyWhatTheCallerMayUse(t *testing.T) {
 	}
 	names := func(who inproc.Caller, prefix string) (all []string) {
 		for q := (fields{"MaxItems": 1, "Prefix": prefix}); ; {
-			p := answerOf[page](x, who, "iam/ListAccessibleBuckets", q)
+			p := mustPost[page](x, who, "iam/ListAccessibleBuckets", q)
 			for _, b := range p.Buckets {
 				all = append(all, b.Name)
 			}
@@ -114,14 +114,14 @@ func TestAccessibleBucketsRevealOnlyWhatTheCallerMayUse(t *testing.T) {
 	_, body = x.post(x.other, "iam/ListAccessibleBuckets", fields{})
 	assert.JSONEq(t, `{"IsTruncated": false, "Buckets": [{"Name": "shared", "List": false, "Read": false, "Write": false,
 		"Prefixes": [{"Prefix": "inbox/", "List": false, "Read": false, "Write": true}]}]}`, string(body))
-	all := answerOf[page](x, x.owner, "iam/ListAccessibleBuckets", fields{}).Buckets
+	all := mustPost[page](x, x.owner, "iam/ListAccessibleBuckets", fields{}).Buckets
 	assert.Equal(t, []any{uint64(4), false, true, "Disabled", "none"}, []any{all[0].Usage.Bytes, *all[0].Public, *all[2].Public, all[0].Versioning, all[0].Encryption})
 }
 
 func TestCheckPermissionsAgreesWithRequests(t *testing.T) {
 	x := startAdminAPI(t)
 	can := func(who inproc.Caller, action, resource string) identity.CheckResult {
-		return answerOf[identity.PolicyReport](x, who, "iam/CheckPermissions", fields{"Checks": []identity.Check{{Action: action, Resource: resource}}}).Results[0]
+		return mustPost[identity.PolicyReport](x, who, "iam/CheckPermissions", fields{"Checks": []identity.Check{{Action: action, Resource: resource}}}).Results[0]
 	}
 	for _, key := range []string{"home/ann/a", "home/bob/a", "home/ann/secret/a"} {
 		x.put(key, "x")
@@ -143,15 +143,15 @@ func TestCheckPermissionsAgreesWithRequests(t *testing.T) {
 	hidden := can(x.other, "s3:GetObject", "empty/k")
 	assert.False(t, hidden.Allowed)
 	assert.Empty(t, hidden.Sid)
-	x.refuses(400, "aws:PrincipalAccount", x.other, "iam/CheckPermissions", fields{"Checks": []identity.Check{
+	x.expectError(400, "aws:PrincipalAccount", x.other, "iam/CheckPermissions", fields{"Checks": []identity.Check{
 		{Action: "s3:GetObject", Context: map[string][]string{"aws:PrincipalAccount": {"222222222222"}}}}})
-	x.refuses(400, "s3:GetObjects", x.ann, "iam/CheckPermissions", fields{"Checks": []identity.Check{{Action: "s3:GetObjects"}}})
+	x.expectError(400, "s3:GetObjects", x.ann, "iam/CheckPermissions", fields{"Checks": []identity.Check{{Action: "s3:GetObjects"}}})
 }
 
 func TestCheckPolicyNamesPositions(t *testing.T) {
 	x := startAdminAPI(t)
 	check := func(q fields) identity.PolicyReport {
-		return answerOf[identity.PolicyReport](x, x.owner, "iam/CheckPolicy", q)
+		return mustPost[identity.PolicyReport](x, x.owner, "iam/CheckPolicy", q)
 	}
 	for _, c := range []struct{ from, to, marked, severity string }{
 		{`"Deny"`, `"Denny"`, `"Denny"`, "error"}, {`"s3:PutObject"`, `"s3:PutObjekt"`, `"s3:PutObjekt"`, "warning"},
@@ -173,7 +173,7 @@ func TestCheckPolicyNamesPositions(t *testing.T) {
 		assert.Equal(t, []any{"explicitDeny", "NoSecrets", 6}, []any{r[1].Decision, r[1].Sid, r[1].Line})
 		assert.Equal(t, []any{"implicitDeny", 0}, []any{r[2].Decision, r[2].Line})
 	}
-	x.refuses(403, "iam:SimulatePrincipalPolicy", x.ann, "iam/CheckPolicy", fields{"PolicySourceArn": arn + "user/ann", "Checks": checks})
+	x.expectError(403, "iam:SimulatePrincipalPolicy", x.ann, "iam/CheckPolicy", fields{"PolicySourceArn": arn + "user/ann", "Checks": checks})
 
 	require.Empty(t, x.IAM(x.owner, nil, "CreateGroup", "GroupName", "g"))
 	require.Empty(t, x.IAM(x.owner, nil, "AttachGroupPolicy", "GroupName", "g", "PolicyArn", "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"))
@@ -197,7 +197,7 @@ func TestPresignHasTheCallersRightsAndLifetime(t *testing.T) {
 		return fields{"Bucket": "bkt", "Key": key, "Endpoint": x.URL, "DurationSeconds": week, "Download": true}
 	}
 	presign := func(who inproc.Caller, key string, life time.Duration, limitedBy string) string {
-		a := answerOf[identity.PresignedURL](x, who, "sts/Presign", request(key))
+		a := mustPost[identity.PresignedURL](x, who, "sts/Presign", request(key))
 		assert.WithinDuration(t, time.Now().Add(life), time.UnixMilli(int64(a.Expiration)), time.Minute)
 		assert.Equal(t, limitedBy, a.LimitedBy)
 		response, body := x.Visit("GET", a.Url)
@@ -210,32 +210,32 @@ func TestPresignHasTheCallersRightsAndLifetime(t *testing.T) {
 		assert.NotContains(t, presign(x.owner, key, week*time.Second, ""), "/..")
 	}
 	x.put("home/ann/a", "home/ann/a")
-	x.refuses(403, "s3:GetObject", x.ann, "sts/Presign", request("k"))
+	x.expectError(403, "s3:GetObject", x.ann, "sts/Presign", request("k"))
 
-	made := answerOf[struct{ AccessKey identity.AccessKey }](x, x.owner, "iam/CreateAccessKey", fields{"UserName": "ann", "DurationSeconds": 7200}).AccessKey
+	made := mustPost[struct{ AccessKey identity.AccessKey }](x, x.owner, "iam/CreateAccessKey", fields{"UserName": "ann", "DurationSeconds": 7200}).AccessKey
 	presign(inproc.Caller{Key: made.AccessKeyId, Secret: made.SecretAccessKey}, "home/ann/a", 2*time.Hour, "key")
 	session, token, _ := x.STS(x.ann, "GetSessionToken", "DurationSeconds", "900")
 	x.Session = session
 	link := presign(session, "home/ann/a", 15*time.Minute, "session")
 	assert.NotContains(t, link, token)
 
-	upload := answerOf[identity.PresignedURL](x, x.ann, "sts/Presign", fields{"Bucket": "bkt", "Key": "home/ann/new", "Method": "PUT", "Endpoint": x.URL})
+	upload := mustPost[identity.PresignedURL](x, x.ann, "sts/Presign", fields{"Bucket": "bkt", "Key": "home/ann/new", "Method": "PUT", "Endpoint": x.URL})
 	response, _ := x.Visit("PUT", upload.Url)
 	assert.Equal(t, http.StatusOK, response.StatusCode)
 	require.Empty(t, x.IAM(x.owner, nil, "DeleteUserPolicy", "UserName", "ann", "PolicyName", "p"))
 	response, _ = x.Visit("GET", link)
 	assert.Equal(t, http.StatusForbidden, response.StatusCode)
-	x.refuses(400, "Endpoint", x.owner, "sts/Presign", fields{"Bucket": "bkt", "Key": "k", "Endpoint": x.URL + "/s3"})
+	x.expectError(400, "Endpoint", x.owner, "sts/Presign", fields{"Bucket": "bkt", "Key": "k", "Endpoint": x.URL + "/s3"})
 }
 
-func TestFindIsDecidedAsAListing(t *testing.T) {
+func TestFindIsAuthorizedAsListing(t *testing.T) {
 	x := startAdminAPI(t)
 	for i, key := range []string{"a.jpg", "b.txt", "c/d.JPG", "e.jpg"} {
 		x.put("home/ann/"+key, strings.Repeat("x", i))
 	}
 	find := func(q bulk.FindRequest) (keys []string) {
 		for q.Bucket, q.Prefix = "bkt", "home/ann/"; ; {
-			step := answerOf[bulk.FindResponse](x, x.ann, "objects/find", q)
+			step := mustPost[bulk.FindResponse](x, x.ann, "objects/find", q)
 			for _, o := range step.Objects {
 				keys = append(keys, strings.TrimPrefix(o.Key, q.Prefix))
 			}
@@ -250,10 +250,10 @@ func TestFindIsDecidedAsAListing(t *testing.T) {
 	assert.Equal(t, []string{"a.jpg"}, find(bulk.FindRequest{MaxSize: new(uint64(0))}))
 	assert.Empty(t, find(bulk.FindRequest{ModifiedAfter: time.Now().Add(time.Hour)}))
 	assert.Equal(t, bulk.FindResponse{Objects: []bulk.FoundObject{}, Scanned: 5, Matched: 5, MatchedBytes: 10},
-		answerOf[bulk.FindResponse](x, x.owner, "objects/find", bulk.FindRequest{Bucket: "bkt", SumOnly: true}))
-	x.refuses(403, "s3:ListBucket", x.ann, "objects/find", fields{"bucket": "bkt", "prefix": "home/"})
-	x.refuses(400, "nmae", x.ann, "objects/find", fields{"bucket": "bkt", "nmae": "x"})
-	x.refuses(404, "NoSuchBucket", x.owner, "objects/find", fields{"bucket": "none"})
+		mustPost[bulk.FindResponse](x, x.owner, "objects/find", bulk.FindRequest{Bucket: "bkt", SumOnly: true}))
+	x.expectError(403, "s3:ListBucket", x.ann, "objects/find", fields{"bucket": "bkt", "prefix": "home/"})
+	x.expectError(400, "nmae", x.ann, "objects/find", fields{"bucket": "bkt", "nmae": "x"})
+	x.expectError(404, "NoSuchBucket", x.owner, "objects/find", fields{"bucket": "none"})
 }
 
 func TestZipAuthorizesEachKey(t *testing.T) {
@@ -278,12 +278,12 @@ func TestZipAuthorizesEachKey(t *testing.T) {
 	assert.Equal(t, map[string]string{"large": large, "__/up": "up", "dir/": "", "dir/empty": ""}, got)
 
 	x.put("home/ann/secret/plan", "x")
-	x.refuses(403, "home/ann/secret/plan", x.ann, "objects/zip", request)
-	x.refuses(403, "bkt/k", x.ann, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"k"}})
-	x.refuses(404, "gone", x.owner, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"gone"}})
+	x.expectError(403, "home/ann/secret/plan", x.ann, "objects/zip", request)
+	x.expectError(403, "bkt/k", x.ann, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"k"}})
+	x.expectError(404, "gone", x.owner, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"gone"}})
 }
 
-func TestZipAndRangeDecideByTagsThatTheCallerMayNotRead(t *testing.T) {
+func TestZipAndRangeEvaluateUnreadableTags(t *testing.T) {
 	x := startAdminAPI(t)
 	for _, key := range []string{"open", "closed"} {
 		x.put(key+"/a", key)
@@ -296,14 +296,14 @@ func TestZipAndRangeDecideByTagsThatTheCallerMayNotRead(t *testing.T) {
 			{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*", "Condition": `+condition+`}]}`)
 		status, body := x.post(who, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Prefixes: []string{"open/"}})
 		assert.Equal(t, http.StatusOK, status, "%s", body)
-		x.refuses(403, "closed/a", who, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Prefixes: []string{"closed/"}})
+		x.expectError(403, "closed/a", who, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Prefixes: []string{"closed/"}})
 		_, body = x.Do(x.REST, who, "GET", "/range?include_values=true", "")
 		assert.Contains(t, string(body), `"value":"open"`, name)
 		assert.NotContains(t, string(body), `"value":"closed"`, name)
 	}
 }
 
-func TestZipBreaksOffWhenAnObjectIsNoLongerAllowed(t *testing.T) {
+func TestZipAbortsWhenAccessIsRevoked(t *testing.T) {
 	x := startAdminAPI(t)
 	x.put("home/ann/a", strings.Repeat("x", 24<<20)) // more than the connection buffers
 	x.put("home/ann/b", "b")
