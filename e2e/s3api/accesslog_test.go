@@ -115,9 +115,9 @@ func TestAccessLogs(t *testing.T) {
 	require.NotContains(t, string(now), "LoggingEnabled")
 }
 
-// TestAccessLogsOfThemselves: a bucket may keep its own logs, and bringing them there is no
+// TestBucketCanLogToItself: a bucket may keep its own logs, and bringing them there is no
 // request.
-func TestAccessLogsOfThemselves(t *testing.T) {
+func TestBucketCanLogToItself(t *testing.T) {
 	x, logs := startLogging(t)
 	owner := inproc.Callers[0]
 	require.Equal(t, "200", x.Send(x.URL, owner, "PUT", "/bkt?acl", "", "x-amz-acl", "log-delivery-write"))
@@ -131,8 +131,8 @@ func TestAccessLogsOfThemselves(t *testing.T) {
 	require.Eventually(t, func() bool { return logs.Samples()[1].Value > 0 }, time.Minute, 10*time.Millisecond, "lines that are refused are counted")
 }
 
-// TestAccessLogsOfREST: a line of the REST API names the version that was written.
-func TestAccessLogsOfREST(t *testing.T) {
+// TestRESTAccessLogHasVersionID: a line of the REST API names the version that was written.
+func TestRESTAccessLogHasVersionID(t *testing.T) {
 	x, _ := startLogging(t)
 	x.ServeREST()
 	owner := inproc.Callers[0]

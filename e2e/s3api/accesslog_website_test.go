@@ -18,9 +18,9 @@ import (
 	"minikv/gateway/rates"
 )
 
-// TestVisitorsOfAWebsite stand in all logs, with what refused them, are bound by the bucket's
-// rates, and can't pay for themselves.
-func TestVisitorsOfAWebsite(t *testing.T) {
+// TestWebsiteRequestsAreLoggedAndRateLimited stand in all logs, with what refused them, are bound
+// by the bucket's rates, and can't pay for themselves.
+func TestWebsiteRequestsAreLoggedAndRateLimited(t *testing.T) {
 	core, lines := observer.New(zap.InfoLevel)
 	file := filepath.Join(t.TempDir(), "audit")
 	audits, err := audit.Open(audit.Options{File: file, Log: zap.NewNop()})

@@ -16,7 +16,7 @@ import (
 	"minikv/gateway"
 )
 
-func (x *sealing) setDefault(sse types.ServerSideEncryption, bucketKey bool) {
+func (x *sseFixture) setDefault(sse types.ServerSideEncryption, bucketKey bool) {
 	x.T.Helper()
 	_, err := x.c.PutBucketEncryption(x.T.Context(), &s3.PutBucketEncryptionInput{Bucket: x.bucket, ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{
 		Rules: []types.ServerSideEncryptionRule{{ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: sse}, BucketKeyEnabled: &bucketKey}},
@@ -27,52 +27,52 @@ func (x *sealing) setDefault(sse types.ServerSideEncryption, bucketKey bool) {
 // TestCopyInPlaceTakesDefaultEncryption: a copy onto itself that names no encryption is valid if a
 // default applies or the source has a customer key.
 func TestCopyInPlaceTakesDefaultEncryption(t *testing.T) {
-	x := startSealing(t)
-	plain, store, kms, customer, another := x.ways[0], x.ways[1], x.ways[2], x.ways[4], x.ways[5]
+	x := startSSEFixture(t)
+	plain, store, kms, customer, another := x.modes[0], x.modes[1], x.modes[2], x.modes[4], x.modes[5]
 	body := []byte("secret")
-	copyInPlace := func(c *s3.Client, key string, source *sealedAs) error {
+	copyInPlace := func(c *s3.Client, key string, source *sseMode) error {
 		in := &s3.CopyObjectInput{Bucket: x.bucket, Key: &key, CopySource: aws.String("bucket/" + key)}
-		in.CopySourceSSECustomerAlgorithm, in.CopySourceSSECustomerKey, in.CopySourceSSECustomerKeyMD5 = source.key()
+		in.CopySourceSSECustomerAlgorithm, in.CopySourceSSECustomerKey, in.CopySourceSSECustomerKeyMD5 = source.customerKeyParams()
 		_, err := c.CopyObject(t.Context(), in)
 		return err
 	}
 	at := func(url string) *s3.Client {
 		return s3.New(x.c.Options(), func(o *s3.Options) { o.BaseEndpoint = &url })
 	}
-	for _, way := range []*sealedAs{plain, store, kms, customer} {
+	for _, way := range []*sseMode{plain, store, kms, customer} {
 		x.put(way.name, body, way)
 	}
 	requireStatus(t, copyInPlace(x.c, "plain", plain), 400, "InvalidRequest")
 	requireStatus(t, copyInPlace(x.c, "customer", another), 403, "AccessDenied")
 	require.NoError(t, copyInPlace(x.c, "customer", customer))
-	x.is("customer", body, store)
+	x.requireObject("customer", body, store)
 
 	// The default of the whole store counts for an object that is not encrypted yet.
 	encrypting := x.AnotherGateway(func(o *gateway.Options) { o.Encrypt = true })
 	x.put("old", body, plain)
 	require.NoError(t, copyInPlace(at(encrypting), "old", plain))
-	x.is("old", body, store)
+	x.requireObject("old", body, store)
 	requireStatus(t, copyInPlace(at(encrypting), "old", plain), 400, "InvalidRequest")
 
 	// Another gateway has cached the bucket from before each change of its default.
 	other := at(x.AnotherGateway())
 	requireStatus(t, copyInPlace(other, "plain", plain), 400, "InvalidRequest")
 	x.setDefault(types.ServerSideEncryptionAes256, false)
-	for _, way := range []*sealedAs{plain, store, kms} {
+	for _, way := range []*sseMode{plain, store, kms} {
 		require.NoError(t, copyInPlace(other, way.name, way), way.name)
-		x.is(way.name, body, store)
+		x.requireObject(way.name, body, store)
 	}
 	x.setDefault(types.ServerSideEncryptionAwsKms, false)
 	_, err := other.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: x.bucket, Key: aws.String("copy"), CopySource: aws.String("bucket/plain")})
 	require.NoError(t, err)
-	x.is("copy", body, kms)
+	x.requireObject("copy", body, kms)
 }
 
 // TestBucketKeyDefault: the request's header decides, else the bucket's default.
 func TestBucketKeyDefault(t *testing.T) {
-	x := startSealing(t)
+	x := startSSEFixture(t)
 	ctx, key := t.Context(), aws.String("k")
-	x.put("source", []byte("text"), x.ways[0])
+	x.put("source", []byte("text"), x.modes[0])
 	for _, byDefault := range []bool{true, false} {
 		x.setDefault(types.ServerSideEncryptionAwsKms, byDefault)
 		for _, sse := range []types.ServerSideEncryption{"", types.ServerSideEncryptionAwsKms, types.ServerSideEncryptionAes256} {
@@ -130,7 +130,7 @@ func TestPartsOfFullObjectChecksum(t *testing.T) {
 	require.Contains(t, whole, "x-amz-checksum-type: full_object", "the only part is the object")
 }
 
-func TestListingAnswers(t *testing.T) {
+func TestListingResponses(t *testing.T) {
 	p := inproc.Start(t)
 	ctx := t.Context()
 	c, bucket := p.Bucket()
@@ -162,7 +162,7 @@ func TestListingAnswers(t *testing.T) {
 	require.Nil(t, page.StartAfter)
 }
 
-func TestBucketAndObjectAnswers(t *testing.T) {
+func TestBucketAndObjectResponses(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, anonymous := inproc.Callers[0], inproc.Callers[2]
 	x.Reset()
@@ -230,7 +230,7 @@ func TestBucketAndObjectAnswers(t *testing.T) {
 	require.Subset(t, summary.Keys, []string{"UsersQuota", "GroupsQuota", "RolesQuota", "PoliciesQuota"})
 }
 
-func TestFormAnswers(t *testing.T) {
+func TestFormUploadErrors(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, anonymous := inproc.Callers[0], inproc.Callers[2]
 	x.Reset()

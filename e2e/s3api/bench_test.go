@@ -63,7 +63,7 @@ func benchGet(p *inproc.Store, b *testing.B, callers []inproc.Caller) {
 		require.NoError(b, err)
 		requests[i].RequestURI, requests[i].RemoteAddr = "/bucket/k", "127.0.0.1:1"
 	}
-	w := &discard{h: http.Header{}}
+	w := &discardWriter{h: http.Header{}}
 	send := func(r *http.Request) {
 		clear(w.h)
 		p.Gateway.S3().ServeHTTP(w, r.WithContext(ctx))
@@ -80,12 +80,12 @@ func benchGet(p *inproc.Store, b *testing.B, callers []inproc.Caller) {
 	}
 }
 
-// discard is a ResponseWriter without a connection.
-type discard struct {
+// discardWriter is a ResponseWriter without a connection.
+type discardWriter struct {
 	h      http.Header
 	status int
 }
 
-func (d *discard) Header() http.Header         { return d.h }
-func (d *discard) Write(p []byte) (int, error) { return len(p), nil }
-func (d *discard) WriteHeader(status int)      { d.status = status }
+func (d *discardWriter) Header() http.Header         { return d.h }
+func (d *discardWriter) Write(p []byte) (int, error) { return len(p), nil }
+func (d *discardWriter) WriteHeader(status int)      { d.status = status }

@@ -20,9 +20,9 @@ func checksumOf(of any, a types.ChecksumAlgorithm) **string {
 	return reflect.ValueOf(of).Elem().FieldByName("Checksum" + string(a)).Addr().Interface().(**string)
 }
 
-// TestS3APIGivenChecksums: the SDK computes no MD5 and no XXHASH, but sends those that it is given,
-// with single objects, parts and completions, and finds them in every answer.
-func TestS3APIGivenChecksums(t *testing.T) {
+// TestS3APICallerSuppliedChecksums: the SDK computes no MD5 and no XXHASH, but sends those that it
+// is given, with single objects, parts and completions, and finds them in every answer.
+func TestS3APICallerSuppliedChecksums(t *testing.T) {
 	t.Parallel()
 	p := inproc.Start(t)
 	c, b := p.Bucket()

@@ -58,7 +58,7 @@ func TestCORSRules(t *testing.T) {
 		{"InvalidRequest", "wildcard", []types.CORSRule{{AllowedOrigins: any, AllowedMethods: gets, ExposeHeaders: any}}},
 		{"InvalidRequest", "name of a header", []types.CORSRule{{AllowedOrigins: any, AllowedMethods: gets, ExposeHeaders: []string{"a\r\nb: c"}}}},
 		{"InvalidRequest", "more than 65536 bytes", []types.CORSRule{{AllowedOrigins: []string{strings.Repeat("x", 64<<10)}, AllowedMethods: gets}}},
-		{"InvalidRequest", "limit of 100 rules", make100(types.CORSRule{AllowedOrigins: any, AllowedMethods: gets}, want[0])},
+		{"InvalidRequest", "limit of 100 rules", exceedRuleLimit(types.CORSRule{AllowedOrigins: any, AllowedMethods: gets}, want[0])},
 	} {
 		requireAPIError(t, put(refused.rules...), refused.code, refused.text)
 	}
@@ -72,8 +72,8 @@ func TestCORSRules(t *testing.T) {
 	requireAPIError(t, err, "NoSuchCORSConfiguration", "")
 }
 
-// make100 is a hundred times one rule, and another.
-func make100(rule, last types.CORSRule) (rules []types.CORSRule) {
+// exceedRuleLimit is a hundred times one rule, and another.
+func exceedRuleLimit(rule, last types.CORSRule) (rules []types.CORSRule) {
 	for range 100 {
 		rules = append(rules, rule)
 	}
@@ -88,8 +88,8 @@ const corsRules = `<CORSConfiguration>
 <CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>HEAD</AllowedMethod></CORSRule>
 </CORSConfiguration>`
 
-// page is the CORS part of an answer.
-func page(h http.Header) string {
+// corsHeaders is the CORS part of an answer.
+func corsHeaders(h http.Header) string {
 	var parts []string
 	for _, name := range []string{"Allow-Origin", "Allow-Credentials", "Allow-Methods", "Allow-Headers", "Expose-Headers", "Max-Age"} {
 		if v := h.Values("Access-Control-" + name); len(v) > 0 {
@@ -115,9 +115,9 @@ func TestPreflight(t *testing.T) {
 		}
 		a, body := x.Do(x.URL, inproc.Callers[2], "OPTIONS", target, "", h...)
 		if a.StatusCode == 200 {
-			return page(a.Header)
+			return corsHeaders(a.Header)
 		}
-		require.Empty(t, page(a.Header))
+		require.Empty(t, corsHeaders(a.Header))
 		message, _, _ := strings.Cut(string(body), "</Message>")
 		_, message, _ = strings.Cut(message, "<Message>")
 		return a.Status[:3] + " " + message
@@ -152,8 +152,8 @@ func TestPreflight(t *testing.T) {
 	}
 }
 
-// TestPagesReadAnswers: a page reads what its bucket's rules let it read, errors too.
-func TestPagesReadAnswers(t *testing.T) {
+// TestCORSResponseHeaders: a page reads what its bucket's rules let it read, errors too.
+func TestCORSResponseHeaders(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t, func(c *gateway.Options) { c.Domains = []string{"s3.test"} }), T: t}
 	x.Reset()
 	require.Equal(t, "200", x.Send(x.URL, inproc.Callers[0], "PUT", "/bkt?cors", corsRules))
@@ -186,7 +186,7 @@ func TestPagesReadAnswers(t *testing.T) {
 		}
 		a, body := x.Do(x.URL, c.who, c.method, c.target, "", header...)
 		require.Equal(t, c.status, a.StatusCode, "%+v %s", c, body)
-		require.Equal(t, c.want, page(a.Header), "%+v", c)
+		require.Equal(t, c.want, corsHeaders(a.Header), "%+v", c)
 	}
 
 	// The bucket in the host name, by the setting domain and below localhost; the URL has expired.
@@ -201,7 +201,7 @@ func TestPagesReadAnswers(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, a.Body.Close())
 			require.Equal(t, map[string]int{"GET": 403, "OPTIONS": 200}[method], a.StatusCode)
-			require.Equal(t, want, page(a.Header), "%s %s", method, host)
+			require.Equal(t, want, corsHeaders(a.Header), "%s %s", method, host)
 		}
 	}
 }
@@ -222,5 +222,5 @@ func TestCORSSetting(t *testing.T) {
 		require.Equal(t, "authorization, x-amz-date", a.Header.Get("Access-Control-Allow-Headers"))
 	}
 	a, _ := x.Do(x.URL, inproc.Callers[0], "GET", "/bkt/k", "", "Origin", "http://any.example")
-	require.Empty(t, page(a.Header), "a bucket's own rules count alone")
+	require.Empty(t, corsHeaders(a.Header), "a bucket's own rules count alone")
 }

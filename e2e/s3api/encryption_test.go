@@ -28,38 +28,38 @@ import (
 	"minikv/internal/object"
 )
 
-// sealedAs is a way to encrypt an object, in the words of the SDK.
-type sealedAs struct {
-	name     string
-	sse      types.ServerSideEncryption
-	master   *string
-	customer []byte
+// sseMode is a way to encrypt an object, in the words of the SDK.
+type sseMode struct {
+	name        string
+	sse         types.ServerSideEncryption
+	kmsKeyID    *string
+	customerKey []byte
 }
 
-func (s *sealedAs) key() (algorithm, key, sum *string) {
-	if s.customer == nil {
+func (s *sseMode) customerKeyParams() (algorithm, key, sum *string) {
+	if s.customerKey == nil {
 		return nil, nil, nil
 	}
-	m := md5.Sum(s.customer)
-	return aws.String("AES256"), aws.String(base64.StdEncoding.EncodeToString(s.customer)), aws.String(base64.StdEncoding.EncodeToString(m[:]))
+	m := md5.Sum(s.customerKey)
+	return aws.String("AES256"), aws.String(base64.StdEncoding.EncodeToString(s.customerKey)), aws.String(base64.StdEncoding.EncodeToString(m[:]))
 }
 
-// sealing is a bucket, and the ways to encrypt.
-type sealing struct {
+// sseFixture is a bucket, and the ways to encrypt.
+type sseFixture struct {
 	*inproc.Store
 	c      *s3.Client
 	bucket *string
-	ways   []*sealedAs
+	modes  []*sseMode
 }
 
-func startSealing(t *testing.T) *sealing {
+func startSSEFixture(t *testing.T) *sseFixture {
 	p := inproc.Start(t, func(c *gateway.Options) { c.CustomerKeysPlain = true })
-	x := &sealing{Store: p}
+	x := &sseFixture{Store: p}
 	x.c, x.bucket = p.Bucket()
-	x.ways = []*sealedAs{
+	x.modes = []*sseMode{
 		{name: "plain"}, {name: "store", sse: types.ServerSideEncryptionAes256}, {name: "kms", sse: types.ServerSideEncryptionAwsKms},
-		{name: "named", sse: types.ServerSideEncryptionAwsKms, master: aws.String(createMasterKey(x.Store, "invoices"))},
-		{name: "customer", customer: bytes.Repeat([]byte{1}, 32)}, {name: "another", customer: bytes.Repeat([]byte{2}, 32)},
+		{name: "named", sse: types.ServerSideEncryptionAwsKms, kmsKeyID: aws.String(createMasterKey(x.Store, "invoices"))},
+		{name: "customer", customerKey: bytes.Repeat([]byte{1}, 32)}, {name: "another", customerKey: bytes.Repeat([]byte{2}, 32)},
 	}
 	return x
 }
@@ -83,11 +83,11 @@ func createMasterKey(p *inproc.Store, name string) (arn string) {
 	return a.KeyMetadata.Arn
 }
 
-func (x *sealing) put(key string, body []byte, way *sealedAs) *s3.PutObjectOutput {
+func (x *sseFixture) put(key string, body []byte, way *sseMode) *s3.PutObjectOutput {
 	x.T.Helper()
-	algorithm, customer, sum := way.key()
+	algorithm, customer, sum := way.customerKeyParams()
 	out, err := x.c.PutObject(x.T.Context(), &s3.PutObjectInput{
-		Bucket: x.bucket, Key: &key, Body: bytes.NewReader(body), ServerSideEncryption: way.sse, SSEKMSKeyId: way.master,
+		Bucket: x.bucket, Key: &key, Body: bytes.NewReader(body), ServerSideEncryption: way.sse, SSEKMSKeyId: way.kmsKeyID,
 		SSECustomerAlgorithm: algorithm, SSECustomerKey: customer, SSECustomerKeyMD5: sum,
 	})
 	require.NoError(x.T, err, way.name)
@@ -95,8 +95,8 @@ func (x *sealing) put(key string, body []byte, way *sealedAs) *s3.PutObjectOutpu
 }
 
 // get reads a range, or all.
-func (x *sealing) get(key, span string, way *sealedAs) ([]byte, *s3.GetObjectOutput, error) {
-	algorithm, customer, sum := way.key()
+func (x *sseFixture) get(key, span string, way *sseMode) ([]byte, *s3.GetObjectOutput, error) {
+	algorithm, customer, sum := way.customerKeyParams()
 	in := &s3.GetObjectInput{Bucket: x.bucket, Key: &key, SSECustomerAlgorithm: algorithm, SSECustomerKey: customer, SSECustomerKeyMD5: sum}
 	if span != "" {
 		in.Range = &span
@@ -110,35 +110,35 @@ func (x *sealing) get(key, span string, way *sealedAs) ([]byte, *s3.GetObjectOut
 	return b, out, err
 }
 
-func (x *sealing) is(key string, want []byte, way *sealedAs) {
+func (x *sseFixture) requireObject(key string, want []byte, way *sseMode) {
 	x.T.Helper()
 	got, out, err := x.get(key, "", way)
 	require.NoError(x.T, err, "%s %s", key, way.name)
 	require.True(x.T, bytes.Equal(want, got), "%s %s: %d bytes of %d", key, way.name, len(got), len(want))
 	require.Equal(x.T, way.sse, out.ServerSideEncryption, "%s %s", key, way.name)
-	if way.master != nil {
-		require.Equal(x.T, way.master, out.SSEKMSKeyId)
+	if way.kmsKeyID != nil {
+		require.Equal(x.T, way.kmsKeyID, out.SSEKMSKeyId)
 	}
-	if way.customer != nil {
+	if way.customerKey != nil {
 		require.Equal(x.T, "AES256", *out.SSECustomerAlgorithm)
 		require.NotEmpty(x.T, *out.SSECustomerKeyMD5)
 	}
 }
 
-// TestSealedObjects: whatever the size and the way, what comes back is what was sent, from any
-// offset around the borders of blocks and blobs on.
-func TestSealedObjects(t *testing.T) {
-	x := startSealing(t)
+// TestEncryptedObjectsRoundTrip: whatever the size and the way, what comes back is what was sent,
+// from any offset around the borders of blocks and blobs on.
+func TestEncryptedObjectsRoundTrip(t *testing.T) {
+	x := startSSEFixture(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	const block, blob = object.SealedBlockBytes, 4 << 20 / 65536 * object.SealedBlockBytes
 	for _, size := range []int{0, 1, 5000, block - 1, block, block + 1, 3 * block, 1 << 20, blob - 1, blob, blob + 1, 2*blob + 12345} {
 		body := noise(uint64(size), size)
-		for _, way := range x.ways[1:5] {
+		for _, way := range x.modes[1:5] {
 			key := fmt.Sprintf("%s-%d", way.name, size)
 			put := x.put(key, body, way)
 			sum := md5.Sum(body)
 			require.Equal(t, way.name == "store", strings.Trim(*put.ETag, `"`) == fmt.Sprintf("%x", sum), way.name)
-			x.is(key, body, way)
+			x.requireObject(key, body, way)
 			for range 6 {
 				if size == 0 {
 					break
@@ -154,13 +154,13 @@ func TestSealedObjects(t *testing.T) {
 	}
 }
 
-// TestSealedBorders: every range that begins and ends near the borders of blocks, where one blob
-// ends and the next begins, too.
-func TestSealedBorders(t *testing.T) {
-	x := startSealing(t)
+// TestEncryptedRangesAtBlockBoundaries: every range that begins and ends near the borders of
+// blocks, where one blob ends and the next begins, too.
+func TestEncryptedRangesAtBlockBoundaries(t *testing.T) {
+	x := startSSEFixture(t)
 	const block, blob = object.SealedBlockBytes, 4 << 20 / 65536 * object.SealedBlockBytes
 	body := noise(6, blob+block+100)
-	x.put("k", body, x.ways[1])
+	x.put("k", body, x.modes[1])
 	var near []int
 	for _, border := range []int{blob - block, blob, blob + block, len(body)} {
 		for at := border - 2; at <= border+2 && at < len(body); at++ {
@@ -169,25 +169,26 @@ func TestSealedBorders(t *testing.T) {
 	}
 	for i, from := range near {
 		for _, to := range near[i:] {
-			got, _, err := x.get("k", fmt.Sprintf("bytes=%d-%d", from, to), x.ways[1])
+			got, _, err := x.get("k", fmt.Sprintf("bytes=%d-%d", from, to), x.modes[1])
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(body[from:to+1], got), "%d to %d", from, to)
 		}
 	}
 }
 
-// TestSealedParts: each part is sealed like its upload, and joins with parts that were copied.
-func TestSealedParts(t *testing.T) {
-	x := startSealing(t)
+// TestEncryptedMultipartUploads: each part is sealed like its upload, and joins with parts that
+// were copied.
+func TestEncryptedMultipartUploads(t *testing.T) {
+	x := startSSEFixture(t)
 	ctx, key := t.Context(), aws.String("parts")
 	whole := noise(3, 3*partMin+777)
-	for _, from := range x.ways {
+	for _, from := range x.modes {
 		x.put("source-"+from.name, whole, from)
 	}
-	for _, way := range x.ways {
-		algorithm, customer, sum := way.key()
+	for _, way := range x.modes {
+		algorithm, customer, sum := way.customerKeyParams()
 		up, err := x.c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
-			Bucket: x.bucket, Key: key, ServerSideEncryption: way.sse, SSEKMSKeyId: way.master,
+			Bucket: x.bucket, Key: key, ServerSideEncryption: way.sse, SSEKMSKeyId: way.kmsKeyID,
 			SSECustomerAlgorithm: algorithm, SSECustomerKey: customer, SSECustomerKeyMD5: sum,
 		})
 		require.NoError(t, err)
@@ -199,8 +200,8 @@ func TestSealedParts(t *testing.T) {
 		require.NoError(t, err)
 		parts := []types.CompletedPart{{ETag: part.ETag, PartNumber: aws.Int32(1)}}
 		want := bytes.Clone(whole[:partMin])
-		for i, from := range x.ways {
-			fromAlgorithm, fromCustomer, fromSum := from.key()
+		for i, from := range x.modes {
+			fromAlgorithm, fromCustomer, fromSum := from.customerKeyParams()
 			out, err := x.c.UploadPartCopy(ctx, &s3.UploadPartCopyInput{
 				Bucket: x.bucket, Key: key, UploadId: up.UploadId, PartNumber: aws.Int32(int32(i + 2)), CopySource: aws.String(*x.bucket + "/source-" + from.name),
 				CopySourceRange:      aws.String(fmt.Sprintf("bytes=%d-%d", 11, partMin+10)),
@@ -216,37 +217,37 @@ func TestSealedParts(t *testing.T) {
 		})
 		require.NoError(t, err)
 		require.Equal(t, way.sse, done.ServerSideEncryption)
-		x.is(*key, want, way)
+		x.requireObject(*key, want, way)
 		got, _, err := x.get(*key, fmt.Sprintf("bytes=%d-%d", partMin-5, 2*partMin+5), way)
 		require.NoError(t, err)
 		require.Equal(t, want[partMin-5:2*partMin+6], got)
 	}
 }
 
-// TestSealedCopies: each way to each, and the copy stays when its source goes. Alike,
+// TestCopyBetweenEncryptionModes: each way to each, and the copy stays when its source goes. Alike,
 // no bytes are written.
-func TestSealedCopies(t *testing.T) {
-	x := startSealing(t)
+func TestCopyBetweenEncryptionModes(t *testing.T) {
+	x := startSSEFixture(t)
 	ctx, body := t.Context(), noise(5, 200_000)
-	for _, from := range x.ways {
-		for _, to := range x.ways {
+	for _, from := range x.modes {
+		for _, to := range x.modes {
 			x.put("source", body, from)
 			before := x.Blobs.Prepared.Load()
-			fromAlgorithm, fromCustomer, fromSum := from.key()
-			algorithm, customer, sum := to.key()
+			fromAlgorithm, fromCustomer, fromSum := from.customerKeyParams()
+			algorithm, customer, sum := to.customerKeyParams()
 			_, err := x.c.CopyObject(ctx, &s3.CopyObjectInput{
-				Bucket: x.bucket, Key: aws.String("copy"), CopySource: aws.String(*x.bucket + "/source"), ServerSideEncryption: to.sse, SSEKMSKeyId: to.master,
+				Bucket: x.bucket, Key: aws.String("copy"), CopySource: aws.String(*x.bucket + "/source"), ServerSideEncryption: to.sse, SSEKMSKeyId: to.kmsKeyID,
 				SSECustomerAlgorithm: algorithm, SSECustomerKey: customer, SSECustomerKeyMD5: sum,
 				CopySourceSSECustomerAlgorithm: fromAlgorithm, CopySourceSSECustomerKey: fromCustomer, CopySourceSSECustomerKeyMD5: fromSum,
 			})
 			require.NoError(t, err, "%s to %s", from.name, to.name)
 			if to.name == "plain" && from.name != "plain" { // what was sealed does not become plain
-				to = x.ways[1]
+				to = x.modes[1]
 			}
 			require.Equal(t, from.name == to.name, before == x.Blobs.Prepared.Load(), "%s to %s", from.name, to.name)
 			_, err = x.c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: x.bucket, Key: aws.String("source")})
 			require.NoError(t, err)
-			x.is("copy", body, to)
+			x.requireObject("copy", body, to)
 		}
 	}
 }
@@ -254,7 +255,7 @@ func TestSealedCopies(t *testing.T) {
 // TestDefaultEncryption counts from the next request on, at a gateway that remembers the bucket,
 // too.
 func TestDefaultEncryption(t *testing.T) {
-	x := startSealing(t)
+	x := startSSEFixture(t)
 	ctx := t.Context()
 	set := func(rule types.ServerSideEncryptionRule) {
 		t.Helper()
@@ -266,26 +267,26 @@ func TestDefaultEncryption(t *testing.T) {
 	_, err := x.c.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: x.bucket})
 	requireAPIError(t, err, "ServerSideEncryptionConfigurationNotFoundError", "")
 	body := noise(1, 100_000)
-	x.put("k", body, x.ways[0])
-	x.is("k", body, x.ways[0])
-	for i, way := range []*sealedAs{x.ways[1], x.ways[3], x.ways[2]} {
+	x.put("k", body, x.modes[0])
+	x.requireObject("k", body, x.modes[0])
+	for i, way := range []*sseMode{x.modes[1], x.modes[3], x.modes[2]} {
 		set(types.ServerSideEncryptionRule{
-			ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: []types.ServerSideEncryption{"AES256", "aws:kms", "aws:kms"}[i], KMSMasterKeyID: way.master},
+			ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: []types.ServerSideEncryption{"AES256", "aws:kms", "aws:kms"}[i], KMSMasterKeyID: way.kmsKeyID},
 			BucketKeyEnabled:                   aws.Bool(true),
 		})
-		x.put("k", body, x.ways[0])
-		x.is("k", body, way)
+		x.put("k", body, x.modes[0])
+		x.requireObject("k", body, way)
 		got, err := x.c.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: x.bucket})
 		require.NoError(t, err)
-		require.Equal(t, way.master, got.ServerSideEncryptionConfiguration.Rules[0].ApplyServerSideEncryptionByDefault.KMSMasterKeyID)
+		require.Equal(t, way.kmsKeyID, got.ServerSideEncryptionConfiguration.Rules[0].ApplyServerSideEncryptionByDefault.KMSMasterKeyID)
 	}
 	// A row that the gateway remembers says less than the bucket's documents do now.
-	x.put("k", body, x.ways[0])
+	x.put("k", body, x.modes[0])
 	doc := `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`
 	perm := &inproc.Sender{Store: x.Store, T: t}
 	require.Equal(t, "200", perm.Send(x.AnotherGateway(), inproc.Root, "PUT", "/bucket?encryption", doc))
-	x.put("k", body, x.ways[0])
-	x.is("k", body, x.ways[1])
+	x.put("k", body, x.modes[0])
+	x.requireObject("k", body, x.modes[1])
 	for _, blocked := range []types.EncryptionType{"NONE", "SSE-C"} {
 		want := &types.BlockedEncryptionTypes{EncryptionType: []types.EncryptionType{blocked}}
 		set(types.ServerSideEncryptionRule{BlockedEncryptionTypes: want})
@@ -293,27 +294,27 @@ func TestDefaultEncryption(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got.ServerSideEncryptionConfiguration.Rules[0].BlockedEncryptionTypes)
 	}
-	algorithm, customer, sum := x.ways[4].key()
+	algorithm, customer, sum := x.modes[4].customerKeyParams()
 	_, err = x.c.PutObject(ctx, &s3.PutObjectInput{Bucket: x.bucket, Key: aws.String("k"), SSECustomerAlgorithm: algorithm, SSECustomerKey: customer, SSECustomerKeyMD5: sum})
 	requireAPIError(t, err, "AccessDenied", "")
 	_, err = x.c.DeleteBucketEncryption(ctx, &s3.DeleteBucketEncryptionInput{Bucket: x.bucket})
 	require.NoError(t, err)
-	x.put("k", body, x.ways[0])
-	x.is("k", body, x.ways[0])
+	x.put("k", body, x.modes[0])
+	x.requireObject("k", body, x.modes[0])
 }
 
-// TestSealedRefusals: what S3 says to keys and headers that do not fit.
-func TestSealedRefusals(t *testing.T) {
-	x := startSealing(t)
+// TestEncryptionErrors: what S3 says to keys and headers that do not fit.
+func TestEncryptionErrors(t *testing.T) {
+	x := startSSEFixture(t)
 	root := inproc.Root
 	key := func(b byte) []string {
-		w := &sealedAs{customer: bytes.Repeat([]byte{b}, 32)}
-		_, k, sum := w.key()
+		w := &sseMode{customerKey: bytes.Repeat([]byte{b}, 32)}
+		_, k, sum := w.customerKeyParams()
 		const p = "X-Amz-Server-Side-Encryption-Customer-"
 		return []string{p + "Algorithm", "AES256", p + "Key", *k, p + "Key-MD5", *sum}
 	}
-	x.put("c", []byte("secret"), x.ways[4])
-	x.put("s", []byte("secret"), x.ways[1])
+	x.put("c", []byte("secret"), x.modes[4])
+	x.put("s", []byte("secret"), x.modes[1])
 	const sse = "X-Amz-Server-Side-Encryption"
 	for _, c := range []struct {
 		want, method, path string
@@ -355,14 +356,14 @@ func TestSealedRefusals(t *testing.T) {
 	require.Equal(t, "200", sendAs(x.Store, bob, "GET", "/bucket/n", ""))
 }
 
-// TestMasterKeysOfOthers: a service that writes by a bucket's default uses the keys of the bucket's
-// owner. Who may not use a key does not learn whether it is there.
-func TestMasterKeysOfOthers(t *testing.T) {
-	x := startSealing(t)
+// TestKMSKeyAccessByServicesAndOtherAccounts: a service that writes by a bucket's default uses the
+// keys of the bucket's owner. Who may not use a key does not learn whether it is there.
+func TestKMSKeyAccessByServicesAndOtherAccounts(t *testing.T) {
+	x := startSSEFixture(t)
 	owner := x.Directory.ByKey(inproc.RootKey)
 	arn, err := x.Keys.Master(t.Context(), &objects.Ask{Who: iam.LogService}, owner.CanonicalID, "alias/invoices", false)
 	require.NoError(t, err)
-	require.Equal(t, *x.ways[3].master, arn)
+	require.Equal(t, *x.modes[3].kmsKeyID, arn)
 	for _, name := range []string{"invoices", "none"} {
 		name = "arn:aws:kms:us-east-1:" + owner.AccountID + ":alias/" + name
 		_, err = x.Keys.Master(t.Context(), &objects.Ask{Who: iam.StoredAccount("333333333333")}, owner.CanonicalID, name, false)
@@ -376,10 +377,10 @@ func sendAs(p *inproc.Store, who inproc.Caller, method, target, body string, hea
 	return x.Send(p.URL, who, method, target, body, header...)
 }
 
-// TestChangedBlocks: what somebody has exchanged on the disk of a volume, checksums
-// and all, is never sent.
-func TestChangedBlocks(t *testing.T) {
-	x := startSealing(t)
+// TestTamperedEncryptedBlocksAreNeverServed: what somebody has exchanged on the disk of a volume,
+// checksums and all, is never sent.
+func TestTamperedEncryptedBlocksAreNeverServed(t *testing.T) {
+	x := startSSEFixture(t)
 	const stored = object.SealedBlockBytes + object.SealTagBytes
 	body := noise(4, 3*object.SealedBlockBytes+100)
 	for name, change := range map[string]func(b []byte) []byte{
@@ -389,19 +390,20 @@ func TestChangedBlocks(t *testing.T) {
 		"cut off":   func(b []byte) []byte { return b[:3*stored] },
 	} {
 		x.Blobs.Change = change
-		x.put(name, body, x.ways[1])
+		x.put(name, body, x.modes[1])
 		x.Blobs.Change = nil
-		got, _, err := x.get(name, fmt.Sprintf("bytes=%d-", object.SealedBlockBytes), x.ways[1])
+		got, _, err := x.get(name, fmt.Sprintf("bytes=%d-", object.SealedBlockBytes), x.modes[1])
 		require.Error(t, err, name)
 		require.Less(t, len(got), len(body)-object.SealedBlockBytes, name)
 		require.True(t, bytes.HasPrefix(body[object.SealedBlockBytes:], got), name)
 	}
 }
 
-// TestRotatedKeys: a new master key opens what was there, and seals what comes by new keys.
-func TestRotatedKeys(t *testing.T) {
-	x := startSealing(t)
-	x.put("k", []byte("text"), x.ways[1])
+// TestKeyRingRotationKeepsObjectsReadable: a new master key opens what was there, and seals what
+// comes by new keys.
+func TestKeyRingRotationKeepsObjectsReadable(t *testing.T) {
+	x := startSSEFixture(t)
+	x.put("k", []byte("text"), x.modes[1])
 	before, err := x.Keys.Newest(t.Context(), "")
 	require.NoError(t, err)
 	made := time.Now().UnixMilli() // the times of keys are compared in milliseconds
@@ -417,10 +419,10 @@ func TestRotatedKeys(t *testing.T) {
 		return err
 	})
 	x.Keys.Forget()
-	x.is("k", []byte("text"), x.ways[1])
+	x.requireObject("k", []byte("text"), x.modes[1])
 	after, err := x.Keys.Newest(t.Context(), "")
 	require.NoError(t, err)
 	require.NotEqual(t, before.ID, after.ID)
-	x.put("k2", []byte("text"), x.ways[1])
-	x.is("k2", []byte("text"), x.ways[1])
+	x.put("k2", []byte("text"), x.modes[1])
+	x.requireObject("k2", []byte("text"), x.modes[1])
 }

@@ -88,9 +88,9 @@ func signedHead(p *inproc.Store, method, target string, length int64, header ...
 	return req, head.Bytes()
 }
 
-// refusedBeforeBody sends a head alone and wants an error at once, without a 100 Continue before
-// it.
-func refusedBeforeBody(p *inproc.Store, status int, code, method, target string, length int64, header ...string) {
+// requireRefusedBeforeBody sends a head alone and wants an error at once, without a 100 Continue
+// before it.
+func requireRefusedBeforeBody(p *inproc.Store, status int, code, method, target string, length int64, header ...string) {
 	p.T.Helper()
 	req, head := signedHead(p, method, target, length, append(header, "Expect", "100-continue")...)
 	c, err := net.Dial("tcp", req.URL.Host)
@@ -144,8 +144,8 @@ func checkUnsizedTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string
 	requireStatus(t, err, 404, "NotFound")
 }
 
-// copyAll makes all the parts of an upload of the object src.
-func copyAll(t *testing.T, u *harness.Upload, etag string) {
+// copyAllParts makes all the parts of an upload of the object src.
+func copyAllParts(t *testing.T, u *harness.Upload, etag string) {
 	t.Helper()
 	const workers = 8
 	var wg sync.WaitGroup
@@ -230,13 +230,13 @@ func checkTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string, patte
 	t.Helper()
 	u := harness.NewUpload(t, c, b, "bounds")
 	at := func(n int) string { return fmt.Sprintf("/bucket/bounds?partNumber=%d&uploadId=%s", n, *u.ID) }
-	refusedBeforeBody(p, 400, "EntityTooLarge", "PUT", at(1), partMax+1)
-	refusedBeforeBody(p, 400, "EntityTooLarge", "PUT", "/bucket/k", partMax+1)
-	refusedBeforeBody(p, 400, "EntityTooLarge", "PUT", "/bucket/k", 1<<62)
-	refusedBeforeBody(p, 400, "EntityTooLarge", "PUT", at(1), 1000, "X-Amz-Content-Sha256", sigv4.PayloadChunkedUnsignedTrailer.String(),
+	requireRefusedBeforeBody(p, 400, "EntityTooLarge", "PUT", at(1), partMax+1)
+	requireRefusedBeforeBody(p, 400, "EntityTooLarge", "PUT", "/bucket/k", partMax+1)
+	requireRefusedBeforeBody(p, 400, "EntityTooLarge", "PUT", "/bucket/k", 1<<62)
+	requireRefusedBeforeBody(p, 400, "EntityTooLarge", "PUT", at(1), 1000, "X-Amz-Content-Sha256", sigv4.PayloadChunkedUnsignedTrailer.String(),
 		"X-Amz-Decoded-Content-Length", strconv.FormatInt(partMax+1, 10), "X-Amz-Trailer", "x-amz-checksum-crc32")
-	refusedBeforeBody(p, 400, "InvalidArgument", "PUT", at(10001), 1000)
-	refusedBeforeBody(p, 400, "InvalidArgument", "PUT", at(0), 1000)
+	requireRefusedBeforeBody(p, 400, "InvalidArgument", "PUT", at(10001), 1000)
+	requireRefusedBeforeBody(p, 400, "InvalidArgument", "PUT", at(0), 1000)
 	before := time.Now()
 	for _, rng := range []*string{nil, aws.String(span(0, partMax)), aws.String(span(1, largest-1))} {
 		_, err := c.UploadPartCopy(t.Context(), &s3.UploadPartCopyInput{Bucket: b, Key: &u.Key, UploadId: u.ID, PartNumber: aws.Int32(1),
@@ -282,7 +282,7 @@ func TestLargestObject(t *testing.T) {
 	t.Logf("5 GiB sent: %v", time.Since(began).Round(time.Millisecond))
 	u := harness.NewUpload(t, c, b, "largest")
 	u.Parts = make([]types.CompletedPart, 10000)
-	copyAll(t, u, etag)
+	copyAllParts(t, u, etag)
 	t.Logf("10,000 parts: %v", time.Since(began).Round(time.Millisecond))
 	require.Zero(t, v.read.Load(), "a recorded part is copied without being read")
 	require.Len(t, v.lengths, int(partMax/blobBytes), "and without being written")

@@ -24,9 +24,9 @@ func putAll(t *testing.T, c *s3.Client, b *string, keys ...string) {
 	}
 }
 
-// stack is what a bucket has: "key" for an object, "key-" for a delete marker, older ones in
+// listVersions is what a bucket has: "key" for an object, "key-" for a delete marker, older ones in
 // brackets.
-func stack(t *testing.T, c *s3.Client, b *string) (all []string) {
+func listVersions(t *testing.T, c *s3.Client, b *string) (all []string) {
 	t.Helper()
 	r, err := c.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: b})
 	require.NoError(t, err)
@@ -45,11 +45,11 @@ func stack(t *testing.T, c *s3.Client, b *string) (all []string) {
 	return all
 }
 
-func becomes(t *testing.T, c *s3.Client, b *string, want ...string) {
+func awaitVersions(t *testing.T, c *s3.Client, b *string, want ...string) {
 	t.Helper()
 	var got []string
 	require.Eventually(t, func() bool {
-		got = stack(t, c, b)
+		got = listVersions(t, c, b)
 		return strings.Join(got, " ") == strings.Join(want, " ")
 	}, time.Minute, 20*time.Millisecond, "want %v", want)
 }
@@ -68,15 +68,15 @@ func TestExpiration(t *testing.T) {
 	kept, err := c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: b, Key: aws.String("up")})
 	require.NoError(t, err)
 
-	days, off, tag, past := forDays("days/", 1), forDays("off/", 1), forDays("", 1), forDays("date/", 1)
+	days, off, tag, past := expirationRule("days/", 1), expirationRule("off/", 1), expirationRule("", 1), expirationRule("date/", 1)
 	days.AbortIncompleteMultipartUpload = &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: aws.Int32(1)}
 	off.Status = types.ExpirationStatusDisabled
-	tag.Filter = &types.LifecycleRuleFilter{And: &types.LifecycleRuleAndOperator{Prefix: aws.String("tag/"), Tags: []types.Tag{*tagged("k", "1")}}}
+	tag.Filter = &types.LifecycleRuleFilter{And: &types.LifecycleRuleAndOperator{Prefix: aws.String("tag/"), Tags: []types.Tag{*newTag("k", "1")}}}
 	past.Expiration = &types.LifecycleExpiration{Date: aws.Time(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC))}
 	require.NoError(t, setRules(t, c, b, days, off, tag, past))
-	becomes(t, c, b, "off/1", "stays", "tag/2")
+	awaitVersions(t, c, b, "off/1", "stays", "tag/2")
 	putAll(t, c, b, "date/1") // a past date is for later objects, too
-	becomes(t, c, b, "off/1", "stays", "tag/2")
+	awaitVersions(t, c, b, "off/1", "stays", "tag/2")
 	require.Eventually(t, func() bool {
 		r, err := c.ListMultipartUploads(t.Context(), &s3.ListMultipartUploadsInput{Bucket: b})
 		require.NoError(t, err)
@@ -96,20 +96,20 @@ func TestVersionsExpire(t *testing.T) {
 	}
 	version(types.BucketVersioningStatusEnabled)
 	putAll(t, c, b, "keep", "keep", "keep", "keep", "x", "x")
-	marker := forDays("null", 1)
-	keep := forDays("keep", 1)
+	marker := expirationRule("null", 1)
+	keep := expirationRule("keep", 1)
 	keep.Expiration, keep.NoncurrentVersionExpiration = nil, &types.NoncurrentVersionExpiration{NoncurrentDays: aws.Int32(1), NewerNoncurrentVersions: aws.Int32(2)}
 	require.NoError(t, setRules(t, c, b, marker, keep))
-	becomes(t, c, b, "keep", "(keep)", "(keep)", "(null)", "x", "(x)", "null-") // a marker with a version below stays
+	awaitVersions(t, c, b, "keep", "(keep)", "(keep)", "(null)", "x", "(x)", "null-") // a marker with a version below stays
 
-	all := forDays("", 1)
+	all := expirationRule("", 1)
 	all.NoncurrentVersionExpiration = &types.NoncurrentVersionExpiration{NoncurrentDays: aws.Int32(1)}
 	require.NoError(t, setRules(t, c, b, all))
-	becomes(t, c, b)
+	awaitVersions(t, c, b)
 
 	version(types.BucketVersioningStatusSuspended)
 	putAll(t, c, b, "y")
-	becomes(t, c, b) // its null marker is alone then, and goes, too
+	awaitVersions(t, c, b) // its null marker is alone then, and goes, too
 	_, err := c.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: b})
 	require.NoError(t, err)
 }

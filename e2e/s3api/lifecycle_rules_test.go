@@ -23,15 +23,15 @@ func setRules(t *testing.T, c *s3.Client, bucket *string, rules ...types.Lifecyc
 	return err
 }
 
-// forDays is a rule for a prefix.
-func forDays(prefix string, n int32) types.LifecycleRule {
+// expirationRule is a rule for a prefix.
+func expirationRule(prefix string, n int32) types.LifecycleRule {
 	return types.LifecycleRule{
 		ID: aws.String("of " + prefix), Status: types.ExpirationStatusEnabled, Filter: &types.LifecycleRuleFilter{Prefix: aws.String(prefix)},
 		Expiration: &types.LifecycleExpiration{Days: aws.Int32(n)},
 	}
 }
 
-func tagged(key, value string) *types.Tag {
+func newTag(key, value string) *types.Tag {
 	return &types.Tag{Key: aws.String(key), Value: aws.String(value)}
 }
 
@@ -45,7 +45,7 @@ func TestLifecycleRules(t *testing.T) {
 
 	midnight := aws.Time(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
 	with := func(change func(r *types.LifecycleRule)) []types.LifecycleRule {
-		r := forDays("a/", 1)
+		r := expirationRule("a/", 1)
 		change(&r)
 		return []types.LifecycleRule{r}
 	}
@@ -54,7 +54,7 @@ func TestLifecycleRules(t *testing.T) {
 		rules      []types.LifecycleRule
 	}{
 		{"MalformedXML", "", []types.LifecycleRule{}},
-		{"InvalidArgument", "unique", []types.LifecycleRule{forDays("a", 1), forDays("a", 2)}},
+		{"InvalidArgument", "unique", []types.LifecycleRule{expirationRule("a", 1), expirationRule("a", 2)}},
 		{"InvalidArgument", "255", with(func(r *types.LifecycleRule) { r.ID = aws.String(strings.Repeat("x", 256)) })},
 		{"InvalidArgument", "positive", with(func(r *types.LifecycleRule) { r.Expiration.Days = aws.Int32(0) })},
 		{"InvalidArgument", "'Date' must be at midnight GMT", with(func(r *types.LifecycleRule) {
@@ -62,10 +62,10 @@ func TestLifecycleRules(t *testing.T) {
 		})},
 		{"InvalidRequest", "At least one action", with(func(r *types.LifecycleRule) { r.Expiration = nil })},
 		{"InvalidRequest", "Duplicate Tag Keys", with(func(r *types.LifecycleRule) {
-			r.Filter = &types.LifecycleRuleFilter{And: &types.LifecycleRuleAndOperator{Tags: []types.Tag{*tagged("k", "1"), *tagged("k", "2")}}}
+			r.Filter = &types.LifecycleRuleFilter{And: &types.LifecycleRuleAndOperator{Tags: []types.Tag{*newTag("k", "1"), *newTag("k", "2")}}}
 		})},
 		{"InvalidRequest", "AbortIncompleteMultipartUpload", with(func(r *types.LifecycleRule) {
-			r.Filter = &types.LifecycleRuleFilter{Tag: tagged("k", "v")}
+			r.Filter = &types.LifecycleRuleFilter{Tag: newTag("k", "v")}
 			r.AbortIncompleteMultipartUpload = &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: aws.Int32(1)}
 		})},
 		{"InvalidRequest", "ExpiredObjectDeleteMarker", with(func(r *types.LifecycleRule) {
@@ -95,14 +95,14 @@ func TestLifecycleRules(t *testing.T) {
 	}
 
 	rules := []types.LifecycleRule{
-		forDays("a", 3),
-		{ID: aws.String("date"), Status: types.ExpirationStatusDisabled, Filter: &types.LifecycleRuleFilter{Tag: tagged("k", "v")}, Expiration: &types.LifecycleExpiration{Date: midnight}},
+		expirationRule("a", 3),
+		{ID: aws.String("date"), Status: types.ExpirationStatusDisabled, Filter: &types.LifecycleRuleFilter{Tag: newTag("k", "v")}, Expiration: &types.LifecycleExpiration{Date: midnight}},
 		{ID: aws.String("marker"), Status: types.ExpirationStatusEnabled, Filter: &types.LifecycleRuleFilter{}, Expiration: &types.LifecycleExpiration{ExpiredObjectDeleteMarker: aws.Bool(true)},
 			AbortIncompleteMultipartUpload: &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: aws.Int32(7)}},
 		{ID: aws.String("old"), Status: types.ExpirationStatusEnabled, Prefix: aws.String("p"), //nolint:staticcheck // clients send it still
 			NoncurrentVersionExpiration: &types.NoncurrentVersionExpiration{NoncurrentDays: aws.Int32(9), NewerNoncurrentVersions: aws.Int32(2)}},
 		{Status: types.ExpirationStatusEnabled, Filter: &types.LifecycleRuleFilter{And: &types.LifecycleRuleAndOperator{
-			Prefix: aws.String("q"), Tags: []types.Tag{*tagged("k", "v")}, ObjectSizeGreaterThan: aws.Int64(5), ObjectSizeLessThan: aws.Int64(10),
+			Prefix: aws.String("q"), Tags: []types.Tag{*newTag("k", "v")}, ObjectSizeGreaterThan: aws.Int64(5), ObjectSizeLessThan: aws.Int64(10),
 		}}, Expiration: &types.LifecycleExpiration{Days: aws.Int32(1)}},
 	}
 	put, err := c.PutBucketLifecycleConfiguration(t.Context(), &s3.PutBucketLifecycleConfigurationInput{
@@ -131,11 +131,11 @@ func TestLifecycleRules(t *testing.T) {
 func TestExpirationHeaders(t *testing.T) {
 	p := inproc.Start(t)
 	c, b := p.Bucket()
-	tag := forDays("", 1)
-	tag.ID, tag.Filter = aws.String("tag"), &types.LifecycleRuleFilter{Tag: tagged("k", "v")}
-	abort := forDays("", 0)
+	tag := expirationRule("", 1)
+	tag.ID, tag.Filter = aws.String("tag"), &types.LifecycleRuleFilter{Tag: newTag("k", "v")}
+	abort := expirationRule("", 0)
 	abort.ID, abort.Expiration, abort.AbortIncompleteMultipartUpload = aws.String("abort"), nil, &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: aws.Int32(2)}
-	require.NoError(t, setRules(t, c, b, forDays("x", 10), tag, abort))
+	require.NoError(t, setRules(t, c, b, expirationRule("x", 10), tag, abort))
 	want := func(rule string, days int) string {
 		if rule == "" {
 			return ""
@@ -157,7 +157,7 @@ func TestExpirationHeaders(t *testing.T) {
 	require.Equal(t, want("tag", 1), put("xy", "k=v"))
 	require.Empty(t, put("other", "k=w"))
 	require.Empty(t, head("other"))
-	_, err := c.PutObjectTagging(t.Context(), &s3.PutObjectTaggingInput{Bucket: b, Key: aws.String("other"), Tagging: &types.Tagging{TagSet: []types.Tag{*tagged("k", "v")}}})
+	_, err := c.PutObjectTagging(t.Context(), &s3.PutObjectTaggingInput{Bucket: b, Key: aws.String("other"), Tagging: &types.Tagging{TagSet: []types.Tag{*newTag("k", "v")}}})
 	require.NoError(t, err)
 	require.Equal(t, want("tag", 1), head("other"))
 	get, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: b, Key: aws.String("other")})

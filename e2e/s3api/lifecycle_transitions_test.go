@@ -37,7 +37,7 @@ func TestLifecycleTransitions(t *testing.T) {
 	put("other", large, "")
 	put("sized/small", "x", "")
 
-	rules := []types.LifecycleRule{forDays("a/", 1<<20), forDays("sized/", 1)}
+	rules := []types.LifecycleRule{expirationRule("a/", 1<<20), expirationRule("sized/", 1)}
 	rules[0].Transitions = []types.Transition{
 		{Days: aws.Int32(0), StorageClass: "STANDARD_IA"}, {Days: aws.Int32(1), StorageClass: "ONEZONE_IA"},
 		{Days: aws.Int32(1 << 19), StorageClass: "GLACIER_IR"},

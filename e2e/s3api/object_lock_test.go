@@ -112,7 +112,7 @@ func TestObjectLock(t *testing.T) {
 	require.Equal(t, types.ObjectLockRetentionModeCompliance, got.Retention.Mode)
 	require.Equal(t, later, *got.Retention.RetainUntilDate)
 
-	s.defaults(ctx)
+	s.checkDefaultRetention(ctx)
 
 	// Buckets without locks.
 	s.bucket = plain
@@ -129,8 +129,8 @@ func TestObjectLock(t *testing.T) {
 	require.ErrorContains(t, err, "InvalidBucketState")
 }
 
-// defaults: what new objects get, by each way in which they are made.
-func (s *lockSuite) defaults(ctx context.Context) {
+// checkDefaultRetention: what new objects get, by each way in which they are made.
+func (s *lockSuite) checkDefaultRetention(ctx context.Context) {
 	c := s.c
 	set := func(d *types.DefaultRetention) error {
 		conf := &types.ObjectLockConfiguration{ObjectLockEnabled: "Enabled"}
@@ -173,9 +173,9 @@ func (s *lockSuite) defaults(ctx context.Context) {
 	require.NoError(s, set(nil))
 }
 
-// TestBypassNeedsTheRight: the header alone opens nothing, and policies may bound how long is
-// locked.
-func TestBypassNeedsTheRight(t *testing.T) {
+// TestGovernanceBypassNeedsPermission: the header alone opens nothing, and policies may bound how
+// long is locked.
+func TestGovernanceBypassNeedsPermission(t *testing.T) {
 	p := inproc.Start(t)
 	root, _ := p.Bucket()
 	s := startLocks(t, root, "locked")

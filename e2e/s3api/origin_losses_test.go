@@ -18,27 +18,27 @@ import (
 
 // migration has the bucket bkt in two stores, with requests of root to each.
 type migration struct {
-	*moving
+	*storePair
 	from, to *inproc.PolicyFixture
 	root     inproc.Caller
 }
 
 func startMigration(t *testing.T, bucketHeader ...string) *migration {
-	m := &migration{moving: startMoving(t), root: inproc.Root}
-	m.from = &inproc.PolicyFixture{Sender: &inproc.Sender{Store: m.there, T: t}, Owner: m.root}
-	m.to = &inproc.PolicyFixture{Sender: &inproc.Sender{Store: m.here, T: t}, Owner: m.root}
+	m := &migration{storePair: startStorePair(t), root: inproc.Root}
+	m.from = &inproc.PolicyFixture{Sender: &inproc.Sender{Store: m.source, T: t}, Owner: m.root}
+	m.to = &inproc.PolicyFixture{Sender: &inproc.Sender{Store: m.dest, T: t}, Owner: m.root}
 	m.from.Expect(m.root, "200", "PUT /bkt", bucketHeader...)
 	m.to.Expect(m.root, "200", "PUT /bkt", bucketHeader...)
 	return m
 }
 
 func (m *migration) readThrough(endpoint string, as inproc.Caller) {
-	require.NoError(m.t, m.here.Origins.Set(m.t.Context(), "bkt", origin.Origin{Endpoint: endpoint, Bucket: "bkt", AccessKey: as.Key}, as.Secret))
+	require.NoError(m.t, m.dest.Origins.Set(m.t.Context(), "bkt", origin.Origin{Endpoint: endpoint, Bucket: "bkt", AccessKey: as.Key}, as.Secret))
 }
 
 // copy copies all objects, and returns the properties that are lost.
 func (m *migration) copy() (properties []string) {
-	did, lost, err := m.here.Origins.CopyReporting(m.t.Context(), "bkt", func(origin.Copied) error { return nil })
+	did, lost, err := m.dest.Origins.CopyReporting(m.t.Context(), "bkt", func(origin.Copied) error { return nil })
 	require.NoError(m.t, err)
 	require.Zero(m.t, did.Failed, did.Cause)
 	for _, l := range lost {
@@ -58,13 +58,13 @@ func TestOriginKeepsEncryptionAndLocks(t *testing.T) {
 	for key, header := range objects {
 		m.from.Expect(m.root, "200", "PUT /bkt/"+key+" text", header...)
 	}
-	m.readThrough(m.there.URL, m.root)
+	m.readThrough(m.source.URL, m.root)
 	m.to.Expect(m.root, "200", "PUT /bkt/copy", "x-amz-copy-source", "bkt/s3")
 	objects["copy"] = objects["s3"][:2]
 	require.Empty(t, m.copy())
-	require.NoError(t, m.here.Origins.End(t.Context(), "bkt", false))
+	require.NoError(t, m.dest.Origins.End(t.Context(), "bkt", false))
 	for key, header := range objects {
-		a, body := m.to.Do(m.here.URL, m.root, "GET", "/bkt/"+key, "")
+		a, body := m.to.Do(m.dest.URL, m.root, "GET", "/bkt/"+key, "")
 		require.Equal(t, "text", string(body), key)
 		for i := 0; i < len(header); i += 2 {
 			require.Equal(t, header[i+1], a.Header.Get(header[i]), key)
@@ -72,33 +72,33 @@ func TestOriginKeepsEncryptionAndLocks(t *testing.T) {
 	}
 }
 
-func TestOriginNamesLosses(t *testing.T) {
+func TestOriginCopyReportsLostProperties(t *testing.T) {
 	m := startMigration(t, "x-amz-bucket-object-lock-enabled", "true")
 	m.from.Expect(m.root, "200", "PUT /bkt/a older")
 	m.from.Expect(m.root, "200", "PUT /bkt/a text", "x-amz-tagging", "k=v", "x-amz-object-lock-legal-hold", "ON", "x-amz-acl", "public-read")
-	m.from.Ann = m.there.CreateUser(m.root, "ann", "")
+	m.from.Ann = m.source.CreateUser(m.root, "ann", "")
 	m.from.Give(inproc.AllowsAll, inproc.Statement("Deny", "s3:GetObjectTagging", "*", ""), inproc.Statement("Deny", "s3:GetObjectLegalHold", "*", ""))
-	m.readThrough(m.there.URL, m.from.Ann)
+	m.readThrough(m.source.URL, m.from.Ann)
 	m.to.Expect(m.root, "200", "PUT /bkt/a?tagging "+inproc.S3Bodies["PutObjectTagging"]) // a client's request copies it
 	lost := []string{"tags", "legal-hold", "acl", "versions"}
 	require.Equal(t, lost, m.copy())
 
-	m.readThrough(m.there.URL, m.root) // better credentials do not repair the copies
+	m.readThrough(m.source.URL, m.root) // better credentials do not repair the copies
 	m.from.Expect(m.root, "200", "PUT /bkt/b text")
 	require.Equal(t, lost, m.copy())
 	m.from.Expect(m.root, "200", "PUT /bkt/b replaced")
-	require.ErrorContains(t, m.here.Origins.End(t.Context(), "bkt", false), "lacks the tags")
-	_, err := m.here.Origins.EndAccepting(t.Context(), "bkt", false, lost)
+	require.ErrorContains(t, m.dest.Origins.End(t.Context(), "bkt", false), "lacks the tags")
+	_, err := m.dest.Origins.EndAccepting(t.Context(), "bkt", false, lost)
 	require.ErrorContains(t, err, "replaced at the origin after it was copied")
-	_, err = m.here.Origins.EndAccepting(t.Context(), "bkt", false, append(lost, "changes"))
+	_, err = m.dest.Origins.EndAccepting(t.Context(), "bkt", false, append(lost, "changes"))
 	require.NoError(t, err)
 }
 
 // The origin announces tags with GET only, and its lists never have them.
-func TestOriginTagsBindPolicies(t *testing.T) {
+func TestOriginTagsApplyToPolicyConditions(t *testing.T) {
 	m := startMigration(t)
 	m.from.Expect(m.root, "200", "PUT /bkt/a classified", "x-amz-tagging", "secret=yes")
-	target, err := url.Parse(m.there.URL)
+	target, err := url.Parse(m.source.URL)
 	require.NoError(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ModifyResponse = func(a *http.Response) error { a.Header.Del("X-Amz-Tagging-Count"); return nil }
@@ -107,7 +107,7 @@ func TestOriginTagsBindPolicies(t *testing.T) {
 	m.readThrough(front.URL, m.root)
 	x := m.to
 	x.ServeREST()
-	x.Ann = m.here.CreateUser(m.root, "ann", "")
+	x.Ann = m.dest.CreateUser(m.root, "ann", "")
 	x.Give(inproc.AllowsAll, inproc.Statement("Deny", "s3:GetObject", "*", `'StringEquals':{'s3:ExistingObjectTag/secret':'yes'}`))
 	for range 2 {
 		x.Expect(x.Ann, inproc.Denied, "GET /bkt/a")
@@ -144,9 +144,9 @@ func TestOriginIsCopiedInAnyOrder(t *testing.T) {
 	m.to.Expect(m.root, "200", "PUT /bkt/logs/1 x")
 	m.to.Expect(m.root, "204", "DELETE /bkt/logs/2")
 	m.to.Expect(m.root, "200", "PUT /bkt/z x")
-	require.ErrorContains(t, m.here.Origins.End(t.Context(), "bkt", false), `"logs.txt"`)
+	require.ErrorContains(t, m.dest.Origins.End(t.Context(), "bkt", false), `"logs.txt"`)
 	require.Empty(t, m.copy())
-	require.NoError(t, m.here.Origins.End(t.Context(), "bkt", false))
+	require.NoError(t, m.dest.Origins.End(t.Context(), "bkt", false))
 	m.to.Expect(m.root, "200", "GET /bkt/logs.txt")
 	m.to.Expect(m.root, "404 NoSuchKey", "GET /bkt/logs/2")
 }

@@ -33,33 +33,33 @@ import (
 	"minikv/proto/metapb"
 )
 
-// moving is two stores: clients have moved from the one to the other, and the objects not yet.
-type moving struct {
-	t           *testing.T
-	there, here *inproc.Store
-	old, new    *s3.Client
+// storePair is two stores: clients have moved from the one to the other, and the objects not yet.
+type storePair struct {
+	t                        *testing.T
+	source, dest             *inproc.Store
+	sourceClient, destClient *s3.Client
 }
 
-func startMoving(t *testing.T) *moving {
-	m := &moving{t: t, there: inproc.Start(t), here: inproc.Start(t)}
-	m.old, m.new = m.there.Client(inproc.RootKey, inproc.RootSecret), m.here.Client(inproc.RootKey, inproc.RootSecret)
+func startStorePair(t *testing.T) *storePair {
+	m := &storePair{t: t, source: inproc.Start(t), dest: inproc.Start(t)}
+	m.sourceClient, m.destClient = m.source.Client(inproc.RootKey, inproc.RootSecret), m.dest.Client(inproc.RootKey, inproc.RootSecret)
 	return m
 }
 
-// bucket makes one there and one here, whose origin it is once fill has filled it.
-func (m *moving) bucket(name string, fill func(bucket *string)) *string {
+// createBucket makes one there and one here, whose origin it is once fill has filled it.
+func (m *storePair) createBucket(name string, fill func(bucket *string)) *string {
 	m.t.Helper()
-	for _, c := range []*s3.Client{m.old, m.new} {
+	for _, c := range []*s3.Client{m.sourceClient, m.destClient} {
 		_, err := c.CreateBucket(m.t.Context(), &s3.CreateBucketInput{Bucket: &name})
 		require.NoError(m.t, err)
 	}
 	fill(&name)
-	from := origin.Origin{Endpoint: m.there.URL, Bucket: name, AccessKey: inproc.RootKey}
-	require.NoError(m.t, m.here.Origins.Set(m.t.Context(), name, from, inproc.RootSecret))
+	from := origin.Origin{Endpoint: m.source.URL, Bucket: name, AccessKey: inproc.RootKey}
+	require.NoError(m.t, m.dest.Origins.Set(m.t.Context(), name, from, inproc.RootSecret))
 	return &name
 }
 
-func text(t *testing.T, c *s3.Client, in *s3.GetObjectInput) (string, *s3.GetObjectOutput) {
+func getString(t *testing.T, c *s3.Client, in *s3.GetObjectInput) (string, *s3.GetObjectOutput) {
 	t.Helper()
 	out, err := c.GetObject(t.Context(), in)
 	require.NoError(t, err)
@@ -69,52 +69,53 @@ func text(t *testing.T, c *s3.Client, in *s3.GetObjectInput) (string, *s3.GetObj
 	return string(b), out
 }
 
-// TestOriginAnswers: what is not copied yet looks as if it were here, and so it does once it is.
-func TestOriginAnswers(t *testing.T) {
-	m := startMoving(t)
+// TestOriginObjectsLookLocal: what is not copied yet looks as if it were here, and so it does once
+// it is.
+func TestOriginObjectsLookLocal(t *testing.T) {
+	m := startStorePair(t)
 	ctx := t.Context()
 	big := noise(1, partMin+1000)
-	b := m.bucket("photos", func(b *string) {
-		_, err := m.old.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("a b/ü+1"), Body: strings.NewReader("small one"), ContentType: aws.String("text/plain"),
+	b := m.createBucket("photos", func(b *string) {
+		_, err := m.sourceClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("a b/ü+1"), Body: strings.NewReader("small one"), ContentType: aws.String("text/plain"),
 			Metadata: map[string]string{"colour": "grün"}, Tagging: aws.String("k=v"), CacheControl: aws.String("no-cache")})
 		require.NoError(t, err)
-		_, err = m.old.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("empty"), Body: strings.NewReader("")})
+		_, err = m.sourceClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("empty"), Body: strings.NewReader("")})
 		require.NoError(t, err)
-		up := harness.NewUpload(t, m.old, b, "big")
+		up := harness.NewUpload(t, m.sourceClient, b, "big")
 		up.Must(1, big[:partMin])
 		up.Must(2, big[partMin:])
 		_, err = up.Complete()
 		require.NoError(t, err)
 	})
-	look := func(at string) {
+	check := func(at string) {
 		small := &s3.GetObjectInput{Bucket: b, Key: aws.String("a b/ü+1")}
-		body, was := text(t, m.old, small)
-		got, is := text(t, m.new, small)
+		body, was := getString(t, m.sourceClient, small)
+		got, is := getString(t, m.destClient, small)
 		require.Equal(t, body, got, at)
 		is.ResultMetadata, is.Body, was.Body = was.ResultMetadata, nil, nil
 		require.Equal(t, was, is, at)
-		part, out := text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: small.Key, Range: aws.String("bytes=-3")})
+		part, out := getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: small.Key, Range: aws.String("bytes=-3")})
 		require.Equal(t, "one bytes 6-8/9", part+" "+*out.ContentRange, at)
-		_, err := m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: small.Key, IfNoneMatch: was.ETag})
+		_, err := m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: small.Key, IfNoneMatch: was.ETag})
 		requireStatus(t, err, 304, "NotModified")
-		_, err = m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: small.Key, Range: aws.String("bytes=9-")})
+		_, err = m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: small.Key, Range: aws.String("bytes=9-")})
 		requireStatus(t, err, 416, "InvalidRange")
-		tags, err := m.new.GetObjectTagging(ctx, &s3.GetObjectTaggingInput{Bucket: b, Key: small.Key})
+		tags, err := m.destClient.GetObjectTagging(ctx, &s3.GetObjectTaggingInput{Bucket: b, Key: small.Key})
 		require.NoError(t, err)
 		require.Equal(t, "v", *tags.TagSet[0].Value, at)
-		got, _ = text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: aws.String("empty")})
+		got, _ = getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: aws.String("empty")})
 		require.Empty(t, got, at)
-		got, _ = text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: aws.String("big")})
+		got, _ = getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: aws.String("big")})
 		require.True(t, got == string(big), at)
-		got, out = text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: aws.String("big"), PartNumber: aws.Int32(2)})
+		got, out = getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: aws.String("big"), PartNumber: aws.Int32(2)})
 		require.True(t, got == string(big[partMin:]), at)
 		require.EqualValues(t, 2, *out.PartsCount, at)
-		_, err = m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("big"), PartNumber: aws.Int32(3)})
+		_, err = m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("big"), PartNumber: aws.Int32(3)})
 		requireStatus(t, err, 416, "InvalidPartNumber")
-		_, err = m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("none")})
+		_, err = m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("none")})
 		requireStatus(t, err, 404, "NoSuchKey")
 		lists := [2][]types.Object{}
-		for i, c := range []*s3.Client{m.old, m.new} {
+		for i, c := range []*s3.Client{m.sourceClient, m.destClient} {
 			l, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: b})
 			require.NoError(t, err)
 			for _, o := range l.Contents {
@@ -124,59 +125,59 @@ func TestOriginAnswers(t *testing.T) {
 		}
 		require.Equal(t, lists[0], lists[1], at)
 	}
-	look("at the origin")
-	_, err := m.new.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("big"), IfNoneMatch: aws.String("*")})
+	check("at the origin")
+	_, err := m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("big"), IfNoneMatch: aws.String("*")})
 	requireStatus(t, err, 412, "PreconditionFailed") // and nothing is copied for that
-	require.ErrorContains(t, m.here.Origins.End(ctx, *b, false), "only at the origin")
-	did, err := m.here.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
+	require.ErrorContains(t, m.dest.Origins.End(ctx, *b, false), "only at the origin")
+	did, err := m.dest.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
 	require.NoError(t, err)
 	require.Equal(t, origin.Copied{Objects: 3, Bytes: uint64(len(big) + 9)}, did)
-	look("copied")
-	require.NoError(t, m.here.Origins.End(ctx, *b, false))
-	look("without an origin")
+	check("copied")
+	require.NoError(t, m.dest.Origins.End(ctx, *b, false))
+	check("without an origin")
 }
 
-// TestOriginAway: what is here is served, and nothing else is taken for all there is.
-func TestOriginAway(t *testing.T) {
-	m := startMoving(t)
+// TestOriginUnavailable: what is here is served, and nothing else is taken for all there is.
+func TestOriginUnavailable(t *testing.T) {
+	m := startStorePair(t)
 	ctx := t.Context()
-	b := m.bucket("bkt", func(b *string) {
+	b := m.createBucket("bkt", func(b *string) {
 		for _, key := range []string{"here", "there"} {
-			_, err := m.old.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader(key)})
+			_, err := m.sourceClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader(key)})
 			require.NoError(t, err)
 		}
 	})
-	_, err := m.new.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: b, Key: aws.String("here"), Tagging: &types.Tagging{TagSet: []types.Tag{{Key: b, Value: b}}}})
+	_, err := m.destClient.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: b, Key: aws.String("here"), Tagging: &types.Tagging{TagSet: []types.Tag{{Key: b, Value: b}}}})
 	require.NoError(t, err, "which brings it")
-	require.NoError(t, m.there.Gateway.Shutdown(ctx))
-	got, _ := text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: aws.String("here")})
+	require.NoError(t, m.source.Gateway.Shutdown(ctx))
+	got, _ := getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: aws.String("here")})
 	require.Equal(t, "here", got)
-	_, err = m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("there")})
+	_, err = m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("there")})
 	requireStatus(t, err, 503, "ServiceUnavailable")
-	_, err = m.new.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: b})
+	_, err = m.destClient.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: b})
 	requireStatus(t, err, 503, "ServiceUnavailable")
-	_, err = m.new.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("there"), IfNoneMatch: aws.String("*")})
+	_, err = m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("there"), IfNoneMatch: aws.String("*")})
 	requireStatus(t, err, 503, "ServiceUnavailable")
-	_, err = m.new.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("there"), Body: strings.NewReader("new")})
+	_, err = m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("there"), Body: strings.NewReader("new")})
 	require.NoError(t, err)
-	got, _ = text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: aws.String("there")})
+	got, _ = getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: aws.String("there")})
 	require.Equal(t, "new", got)
-	_, err = m.new.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: b, Key: aws.String("never")})
+	_, err = m.destClient.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: b, Key: aws.String("never")})
 	require.NoError(t, err)
-	require.NoError(t, m.here.Origins.End(ctx, *b, true))
-	_, err = m.new.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: b})
+	require.NoError(t, m.dest.Origins.End(ctx, *b, true))
+	_, err = m.destClient.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: b})
 	require.NoError(t, err)
 }
 
-// TestOriginStumbles: a copy of hours goes on when the origin fails now and then.
-func TestOriginStumbles(t *testing.T) {
-	m := startMoving(t)
+// TestOriginCopyRetriesTransientErrors: a copy of hours goes on when the origin fails now and then.
+func TestOriginCopyRetriesTransientErrors(t *testing.T) {
+	m := startStorePair(t)
 	ctx := t.Context()
-	b := m.bucket("bkt", func(b *string) {
-		_, err := m.old.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("a"), Body: strings.NewReader("old")})
+	b := m.createBucket("bkt", func(b *string) {
+		_, err := m.sourceClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("a"), Body: strings.NewReader("old")})
 		require.NoError(t, err)
 	})
-	target, err := url.Parse(m.there.URL)
+	target, err := url.Parse(m.source.URL)
 	require.NoError(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	var stumbles atomic.Bool
@@ -189,30 +190,31 @@ func TestOriginStumbles(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	defer front.Close()
-	require.NoError(t, m.here.Origins.Set(ctx, *b, origin.Origin{Endpoint: front.URL, Bucket: *b, AccessKey: inproc.RootKey}, inproc.RootSecret))
+	require.NoError(t, m.dest.Origins.Set(ctx, *b, origin.Origin{Endpoint: front.URL, Bucket: *b, AccessKey: inproc.RootKey}, inproc.RootSecret))
 	met.Clear()
 	stumbles.Store(true)
-	did, err := m.here.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
+	did, err := m.dest.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
 	require.NoError(t, err)
 	require.Equal(t, origin.Copied{Objects: 1, Bytes: 3}, did)
 }
 
-// TestOriginRaces: whatever a client does to a key while it is copied holds afterwards.
-func TestOriginRaces(t *testing.T) {
-	m := startMoving(t)
+// TestOriginCopyKeepsConcurrentWrites: whatever a client does to a key while it is copied holds
+// afterwards.
+func TestOriginCopyKeepsConcurrentWrites(t *testing.T) {
+	m := startStorePair(t)
 	ctx := t.Context()
 	const keys = 120
 	name := func(i int) *string { return aws.String(fmt.Sprintf("%03d", i)) }
-	b := m.bucket("bkt", func(b *string) {
+	b := m.createBucket("bkt", func(b *string) {
 		for i := range keys {
-			_, err := m.old.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: name(i), Body: strings.NewReader("old")})
+			_, err := m.sourceClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: name(i), Body: strings.NewReader("old")})
 			require.NoError(t, err)
 		}
 	})
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			_, err := m.here.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
+			_, err := m.dest.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
 			require.NoError(t, err)
 		})
 	}
@@ -221,11 +223,11 @@ func TestOriginRaces(t *testing.T) {
 			var err error
 			switch i % 4 {
 			case 0:
-				_, err = m.new.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: b, Key: name(i)})
+				_, err = m.destClient.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: b, Key: name(i)})
 			case 1:
-				_, err = m.new.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: name(i), Body: strings.NewReader("new")})
+				_, err = m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: name(i), Body: strings.NewReader("new")})
 			case 2:
-				_, err = m.new.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: name(i), Body: strings.NewReader("new"), IfNoneMatch: aws.String("*")})
+				_, err = m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: name(i), Body: strings.NewReader("new"), IfNoneMatch: aws.String("*")})
 				if code, _ := status(err); code == 412 {
 					err = nil
 				} else {
@@ -233,7 +235,7 @@ func TestOriginRaces(t *testing.T) {
 				}
 			default:
 				var out *s3.GetObjectOutput
-				if out, err = m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: name(i)}); err == nil {
+				if out, err = m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: name(i)}); err == nil {
 					_, err = io.Copy(io.Discard, out.Body)
 					out.Body.Close()
 				}
@@ -242,14 +244,14 @@ func TestOriginRaces(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.NoError(t, m.here.Origins.End(ctx, *b, false))
+	require.NoError(t, m.dest.Origins.End(ctx, *b, false))
 	for i := range keys {
 		if i%4 == 0 {
-			_, err := m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: name(i)})
+			_, err := m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: name(i)})
 			requireStatus(t, err, 404, "NoSuchKey")
 			continue
 		}
-		got, _ := text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: name(i)})
+		got, _ := getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: name(i)})
 		require.Equal(t, map[int]string{1: "new", 2: "old", 3: "old"}[i%4], got, "%d", i)
 	}
 }
@@ -257,31 +259,31 @@ func TestOriginRaces(t *testing.T) {
 // TestOriginModel does random things to a bucket with an origin, and to a map that is both stores
 // in one.
 func TestOriginModel(t *testing.T) {
-	m := startMoving(t)
+	m := startStorePair(t)
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		x := &originModel{t: t, r: r, c: m.new, want: map[string]string{}}
-		x.bucket = m.bucket(fmt.Sprintf("bkt%d", seed), func(b *string) {
+		x := &originModel{t: t, r: r, c: m.destClient, want: map[string]string{}}
+		x.bucket = m.createBucket(fmt.Sprintf("bkt%d", seed), func(b *string) {
 			for _, key := range originKeys {
 				if r.IntN(3) > 0 {
-					_, err := m.old.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader("old " + key)})
+					_, err := m.sourceClient.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader("old " + key)})
 					require.NoError(t, err)
 					x.want[key] = "old " + key
 				}
 			}
 		})
 		if seed%3 == 2 {
-			_, err := m.new.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: x.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: "Enabled"}})
+			_, err := m.destClient.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: x.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: "Enabled"}})
 			require.NoError(t, err)
 		}
 		for range 40 {
 			x.step()
 			x.compare()
 		}
-		_, err := m.here.Origins.Copy(t.Context(), *x.bucket, func(origin.Copied) error { return nil })
+		_, err := m.dest.Origins.Copy(t.Context(), *x.bucket, func(origin.Copied) error { return nil })
 		require.NoError(t, err)
 		x.compare()
-		require.NoError(t, m.here.Origins.End(t.Context(), *x.bucket, false))
+		require.NoError(t, m.dest.Origins.End(t.Context(), *x.bucket, false))
 		x.compare()
 	}
 }
@@ -289,12 +291,12 @@ func TestOriginModel(t *testing.T) {
 var originKeys = []string{"a", "a b+c", "a/", "a//x", "a/b", "a/c", "a/d/e", "b", "b/x", "b/y", "c/z", "ü", "ü/%2F"}
 
 type originModel struct {
-	t      *testing.T
-	r      *rand.Rand
-	c      *s3.Client
-	bucket *string
-	want   map[string]string
-	did    []string
+	t       *testing.T
+	r       *rand.Rand
+	c       *s3.Client
+	bucket  *string
+	want    map[string]string
+	history []string
 }
 
 func (x *originModel) key() string { return originKeys[x.r.IntN(len(originKeys))] }
@@ -303,16 +305,16 @@ func (x *originModel) step() {
 	ctx, key, other := x.t.Context(), x.key(), x.key()
 	_, present := x.want[key]
 	op := x.r.IntN(8)
-	x.did = append(x.did, fmt.Sprintf("%d %q %q", op, key, other))
+	x.history = append(x.history, fmt.Sprintf("%d %q %q", op, key, other))
 	switch op {
 	case 0, 1:
 		_, err := x.c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: x.bucket, Key: &key})
-		require.NoError(x.t, err, x.did)
+		require.NoError(x.t, err, x.history)
 		delete(x.want, key)
 	case 2:
 		body := fmt.Sprint("new ", x.r.IntN(1000))
 		_, err := x.c.PutObject(ctx, &s3.PutObjectInput{Bucket: x.bucket, Key: &key, Body: strings.NewReader(body)})
-		require.NoError(x.t, err, x.did)
+		require.NoError(x.t, err, x.history)
 		x.want[key] = body
 	case 3:
 		_, err := x.c.PutObject(ctx, &s3.PutObjectInput{Bucket: x.bucket, Key: &key, Body: strings.NewReader("first"), IfNoneMatch: aws.String("*")})
@@ -320,7 +322,7 @@ func (x *originModel) step() {
 			requireStatus(x.t, err, 412, "PreconditionFailed")
 			return
 		}
-		require.NoError(x.t, err, x.did)
+		require.NoError(x.t, err, x.history)
 		x.want[key] = "first"
 	case 4:
 		if key == other {
@@ -331,25 +333,25 @@ func (x *originModel) step() {
 			requireStatus(x.t, err, 404, "NoSuchKey")
 			return
 		}
-		require.NoError(x.t, err, x.did)
+		require.NoError(x.t, err, x.history)
 		x.want[other] = x.want[key]
 	case 5:
 		_, err := x.c.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: x.bucket, Key: &key, Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("k"), Value: aws.String("v")}}}})
-		require.Equal(x.t, present, err == nil, "%v: %v", x.did, err)
+		require.Equal(x.t, present, err == nil, "%v: %v", x.history, err)
 	case 6:
 		out, err := x.c.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: x.bucket, Delete: &types.Delete{Objects: []types.ObjectIdentifier{{Key: &key}, {Key: &other}}}})
-		require.NoError(x.t, err, x.did)
+		require.NoError(x.t, err, x.history)
 		require.Empty(x.t, out.Errors)
 		delete(x.want, key)
 		delete(x.want, other)
 	case 7:
 		out, err := x.c.GetObject(ctx, &s3.GetObjectInput{Bucket: x.bucket, Key: &key})
-		require.Equal(x.t, present, err == nil, "%v: %v", x.did, err)
+		require.Equal(x.t, present, err == nil, "%v: %v", x.history, err)
 		if present {
 			var b bytes.Buffer
 			_, err = b.ReadFrom(out.Body)
 			require.NoError(x.t, err)
-			require.Equal(x.t, x.want[key], b.String(), x.did)
+			require.Equal(x.t, x.want[key], b.String(), x.history)
 		}
 	}
 }
@@ -367,20 +369,20 @@ func (x *originModel) compare() {
 	}
 	for pages := s3.NewListObjectsV2Paginator(x.c, in); pages.HasMorePages(); {
 		page, err := pages.NextPage(x.t.Context())
-		require.NoError(x.t, err, x.did)
+		require.NoError(x.t, err, x.history)
 		got = append(got, harness.RowsOf(page.Contents, page.CommonPrefixes)...)
 	}
-	require.Equal(x.t, want, got, "prefix %q, delimiter %q, pages of %d, after %v", prefix, delimiter, limit, x.did)
+	require.Equal(x.t, want, got, "prefix %q, delimiter %q, pages of %d, after %v", prefix, delimiter, limit, x.history)
 	for key, body := range x.want {
 		out, err := x.c.HeadObject(x.t.Context(), &s3.HeadObjectInput{Bucket: x.bucket, Key: &key})
-		require.NoError(x.t, err, "%q after %v", key, x.did)
+		require.NoError(x.t, err, "%q after %v", key, x.history)
 		require.EqualValues(x.t, len(body), *out.ContentLength)
 		break
 	}
 }
 
-// TestOriginRefused: what can be no origin is refused with its reason.
-func TestOriginRefused(t *testing.T) {
+// TestInvalidOriginIsRefused: what can be no origin is refused with its reason.
+func TestInvalidOriginIsRefused(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()
 	ctx := context.Background()
@@ -404,39 +406,40 @@ func TestOriginRefused(t *testing.T) {
 	require.ErrorContains(t, err, "reach.allow", "the address is not public")
 }
 
-// TestOriginKeysAreSealedAnew when the key ring has another key: the old one goes some day.
-func TestOriginKeysAreSealedAnew(t *testing.T) {
-	m := startMoving(t)
-	b := m.bucket("bkt", func(*string) {})
+// TestOriginSecretIsReencryptedAfterRotation when the key ring has another key: the old one goes
+// some day.
+func TestOriginSecretIsReencryptedAfterRotation(t *testing.T) {
+	m := startStorePair(t)
+	b := m.createBucket("bkt", func(*string) {})
 	document := func() string {
-		a, err := m.here.Meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: *b, Names: []string{"origin"}}}})
+		a, err := m.dest.Meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: *b, Names: []string{"origin"}}}})
 		require.NoError(t, err)
 		return string(a.GetGetConfig().Documents[0].Document)
 	}
 	before := document()
 	require.NotContains(t, before, inproc.RootSecret)
-	require.NoError(t, m.here.Ring.Rotate(t.Context(), false))
+	require.NoError(t, m.dest.Ring.Rotate(t.Context(), false))
 	harness.Eventually(t, time.Minute, "another key seals it", func() error {
 		if document() == before {
 			return errors.New("the document is as it was")
 		}
 		return nil
 	})
-	_, err := m.new.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: b})
+	_, err := m.destClient.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: b})
 	require.NoError(t, err, "the origin is asked with the same secret")
 }
 
-// TestOriginByREST: ranges and batches see both stores, and nobody reads there what he may not read
-// here.
-func TestOriginByREST(t *testing.T) {
-	m := startMoving(t)
-	b := m.bucket("bkt", func(b *string) {
+// TestOriginThroughRESTAPI: ranges and batches see both stores, and nobody reads there what he may
+// not read here.
+func TestOriginThroughRESTAPI(t *testing.T) {
+	m := startStorePair(t)
+	b := m.createBucket("bkt", func(b *string) {
 		for _, key := range []string{"a", "b", "c", "d", "e"} {
-			_, err := m.old.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader("old " + key)})
+			_, err := m.sourceClient.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader("old " + key)})
 			require.NoError(t, err)
 		}
 	})
-	x := &inproc.Sender{Store: m.here, T: t}
+	x := &inproc.Sender{Store: m.dest, T: t}
 	x.ServeREST()
 	owner := inproc.Callers[3]
 	values := func(query string) string {
@@ -449,14 +452,14 @@ func TestOriginByREST(t *testing.T) {
 	_, body := x.Do(x.REST, owner, "POST", "/batch", `[{"op":"get","key":"a"},{"op":"delete","key":"b"},{"op":"move","key":"f","from":"c"},{"op":"delete","key":"none"}]`)
 	require.Regexp(t, `"found":true.*"value":"old a".*"key":"b","found":true.*"key":"none","found":false`, string(body))
 	require.Equal(t, `"value":"old a" "value":"old d" "value":"old e" "value":"old c"`, values(""))
-	_, err := m.here.Client(inproc.OtherKey, inproc.OtherSecret).GetObject(t.Context(), &s3.GetObjectInput{Bucket: b, Key: aws.String("d")})
+	_, err := m.dest.Client(inproc.OtherKey, inproc.OtherSecret).GetObject(t.Context(), &s3.GetObjectInput{Bucket: b, Key: aws.String("d")})
 	requireStatus(t, err, 403, "AccessDenied")
-	_, err = m.here.Client(inproc.OtherKey, inproc.OtherSecret).HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: b, Key: aws.String("d")})
+	_, err = m.dest.Client(inproc.OtherKey, inproc.OtherSecret).HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: b, Key: aws.String("d")})
 	requireStatus(t, err, 403, "Forbidden")
-	l, err := m.new.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: b, MaxKeys: aws.Int32(2)})
+	l, err := m.destClient.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: b, MaxKeys: aws.Int32(2)})
 	require.NoError(t, err)
 	require.Equal(t, "a null d null", fmt.Sprint(*l.Versions[0].Key, " ", *l.Versions[0].VersionId, " ", *l.Versions[1].Key, " ", *l.Versions[1].VersionId))
 	require.True(t, *l.IsTruncated)
-	_, err = m.new.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: b})
+	_, err = m.destClient.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: b})
 	requireStatus(t, err, 409, "BucketNotEmpty")
 }

@@ -13,24 +13,24 @@ import (
 // TestOriginNullVersion: what lists show as the null version of a key is that one once it is here,
 // too.
 func TestOriginNullVersion(t *testing.T) {
-	m := startMoving(t)
+	m := startStorePair(t)
 	ctx, null := t.Context(), aws.String("null")
-	b := m.bucket("bkt", func(b *string) {
+	b := m.createBucket("bkt", func(b *string) {
 		for _, key := range []string{"deleted", "replaced"} {
-			_, err := m.old.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader("old")})
+			_, err := m.sourceClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: &key, Body: strings.NewReader("old")})
 			require.NoError(t, err)
 		}
-		_, err := m.new.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{
+		_, err := m.destClient.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{
 			Bucket: b, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
 		})
 		require.NoError(t, err)
 	})
-	_, err := m.new.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("replaced"), Body: strings.NewReader("new")})
+	_, err := m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("replaced"), Body: strings.NewReader("new")})
 	require.NoError(t, err)
-	got, _ := text(t, m.new, &s3.GetObjectInput{Bucket: b, Key: aws.String("replaced"), VersionId: null})
+	got, _ := getString(t, m.destClient, &s3.GetObjectInput{Bucket: b, Key: aws.String("replaced"), VersionId: null})
 	require.Equal(t, "old", got)
-	_, err = m.new.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: b, Key: aws.String("deleted"), VersionId: null})
+	_, err = m.destClient.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: b, Key: aws.String("deleted"), VersionId: null})
 	require.NoError(t, err)
-	_, err = m.new.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("deleted")})
+	_, err = m.destClient.GetObject(ctx, &s3.GetObjectInput{Bucket: b, Key: aws.String("deleted")})
 	requireStatus(t, err, 404, "NoSuchKey")
 }

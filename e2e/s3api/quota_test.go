@@ -15,8 +15,9 @@ import (
 	"minikv/sigv4"
 )
 
-// TestQuotaBeforeBody: a body that is larger than the whole quota is refused before it comes.
-func TestQuotaBeforeBody(t *testing.T) {
+// TestQuotaIsCheckedBeforeBodyIsRead: a body that is larger than the whole quota is refused before
+// it comes.
+func TestQuotaIsCheckedBeforeBodyIsRead(t *testing.T) {
 	p := inproc.Start(t)
 	_, _ = p.Bucket()
 	who := p.Directory.ByKey(inproc.RootKey)
@@ -45,9 +46,9 @@ func TestQuotaBeforeBody(t *testing.T) {
 	}
 }
 
-// TestFirstCount: a bucket from before there were counts is marked until its count is exact, and so
-// is the sum of its account, whichever buckets are asked for.
-func TestFirstCount(t *testing.T) {
+// TestUsageIsMarkedUntilInitialCountEnds: a bucket from before there were counts is marked until
+// its count is exact, and so is the sum of its account, whichever buckets are asked for.
+func TestUsageIsMarkedUntilInitialCountEnds(t *testing.T) {
 	p := inproc.StartAtLevel(t, 1, nil, 0)
 	_, _ = p.Bucket()
 	x := &inproc.Sender{Store: p, T: t}

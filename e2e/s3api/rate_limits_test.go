@@ -11,8 +11,8 @@ import (
 	"minikv/gateway/rates"
 )
 
-// TestRates: a caller past its rate is told when to come back, and the others go on.
-func TestRates(t *testing.T) {
+// TestRateLimits: a caller past its rate is told when to come back, and the others go on.
+func TestRateLimits(t *testing.T) {
 	p := inproc.Start(t, func(cfg *gateway.Options) {
 		cfg.Rates = rates.New(rates.Rate{Name: inproc.OtherKey, Requests: 1}, rates.Rate{Name: inproc.ThirdKey, Bytes: 64 << 20})
 	})

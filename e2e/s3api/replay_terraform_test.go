@@ -34,28 +34,28 @@ func TestReplayTerraform(t *testing.T) {
 		BlockPublicAcls: aws.Bool(true), BlockPublicPolicy: aws.Bool(true), IgnorePublicAcls: aws.Bool(true), RestrictPublicBuckets: aws.Bool(true),
 	}
 	tf.blockPublicAccess(all)
-	tf.own(types.ObjectOwnershipBucketOwnerPreferred)
+	tf.setOwnership(types.ObjectOwnershipBucketOwnerPreferred)
 	tf.privateACL()
-	tf.pay(types.PayerBucketOwner)
+	tf.setPayer(types.PayerBucketOwner)
 	tf.accelerate(types.BucketAccelerateStatusEnabled)
-	tf.object("dir/a", "stage", "one + two")
+	tf.putObject("dir/a", "stage", "one + two")
 	want := map[string]any{
 		"tags": "env=test team=a b", "payer": types.PayerBucketOwner, "region": "us-east-1", "accelerate": types.BucketAccelerateStatusEnabled,
 	}
 	require.Equal(t, want, tf.read())
 
 	tf.tag("env", "live")
-	tf.own(types.ObjectOwnershipBucketOwnerEnforced) // the default of terraform-aws-modules/s3-bucket
+	tf.setOwnership(types.ObjectOwnershipBucketOwnerEnforced) // the default of terraform-aws-modules/s3-bucket
 	all.BlockPublicAcls = aws.Bool(false)
 	tf.blockPublicAccess(all)
 	want["tags"] = "env=live"
 	require.Equal(t, want, tf.read())
-	tf.object("dir/a", "stage", "two")
+	tf.putObject("dir/a", "stage", "two")
 
 	tf.destroy()
 	tf.create()
 	require.Equal(t, map[string]any{"tags": "", "payer": types.PayerBucketOwner, "region": "us-east-1"}, tf.read(), "a new bucket inherits nothing")
-	tf.unset()
+	tf.requireSettingsDeleted()
 }
 
 // create is aws_s3_bucket. Without tags the body is an empty CreateBucketConfiguration.
@@ -139,8 +139,8 @@ func (tf *terraform) blockPublicAccess(want *types.PublicAccessBlockConfiguratio
 	require.Equal(tf.t, want, got.PublicAccessBlockConfiguration)
 }
 
-// own is aws_s3_bucket_ownership_controls.
-func (tf *terraform) own(o types.ObjectOwnership) {
+// setOwnership is aws_s3_bucket_ownership_controls.
+func (tf *terraform) setOwnership(o types.ObjectOwnership) {
 	want := &types.OwnershipControls{Rules: []types.OwnershipControlsRule{{ObjectOwnership: o}}}
 	_, err := tf.c.PutBucketOwnershipControls(tf.t.Context(), &s3.PutBucketOwnershipControlsInput{Bucket: tf.bucket, OwnershipControls: want})
 	require.NoError(tf.t, err)
@@ -161,8 +161,8 @@ func (tf *terraform) privateACL() {
 	require.NoError(tf.t, err)
 }
 
-// pay is aws_s3_bucket_request_payment_configuration.
-func (tf *terraform) pay(payer types.Payer) {
+// setPayer is aws_s3_bucket_request_payment_configuration.
+func (tf *terraform) setPayer(payer types.Payer) {
 	_, err := tf.c.PutBucketRequestPayment(tf.t.Context(), &s3.PutBucketRequestPaymentInput{
 		Bucket: tf.bucket, RequestPaymentConfiguration: &types.RequestPaymentConfiguration{Payer: payer},
 	})
@@ -177,8 +177,8 @@ func (tf *terraform) accelerate(status types.BucketAccelerateStatus) {
 	require.NoError(tf.t, err)
 }
 
-// object is aws_s3_object with a tag.
-func (tf *terraform) object(key, tag, value string) {
+// putObject is aws_s3_object with a tag.
+func (tf *terraform) putObject(key, tag, value string) {
 	ctx, body := tf.t.Context(), "content of "+value
 	_, err := tf.c.PutObject(ctx, &s3.PutObjectInput{
 		Bucket: tf.bucket, Key: &key, Body: strings.NewReader(body), ContentType: aws.String("text/plain"),
@@ -201,8 +201,8 @@ func (tf *terraform) destroy() {
 	require.NoError(tf.t, err)
 	_, err = tf.c.DeleteBucketOwnershipControls(ctx, &s3.DeleteBucketOwnershipControlsInput{Bucket: tf.bucket})
 	require.NoError(tf.t, err)
-	tf.unset()
-	tf.pay(types.PayerBucketOwner)
+	tf.requireSettingsDeleted()
+	tf.setPayer(types.PayerBucketOwner)
 	tf.accelerate(types.BucketAccelerateStatusSuspended)
 
 	_, err = tf.c.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: tf.bucket})
@@ -225,9 +225,9 @@ func (tf *terraform) destroy() {
 	requireAPIError(tf.t, err, "NotFound", "")
 }
 
-// unset wants the errors by which the provider knows that ownership controls and public
-// access block are no more.
-func (tf *terraform) unset() {
+// requireSettingsDeleted wants the errors by which the provider knows that ownership controls and
+// public access block are no more.
+func (tf *terraform) requireSettingsDeleted() {
 	_, err := tf.c.GetBucketOwnershipControls(tf.t.Context(), &s3.GetBucketOwnershipControlsInput{Bucket: tf.bucket})
 	requireAPIError(tf.t, err, "OwnershipControlsNotFoundError", "")
 	_, err = tf.c.GetPublicAccessBlock(tf.t.Context(), &s3.GetPublicAccessBlockInput{Bucket: tf.bucket})

@@ -14,9 +14,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestS3APIAnswers has what clients read in answers: of errors the elements that name the cause, of
-// the rest elements and headers.
-func TestS3APIAnswers(t *testing.T) {
+// TestS3APIResponseDetails has what clients read in answers: of errors the elements that name the
+// cause, of the rest elements and headers.
+func TestS3APIResponseDetails(t *testing.T) {
 	t.Parallel()
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner := inproc.Callers[0]

@@ -123,7 +123,7 @@ func TestStandbyUsesItsKMSKeyOfTheSameName(t *testing.T) {
 	b.Expect("404 NoSuchKey", inproc.Root, "GET", "/bkt/bonus", "")
 }
 
-func TestAWalkKeepsAnObjectWithTheKeyOfAnotherAccount(t *testing.T) {
+func TestResyncKeepsObjectWithForeignKMSKey(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)
 	other := inproc.Caller{Name: "other", Key: inproc.Users[1].AccessKey, Secret: inproc.Users[1].SecretKey}

@@ -242,7 +242,7 @@ func TestStandbyHasEveryKindOfVersion(t *testing.T) {
 	}
 }
 
-func TestStandbyReportsWhatItLacks(t *testing.T) {
+func TestStandbyReportsMissingVersions(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)
 	a.pair()
@@ -295,17 +295,17 @@ func TestWaitFailsIfTheOtherSiteHasLeftThePair(t *testing.T) {
 // dyingMeta is the metadata of a gateway that dies right after so many changes of a role.
 type dyingMeta struct {
 	objects.Metadata
-	left atomic.Int32
-	die  context.CancelFunc
+	remaining atomic.Int32
+	die       context.CancelFunc
 }
 
 func (m *dyingMeta) Do(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 	if c.GetSetPair() == nil {
 		return m.Metadata.Do(ctx, c)
 	}
-	if m.left.Load() > 0 {
+	if m.remaining.Load() > 0 {
 		res, err := m.Metadata.Do(ctx, c)
-		if err != nil || m.left.Add(-1) > 0 {
+		if err != nil || m.remaining.Add(-1) > 0 {
 			return res, err
 		}
 	}
@@ -366,7 +366,7 @@ func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 
 		ctx, die := context.WithCancel(t.Context())
 		meta := &dyingMeta{Metadata: primary.Meta, die: die}
-		meta.left.Store(steps + 1)
+		meta.remaining.Store(steps + 1)
 		dying := primary.OpenGateway(func(o *gateway.Options) { o.Node, o.Connect = "", gateway.Connected(meta, primary.Store) })
 		_, _ = ops.Call(ctx, new(ops.Dispatcher).Add(dying.Operations()...), ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"}, nil)
 		die()
@@ -380,7 +380,7 @@ func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 }
 
 // I19
-func TestRejoinListsAndSavesWhatDidNotArrive(t *testing.T) {
+func TestRejoinListsAndSavesUnreplicatedWrites(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)
 	a.write("PUT", "?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")

@@ -13,13 +13,13 @@ import (
 
 // TestVerifyReadsVersions: wrong bytes of an older version are told, whether it is sealed or not.
 func TestVerifyReadsVersions(t *testing.T) {
-	x := startSealing(t)
+	x := startSSEFixture(t)
 	_, err := x.c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
 		Bucket: x.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
 	})
 	require.NoError(t, err)
 	var want []string
-	for _, way := range x.ways[:2] {
+	for _, way := range x.modes[:2] {
 		x.Blobs.Change = func(b []byte) []byte { b[0] ^= 1; return b }
 		wrong := x.put(way.name, noise(1, 200_000), way)
 		x.Blobs.Change = nil

@@ -133,7 +133,7 @@ func TestRESTVersions(t *testing.T) {
 	marker := r.Header.Get("x-amz-version-id")
 	require.Equal(t, "404 NoSuchKey", x.Send(x.REST, owner, "GET", "/v", ""))
 	require.Equal(t, "405 MethodNotAllowed", x.Send(x.REST, owner, "GET", "/v?version="+marker, ""))
-	restLists(x, owner, [][3]string{{marker, "latest", "deleted"}, {one, "", ""}, {"null", "", ""}})
+	requireRESTVersions(x, owner, [][3]string{{marker, "latest", "deleted"}, {one, "", ""}, {"null", "", ""}})
 	_, body = x.Do(x.REST, owner, "POST", "/batch", `[{"op":"get","key":"v","version":"null"},{"op":"delete","key":"v","version":"`+marker+`"},
 		{"op":"get","key":"v"},{"op":"put","key":"v","value":"x","if_match":"*"},{"op":"get","key":"v","version":"0000000000000000000000ff"}]`)
 	require.Regexp(t, `"found":true,.*"value":"zero","version":"null"\},\{"op":"delete","key":"v","found":true\},.*"value":"one"\},.*"version":"[0-9a-f]{24}"\},.*"found":false`, string(body))
@@ -152,9 +152,9 @@ func TestRESTVersions(t *testing.T) {
 	}
 }
 
-// restLists compares the versions of v, page by page, with ids and whether they are the
+// requireRESTVersions compares the versions of v, page by page, with ids and whether they are the
 // latest or a delete marker.
-func restLists(x *inproc.Sender, who inproc.Caller, want [][3]string) {
+func requireRESTVersions(x *inproc.Sender, who inproc.Caller, want [][3]string) {
 	x.T.Helper()
 	var got [][3]string
 	for cursor, more := "", true; more; {
@@ -236,8 +236,8 @@ func TestBatchesKeepLocks(t *testing.T) {
 	require.Equal(t, "200", x.Send(x.REST, owner, "POST", "/batch", "["+remove("v")+`,{"op":"put","key":"v","value":"y"}]`))
 }
 
-// TestVersionsAreNamed: an answer about a version says which it is.
-func TestVersionsAreNamed(t *testing.T) {
+// TestResponsesIncludeVersionID: an answer about a version says which it is.
+func TestResponsesIncludeVersionID(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	x.Reset()
 	owner := inproc.Callers[0]

@@ -154,9 +154,9 @@ func TestWebsite(t *testing.T) {
 	require.Equal(t, 404, a.StatusCode)
 }
 
-// TestWebsiteDomainAboveTheAPIs: the API keeps its own names below a domain for
+// TestNestedWebsiteAndAPIDomains: the API keeps its own names below a domain for
 // websites, and above one.
-func TestWebsiteDomainAboveTheAPIs(t *testing.T) {
+func TestNestedWebsiteAndAPIDomains(t *testing.T) {
 	p := inproc.Start(t, func(c *gateway.Options) {
 		c.Domains, c.Websites = []string{"s3.lan.test", "example.test"}, []string{"lan.test", "web.example.test"}
 	})
