@@ -279,7 +279,7 @@ func TestAWSSDKDeleteObjectsAndTags(t *testing.T) {
 }
 
 //ci:part tiers
-func TestUsersAreAccountsOfTheirOwn(t *testing.T) {
+func TestConfiguredUsersAreSeparateAccounts(t *testing.T) {
 	t.Parallel()
 	cfg := harness.WriteConfig(t, `
 users:

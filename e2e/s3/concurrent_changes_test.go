@@ -40,8 +40,9 @@ func (b *slowBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// slowPut makes the SDK send a body that it cannot read twice, without a checksum of it.
-func slowPut(o *s3.Options) {
+// unsignedStreamingPut makes the SDK send a body that it cannot read twice, without a checksum of
+// it.
+func unsignedStreamingPut(o *s3.Options) {
 	o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
 }
@@ -52,7 +53,7 @@ const slowSize = 6 << 20
 // the write when it ends.
 //
 //ci:part tiers
-func TestS3APIThingsChangeUnderAnUpload(t *testing.T) {
+func TestS3APIConcurrentChangesDuringUpload(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c := n.AWS()
@@ -67,7 +68,7 @@ func TestS3APIThingsChangeUnderAnUpload(t *testing.T) {
 		Body: &slowBody{size: slowSize, halfway: func() {
 			_, err := c.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: gone})
 			require.NoError(t, err)
-		}}}, slowPut)
+		}}}, unsignedStreamingPut)
 	harness.RequireStatus(t, err, 404, "NoSuchBucket")
 
 	aborted := harness.NewUpload(t, c, b, "aborted")
@@ -75,13 +76,13 @@ func TestS3APIThingsChangeUnderAnUpload(t *testing.T) {
 		Body: &slowBody{size: slowSize, halfway: func() {
 			_, err := c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: b, Key: aws.String("aborted"), UploadId: aborted.ID})
 			require.NoError(t, err)
-		}}}, slowPut)
+		}}}, unsignedStreamingPut)
 	harness.RequireStatus(t, err, 404, "NoSuchUpload")
 
 	// A part is sent twice; the first to begin is the last to end, and counts.
 	twice := harness.NewUpload(t, c, b, "twice")
 	last, err := c.UploadPart(ctx, &s3.UploadPartInput{Bucket: b, Key: aws.String("twice"), UploadId: twice.ID, PartNumber: aws.Int32(1), ContentLength: aws.Int64(slowSize),
-		Body: &slowBody{size: slowSize, fill: 'a', halfway: func() { twice.Must(1, bytes.Repeat([]byte("b"), slowSize)) }}}, slowPut)
+		Body: &slowBody{size: slowSize, fill: 'a', halfway: func() { twice.Must(1, bytes.Repeat([]byte("b"), slowSize)) }}}, unsignedStreamingPut)
 	require.NoError(t, err)
 	_, err = twice.Complete()
 	harness.RequireStatus(t, err, 400, "InvalidPart")
@@ -94,7 +95,7 @@ func TestS3APIThingsChangeUnderAnUpload(t *testing.T) {
 // A read that has begun gives the object as it was, whatever becomes of its key.
 //
 //ci:part tiers
-func TestS3APIReadsOutliveTheirKey(t *testing.T) {
+func TestS3APIReadSurvivesOverwriteAndDelete(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c := n.AWS()

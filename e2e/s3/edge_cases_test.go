@@ -60,7 +60,7 @@ func TestS3APICopyInPlace(t *testing.T) {
 // complete of an upload that was created without an algorithm.
 //
 //ci:part tiers
-func TestS3APICompleteNamesChecksumsOfItsOwnAccord(t *testing.T) {
+func TestS3APICompleteWithUnrequestedChecksums(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c := n.AWS()

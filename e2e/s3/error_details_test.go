@@ -21,8 +21,8 @@ import (
 	"minikv/sigv4"
 )
 
-// ask sends a request of root's as it stands; header is of names and values.
-func ask(t *testing.T, n *harness.Node, method, target, body string, header ...string) (*http.Response, string) {
+// sendAsRoot sends a request of root's as it stands; header is of names and values.
+func sendAsRoot(t *testing.T, n *harness.Node, method, target, body string, header ...string) (*http.Response, string) {
 	t.Helper()
 	req, err := http.NewRequest(method, n.S3+target, strings.NewReader(body))
 	require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestS3APIFalseConditionIsNamed(t *testing.T) {
 		{"DELETE", "there", "x-amz-if-match-size", []string{"if-match", etag, "x-amz-if-match-size", "7"}},
 		{"DELETE", "there", "x-amz-if-match-last-modified-time", []string{"x-amz-if-match-last-modified-time", past}},
 	} {
-		resp, text := ask(t, n, test.method, "/"+bucket+"/"+test.key, "", test.header...)
+		resp, text := sendAsRoot(t, n, test.method, "/"+bucket+"/"+test.key, "", test.header...)
 		require.Equal(t, 412, resp.StatusCode, text)
 		require.Contains(t, text, "<Condition>"+test.condition+"</Condition>", test.header)
 	}
@@ -142,7 +142,7 @@ func TestS3APIRefusedPartIsNamed(t *testing.T) {
 		for i, e := range etags {
 			body += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, e)
 		}
-		resp, text := ask(t, n, "POST", "/"+bucket+"/k?uploadId="+*u.ID, body+"</CompleteMultipartUpload>")
+		resp, text := sendAsRoot(t, n, "POST", "/"+bucket+"/k?uploadId="+*u.ID, body+"</CompleteMultipartUpload>")
 		require.Equal(t, 400, resp.StatusCode, text)
 		return text
 	}

@@ -37,13 +37,13 @@ func awaitInline(t *testing.T, n *harness.Node, bucket string) {
 // others, across kill -9 and settings.
 func TestInlineObjects(t *testing.T) {
 	t.Parallel()
-	const most = 4 << 10
+	const inlineMax = 4 << 10
 	n := harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_INLINE_MAX": "4KiB", "MINIKV_QUEUE_DELAY": "0s", "MINIKV_SOFT_DELETE_PERIOD": "off", "MINIKV_COLLECT_INTERVAL": "100ms"}})
 	bucket := n.Bucket(t)
 	awaitInline(t, n, bucket)
 	c := n.AWS(harness.Retries)
 	want := map[string][]byte{}
-	for _, size := range []int{0, 1, 100, most - 1, most, most + 1, 100_000} {
+	for _, size := range []int{0, 1, 100, inlineMax - 1, inlineMax, inlineMax + 1, 100_000} {
 		key := fmt.Sprintf("size-%06d", size)
 		want[key] = harness.Noise(uint64(size), size)
 		require.NoError(t, harness.PutKey(t.Context(), c, bucket, key, want[key]))

@@ -15,9 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestWritersOwn: what another account uploads into a bucket of ObjectWriter is its
-// own, also after kill -9.
-func TestWritersOwn(t *testing.T) {
+// TestObjectWriterOwnershipSurvivesRestart: what another account uploads into a bucket of
+// ObjectWriter is its own, also after kill -9.
+func TestObjectWriterOwnershipSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	made := n.Ask(t, "account", "add", "acme", "--json")

@@ -49,10 +49,11 @@ func stalledGet(t *testing.T, n *harness.Node, bucket, key string) net.Conn {
 	return c
 }
 
-// TestStalledDownloadsDelayNobody: hundreds of clients ask for a large object and read nothing,
-// until they hold all the memory for answers. Small GETs of the same account are answered at once,
-// on both ports, and a large one of another account soon; then those that stand still are ended.
-func TestStalledDownloadsDelayNobody(t *testing.T) {
+// TestStalledDownloadsDoNotDelayOthers: hundreds of clients ask for a large object and read
+// nothing, until they hold all the memory for answers. Small GETs of the same account are answered
+// at once, on both ports, and a large one of another account soon; then those that stand still are
+// ended.
+func TestStalledDownloadsDoNotDelayOthers(t *testing.T) {
 	config := harness.WriteConfig(t, "users:\n  - access_key: otherkey\n    secret_key: other-secret-key\n")
 	n := harness.Start(t, harness.Options{Args: []string{"--config", config}, Env: map[string]string{"MINIKV_BODY_BUDGET": "32MiB", "MINIKV_IDLE_TIMEOUT": "5m"}})
 	c, bucket := n.AWS(), n.Bucket(t)
@@ -68,18 +69,18 @@ func TestStalledDownloadsDelayNobody(t *testing.T) {
 
 	// Less than the 5 s after which a client that stands still is ended. The machine itself may stand
 	// still for a while: best of three.
-	const atOnce, crowds = 4 * time.Second, 3
+	const maxLatency, attempts = 4 * time.Second, 3
 	var stalled []net.Conn
-	for crowd := 1; ; crowd++ {
+	for attempt := 1; ; attempt++ {
 		stalled = stalledGets(t, n, bucket, "large")
 		slowest := smallGets(t, n, c, bucket, small)
-		if slowest < atOnce {
+		if slowest < maxLatency {
 			break
 		}
-		require.Less(t, crowd, crowds, "a small GET takes %v behind downloads that stand still, time and again", slowest)
-		endStalled(t, n, "out", stalled)
+		require.Less(t, attempt, attempts, "a small GET takes %v behind downloads that stand still, time and again", slowest)
+		closeStalled(t, n, "out", stalled)
 	}
-	endsWithin(t, 20*time.Second, "a large GET of another account", func(ctx context.Context) error {
+	requireWithin(t, 20*time.Second, "a large GET of another account", func(ctx context.Context) error {
 		out, err := other.GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String("theirs"), Key: aws.String("large")})
 		if err != nil {
 			return err
@@ -94,7 +95,7 @@ func TestStalledDownloadsDelayNobody(t *testing.T) {
 		}
 		return nil
 	})
-	endStalled(t, n, "out", stalled)
+	closeStalled(t, n, "out", stalled)
 }
 
 // stalledGets are as many downloads that stand still as take all the memory for answers.
@@ -113,8 +114,8 @@ func stalledGets(t *testing.T, n *harness.Node, bucket, key string) []net.Conn {
 	return stalled
 }
 
-// endStalled hangs up; the memory of bodies in a direction ("in", "out") comes back.
-func endStalled(t *testing.T, n *harness.Node, direction string, stalled []net.Conn) {
+// closeStalled hangs up; the memory of bodies in a direction ("in", "out") comes back.
+func closeStalled(t *testing.T, n *harness.Node, direction string, stalled []net.Conn) {
 	t.Helper()
 	for _, conn := range stalled {
 		_ = conn.Close()
@@ -131,7 +132,7 @@ func endStalled(t *testing.T, n *harness.Node, direction string, stalled []net.C
 func smallGets(t *testing.T, n *harness.Node, c *s3.Client, bucket string, small []byte) (slowest time.Duration) {
 	t.Helper()
 	for range 5 {
-		slowest = max(slowest, endsWithin(t, time.Minute, "a small GET", func(ctx context.Context) error {
+		slowest = max(slowest, requireWithin(t, time.Minute, "a small GET", func(ctx context.Context) error {
 			out, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("small")})
 			if err != nil {
 				return err
@@ -141,7 +142,7 @@ func smallGets(t *testing.T, n *harness.Node, c *s3.Client, bucket string, small
 			return err
 		}))
 	}
-	return max(slowest, endsWithin(t, time.Minute, "a small GET over REST", func(ctx context.Context) error {
+	return max(slowest, requireWithin(t, time.Minute, "a small GET over REST", func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.REST+"/small", nil)
 		require.NoError(t, err)
 		req.SetBasicAuth(harness.RootUser, harness.RootPassword)

@@ -43,10 +43,10 @@ func stalledPut(t *testing.T, n *harness.Node, bucket, key string, size, sent in
 	return c
 }
 
-// endsWithin does something that must end in time, and gives the time it took.
-func endsWithin(t *testing.T, most time.Duration, what string, do func(ctx context.Context) error) time.Duration {
+// requireWithin does something that must end in time, and gives the time it took.
+func requireWithin(t *testing.T, limit time.Duration, what string, do func(ctx context.Context) error) time.Duration {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), most)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	start := time.Now()
 	require.NoError(t, do(ctx), what)
@@ -55,10 +55,10 @@ func endsWithin(t *testing.T, most time.Duration, what string, do func(ctx conte
 	return took
 }
 
-// TestStalledUploadsDelayNobody: hundreds of authenticated uploads stand still and hold all the
-// memory for bodies. A small PUT of the same account is answered at once, on both ports, and so is
-// a large one of another account; then the stalled ones are ended.
-func TestStalledUploadsDelayNobody(t *testing.T) {
+// TestStalledUploadsDoNotDelayOthers: hundreds of authenticated uploads stand still and hold all
+// the memory for bodies. A small PUT of the same account is answered at once, on both ports, and so
+// is a large one of another account; then the stalled ones are ended.
+func TestStalledUploadsDoNotDelayOthers(t *testing.T) {
 	config := harness.WriteConfig(t, "users:\n  - access_key: otherkey\n    secret_key: other-secret-key\n")
 	n := harness.Start(t, harness.Options{Args: []string{"--config", config}, Env: map[string]string{"MINIKV_BODY_BUDGET": "32MiB", "MINIKV_IDLE_TIMEOUT": "5m"}})
 	c, bucket := n.AWS(), n.Bucket(t)
@@ -79,12 +79,12 @@ func TestStalledUploadsDelayNobody(t *testing.T) {
 	})
 	small := harness.Noise(1, 64<<10)
 	for i := range 5 {
-		endsWithin(t, 10*time.Second, "a small PUT", func(ctx context.Context) error {
+		requireWithin(t, 10*time.Second, "a small PUT", func(ctx context.Context) error {
 			_, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: aws.String(fmt.Sprint("small", i)), Body: bytes.NewReader(small)})
 			return err
 		})
 	}
-	endsWithin(t, 10*time.Second, "a small PUT over REST", func(ctx context.Context) error {
+	requireWithin(t, 10*time.Second, "a small PUT over REST", func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPut, n.REST+"/small", bytes.NewReader(small))
 		require.NoError(t, err)
 		req.SetBasicAuth(harness.RootUser, harness.RootPassword)
@@ -96,7 +96,7 @@ func TestStalledUploadsDelayNobody(t *testing.T) {
 		return resp.Body.Close()
 	})
 	large := harness.Noise(2, 9<<20)
-	endsWithin(t, 25*time.Second, "a large PUT of another account", func(ctx context.Context) error {
+	requireWithin(t, 25*time.Second, "a large PUT of another account", func(ctx context.Context) error {
 		_, err := other.PutObject(ctx, &s3.PutObjectInput{Bucket: theirs, Key: aws.String("large"), Body: bytes.NewReader(large)})
 		return err
 	})
@@ -108,22 +108,22 @@ func TestStalledUploadsDelayNobody(t *testing.T) {
 		return nil
 	})
 	// A stalled upload was told why it was ended.
-	told := make(chan string, len(stalled))
+	responses := make(chan string, len(stalled))
 	for _, conn := range stalled {
 		go func() {
 			_ = conn.SetReadDeadline(time.Now().Add(60 * time.Second))
 			b, _ := io.ReadAll(conn)
-			told <- string(b)
+			responses <- string(b)
 		}()
 	}
 	var first string
 	for range stalled {
-		if first = <-told; first != "" {
+		if first = <-responses; first != "" {
 			break
 		}
 	}
 	require.Contains(t, first, "HTTP/1.1 ")
 	require.True(t, strings.Contains(first, "<Code>RequestTimeout</Code>") || strings.Contains(first, "<Code>SlowDown</Code>"), first)
-	endStalled(t, n, "in", stalled)
+	closeStalled(t, n, "in", stalled)
 	require.True(t, bytes.Equal(small, harness.Get(t, c, bucket, "small0")))
 }
