@@ -15,8 +15,9 @@ import (
 
 const readyPollInterval = 20 * time.Millisecond
 
-// announce says where the store is once it serves. Tests that start a container wait for these
-// words of MinIO: "MinIO Object Storage Server" and "API: http://".
+// announce waits until the server is ready, and then prints its URLs. Test suites that start a
+// container wait for the phrases "MinIO Object Storage Server" and "API: http://" from MinIO's
+// banner, so the text must contain them.
 func (p *plan) announce(ctx context.Context) {
 	for !p.isReady(ctx) {
 		if pace.Sleep(ctx, readyPollInterval) != nil {
@@ -32,7 +33,7 @@ func (p *plan) announce(ctx context.Context) {
 	fmt.Fprint(os.Stdout, text.String())
 }
 
-// isReady says whether the S3 port answers.
+// isReady reports whether the readiness check on the S3 port succeeds.
 func (p *plan) isReady(ctx context.Context) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.localURL("/minio/health/ready"), nil)
 	if err != nil {
@@ -54,14 +55,15 @@ func (p *plan) scheme() string {
 	return "http"
 }
 
-// listenerURLs are the URLs by which a listener is reached, the one of this machine last.
+// listenerURLs returns the URLs at which a listen address can be reached. For a wildcard address,
+// those are the machine's IPv4 addresses, with loopback last.
 func (p *plan) listenerURLs(listener string) []string {
-	host, port, _ := net.SplitHostPort(listener) // newPlan has checked it
+	host, port, _ := net.SplitHostPort(listener) // newPlan has validated the address.
 	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) {
 		return []string{p.scheme() + "://" + listener}
 	}
 	var all []string
-	own, _ := net.InterfaceAddrs() // else there is only loopback
+	own, _ := net.InterfaceAddrs() // After an error, only loopback is listed.
 	for _, a := range own {
 		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && !n.IP.IsLoopback() {
 			all = append(all, p.scheme()+"://"+net.JoinHostPort(n.IP.String(), port))

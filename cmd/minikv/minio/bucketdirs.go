@@ -18,16 +18,19 @@ import (
 	"minikv/internal/vfs"
 )
 
-// MinIO keeps each bucket as a folder, so people make buckets with mkdir, before the start or while
-// it runs. An empty folder beside the files of minikv is such a wish. It is removed once there is a
-// bucket, or a later start would bring back a bucket that was deleted.
+// MinIO stores each bucket as a directory, so its users create buckets with mkdir, before or after
+// the server starts. This file treats an empty directory in the data directory as a request for
+// such a bucket. The directory is removed once the bucket exists, because a later start would
+// otherwise recreate a deleted bucket.
 
-// minioSystemDir is in every data folder of MinIO.
+// minioSystemDir is the subdirectory that every MinIO data directory has.
 const minioSystemDir = ".minio.sys"
 
 const bucketDirPollInterval = time.Second
 
-// claim makes the data folder ready, and gives the buckets that its folders ask for.
+// claim prepares the data directory for minikv, and returns the names of the buckets that its empty
+// subdirectories request. It returns an error if the directory holds MinIO's data or unrelated
+// files.
 func (p *plan) claim() ([]string, error) {
 	if p.disks != nil {
 		return nil, p.claimDisks()
@@ -50,7 +53,7 @@ func (p *plan) claim() ([]string, error) {
 		p.note("the directory %s cannot become a bucket: bucket names have 3 to 63 lower-case letters, digits, hyphens and periods", name)
 	}
 	allowed := slices.Concat(buckets, others)
-	for _, e := range entries { // as .gitkeep, .snapshot
+	for _, e := range entries { // Allow hidden entries, such as .gitkeep and .snapshot.
 		if strings.HasPrefix(e.Name(), ".") {
 			allowed = append(allowed, e.Name())
 		}
@@ -63,8 +66,8 @@ func errMinIOData(path string) error {
 		"this one, give this one an empty directory, and migrate with: minikv import --from http://OLD-SERVER:9000 (docs/guides/migrate-from-minio.md)", path)
 }
 
-// emptyDirs are the empty folders that no part of minikv has made, and those of them that no bucket
-// can have the name of.
+// emptyDirs returns the empty subdirectories of data that are not hidden and do not belong to
+// minikv. Those with valid bucket names are in buckets, and the rest in others.
 func emptyDirs(data string) (buckets, others []string) {
 	entries, err := os.ReadDir(data)
 	if err != nil {
@@ -86,12 +89,15 @@ func emptyDirs(data string) (buckets, others []string) {
 	return buckets, others
 }
 
-// watchBucketDirs makes buckets of folders, those that come later, too, until the context ends.
+// watchBucketDirs polls the data directory until ctx is done, and turns each empty subdirectory
+// into a bucket.
 func (p *plan) watchBucketDirs(ctx context.Context) {
-	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) { // any of which may hang or be unmounted
+	// Do not poll a store with several disks, because any of them may hang or be unmounted.
+	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) {
 		return
 	}
-	done := map[string]bool{} // folders that can't be removed, as mounted ones
+	// done is true for a directory that has its bucket but cannot be removed, such as a mount point.
+	done := map[string]bool{}
 	t := time.NewTicker(bucketDirPollInterval)
 	defer t.Stop()
 	for {
@@ -109,8 +115,8 @@ func (p *plan) watchBucketDirs(ctx context.Context) {
 	}
 }
 
-// makeBucket asks the server of this process, as anybody would. It says whether there is the
-// bucket.
+// makeBucket creates a bucket with an ordinary S3 request to this process's server. It reports
+// whether the bucket exists afterwards.
 func (p *plan) makeBucket(ctx context.Context, name string) bool {
 	root := s3client.Static(p.settings["MINIKV_ROOT_USER"], p.settings["MINIKV_ROOT_PASSWORD"], "")
 	client := s3client.New(s3client.Config{URL: p.localURL(""), Credentials: root, HTTP: p.client().Do})
@@ -121,17 +127,18 @@ func (p *plan) makeBucket(ctx context.Context, name string) bool {
 	return a.Body.Close() == nil
 }
 
-// localURL is a URL of the server of this process.
+// localURL returns the URL of a path on the S3 port of this process's server.
 func (p *plan) localURL(path string) string {
-	host, port, _ := net.SplitHostPort(p.settings["MINIKV_S3"]) // newPlan has checked it
+	host, port, _ := net.SplitHostPort(p.settings["MINIKV_S3"]) // newPlan has validated the address.
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	return p.scheme() + "://" + net.JoinHostPort(host, port) + path
 }
 
-// client is for this process only: the certificate is that of names outside, and
-// nothing secret is sent.
+// client returns an HTTP client for requests to this process's own server. It does not verify the
+// certificate, which is issued for external names. That is safe because the requests contain no
+// secrets.
 func (p *plan) client() *http.Client {
 	return &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 }

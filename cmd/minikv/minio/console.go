@@ -9,8 +9,8 @@ import (
 	"minikv/internal/config"
 )
 
-// translateConsole sets up the web console as MinIO's variables describe it. A value that minikv
-// cannot use is reported and left out, so that the S3 API starts regardless.
+// translateConsole converts MinIO's variables for the web console to minikv settings. An invalid
+// value is logged and ignored, so that the S3 API starts regardless.
 func (p *plan) translateConsole() {
 	for _, v := range []struct{ minio, own string }{
 		{"MINIO_BROWSER_REDIRECT_URL", "MINIKV_CONSOLE_URL"}, {"MINIO_SERVER_URL", "MINIKV_S3_URL"},
@@ -31,10 +31,12 @@ func (p *plan) translateConsole() {
 	if p.vars["MINIO_BROWSER_REDIRECT"] != "" {
 		p.settings["MINIKV_CONSOLE_REDIRECT"] = strconv.FormatBool(p.vars.On("MINIO_BROWSER_REDIRECT"))
 	}
-	p.setDefault("MINIKV_CONSOLE_PLAINTEXT", "true") // as in MinIO; the page shows a warning
+	// Like MinIO, allow the console without TLS. The page shows a warning.
+	p.setDefault("MINIKV_CONSOLE_PLAINTEXT", "true")
 }
 
-// setConsoleAddress takes the value of --console-address, which may be empty.
+// setConsoleAddress applies the value of --console-address, which may be empty. MINIO_BROWSER=off
+// overrides it and disables the console.
 func (p *plan) setConsoleAddress(address string) {
 	if b := strings.ToLower(p.vars["MINIO_BROWSER"]); b == "off" || b == "false" || b == "no" {
 		address = config.ConsoleOff
@@ -52,7 +54,8 @@ func (p *plan) consoleAddress() string {
 	return ""
 }
 
-// skipBusyConsolePort lets the store start although the console's port is taken.
+// skipBusyConsolePort drops the console's own port if it is in use, so that the server still
+// starts. It does nothing if the user has set MINIKV_CONSOLE_ADDRESS.
 func (p *plan) skipBusyConsolePort() {
 	address := p.consoleAddress()
 	if address == "" || p.vars["MINIKV_CONSOLE_ADDRESS"] != "" {

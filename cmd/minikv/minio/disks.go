@@ -16,9 +16,10 @@ import (
 
 const parityVariable = "MINIO_STORAGE_CLASS_STANDARD"
 
-// useAllDisks reports whether all folders are to be used. Those on one file system are only if
-// they already are the disks of a store, or if disks.shared allows it. If they only seem to be on
-// one because nothing is mounted, the server gets them all, and refuses to start.
+// useAllDisks reports whether to use all the given data directories, and not only the first.
+// Directories on the same file system are all used only if they already are the disks of a store,
+// or if disks.shared allows it. If they share a file system only because a disk is not mounted, it
+// returns true, so that the server sees them all and refuses to start.
 func (p *plan) useAllDisks(paths []string) bool {
 	shared := p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
 	if !exists(filepath.Join(paths[0], "minikv.json")) && anyUnmounted(paths) {
@@ -27,19 +28,20 @@ func (p *plan) useAllDisks(paths []string) bool {
 	return shared || !sameDisk(paths) || slices.ContainsFunc(paths, func(path string) bool { return datadir.OneOfSeveral(vfs.OS(), path) })
 }
 
-// anyUnmounted reports whether /etc/fstab lists a disk for one of the folders that is not mounted.
+// anyUnmounted reports whether one of the paths belongs on a disk that /etc/fstab lists and that is
+// not mounted.
 func anyUnmounted(paths []string) bool {
 	mounts := disks.ReadMounts()
 	return slices.ContainsFunc(paths, func(path string) bool { return mounts.Unmounted(absolute(path)) != "" })
 }
 
 func absolute(path string) string {
-	abs, _ := filepath.Abs(path) // "" is on the root file system
+	abs, _ := filepath.Abs(path) // After an error, "" counts as on the root file system.
 	return abs
 }
 
-// claimDisks refuses MinIO's own data. Before the first start, it creates folders such as
-// /mnt/disk1/minio, if each will be on its own file system.
+// claimDisks returns an error if one of the disks holds MinIO's data. Before the first start, it
+// creates directories such as /mnt/disk1/minio, provided that each is on its own file system.
 func (p *plan) claimDisks() error {
 	create := !anyUnmounted(p.disks)
 	for i, path := range p.disks {
@@ -59,8 +61,9 @@ func (p *plan) claimDisks() error {
 	return nil
 }
 
-// translateParity turns EC:m into the erasure code of a new store. As with minikv's own suggestion,
-// one disk stays spare if there are enough, and a code has at most 6 data pieces.
+// translateParity converts MinIO's parity setting EC:m to the erasure code of a new store. Like the
+// code that minikv itself suggests, it leaves one disk spare if there are enough, and has at most 6
+// data pieces.
 func (p *plan) translateParity() error {
 	value := p.vars[parityVariable]
 	if value == "" {

@@ -11,8 +11,9 @@ import (
 	"minikv/internal/disks"
 )
 
-// resolveDataDirs finds the first data folder, and any further disks, among what MinIO's server was
-// given: folders, URLs of folders on servers, and rows of either.
+// resolveDataDirs interprets the path arguments of "minio server", which may contain ranges such as
+// {1...4}. It returns the first data directory, and sets p.disks if several are used. It refuses
+// URLs, which describe a distributed MinIO deployment.
 func (p *plan) resolveDataDirs(args []string) (string, error) {
 	if len(args) == 0 {
 		args = strings.Fields(p.vars["MINIO_VOLUMES"])
@@ -49,13 +50,13 @@ func errDistributed(given string) error {
 		"MINIKV_CLUSTER_SECRET (docs/guides/cluster.md). On Kubernetes, use its Helm chart. For a single server, pass its directories", given)
 }
 
-// rangePattern is MinIO's notation for names that are counted: {1...4}, {01...12} and {a...f}, also
-// with two periods, as shells have them.
+// rangePattern matches MinIO's notation for a range of names: {1...4}, {01...12} and {a...f}. It
+// also matches the shell's form with two periods.
 var rangePattern = regexp.MustCompile(`\{([0-9]+|[a-z])\.{2,3}([0-9]+|[a-z])\}`)
 
 const rangeMax = 1000
 
-// expand gives all names that a row of them stands for.
+// expand returns all names that the ranges in s stand for. An invalid range is left as it is.
 func expand(s string) []string {
 	at := rangePattern.FindStringSubmatchIndex(s)
 	if at == nil {
@@ -70,7 +71,7 @@ func expand(s string) []string {
 			width = len(from)
 		}
 		first = n
-		last, _ = strconv.Atoi(to) // 0 for a letter: no name
+		last, _ = strconv.Atoi(to) // A letter gives 0, which makes the range empty.
 		name = func(i int) string {
 			digits := strconv.Itoa(i)
 			return strings.Repeat("0", max(0, width-len(digits))) + digits
@@ -86,7 +87,8 @@ func expand(s string) []string {
 	return all
 }
 
-// sameDisk says whether folders, or what is there of the paths to them, lie on one file system.
+// sameDisk reports whether all paths are on the same file system. For a path that does not exist,
+// it checks the nearest existing parent.
 func sameDisk(paths []string) bool {
 	var first uint64
 	mounts := disks.ReadMounts()
@@ -102,8 +104,8 @@ func sameDisk(paths []string) bool {
 		if !ok {
 			return false
 		}
-		dev := uint64(sys.Dev)
-		if i == 0 { //nolint:unconvert // its type depends on the system
+		dev := uint64(sys.Dev) //nolint:unconvert // the type of Dev depends on the system
+		if i == 0 {
 			first = dev
 		} else if dev != first && !mounts.SameDevice(absolute(paths[0]), absolute(path)) {
 			return false

@@ -14,32 +14,38 @@ import (
 	"minikv/internal/config"
 )
 
-// plan is what a start of MinIO's server means here.
+// plan is the minikv configuration that corresponds to the command line and the environment of a
+// MinIO server.
 type plan struct {
 	vars     env.Vars
-	data     string            // folder
-	disks    []string          // all folders, if there are several disks
-	certs    string            // folder of the certificate; empty: no TLS
-	settings map[string]string // of minikv, as variables
-	file     map[string]string // the same in minikv's configuration file
-	fromFile map[string]bool   // settings that stay out of the environment, so that SIGHUP can change them
-	notes    []string          // for the log
+	data     string            // the first data directory
+	disks    []string          // all data directories, if more than one is used
+	certs    string            // directory of the TLS certificate; empty without TLS
+	settings map[string]string // minikv's settings, by environment variable name
+	file     map[string]string // the settings in minikv's configuration file, by variable name
+	// fromFile marks the settings that came from the configuration file. They are not put into the
+	// environment, so that SIGHUP can reload them.
+	fromFile map[string]bool
+	notes    []string // warnings to log at startup
 
-	caDir string // folder of certificates whose CAs notification targets trust; may be empty
+	// caDir is the directory whose CAs subdirectory has the certificates to trust when connecting to
+	// notification targets. It is empty if there is none.
+	caDir string
 }
 
-// The paths that images of MinIO keep data in. The second one is there only if
-// something is mounted.
+// These are the data directories of MinIO's and Bitnami's images. In minikv's image, dataBitnami
+// exists only if a volume is mounted there.
 const (
 	dataDefault = "/data"
 	dataBitnami = "/bitnami/minio/data"
 )
 
-// consoleDefault is where images show the console when they are started without a command.
+// consoleDefault is the console's address if the image is started without a command.
 const consoleDefault = ":9001"
 
-// Flags of MinIO's server that change nothing here: those without a value, those with one, and
-// those that somebody would miss.
+// These flags of MinIO's server have no equivalent in minikv. quietFlags take no value and are
+// ignored silently. unusedFlags take a value and are ignored with a warning. refusedFlags are
+// errors, because users depend on their effect.
 var (
 	quietFlags  = []string{"quiet", "anonymous", "compat", "no-compat", "debug"}
 	unusedFlags = []string{
@@ -50,12 +56,12 @@ var (
 	refusedFlags = []string{"ftp", "sftp"}
 )
 
-// usageError is what was wrong with how the server was called.
+// usageError is an error in the command line or the environment of the server.
 type usageError struct{ error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// newPlan reads the command line of `minio` and the environment.
+// newPlan builds a plan from the arguments of the minio command and from the environment.
 func newPlan(args, environ []string) (*plan, error) {
 	vars, err := env.Read(environ)
 	if err != nil {
@@ -74,7 +80,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	asJSON := fs.Bool("json", false, "write the log as JSON")
 	for _, name := range quietFlags {
 		fs.Bool(name, false, "")
-		_ = fs.MarkHidden(name) // it is there
+		_ = fs.MarkHidden(name) // The flag exists, so this cannot fail.
 	}
 	for _, name := range append(unusedFlags, refusedFlags...) {
 		fs.StringArray(name, nil, "")
@@ -97,7 +103,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	}
 	paths := fs.Args()
 	switch {
-	case len(paths) == 0: // as service containers are started
+	case len(paths) == 0: // CI service containers are started without arguments.
 		if *console == "" {
 			*console = consoleDefault
 		}
@@ -120,7 +126,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	if err := p.setTLS(*certs, *configDir); err != nil {
 		return nil, err
 	}
-	configs, _ := fs.GetStringArray("config") // it is defined above
+	configs, _ := fs.GetStringArray("config") // The flag exists, so this cannot fail.
 	if err := p.setRootCredentials(append(configs, vars["MINIO_CONFIG"])); err != nil {
 		return nil, err
 	}
@@ -131,7 +137,8 @@ func newPlan(args, environ []string) (*plan, error) {
 	return p, nil
 }
 
-// setAddresses finds the ports. Images of Bitnami name them by their numbers.
+// setAddresses sets the listen addresses of the S3 API and the console. If an address is empty, it
+// uses the port number variable of Bitnami's images.
 func (p *plan) setAddresses(s3, console string) error {
 	number := func(address, variable, otherwise string) string {
 		if port := p.vars[variable]; address == "" && port != "" {
@@ -153,7 +160,7 @@ func (p *plan) setAddresses(s3, console string) error {
 	return nil
 }
 
-// setTLS uses certificates if they are where MinIO would look for them.
+// setTLS enables TLS if there is a certificate in one of the places where MinIO looks for it.
 func (p *plan) setTLS(certs, configDir string) (err error) {
 	if certs == "" && configDir != "" {
 		certs = filepath.Join(configDir, "certs")
@@ -161,7 +168,7 @@ func (p *plan) setTLS(certs, configDir string) (err error) {
 	if p.certs, err = p.vars.Certificates(certs); err != nil {
 		return usageError{err}
 	}
-	home, _ := os.UserHomeDir() // there may be none
+	home, _ := os.UserHomeDir() // There may be no home directory.
 	p.caDir = cmp.Or(certs, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
 	if !exists(filepath.Join(p.caDir, "CAs")) {
 		p.caDir = ""
@@ -177,7 +184,8 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// setDefault sets a setting that the caller did not ask for, unless the configuration file has it.
+// setDefault sets a setting that the user did not request, unless minikv's configuration file has a
+// value for it.
 func (p *plan) setDefault(name, value string) {
 	if _, inFile := p.file[name]; !inFile {
 		p.settings[name] = value

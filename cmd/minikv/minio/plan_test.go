@@ -58,7 +58,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestNotesListIgnoredVariables: each variable is named once, with what somebody needs to know.
+// TestNotesListIgnoredVariables checks that each ignored variable is named once in the notes, and
+// that used variables and service links are not named.
 func TestNotesListIgnoredVariables(t *testing.T) {
 	p, err := newPlan([]string{"server", "/d"}, strings.Fields("MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=long-secret MINIO_UPDATE=off MINIO_NOTIFY_WEBHOOK_ENABLE=on MINIO_SOMETHING=1 "+
 		"MINIO_PORT=tcp://10.0.0.1:9000 MINIO_PORT_9000_TCP_ADDR=10.0.0.1 MINIO_SERVICE_PORT_API=9000 MINIO_DOMAIN= OTHER=1"))
@@ -81,11 +82,11 @@ func TestDefaultBuckets(t *testing.T) {
 	require.Error(t, err)
 }
 
-// TestClaimAcceptsOnlyEmptyDirectories: folders that are wishes for buckets do not make a folder
-// somebody else's; files do.
+// TestClaimAcceptsOnlyEmptyDirectories checks that a new data directory may contain empty
+// subdirectories, which request buckets, but no unrelated files.
 func TestClaimAcceptsOnlyEmptyDirectories(t *testing.T) {
 	for _, c := range []struct {
-		there string // names, with a slash for folders
+		there string // the entries to create; a directory ends with a slash
 		want  string
 		fails string
 	}{

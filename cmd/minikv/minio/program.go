@@ -1,12 +1,16 @@
-// Package minio is a drop-in replacement for MinIO's programs, so that a compose file, chart or
-// workflow needs only another image name. The binary is what it is called:
+// Package minio makes the minikv binary a drop-in replacement for MinIO's programs, so that a
+// compose file, Helm chart or CI workflow needs only a different image name. The name by which the
+// binary is invoked selects its behavior:
 //
-//	minio                 a server that is started as MinIO's
-//	mc                    the client, as far as start scripts use it
-//	curl                  asks a server of this machine, for health checks
-//	docker-entrypoint.sh  finds out which of these is meant
+//	minio                 a server that accepts MinIO's flags and variables
+//	mc                    the subset of MinIO's client that startup scripts use
+//	curl                  a client for health checks of local addresses
+//	docker-entrypoint.sh  the image's entry point, which picks one of these
 //
-// It is written from MinIO's documentation and from how people use these programs.
+// Begin reading at Program. For the server, newPlan translates the flags and variables into a plan
+// of minikv settings, and serve runs it.
+//
+// The package is written from MinIO's documentation and from how people use these programs.
 package minio
 
 import (
@@ -22,7 +26,8 @@ import (
 	"minikv/cmd/minikv/minio/mc"
 )
 
-// Program is what the binary does under a name; nil: it is minikv.
+// Program returns the main function for the name by which the binary was invoked, or nil if the
+// binary should run as minikv.
 func Program(path string) func(args []string) int {
 	switch filepath.Base(path) {
 	case "minio":
@@ -37,8 +42,9 @@ func Program(path string) func(args []string) int {
 	return nil
 }
 
-// entrypoint is the entry point of the image, which stands for that of the server, whose commands
-// are server and its flags, and for that of mc.
+// entrypoint is the entry point of the container image. The image replaces both MinIO's server
+// image and its mc image, so entrypoint runs the server, mc or another program, depending on the
+// arguments.
 func entrypoint(args []string) int {
 	switch command, afterFlags := commandOf(args); {
 	case command == "" || command == "server" || command == "gateway":
@@ -50,7 +56,7 @@ func entrypoint(args []string) int {
 		return serve(args[1:])
 	}
 	program, err := exec.LookPath(args[0])
-	if err != nil { // a mistake, which the server explains
+	if err != nil { // Let the server report the unknown command.
 		return serve(args)
 	}
 	err = syscall.Exec(program, args, os.Environ())
@@ -58,8 +64,7 @@ func entrypoint(args []string) int {
 	return 126
 }
 
-// valueFlags are the flags of the server and of mc that may stand before a command and take a
-// value.
+// valueFlags are the flags of the server and of mc that take a value and may precede the command.
 var valueFlags = slices.Concat(unusedFlags, refusedFlags, []string{
 	"address", "console-address", "certs-dir", "S", "config-dir", "C", "limit-upload", "limit-download", "resolve", "custom-header", "H",
 })

@@ -15,10 +15,10 @@ const (
 	rootPassword = "MINIKV_ROOT_PASSWORD"
 )
 
-// setRootCredentials finds root's credentials: in MinIO's variables, in minikv's, or in minikv's
-// configuration file. The default ones apply only if nobody has tried to set others. Errors name
-// the variable that the caller used. configs are MinIO's configuration files, which minikv does not
-// use.
+// setRootCredentials takes root's credentials from MinIO's variables, minikv's variables or
+// minikv's configuration file. The default credentials apply only if the user has made no attempt
+// to set others. Errors name the variable that the user set. configs are the paths of MinIO's
+// configuration files, which are checked only for such an attempt.
 func (p *plan) setRootCredentials(configs []string) error {
 	user, password, err := p.vars.Credentials()
 	if err != nil {

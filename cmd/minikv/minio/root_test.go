@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Whoever tries to set root's credentials gets them or an error, never the default ones (I16).
+// An attempt to set root's credentials must result in those credentials or in an error, never in
+// the default credentials (I16).
 func TestRootCredentialsNeverFallBackToDefaults(t *testing.T) {
 	t.Chdir(t.TempDir())
 	dir, err := os.Getwd()
@@ -59,7 +60,8 @@ func TestRootCredentialsNeverFallBackToDefaults(t *testing.T) {
 	}
 }
 
-// MinIO reads rootUser and rootPassword from the file that --config names. minikv does not.
+// MinIO reads rootUser and rootPassword from the file that --config names. minikv does not use that
+// file, so it must refuse to start instead of using the default credentials.
 func TestRootCredentialsInMinIOConfigFileAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("with", []byte("version: v1\nrootUser: ann\nrootPassword: long-secret\n"), 0o600))
@@ -79,7 +81,8 @@ func TestRootCredentialsInMinIOConfigFileAreRefused(t *testing.T) {
 	}
 }
 
-// A comment does not turn a setting off, and a default does not override the configuration file.
+// A trailing comment in the environment file must not change a value, and a MinIO default must not
+// override minikv's configuration file.
 func TestSettingsInFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("env", []byte("MINIO_KMS_AUTO_ENCRYPTION=on # always\nMINIKV_FSYNC=\"never\" # tests\nMINIKV_CONFIG=yaml\n"), 0o600))

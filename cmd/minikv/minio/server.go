@@ -23,7 +23,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// errHelp says that help was asked for and given.
+// errHelp signals that the help text was requested and has been printed.
 var errHelp = errors.New("help")
 
 func help(fs *pflag.FlagSet) error {
@@ -32,7 +32,7 @@ func help(fs *pflag.FlagSet) error {
 	return errHelp
 }
 
-// serve is `minio`: a store of one process that is started as MinIO's server would be.
+// serve runs the minio command. It starts a single-process store from MinIO's flags and variables.
 func serve(args []string) int {
 	if len(args) == 1 && (args[0] == "--version" || args[0] == "-v" || args[0] == "version") {
 		fmt.Println("minio version", buildinfo.String())
@@ -56,7 +56,7 @@ func serve(args []string) int {
 		if p.fromFile[name] {
 			continue
 		}
-		if own := p.vars[name]; own != "" && env.Own(name) { // minikv's own win
+		if own := p.vars[name]; own != "" && env.Own(name) { // An explicit MINIKV_ variable takes precedence.
 			p.settings[name], value = own, own
 		}
 		if err := os.Setenv(name, value); err != nil {
@@ -67,7 +67,8 @@ func serve(args []string) int {
 	return p.run()
 }
 
-// prepare makes the data folder ready, and decides what depends on it.
+// prepare sets up the data directory, and chooses the settings that depend on its content, on the
+// size of its disk and on free ports.
 func (p *plan) prepare() error {
 	folders, err := p.claim()
 	if err != nil {
@@ -87,7 +88,8 @@ func (p *plan) prepare() error {
 	}
 	p.scaleReserves()
 	p.skipBusyConsolePort()
-	if l, err := net.Listen("tcp", "127.0.0.1:5000"); err != nil { // MinIO has no such port
+	// MinIO has no REST port, so a conflict on its default address must not prevent the start.
+	if l, err := net.Listen("tcp", "127.0.0.1:5000"); err != nil {
 		p.setDefault("MINIKV_REST", "127.0.0.1:0")
 	} else {
 		_ = l.Close()
@@ -95,8 +97,8 @@ func (p *plan) prepare() error {
 	return nil
 }
 
-// Disks below these sizes have less set aside than the settings of minikv would: charts and CI give
-// MinIO a gigabyte, and it works.
+// On disks below these sizes, the reserve and the ballast are scaled down from minikv's defaults.
+// Helm charts and CI jobs often give MinIO only a gigabyte, and MinIO works with that.
 const (
 	fullReserveFrom = 32 << 30
 	fullBallastFrom = 64 << 30
@@ -120,7 +122,7 @@ func (p *plan) scaleReserves() {
 	}
 }
 
-// run serves until it is told to end.
+// run logs the notes, runs the server until it is stopped, and returns the exit code.
 func (p *plan) run() int {
 	format := strings.ToLower(os.Getenv("MINIKV_LOG_FORMAT"))
 	if format == "" {
@@ -128,7 +130,7 @@ func (p *plan) run() int {
 	}
 	log, err := telemetry.NewLogger(os.Stderr, zap.InfoLevel, format)
 	if err != nil {
-		log = zap.NewNop() // minikv says what is wrong
+		log = zap.NewNop() // minikv serve reports the invalid format.
 	}
 	for _, n := range p.notes {
 		log.Warn(n)

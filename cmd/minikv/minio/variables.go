@@ -11,17 +11,19 @@ import (
 	"minikv/internal/object"
 )
 
-// usedVariables are the variables that mean something here. Those of package env are among them.
+// usedVariables matches the MinIO variables that have an effect, including those that package env
+// reads.
 var usedVariables = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
 	`SERVER_URL|BROWSER_REDIRECT|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION|` +
 	`COMPRESS|COMPRESS(ION)?_(ENABLE|ALLOW_ENCRYPTION))$`)
 
-// serviceLinkVariables are what Docker and Kubernetes set for a service called minio.
+// serviceLinkVariables matches the variables that Docker links and Kubernetes set for a service
+// named minio.
 var serviceLinkVariables = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
 
-// unsupportedVariables are settings of MinIO whose effect somebody will miss, with what to do
-// instead.
+// unsupportedVariables lists the prefixes of MinIO settings whose effect users may depend on, with
+// advice on what to do instead.
 var unsupportedVariables = []struct{ prefix, instead string }{
 	{"MINIO_KMS_", "minikv generates its own encryption keys (docs/guides/encryption.md)"},
 	{"MINIO_IDENTITY_OPENID_", "for single sign-on, set MINIKV_CONSOLE_OIDC_ISSUER and create roles (docs/guides/console.md)"},
@@ -32,13 +34,15 @@ var unsupportedVariables = []struct{ prefix, instead string }{
 	{"MINIO_COMPRESS", "minikv has no lists of extensions or MIME types: it detects data that does not compress (docs/guides/compression.md)"},
 }
 
-// ignoredVariables are settings of MinIO for what minikv has not or does by itself.
+// ignoredVariables matches the MinIO settings for features that minikv does not have or handles
+// automatically.
 var ignoredVariables = regexp.MustCompile(`^MINIO_(BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
 	`STARTUP_TIMEOUT|DATA_DIR|UID|GID|USERNAME|GROUPNAME|HTTP_TRACE|STORAGE_CLASS_.*|ERASURE_SET_DRIVE_COUNT|API_.*|SCANNER_.*|HEAL_.*|` +
 	`ILM_.*|BATCH_.*|CACHE.*|ETCD_.*|DRIVE_.*|FS_.*|SUBNET_.*|CALLHOME.*|LICENSE|DNS_.*|PUBLIC_IPS|WORM|DISTRIBUTED_.*|` +
 	`APACHE_.*|VERSION|DAEMON_.*|.*_OLD|RELEASE|OPERATOR_.*|ENDPOINTS?|IGNORE_.*|DISABLE_.*|COMPAT.*|ACCESS_KEY_.*)$`)
 
-// translate puts MinIO's settings into those of minikv.
+// translate converts MinIO's variables to minikv settings, and adds notes about the variables that
+// it ignores.
 func (p *plan) translate() {
 	v, set := p.vars, p.settings
 	if region := v.First("MINIO_SITE_REGION", "MINIO_REGION_NAME", "MINIO_REGION"); region != "" {
@@ -47,8 +51,8 @@ func (p *plan) translate() {
 	if v["MINIO_DOMAIN"] != "" {
 		set["MINIKV_DOMAIN"] = v["MINIO_DOMAIN"]
 	}
-	p.setDefault("MINIKV_REST_BUCKET_ON_DEMAND", "true") // MinIO starts without buckets
-	p.setDefault("MINIKV_CORS", "*")                     // as MinIO has it
+	p.setDefault("MINIKV_REST_BUCKET_ON_DEMAND", "true") // MinIO starts without buckets.
+	p.setDefault("MINIKV_CORS", "*")                     // MinIO allows all origins by default.
 	if v["MINIO_API_CORS_ALLOW_ORIGIN"] != "" {
 		set["MINIKV_CORS"] = v["MINIO_API_CORS_ALLOW_ORIGIN"]
 	}
@@ -71,9 +75,11 @@ func (p *plan) translate() {
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		switch why := adviceFor(name); {
 		case v[name] == "":
-		case env.Own(name): // it may come from MINIO_CONFIG_ENV_FILE
+		// Pass minikv's own variables on, because they may come from MINIO_CONFIG_ENV_FILE.
+		case env.Own(name):
 			set[name] = v[name]
-		case strings.HasPrefix(name, notifyconfig.MinIOPrefix) && !serviceLinkVariables.MatchString(name): // the server reads it
+		// The server reads MinIO's variables for notification targets itself.
+		case strings.HasPrefix(name, notifyconfig.MinIOPrefix) && !serviceLinkVariables.MatchString(name):
 			set[name] = v[name]
 			if p.caDir != "" {
 				set["MINIO_CERTS_DIR"] = p.caDir
@@ -107,8 +113,9 @@ func adviceFor(name string) string {
 	return ""
 }
 
-// defaultBuckets reads MINIO_DEFAULT_BUCKETS: names, or NAME:POLICY, between commas, semicolons or
-// spaces. It gives the names, and what the setting of minikv is for each.
+// defaultBuckets parses MINIO_DEFAULT_BUCKETS, a list of NAME or NAME:POLICY separated by commas,
+// semicolons or spaces. It returns the bucket names, and the corresponding entries for
+// MINIKV_DEFAULT_BUCKETS.
 func (p *plan) defaultBuckets() (names, all []string, err error) {
 	for _, entry := range strings.FieldsFunc(p.vars["MINIO_DEFAULT_BUCKETS"], func(r rune) bool { return strings.ContainsRune(",; \t\n", r) }) {
 		name, access, _ := strings.Cut(entry, ":")

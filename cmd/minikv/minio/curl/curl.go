@@ -1,5 +1,5 @@
-// Package curl implements the subset of curl that container health checks need: GET and HEAD of a
-// local address.
+// Package curl implements the subset of curl that container health checks need: GET and HEAD
+// requests to an address of the local machine. Main is the entry point.
 package curl
 
 import (
@@ -21,7 +21,7 @@ import (
 	"minikv/internal/pace"
 )
 
-// Exit codes of curl.
+// These are the exit codes of the real curl.
 const (
 	exitOK       = 0
 	exitUsage    = 2
@@ -46,7 +46,7 @@ type options struct {
 	headers                 []string
 }
 
-// Main asks an address of this machine, and gives curl's exit code.
+// Main runs curl with the given arguments, and returns its exit code.
 func Main(args []string) int {
 	var o options
 	fs := pflag.NewFlagSet("curl", pflag.ContinueOnError)
@@ -70,7 +70,7 @@ func Main(args []string) int {
 	version := fs.BoolP("version", "V", false, "show the version")
 	for _, name := range []string{"noproxy", "retry-max-time"} {
 		_ = fs.String(name, "", "")
-		_ = fs.MarkHidden(name) // it is there
+		_ = fs.MarkHidden(name) // The flag exists, so this cannot fail.
 	}
 	for _, name := range []string{"no-progress-meter", "fail-with-body", "retry-all-errors", "ipv4", "http1.1"} {
 		_ = fs.Bool(name, false, "")
@@ -106,7 +106,8 @@ func errorTextOr(err error, otherwise string) string {
 	return otherwise
 }
 
-// requestWithRetries asks, and again as often as it may while that could help.
+// requestWithRetries sends the request, and retries it after transient failures as often as --retry
+// allows.
 func (o *options) requestWithRetries(address string) (code int, err error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
@@ -136,7 +137,8 @@ func (o *options) requestWithRetries(address string) (code int, err error) {
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// request makes one request. again says whether another one may fare better.
+// request sends one request and prints the response. retryable is true if it failed in a way that a
+// retry may fix.
 func (o *options) request(ctx context.Context, address string) (code int, retryable bool, err error) {
 	method := http.MethodGet
 	if o.head {
@@ -177,7 +179,7 @@ func (o *options) request(ctx context.Context, address string) (code int, retrya
 	}
 	transient := a.StatusCode == http.StatusRequestTimeout || a.StatusCode == http.StatusTooManyRequests || a.StatusCode >= http.StatusInternalServerError
 	if bad {
-		return exitHTTP, transient, fmt.Errorf("The requested URL returned error: %d", a.StatusCode) //nolint:staticcheck // curl's words
+		return exitHTTP, transient, fmt.Errorf("The requested URL returned error: %d", a.StatusCode) //nolint:staticcheck // curl has the same message
 	}
 	return exitOK, false, nil
 }

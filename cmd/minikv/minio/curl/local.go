@@ -9,15 +9,15 @@ import (
 
 var errNotLocal = errors.New("not an address of this machine; minikv's built-in curl connects only to local addresses: use the real curl from another image")
 
-// dialLocal connects to this machine only, by whichever of its names and addresses. What a redirect
-// names passes here, too.
+// dialLocal connects to an address only if it resolves to the local machine. It is the transport's
+// dialer, so the check also applies to redirects.
 func dialLocal(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
 	ips := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
-	if host != "localhost" { // which a container may have no file for
+	if host != "localhost" { // A container may have no /etc/hosts to resolve localhost.
 		if ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
 			return nil, err
 		}
@@ -39,7 +39,8 @@ func dialLocal(ctx context.Context, d *net.Dialer, network, address string) (net
 	return nil, err
 }
 
-// isLocal says whether an address is one of this machine's, which has these besides loopback.
+// isLocal reports whether ip is a loopback address, the unspecified address, or one of the
+// interface addresses in own.
 func isLocal(ip netip.Addr, own []net.Addr) bool {
 	ip = ip.Unmap()
 	if ip.IsLoopback() || ip.IsUnspecified() {

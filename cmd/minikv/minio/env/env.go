@@ -1,4 +1,6 @@
-// Package env reads the environment variables that configure MinIO's server and its images.
+// Package env reads the environment variables that configure MinIO's server and its container
+// images. Read collects them in a Vars, whose methods find root's credentials and the TLS
+// certificate.
 package env
 
 import (
@@ -12,17 +14,18 @@ const (
 	prefix    = "MINIO_"
 	ownPrefix = "MINIKV_"
 
-	// CertFile and KeyFile are the names in the folder of certificates.
+	// CertFile and KeyFile are the names of the files in the certificate directory.
 	CertFile = "public.crt"
 	KeyFile  = "private.key"
 )
 
-// Vars are the variables of MinIO and of minikv by their names. An empty one counts as unset, and
-// is only kept if it is for root's credentials: see Incomplete.
+// Vars holds the MINIO_ and MINIKV_ variables by name. An empty variable counts as unset. It is
+// stored only if it concerns root's credentials, so that Incomplete can report it.
 type Vars map[string]string
 
-// Read takes them from an environment (lines NAME=value), and from the file that it names. For
-// MinIO's variables the file wins, as it does in MinIO; for minikv's, the environment.
+// Read collects the variables from environ, a list of NAME=value, and from the file that
+// MINIO_CONFIG_ENV_FILE names. For MinIO's variables the file takes precedence, as it does in
+// MinIO. For minikv's variables the environment does.
 func Read(environ []string) (Vars, error) {
 	v := make(Vars)
 	for _, line := range environ {
@@ -53,7 +56,7 @@ func (v Vars) set(name, value string) {
 	}
 }
 
-// First is the value of the first of these variables that is set.
+// First returns the value of the first of the named variables that is set, or "".
 func (v Vars) First(names ...string) string {
 	for _, name := range names {
 		if v[name] != "" {
@@ -63,7 +66,7 @@ func (v Vars) First(names ...string) string {
 	return ""
 }
 
-// On says whether a variable switches something on.
+// On reports whether a variable has a value that means true, such as "on" or "1".
 func (v Vars) On(name string) bool {
 	switch strings.ToLower(v[name]) {
 	case "on", "true", "yes", "1", "enable", "enabled":
@@ -72,12 +75,13 @@ func (v Vars) On(name string) bool {
 	return false
 }
 
-// Certificates gives the folder with the server's certificate and key, "" if there is none: the one
-// that is named, or those where MinIO and its images look.
+// Certificates returns the directory that holds the server's certificate and key, or "" if there is
+// none. It checks the named directory or, if named is empty, the places where MinIO and its images
+// look. It returns an error if a directory has only one of the two files.
 func (v Vars) Certificates(named string) (string, error) {
 	folders := []string{named}
 	if named == "" {
-		home, _ := os.UserHomeDir() // there may be none
+		home, _ := os.UserHomeDir() // There may be no home directory.
 		folders = []string{filepath.Join(home, ".minio", "certs"), "/certs"}
 		if v["MINIO_CERTS_DIR"] != "" {
 			folders = []string{v["MINIO_CERTS_DIR"]}

@@ -10,18 +10,19 @@ import (
 	"minikv/internal/saved"
 )
 
-// fileVariable names a file of further variables.
+// fileVariable is the variable that names a file with more variables.
 const fileVariable = "MINIO_CONFIG_ENV_FILE"
 
 var (
 	assignment = regexp.MustCompile(`^(?:export\s+)?([\w.-]+)\s*=(.*)$`)
-	// commented is a value, in quotes or not, that a comment follows.
+	// commented matches a quoted or unquoted value that is followed by a comment.
 	commented = regexp.MustCompile(`^(\s*"[^"]*"|\s*'[^']*'|.*?)\s+#`)
 	lineEnd   = regexp.MustCompile(`\r\n|\r|\n`)
 )
 
-// readFile reads lines of the form NAME=value. It refuses any other line: skipping one could
-// leave root with the default password. Errors do not quote the line, which may hold a secret.
+// readFile reads a file with lines of the form NAME=value. It refuses a malformed line, because
+// skipping it could leave root with the default password. Errors do not quote the line, which may
+// hold a secret.
 func readFile(name string) (Vars, error) {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -46,7 +47,8 @@ func (v Vars) readLine(line string) error {
 	}
 	name, value := m[1], strings.TrimSpace(m[2])
 	if c := commented.FindStringSubmatch(m[2]); c != nil && unquoted(value) == value {
-		if rootVariable.MatchString(name) { // a shell drops such a comment, and MinIO makes it part of the password
+		// The line is ambiguous: a shell drops such a comment, but MinIO makes it part of the password.
+		if rootVariable.MatchString(name) {
 			return fmt.Errorf(`%s is followed by " #", which may be a comment or part of the value; move the comment to a line of its own, or put the whole value in quotes`, name)
 		}
 		value = strings.TrimSpace(c[1])

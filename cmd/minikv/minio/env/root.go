@@ -22,23 +22,25 @@ const (
 
 const fileSuffix = "_FILE"
 
-// secretsDir is where Docker and Kubernetes put files that are named without a folder.
+// secretsDir is the directory in which Docker and Kubernetes mount secrets. Relative paths in _FILE
+// variables are resolved against it.
 var secretsDir = "/run/secrets"
 
-// The variables for root's credentials, by precedence. The same index is one pair.
+// userNames and passwordNames are the variables for root's credentials, in order of precedence.
+// Variables with the same index form a pair.
 var (
 	userNames     = []string{"MINIKV_ROOT_USER", "MINIO_ROOT_USER", "MINIO_ACCESS_KEY"}
 	passwordNames = []string{"MINIKV_ROOT_PASSWORD", "MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY"}
 )
 
-// rootVariable matches the variables by which somebody tries to set root's credentials, including
+// rootVariable matches the variables that show an attempt to set root's credentials, including
 // misspellings such as MINIO_ROOT_USERNAME.
 var rootVariable = regexp.MustCompile(`^MINI(O|KV)_ROOT_(USER|PASS|PW)|^MINIO_(ACCESS|SECRET)_KEY(_FILE)?$`)
 
 // Credential is root's user name or password.
 type Credential struct {
-	Value  string // empty: not configured
-	Source string // the variable or file that it comes from
+	Value  string // empty if not configured
+	Source string // the variable or file that Value came from
 }
 
 // Credentials returns root's configured user name and password. Either or both may be empty.
@@ -48,8 +50,8 @@ func (v Vars) Credentials() (user, password Credential, err error) {
 	return user, password, errors.Join(errUser, errPassword)
 }
 
-// Root returns the credentials with which a client reaches the server of these variables: the
-// configured ones, else the default ones.
+// Root returns the root credentials of a server that runs with these variables: the configured
+// ones, or else the defaults.
 func (v Vars) Root() (user, password string, err error) {
 	u, p, err := v.Credentials()
 	return cmp.Or(u.Value, DefaultUser), cmp.Or(p.Value, DefaultPassword), err
@@ -81,11 +83,12 @@ func (v Vars) Incomplete(user, password Credential) error {
 	return nil
 }
 
-// partner names the variable that belongs to the same pair as source.
+// partner returns the name of the variable that forms a pair with source, such as the password
+// variable for a user name variable.
 func partner(source string, own, others []string) string {
 	name, inFile := strings.CutSuffix(source, fileSuffix)
 	switch i := slices.Index(own, name); {
-	case i < 0: // a Docker secret
+	case i < 0: // The source is a Docker secret file.
 		return others[1]
 	case inFile:
 		return others[i] + fileSuffix + " (or " + others[i] + ")"
@@ -94,8 +97,9 @@ func partner(source string, own, others []string) string {
 	}
 }
 
-// credential is the value of the first of these variables, or what is in the file that NAME_FILE
-// names. A Docker secret of the usual name is found without any variable.
+// credential returns the value of the first of the named variables that is set, either directly or
+// through the file that NAME_FILE names. If none is set, it reads the Docker secret secretName, if
+// that exists.
 func (v Vars) credential(secretName string, names []string) (Credential, error) {
 	for _, name := range names {
 		if v[name] != "" {

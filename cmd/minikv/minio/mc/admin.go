@@ -23,7 +23,7 @@ func (s *session) admin() *cobra.Command {
 		s.users(), s.groups(), s.policies(), s.keys("accesskey"), s.info(), s.cluster(),
 		group("service", "", command("restart ALIAS", "Tell that nothing needs a restart", 1, 1, func(_ context.Context, args []string) error {
 			_, err := s.remote(args[0])
-			if err == nil { // scripts do this behind other changes
+			if err == nil { // Scripts often restart MinIO after other changes.
 				s.printResult(fields{"serviceAction": "restart"}, "`%s` needs no restart: what mc changes counts at once.", args[0])
 			}
 			return err
@@ -38,7 +38,8 @@ func (s *session) admin() *cobra.Command {
 	)
 }
 
-// adminCommand is one that begins with an alias.
+// adminCommand returns a command whose first argument is an alias. It calls run with that alias's
+// store and the remaining arguments. what completes the error message "Unable to ...".
 func (s *session) adminCommand(use, short string, least, most int, what string, run func(ctx context.Context, on *store, args []string) error) *cobra.Command {
 	return command(use, short, least, most, func(ctx context.Context, args []string) error {
 		p, err := s.remote(args[0])
@@ -199,7 +200,7 @@ func (s *session) info() *cobra.Command {
 	})
 }
 
-// quota bounds what buckets hold.
+// quota returns the command that manages bucket quotas.
 func (s *session) quota() *cobra.Command {
 	var bytes string
 	set := func(ctx context.Context, p place, n int64) error {

@@ -9,10 +9,11 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// call is a request.
+// call is a request to MinIO's admin API.
 type call = minioadmin.Call
 
-// admin makes a request of MinIO's admin API, and reads the answer: see minioadmin.Client.
+// admin sends a request to MinIO's admin API, and decodes the response into into as
+// minioadmin.Client does.
 func (s *store) admin(ctx context.Context, c call, into any) error {
 	if s.AccessKey == "" {
 		return errors.New("the alias has no credentials")

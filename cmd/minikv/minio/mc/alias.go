@@ -17,7 +17,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// alias is a store that has a name, as the configuration of the original has it.
+// alias holds the URL and the credentials of a named store, in the format of the configuration file
+// of MinIO's mc.
 type alias struct {
 	URL          string `json:"url"`
 	AccessKey    string `json:"accessKey"`
@@ -26,18 +27,20 @@ type alias struct {
 	API          string `json:"api"`
 	Path         string `json:"path"`
 
-	skipVerify bool // the certificate need not be for the name in the URL
+	// skipVerify disables TLS certificate verification. It is set for the built-in alias "local",
+	// because the certificate is usually not valid for 127.0.0.1.
+	skipVerify bool
 }
 
 type configuration struct {
 	Version string           `json:"version"`
 	Aliases map[string]alias `json:"aliases"`
-	Hosts   map[string]alias `json:"hosts,omitempty"` // what older versions wrote
+	Hosts   map[string]alias `json:"hosts,omitempty"` // the name for Aliases in older versions of mc
 }
 
 var aliasName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]*$`)
 
-// configFile is where aliases are kept.
+// configFile returns the path of the configuration file that stores the aliases.
 func (s *session) configFile() string {
 	dir := cmp.Or(s.configDir, os.Getenv("MC_CONFIG_DIR"))
 	if dir == "" {
@@ -83,15 +86,15 @@ func (s *session) saveConfiguration(c *configuration) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return unable(err, "write the configuration; MC_CONFIG_DIR names another folder")
 	}
-	tmp := fmt.Sprintf("%s.%d", name, os.Getpid()) // other calls may write, too
+	tmp := fmt.Sprintf("%s.%d", name, os.Getpid()) // Other mc processes may write concurrently.
 	if err := os.WriteFile(tmp, append(b, '\n'), 0o600); err != nil {
 		return unable(err, "write the configuration; MC_CONFIG_DIR names another folder")
 	}
 	return os.Rename(tmp, name)
 }
 
-// alias finds a store by its name: in MC_HOST_name, the configuration, or, for
-// `local`, on this machine.
+// alias looks up an alias, first in the variable MC_HOST_name and then in the configuration file.
+// The name "local" defaults to the server on this machine.
 func (s *session) alias(name string) (a alias, found bool, err error) {
 	if v := os.Getenv("MC_HOST_" + name); v != "" {
 		a, err = parseHostVariable(v)
@@ -108,8 +111,8 @@ func (s *session) alias(name string) (a alias, found bool, err error) {
 	return a, true, err
 }
 
-// parseHostVariable reads SCHEME://KEY:SECRET[:TOKEN]@HOST, in which a secret may have any
-// character but a colon.
+// parseHostVariable parses the value of an MC_HOST_ variable, SCHEME://KEY:SECRET[:TOKEN]@HOST. The
+// secret may contain any character except a colon.
 func parseHostVariable(v string) (alias, error) {
 	scheme, rest, ok := strings.Cut(v, "://")
 	if !ok || scheme != "http" && scheme != "https" {
@@ -124,7 +127,8 @@ func parseHostVariable(v string) (alias, error) {
 	return a, nil
 }
 
-// localAlias is the server of this machine, or container, whose variables tell root's credentials.
+// localAlias returns an alias for the server on this machine or in this container. It takes the
+// port and root's credentials from the server's environment variables.
 func (s *session) localAlias() (a alias, err error) {
 	port := "9000"
 	if p := s.vars["MINIO_API_PORT_NUMBER"]; p != "" {
@@ -146,7 +150,7 @@ func (s *session) aliasCommand() *cobra.Command {
 		s.setAlias("set", "s"), withAliases(s.removeAlias("remove"), "rm"), withAliases(s.listAliases("list"), "ls"))
 }
 
-// configCommand is what older scripts call.
+// configCommand returns "mc config host", the old name of "mc alias" that older scripts use.
 func (s *session) configCommand() *cobra.Command {
 	return group("config", "The same, as older scripts have it",
 		group("host", "Give stores names", s.setAlias("add"), withAliases(s.removeAlias("remove"), "rm"), withAliases(s.listAliases("list"), "ls")))
@@ -156,7 +160,7 @@ func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 	var api, path, lookup string
 	c := withAliases(command(name+" ALIAS URL ACCESSKEY SECRETKEY", "Name a store", 2, 4, func(ctx context.Context, args []string) error {
 		if !aliasName.MatchString(args[0]) {
-			return fmt.Errorf("Invalid alias `%s`: it has letters, digits, - and _, and begins with a letter", args[0]) //nolint:staticcheck // as the original
+			return fmt.Errorf("Invalid alias `%s`: it has letters, digits, - and _, and begins with a letter", args[0]) //nolint:staticcheck // MinIO's mc has the same message
 		}
 		for i, name := range []string{"Access Key", "Secret Key"} {
 			if len(args) < 3+i {
@@ -179,7 +183,7 @@ func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 		}
 		a := alias{URL: strings.TrimRight(args[1], "/"), AccessKey: args[2], SecretKey: args[3], API: cmp.Or(api, "s3v4"), Path: cmp.Or(path, "auto")}
 		if !strings.HasPrefix(a.URL, "http://") && !strings.HasPrefix(a.URL, "https://") {
-			return fmt.Errorf("Invalid URL `%s`: it begins with http:// or https://", args[1]) //nolint:staticcheck // as the original
+			return fmt.Errorf("Invalid URL `%s`: it begins with http:// or https://", args[1]) //nolint:staticcheck // MinIO's mc has the same message
 		}
 		if err := s.checkCredentials(ctx, a); err != nil {
 			return unable(err, "initialize new alias from the provided credentials")
@@ -198,11 +202,11 @@ func (s *session) setAlias(name string, aliases ...string) *cobra.Command {
 	c.Flags().StringVar(&api, "api", "", "S3v4")
 	c.Flags().StringVar(&path, "path", "", "whether buckets are in the path (on) or in the host's name (off)")
 	c.Flags().StringVar(&lookup, "lookup", "", "")
-	_ = c.Flags().MarkHidden("lookup") // what it was called once
+	_ = c.Flags().MarkHidden("lookup") // --lookup is the old name of --path.
 	return c
 }
 
-// prompt reads a line that was not given as an argument.
+// prompt reads a line from standard input, for a value that was not given as an argument.
 func (s *session) prompt(what string) (string, error) {
 	if !s.json {
 		fmt.Fprintf(s.err, "Enter %s: ", what)
@@ -224,7 +228,7 @@ func (s *session) removeAlias(name string) *cobra.Command {
 			return err
 		}
 		if _, ok := all.Aliases[args[0]]; !ok {
-			return fmt.Errorf("No such alias `%s` found", args[0]) //nolint:staticcheck // as the original
+			return fmt.Errorf("No such alias `%s` found", args[0]) //nolint:staticcheck // MinIO's mc has the same message
 		}
 		delete(all.Aliases, args[0])
 		if err := s.saveConfiguration(all); err != nil {

@@ -11,14 +11,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// access maps each permission to what anonymous users may do.
+// access maps each permission of "mc anonymous set" to the access that it gives anonymous users.
 var access = map[string]struct{ read, write bool }{
 	"download": {read: true}, "upload": {write: true}, "public": {read: true, write: true}, "none": {}, "private": {},
 }
 
 const accessWords = "none, download, upload or public"
 
-// anonymous is the command that older versions call policy.
+// anonymous returns the command that manages anonymous access. Older versions of MinIO's mc call it
+// "policy".
 func (s *session) anonymous() *cobra.Command {
 	set := func(ctx context.Context, args []string) error {
 		if _, ok := access[args[0]]; !ok {
@@ -68,7 +69,7 @@ func (s *session) anonymous() *cobra.Command {
 			})
 		})), "policy")
 	help := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error { // `mc policy download x/b`, as it was once
+	c.RunE = func(c *cobra.Command, args []string) error { // Also accept the old form, "mc policy download x/b".
 		if _, ok := access[firstArg(args)]; ok && len(args) == 2 {
 			return set(c.Context(), args)
 		}
@@ -103,8 +104,9 @@ func (p *place) grants(ctx context.Context) (*grants, error) {
 	return parseGrants(*p, text)
 }
 
-// setAnonymousAccess sets what anonymous users may do with the objects of a place. Grants for other
-// prefixes stay, so closing a place fails if one of them still covers some of its objects.
+// setAnonymousAccess sets the permission of anonymous users for the objects under p. It keeps the
+// grants for other prefixes. When it revokes access, it returns an error if such a grant still
+// covers some of these objects.
 func (p *place) setAnonymousAccess(ctx context.Context, word string) error {
 	g, err := p.grants(ctx)
 	if err != nil {

@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	parallel = 8 // copies at a time
-	attempts = 3 // for each object, with --retry
+	parallel = 8 // number of concurrent copies
+	attempts = 3 // attempts for each object with --retry
 )
 
-// plan produces the jobs of a command. It runs twice, so that a command is checked completely
-// before its first change without keeping its jobs in memory. Warnings belong in the first pass.
+// plan generates the jobs of a command by calling do for each. It is called twice, so that all jobs
+// can be checked before the first change without keeping them in memory. It should print warnings
+// only in the first pass.
 type plan func(firstPass bool, do func(job) error) error
 
 // batch checks and runs the copies of one cp, mv or mirror command.
@@ -29,15 +30,20 @@ type batch struct {
 	*uploadFlags
 	sources                     []place // prefixes and paths that the jobs read from
 	move, keepGoing, retry, dry bool
-	skipUnsafe                  bool // report a job that cannot be written safely, and run the others
+	skipUnsafe                  bool // report a job with an unsafe target path, and run the others
 
-	ordered         bool // some jobs touch the sources of others
-	differentStores bool // a move between buckets of the same name is between two stores
+	// ordered is set if some jobs may overwrite or remove the sources of others, so that runOrdered is
+	// needed.
+	ordered bool
+	// differentStores caches that a move between two buckets of the same name is known to be between
+	// different stores.
+	differentStores bool
 	count, bytes    atomic.Int64
 	failed          atomic.Bool
 }
 
-// run returns nil also if some jobs failed and were reported; see failed.
+// run checks all jobs and then runs them. It returns nil even if some jobs have failed and were
+// reported, so the caller must also check result.
 func (b *batch) run(ctx context.Context, jobs plan) error {
 	var prefixes []string
 	for _, p := range b.sources {
@@ -59,7 +65,8 @@ func (b *batch) run(ctx context.Context, jobs plan) error {
 	return nil
 }
 
-// check refuses a job that would leave the target folder or lose its object.
+// check returns an error for a job that would write outside the target directory, or for a move
+// that would lose its object. It also sets b.ordered if necessary.
 func (b *batch) check(ctx context.Context, j job, sourcePrefixes []string) error {
 	if j.folder != "" && !b.skipUnsafe {
 		if _, err := confine(j.folder, j.to.key, j.from.isMarker()); err != nil {
@@ -70,7 +77,8 @@ func (b *batch) check(ctx context.Context, j job, sourcePrefixes []string) error
 		return fmt.Errorf("`%s` has content but ends with a slash, so it cannot become a file; nothing was moved", j.from.arg)
 	}
 	if b.move && (j.from.link || len(b.sources) > 1 || j.from.store != nil && path.Clean("/"+j.from.key) != "/"+j.from.key) {
-		b.ordered = true // a link's destination may move too, or two sources may share a target
+		// A symbolic link's destination may be moved too, or two sources may have the same target.
+		b.ordered = true
 	}
 	if (j.from.store == nil) != (j.to.store == nil) {
 		return nil
@@ -111,7 +119,7 @@ func (b *batch) runOrdered(ctx context.Context, jobs func(do func(job) error) er
 	for len(pending) > 0 && !b.failed.Load() {
 		var ready, later []job
 		for _, j := range pending {
-			readers[j.reads()]-- // count only the other jobs
+			readers[j.reads()]-- // Count only the other jobs.
 			if readers[j.to.id()] > 0 && j.to.id() != j.from.id() || b.move && readers[j.from.id()] > 0 {
 				later = append(later, j)
 			} else {
@@ -139,7 +147,7 @@ func (b *batch) runOrdered(ctx context.Context, jobs func(do func(job) error) er
 	return nil
 }
 
-// reads identifies what a job reads.
+// reads returns the ID of the file or object that the job reads.
 func (j job) reads() string {
 	if j.origin != "" {
 		return j.origin
@@ -160,7 +168,8 @@ func (b *batch) runParallel(ctx context.Context, jobs func(do func(job) error) e
 	return cmp.Or(g.Wait(), err)
 }
 
-// runOne returns an error only if the whole command must stop.
+// runOne runs one job and prints its result. It returns an error only if the whole command must
+// stop.
 func (b *batch) runOne(ctx context.Context, j job) (err error) {
 	for try := 1; !b.dry; try++ {
 		if err = b.copy(ctx, j); err == nil || !b.retry || try == attempts {
@@ -189,7 +198,7 @@ func (b *batch) runOne(ctx context.Context, j job) (err error) {
 	return nil
 }
 
-// result is the outcome of a command whose failures were reported one by one.
+// result returns errReported if a job has failed, and otherwise nil.
 func (b *batch) result() error {
 	if b.failed.Load() {
 		return errReported
@@ -197,8 +206,8 @@ func (b *batch) result() error {
 	return nil
 }
 
-// copyable reports whether an entry of a source folder has content to copy, and warns about the
-// entries that both this mc and MinIO's leave out.
+// copyable reports whether an entry of a source folder has content to copy. If warn is set, it
+// prints a warning for entries that are skipped, as MinIO's mc also skips them.
 func (s *session) copyable(i item, warn bool) bool {
 	if i.store == nil && i.mode.IsRegular() && strings.HasSuffix(i.key, partSuffix) {
 		if warn {

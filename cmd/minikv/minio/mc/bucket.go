@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var errBucketExists = errors.New("Your previous request to create the named bucket succeeded and you already own it") //nolint:staticcheck // as the original
+var errBucketExists = errors.New("Your previous request to create the named bucket succeeded and you already own it") //nolint:staticcheck // MinIO's mc has the same message
 
 func (s *session) mb() *cobra.Command {
 	var ignore, lock, versions bool
@@ -25,7 +25,8 @@ func (s *session) mb() *cobra.Command {
 			if region != "" && region != "us-east-1" {
 				in.CreateBucketConfiguration = &types.CreateBucketConfiguration{LocationConstraint: types.BucketLocationConstraint(region)}
 			}
-			if !ignore && p.key == "" { // to make one's own bucket again is no error in S3
+			// Check first, because in S3 it is not an error to create one's own bucket again.
+			if !ignore && p.key == "" {
 				if _, err := p.store.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &p.bucket}); err == nil {
 					return errBucketExists
 				}
@@ -34,7 +35,7 @@ func (s *session) mb() *cobra.Command {
 			if there := errorCode(err); err != nil && !((ignore || p.key != "") && (there == "BucketAlreadyOwnedByYou" || there == "BucketAlreadyExists")) {
 				return err
 			}
-			if p.key != "" { // a folder marker
+			if p.key != "" { // Create a folder marker.
 				if _, err := p.store.s3.PutObject(ctx, &s3.PutObjectInput{Bucket: &p.bucket, Key: aws.String(p.asFolder().key)}); err != nil {
 					return err
 				}
@@ -81,7 +82,8 @@ func (s *session) rb() *cobra.Command {
 	})
 	c.Flags().BoolVar(&force, "force", false, "with what is in it")
 	c.Flags().BoolVar(&dangerous, "dangerous", false, "")
-	_ = c.Flags().MarkHidden("dangerous") // of all buckets, which is not there
+	// In MinIO's mc, --dangerous allows removing all buckets, which this mc does not support.
+	_ = c.Flags().MarkHidden("dangerous")
 	return c
 }
 
@@ -184,7 +186,7 @@ func (p *place) tags(ctx context.Context) ([]types.Tag, error) {
 	return out.TagSet, nil
 }
 
-// tagsOf reads a=b&c=d.
+// tagsOf parses tags in the form a=b&c=d.
 func tagsOf(text string) ([]types.Tag, error) {
 	values, err := url.ParseQuery(text)
 	var tags []types.Tag

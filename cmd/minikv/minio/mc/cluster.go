@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// cluster saves what a store knows beside objects, and takes it over from another one.
+// cluster returns the commands that export and import a store's identities and bucket settings.
 func (s *session) cluster() *cobra.Command {
 	var output string
 	save := func(path, what, file string) func(ctx context.Context, args []string) error {
@@ -46,12 +46,13 @@ func (s *session) cluster() *cobra.Command {
 			command("import ALIAS[/BUCKET] FILE", "Set them, and make buckets that are missing", 2, 2, s.importBuckets)))
 }
 
-// writeSecret writes a file that only its owner can read. As in MinIO's mc, an earlier export keeps
-// its content under a name that ends with the time.
+// writeSecret writes a file that only its owner can read. As in MinIO's mc, an existing file is
+// kept under a name that ends with the current time.
 func writeSecret(name string, text []byte) error {
 	if f, err := os.Stat(name); err == nil && f.Mode().IsRegular() {
 		err := os.Chmod(name, 0o600)
-		if link, _ := os.Readlink(name); err == nil && link == "" { // a link, such as /dev/stdout, is written through
+		// A symbolic link, such as /dev/stdout, is written through and not renamed.
+		if link, _ := os.Readlink(name); err == nil && link == "" {
 			err = os.Rename(name, name+"."+time.Now().Format("2006-01-02T15-04-05.000000"))
 		}
 		if err != nil {

@@ -31,9 +31,11 @@ const (
 
 // job copies one object or file.
 type job struct {
-	from   item
-	to     place
-	folder string // the local folder that the copy must stay in; empty if the user named the file
+	from item
+	to   place
+	// folder is the local directory that the copy must stay inside. It is empty if the user named the
+	// target file, or if the target is in a store.
+	folder string
 	origin string // if set, the file to read in place of the symbolic link from.key
 }
 
@@ -53,10 +55,12 @@ func (u *uploadFlags) copy(ctx context.Context, j job) error {
 		if j.from.store == nil && j.from.mode.IsRegular() {
 			return u.put(ctx, j.to, body, 0, h)
 		}
-		return u.put(ctx, j.to, struct{ io.Reader }{body}, j.from.bytes, h) // a pipe has a Seek method that fails
+		// The wrapper hides the Seek method, which fails on a pipe.
+		return u.put(ctx, j.to, struct{ io.Reader }{body}, j.from.bytes, h)
 	}
 	attrs := fileAttrs{}
-	if j.from.store != nil { // so that a mirror in the other direction finds the file unchanged
+	// Keep the modification time, so that a mirror in the other direction sees the file as unchanged.
+	if j.from.store != nil {
 		attrs["mtime"] = fmt.Sprintf("%d#%d", j.from.modified.Unix(), j.from.modified.Nanosecond())
 	}
 	if u.preserve {
@@ -128,8 +132,9 @@ func storedHeaders(response middleware.Metadata) http.Header {
 	return h
 }
 
-// copyOnServer copies within one store. S3 can only keep or replace all headers, so the source's
-// headers are read and sent again to combine them with --attr.
+// copyOnServer copies an object within one store with CopyObject. S3 can only keep or replace all
+// headers, so copyOnServer reads the source's headers and sends them again, combined with those of
+// --attr.
 func (u *uploadFlags) copyOnServer(ctx context.Context, j job) error {
 	source, err := j.from.head(ctx, "")
 	if err != nil {

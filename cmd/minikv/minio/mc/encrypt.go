@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// encrypt sets how new objects of a bucket are encrypted.
+// encrypt returns the command that manages the default encryption of a bucket.
 func (s *session) encrypt() *cobra.Command {
 	return group("encrypt", "How new objects of a bucket are encrypted",
 		command("set sse-s3|sse-kms [KEY] ALIAS/BUCKET", "Encrypt new objects", 2, 3, func(ctx context.Context, args []string) error {

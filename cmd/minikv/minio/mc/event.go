@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// eventGroups are the words of --event.
+// eventGroups maps each value of --event to its S3 event types.
 var eventGroups = map[string][]types.Event{
 	"put": {"s3:ObjectCreated:*"}, "delete": {"s3:ObjectRemoved:*"}, "get": {"s3:ObjectAccessed:*"},
 	"replica": {"s3:Replication:*"}, "ilm": {"s3:ObjectRestore:*", "s3:ObjectTransition:*"},
@@ -23,7 +23,7 @@ var eventGroups = map[string][]types.Event{
 
 const eventsDefault = "put,delete,get"
 
-// eventRule is a rule of any of the three kinds.
+// eventRule is a bucket notification rule for a topic, a queue or a Lambda function.
 type eventRule struct {
 	id, arn string
 	events  []types.Event
@@ -46,7 +46,7 @@ func (r eventRule) equals(o eventRule) bool {
 		slices.Equal(slices.Sorted(slices.Values(r.events)), slices.Sorted(slices.Values(o.events)))
 }
 
-// eventFlags describe a rule.
+// eventFlags holds the flags that describe a notification rule.
 type eventFlags struct{ events, prefix, suffix string }
 
 func (f *eventFlags) add(c *cobra.Command) {
@@ -92,7 +92,8 @@ func (p place) eventRules(ctx context.Context) (all []eventRule, eventBridge *ty
 	return all, out.EventBridgeConfiguration, nil
 }
 
-// changeEventRules stores what change makes of the bucket's rules.
+// changeEventRules reads a bucket's notification rules, passes them to change, and stores the
+// result.
 func (p place) changeEventRules(ctx context.Context, change func([]eventRule) ([]eventRule, error)) error {
 	all, eventBridge, err := p.eventRules(ctx)
 	if err == nil {
@@ -170,7 +171,8 @@ func (s *session) eventRemove() *cobra.Command {
 				if arn == "" {
 					return nil, nil
 				}
-				if f == (eventFlags{}) { // --event ""
+				// With --event "" and no filters, remove all rules of this ARN.
+				if f == (eventFlags{}) {
 					return slices.DeleteFunc(all, func(o eventRule) bool { return o.arn == arn }), nil
 				}
 				r, err := f.rule(arn)
@@ -221,7 +223,9 @@ func (s *session) eventList() *cobra.Command {
 	}), "ls")
 }
 
-// adminConfig passes settings on. minikv takes none, but names the variables of a target.
+// adminConfig returns the "admin config" command, which forwards settings to the server. minikv
+// does not apply them, but its error names the environment variables that configure a notification
+// target.
 func (s *session) adminConfig() *cobra.Command {
 	const instead = "settings of minikv are variables, flags or a file (docs/guides/configuration.md)"
 	c := group("config", "Settings of the server",

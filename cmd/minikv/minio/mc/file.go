@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 )
 
-// partSuffix ends the name of a file that is still being downloaded.
+// partSuffix is the suffix of a file that is still being downloaded.
 const partSuffix = ".part.minio"
 
 // resolve returns the absolute path of a name without symbolic links. The end of the path does not
@@ -30,18 +30,19 @@ func resolve(name string) (string, error) {
 	return resolveParent(name)
 }
 
-// resolveParent is resolve for all but the last element of the path.
+// resolveParent is like resolve, but does not follow a symbolic link in the last element of the
+// path.
 func resolveParent(name string) (string, error) {
 	dir, err := resolve(filepath.Dir(name))
 	return filepath.Join(dir, filepath.Base(name)), err
 }
 
-// confinedPath is a path inside a folder. Writes go through os.Root, so that they stay inside even
-// if somebody adds a symbolic link after the check.
+// confinedPath is a path inside a directory. Writes go through os.Root, so that they stay inside
+// the directory even if a symbolic link is added after the check.
 type confinedPath struct{ folder, rel string }
 
-// confine checks that a file, or a directory, can be written at name without leaving the folder.
-// Keys with ".." and symbolic links to directories can lead outside. A link in the place of a file
+// confine checks that a file or directory can be written at name without leaving folder. Keys with
+// ".." and symbolic links to directories can lead outside. A symbolic link at the file's own name
 // cannot, because it is replaced and not followed.
 func confine(folder, name string, directory bool) (c confinedPath, err error) {
 	if c.folder, err = resolve(folder); err != nil {
@@ -107,7 +108,7 @@ func (c confinedPath) write(body io.Reader, attrs fileAttrs) error {
 		err = root.Rename(part, c.rel)
 	}
 	if err != nil {
-		_ = root.Remove(part) // the first error is the one to report
+		_ = root.Remove(part) // Report the first error, not this one.
 	}
 	return err
 }

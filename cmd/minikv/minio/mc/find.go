@@ -18,7 +18,7 @@ import (
 	"minikv/internal/units"
 )
 
-// search is one find command.
+// search holds the flags and the state of one find command.
 type search struct {
 	*session
 	name, path, ignore, regex, larger, smaller, print, exec string
@@ -27,7 +27,7 @@ type search struct {
 	versions                                                bool
 
 	expression       *regexp.Regexp
-	minSize, maxSize int64 // bounds of the size; 0: none
+	minSize, maxSize int64 // exclusive size limits in bytes; 0 means no limit
 }
 
 func (s *session) find() *cobra.Command {
@@ -71,8 +71,9 @@ func (q *search) parse() (err error) {
 	return nil
 }
 
-// search follows MinIO's mc: the place is a prefix, files have absolute paths, and patterns see a
-// path relative to the argument only if the argument has no final slash.
+// search reports the matches under arg. It follows MinIO's mc: arg is a prefix, files are reported
+// with absolute paths, and patterns are matched against the path relative to arg only if arg has no
+// trailing slash.
 func (q *search) search(ctx context.Context, arg string) error {
 	p, err := q.place(arg)
 	if err != nil {
@@ -110,7 +111,7 @@ func (q *search) search(ctx context.Context, arg string) error {
 }
 
 func (q *search) matches(name string, i item) bool {
-	named, _ := path.Match(q.name, path.Base(name)) // parse has checked the pattern
+	named, _ := path.Match(q.name, path.Base(name)) // parse has validated the pattern.
 	return (q.name == "" || named || slices.Contains(strings.Split(name, "/"), q.name)) &&
 		(q.path == "" || wildcard(q.path, name)) && (q.ignore == "" || !wildcard(q.ignore, name)) &&
 		q.expression.MatchString(name) && q.older.older(i.modified) && q.newer.newer(i.modified) &&

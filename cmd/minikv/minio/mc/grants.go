@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The actions that `anonymous set` grants. MinIO's mc writes the same statements.
+// These are the actions that "mc anonymous set" grants. MinIO's mc writes the same statements.
 const (
 	getObject   = "s3:GetObject"
 	putObject   = "s3:PutObject"
@@ -21,7 +21,7 @@ var writeActions = []string{"s3:AbortMultipartUpload", "s3:DeleteObject", "s3:Li
 // statement is a statement of a bucket policy. Elements that are not edited keep their values.
 type statement map[string]any
 
-// stringList returns a policy element that is a string or a list of strings.
+// stringList returns the values of a policy element that is a string or a list of strings.
 func stringList(element any) []string {
 	switch v := element.(type) {
 	case string:
@@ -47,7 +47,8 @@ func (s statement) public() bool {
 	return s["Effect"] == "Allow" && (slices.Contains(stringList(principal), "*") || s["NotPrincipal"] != nil)
 }
 
-// editable reports whether the statement is public, and lists its actions and resources.
+// editable reports whether the statement allows anonymous access and uses Principal, Action and
+// Resource rather than their negated forms.
 func (s statement) editable() bool {
 	return s.public() && s["NotPrincipal"] == nil && s["Action"] != nil && s["Resource"] != nil
 }
@@ -84,7 +85,7 @@ func without(all []string, unwanted ...string) []string {
 	return slices.DeleteFunc(all, func(s string) bool { return slices.Contains(unwanted, s) })
 }
 
-// grants edits what a bucket policy allows anonymous users to do below one prefix.
+// grants is a parsed bucket policy, with methods that edit the anonymous access to one prefix.
 type grants struct {
 	bucket, objects string // the ARNs of the bucket, and of the objects below the prefix
 	prefix          string
@@ -122,7 +123,8 @@ func (g *grants) text() (string, error) {
 }
 
 // revoke removes the grants for exactly this prefix, and the grants on the bucket that no other
-// prefix needs. Statements with other conditions or wider patterns stay: see stillPublic.
+// prefix needs. It keeps statements with other conditions or wider patterns, which stillPublic
+// reports.
 func (g *grants) revoke() {
 	g.edit(func(s statement) []statement {
 		operator, values := s.prefixes()
@@ -158,14 +160,14 @@ func (g *grants) revoke() {
 			return all
 		}
 		if len(all) > 0 {
-			delete(s, "Sid") // it must stay unique
+			delete(s, "Sid") // A Sid must be unique within the policy.
 		}
 		s["Action"], s["Resource"] = onBucket, []string{g.bucket}
 		return append(all, s)
 	})
 }
 
-// edit replaces each editable statement.
+// edit replaces each editable statement with the statements that change returns for it.
 func (g *grants) edit(change func(statement) []statement) {
 	var all []statement
 	for _, s := range g.statements {
@@ -178,13 +180,15 @@ func (g *grants) edit(change func(statement) []statement) {
 	g.statements = all
 }
 
-// isBucketAction reports whether an action can apply to a bucket. A pattern can.
+// isBucketAction reports whether an action can apply to a bucket. It assumes that any action with a
+// wildcard can.
 func isBucketAction(action string) bool {
 	return strings.Contains(action, "*") || strings.Contains(strings.ToLower(action), "bucket")
 }
 
-// withoutResource removes a resource, and the actions that apply to none of the others: S3 refuses
-// a statement that has such actions.
+// withoutResource removes a resource from a statement. It also removes the actions that apply to
+// none of the remaining resources, because S3 refuses a statement with such actions. It returns nil
+// if nothing remains.
 func (g *grants) withoutResource(s statement, resource string) []statement {
 	resources := without(stringList(s["Resource"]), resource)
 	onObjects := slices.ContainsFunc(resources, func(r string) bool { return r != g.bucket })
@@ -269,7 +273,8 @@ func (g *grants) allowsOnBucket(action string) bool {
 }
 
 // stillPublic returns the resources through which anonymous users may reach objects below the
-// prefix. It ignores conditions and Deny statements, so it can report too much but not too little.
+// prefix. It ignores conditions and Deny statements, so it may have false positives but no false
+// negatives.
 func (g *grants) stillPublic() []string {
 	var open []string
 	start := g.bucket + "/" + g.prefix

@@ -17,7 +17,8 @@ import (
 	"minikv/internal/units"
 )
 
-// ilm is lifecycle rules. Older versions have its commands without `rule`.
+// ilm returns the command that manages lifecycle rules. Its subcommands are available both under
+// "ilm rule" and, as in older versions of MinIO's mc, directly under "ilm".
 func (s *session) ilm() *cobra.Command {
 	all := func() []*cobra.Command {
 		return []*cobra.Command{s.addRule(), withAliases(s.listRules(), "list"), withAliases(s.removeRule(), "remove"), s.importRules(), s.exportRules()}
@@ -121,7 +122,8 @@ func (s *session) addRule() *cobra.Command {
 
 func filter(prefix, tags, larger, smaller string) (*types.LifecycleRuleFilter, error) {
 	var set []types.Tag
-	for pair := range strings.SplitSeq(tags, "&") { // unlike other tags, MinIO's mc does not URL-decode these
+	// MinIO's mc does not URL-decode the tags of a lifecycle rule, unlike other tags.
+	for pair := range strings.SplitSeq(tags, "&") {
 		key, value, _ := strings.Cut(pair, "=")
 		if pair != "" {
 			set = append(set, types.Tag{Key: &key, Value: &value})
@@ -206,7 +208,7 @@ func (s *session) removeRule() *cobra.Command {
 			}
 			left := slices.DeleteFunc(slices.Clone(old), func(r types.LifecycleRule) bool { return all || aws.ToString(r.ID) == id })
 			if !all && len(left) == len(old) {
-				return fmt.Errorf("Rule ID `%s` not found", id) //nolint:staticcheck // as the original
+				return fmt.Errorf("Rule ID `%s` not found", id) //nolint:staticcheck // MinIO's mc has the same message
 			}
 			if err := putRules(ctx, p, left); err != nil {
 				return err

@@ -14,15 +14,17 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// singularElements names the elements that are one object in the JSON of MinIO's mc. The SDK has a
-// list, whose name ends with "s".
+// singularElements lists the elements of a rule that are a single object in the JSON of MinIO's mc.
+// In the AWS SDK each is a list, whose name ends with "s".
 var singularElements = []string{"Transition", "NoncurrentVersionTransition"}
 
-// minioOnly names the elements with which MinIO expires more than S3 can.
+// minioOnly lists, in lower case, MinIO's extensions of lifecycle rules, which expire objects in
+// ways that S3 cannot.
 var minioOnly = []string{"expiredobjectallversions", "allversionsexpiration", "delmarkerexpiration"}
 
-// parseRules reads lifecycle rules. It refuses elements that MinIO would act on and S3 lacks, and
-// unknown ones in a filter. It warns about other unknown ones, which MinIO's mc also ignores.
+// parseRules parses lifecycle rules in the JSON format of MinIO's mc. It refuses MinIO's
+// extensions, and unknown elements in a filter. It warns about other unknown elements, which
+// MinIO's mc also ignores.
 func (s *session) parseRules(r io.Reader) ([]types.LifecycleRule, error) {
 	var document struct{ Rules []map[string]any }
 	d := json.NewDecoder(r)
@@ -83,8 +85,8 @@ func completeRule(rule *types.LifecycleRule) {
 	}
 }
 
-// isZero reports whether an element is one that MinIO's tools write for "not set". The value of a
-// tag may be empty.
+// isZero reports whether a JSON element has a value that MinIO's tools write to mean "not set". An
+// empty tag value is valid, and does not count as unset.
 func isZero(name string, value any) bool {
 	switch v := value.(type) {
 	case map[string]any:
@@ -114,8 +116,8 @@ func prune(x any, unwanted func(name string, value any) bool) {
 	}
 }
 
-// missingElements returns the names of the elements that given has and kept lacks, in any letter
-// case.
+// missingElements returns the names of the JSON elements that given has and kept lacks. It compares
+// names case-insensitively.
 func missingElements(given, kept any) (names []string) {
 	switch given := given.(type) {
 	case map[string]any:
@@ -152,10 +154,11 @@ func convert(from, into any) error {
 	return d.Decode(into)
 }
 
-// formatRule is the JSON of a rule, without the elements that are not set.
+// formatRule returns a rule as JSON, without the elements that are not set.
 func formatRule(rule types.LifecycleRule) json.RawMessage {
 	var x map[string]any
-	_ = convert(rule, &x) // the SDK's type has only strings, numbers and times
+	// This cannot fail, because the SDK's type has only strings, numbers and times.
+	_ = convert(rule, &x)
 	prune(x, func(_ string, value any) bool { return value == nil })
 	for _, name := range singularElements {
 		if list, _ := x[name+"s"].([]any); len(list) == 1 {
@@ -166,7 +169,7 @@ func formatRule(rule types.LifecycleRule) json.RawMessage {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(x) // it was decoded from JSON
+	_ = e.Encode(x) // This cannot fail, because x was decoded from JSON.
 	return bytes.TrimSpace(out.Bytes())
 }
 

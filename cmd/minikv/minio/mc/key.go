@@ -17,7 +17,8 @@ type key struct {
 	Expiration                                 *time.Time
 }
 
-// keys are access keys of users, which MinIO calls service accounts, too.
+// keys returns the command that manages the access keys of users, which MinIO also calls service
+// accounts. use is the command's name.
 func (s *session) keys(use string) *cobra.Command {
 	var id, secret, name, description, file string
 	var expiry duration
@@ -102,7 +103,7 @@ func (s *session) keys(use string) *cobra.Command {
 		}), "ls"))
 }
 
-// listAllKeys lists the access keys of every user, which takes an administrator.
+// listAllKeys lists the access keys of every user, which requires administrator permissions.
 func (s *session) listAllKeys(ctx context.Context, on *store) error {
 	var all map[string]struct{ ServiceAccounts []key }
 	err := on.admin(ctx, call{Method: http.MethodGet, Path: "list-access-keys-bulk", Query: query("listType", "all", "all", "true")}, &all)

@@ -39,9 +39,11 @@ func (s *session) ls() *cobra.Command {
 // listing prints entries and counts them.
 type listing struct {
 	*session
-	count    int
-	bytes    int64
-	versions []item // of one key; they are numbered from the oldest, which comes last
+	count int
+	bytes int64
+	// versions buffers the versions of the current key, because they are numbered from the oldest,
+	// which is listed last.
+	versions []item
 }
 
 // list prints the content of a folder, or else the names that start with the argument.
@@ -78,7 +80,7 @@ func (l *listing) list(ctx context.Context, arg string, in scope) error {
 			i.rel += "/"
 		}
 		if i.rel = start + i.rel; i.rel == "" {
-			i.rel = "/" // the marker of the folder itself
+			i.rel = "/" // This is the marker of the listed folder itself.
 		}
 		if len(l.versions) > 0 && l.versions[0].rel != i.rel {
 			l.flush()

@@ -16,7 +16,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// retention manages the retention of objects, and with --default that of a bucket's new objects.
+// retention returns the command that manages the object lock retention of objects or, with
+// --default, the default retention of a bucket.
 func (s *session) retention() *cobra.Command {
 	var ofBucket, recursive bool
 	apply := func(ctx context.Context, arg, what string, onBucket, onObject func(context.Context, place) error) error {
@@ -62,7 +63,8 @@ func (s *session) retention() *cobra.Command {
 	return group("retention", "How long objects are locked", set, clear, info)
 }
 
-// validity counts calendar days or years, as S3 does, and so is not a duration.
+// validity matches a retention period such as 30d or 1y. The period is in calendar days or years,
+// as in S3, and so is not parsed as a duration.
 var validity = regexp.MustCompile(`^0*([1-9][0-9]{0,5})([dy])$`)
 
 func parseRetention(mode, period string) (*types.DefaultRetention, error) {
@@ -90,7 +92,8 @@ func period(d *types.DefaultRetention) string {
 	return fmt.Sprint(aws.ToInt32(d.Days), "DAYS")
 }
 
-// setDefaultRetention clears the default if d is nil.
+// setDefaultRetention returns a function that sets a bucket's default retention to d, or clears it
+// if d is nil.
 func (s *session) setDefaultRetention(d *types.DefaultRetention) func(context.Context, place) error {
 	return func(ctx context.Context, p place) error {
 		c := &types.ObjectLockConfiguration{ObjectLockEnabled: types.ObjectLockEnabledEnabled}
@@ -109,8 +112,9 @@ func (s *session) setDefaultRetention(d *types.DefaultRetention) func(context.Co
 	}
 }
 
-// setObjectRetention clears the retention if d is nil. As in MinIO's mc, clearing bypasses
-// governance mode, which takes the permission s3:BypassGovernanceRetention.
+// setObjectRetention returns a function that sets an object's retention, or clears it if d is nil.
+// As in MinIO's mc, clearing bypasses governance mode, which requires the permission
+// s3:BypassGovernanceRetention.
 func (s *session) setObjectRetention(d *types.DefaultRetention) func(context.Context, place) error {
 	return func(ctx context.Context, p place) error {
 		in, done := &s3.PutObjectRetentionInput{Bucket: &p.bucket, Key: &p.key, Retention: &types.ObjectLockRetention{}}, "set"

@@ -1,7 +1,11 @@
-// Package mc implements the subset of MinIO's client that startup scripts, health checks and people
-// use: aliases, buckets, objects, users and policies. It works with any S3 store, and its admin
-// commands with minikv and MinIO. What it prints and how it ends is close to the original, since
-// scripts read both.
+// Package mc implements the subset of MinIO's client, mc, that startup scripts, health checks and
+// interactive users need: aliases, buckets, objects, users and policies. It works with any S3
+// store, and its admin commands work with minikv and MinIO. Its output and exit codes are close to
+// those of MinIO's mc, because scripts depend on both.
+//
+// Begin reading at Main, and at session.root, which lists all commands. A place (store.go) is a
+// parsed argument, which names either a local file or a bucket and key under an alias. The commands
+// cp, mv and mirror run their copies as a batch (batch.go).
 package mc
 
 import (
@@ -21,32 +25,32 @@ import (
 	"minikv/internal/buildinfo"
 )
 
-// The original knows two codes only.
+// MinIO's mc has only these two exit codes.
 const (
 	exitOK    = 0
 	exitError = 1
 )
 
-// session is one call of the program.
+// session holds the streams and the global flags of one invocation of mc.
 type session struct {
 	in       io.Reader
 	out, err io.Writer
 
 	json, quiet, insecure bool
-	configDir             string // of the configuration
+	configDir             string // the value of --config-dir
 	vars                  env.Vars
 	network               networkFlags
-	outputMu              sync.Mutex // one line after the other
+	outputMu              sync.Mutex // serializes the output of concurrent copies
 }
 
-// Main runs a command, and gives the exit code.
+// Main runs mc with the given arguments, and returns its exit code.
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process
+	context.AfterFunc(ctx, stop) // Let a second signal kill the process.
 	vars, err := env.Read(os.Environ())
 	if err != nil {
-		vars = env.Vars{} // it is the server's
+		vars = env.Vars{} // An invalid environment file is an error only for the server.
 	}
 	s := &session{in: os.Stdin, out: os.Stdout, err: os.Stderr, vars: vars}
 	root := s.root()
@@ -61,7 +65,7 @@ func Main(args []string) int {
 // Commands returns the tree of commands, so that tests can list every command and flag.
 func Commands() *cobra.Command { return new(session).root() }
 
-// Has says whether mc has a command of this name.
+// Has reports whether mc has a top-level command with this name.
 func Has(name string) bool {
 	return slices.ContainsFunc(Commands().Commands(), func(c *cobra.Command) bool { return c.Name() == name || c.HasAlias(name) })
 }
@@ -79,9 +83,10 @@ func (s *session) root() *cobra.Command {
 	f.BoolVar(&s.json, "json", isOn("MC_JSON"), "print lines of JSON")
 	f.BoolVarP(&s.quiet, "quiet", "q", isOn("MC_QUIET"), "show no progress")
 	f.BoolVar(&s.insecure, "insecure", isOn("MC_INSECURE"), "take any certificate")
-	for _, name := range []string{"no-color", "disable-pager"} { // this mc has neither colors nor a pager
+	// These flags are accepted and ignored, because this mc has neither colors nor a pager.
+	for _, name := range []string{"no-color", "disable-pager"} {
 		f.Bool(name, false, "")
-		_ = f.MarkHidden(name) // it exists
+		_ = f.MarkHidden(name) // The flag exists, so this cannot fail.
 	}
 	s.network.add(f)
 	root.PersistentPreRunE = func(*cobra.Command, []string) error { return s.network.parse() }
@@ -102,17 +107,18 @@ func (s *session) root() *cobra.Command {
 	return root
 }
 
-// isOn says whether a variable is set to something that means yes.
+// isOn reports whether an environment variable has a value that means true.
 func isOn(name string) bool { return env.Vars{name: os.Getenv(name)}.On(name) }
 
-// unsupportedCommand is a command that the original has.
+// unsupportedCommand returns a placeholder for a command of MinIO's mc that is not implemented.
+// Running it fails with the explanation why.
 func unsupportedCommand(name, why string) *cobra.Command {
 	return &cobra.Command{Use: name, Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
 		return fmt.Errorf("mc %s is not there: %s", name, why)
 	}}
 }
 
-// group is a command that has only others.
+// group returns a command that only contains subcommands.
 func group(use, short string, all ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, RunE: func(c *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -124,8 +130,8 @@ func group(use, short string, all ...*cobra.Command) *cobra.Command {
 	return c
 }
 
-// command makes one with its arguments counted: at least min, and at most max unless that is
-// negative.
+// command returns a command that takes between least and most arguments. If most is negative, there
+// is no upper limit.
 func command(use, short string, least, most int, run func(ctx context.Context, args []string) error) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, args []string) error {
 		if len(args) < least || most >= 0 && len(args) > most {
@@ -135,10 +141,12 @@ func command(use, short string, least, most int, run func(ctx context.Context, a
 	}}
 }
 
-// withAliases gives a command further names.
+// withAliases adds alternative names to a command and returns it.
 func withAliases(c *cobra.Command, aliases ...string) *cobra.Command {
 	c.Aliases = append(c.Aliases, aliases...)
 	return c
 }
 
+// errReported makes mc exit with an error without printing anything, because the failure has
+// already been printed.
 var errReported = errors.New("told already")

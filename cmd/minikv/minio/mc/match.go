@@ -31,7 +31,7 @@ func wildcard(p, n string) bool {
 	return i == len(p)
 }
 
-// age is a flag that names a moment, either by a duration before now or by a date.
+// age is a flag value that specifies a point in time, either as a duration before now or as a date.
 type age struct {
 	text   string
 	moment time.Time
@@ -56,7 +56,8 @@ func (a *age) Set(text string) error {
 	return err
 }
 
-// older and newer report whether a time passes the filter. A flag that is not set passes all.
+// older and newer report whether t is before or after the flag's time. Both return true if the flag
+// is not set.
 func (a *age) older(t time.Time) bool { return a.text == "" || !t.After(a.moment) }
 func (a *age) newer(t time.Time) bool { return a.text == "" || t.After(a.moment) }
 
@@ -65,7 +66,7 @@ type duration time.Duration
 
 func (d *duration) String() string {
 	if *d == 0 {
-		return "0" // the help then shows no default
+		return "0" // With "0", the help shows no default value.
 	}
 	return time.Duration(*d).String()
 }

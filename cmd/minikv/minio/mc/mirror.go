@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// mirrorCommand is one mirror command.
+// mirrorCommand holds the flags and the state of one mirror command.
 type mirrorCommand struct {
 	batch
 	from, to                 place
@@ -25,7 +25,8 @@ type mirrorCommand struct {
 	existing                 map[string]*targetEntry // the target's entries, by their relative names
 }
 
-// targetEntry is an entry of the target. It is small, because the whole target is kept in memory.
+// targetEntry describes a file or object in the target of a mirror. It is small, because all
+// entries of the target are kept in memory.
 type targetEntry struct {
 	bytes    int64
 	modified time.Time
@@ -39,7 +40,7 @@ func (s *session) mirror() *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&m.overwrite, "overwrite", false, "replace what has another size or is older than the source")
 	f.BoolVar(&m.overwrite, "force", false, "") // the former name of --overwrite
-	_ = f.MarkHidden("force")                   // it exists
+	_ = f.MarkHidden("force")                   // The flag exists, so this cannot fail.
 	f.BoolVar(&m.remove, "remove", false, "remove what is not in the source")
 	f.BoolVarP(&m.watch, "watch", "w", false, "not supported")
 	f.BoolVar(&m.dry, "dry-run", false, "only print the changes")
@@ -103,7 +104,7 @@ func (m *mirrorCommand) prepare(ctx context.Context, source, target string) (err
 	if m.watch {
 		return errors.New("mc mirror --watch is not supported: use MinIO's own mc; `minikv import --follow` keeps up with another store")
 	}
-	if slices.Contains(m.exclude, "") { // MinIO's mc would exclude everything
+	if slices.Contains(m.exclude, "") { // An empty pattern would exclude everything in MinIO's mc.
 		return errors.New("--exclude is empty; give a pattern or leave the flag out")
 	}
 	if m.from, err = m.place(source); err != nil {
@@ -120,7 +121,8 @@ func (m *mirrorCommand) prepare(ctx context.Context, source, target string) (err
 		return unable(cmp.Or(err, errors.New("It is not a folder")), "mirror `%s`", source)
 	}
 	m.sources, m.skipUnsafe = []place{m.from}, m.keepGoing
-	m.preserve = m.preserve || m.attr != "" && m.from.store == nil // as in MinIO's mc
+	// As in MinIO's mc, --attr implies --preserve for a local source.
+	m.preserve = m.preserve || m.attr != "" && m.from.store == nil
 	return m.parse()
 }
 
@@ -128,7 +130,8 @@ func (m *mirrorCommand) excluded(i item) bool {
 	return slices.ContainsFunc(m.exclude, func(pattern string) bool { return wildcard(pattern, strings.TrimPrefix(i.rel, "/")) })
 }
 
-// compare decides whether a job must run. The conflict is set if only --overwrite is missing.
+// compare reports whether a job must run. It returns a conflict if the target differs and would be
+// replaced with --overwrite.
 func (m *mirrorCommand) compare(j job) (needed bool, conflict error) {
 	rel := strings.TrimPrefix(j.from.rel, "/")
 	if j.to.store == nil {
@@ -136,7 +139,7 @@ func (m *mirrorCommand) compare(j job) (needed bool, conflict error) {
 	}
 	old := m.existing[rel]
 	if old == nil {
-		return j.to.store == nil || j.to.key != "", nil // a bucket has no folder marker
+		return j.to.store == nil || j.to.key != "", nil // The root of a bucket cannot have a folder marker.
 	}
 	old.inSource = true
 	if m.overwrite {
@@ -149,10 +152,10 @@ func (m *mirrorCommand) compare(j job) (needed bool, conflict error) {
 	return false, conflict
 }
 
-// targetPlace is the place of an entry of the target.
+// targetPlace returns the place of the target's entry with the relative name rel.
 func (m *mirrorCommand) targetPlace(rel string) place {
 	if m.to.store != nil {
-		return m.to.at(m.to.key + rel) // below would drop a leading slash
+		return m.to.at(m.to.key + rel) // The method below would drop a leading slash.
 	}
 	return m.to.below(rel)
 }

@@ -56,7 +56,8 @@ func (s *session) head() *cobra.Command {
 	return c
 }
 
-// readEachArg reads each argument. "-", or no argument, is standard input.
+// readEachArg calls do with the content of each file or object in args. The argument "-", or an
+// empty list, means standard input.
 func (s *session) readEachArg(ctx context.Context, args []string, version string, do func(body io.Reader, contentType string) error) error {
 	if len(args) == 0 {
 		args = []string{"-"}
@@ -94,7 +95,8 @@ func (s *session) readEachArg(ctx context.Context, args []string, version string
 	return nil
 }
 
-// firstLines copies that many lines, however long they are, and ends each with a line feed.
+// firstLines copies the given number of lines from r to w, however long they are, and ends each
+// with a line feed.
 func firstLines(w io.Writer, r io.Reader, lines int) error {
 	in, out := bufio.NewReader(r), bufio.NewWriter(w)
 	for lines > 0 {
@@ -105,7 +107,7 @@ func firstLines(w io.Writer, r io.Reader, lines int) error {
 		if err != nil {
 			return err
 		}
-		_, _ = out.Write(part) // Flush returns the error
+		_, _ = out.Write(part) // Flush returns any write error.
 		if !continues {
 			_ = out.WriteByte('\n')
 			lines--
@@ -131,7 +133,8 @@ func (s *session) pipe() *cobra.Command {
 		default:
 			h := http.Header{"Content-Type": {contentType(p.key)}}
 			maps.Copy(h, u.headers)
-			err = u.put(ctx, p, struct{ io.Reader }{s.in}, 0, h) // a pipe has a Seek method that fails
+			// The wrapper hides the Seek method, which fails on a pipe.
+			err = u.put(ctx, p, struct{ io.Reader }{s.in}, 0, h)
 		}
 		return unable(err, "write to `%s`", args[0])
 	})

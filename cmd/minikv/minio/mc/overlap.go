@@ -9,8 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// id is the same for all names of one file or object. It leaves out the store, because two aliases
-// with different URLs can lead to the same one.
+// id returns a string that is the same for all names of one file or object. It leaves out the
+// store, because two aliases with different URLs can lead to the same store.
 func (p place) id() string {
 	if p.store != nil {
 		return p.bucket + "/" + p.key
@@ -18,10 +18,10 @@ func (p place) id() string {
 	if resolved, err := resolveParent(p.key); err == nil {
 		return resolved
 	}
-	return p.key // the copy will report the error
+	return p.key // The copy will report the error.
 }
 
-// prefixID is a prefix of the id of everything below a place.
+// prefixID returns the common prefix of the IDs of all files or objects below a place.
 func (p place) prefixID() string {
 	if p.store == nil {
 		if resolved, err := resolve(p.key); err == nil {
@@ -31,16 +31,17 @@ func (p place) prefixID() string {
 	return p.id()
 }
 
-// nested reports whether one argument is written as a part of the other. MinIO's mc refuses such a
-// move. It runs those that overlap under different names, and so does runOrdered.
+// nested reports whether one argument, as written, is equal to the other or lies inside it. MinIO's
+// mc refuses such a move. It does run a move whose arguments overlap under different names, and
+// runOrdered handles that case.
 func nested(a, b place) bool {
 	x, y := strings.TrimSuffix(a.arg, "/")+"/", strings.TrimSuffix(b.arg, "/")+"/"
 	return strings.HasPrefix(x, y) || strings.HasPrefix(y, x)
 }
 
 // sameBucket reports whether an object and a place with the same bucket name and key are in the
-// same store. If the place holds an identical object, only an experiment can decide: it starts a
-// multipart upload through one alias and looks for it through the other. In doubt it reports true.
+// same store. If the place holds an identical object, sameBucket starts a multipart upload through
+// one alias and looks for it through the other. If that test fails, it returns true.
 func sameBucket(ctx context.Context, from item, to place) bool {
 	if from.store.URL == to.store.URL {
 		return true
@@ -56,7 +57,8 @@ func sameBucket(ctx context.Context, from item, to place) bool {
 	if err != nil {
 		return true
 	}
-	defer func() { // an empty upload that stays behind holds no data
+	// The error is ignored, because a leftover empty upload holds no data.
+	defer func() {
 		_, _ = to.store.s3.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &to.bucket, Key: &to.key, UploadId: upload.UploadId})
 	}()
 	_, err = from.store.s3.ListParts(ctx, &s3.ListPartsInput{Bucket: &from.bucket, Key: &from.key, UploadId: upload.UploadId})

@@ -18,7 +18,7 @@ func FuzzWildcard(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, pattern, name string) {
-		widen := func(text string) string { // one character for each byte
+		widen := func(text string) string { // Make each byte one rune, because wildcard matches bytes.
 			runes := make([]rune, len(text))
 			for i := range runes {
 				runes[i] = rune(text[i])
@@ -54,8 +54,8 @@ func TestUnknownFilterElementsAreRefused(t *testing.T) {
 	}
 }
 
-// FuzzParseRules checks that what `ilm export` prints can be imported again, and that this changes
-// nothing once an import has removed the empty elements.
+// FuzzParseRules checks that the output of "mc ilm export" can be imported again. After the first
+// import has removed the empty elements, further round trips must change nothing.
 func FuzzParseRules(f *testing.F) {
 	f.Add(`{"Rules":[{"ID":"a","Status":"Enabled","Filter":{"Tag":{"Key":"k","Value":""}},"Expiration":{"Days":1,"Date":"0001-01-01T00:00:00Z"}}]}`)
 	f.Add(`{"Rules":[{"Status":"Enabled","Transition":{"Days":0,"StorageClass":"STANDARD_IA"}},null]}`)

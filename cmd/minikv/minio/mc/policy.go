@@ -67,7 +67,7 @@ func (s *session) policies() *cobra.Command {
 		}))
 }
 
-// entities tells who has which policies.
+// entities returns the command that lists which policies are attached to which users and groups.
 func (s *session) entities() *cobra.Command {
 	var by struct{ user, group, policy []string }
 	c := s.adminCommand("entities ALIAS", "Tell who has which policies", 1, 1, "list policy entities", func(ctx context.Context, on *store, _ []string) error {
@@ -107,8 +107,8 @@ func (s *session) entities() *cobra.Command {
 	return c
 }
 
-// attachOrDetach attaches policies to a user or group, or detaches them. That it was done before is
-// no error.
+// attachOrDetach returns the command that attaches policies to a user or group, or detaches them.
+// Repeating a change is not an error.
 func (s *session) attachOrDetach(use, done string) *cobra.Command {
 	var user, group string
 	c := s.adminCommand(use+" ALIAS POLICY ... --user USER | --group GROUP", strings.ToUpper(use[:1])+use[1:]+" policies", 2, -1, use+" the policy", func(ctx context.Context, on *store, args []string) error {

@@ -56,14 +56,15 @@ func (a fileAttrs) number(name string) int {
 	return -1
 }
 
-// time parses SECONDS#NANOSECONDS. The zero time leaves a file's time unchanged.
+// time parses an attribute of the form SECONDS#NANOSECONDS. If the attribute is missing or invalid,
+// it returns the zero time, which leaves a file's time unchanged.
 func (a fileAttrs) time(name string) time.Time {
 	whole, fraction, _ := strings.Cut(a[name], "#")
 	seconds, err := strconv.ParseInt(whole, 10, 64)
 	if err != nil {
 		return time.Time{}
 	}
-	nanoseconds, _ := strconv.ParseInt(fraction, 10, 64) // it is optional
+	nanoseconds, _ := strconv.ParseInt(fraction, 10, 64) // The nanoseconds are optional.
 	return time.Unix(seconds, nanoseconds)
 }
 

@@ -12,10 +12,10 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// fields are what a line of JSON tells.
+// fields holds the members of one line of JSON output.
 type fields map[string]any
 
-// printResult prints a line, or with --json the fields.
+// printResult prints the formatted text or, with --json, the fields f as a line of JSON.
 func (s *session) printResult(f fields, format string, args ...any) {
 	if !s.json {
 		fmt.Fprintf(s.out, format+"\n", args...)
@@ -29,10 +29,10 @@ func (s *session) printResult(f fields, format string, args ...any) {
 func (s *session) printJSON(v any) {
 	e := json.NewEncoder(s.out)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // who closed the output wants no more
+	_ = e.Encode(v) // Ignore the error if the reader has closed the output.
 }
 
-// printError tells an error as the original does.
+// printError prints an error in the format of MinIO's mc.
 func (s *session) printError(err error) {
 	if errors.Is(err, errReported) {
 		return
@@ -57,7 +57,7 @@ func (s *session) warn(format string, args ...any) {
 	fmt.Fprintf(s.err, "mc: <WARNING> "+format+".\n", args...)
 }
 
-// unableError says what could not be done.
+// unableError wraps an error with the action that failed, which is printed as "Unable to ACTION."
 type unableError struct {
 	to  string
 	err error
@@ -66,7 +66,8 @@ type unableError struct {
 func (e *unableError) Error() string { return "unable to " + e.to + ": " + e.err.Error() }
 func (e *unableError) Unwrap() error { return e.err }
 
-// unable says of an error what failed; nil stays nil.
+// unable wraps err in an unableError for the formatted action. It returns nil and errReported
+// unchanged.
 func unable(err error, format string, args ...any) error {
 	if err == nil || errors.Is(err, errReported) {
 		return err
@@ -74,7 +75,8 @@ func unable(err error, format string, args ...any) error {
 	return &unableError{fmt.Sprintf(format, args...), err}
 }
 
-// errorText is what the server said, or what kept it from answering, without the words of the SDK.
+// errorText returns the server's error message or the network error, without the details that the
+// AWS SDK adds.
 func errorText(err error) string {
 	var (
 		api smithy.APIError
@@ -91,7 +93,7 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// errorCode is the code of an answer of S3, "" for other errors.
+// errorCode returns the code of an S3 or admin API error, or "" for other errors.
 func errorCode(err error) string {
 	var api smithy.APIError
 	if errors.As(err, &api) {
@@ -100,7 +102,7 @@ func errorCode(err error) string {
 	return ""
 }
 
-// formatTime is a time as listings show it.
+// formatTime formats a time for listings.
 func formatTime(t *time.Time) string {
 	if t == nil {
 		return time.Time{}.Format("2006-01-02 15:04:05 MST")
@@ -108,14 +110,14 @@ func formatTime(t *time.Time) string {
 	return t.Local().Format("2006-01-02 15:04:05 MST")
 }
 
-// spacedSize is size with a space before the unit.
+// spacedSize is like size, but puts a space before the unit.
 func spacedSize(n int64) string {
 	text := size(n)
 	unit := strings.TrimLeft(text, "0123456789.")
 	return strings.TrimSuffix(text, unit) + " " + unit
 }
 
-// size is a number of bytes in few characters: 5B, 1.5KiB, 10MiB.
+// size formats a number of bytes compactly, such as 5B, 1.5KiB or 10MiB.
 func size(n int64) string {
 	if n < 1024 {
 		return fmt.Sprint(n, "B")

@@ -17,7 +17,8 @@ const readyPollInterval = time.Second
 
 var errNotImplemented = errors.New("it answers 501 Not Implemented")
 
-// readyCommand waits until a store serves, as the original does: who can't wait ends it.
+// readyCommand returns the command that waits until a store is ready. Like that of MinIO's mc, it
+// has no timeout, so the caller must interrupt it to give up.
 func (s *session) readyCommand() *cobra.Command {
 	var reads, maintenance bool
 	c := command("ready ALIAS", "Wait until a store is ready", 1, 1, func(ctx context.Context, args []string) error {
@@ -56,7 +57,7 @@ func (s *session) readyCommand() *cobra.Command {
 	return c
 }
 
-// pingCommand asks whether a store lives.
+// pingCommand returns the command that checks the liveness of a store.
 func (s *session) pingCommand() *cobra.Command {
 	var count int
 	var exit bool
@@ -67,7 +68,7 @@ func (s *session) pingCommand() *cobra.Command {
 			return err
 		}
 		if exit && !c.Flags().Changed("count") {
-			count = 0 // scripts use --exit to wait for a store
+			count = 0 // Scripts use --exit to wait for a store, so do not give up.
 		}
 		for i := 1; ; i++ {
 			began := time.Now()

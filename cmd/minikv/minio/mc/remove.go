@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const deleteBatchMax = 1000 // the keys that S3 allows in one request
+const deleteBatchMax = 1000 // S3's limit on the keys in one DeleteObjects request
 
-// removal selects what rm removes.
+// removal holds the flags that select the objects that rm removes.
 type removal struct {
 	scope
 	force   bool
@@ -59,8 +59,10 @@ func (s *session) rm() *cobra.Command {
 	f.StringVar(&r.version, "version-id", "", "remove only this version")
 	f.Var(&r.age, "older-than", "remove only what is older than a duration (7d12h) or a date (2025.01.31)")
 	f.BoolVar(&stdin, "stdin", false, "read names from standard input, one on each line")
-	f.Bool("dangerous", false, "") // it only permits removing from a whole store, which is refused
-	_ = f.MarkHidden("dangerous")  // it exists
+	// In MinIO's mc, --dangerous allows removing from all buckets, which this mc refuses. The flag is
+	// accepted and ignored.
+	f.Bool("dangerous", false, "")
+	_ = f.MarkHidden("dangerous") // The flag exists, so this cannot fail.
 	return c
 }
 
@@ -74,7 +76,8 @@ func (s *session) removePlace(ctx context.Context, p place, r *removal) error {
 	if r.version == "" || r.age.text != "" {
 		out, err := p.head(ctx, r.version)
 		if folder := p.asFolder(); r.force && errors.Is(err, errNoObject) && folder.key != p.key {
-			return s.removePlace(ctx, p.at(folder.key), r) // the folder's marker, as in MinIO's mc
+			// As in MinIO's mc, remove the folder marker of that name instead.
+			return s.removePlace(ctx, p.at(folder.key), r)
 		}
 		if r.force && errors.Is(err, errNoObject) {
 			return nil
@@ -98,8 +101,9 @@ func (s *session) printRemoved(p place, version string) {
 	}
 }
 
-// removeListed removes the objects or versions below a prefix, or without recursion the versions
-// of one key. It reports each that the store refuses, such as a locked version, and continues.
+// removeListed removes the objects or versions below a prefix or, if r is not recursive, the
+// versions of one key. It reports each deletion that the store refuses, such as that of a locked
+// version, and continues.
 func (s *session) removeListed(ctx context.Context, p place, r *removal, removed func(p place, version string)) error {
 	var batch []types.ObjectIdentifier
 	var failed error
@@ -123,12 +127,14 @@ func (s *session) removeListed(ctx context.Context, p place, r *removal, removed
 	}
 	err := p.walk(ctx, scope{recursive: true, versions: r.versions}, func(i item) error {
 		if !r.recursive && i.key != p.key {
-			return errStop // the key itself is listed first
+			return errStop // The key itself sorts first, so its versions are all done.
 		}
 		if !r.age.older(i.modified) {
 			return nil
 		}
-		if len(batch) == deleteBatchMax { // flushing late keeps the marker of the next page valid
+		// Flush only when the next entry arrives, so that the marker for the next page is not deleted
+		// before that page is requested.
+		if len(batch) == deleteBatchMax {
 			if err := flush(); err != nil {
 				return err
 			}

@@ -12,7 +12,7 @@ import (
 
 const shareMax = 7 * 24 * time.Hour
 
-// share makes URLs that work without credentials for a while.
+// share returns the command that creates presigned URLs.
 func (s *session) share() *cobra.Command {
 	link := func(use, short string, run func(context.Context, place, time.Duration) error) *cobra.Command {
 		expire := duration(shareMax)
@@ -30,7 +30,7 @@ func (s *session) share() *cobra.Command {
 		link("download", "Make a URL to fetch an object", s.shareDownload), link("upload", "Make a URL to PUT an object", s.shareUpload))
 }
 
-// shareDownload shares an object, or each object in a folder.
+// shareDownload prints a presigned download URL for an object, or for each object in a folder.
 func (s *session) shareDownload(ctx context.Context, p place, expire time.Duration) error {
 	share := func(i item) error {
 		if i.mode.IsDir() {
@@ -49,7 +49,9 @@ func (s *session) shareDownload(ctx context.Context, p place, expire time.Durati
 	case err == nil && one.mode.IsDir():
 		return p.asFolder().walk(ctx, scope{}, share)
 	}
-	return share(item{place: p}) // signing needs no server, so the URL may be for other clients
+	// Sign the URL even if the lookup failed. Signing needs no server, and the URL may be meant for
+	// clients that can reach it.
+	return share(item{place: p})
 }
 
 func (p place) downloadURL(ctx context.Context, version string, expire time.Duration) (string, error) {

@@ -16,7 +16,7 @@ import (
 	"minikv/internal/s3client"
 )
 
-// store is a server that can be asked.
+// store is an S3 server with its alias and the clients for it.
 type store struct {
 	alias
 	name string
@@ -24,7 +24,7 @@ type store struct {
 	http *http.Client
 }
 
-// open makes the clients of a store.
+// open creates the clients for an alias.
 func (s *session) open(name string, a alias) *store {
 	client := &http.Client{Transport: s.transport(a)}
 	return &store{a, name, s3client.New(s3client.Config{
@@ -32,11 +32,12 @@ func (s *session) open(name string, a alias) *store {
 	}).SDK, client}
 }
 
-// rootCAs are the system's and those in certs/CAs beside the configuration.
+// rootCAs returns the system's certificate authorities plus those in certs/CAs in the configuration
+// directory.
 func (s *session) rootCAs() *x509.CertPool {
 	files, _ := filepath.Glob(filepath.Join(filepath.Dir(s.configFile()), "certs", "CAs", "*"))
 	if len(files) == 0 {
-		return nil // the system's
+		return nil // nil selects the system's pool.
 	}
 	pool, err := x509.SystemCertPool()
 	if err != nil {
@@ -50,11 +51,12 @@ func (s *session) rootCAs() *x509.CertPool {
 	return pool
 }
 
-// noRetries is for questions whose answer is waited for in a loop of the caller.
+// noRetries disables the SDK's retries, for a request that the user's script repeats in its own
+// loop.
 func noRetries(o *s3.Options) { o.Retryer = aws.NopRetryer{} }
 
-// checkCredentials asks a store whether credentials are good. Who may not list buckets has good
-// ones, too.
+// checkCredentials verifies the credentials of an alias by listing buckets. AccessDenied counts as
+// success, because valid credentials may lack that permission.
 func (s *session) checkCredentials(ctx context.Context, a alias) error {
 	_, err := s.open("", a).s3.ListBuckets(ctx, &s3.ListBucketsInput{}, noRetries)
 	if errorCode(err) == "AccessDenied" {
@@ -63,15 +65,16 @@ func (s *session) checkCredentials(ctx context.Context, a alias) error {
 	return err
 }
 
-// place is what an argument names: a file, or something of a store.
+// place is a parsed path argument. It names either a local file, or a bucket and key in a store.
 type place struct {
-	arg    string // as it was written
-	store  *store // nil: a file
+	arg    string // the argument as the user wrote it
+	store  *store // nil for a local file
 	bucket string
-	key    string // or the name of the file
+	key    string // the object key, or the path of a local file
 }
 
-// place finds out what an argument names. What begins with an alias is of that store.
+// place parses a path argument. If its first element is an alias, the argument refers to that
+// store, and otherwise to a local file.
 func (s *session) place(arg string) (place, error) {
 	name, rest, _ := strings.Cut(arg, "/")
 	if !aliasName.MatchString(name) {
@@ -85,7 +88,7 @@ func (s *session) place(arg string) (place, error) {
 	return place{arg: arg, store: s.open(name, a), bucket: bucket, key: key}, nil
 }
 
-// remote is place for what can't be a file.
+// remote is like place, but returns an error if the argument does not begin with an alias.
 func (s *session) remote(arg string) (place, error) {
 	p, err := s.place(arg)
 	if err == nil && p.store == nil {
@@ -97,7 +100,7 @@ func (s *session) remote(arg string) (place, error) {
 
 var errNoBucket = errors.New("the name of a bucket is missing: ALIAS/BUCKET")
 
-// inBucket is remote for what has a bucket.
+// inBucket is like remote, but also requires the argument to name a bucket.
 func (s *session) inBucket(arg string) (place, error) {
 	p, err := s.remote(arg)
 	if err == nil && p.bucket == "" {
@@ -106,7 +109,8 @@ func (s *session) inBucket(arg string) (place, error) {
 	return p, err
 }
 
-// forEachArg does something with every bucket that arguments name, and goes on after a failure.
+// forEachArg calls do for each argument, which must have the form ALIAS/BUCKET[/KEY]. It prints
+// each error and continues, and returns errReported if there was one.
 func (s *session) forEachArg(ctx context.Context, args []string, what string, do func(context.Context, place) error) error {
 	var failed error
 	for _, arg := range args {

@@ -72,12 +72,16 @@ func (s *session) transfer(use, short string, move bool) *cobra.Command {
 	f.StringVar(&u.checksum, "checksum", "", "store a checksum: CRC32, CRC32C, CRC64NVME, SHA1 or SHA256")
 	f.BoolVar(&u.md5, "md5", false, "send Content-MD5 with each upload")
 	f.BoolVar(&u.onePart, "disable-multipart", false, "upload each object in one request")
-	f.BoolP("continue", "c", false, "") // older scripts resume with it; copying everything again has the same result
-	_ = f.MarkHidden("continue")        // it exists
+	// Older scripts pass --continue to resume a copy. It is ignored, because copying everything again
+	// has the same result.
+	f.BoolP("continue", "c", false, "")
+	_ = f.MarkHidden("continue") // The flag exists, so this cannot fail.
 	return c
 }
 
-// target is where something is copied to. A mistyped alias must not become a folder.
+// target parses the destination argument of a copy. It refuses a relative path whose first element
+// is neither an alias nor an existing directory, so that a mistyped alias does not become a local
+// directory.
 func (s *session) target(arg string) (place, error) {
 	if arg == "" {
 		return place{}, errors.New("the target is empty")
@@ -97,7 +101,7 @@ func (s *session) target(arg string) (place, error) {
 	return to, nil
 }
 
-// jobInto is the job that copies an item to a name inside a folder.
+// jobInto returns the job that copies an item to the name rel inside a folder.
 func jobInto(from item, folder place, rel string) job {
 	j := job{from: from, to: folder.below(rel)}
 	if folder.store == nil {
@@ -106,7 +110,8 @@ func jobInto(from item, folder place, rel string) job {
 	return j
 }
 
-// planOne copies one object or file. It keeps its name if the target is a folder.
+// planOne returns the plan for copying one object or file. The copy keeps the source's base name if
+// the target is a folder.
 func planOne(ctx context.Context, from, to place, several bool) (plan, error) {
 	one, err := from.describe(ctx)
 	if err != nil {
@@ -127,13 +132,13 @@ func (p place) isFolder(ctx context.Context) bool {
 	if p.key == "" || strings.HasSuffix(p.key, "/") {
 		return true
 	}
-	i, err := p.describe(ctx) // credentials that may only write get an error
+	i, err := p.describe(ctx) // This fails for write-only credentials.
 	return err == nil && i.mode.IsDir()
 }
 
-// planTree copies recursively. As in MinIO's mc, the source is a prefix, also on a disk, and the
-// copies keep their names from its last slash on: "a/b" copies a/b/x to b/x and a/b2 to b2, and
-// "a/b/" copies a/b/x to x.
+// planTree returns the plan for a recursive copy. As in MinIO's mc, the source is a prefix, even
+// for local files, and each copy is named by the part of its path after the prefix's last slash. So
+// "a/b" copies a/b/x to b/x and a/b2 to b2, and "a/b/" copies a/b/x to x.
 func (s *session) planTree(ctx context.Context, from, to place) (plan, error) {
 	walk, err := s.tree(ctx, from)
 	if err != nil {
@@ -149,7 +154,8 @@ func (s *session) planTree(ctx context.Context, from, to place) (plan, error) {
 	}, nil
 }
 
-// treeWalk lists the source of a recursive copy. The rel of an item is its name in the target.
+// treeWalk calls do for each item in the source of a recursive copy. The rel field of an item is
+// its name in the target.
 type treeWalk func(do func(item) error) error
 
 func (s *session) tree(ctx context.Context, from place) (treeWalk, error) {
@@ -161,7 +167,8 @@ func (s *session) tree(ctx context.Context, from place) (treeWalk, error) {
 		start = from.bucket + "/"
 	}
 	found, err := from.hasKeys(ctx)
-	if errorCode(err) == "AccessDenied" { // the credentials may cover only the object or the folder
+	// The credentials may allow access only to the object or the folder, and not to the whole prefix.
+	if errorCode(err) == "AccessDenied" {
 		one, err := from.describe(ctx)
 		if err != nil || !one.mode.IsDir() {
 			return func(do func(item) error) error { return do(one) }, err
@@ -195,7 +202,8 @@ func (s *session) localTree(ctx context.Context, from place) (treeWalk, error) {
 	}
 	named.rel = filepath.Base(absolute)
 	tops := []item{named}
-	siblings, _ := os.ReadDir(filepath.Dir(absolute)) // without the permission, only the named entry is copied
+	// If the parent directory cannot be read, only the named entry is copied.
+	siblings, _ := os.ReadDir(filepath.Dir(absolute))
 	for _, e := range siblings {
 		if e.Name() != named.rel && strings.HasPrefix(e.Name(), named.rel) {
 			i, err := fileItem(filepath.Join(filepath.Dir(absolute), e.Name()))

@@ -20,7 +20,7 @@ import (
 	"minikv/internal/units"
 )
 
-// rateBurst is the most that a rate-limited body transfers at once.
+// rateBurst is the largest number of bytes that a rate-limited body transfers in one read.
 const rateBurst = 32 << 10
 
 // networkFlags holds the global flags that change how requests are sent.
@@ -29,7 +29,7 @@ type networkFlags struct {
 	limitUpload, limitDownload string
 	resolve, customHeaders     []string
 
-	upload, download *rate.Limiter     // shared by all requests; nil: no limit
+	upload, download *rate.Limiter     // shared by all requests; nil if there is no limit
 	addresses        map[string]string // from HOST or HOST:PORT to an IP address
 	headers          http.Header
 }
@@ -78,7 +78,8 @@ func limiter(text string) (*rate.Limiter, error) {
 	return rate.NewLimiter(rate.Limit(n), int(min(n, rateBurst))), nil
 }
 
-// transport sends requests as the global flags say.
+// transport is an http.RoundTripper that applies the global flags for rate limits, custom headers
+// and debug output.
 type transport struct {
 	*networkFlags
 	next http.RoundTripper
@@ -102,7 +103,8 @@ func (s *session) transport(a alias) http.RoundTripper {
 
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	for name, values := range t.headers { // unsigned, as in MinIO's mc: they are meant for proxies
+	// As in MinIO's mc, custom headers are not signed, because they are meant for proxies.
+	for name, values := range t.headers {
 		r.Header[name] = append(r.Header[name], values...)
 	}
 	if t.upload != nil && r.Body != nil && r.Body != http.NoBody {

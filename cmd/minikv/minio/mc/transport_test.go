@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// echo answers a request with its body.
+// echo is an http.RoundTripper that responds with the body of the request.
 type echo struct{}
 
 func (echo) RoundTrip(r *http.Request) (*http.Response, error) {

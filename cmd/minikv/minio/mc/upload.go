@@ -35,7 +35,7 @@ type uploadFlags struct {
 	attr, tags, class, checksum string
 	preserve, md5, onePart      bool
 
-	headers http.Header // what the flags set on each new object; filled by parse
+	headers http.Header // the headers that the flags add to each new object; set by parse
 }
 
 func (u *uploadFlags) add(c *cobra.Command) {
@@ -154,10 +154,11 @@ func onOperations(change func(*middleware.Stack) error, names ...string) func(*s
 	}
 }
 
-// put stores a stream with the given headers. The size is 0 if it is unknown.
+// put uploads a stream as an object with the given headers. size is 0 if it is unknown.
 func (u *uploadFlags) put(ctx context.Context, p place, body io.Reader, size int64, h http.Header) error {
 	options := []func(*s3.Options){withHeaders(h)}
-	if u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != "" { // S3 requires a digest with a lock
+	// S3 requires a digest for an upload that sets an object lock.
+	if u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != "" {
 		options = append(options, onOperations(smithyhttp.AddContentChecksumMiddleware, "PutObject", "UploadPart"))
 	}
 	client := s3.New(p.store.s3.Options(), options...)
@@ -169,7 +170,7 @@ func (u *uploadFlags) put(ctx context.Context, p place, body io.Reader, size int
 	})
 	in := &transfermanager.UploadObjectInput{Bucket: &p.bucket, Key: &p.key, Body: body, ChecksumAlgorithm: tm.ChecksumAlgorithm(u.checksum)}
 	if size > 0 {
-		in.ContentLength = &size // large objects need large parts
+		in.ContentLength = &size // The size lets the SDK choose large enough parts.
 	}
 	_, err := t.UploadObject(ctx, in)
 	return err

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// usage is the total of one folder.
+// usage holds the number and total size of the objects in one folder.
 type usage struct {
 	prefix         string
 	objects, bytes int64
@@ -30,9 +30,10 @@ func (s *session) du() *cobra.Command {
 	return c
 }
 
-// printUsage prints each folder after the folders inside it.
+// printUsage prints the usage of p and of its folders down to the given depth. Each folder is
+// printed after its subfolders.
 func (s *session) printUsage(ctx context.Context, p place, depth int, versions bool) error {
-	open := []usage{{}} // the folders around the current key, outermost first
+	open := []usage{{}} // the folders that contain the current key, outermost first
 	closeLast := func() {
 		u, unit := open[len(open)-1], "object"
 		open = open[:len(open)-1]

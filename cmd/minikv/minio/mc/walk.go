@@ -20,21 +20,23 @@ import (
 // item is an entry of a listing: a bucket, prefix, object, version, file or directory.
 type item struct {
 	place
-	rel                  string // the name below the place that was listed
+	rel                  string // the name relative to the place that was listed
 	bytes                int64
 	modified             time.Time
 	etag, class, version string
-	deleted, latest      bool        // a delete marker; the current version
-	mode                 fs.FileMode // of a link's destination; a bucket or prefix is a directory
-	link                 bool        // a symbolic link
+	deleted, latest      bool // whether it is a delete marker, and whether it is the current version
+	// mode is the mode of a file, or of the destination of a symbolic link. Buckets and prefixes have
+	// the mode fs.ModeDir.
+	mode fs.FileMode
+	link bool // a symbolic link
 }
 
-// isMarker reports whether the item is an object that stands for a folder.
+// isMarker reports whether the item is a folder marker: an object whose key ends with a slash.
 func (i *item) isMarker() bool {
 	return i.store != nil && !i.mode.IsDir() && strings.HasSuffix(i.key, "/")
 }
 
-// scope selects what walk lists.
+// scope selects whether walk lists recursively, and whether it lists all versions.
 type scope struct{ recursive, versions bool }
 
 // errStop ends a walk early. The caller of walk ignores it.
@@ -69,7 +71,7 @@ func walkDirectory(ctx context.Context, dir, rel string, recursive bool, do func
 	for _, e := range entries {
 		i, err := fileItem(filepath.Join(dir, e.Name()))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed since the directory was read
+			continue // The entry was removed after the directory was read.
 		}
 		if err != nil {
 			return err
@@ -124,7 +126,7 @@ func (p place) walkBuckets(ctx context.Context, in scope, do func(item) error) e
 	return nil
 }
 
-// entry starts the item for a key that a listing of the place returned.
+// entry returns an item with the basic fields for a key that a listing of p returned.
 func (p place) entry(key *string, bytes *int64, modified *time.Time, etag *string) item {
 	return item{place: p.at(*key), rel: strings.TrimPrefix(*key, p.key), bytes: aws.ToInt64(bytes), modified: aws.ToTime(modified),
 		etag: strings.Trim(aws.ToString(etag), `"`)}
@@ -204,7 +206,7 @@ func newestFirst(a, b item) int {
 }
 
 // describe looks up the file, directory, object, folder or bucket that a place names. An object
-// wins over a folder of the same name. It does not check that a bucket exists.
+// takes precedence over a folder of the same name. It does not check that a bucket exists.
 func (p place) describe(ctx context.Context) (item, error) {
 	if p.store == nil {
 		if _, err := os.Stat(p.key); err != nil {
@@ -227,7 +229,8 @@ func (p place) describe(ctx context.Context) (item, error) {
 		if !errors.Is(err, errNoObject) && errorCode(err) != "Forbidden" {
 			return item{}, err
 		}
-		absent = err // credentials that cannot read this key may still list the folder
+		// Credentials that cannot read this key may still be able to list the folder.
+		absent = err
 	}
 	found, err := p.asFolder().hasKeys(ctx)
 	if err == nil && !found {
@@ -248,7 +251,7 @@ func (p place) head(ctx context.Context, version string) (*s3.HeadObjectOutput, 
 	return out, replaceNotFound(err, errNoObject)
 }
 
-// optional is nil for an empty text.
+// optional returns a pointer to text, or nil if text is empty.
 func optional(text string) *string {
 	if text == "" {
 		return nil
@@ -256,7 +259,7 @@ func optional(text string) *string {
 	return &text
 }
 
-// at is another key in the same bucket.
+// at returns the place of another key in the same bucket.
 func (p place) at(key string) place {
 	p.key, p.arg = key, p.store.name+"/"+p.bucket+"/"+key
 	return p
@@ -270,7 +273,8 @@ func (p place) asFolder() place {
 	return p
 }
 
-// below is a place inside a folder. A local result can lie outside it: see confine.
+// below returns the place with the relative name rel inside the folder p. A local result can escape
+// the folder through "..", so it must be checked with confine before a write.
 func (p place) below(rel string) place {
 	if p.store == nil {
 		name := filepath.Join(p.key, filepath.FromSlash(rel))
@@ -279,7 +283,7 @@ func (p place) below(rel string) place {
 	return p.at(p.asFolder().key + strings.TrimPrefix(rel, "/"))
 }
 
-// parent is the part of a key up to its last slash.
+// parent returns the part of a key up to and including its last slash.
 func parent(key string) string { return key[:strings.LastIndex(key, "/")+1] }
 
 func explainNoSuchBucket(err error, p place) error {
@@ -289,7 +293,7 @@ func explainNoSuchBucket(err error, p place) error {
 	return err
 }
 
-// replaceNotFound replaces the error of a HEAD request that found nothing.
+// replaceNotFound returns otherwise if err means that a bucket or key does not exist, and else err.
 func replaceNotFound(err, otherwise error) error {
 	if c := errorCode(err); c == "NotFound" || c == "NoSuchKey" || c == "NoSuchBucket" {
 		return otherwise
