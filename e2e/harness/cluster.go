@@ -138,7 +138,7 @@ func newNode(t testing.TB, opts Options) *Node {
 	t.Cleanup(func() {
 		n.Kill()
 		if t.Failed() {
-			t.Logf("trouble of %s %s:\n%s", n.Name, n.S3, trouble(n.Log(), 40))
+			t.Logf("trouble of %s %s:\n%s", n.Name, n.S3, notableLogLines(n.Log(), 40))
 			t.Logf("log of %s %s:\n%s", n.Name, n.S3, tail(n.Log(), 3000))
 		}
 	})

@@ -54,7 +54,7 @@ func buildFaults() (string, error) {
 	}
 	std := filepath.Join(strings.TrimSpace(string(root)), "src", "time")
 	replace := map[string]string{}
-	jumping, err := jumpingTime(filepath.Join(std, "time.go"))
+	jumping, err := patchTimeSource(filepath.Join(std, "time.go"))
 	if err != nil {
 		return filepath.Join(dir, "none"), err
 	}
@@ -80,8 +80,8 @@ func buildFaults() (string, error) {
 	return path, nil
 }
 
-// jumpingTime is Go's file with the offset in it.
-func jumpingTime(file string) (string, error) {
+// patchTimeSource is Go's file with the offset in it.
+func patchTimeSource(file string) (string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return "", err

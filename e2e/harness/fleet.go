@@ -41,13 +41,13 @@ func StartFleet(t testing.TB, p Plan) *Fleet {
 	t.Helper()
 	f := &Fleet{Net: NewNetwork(t), Nodes: map[string]*Node{}, t: t, plan: p}
 	founders := append(names("n", p.Nodes), names("c", p.Coordinators)...)
-	real, told := map[string]string{}, map[string]string{}
+	listenAddrs, advertised := map[string]string{}, map[string]string{}
 	var cluster, join []string
 	for _, name := range founders {
-		real[name] = freePort(t)
-		told[name] = f.Net.Listen(name, real[name])
-		cluster = append(cluster, name+"="+told[name])
-		join = append(join, told[name])
+		listenAddrs[name] = freePort(t)
+		advertised[name] = f.Net.Listen(name, listenAddrs[name])
+		cluster = append(cluster, name+"="+advertised[name])
+		join = append(join, advertised[name])
 	}
 	f.cluster, f.join = strings.Join(cluster, ","), strings.Join(join, ",")
 	f.coordinators = founders
@@ -60,7 +60,7 @@ func StartFleet(t testing.TB, p Plan) *Fleet {
 		}
 		raft := freePort(t)
 		f.add(name, "--roles", roles, "--cluster", f.cluster, "--cluster-volumes", fmt.Sprint(len(f.volumes)),
-			"--rpc", real[name], "--raft", raft, "--raft-advertise", f.Net.Listen(name, raft))
+			"--rpc", listenAddrs[name], "--raft", raft, "--raft-advertise", f.Net.Listen(name, raft))
 	}
 	for _, name := range names("v", p.Volumes) {
 		f.addJoining(name, "volume")
@@ -174,12 +174,12 @@ func (f *Fleet) Isolate(node string) {
 }
 
 // Freeze stops the process as it is; Thaw lets it go on.
-func (n *Node) Freeze() { n.only(syscall.SIGSTOP, true) }
+func (n *Node) Freeze() { n.signalFreeze(syscall.SIGSTOP, true) }
 
 // Thaw lets a frozen process go on.
-func (n *Node) Thaw() { n.only(syscall.SIGCONT, false) }
+func (n *Node) Thaw() { n.signalFreeze(syscall.SIGCONT, false) }
 
-func (n *Node) only(sig syscall.Signal, frozen bool) {
+func (n *Node) signalFreeze(sig syscall.Signal, frozen bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.cmd == nil {

@@ -65,7 +65,7 @@ func (n *Network) Listen(node, target string) string {
 			if err != nil {
 				return
 			}
-			n.wg.Go(func() { n.carry(node, target, c) })
+			n.wg.Go(func() { n.proxy(node, target, c) })
 		}
 	})
 	return l.Addr().String()
@@ -129,23 +129,23 @@ func (n *Network) untrack(c net.Conn) {
 	_ = c.Close()
 }
 
-// carry takes one connection to its node.
-func (n *Network) carry(to, target string, in net.Conn) {
+// proxy takes one connection to its node.
+func (n *Network) proxy(to, target string, in net.Conn) {
 	if !n.track(in) {
 		return
 	}
 	defer n.untrack(in)
-	from, hello, err := caller(in)
+	from, hello, err := readHello(in)
 	if err != nil {
 		return
 	}
-	there, back := n.link(from, to), n.link(to, from)
-	if there.pass(n.ctx, 0) != nil {
+	forward, back := n.link(from, to), n.link(to, from)
+	if forward.wait(n.ctx, 0) != nil {
 		return
 	}
 	out, err := net.Dial("tcp", target)
 	if err != nil { // the refusal is a packet of the target's machine
-		_ = back.pass(n.ctx, 0)
+		_ = back.wait(n.ctx, 0)
 		return
 	}
 	if !n.track(out) {
@@ -153,19 +153,19 @@ func (n *Network) carry(to, target string, in net.Conn) {
 	}
 	defer n.untrack(out)
 	var both sync.WaitGroup
-	both.Go(func() { there.pipe(n.ctx, out, io.MultiReader(bytes.NewReader(hello), in)) })
+	both.Go(func() { forward.pipe(n.ctx, out, io.MultiReader(bytes.NewReader(hello), in)) })
 	both.Go(func() { back.pipe(n.ctx, in, out) })
 	both.Wait()
 }
 
 // What the client's hello begins with: see package secure.
 const (
-	helloLen     = 48
-	helloNameLen = 11
+	helloLen           = 48
+	helloNameLenOffset = 11
 )
 
-// caller reads the hello of a connection and who says it. The bytes are to be sent on.
-func caller(c net.Conn) (name string, hello []byte, err error) {
+// readHello reads the hello of a connection and who says it. The bytes are to be sent on.
+func readHello(c net.Conn) (name string, hello []byte, err error) {
 	hello = make([]byte, helloLen)
 	if _, err := io.ReadFull(c, hello); err != nil {
 		return "", nil, err
@@ -173,17 +173,17 @@ func caller(c net.Conn) (name string, hello []byte, err error) {
 	if string(hello[:8]) != "mkvhello" {
 		return "", nil, errors.New("no hello of a node")
 	}
-	b := make([]byte, hello[helloNameLen])
+	b := make([]byte, hello[helloNameLenOffset])
 	_, err = io.ReadFull(c, b)
 	return string(b), append(hello, b...), err
 }
 
 // link is one direction between two nodes.
 type link struct {
-	mu      sync.Mutex // guards what follows
-	fault   Fault
-	changed chan struct{} // closed by the next set
-	free    time.Time     // when the bytes so far have passed, with a limit
+	mu        sync.Mutex // guards what follows
+	fault     Fault
+	changed   chan struct{} // closed by the next set
+	busyUntil time.Time     // when the bytes so far have passed, with a limit
 }
 
 func (l *link) set(f Fault) {
@@ -200,8 +200,8 @@ func (l *link) state() (Fault, <-chan struct{}) {
 	return l.fault, l.changed
 }
 
-// pass waits until the link lets some bytes through.
-func (l *link) pass(ctx context.Context, bytes int) error {
+// wait waits until the link lets some bytes through.
+func (l *link) wait(ctx context.Context, bytes int) error {
 	for {
 		f, changed := l.state()
 		if !f.Cut {
@@ -223,37 +223,37 @@ func (l *link) reserve(perSecond, bytes int) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	if l.free.Before(now) {
-		l.free = now
+	if l.busyUntil.Before(now) {
+		l.busyUntil = now
 	}
-	l.free = l.free.Add(time.Duration(bytes) * time.Second / time.Duration(perSecond))
-	return l.free.Sub(now)
+	l.busyUntil = l.busyUntil.Add(time.Duration(bytes) * time.Second / time.Duration(perSecond))
+	return l.busyUntil.Sub(now)
 }
 
-// piece is some bytes on their way; without any, the end.
-type piece struct {
+// packet is some bytes on their way; without any, the end.
+type packet struct {
 	bytes []byte
 	at    time.Time
 }
 
 const (
-	pieceMax  = 64 << 10
-	piecesMax = 64 // on their way
+	packetBytesMax     = 64 << 10
+	packetsInFlightMax = 64 // on their way
 )
 
 // pipe carries bytes to dst, and then the end.
 func (l *link) pipe(ctx context.Context, dst net.Conn, src io.Reader) {
-	pieces := make(chan piece, piecesMax)
+	pieces := make(chan packet, packetsInFlightMax)
 	ctx, cancel := context.WithCancel(ctx)
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		defer close(pieces)
 		for {
-			b := make([]byte, pieceMax)
+			b := make([]byte, packetBytesMax)
 			m, err := src.Read(b)
 			if m > 0 {
 				select {
-				case pieces <- piece{b[:m], time.Now()}:
+				case pieces <- packet{b[:m], time.Now()}:
 				case <-ctx.Done():
 					return
 				}
@@ -268,27 +268,27 @@ func (l *link) pipe(ctx context.Context, dst net.Conn, src io.Reader) {
 			break
 		}
 	}
-	if l.pass(ctx, 0) == nil {
-		end(dst)
+	if l.wait(ctx, 0) == nil {
+		closeWrite(dst)
 	}
 	cancel()
 	reader.Wait()
 }
 
-func (l *link) deliver(ctx context.Context, dst net.Conn, p piece) error {
+func (l *link) deliver(ctx context.Context, dst net.Conn, p packet) error {
 	f, _ := l.state()
 	if err := pace.Sleep(ctx, time.Until(p.at.Add(f.Delay))); err != nil {
 		return err
 	}
-	if err := l.pass(ctx, len(p.bytes)); err != nil {
+	if err := l.wait(ctx, len(p.bytes)); err != nil {
 		return err
 	}
 	_, err := dst.Write(p.bytes)
 	return err
 }
 
-// end tells dst that nothing more comes.
-func end(dst net.Conn) {
+// closeWrite tells dst that nothing more comes.
+func closeWrite(dst net.Conn) {
 	if c, ok := dst.(*net.TCPConn); ok {
 		_ = c.CloseWrite()
 	}

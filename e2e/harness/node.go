@@ -295,9 +295,9 @@ func tail(s string, n int) string {
 	return s
 }
 
-// trouble is the last n lines of a log that warn, tell of an error or of a request that was not
-// served, and of who leads.
-func trouble(log string, n int) string {
+// notableLogLines is the last n lines of a log that warn, tell of an error or of a request that was
+// not served, and of who leads.
+func notableLogLines(log string, n int) string {
 	var lines []string
 	for line := range strings.Lines(log) {
 		if strings.Contains(line, "/admin/status") { // tests ask again and again

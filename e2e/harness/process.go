@@ -36,7 +36,7 @@ func ServeFails(t *testing.T, env []string, args ...string) string {
 }
 
 // ServiceManager stands for systemd. hears gives the next message that begins so.
-func ServiceManager(t *testing.T) (socket string, hears func(what string) string) {
+func ServiceManager(t *testing.T) (socket string, waitFor func(what string) string) {
 	socket = filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	require.NoError(t, err)
@@ -46,8 +46,8 @@ func ServiceManager(t *testing.T) (socket string, hears func(what string) string
 		for b := make([]byte, 4096); ; {
 			n, err := conn.Read(b)
 			require.NoError(t, err, what)
-			if told := string(b[:n]); strings.HasPrefix(told, what) {
-				return told
+			if message := string(b[:n]); strings.HasPrefix(message, what) {
+				return message
 			}
 		}
 	}

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	stallsLook  = 20 * time.Millisecond
-	stallsLate  = 60 * time.Millisecond  // between two looks: the machine stood still, or its disk, or had no time for us
-	stallsLeast = 250 * time.Millisecond // in all, to say anything
-	stallsKept  = 10_000
+	probeInterval  = 20 * time.Millisecond
+	stallThreshold = 60 * time.Millisecond  // between two looks: the machine stood still, or its disk, or had no time for us
+	stallTotalMin  = 250 * time.Millisecond // in all, to say anything
+	stallsMax      = 10_000
 )
 
 // Stalls knows when the machine did not run, or its disk took very long: then times say nothing of
@@ -22,7 +22,7 @@ const (
 type Stalls struct {
 	mu   sync.Mutex // guards what follows
 	last time.Time
-	all  []stall // the newest, at most stallsKept
+	all  []stall // the newest, at most stallsMax
 }
 
 type stall struct{ from, to time.Time }
@@ -37,7 +37,7 @@ func WatchStalls(t *testing.T) *Stalls {
 	end, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		tick := time.NewTicker(stallsLook)
+		tick := time.NewTicker(probeInterval)
 		defer tick.Stop()
 		for {
 			select {
@@ -48,7 +48,7 @@ func WatchStalls(t *testing.T) *Stalls {
 			if _, err := f.WriteAt([]byte{1}, 0); err == nil {
 				_ = f.Sync()
 			}
-			s.look(time.Now())
+			s.recordProbe(time.Now())
 		}
 	}()
 	t.Cleanup(func() {
@@ -59,12 +59,12 @@ func WatchStalls(t *testing.T) *Stalls {
 	return s
 }
 
-func (s *Stalls) look(now time.Time) {
+func (s *Stalls) recordProbe(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now.Sub(s.last) > stallsLate {
-		if len(s.all) == stallsKept {
-			s.all = append(s.all[:0], s.all[stallsKept/2:]...)
+	if now.Sub(s.last) > stallThreshold {
+		if len(s.all) == stallsMax {
+			s.all = append(s.all[:0], s.all[stallsMax/2:]...)
 		}
 		s.all = append(s.all, stall{s.last, now})
 	}
@@ -73,7 +73,7 @@ func (s *Stalls) look(now time.Time) {
 
 // Since is how long the machine stood still, in all, after a moment; 0: not long enough to matter.
 func (s *Stalls) Since(began time.Time) (stood time.Duration) {
-	s.look(time.Now()) // perhaps it has just gone on, and who looks has not yet
+	s.recordProbe(time.Now()) // perhaps it has just gone on, and who looks has not yet
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range s.all {
@@ -81,7 +81,7 @@ func (s *Stalls) Since(began time.Time) (stood time.Duration) {
 			stood += min(x.to.Sub(x.from), x.to.Sub(began))
 		}
 	}
-	if stood < stallsLeast {
+	if stood < stallTotalMin {
 		return 0
 	}
 	return stood

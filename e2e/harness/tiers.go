@@ -70,7 +70,7 @@ func startTiers(t testing.TB, opts Options) *Node {
 		s3, rest = append(s3, hostOf(g.S3)), append(rest, hostOf(g.REST))
 	}
 	scheme, _, _ := strings.Cut(n.parts[len(n.parts)-1].S3, ":")
-	n.S3, n.REST = scheme+"://"+inTurn(t, s3), scheme+"://"+inTurn(t, rest)
+	n.S3, n.REST = scheme+"://"+startRoundRobinProxy(t, s3), scheme+"://"+startRoundRobinProxy(t, rest)
 	n.Run()
 	return n
 }
@@ -109,9 +109,9 @@ func (n *Node) partLogs() string {
 	return b.String()
 }
 
-// inTurn accepts connections on loopback and passes each on to the next target; it gives its
-// address. The test's end closes it.
-func inTurn(t testing.TB, targets []string) string {
+// startRoundRobinProxy accepts connections on loopback and passes each on to the next target; it
+// gives its address. The test's end closes it.
+func startRoundRobinProxy(t testing.TB, targets []string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -126,7 +126,7 @@ func inTurn(t testing.TB, targets []string) string {
 			if err != nil {
 				return
 			}
-			wg.Go(func() { pass(ctx, c, targets, turn.Add(1)) })
+			wg.Go(func() { forwardConn(ctx, c, targets, turn.Add(1)) })
 		}
 	})
 	t.Cleanup(func() {
@@ -137,8 +137,8 @@ func inTurn(t testing.TB, targets []string) string {
 	return l.Addr().String()
 }
 
-// pass joins a connection with one to a target that answers, beginning at the given turn.
-func pass(ctx context.Context, c net.Conn, targets []string, turn uint64) {
+// forwardConn joins a connection with one to a target that answers, beginning at the given turn.
+func forwardConn(ctx context.Context, c net.Conn, targets []string, turn uint64) {
 	defer func() { _ = c.Close() }()
 	for i := range uint64(len(targets)) {
 		s, err := net.Dial("tcp", targets[(turn+i)%uint64(len(targets))])
