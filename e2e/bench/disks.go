@@ -52,7 +52,7 @@ func diskRows() []diskRow {
 	ranges := of("range-64k", "Range of 64 KiB", bench.Get, "4MiB", replicas, minio)
 	ranges.rangeBytes = 64 << 10
 	getText, putText := of("get-text", "GET of 4 MiB that compresses 4:1", bench.Get, "4MiB", compressing), of("put-text", "PUT of 4 MiB that compresses 4:1", bench.Put, "4MiB", compressing)
-	getText.shrinks, putText.shrinks = 4, 4
+	getText.compressionRatio, putText.compressionRatio = 4, 4
 	down := of("get-down", "GET of 4 MiB, a disk down", bench.Get, "4MiB", replicas, minio)
 	down.diskDown = true
 	return []diskRow{
@@ -134,7 +134,7 @@ func printComparisons(rows []diskRow, results []result) {
 	printHeader(os.Stdout, "Erasure coding and compression", "Operation", "Store", "Against", "Its figure", "The store's", "Ratio (range)", "Control")
 	for i, r := range results {
 		for _, c := range rows[i].comparisons {
-			own, base := r.of(c.of), r.of(c.against)
+			own, base := r.seriesOf(c.of), r.seriesOf(c.against)
 			if base == nil { // -peers none
 				continue
 			}
@@ -143,9 +143,9 @@ func printComparisons(rows []diskRow, results []result) {
 				figure, unit = turn.rate, "/s"
 			}
 			equal, to := c.control()
-			control, _ := ratio(r.of(equal), r.of(to), figure)
+			control, _ := ratio(r.seriesOf(equal), r.seriesOf(to), figure)
 			_, text := ratio(own, base, figure)
-			printRow(os.Stdout, r.title, c.of, c.against, number(figure(sum(base.turns)))+unit, number(figure(sum(own.turns)))+unit,
+			printRow(os.Stdout, r.title, c.of, c.against, formatNumber(figure(sum(base.turns)))+unit, formatNumber(figure(sum(own.turns)))+unit,
 				text, fmt.Sprintf("%.2f", control))
 		}
 	}

@@ -50,7 +50,7 @@ func grow(ctx context.Context, of spec, dir, marks string) error {
 		if err := s.start(ctx, 1); err != nil {
 			return err
 		}
-		printRow(os.Stdout, number(float64(mark)), number(t.rate()), number(t.cpuMicros()), number(memory),
+		printRow(os.Stdout, formatNumber(float64(mark)), formatNumber(t.rate()), formatNumber(t.cpuMicros()), formatNumber(memory),
 			stopped.Sub(begin).Round(10*time.Millisecond).String(), time.Since(stopped).Round(100*time.Millisecond).String())
 	}
 	return nil

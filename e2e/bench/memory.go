@@ -45,7 +45,7 @@ func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	}
 	printHeader(os.Stdout, "Memory", "Phase", "Peak of private memory, MiB", "CPU seconds")
 	for tenth := 1; tenth <= 10; tenth++ {
-		if err := s.phase("fill to "+number(float64(objects/10*tenth)), requests(bench.BatchPut, objects/10/batchSize)); err != nil {
+		if err := s.phase("fill to "+formatNumber(float64(objects/10*tenth)), requests(bench.BatchPut, objects/10/batchSize)); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (s *store) phase(name string, run func() error) error {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			after, err := s.cpu()
-			printRow(os.Stdout, name, number(peak), number((after - before).Seconds()))
+			printRow(os.Stdout, name, formatNumber(peak), formatNumber((after - before).Seconds()))
 			return err
 		}
 	}

@@ -86,13 +86,13 @@ func replicateAtHalfRate(ctx context.Context, of spec, dir, size string, length 
 	if err != nil {
 		return err
 	}
-	printRow(os.Stdout, size, number(alone.rate()), number(half.rate()), fmt.Sprintf("%.1f s", lag), fmt.Sprintf("%.1f s", caughtUp.Seconds()),
-		number(alone.cpuMicros()), number(half.cpuMicros()), number(float64((remoteAfter-remoteBefore).Microseconds())/half.operations))
+	printRow(os.Stdout, size, formatNumber(alone.rate()), formatNumber(half.rate()), fmt.Sprintf("%.1f s", lag), fmt.Sprintf("%.1f s", caughtUp.Seconds()),
+		formatNumber(alone.cpuMicros()), formatNumber(half.cpuMicros()), formatNumber(float64((remoteAfter-remoteBefore).Microseconds())/half.operations))
 	return nil
 }
 
 // putAt writes new keys at a rate, or as fast as it can if that is 0. Its CPU time includes then.
-func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Duration, then func() error) (turn, error) {
+func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Duration, after func() error) (turn, error) {
 	session, err := s.session(ctx, r, 0)
 	if err != nil {
 		return turn{}, err
@@ -105,7 +105,7 @@ func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Dura
 	session.SetRate(rate)
 	got, err := session.Turn(ctx, r.op, length, 0)
 	if err == nil {
-		err = then()
+		err = after()
 	}
 	if err == nil {
 		err = s.catchUp(ctx)
@@ -113,8 +113,8 @@ func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Dura
 	if err != nil {
 		return turn{}, err
 	}
-	after, err := s.cpu()
-	return turn{operations: float64(got.Requests), seconds: got.Seconds, cpu: (after - before).Seconds()}, err
+	cpuAfter, err := s.cpu()
+	return turn{operations: float64(got.Requests), seconds: got.Seconds, cpu: (cpuAfter - before).Seconds()}, err
 }
 
 // highestLag samples the lag of the store's replication until ctx ends.

@@ -23,9 +23,9 @@ type row struct {
 	overwrite   bool // puts replace the objects of the warm-up
 	peers       bool // the row is part of the comparison with other servers
 
-	rangeBytes int64 // a GET reads only so many bytes; 0: all
-	shrinks    int   // the data compresses to one part in so many; 0: not at all
-	diskDown   bool  // each store loses a disk after the objects are written
+	rangeBytes       int64 // a GET reads only so many bytes; 0: all
+	compressionRatio int   // the data compresses to one part in so many; 0: not at all
+	diskDown         bool  // each store loses a disk after the objects are written
 
 	// versus names the store that the row is compared with, by CPU time or with byRate by
 	// throughput. Empty: it is only in the tables of the other servers.

@@ -188,7 +188,7 @@ func (s *store) session(ctx context.Context, r row, objects int) (*bench.Session
 	s.prefixes++
 	cfg := bench.Config{
 		Sizes: sizes, Clients: r.clients, Objects: int64(objects), Bucket: "minikv", Prefix: fmt.Sprintf("bench-%d/", s.prefixes),
-		PartSize: 8 << 20, Seed: uint64(s.prefixes), BatchSize: batchSize, Range: r.rangeBytes, Shrinks: r.shrinks,
+		PartSize: 8 << 20, Seed: uint64(s.prefixes), BatchSize: batchSize, Range: r.rangeBytes, Shrinks: r.compressionRatio,
 	}
 	if r.op == bench.Get || r.op == bench.Put && !r.slow {
 		cfg.PartSize = 5 << 30 // one request

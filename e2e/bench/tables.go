@@ -16,8 +16,8 @@ type result struct {
 	series []*series
 }
 
-// of returns the series of a store, or nil.
-func (r result) of(name string) *series {
+// seriesOf returns the series of a store, or nil.
+func (r result) seriesOf(name string) *series {
 	for _, s := range r.series {
 		if s.store.name == name {
 			return s
@@ -39,8 +39,8 @@ func ratio(s, base *series, figure func(turn) float64) (all float64, text string
 	return all, fmt.Sprintf("%.2f (%.2f to %.2f)", all, slices.Min(rounds), slices.Max(rounds))
 }
 
-// number has about three significant digits, and separators for thousands.
-func number(f float64) string {
+// formatNumber has about three significant digits, and separators for thousands.
+func formatNumber(f float64) string {
 	switch {
 	case f >= 999.5:
 		n := int64(f + 0.5)
@@ -59,7 +59,7 @@ func number(f float64) string {
 
 func medianMillis(seconds []float64) string {
 	s := slices.Sorted(slices.Values(seconds))
-	return number((s[(len(s)-1)/2] + s[len(s)/2]) / 2 * 1e3)
+	return formatNumber((s[(len(s)-1)/2] + s[len(s)/2]) / 2 * 1e3)
 }
 
 func printRow(w io.Writer, cells ...string) { fmt.Fprintf(w, "| %s |\n", strings.Join(cells, " | ")) }
@@ -82,9 +82,9 @@ func (r result) printDetails(w io.Writer) {
 		rate, _ := ratio(s, r.series[0], turn.rate)
 		var counts []string
 		for _, name := range slices.Sorted(maps.Keys(s.counts)) {
-			counts = append(counts, number(s.counts[name]/total.operations)+" "+name)
+			counts = append(counts, formatNumber(s.counts[name]/total.operations)+" "+name)
 		}
-		printRow(w, r.name, s.store.name, number(total.cpuMicros()), cpu, number(total.rate()), fmt.Sprintf("%.2f", rate),
+		printRow(w, r.name, s.store.name, formatNumber(total.cpuMicros()), cpu, formatNumber(total.rate()), fmt.Sprintf("%.2f", rate),
 			medianMillis(s.p50), medianMillis(s.p99), strings.Join(counts, ", "))
 	}
 }
@@ -93,7 +93,7 @@ func (r result) printDetails(w io.Writer) {
 func printRatios(w io.Writer, results []result, oldName string) {
 	printHeader(w, "Comparison with "+oldName, "Nodes", "Operation", "Against", "Its figure", "minikv", "Ratio (range)", "Control")
 	for _, r := range results {
-		own, base := r.of(newStore), r.of(r.versus)
+		own, base := r.seriesOf(newStore), r.seriesOf(r.versus)
 		if base == nil {
 			continue
 		}
@@ -105,8 +105,8 @@ func printRatios(w io.Writer, results []result, oldName string) {
 			figure, unit = func(t turn) float64 { return t.bytes / t.seconds / (1 << 20) }, " MiB/s"
 		}
 		_, text := ratio(own, base, figure)
-		_, control := ratio(r.of(controlStore), own, figure)
-		printRow(w, fmt.Sprint(r.nodes), r.title, against, number(figure(sum(base.turns)))+unit, number(figure(sum(own.turns)))+unit, text, control)
+		_, control := ratio(r.seriesOf(controlStore), own, figure)
+		printRow(w, fmt.Sprint(r.nodes), r.title, against, formatNumber(figure(sum(base.turns)))+unit, formatNumber(figure(sum(own.turns)))+unit, text, control)
 	}
 }
 
@@ -114,16 +114,16 @@ func printRatios(w io.Writer, results []result, oldName string) {
 func printRates(w io.Writer, results []result) {
 	printHeader(w, "Throughput and latency", "Nodes", "Operation", "Per second", "MiB/s", "p50 ms", "p99 ms", "CPU µs")
 	for _, r := range results {
-		s := r.of(newStore)
+		s := r.seriesOf(newStore)
 		total, mib := sum(s.turns), ""
 		if r.apply { // the rate at which one goroutine could apply them
-			printRow(w, fmt.Sprint(r.nodes), r.title, "at most "+number(1e6/total.cpuMicros()), "", "", "", number(total.cpuMicros()))
+			printRow(w, fmt.Sprint(r.nodes), r.title, "at most "+formatNumber(1e6/total.cpuMicros()), "", "", "", formatNumber(total.cpuMicros()))
 			continue
 		}
 		if total.bytes > 0 && r.op != bench.Stat {
-			mib = number(total.bytes / total.seconds / (1 << 20))
+			mib = formatNumber(total.bytes / total.seconds / (1 << 20))
 		}
-		printRow(w, fmt.Sprint(r.nodes), r.title, number(total.rate()), mib, medianMillis(s.p50), medianMillis(s.p99), number(total.cpuMicros()))
+		printRow(w, fmt.Sprint(r.nodes), r.title, formatNumber(total.rate()), mib, medianMillis(s.p50), medianMillis(s.p99), formatNumber(total.cpuMicros()))
 	}
 }
 
@@ -146,11 +146,11 @@ func printPeers(w io.Writer, results []result, others []spec) {
 	} {
 		printHeader(w, table.title, header...)
 		for _, r := range results {
-			own := r.of(newStore)
-			cells := []string{r.title, number(table.figure(sum(own.turns))) + table.unit}
+			own := r.seriesOf(newStore)
+			cells := []string{r.title, formatNumber(table.figure(sum(own.turns))) + table.unit}
 			for _, peer := range others {
-				all, _ := ratio(r.of(peer.name), own, table.figure)
-				cells = append(cells, number(all))
+				all, _ := ratio(r.seriesOf(peer.name), own, table.figure)
+				cells = append(cells, formatNumber(all))
 			}
 			printRow(w, cells...)
 		}
