@@ -31,9 +31,9 @@ import (
 )
 
 const (
-	accessKey = "start"
-	secretKey = "start-secret"
-	within    = 30 * time.Second
+	accessKey    = "start"
+	secretKey    = "start-secret"
+	startTimeout = 30 * time.Second
 )
 
 type settings struct {
@@ -65,10 +65,10 @@ func main() {
 	}
 }
 
-// start is one start of a process.
-type start struct {
-	took      time.Duration // from exec to the answer
-	ran, idle time.Duration // of all threads: on a processor, and waiting for one
+// measurement is one start of a process.
+type measurement struct {
+	took        time.Duration // from exec to the answer
+	ran, waited time.Duration // of all threads: on a processor, and waiting for one
 }
 
 // kinds are the states of the data directory, in the order in which one run leaves them.
@@ -84,12 +84,12 @@ func (s settings) run(ctx context.Context, binaries []string, base string, runs 
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	data := filepath.Join(dir, "data")
-	all := make([][len(kinds)][]start, len(binaries))
+	all := make([][len(kinds)][]measurement, len(binaries))
 	for i := range runs * len(binaries) {
 		b := (i + i/len(binaries)) % len(binaries) // each round begins with another binary
 		s.bin = binaries[b]
 		for k, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM} {
-			one, err := s.once(ctx, data, sig, nil)
+			one, err := s.measureStart(ctx, data, sig, nil)
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", s.bin, kinds[k], err)
 			}
@@ -103,14 +103,14 @@ func (s settings) run(ctx context.Context, binaries []string, base string, runs 
 	for k, kind := range kinds {
 		for b, bin := range binaries {
 			of := all[b][k]
-			slices.SortFunc(of, func(a, b start) int { return cmp.Compare(a.took, b.took) })
-			fmt.Printf("| %s | %s | %.0f | %.0f | %.0f | %.0f |\n", kind, bin, ms(of[0].took), ms(of[len(of)/2].took), ms(of[0].ran), ms(of[0].idle))
+			slices.SortFunc(of, func(a, b measurement) int { return cmp.Compare(a.took, b.took) })
+			fmt.Printf("| %s | %s | %.0f | %.0f | %.0f | %.0f |\n", kind, bin, ms(of[0].took), ms(of[len(of)/2].took), ms(of[0].ran), ms(of[0].waited))
 		}
 	}
 	fmt.Println()
 	for b, bin := range binaries {
 		s.bin = bin
-		_, err := s.once(ctx, filepath.Join(dir, fmt.Sprint("idle", b)), syscall.SIGTERM, func(pid int) error {
+		_, err := s.measureStart(ctx, filepath.Join(dir, fmt.Sprint("idle", b)), syscall.SIGTERM, func(pid int) error {
 			if err := pace.Sleep(ctx, s.idle); err != nil {
 				return err
 			}
@@ -125,8 +125,8 @@ func (s settings) run(ctx context.Context, binaries []string, base string, runs 
 
 func ms(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// once starts the binary, PUTs an object, and ends it by a signal.
-func (s settings) once(ctx context.Context, data string, sig syscall.Signal, look func(pid int) error) (one start, err error) {
+// measureStart starts the binary, PUTs an object, and ends it by a signal.
+func (s settings) measureStart(ctx context.Context, data string, sig syscall.Signal, inspect func(pid int) error) (one measurement, err error) {
 	if s.s3, err = freeAddr(); err == nil {
 		s.rest, err = freeAddr()
 	}
@@ -148,9 +148,9 @@ func (s settings) once(ctx context.Context, data string, sig syscall.Signal, loo
 	}
 	err = s.put(ctx, began)
 	one.took = time.Since(began)
-	one.ran, one.idle = scheduled(cmd.Process.Pid)
-	if err == nil && look != nil {
-		err = look(cmd.Process.Pid)
+	one.ran, one.waited = schedulerTimes(cmd.Process.Pid)
+	if err == nil && inspect != nil {
+		err = inspect(cmd.Process.Pid)
 	}
 	_ = cmd.Process.Signal(sig)
 	_ = cmd.Wait() // of SIGKILL it is an error
@@ -163,7 +163,7 @@ func (s settings) once(ctx context.Context, data string, sig syscall.Signal, loo
 
 // put tries until the object is stored. Nothing listens at first.
 func (s settings) put(ctx context.Context, began time.Time) error {
-	client := &http.Client{Transport: &http.Transport{}, Timeout: within}
+	client := &http.Client{Transport: &http.Transport{}, Timeout: startTimeout}
 	defer client.CloseIdleConnections()
 	for {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+s.s3+"/minikv/first", strings.NewReader("first"))
@@ -181,7 +181,7 @@ func (s settings) put(ctx context.Context, began time.Time) error {
 			}
 			err = fmt.Errorf("the PUT answers %s", resp.Status)
 		}
-		if time.Since(began) > within || ctx.Err() != nil {
+		if time.Since(began) > startTimeout || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(500 * time.Microsecond) // there is no event to wait for

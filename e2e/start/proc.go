@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// scheduled is how long the threads of a process ran, and waited for a processor. Source:
+// schedulerTimes is how long the threads of a process ran, and waited for a processor. Source:
 // /proc/pid/task/tid/schedstat, in nanoseconds.
-func scheduled(pid int) (ran, waited time.Duration) {
+func schedulerTimes(pid int) (ran, waited time.Duration) {
 	names, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	for _, name := range names {
 		var r, w time.Duration
