@@ -1,10 +1,14 @@
 // Package admin implements the admin operations on the cluster itself: status and health, nodes,
 // disks, pools, the Raft group, verification, repair and backups. The gateway and package monitor
-// have the handlers of their own features.
+// have the handlers for their own features.
 //
-// Each topic is a file with a function that gives its handlers, listed in New. Handlers with Place
-// Leader are called only while this process's coordinator leads, and their context ends when it no
-// longer does; whatever they keep must be in the metadata.
+// Begin reading at New, which builds a node's dispatcher from its Parts. Each topic has a file with
+// a function that returns its handlers. The status is collected from a View by collectStatus, and
+// the functions named judge* then derive its problems and their remedies.
+//
+// Handlers whose Place is ops.Leader are called only while this process's coordinator is the
+// leader, and their context is canceled when it loses leadership. They must therefore keep any
+// lasting state in the metadata.
 package admin
 
 import (
@@ -18,7 +22,7 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Parts of the node.
+// Parts are the components of a node that the admin operations use.
 type Parts struct {
 	Config      *config.Config
 	View        View
@@ -26,18 +30,19 @@ type Parts struct {
 	Disks       Disks
 	Erasers     Erasers
 	Jobs        *monitor.Jobs
-	Scrubs      Scrubs                   // nil: this process is alone
-	Coordinator *coordinator.Coordinator // of this process; nil: none
-	Layout      LayoutCache              // of this node; may be nil
+	Scrubs      Scrubs                   // nil for a single process
+	Coordinator *coordinator.Coordinator // this process's coordinator, or nil if it has none
+	Layout      LayoutCache              // this node's cached layout; may be nil
 	Notes       StatusNotes              // may be nil
-	// Remote has the leader do what this process can't; nil: this process is alone.
+	// Remote forwards operations to the leader, and requests the status of other coordinators. It is
+	// nil for a single process.
 	Remote interface {
 		ops.Caller
 		StatusOf(ctx context.Context, addr string) (*coordpb.StatusReply, error)
 	}
 }
 
-// StatusNotes adds to a status what the node's other roles have to report.
+// StatusNotes lets the node's other roles, such as the gateway, add notes to a status.
 type StatusNotes interface {
 	AddStatusNotes(context.Context, *ops.StatusAnswer)
 }
@@ -69,7 +74,8 @@ func New(p Parts) *ops.Dispatcher {
 	return d
 }
 
-// startJobOp starts a background job on this node. The job of a leader ends with its leadership.
+// startJobOp returns the handler that starts a background job on this node. A job that must run on
+// the leader ends when this node loses leadership.
 func startJobOp(jobs *monitor.Jobs, d *ops.Dispatcher) ops.Handler {
 	return ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
 		if spec, _ := ops.Find(q.Operation); spec.Place == ops.Leader {

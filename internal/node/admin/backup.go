@@ -25,7 +25,8 @@ func backupOps(c *coordinator.Coordinator) []ops.Handler {
 	}
 }
 
-// expiryNotes reports why objects do not expire or blobs are not collected on time.
+// expiryNotes returns status notes that explain why objects do not expire or blobs are not garbage
+// collected on time.
 func expiryNotes(a *ops.StatusAnswer, now time.Time) (notes []string) {
 	if a.ExpiryPaused {
 		notes = append(notes,

@@ -9,15 +9,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// workerReasonsMax bounds the reasons of each kind that the workers of buckets add to a status.
+// workerReasonsMax limits the problems that bucket workers add to a status. Lost changes and
+// failures are limited separately.
 const workerReasonsMax = 5
 
-// withoutStandby names the buckets that are not part of a pair, if any bucket is.
+// withoutStandby returns the names of the buckets that are not part of a primary and standby pair.
+// It returns nil if the store has no pairs at all.
 func withoutStandby(ctx context.Context, v View, workers []ops.BucketWorker) (names []string) {
 	if !slices.ContainsFunc(workers, func(w ops.BucketWorker) bool { return w.Pair != nil }) {
 		return nil
 	}
-	s, _ := queryStats(ctx, v, &metapb.StatsQuery{Unpaired: true}) // the status reports a leader that has gone meanwhile
+	s, _ := queryStats(ctx, v, &metapb.StatsQuery{Unpaired: true}) // the status reports an unreachable leader elsewhere
 	for _, b := range s.GetUnpaired() {
 		names = append(names, b.Name)
 	}

@@ -15,7 +15,7 @@ func statusCertificates(all []*coordpb.Certificate) (out []ops.StatusCertificate
 	return out
 }
 
-// judgeCertificates tells of those that end soon or have ended.
+// judgeCertificates reports a node's certificates that have expired or expire soon.
 func judgeCertificates(n *ops.StatusNode, now time.Time, r *report) {
 	for _, c := range n.Certificates {
 		left, day := c.NotAfter.Sub(now), c.NotAfter.Format("2006-01-02 15:04 MST")

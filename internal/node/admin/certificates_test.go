@@ -10,7 +10,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestExpiringCertificatesAreReported are told with the time that is left.
+// The status reports certificates that have expired, and those that expire soon with their
+// remaining time.
 func TestExpiringCertificatesAreReported(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	n := ops.StatusNode{Node: "n3", Certificates: []ops.StatusCertificate{

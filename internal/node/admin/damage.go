@@ -13,8 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// describeDamage says what the missing replicas and pieces mean for their objects. It has a time
-// limit of its own, because a volume that hangs has used up that of the status.
+// describeDamage adds to a status how the missing replicas and pieces affect their objects. It has
+// its own timeout, because a hanging volume may have used up the timeout of the status.
 func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []*coordpb.StatusReply) {
 	if a.Counts == nil || a.Counts.UnderReplicated == 0 {
 		return
@@ -29,7 +29,7 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	}
 	s, err := queryStats(ctx, v, q)
 	d := s.GetDamage()
-	if err != nil || d == nil { // the leader runs an older version
+	if err != nil || d == nil { // a leader of an older release does not report damage
 		return
 	}
 	a.Counts.UnderReplicated = s.Missing
@@ -43,8 +43,9 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	}
 }
 
-// toleranceAfterDamage lowers the number of disks that a pool may lose to that of its most damaged
-// blob. The replicated pool has the small blobs of every pool.
+// toleranceAfterDamage lowers volumes, the number of disks that a pool can lose, to the number that
+// its most damaged blob can lose. Damage in the replicated pool 0 counts too, because that pool
+// holds the small blobs of all pools.
 func toleranceAfterDamage(a *ops.StatusAnswer, pool uint32, volumes int) int {
 	if a.Damage != nil {
 		for _, p := range a.Damage.Pools {
@@ -92,8 +93,8 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	r.addWithRemedy(ops.ProblemReplicasMissing, remedy, missing, d.Repairable, detail)
 }
 
-// judgeUnreadable reports blobs with too few intact replicas or pieces. They are lost only if
-// repair has failed, and no volume that may have them is still to be asked.
+// judgeUnreadable reports blobs with too few intact replicas or pieces. It calls them lost only if
+// repair has failed and no unreachable volume may still have them.
 func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	blobs := pluralize(int(a.Damage.Unreadable), "blob")
 	if a.Damage.Partial {
@@ -109,7 +110,7 @@ func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		r.add(ops.ProblemDataUnreadable, "%s cannot be read or repaired from the reachable volumes: bring the other volumes back", blobs)
 	case !a.Damage.RepairFailed || a.Searching:
 		r.addWithRemedy(ops.ProblemDataUnreadable, "minikv repair", "%s cannot be read; repair is looking for intact copies on all volumes", blobs)
-	case returned >= 0: // repair may have failed before its return
+	case returned >= 0: // repair may have failed before the volume came back
 		r.addWithRemedy(ops.ProblemDataLost, "minikv repair", "repair has found no intact data of %s, but volume %d is back and may have it: run minikv repair. "+
 			"If that does not help, minikv verify --deep names the objects: upload them again or delete them", blobs, a.Volumes[returned].Number)
 	default:
@@ -122,7 +123,8 @@ func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 }
 
-// noteWeakReplicas says so if a pool's code survives more than the replicas that stand in for it.
+// noteWeakReplicas adds a note for each erasure-coded pool whose code survives more failures than
+// the replicas that hold its small objects.
 func noteWeakReplicas(a *ops.StatusAnswer, l *metapb.Layout) {
 	for _, p := range layout.Coded(l) {
 		if code := object.Code(p.Pool); code.Pieces()-code.Data() >= int(a.Replicas) {

@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Data is called lost only after repair has failed with every volume there.
+// Data is reported as lost only after repair has failed while all volumes were reachable.
 func TestDamageProblemCodesAndRemedies(t *testing.T) {
 	l := &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 1}}}
 	for name, c := range map[string]struct {
@@ -36,7 +36,8 @@ func TestDamageProblemCodesAndRemedies(t *testing.T) {
 	}
 }
 
-// What a verification has found shows until its check passes, and raises no format level.
+// The status shows the findings of a verification until the same check passes. Recording them does
+// not raise the format level.
 func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
 	for level, shown := range map[uint32]int{object.LevelLimits: 0, object.LevelPools: 1} {
 		c, err := coordinator.Open(t.Context(), coordinator.Config{
@@ -70,8 +71,8 @@ func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
 	}
 }
 
-// Repair tries again only after a pause, during which the operator must not be told to delete
-// objects that a returned volume has.
+// After a failure, repair pauses before it retries. If a volume with the data comes back during
+// that pause, the status must advise a repair before it advises deleting the objects.
 func TestLostDataPointsToAVolumeThatIsBack(t *testing.T) {
 	a := &ops.StatusAnswer{
 		Damage:    &ops.StatusDamage{Unreadable: 8, RepairFailed: true},

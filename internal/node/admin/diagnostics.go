@@ -11,8 +11,8 @@ import (
 	"minikv/internal/rpc"
 )
 
-// addDiagnostics adds to a status why coordinators do not answer, and the certificates of the
-// node that was asked.
+// addDiagnostics adds to a status the reasons why coordinators are unreachable, the certificates of
+// the local node, and notes about versions and the format level.
 func addDiagnostics(a *ops.StatusAnswer, v View, cfg *config.Config) {
 	for i := range a.Coordinators {
 		if c := &a.Coordinators[i]; !c.Up {
@@ -27,8 +27,8 @@ func addDiagnostics(a *ops.StatusAnswer, v View, cfg *config.Config) {
 	a.Notes = append(versionNotes(a, cfg), formatNotes(a.Level)...)
 }
 
-// versionNotes tells of nodes with other programs, as while a cluster is updated, and of what
-// has to wait for that.
+// versionNotes returns notes if the nodes run different releases, as during a rolling upgrade,
+// including the features that are unavailable until the upgrade ends.
 func versionNotes(a *ops.StatusAnswer, cfg *config.Config) (notes []string) {
 	by := map[string][]string{}
 	for _, n := range a.Nodes {
@@ -50,7 +50,7 @@ func versionNotes(a *ops.StatusAnswer, cfg *config.Config) (notes []string) {
 	return notes
 }
 
-// causeSuffix adds a cause to a sentence.
+// causeSuffix formats a cause to be appended to a message. It returns "" if cause is empty.
 func causeSuffix(cause string) string {
 	if cause == "" {
 		return ""

@@ -15,16 +15,16 @@ import (
 	"minikv/internal/pace"
 )
 
-// diskPollEvery is how often an operation looks whether a change of a disk has taken effect.
+// diskPollEvery is the base interval for polling until a change to a disk has taken effect.
 const diskPollEvery = 100 * time.Millisecond
 
-// Disks changes the disks of any node.
+// Disks adds and removes the disks of any node.
 type Disks interface {
 	AddDisk(ctx context.Context, node, path string, replaces uint32) error
 	RemoveDisk(ctx context.Context, node, id string) error
 }
 
-// diskSettleMax is how long an answer waits for the heartbeats that show a change.
+// diskSettleMax is how long an operation waits for the heartbeats that show its change to a disk.
 const diskSettleMax = 15 * time.Second
 
 type diskOperator struct {
@@ -58,7 +58,8 @@ func (d diskOperator) list(ctx context.Context) (*ops.DiskListAnswer, error) {
 	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout), moves)}, nil
 }
 
-// listWhen lists the disks once done says so, or after diskSettleMax.
+// listWhen polls the list of disks until done returns true or diskSettleMax has passed, and returns
+// the last list.
 func (d diskOperator) listWhen(ctx context.Context, done func([]ops.Disk) bool) (*ops.DiskListAnswer, error) {
 	for began := time.Now(); ; {
 		a, err := d.list(ctx)
@@ -68,7 +69,7 @@ func (d diskOperator) listWhen(ctx context.Context, done func([]ops.Disk) bool) 
 	}
 }
 
-// find returns the disk with a number or an id.
+// find returns the disk whose volume number or ID is name.
 func (d diskOperator) find(ctx context.Context, op, name string) (ops.Disk, error) {
 	a, err := d.list(ctx)
 	if err != nil {
@@ -112,16 +113,19 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 		return nil, errs.Wrap(op, err)
 	}
 	added := func(x ops.Disk) bool {
-		opened := x.Number != 0 && (x.Free+x.Used > 0 || x.Full) // its volume has answered
+		opened := x.Number != 0 && (x.Free+x.Used > 0 || x.Full) // the disk's volume has responded
 		return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && opened)
 	}
-	wasUp := false // until then, a failure in the list may be an earlier one
+	// Until the disk has been seen up, a failed disk at its path may be left over from an earlier
+	// failure.
+	wasUp := false
 	a, err := d.listWhen(ctx, func(all []ops.Disk) bool {
 		up, failed := disksAt(all, node, dir)
 		if wasUp = wasUp || up; wasUp && failed != nil {
 			return true
 		}
-		return slices.ContainsFunc(all, added) && !slices.ContainsFunc(all, func(x ops.Disk) bool { // until its data is on the move
+		// When a disk is replaced, also wait until the old disk has begun to be drained.
+		return slices.ContainsFunc(all, added) && !slices.ContainsFunc(all, func(x ops.Disk) bool {
 			return x.Number == r.Replace && x.ReplacedBy != 0 && x.State == meta.VolumeStateText(meta.VolumeIn)
 		})
 	})
@@ -137,7 +141,8 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 	return a, nil
 }
 
-// disksAt reports whether a disk at a path works. If none does, it returns one that has failed.
+// disksAt reports whether a working disk is at a path of a node. If not, it returns a failed disk
+// at that path, if there is one.
 func disksAt(all []ops.Disk, node, path string) (up bool, failed *ops.Disk) {
 	for i, x := range all {
 		switch {
@@ -151,7 +156,8 @@ func disksAt(all []ops.Disk, node, path string) (up bool, failed *ops.Disk) {
 	return false, failed
 }
 
-// bytesOf returns the size of a volume's shards, or 0 if the leader cannot measure them soon.
+// bytesOf returns the size of a volume's shards in bytes, or 0 if the leader cannot measure them in
+// time.
 func (d diskOperator) bytesOf(ctx context.Context, volume uint32) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
 	defer cancel()
@@ -165,8 +171,8 @@ func (d diskOperator) bytesOf(ctx context.Context, volume uint32) uint64 {
 	return 0
 }
 
-// sizeWarnings warns of a replacement that is too small for the held bytes of the old disk, or
-// smaller than that disk.
+// sizeWarnings returns a warning if the replacement disk next has space for fewer than held bytes,
+// the data of the old disk, or is noticeably smaller than the old disk.
 func sizeWarnings(old, next ops.Disk, held uint64) []string {
 	const rest = "Data that does not fit goes to the other disks if they can take it; otherwise its rebuild is blocked until you add a disk"
 	switch room := next.Free + next.Used; {
@@ -181,8 +187,8 @@ func sizeWarnings(old, next ops.Disk, held uint64) []string {
 	return nil
 }
 
-// checkReplaced refuses to replace a working disk by one at the path of another disk that is out of
-// use: the number is probably mistyped.
+// checkReplaced refuses to replace a working disk if the new disk has the path of a different,
+// failed or missing disk. The operator has probably mistyped the disk number.
 func (d diskOperator) checkReplaced(ctx context.Context, old ops.Disk, dir string) error {
 	a, err := d.list(ctx)
 	if err != nil || old.Health != ops.DiskUp {

@@ -14,7 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// describeDisks joins what the nodes report of their disks with the volumes of the layout.
+// describeDisks builds the list of disks by joining the disks that the nodes report with the
+// volumes of the layout.
 func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.StatusVolume, moves *ops.RebalanceAnswer) []ops.Disk {
 	shards := map[uint32]uint32{}
 	for _, s := range slices.Concat(l.GetShards(), l.GetSlots()) {
@@ -69,19 +70,21 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 		all[i].Advice = diskAdvice(&all[i], pathTaken(all, &all[i]), moves)
 	}
 	slices.SortStableFunc(all, func(a, b ops.Disk) int {
-		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Number-1, b.Number-1)) // those without a number last
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Number-1, b.Number-1)) // the number 0 wraps around, so disks without one sort last
 	})
 	return all
 }
 
-// pathTaken reports whether another disk is in use at the path of d, so none can be added there.
+// pathTaken reports whether another disk is in use at the path of d, so that no replacement can be
+// added there.
 func pathTaken(all []ops.Disk, d *ops.Disk) bool {
 	return slices.ContainsFunc(all, func(o ops.Disk) bool {
 		return o.Node == d.Node && o.Path == d.Path && o.ID != d.ID && o.Health == ops.DiskUp
 	})
 }
 
-// diskAdvice says what is going on with a disk and what to do; nothing if all is well.
+// diskAdvice returns a message that describes a disk's state and what the operator should do, or ""
+// if the disk is healthy. taken is the result of pathTaken.
 func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	handle, place, add := cmp.Or(d.ID, d.Path), cmp.Or(d.Path, "unknown path"), "minikv disk add "+errs.ShellWord(cmp.Or(d.Path, "PATH"))
 	if d.Number != 0 {
@@ -144,8 +147,9 @@ func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	return ""
 }
 
-// diskRemedy returns the command that replaces or removes a failed or missing disk. There is none
-// while another disk takes its place or its path, or if it has data that no other disk has.
+// diskRemedy returns the command that replaces or removes a failed or missing disk. It returns ""
+// if the disk is already being replaced, if its path is unknown or taken, or if it has the only
+// copy of some blobs.
 func diskRemedy(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	switch {
 	case d.ReplacedBy != 0 || lastCopies(moves, d.Number) > 0:
@@ -160,7 +164,8 @@ func diskRemedy(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	return fmt.Sprintf("minikv disk add %s --replace %d", errs.ShellWord(d.Path), d.Number)
 }
 
-// reportedByDisk reports whether judgeDisks explains the state of a volume.
+// reportedByDisk reports whether judgeDisks covers the state of a volume, so that judgeVolumes need
+// not.
 func reportedByDisk(a *ops.StatusAnswer, volume uint32) bool {
 	return slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.Number == volume && d.ID != "" && d.Health != ops.DiskUnreachable })
 }
@@ -169,7 +174,8 @@ func hasSeveralDisks(disks []ops.Disk, node string) bool {
 	return slices.ContainsFunc(disks, func(d ops.Disk) bool { return d.Node == node && d.ID != "" })
 }
 
-// noteDisks explains the volumes whose disk is broken, while their node goes on with its others.
+// noteDisks corrects the notes of noteSuccessors for nodes with several disks. There, a volume that
+// is down next to a working one means a broken disk, not a new data directory.
 func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
 	for i := range volumes {
 		for _, d := range disks {
@@ -184,14 +190,15 @@ func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
 	}
 }
 
-// judgeDisks reports on the disks of nodes that have several.
+// judgeDisks reports failed, missing and full disks and missing metadata copies on nodes that have
+// several disks.
 func judgeDisks(a *ops.StatusAnswer, r *report) {
 	for _, d := range a.Disks {
 		if d.Warning != "" && d.Health == ops.DiskUp {
 			a.Notes = append(a.Notes, fmt.Sprintf("disk %d (%s on %s): %s", d.Number, d.Path, d.Node, d.Warning))
 		}
 		switch {
-		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Number != 0: // see judgeVolumes
+		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Number != 0: // healthy, or reported by judgeVolumes
 		case d.DeclaredLost && d.ReplacedBy == 0:
 			remedy := "minikv disk add " + errs.ShellWord(d.Path)
 			if d.Node != Alone {

@@ -11,8 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A replacement that fails during the rebuild leaves two missing disks with one path. The next disk
-// there can replace only one of them.
+// A replacement disk that fails during the rebuild leaves two missing disks with the same path. The
+// next disk at that path can replace only one of them, so the remedy for the other must not use the
+// path.
 func TestRemedyDoesNotAddDiskAtPathInUse(t *testing.T) {
 	l := &metapb.Layout{
 		Volumes: []*metapb.VolumeRow{{Number: 6, Id: []byte{6}, State: meta.VolumeIn}, {Number: 8, Id: []byte{8}, State: meta.VolumeIn}},

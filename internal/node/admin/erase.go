@@ -15,40 +15,45 @@ import (
 	"minikv/internal/pace"
 )
 
-// The steps of an erasure on a node.
+// The steps that a node can be asked to run during an erasure, which physically removes purged data
+// from its files.
 const (
-	EraseProbe    = "probe"    // only answer
-	EraseCatchUp  = "catch-up" // wait until the coordinator has applied the index
+	EraseProbe    = "probe"    // do nothing, to show that the node responds
+	EraseCatchUp  = "catch-up" // wait until the coordinator has applied EraseCall.Index
 	EraseMetadata = "metadata"
 	EraseVolumes  = "volumes"
 )
 
-// EraseCall asks a node for a step. It and Erased travel between nodes of different versions, so
-// they may only grow.
+// EraseCall asks a node to run one step of an erasure. EraseCall and Erased are sent between nodes
+// of different releases, so fields may only be added.
 type EraseCall struct {
-	Step  string `json:"step"`
-	Index uint64 `json:"index"` // of the entry after which the purged rows are gone; 0 for a node without a member of the Raft group
+	Step string `json:"step"`
+	// Index is the Raft entry after which the purged rows are gone. It is 0 if the node has no
+	// coordinator that is a member of the Raft group.
+	Index uint64 `json:"index"`
 }
 
-// Erased is what a node has done.
+// Erased is a node's result for one step of an erasure.
 type Erased struct {
-	Coordinator string   `json:"coordinator,omitempty"` // id of the coordinator whose files were replaced
-	Volumes     []uint32 `json:"volumes,omitempty"`     // whose segments were looked at, successfully or not
-	Left        []string `json:"left,omitempty"`
-	Undecided   int      `json:"undecided,omitempty"` // blobs of writes that have failed or are in progress
+	Coordinator string   `json:"coordinator,omitempty"` // ID of the coordinator whose files were rewritten
+	Volumes     []uint32 `json:"volumes,omitempty"`     // volumes that were processed, successfully or not
+	// Left describes what could not be erased.
+	Left      []string `json:"left,omitempty"`
+	Undecided int      `json:"undecided,omitempty"` // number of blobs kept for failed or running writes
 }
 
-// Erasers reaches the nodes that have files.
+// Erasers runs the steps of an erasure on the nodes that have a coordinator or volumes.
 type Erasers interface {
-	// EraseAt has the node at an RPC address do a step; "" is this node.
+	// EraseAt runs a step on the node with the given RPC address. An empty address means this node.
 	EraseAt(ctx context.Context, address string, call EraseCall) (Erased, error)
 	// IsHere reports whether an RPC address is that of this node.
 	IsHere(address string) bool
-	// RootID is the owner of root's buckets, or "" if this node does not know it.
+	// RootID returns root's canonical ID, which owns root's buckets, or "" if this node does not know
+	// it.
 	RootID() string
 }
 
-// A step may take hours, so a node that hangs is recognized by probes.
+// A step may take hours, so it has no timeout. Periodic probes detect a node that hangs instead.
 const (
 	eraseProbeEvery = 5 * time.Second
 	eraseProbeMax   = 10 * time.Second
@@ -56,7 +61,7 @@ const (
 
 // eraseNode is a node with a coordinator or volumes.
 type eraseNode struct {
-	name, address string // the address is "" for this node
+	name, address string // address is empty for this node
 	coordinator   string
 	volumes       []uint32
 	down          bool
@@ -110,7 +115,8 @@ func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, progress ops
 	if err != nil {
 		return err
 	}
-	e.runStepOnAll(ctx, nodes, EraseCatchUp) // so that no follower needs a snapshot when the leader shortens its log
+	// All followers catch up first, so that none needs a snapshot when the leader truncates its log.
+	e.runStepOnAll(ctx, nodes, EraseCatchUp)
 	if err := e.eraseMetadata(ctx, nodes, step); err != nil {
 		return err
 	}
@@ -121,7 +127,7 @@ func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, progress ops
 	return ctx.Err()
 }
 
-// nodes returns this node first.
+// nodes returns the nodes that have a coordinator or volumes, beginning with this node.
 func (e *erasure) nodes(ctx context.Context) ([]*eraseNode, error) {
 	members, err := e.Coordinator.Members()
 	if err != nil {
@@ -161,8 +167,8 @@ func (e *erasure) nodes(ctx context.Context) ([]*eraseNode, error) {
 	return nodes, nil
 }
 
-// eraseMetadata goes through the coordinators one at a time. The leader is the first, so that it
-// has no old snapshot left to send to the others.
+// eraseMetadata has the coordinators rewrite their metadata files, one at a time. The leader goes
+// first, so that it has no old snapshot left that it could send to the others.
 func (e *erasure) eraseMetadata(ctx context.Context, nodes []*eraseNode, step func(string, ...any) error) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -191,7 +197,8 @@ func (e *erasure) runStepOnAll(ctx context.Context, nodes []*eraseNode, step str
 	wg.Wait()
 }
 
-// runStep has a node do a step, and counts only what the node confirms.
+// runStep runs a step on one node, and adds the outcome to the answer. Only coordinators and
+// volumes that the node confirms count as erased.
 func (e *erasure) runStep(ctx context.Context, n *eraseNode, step string) {
 	call := EraseCall{Step: step}
 	if n.coordinator != "" {
@@ -228,7 +235,7 @@ func (e *erasure) runStep(ctx context.Context, n *eraseNode, step string) {
 	e.answer.Volumes += len(result.Volumes)
 }
 
-// callWithProbes gives up on a node that stops answering probes.
+// callWithProbes sends a call to a node, and cancels it if the node stops responding to probes.
 func (e *erasure) callWithProbes(ctx context.Context, n *eraseNode, call EraseCall) (Erased, error) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -251,7 +258,7 @@ func (e *erasure) callWithProbes(ctx context.Context, n *eraseNode, call EraseCa
 	return did, err
 }
 
-// nodeSuffix names a node of a cluster.
+// nodeSuffix returns " on NODE" for a progress message, or "" for a single process.
 func (e *erasure) nodeSuffix(n *eraseNode) string {
 	if e.Remote == nil {
 		return ""
@@ -259,6 +266,7 @@ func (e *erasure) nodeSuffix(n *eraseNode) string {
 	return " on " + n.name
 }
 
+// addLeftover records in the answer that something on a node could not be erased.
 func (e *erasure) addLeftover(n *eraseNode, format string, args ...any) {
 	text := strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
 	if e.Remote != nil {

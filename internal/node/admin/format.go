@@ -11,7 +11,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// formatOps are the operations on the format level; coord leads while they run.
+// formatOps returns the handlers for the format level. They run only while coord is the leader.
 func formatOps(coord *coordinator.Coordinator) []ops.Handler {
 	return []ops.Handler{
 		ops.FormatRaise.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.FormatAnswer, error) {
@@ -21,7 +21,8 @@ func formatOps(coord *coordinator.Coordinator) []ops.Handler {
 	}
 }
 
-// raiseCheckingCaller forwards operations to a leader, which may run an older version.
+// raiseCheckingCaller forwards operations to the leader. It checks the result of ops.FormatRaise,
+// because the leader may run an older release.
 type raiseCheckingCaller struct{ ops.Caller }
 
 func (l raiseCheckingCaller) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
@@ -32,8 +33,8 @@ func (l raiseCheckingCaller) Operate(ctx context.Context, op ops.Spec, request [
 	return answer, err
 }
 
-// checkRaised refuses the answer of a leader that does not know this program's format level: it
-// reports success at its own.
+// checkRaised returns an error if the leader has raised the format to a lower level than this
+// release supports. An older leader reports success when it reaches its own highest level.
 func checkRaised(answer []byte) error {
 	var a ops.FormatAnswer
 	if err := json.Unmarshal(answer, &a); err != nil || a.Level >= meta.Level {
@@ -43,8 +44,8 @@ func checkRaised(answer []byte) error {
 		"upgrade all nodes first; minikv status shows their versions", a.Level, meta.Level)
 }
 
-// formatNotes reports a store that is below the newest format level. Level 0 means that the node
-// knows of no cluster.
+// formatNotes returns a note if the store is below the newest format level. Level 0 means that the
+// node does not know of a cluster yet.
 func formatNotes(level uint32) []string {
 	if level == 0 || level >= meta.Level {
 		return nil

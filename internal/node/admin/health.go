@@ -15,13 +15,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// lagMax is how many entries a coordinator may be behind before that is worth a word.
+// lagMax is how many log entries a coordinator may be behind before the status reports it.
 const lagMax = 8192
 
 // report collects the problems of a status.
 type report struct{ problems []ops.Problem }
 
-// add reports a problem that no command resolves.
+// add reports a problem that no single command resolves.
 func (r *report) add(kind ops.ProblemKind, format string, args ...any) {
 	r.addWithRemedy(kind, "", format, args...)
 }
@@ -33,7 +33,8 @@ func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args
 	r.problems = append(r.problems, ops.Problem{Code: kind.Code, Health: kind.Health, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
-// conclude sets the problems of a status, their messages as its reasons, and its health.
+// conclude stores the problems in a status, copies their messages to its Reasons, and sets its
+// Health to that of the worst problem.
 func (r *report) conclude(a *ops.StatusAnswer) {
 	a.Health, a.Reasons, a.Problems = ops.Healthy, []string{}, append([]ops.Problem{}, r.problems...)
 	for _, p := range r.problems {
@@ -50,7 +51,9 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	for _, lack := range a.Waiting {
 		r.add(ops.ProblemClusterWaiting, "waiting for the cluster: %s", lack)
 	}
-	if a.Leader != "" && a.Cluster == "" && len(a.Waiting) == 0 { // what it waits for is looked up only now and then
+	// The list of things that the node waits for is updated only periodically, so it can be empty
+	// although the cluster is not founded yet.
+	if a.Leader != "" && a.Cluster == "" && len(a.Waiting) == 0 {
 		r.add(ops.ProblemClusterUninitialized, "the cluster is not initialized yet: nothing can be read or written")
 	}
 	if a.Searching {
@@ -78,8 +81,9 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	r.conclude(a)
 }
 
-// withholdRemedies withholds the remedies that give up a volume. Until the search of a restored
-// store has ended, they follow from the shard table of the backup.
+// withholdRemedies removes the remedies that would give up a volume, and adds a warning to their
+// messages. Until a restored store has searched its volumes for the data, those problems are
+// derived from the backup's shard table, which may be outdated.
 func (r *report) withholdRemedies() {
 	kinds := []ops.ProblemKind{
 		ops.ProblemVolumeGone, ops.ProblemVolumeUnreachable, ops.ProblemShardsUnreadable, ops.ProblemShardsReadOnly,
@@ -92,7 +96,8 @@ func (r *report) withholdRemedies() {
 	}
 }
 
-// spaceNeededText says what a full disk waits for; nothing of nodes that do not tell.
+// spaceNeededText returns the end of a message that says how many more bytes a full disk needs. It
+// returns "" if the node does not report that number.
 func spaceNeededText(lacking uint64) string {
 	if lacking == 0 {
 		return ""
@@ -100,7 +105,7 @@ func spaceNeededText(lacking uint64) string {
 	return fmt.Sprintf(" until %s more are free", ops.BytesText(lacking))
 }
 
-// judgeSpace says what comes back by itself where a disk is full.
+// judgeSpace reports how much space will be reclaimed from deleted data, if a disk is full.
 func judgeSpace(a *ops.StatusAnswer, r *report) {
 	full := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.StorageFull }) ||
 		slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Full })
@@ -133,12 +138,13 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 				"stop its node, put back its current disks or move the directory coordinator aside on each disk, and start it", c.Node)
 		case !c.Up:
 			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, causeSuffix(c.Cause))
-		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // it was removed, and its node goes on
+		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // the coordinator was removed, but its node still runs
 			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
 		case !c.Voter:
 			r.add(ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
 		case a.Leader != "" && c.State != "leader" && (c.State == "candidate" || c.CommitIndex == 0 && commit > 0):
-			// Its node may have come back at another address. Who stops the next one now stops the cluster.
+			// The node may have restarted at another address. This counts as a problem because stopping one
+			// more coordinator could then stop the cluster.
 			r.add(ops.ProblemCoordinatorNoContact, "coordinator %s has no contact with the leader %s yet", c.Node, a.Leader)
 		case commit > c.AppliedIndex+lagMax:
 			r.add(ops.ProblemCoordinatorBehind, "coordinator %s is %d entries behind", c.Node, commit-c.AppliedIndex)
@@ -153,15 +159,16 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	}
 }
 
-// hasReplaced reports whether the coordinator old, which has a log but is no member, answers at the
-// address of a member that is down.
+// hasReplaced reports whether member has replaced the coordinator old in the Raft group, while
+// their node runs old again. That is the case if member is down, and old has a log, is not a
+// member, and responds at member's address.
 func hasReplaced(a *ops.StatusAnswer, member, old ops.StatusCoordinator) bool {
 	return a.Leader != "" && !member.Up && old.Up && old.Address == "" && old.LastIndex > 0 &&
 		slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == old.Node && n.Address == member.Address })
 }
 
-// removedCoordinatorNote says how a removed coordinator returns. minikv node add brings back only
-// the volumes of its node.
+// removedCoordinatorNote returns a note that explains how to add a removed coordinator again. That
+// needs minikv raft add, because minikv node add only brings back the node's volumes.
 func removedCoordinatorNote(a *ops.StatusAnswer, node string) string {
 	command := "minikv raft add with its RPC address"
 	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == node && n.Address != "" }); i >= 0 {
@@ -170,8 +177,8 @@ func removedCoordinatorNote(a *ops.StatusAnswer, node string) string {
 	return fmt.Sprintf("coordinator %s is running, but was removed and does not vote: to use it again, run %s", node, command)
 }
 
-// leaderSuccessor says whether another coordinator can take over from a leader with a full disk,
-// and returns the command that makes it the leader.
+// leaderSuccessor returns a note on whether another coordinator can take over from a leader with a
+// full disk. If one can, remedy is the command that transfers leadership to it.
 func leaderSuccessor(a *ops.StatusAnswer) (note, remedy string) {
 	if len(a.Coordinators) < 2 {
 		return "", ""
@@ -185,7 +192,8 @@ func leaderSuccessor(a *ops.StatusAnswer) (note, remedy string) {
 	return "; no other reachable voter has free space", ""
 }
 
-// lostMajorityAdvice says what helps when too few coordinators are left to elect a leader.
+// lostMajorityAdvice returns advice if too few voters are reachable to elect a leader, and
+// otherwise "".
 func lostMajorityAdvice(a *ops.StatusAnswer) string {
 	voters, up := 0, 0
 	for _, c := range a.Coordinators {
@@ -203,8 +211,8 @@ func lostMajorityAdvice(a *ops.StatusAnswer) string {
 		"minikv restore --from-coordinator recovers the store from a remaining one", up, voters)
 }
 
-// judgeNodes tells of nodes that neither a coordinator nor a volume tells of, and of what an
-// operator has set in two ways.
+// judgeNodes reports expiring certificates, key ring failures, gateway-only nodes that send no
+// heartbeats, and settings that differ between nodes.
 func judgeNodes(a *ops.StatusAnswer, r *report) {
 	for _, n := range a.Nodes {
 		judgeCertificates(&n, time.Now(), r)
@@ -227,8 +235,8 @@ func judgeNodes(a *ops.StatusAnswer, r *report) {
 	}
 }
 
-// successorVolume is another volume of the node of a volume, one that is up: the node has come back
-// with another data directory.
+// successorVolume returns the number of another volume on the same node that is up, or 0. Such a
+// volume suggests that the node has restarted with a different data directory or has lost a disk.
 func successorVolume(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
 	for _, v := range a.Volumes {
 		if v.Node == of.Node && v.Number != of.Number && v.Up {
@@ -238,7 +246,8 @@ func successorVolume(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) 
 	return number
 }
 
-// judgeUnreachable reports a volume that does not answer, unless nobody needs it any more.
+// judgeUnreachable reports a volume that does not respond, unless it holds no needed data and has
+// been declared lost or replaced.
 func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume, r *report) {
 	name, giveUp := fmt.Sprintf("volume %d on %s", v.Number, v.Node), giveUpCommand(a, l, v.Number)
 	unneeded := v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0
@@ -250,9 +259,9 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 		r.add(ops.ProblemVolumeLost, "%s has the only copy of %d blobs; minikv verify names their objects. If it can be read again, bring it back; "+
 			"to give them up, run %s --force", name, lastCopies(a.Rebalance, v.Number), removeCommand(a, v.Number))
 	case lost, unneeded && next > 0:
-	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // it may have just joined
+	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // the volume may have just joined
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
-	case unneeded && slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return !w.Up && w.Shards > 0 }): // a rebuild may need it
+	case unneeded && slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return !w.Up && w.Shards > 0 }): // a rebuild may need the volume as its target
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
 	case unneeded:
 		remedy := removeCommand(a, v.Number)
@@ -292,7 +301,7 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 }
 
-// judgeShards counts the shards that cannot be read, or not be written.
+// judgeShards reports the shards that cannot be read, cannot be written, or have too few replicas.
 func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	up, accepting := map[uint32]bool{}, map[uint32]bool{}
 	for _, v := range a.Volumes {
@@ -339,7 +348,7 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	if unwritable == 0 {
 		return
 	}
-	kind := ops.ProblemShardsReadOnly // writes go to other shards
+	kind := ops.ProblemShardsReadOnly // writes use the other shards
 	if unwritable == len(l.GetShards()) {
 		kind = ops.ProblemNoWritableShard
 	}
@@ -355,8 +364,8 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritable, len(l.GetShards()), advice)
 }
 
-// judgeMetadataConsistency tells of coordinators whose metadata differ, or that have what the
-// others have lost.
+// judgeMetadataConsistency reports coordinators whose metadata differs from the others', and
+// acknowledged writes that some coordinators have lost.
 func judgeMetadataConsistency(a *ops.StatusAnswer, r *report) {
 	var same []string
 	for _, c := range a.Coordinators {

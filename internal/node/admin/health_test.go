@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A lost disk whose node has another one is no trouble once all replicas were made again.
+// A lost volume whose node has a new one degrades the health only until all its shards are rebuilt.
 func TestHealthAfterALostDisk(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{{Number: 3, Node: "n3", Shards: 7}, {Number: 4, Node: "n3", Up: true}}}
 	judge(a, &metapb.Layout{})
@@ -31,8 +31,8 @@ func TestHealthExplainsLostMajority(t *testing.T) {
 	require.NotContains(t, strings.Join(a.Reasons, "\n"), "majority")
 }
 
-// A coordinator that was started and has not heard the leader is no help if the next one is
-// stopped.
+// A restarted coordinator that has not heard from the leader yet is a problem, because the cluster
+// could not rely on it if another coordinator were stopped.
 func TestCoordinatorWithoutLeaderContactIsReported(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
 		{Node: "n1", State: "leader", Up: true, Voter: true, CommitIndex: 9, AppliedIndex: 9}, {Node: "n2", State: "follower", Up: true, Voter: true, AppliedIndex: 8},
@@ -53,7 +53,7 @@ func TestStatusNamesARemovedCoordinatorThatRuns(t *testing.T) {
 	require.Equal(t, []string{"coordinator n3 is running, but was removed and does not vote: to use it again, run minikv raft add host3:5001"}, a.Notes)
 }
 
-// The disks of n3 were put back from a time before its coordinator replaced itself.
+// The disks of n3 were restored to a state from before its coordinator rejoined under a new ID.
 func TestAnOutdatedCoordinatorIsNamed(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
 		{Node: "n1", Address: "host1:5001", State: "leader", Up: true, Voter: true},
@@ -65,7 +65,8 @@ func TestAnOutdatedCoordinatorIsNamed(t *testing.T) {
 	require.Equal(t, ops.ProblemCoordinatorOutdated.Code, a.Problems[0].Code)
 }
 
-// Without a spare disk, the pieces of a volume that was declared lost stay on it when it returns.
+// If a volume that was declared lost comes back and there is no spare disk, its pieces stay on it.
+// The remedy is to add the volume again.
 func TestALostVolumeThatIsBackIsNamed(t *testing.T) {
 	a := &ops.StatusAnswer{
 		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{{Number: 4, Node: "n4", Up: true, Shards: 256}},
@@ -76,7 +77,8 @@ func TestALostVolumeThatIsBackIsNamed(t *testing.T) {
 	require.Equal(t, "minikv node add 4", a.Problems[0].Remedy)
 }
 
-// n3 has come back with an empty disk, and restarts. Its new volume is to replace the old one.
+// Node n3 has come back with an empty disk, and is restarting. Its new, empty volume is needed to
+// replace the old one, so no remedy may remove it.
 func TestRemedyKeepsVolumeThatRebuildMayNeed(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{
 		{Number: 3, Node: "n3", Shards: 256}, {Number: 6, Node: "n3"},
@@ -86,7 +88,8 @@ func TestRemedyKeepsVolumeThatRebuildMayNeed(t *testing.T) {
 	require.Empty(t, a.Problems[1].Remedy)
 }
 
-// A group of coordinators elects a leader before there is a cluster.
+// The coordinators elect a leader before the cluster is founded. The store is unavailable until
+// then.
 func TestHealthBeforeTheClusterIsFounded(t *testing.T) {
 	a := &ops.StatusAnswer{Leader: "n1", Counts: &ops.StatusCounts{}}
 	judge(a, &metapb.Layout{})
@@ -121,8 +124,8 @@ func TestProblemCodesAreUnique(t *testing.T) {
 	}
 }
 
-// A volume that has just joined can be unknown to the node that is asked. Removing it would take
-// away the replacement of a lost one.
+// A volume that has just joined may still be unknown to the node that builds the status, and so
+// appear unreachable. No remedy may remove it, because it may be the replacement of a lost volume.
 func TestRemedyKeepsNewlyJoinedVolume(t *testing.T) {
 	a := &ops.StatusAnswer{
 		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Nodes: []ops.StatusNode{{Node: "n4", Up: true}},
@@ -135,7 +138,8 @@ func TestRemedyKeepsNewlyJoinedVolume(t *testing.T) {
 	require.Equal(t, "minikv node remove n4", a.Problems[0].Remedy)
 }
 
-// Until the search ends, the shard table is that of the backup.
+// Until a restored store has searched its volumes, its shard table is the backup's and may be
+// outdated, so no remedy may give up a volume.
 func TestHealthGivesUpNoVolumeDuringTheSearch(t *testing.T) {
 	l := &metapb.Layout{Shards: []*metapb.ShardRow{{Members: []uint32{1}}}}
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Searching: true, Volumes: []ops.StatusVolume{

@@ -17,8 +17,8 @@ const (
 	resumeRemedy = "minikv rebalance resume"
 )
 
-// movesObstacle says what keeps the moves from finishing by themselves, or returns "". moves may be
-// nil.
+// movesObstacle returns the reason why the shard moves cannot finish without an operator, or "" if
+// there is none. moves is nil if there is no leader.
 func movesObstacle(moves *ops.RebalanceAnswer) string {
 	switch {
 	case moves == nil:
@@ -34,7 +34,8 @@ func movesObstacle(moves *ops.RebalanceAnswer) string {
 	return ""
 }
 
-// movesOutlook ends a sentence about data that has to move. It advises to wait only if that helps.
+// movesOutlook returns the end of a message about data that has to move. It advises waiting only if
+// the moves are not paused or blocked.
 func movesOutlook(moves *ops.RebalanceAnswer) string {
 	if why := movesObstacle(moves); why != "" {
 		return ", but " + why
@@ -42,7 +43,8 @@ func movesOutlook(moves *ops.RebalanceAnswer) string {
 	return ": wait, or see minikv rebalance status"
 }
 
-// lastCopies is the number of blobs that keep an empty volume from being removed.
+// lastCopies returns the number of blobs whose only copy is on a volume. They keep the volume from
+// being removed even if it has no shards.
 func lastCopies(moves *ops.RebalanceAnswer, volume uint32) int64 {
 	if moves != nil {
 		for _, v := range moves.Volumes {
@@ -75,7 +77,8 @@ func removeCommand(a *ops.StatusAnswer, volume uint32) string {
 	return "minikv node remove " + volumeArgument(a, volume)
 }
 
-// volumeArgument returns the shell word by which minikv node names a volume.
+// volumeArgument returns the quoted argument that names a volume for minikv node. The number gets a
+// "#" prefix if a node has the same name.
 func volumeArgument(a *ops.StatusAnswer, volume uint32) string {
 	name := fmt.Sprint(volume)
 	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Node == name }) {
@@ -94,8 +97,8 @@ func giveUpCommand(a *ops.StatusAnswer, l *metapb.Layout, volume uint32) string 
 	return removeCommand(a, volume) + " --force"
 }
 
-// judgeMoves reports rebuilds that do not finish by themselves. Other moves that wait cost no
-// redundancy, and stay notes.
+// judgeMoves reports rebuilds of lost redundancy that are paused or blocked. Other waiting moves do
+// not reduce redundancy, so they only appear in the notes.
 func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	up, moves := reachable(a, l), a.Rebalance
 	lacks := func(row *metapb.ShardRow) bool {
@@ -133,8 +136,8 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 }
 
-// judgeReturnedVolumes reports the volumes that run although they were declared lost, if no other
-// volume can take their shards.
+// judgeReturnedVolumes reports the volumes that are running although they were declared lost, if no
+// other volume can take their shards.
 func judgeReturnedVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	if !slices.ContainsFunc(a.Rebalance.Blocks, func(b ops.RebalanceBlock) bool { return b.Cause == rebalance.CauseNoTarget }) {
 		return
@@ -148,11 +151,12 @@ func judgeReturnedVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 }
 
-// roomyPercent is the fill up to which a disk surely accepts the moves of a rebalancing.
+// roomyPercent is the disk usage up to which a volume is certain to accept the moves of a
+// rebalancing.
 const roomyPercent = 85
 
-// judgeFailureDomains reports data that a zone or node would take with it, although the store has
-// enough of them to prevent that.
+// judgeFailureDomains reports shards that have too many replicas or pieces in one zone or on one
+// node, although the store has enough zones or nodes to spread them.
 func judgeFailureDomains(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	crowded, moves := layout.Crowded(l, meta.TakesShards), a.Rebalance
 	if crowded == 0 || moves == nil {

@@ -11,7 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A node that was removed by force and has returned is the target that the rebuild lacks.
+// A rebuild is blocked for lack of a target, while a node that was removed by force is running
+// again. The remedy is to add that node's volume.
 func TestBlockedRebuildPointsToARemovedVolumeThatRuns(t *testing.T) {
 	l := &metapb.Layout{
 		Volumes: []*metapb.VolumeRow{{Number: 3, State: meta.VolumeRemoved}},
@@ -29,7 +30,8 @@ func TestBlockedRebuildPointsToARemovedVolumeThatRuns(t *testing.T) {
 	}
 }
 
-// Volume 1 was declared lost during a partition and has returned, while volume 2 is really gone.
+// Volume 1 was declared lost during a network partition and has come back, while volume 2 is really
+// gone.
 func TestBlockedRebuildPointsToALostVolumeThatRuns(t *testing.T) {
 	l := &metapb.Layout{
 		Volumes: []*metapb.VolumeRow{{Number: 1, State: meta.VolumeOut}, {Number: 2, State: meta.VolumeOut}},

@@ -17,8 +17,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// nodeOps are the operations on nodes and moves; coord leads while they run, and v sees the
-// volumes.
+// nodeOps returns the handlers for nodes and rebalancing. They run only while coord is the leader.
 func nodeOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 	n := nodeOperator{coord, v}
 	change := func(f func(context.Context, *ops.NodeRequest) error) func(context.Context, *ops.NodeRequest, ops.Progress) (*ops.NodeListAnswer, error) {
@@ -74,7 +73,7 @@ func (n nodeOperator) setWeight(ctx context.Context, r *ops.NodeWeightRequest, _
 	return a, err
 }
 
-// remove forgets a node, and says what only it had.
+// remove removes a node or volume from the cluster, and reports the blobs whose only copy it had.
 func (n nodeOperator) remove(ctx context.Context, r *ops.NodeRequest, _ ops.Progress) (*ops.NodeListAnswer, error) {
 	lost, err := n.coord.RemoveNode(ctx, r.Node, r.Force)
 	if err != nil {
@@ -114,7 +113,7 @@ func (n nodeOperator) list(ctx context.Context) (*ops.NodeListAnswer, error) {
 		}
 		if v.Last != nil {
 			x.Free, x.Used, x.Blobs, x.Full = v.Last.DiskFree, v.Last.Used, v.Last.Blobs, v.Last.Full
-		} else if st, err := n.view.VolumeStats(ctx, v.Row.Number); err == nil { // in a process alone volumes tell nobody
+		} else if st, err := n.view.VolumeStats(ctx, v.Row.Number); err == nil { // a volume that has sent no heartbeat is queried directly
 			x.Free, x.Used, x.Blobs, x.Full = st.DiskFree, st.SegmentBytes, st.Blobs, st.Full
 		}
 		a.Volumes = append(a.Volumes, x)
@@ -127,11 +126,11 @@ func (n nodeOperator) list(ctx context.Context) (*ops.NodeListAnswer, error) {
 	return a, nil
 }
 
-// nodes are those that the leader has heard of and those of the volumes.
+// nodes returns the nodes that send heartbeats to the leader, and the nodes of the volumes.
 func (n nodeOperator) nodes(ctx context.Context, volumes []coordinator.VolumeStatus) []ops.StatusNode {
 	list := nodeList{}
 	known, err := n.view.Nodes(ctx)
-	if err == nil { // else it no longer leads
+	if err == nil { // an error means that this coordinator is no longer the leader
 		for _, k := range known.Nodes {
 			x := knownNode(k)
 			list[k.Node] = &x
@@ -145,8 +144,8 @@ func (n nodeOperator) nodes(ctx context.Context, volumes []coordinator.VolumeSta
 	return list.sorted()
 }
 
-// noteSuccessors notes which volumes are silent while their node has another one that is up: it
-// came back with another data directory.
+// noteSuccessors adds a note to each volume that is down while its node has another volume that is
+// up. The node has then probably restarted with a different data directory.
 func noteSuccessors(all []ops.NodeVolume) {
 	for i := range all {
 		v := &all[i]

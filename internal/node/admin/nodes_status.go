@@ -13,14 +13,14 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// NodeUp is how long ago the leader may have heard of a node that counts as up.
+// NodeUp is the maximum age of a node's last heartbeat for the node to count as up.
 const NodeUp = 5 * time.Second
 
 func seconds(ms int64) float64 {
 	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).Seconds()
 }
 
-// knownNode is a node as the leader has heard of it.
+// knownNode converts the leader's record of a node to the node's entry in a status.
 func knownNode(k *coordpb.KnownNode) ops.StatusNode {
 	n := ops.StatusNode{
 		Node: k.Node, Zone: k.Zone, Address: k.Address, S3: k.Info.GetS3(), REST: k.Info.GetRest(), Roles: slices.Clone(k.Info.GetRoles()),
@@ -46,7 +46,7 @@ func knownNode(k *coordpb.KnownNode) ops.StatusNode {
 
 func shortID(id []byte) string { return hex.EncodeToString(id[:min(4, len(id))]) }
 
-// nodeList puts together what is known of nodes, each by its name.
+// nodeList merges the information about nodes from several sources. Its keys are node names.
 type nodeList map[string]*ops.StatusNode
 
 func (l nodeList) get(name string) *ops.StatusNode {
@@ -56,7 +56,8 @@ func (l nodeList) get(name string) *ops.StatusNode {
 	return l[name]
 }
 
-// addRole notes that a node has a role, seen from elsewhere than the leader.
+// addRole records that a node has a role, as learned from a source other than the leader's list of
+// heartbeats.
 func (l nodeList) addRole(name, address, role, version string, up bool) {
 	n := l.get(name)
 	if !slices.Contains(n.Roles, role) {
@@ -76,8 +77,8 @@ func (l nodeList) sorted() []ops.StatusNode {
 	return all
 }
 
-// statusNodes are the nodes that the leader has heard of, those that coordinators and volumes
-// are on, and this one.
+// statusNodes returns the nodes that send heartbeats to the leader, the nodes of all coordinators
+// and volumes, and this node.
 func statusNodes(a *ops.StatusAnswer, v View, known *coordpb.NodesReply) []ops.StatusNode {
 	list := nodeList{}
 	for _, k := range known.GetNodes() {
@@ -108,7 +109,8 @@ func statusDifferences(known *coordpb.NodesReply) (all []ops.StatusDifference) {
 	return all
 }
 
-// statusInDoubt adds up what volumes, the leader and gateways have in doubt.
+// statusInDoubt adds up the writes whose outcome is still unknown: the in-doubt blobs of the
+// volumes, the leader's pending proposals and the gateways' unresolved commands.
 func statusInDoubt(a *ops.StatusAnswer, coordinators []*coordpb.StatusReply, known *coordpb.NodesReply) (d ops.StatusInDoubt) {
 	for _, v := range a.Volumes {
 		d.Blobs += v.InDoubt

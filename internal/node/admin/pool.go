@@ -14,7 +14,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// poolOps are the operations on pools; coord leads while they run.
+// poolOps returns the handlers for pools. They run only while coord is the leader.
 func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 	return []ops.Handler{
 		ops.PoolList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.PoolListAnswer, error) {
@@ -91,7 +91,8 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 	return a, limitByMetadata(ctx, a, l, coord, v)
 }
 
-// replicationAdvice says how the replicated pool comes to survive as much as a coded one.
+// replicationAdvice returns advice on how to make the replicated pool survive as many failures as
+// an erasure-coded one.
 func replicationAdvice(coded, replicas *coordinator.PoolReport) string {
 	if need := coded.Code.Volumes + 1; need > int(replicas.Row.Replication) {
 		return fmt.Sprintf("minikv pool set-replication %d changes that", need)
@@ -99,7 +100,8 @@ func replicationAdvice(coded, replicas *coordinator.PoolReport) string {
 	return "they survive as much once minikv rebalance status shows no moves"
 }
 
-// coordinatorNote says how many coordinators a store of several nodes can lose.
+// coordinatorNote returns a note on how many lost coordinators stop the store, or "" for a store
+// with one node.
 func coordinatorNote(coord *coordinator.Coordinator, l *metapb.Layout) string {
 	members, err := coord.Members()
 	voters := len(slices.DeleteFunc(members, func(m consensus.Member) bool { return !m.Voter }))
@@ -113,7 +115,8 @@ func coordinatorNote(coord *coordinator.Coordinator, l *metapb.Layout) string {
 	return ""
 }
 
-// poolOf counts how far a pool's shards are.
+// poolOf describes a pool, including how many of its shards are moving or have too few or too many
+// replicas.
 func poolOf(p *metapb.PoolRow, shards []*metapb.ShardRow) ops.Pool {
 	x := ops.Pool{Pool: p.Pool, Replication: p.Replication, Shards: p.Shards, BlobSize: p.BlobSize, State: "steady"}
 	for i, row := range shards {

@@ -14,8 +14,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// metadataSurvival returns how many disks, nodes and zones can be lost before no copy of the
-// metadata is left: when all voters and their disks are up, and at present. self is the leader.
+// metadataSurvival returns how many disks, nodes and zones can be lost while a copy of the metadata
+// remains. whole assumes that all voters and their disks are up, and present counts only those that
+// are. self is the ID of the leader.
 func metadataSurvival(members []consensus.Member, self string, known *coordpb.NodesReply) (whole, present layout.Survival) {
 	wholeZones, presentZones := map[string]bool{}, map[string]bool{}
 	for _, m := range members {
@@ -45,7 +46,8 @@ func metadataSurvival(members []consensus.Member, self string, known *coordpb.No
 	return less(whole, wholeZones), less(present, presentZones)
 }
 
-// limitByMetadata lowers what the pools survive to what the metadata survives (I33).
+// limitByMetadata lowers the number of failures that each pool survives to the number that the
+// metadata survives (I33).
 func limitByMetadata(ctx context.Context, a *ops.PoolListAnswer, l *metapb.Layout, coord *coordinator.Coordinator, v View) error {
 	members, err := coord.Members()
 	if err != nil {

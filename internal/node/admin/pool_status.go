@@ -19,7 +19,7 @@ func pluralize(n int, thing string) string {
 	return fmt.Sprintf("%d %ss", n, thing)
 }
 
-// survivalText says in plain words which failures the data survives.
+// survivalText describes in plain words which failures the data survives.
 func survivalText(s layout.Survival, l *metapb.Layout) string {
 	switch {
 	case s.Volumes < 0:
@@ -56,7 +56,8 @@ func survivalText(s layout.Survival, l *metapb.Layout) string {
 	return text
 }
 
-// hasSpare reports whether a pool could be rebuilt on the volumes that are in, after one more loss.
+// hasSpare reports whether more volumes can hold pieces than the code needs, so that the pool can
+// be rebuilt after the loss of one.
 func hasSpare(l *metapb.Layout, code object.Code) bool {
 	n := 0
 	for _, v := range l.GetVolumes() {
@@ -106,7 +107,8 @@ func toleranceText(volumes int) string {
 	return "survives the loss of " + pluralize(volumes, "more disk")
 }
 
-// rebuildAdvice says how a pool with unreachable volumes becomes whole again.
+// rebuildAdvice returns advice on how to restore the redundancy of a pool that has unreachable
+// volumes.
 func rebuildAdvice(a *ops.StatusAnswer, l *metapb.Layout, pool uint32, up func(uint32) bool) string {
 	var waiting []string
 	usable, giveUp := 0, ""

@@ -11,8 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestEmptyPoolThatCannotBeRebuiltIsReported: no object is unreadable, but the moves of a group
-// that has lost too many volumes stay blocked, so the status must name the way out.
+// The pool has no objects, so nothing is unreadable. But the moves of a group that has lost too
+// many volumes stay blocked, so the status must name the command that resolves this.
 func TestEmptyPoolThatCannotBeRebuiltIsReported(t *testing.T) {
 	code, err := object.ParseCode("2+2")
 	require.NoError(t, err)

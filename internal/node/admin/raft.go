@@ -16,11 +16,12 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// raftGroup is the Raft group as its leader changes it.
+// raftGroup implements the operations with which the leader lists and changes the Raft group.
 type raftGroup struct {
 	coord *coordinator.Coordinator
 	cfg   *config.Config
-	// statusOf asks a coordinator at its RPC address; nil: this process is alone.
+	// statusOf requests the status of the coordinator at an RPC address. It is nil for a single
+	// process.
 	statusOf func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
 }
 
@@ -40,7 +41,8 @@ func (g raftGroup) handlers() []ops.Handler {
 	}
 }
 
-// retryAtLeader makes of "this one does not lead" what is asked again at the one that does.
+// retryAtLeader converts errs.NotLeader to errs.NotProposed, so that the operation is retried at
+// the new leader. It returns other errors unchanged.
 func retryAtLeader(err error) error {
 	if errs.Is(err, errs.NotLeader) {
 		return errs.WrapKind("raft", errs.NotProposed, err)
@@ -48,7 +50,7 @@ func retryAtLeader(err error) error {
 	return err
 }
 
-// listAfter lists the members after a change.
+// listAfter returns the members after a change, or the change's error err.
 func (g raftGroup) listAfter(ctx context.Context, err error) (*ops.RaftMembers, error) {
 	if err != nil {
 		return nil, retryAtLeader(err)
@@ -56,7 +58,7 @@ func (g raftGroup) listAfter(ctx context.Context, err error) (*ops.RaftMembers, 
 	return g.list(ctx)
 }
 
-// list asks every member how it is, all at once.
+// list returns the members with their status, which it requests from all of them in parallel.
 func (g raftGroup) list(ctx context.Context) (*ops.RaftMembers, error) {
 	members, err := g.coord.Members()
 	if err != nil {
@@ -95,7 +97,8 @@ func (g raftGroup) member(ctx context.Context, m consensus.Member, own coordinat
 	return r
 }
 
-// memberStatus is what a member says of itself; nil: it does not answer, or is another one by now.
+// memberStatus returns the status that a member reports. It returns nil if the member does not
+// respond, has shut down, or has been replaced by another coordinator at its address.
 func (g raftGroup) memberStatus(ctx context.Context, m consensus.Member) *coordpb.StatusReply {
 	addr, _, err := raftnet.SplitAddress(m.Address)
 	if err != nil || g.statusOf == nil {
@@ -112,7 +115,8 @@ func (g raftGroup) memberStatus(ctx context.Context, m consensus.Member) *coordp
 
 var errAlone = errs.E("raft", errs.Unsupported, "this is a single-process store without a Raft group to change; create a cluster with --node and --cluster")
 
-// add makes the coordinator at an address a member, which does not vote until it has caught up.
+// add adds the coordinator at an RPC address to the group. The new member does not vote until it
+// has caught up.
 func (g raftGroup) add(ctx context.Context, addr string) error {
 	const op = "raft.add"
 	if g.statusOf == nil {
@@ -150,8 +154,8 @@ func clusterText(s string) string {
 	return s
 }
 
-// remove takes a member out. A leader that is to go hands the lead over first, and its
-// successor removes it.
+// remove removes a member from the group. If that member is the leader, it transfers leadership and
+// returns errs.NotProposed, so that the new leader repeats the operation.
 func (g raftGroup) remove(ctx context.Context, name string) error {
 	const op = "raft.remove"
 	if g.statusOf == nil {
@@ -171,8 +175,8 @@ func (g raftGroup) remove(ctx context.Context, name string) error {
 	return errs.E(op, errs.NotProposed, "leadership has been transferred; try again")
 }
 
-// find resolves a node's name, an incarnation or the start of one, or an address. up
-// says who answers now.
+// find returns the member with the given node name, address or incarnation ID. A prefix of at least
+// 8 characters of the ID is enough. up records, by ID, which members respond.
 func (g raftGroup) find(ctx context.Context, name string) (found consensus.Member, up map[string]bool, err error) {
 	const op = "raft"
 	list, err := g.list(ctx)
@@ -200,10 +204,11 @@ func (g raftGroup) find(ctx context.Context, name string) (found consensus.Membe
 	return found, up, nil
 }
 
-// transferTimeout bounds the wait for the new leader.
+// transferTimeout limits the wait for the new leader after a transfer.
 const transferTimeout = 5 * time.Second
 
-// transfer hands the lead over and waits until another one has it.
+// transfer transfers leadership to the named member, or to any voter if name is empty, and waits
+// until a leader is elected.
 func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransferAnswer, error) {
 	const op = "raft.transfer"
 	if g.statusOf == nil {
@@ -244,8 +249,8 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 	}
 }
 
-// nodeOf is the node of a member, its incarnation when that can't be told. ctx may have
-// ended with the lead.
+// nodeOf returns the node name of the member with the given ID, or the ID if the name is unknown.
+// It ignores the cancellation of ctx, which happens when this coordinator loses leadership.
 func (g raftGroup) nodeOf(ctx context.Context, id string) string {
 	members, err := g.coord.Members()
 	if err != nil {

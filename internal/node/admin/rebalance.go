@@ -17,7 +17,7 @@ import (
 // rebalance changes the settings of shard moves and reports their progress.
 func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance) (*ops.RebalanceAnswer, error) {
 	row, p, err := n.coord.Rebalance(ctx, change)
-	if errs.Is(err, errs.Unsupported) && proto.Equal(change, &metapb.SetRebalance{}) { // a process alone has nothing to move
+	if errs.Is(err, errs.Unsupported) && proto.Equal(change, &metapb.SetRebalance{}) { // a single process with one disk has nothing to move
 		return &ops.RebalanceAnswer{State: "idle", Percent: 100, LimitBytes: rebalance.BytesPerSecondDefault, Shards: []ops.RebalanceShard{}}, nil
 	}
 	if err != nil {
@@ -91,8 +91,8 @@ func rebalanceVolumes(volumes []rebalance.VolumeProgress) []ops.RebalanceVolume 
 	return out
 }
 
-// askMoves asks the leader once for the state of the moves. It returns nil in a process with one
-// disk, and if no leader answers.
+// askMoves requests the state of the shard moves from the leader, without waiting for an election.
+// It returns nil for a single process with one disk, or if no leader responds.
 func askMoves(ctx context.Context, d *ops.Dispatcher) *ops.RebalanceAnswer {
 	a, err := ops.Call(ctx, d.Once(), ops.RebalanceStatus, &ops.None{}, nil)
 	if err != nil || d.Remote == nil && len(a.Volumes) == 0 {

@@ -19,12 +19,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Volumes rewrites segments that are mostly dead on the volume of a row.
+// Volumes compacts the volumes of any node. Compact rewrites the segments in which at least the
+// fraction dead of the bytes is garbage.
 type Volumes interface {
 	Compact(ctx context.Context, at *metapb.VolumeRow, dead float64) (object.Compacted, error)
 }
 
-// repairOps are verify, repair and compact; coord leads while they run.
+// repairOps returns the handlers for verify, repair and compact. They run only while coord is the
+// leader.
 func repairOps(coord *coordinator.Coordinator, v Volumes, metadata metadataCheck) []ops.Handler {
 	r := repairer{coord, v, metadata}
 	return []ops.Handler{ops.Verify.Handle(r.verify), ops.Repair.Handle(r.repair), ops.Compact.Handle(r.compact)}
@@ -36,12 +38,15 @@ type repairer struct {
 	metadata metadataCheck
 }
 
-// findingOfKind has the kinds of problems that get no missing row.
+// findingOfKind maps the kinds of problems that create no missing row, and that repair therefore
+// cannot fix, to the finding under which they are recorded for the status.
 var findingOfKind = map[string]string{"dangling": findings.References, "checksum": findings.Checksums}
 
 func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, progress ops.Progress) (*ops.VerifyAnswer, error) {
 	var metadata *ops.VerifyMetadata
-	if q.Deep { // first, because reading a damaged table ends the process
+	// The metadata files are checked first, because reading rows from a damaged database table ends
+	// the process.
+	if q.Deep {
 		var err error
 		if metadata, err = r.metadata.run(ctx, q, progress); err != nil || metadata.Stopped {
 			return &ops.VerifyAnswer{Metadata: metadata}, err
@@ -81,17 +86,17 @@ func verifyAnswer(v *repair.Verified) *ops.VerifyAnswer {
 	}
 }
 
-// missing counts the replicas that are to be made.
+// missing returns the number of missing replicas that wait for repair.
 func (r repairer) missing(ctx context.Context) (uint64, error) {
 	a, err := r.coord.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
 	return a.GetStats().GetMissing(), err
 }
 
-// idleMax is how long a repair goes on without copying anything.
+// idleMax is how long the repair operation keeps waiting while no progress is made.
 const idleMax = 20 * time.Second
 
-// repair has the queue try everything now, and tells how it stands until nothing is left or
-// nothing moves any more.
+// repair makes the leader retry all missing replicas immediately. It reports progress until none is
+// missing, or until there has been no progress for idleMax.
 func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, progress ops.Progress) (*ops.RepairAnswer, error) {
 	if q.DryRun {
 		return r.list(ctx, progress)
@@ -130,8 +135,8 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, progress ops
 	}
 }
 
-// countUnreachable adds what the missing rows cannot show: the volumes with shards that do not
-// answer, and the shards that cannot be read without them.
+// countUnreachable adds to a repair's answer what the missing rows cannot show: the number of
+// unreachable volumes that have shards, and of the shards that are unreadable without them.
 func (r repairer) countUnreachable(ctx context.Context, a *ops.RepairAnswer) error {
 	l, err := r.coord.Layout(ctx)
 	if err != nil {
@@ -147,7 +152,7 @@ func (r repairer) countUnreachable(ctx context.Context, a *ops.RepairAnswer) err
 
 var missingReasons = map[uint32]string{meta.MissingUnconfirmed: "unconfirmed", meta.MissingDamaged: "damaged", meta.MissingLost: "lost"}
 
-// list tells of every replica that is to be made.
+// list implements a dry run of repair. It sends an event for each missing replica.
 func (r repairer) list(ctx context.Context, progress ops.Progress) (*ops.RepairAnswer, error) {
 	a := &ops.RepairAnswer{}
 	q := &metapb.MissingQuery{}
@@ -173,9 +178,11 @@ func (r repairer) list(ctx context.Context, progress ops.Progress) (*ops.RepairA
 	}
 }
 
+// compactDead is the default fraction of garbage from which compact rewrites a segment.
 const compactDead = 0.2
 
-// compact has volumes rewrite what is mostly dead, side by side.
+// compact compacts one volume, or all volumes in parallel, and sends an event for each that
+// finishes.
 func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, progress ops.Progress) (*ops.CompactAnswer, error) {
 	l, err := r.coord.Layout(ctx)
 	if err != nil {

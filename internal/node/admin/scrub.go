@@ -13,17 +13,17 @@ import (
 	"minikv/internal/ops"
 )
 
-// DamagedFile is a file that a scrub of the metadata has found. It travels between nodes of
-// different versions, so it may only grow.
+// DamagedFile is a damaged file that a scrub of the metadata has found. It is sent between nodes of
+// different releases, so fields may only be added.
 type DamagedFile struct {
 	Text     string `json:"text"`
 	Repaired bool   `json:"repaired"`
-	Table    bool   `json:"table"` // it holds rows of the database
+	Table    bool   `json:"table"` // the file is an SSTable, which holds rows of the database
 }
 
-// Scrubs reaches the other coordinators.
+// Scrubs starts metadata scrubs on the other coordinators.
 type Scrubs interface {
-	// ScrubAt has the coordinator at an RPC address call ScrubMetadata.
+	// ScrubAt runs ScrubMetadata on the coordinator at an RPC address.
 	ScrubAt(ctx context.Context, address string, q *ops.VerifyRequest) ([]DamagedFile, error)
 }
 
@@ -40,11 +40,12 @@ func ScrubMetadata(ctx context.Context, c *coordinator.Coordinator, q *ops.Verif
 type metadataCheck struct {
 	coord  *coordinator.Coordinator
 	cfg    *config.Config
-	others Scrubs // nil: this process is alone
+	others Scrubs // nil for a single process
 }
 
-// run has all coordinators scrub. This one comes last, because a repair may take its leadership.
-// The error is then errs.NotProposed, so that the new leader repeats the verification.
+// run scrubs the metadata of all coordinators. The local coordinator goes last, because repairing
+// its files may cost it the leadership. run then returns errs.NotProposed, so that the new leader
+// repeats the verification.
 func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, progress ops.Progress) (*ops.VerifyMetadata, error) {
 	members, err := m.coord.Members()
 	if err != nil {

@@ -21,21 +21,21 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// View is what a status is put together from.
+// View gives access to the cluster as one node sees it. A status is assembled from its results.
 type View interface {
 	Self() (node string, roles []string)
 	Stats(ctx context.Context) (*metapb.StatsAnswer, error)
 	CurrentLayout(ctx context.Context) *metapb.Layout
 	Coordinators(ctx context.Context) []*coordpb.StatusReply
 	VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error)
-	Nodes(ctx context.Context) (*coordpb.NodesReply, error) // as the leader knows them
-	Waiting() []string                                      // for what there to be a cluster
-	WhySilent(coordinator string) error                     // when its address was last asked; nil: it answered
-	Certificates() []*coordpb.Certificate                   // of this node, which no leader needs to tell
+	Nodes(ctx context.Context) (*coordpb.NodesReply, error) // all nodes, as the leader knows them
+	Waiting() []string                                      // the reasons why the node still waits for the cluster
+	WhySilent(coordinator string) error                     // the error of the last request to this address, or nil
+	Certificates() []*coordpb.Certificate                   // this node's certificates, available without a leader
 }
 
-// StatsQuerier is an optional interface of a View. Without it, the status says how many replicas
-// are missing, but not what that means for their objects.
+// StatsQuerier is an optional interface of a View. Without it, the status shows how many replicas
+// are missing, but not how that affects their objects.
 type StatsQuerier interface {
 	QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error)
 }
@@ -57,10 +57,12 @@ func statusOp(p Parts, moves func(context.Context) *ops.RebalanceAnswer) ops.Han
 	})
 }
 
-// statusMax bounds one question for a status.
+// statusMax is the timeout of one status request to another node. Longer timeouts are multiples of
+// it.
 const statusMax = time.Second
 
-// collectStatus asks everyone at once; who does not answer in time is down.
+// collectStatus queries all coordinators and volumes in parallel, and builds the status from their
+// replies. One that does not respond in time is shown as down.
 func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
 	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
 	defer cancel()
@@ -89,7 +91,9 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	wg.Go(func() { moves = askMoves(ctx) })
 	var known *coordpb.NodesReply
 	wg.Go(func() { known, _ = v.Nodes(ctx) })
-	ownRing := "" // the leader hears of it only with the next heartbeat
+	// The local key ring is checked directly, because the leader learns of a failure only with the
+	// next heartbeat.
+	ownRing := ""
 	if r, ok := v.(interface{ RingTrouble(context.Context) string }); ok {
 		wg.Go(func() { ownRing = r.RingTrouble(ctx) })
 	}
@@ -174,7 +178,8 @@ func statusLifecycle(w *metapb.WalkRow) *ops.StatusLifecycle {
 	}
 }
 
-// statusCoordinators are those that answered, and the members of the group that did not.
+// statusCoordinators returns the coordinators that responded, and the members of the Raft group
+// that did not.
 func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []ops.StatusCoordinator {
 	all := []ops.StatusCoordinator{}
 	best := member.Newest(replies)
@@ -185,7 +190,7 @@ func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []op
 			KeptFrom: r.KeptFrom, LostEntries: r.LostEntries, Damage: r.Damage, RepairFailed: r.RepairFailed,
 		})
 		if c := &all[len(all)-1]; c.State == "leader" && !r.Ready {
-			c.State = "candidate" // it was elected and has not applied what came before
+			c.State = "candidate" // elected, but still applying the entries of earlier terms
 		}
 	}
 	for _, m := range best.GetServers() {
@@ -205,7 +210,8 @@ func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []op
 	return all
 }
 
-// nodeAt is the name of the node at an address, as far as the configuration tells.
+// nodeAt returns the name that the cluster setting gives to the node at an address, or else the
+// address.
 func nodeAt(cfg *config.Config, addr string) string {
 	for _, p := range cfg.Cluster {
 		if p.Address == addr {
@@ -223,7 +229,7 @@ func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVo
 		}
 	}
 	rows := slices.DeleteFunc(slices.Clone(l.GetVolumes()), func(row *metapb.VolumeRow) bool {
-		return row.State == meta.VolumeRemoved && shards[row.Number] == 0 // nobody's business any more
+		return row.State == meta.VolumeRemoved && shards[row.Number] == 0 // a removed volume without shards is no longer shown
 	})
 	all := make([]ops.StatusVolume, len(rows))
 	var wg sync.WaitGroup
@@ -256,5 +262,5 @@ func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVo
 	return all
 }
 
-// Alone is the name of the only node of a process without a cluster.
+// Alone is the node name of a single process that is not part of a cluster.
 const Alone = "local"

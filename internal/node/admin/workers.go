@@ -31,7 +31,8 @@ func judgeWorkers(a *ops.StatusAnswer, r *report) {
 	}
 }
 
-// describeStaging says whether this node stages small objects, and why not if it is asked to.
+// describeStaging records in a status whether this node stages small objects. It adds a note if
+// staging is turned on but the format level is too low.
 func describeStaging(a *ops.StatusAnswer, c *metapb.ClusterRow, cfg *config.Config) {
 	asked := cfg.StagingMode == "on"
 	a.Staging = objects.Staging{NewStores: cfg.StagesNewStores(), AllStores: asked}.On(c)
@@ -40,7 +41,8 @@ func describeStaging(a *ops.StatusAnswer, c *metapb.ClusterRow, cfg *config.Conf
 	}
 }
 
-// judgeFinding reports the row of a finding. It returns false for the row of a real worker.
+// judgeFinding reports the damage that a verification has recorded. Package findings stores it in
+// the same rows as failing workers. judgeFinding returns false if w is a real worker.
 func judgeFinding(w *ops.StatusWorker, r *report) bool {
 	command := "minikv verify --deep"
 	if !strings.HasPrefix(w.Name, findings.Prefix) {
@@ -53,7 +55,8 @@ func judgeFinding(w *ops.StatusWorker, r *report) bool {
 	return true
 }
 
-// describeCompression says why this node does not compress although its settings ask for it.
+// describeCompression adds a note if compression is configured but the format level is too low for
+// it.
 func describeCompression(a *ops.StatusAnswer, cfg *config.Config) {
 	if c, _ := object.ParseCompression(cfg.Compression); c > object.CompressOff && a.Level > 0 && a.Level < object.LevelPools {
 		a.Notes = append(a.Notes, fmt.Sprintf("compression %s has no effect below format level %d: run minikv format raise", c, object.LevelPools))
