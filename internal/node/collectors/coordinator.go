@@ -20,12 +20,12 @@ import (
 func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 	st := c.Status()
 	out := []telemetry.Sample{
-		telemetry.CoordinatorReady.Sample(one(st.Ready)),
-		telemetry.CoordinatorStorageFull.Sample(one(st.StorageFull)),
+		telemetry.CoordinatorReady.Sample(boolValue(st.Ready)),
+		telemetry.CoordinatorStorageFull.Sample(boolValue(st.StorageFull)),
 		telemetry.CoordinatorDamagedFiles.Sample(float64(len(c.Damage().Findings))),
 		telemetry.RaftTerm.Sample(float64(st.Term)),
-		telemetry.RaftLeader.Sample(one(st.State == "Leader")),
-		telemetry.RaftLeaderKnown.Sample(one(st.Leader != "")),
+		telemetry.RaftLeader.Sample(boolValue(st.State == "Leader")),
+		telemetry.RaftLeaderKnown.Sample(boolValue(st.Leader != "")),
 		telemetry.RaftCommitIndex.Sample(float64(st.CommitIndex)),
 		telemetry.RaftAppliedIndex.Sample(float64(st.AppliedIndex)),
 		telemetry.RaftApplyLag.Sample(float64(st.CommitIndex - min(st.CommitIndex, st.AppliedIndex))),
@@ -184,7 +184,7 @@ func moveSamples(coord *coordinator.Coordinator) []telemetry.Sample {
 		label := strconv.FormatUint(uint64(v.Row.Number), 10)
 		out = append(out,
 			telemetry.RebalanceDiskUsedRatio.Sample(v.Fill, label),
-			telemetry.RebalanceSlow.Sample(one(v.Slow), label),
+			telemetry.RebalanceSlow.Sample(boolValue(v.Slow), label),
 			telemetry.RebalanceBusyRatio.Sample(v.Busy, label),
 			telemetry.RebalanceShareRatio.Sample(float64(10-v.Row.LoadSteps)/10, label))
 	}

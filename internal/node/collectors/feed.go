@@ -19,7 +19,7 @@ func feedSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 		changes, seconds := meta.WorkerLag(w, time.Now().UnixMilli())
 		s := states[name{w.Bucket, w.Name}]
 		states[name{w.Bucket, w.Name}] = state{
-			s.changes + float64(changes), max(s.seconds, seconds), max(s.failing, one(w.Error != "" || w.Restored && w.Replication != nil)), s.lost + float64(w.Lost),
+			s.changes + float64(changes), max(s.seconds, seconds), max(s.failing, boolValue(w.Error != "" || w.Restored && w.Replication != nil)), s.lost + float64(w.Lost),
 		}
 	}
 	out := []telemetry.Sample{telemetry.FeedChanges.Sample(float64(n.FeedChanges)), telemetry.FeedBytes.Sample(float64(n.FeedBytes))}

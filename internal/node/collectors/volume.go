@@ -11,7 +11,7 @@ import (
 func Volume(v *volume.Server, number uint32) []telemetry.Sample {
 	st, done, doubt := v.Stats(), v.Collected(), v.InDoubt()
 	label := strconv.Itoa(int(number))
-	return append(upkeep(&st, label),
+	return append(maintenanceSamples(&st, label),
 		telemetry.VolumeBlobs.Sample(float64(st.Blobs), label),
 		telemetry.VolumeBytes.Sample(float64(st.Bytes), label),
 		telemetry.VolumeIndexEntries.Sample(float64(st.Entries), label),
@@ -19,7 +19,7 @@ func Volume(v *volume.Server, number uint32) []telemetry.Sample {
 		telemetry.VolumeSegments.Sample(float64(st.Segments), label),
 		telemetry.VolumeSegmentBytes.Sample(float64(st.SegmentBytes), label),
 		telemetry.VolumeFreeBytes.Sample(float64(st.FreeBytes), label),
-		telemetry.VolumeFull.Sample(one(st.Full), label),
+		telemetry.VolumeFull.Sample(boolValue(st.Full), label),
 		telemetry.VolumeDamagedPieces.Sample(float64(st.Damaged), label),
 		telemetry.VolumeBadBlobs.Sample(float64(st.Bad), label),
 		telemetry.VolumeInDoubtBlobs.Sample(float64(doubt.Blobs), label),

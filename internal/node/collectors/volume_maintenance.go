@@ -7,15 +7,15 @@ import (
 	"minikv/volume/store"
 )
 
-// upkeep are the numbers of the volume's scrub and compaction for metrics.
-func upkeep(st *store.Stats, label string) []telemetry.Sample {
+// maintenanceSamples are the numbers of the volume's scrub and compaction for metrics.
+func maintenanceSamples(st *store.Stats, label string) []telemetry.Sample {
 	s, c := &st.Scrub, &st.Compaction
 	last := 0.0
 	if !s.LastRound.IsZero() {
 		last = float64(s.LastRound.Unix())
 	}
 	return []telemetry.Sample{
-		telemetry.VolumeScrubRunning.Sample(one(s.Running), label),
+		telemetry.VolumeScrubRunning.Sample(boolValue(s.Running), label),
 		telemetry.VolumeScrubSegment.Sample(float64(s.Segment), label),
 		telemetry.VolumeScrubDoneBytes.Sample(float64(s.Done), label),
 		telemetry.VolumeScrubTotalBytes.Sample(float64(s.Total), label),
@@ -26,7 +26,7 @@ func upkeep(st *store.Stats, label string) []telemetry.Sample {
 		telemetry.VolumeScrubErrors.Sample(float64(s.Bad), label),
 		telemetry.VolumeScrubRounds.Sample(float64(s.Rounds), label),
 		telemetry.VolumeDeadBytes.Sample(float64(c.Dead), label),
-		telemetry.VolumeCompactionRunning.Sample(one(c.Running), label),
+		telemetry.VolumeCompactionRunning.Sample(boolValue(c.Running), label),
 		telemetry.VolumeCompactionSegment.Sample(float64(c.Segment), label),
 		telemetry.VolumeCompactionDoneBytes.Sample(float64(c.Done), label),
 		telemetry.VolumeCompactionTotalBytes.Sample(float64(c.Total), label),
@@ -39,7 +39,7 @@ func upkeep(st *store.Stats, label string) []telemetry.Sample {
 	}
 }
 
-func one(is bool) float64 {
+func boolValue(is bool) float64 {
 	if is {
 		return 1
 	}
