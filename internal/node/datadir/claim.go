@@ -9,14 +9,14 @@ import (
 )
 
 // Claim makes a data directory of a folder that holds nothing but these names, which stay.
-func Claim(fs vfs.FS, path string, beside []string) error {
+func Claim(fs vfs.FS, path string, allowedNames []string) error {
 	opt := withLayout(disks.Options{FS: fs, Mounts: disks.ReadMounts})
 	if _, err := fs.Stat(filepath.Join(path, markerName)); vfs.IsNotExist(err) {
 		if err := checkNew(path, opt); err != nil {
 			return err
 		}
 	}
-	d, err := openDir(opt, path, false, beside)
+	d, err := openDir(opt, path, false, allowedNames)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	if err == nil || !vfs.IsNotExist(err) {
 		return c, false, errs.Wrap("datadir.Credentials", err)
 	}
-	c = Credentials{AccessKey: "MK" + random(18, keyAlphabet), SecretKey: randomSecret()}
+	c = Credentials{AccessKey: "MK" + randomString(18, keyAlphabet), SecretKey: randomSecret()}
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err == nil {
 		err = d.write(credentialsName, append(b, '\n'))
@@ -67,7 +67,7 @@ func readCredentials(fs vfs.FS, name string) (c Credentials, err error) {
 
 const keyAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 letters: every byte maps evenly
 
-func random(n int, alphabet string) string {
+func randomString(n int, alphabet string) string {
 	b := make([]byte, n)
 	rand.Read(b) // never fails
 	for i := range b {

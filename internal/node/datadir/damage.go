@@ -74,7 +74,7 @@ func (d *Dir) GiveUpCoordinator() (kept string, err error) {
 	if d.Disks != nil {
 		return disks.MetadataDir + ".old-N on its disks", d.Disks.GiveUpCopies()
 	}
-	if kept, err = d.oldCoordinator(); err == nil {
+	if kept, err = d.nextOldCoordinatorPath(); err == nil {
 		err = d.fs.Rename(d.Coordinator(), kept)
 	}
 	if err != nil {
@@ -84,8 +84,8 @@ func (d *Dir) GiveUpCoordinator() (kept string, err error) {
 	return kept, vfs.SyncDir(d.fs, d.Path)
 }
 
-// oldCoordinator returns a free name for a coordinator's directory that is kept.
-func (d *Dir) oldCoordinator() (string, error) {
+// nextOldCoordinatorPath returns a free name for a coordinator's directory that is kept.
+func (d *Dir) nextOldCoordinatorPath() (string, error) {
 	for i := 1; ; i++ {
 		old := fmt.Sprintf("%s.old-%d", d.Coordinator(), i)
 		if _, err := d.fs.Stat(old); vfs.IsNotExist(err) {

@@ -67,7 +67,7 @@ type Dir struct {
 	fs    vfs.FS
 	lock  io.Closer
 
-	beside []string // names that Claim found harmless
+	allowedNames []string // names that Claim found harmless
 
 	Disks  *disks.Set     // nil: the store has one disk. Otherwise Path is that of one of them
 	Unused []disks.Status // with one disk, the further directories of the settings
@@ -89,7 +89,7 @@ func OpenToRestore(fs vfs.FS, path string) (*Dir, error) {
 	return OpenDisksToRestore([]string{path}, disks.Options{FS: fs})
 }
 
-func openDir(opt disks.Options, path string, restore bool, beside []string) (*Dir, error) {
+func openDir(opt disks.Options, path string, restore bool, allowedNames []string) (*Dir, error) {
 	const op = "datadir.Open"
 	fs := opt.FS
 	abs, err := filepath.Abs(path)
@@ -99,8 +99,8 @@ func openDir(opt disks.Options, path string, restore bool, beside []string) (*Di
 	if err := vfs.MkdirAll(fs, abs, 0o700); err != nil {
 		return nil, errs.WrapKind(op, errs.Unavailable, err)
 	}
-	d := &Dir{Path: abs, fs: fs, beside: beside, diskOptions: opt}
-	if err := d.foreign(restore); err != nil { // and gets no LOCK
+	d := &Dir{Path: abs, fs: fs, allowedNames: allowedNames, diskOptions: opt}
+	if err := d.checkForeignFiles(restore); err != nil { // and gets no LOCK
 		return nil, errs.Wrap(op, err)
 	}
 	lock, err := vfs.LockDir(fs, abs)
@@ -192,7 +192,7 @@ func (d *Dir) Restored(failed error) error {
 // directory that is refused until a restore succeeds.
 func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	const op = "datadir.ReplaceCoordinator"
-	if old, err = d.oldCoordinator(); err != nil {
+	if old, err = d.nextOldCoordinatorPath(); err != nil {
 		return "", errs.Wrap(op, err)
 	}
 	name := filepath.Join(d.Path, restoringName)
@@ -293,19 +293,20 @@ func writeMarker(fs vfs.FS, dir string, format int) error {
 	return vfs.AtomicWriteFile(fs, filepath.Join(dir, markerName), append(b, '\n'), 0o600)
 }
 
-// before are names that may be there before the marker is: LOCK.held is a lock where files have
-// none.
-var before = []string{vfs.LockName, vfs.LockName + ".held", "lost+found", markerName + ".tmp", restoringName, restoringName + ".tmp"}
+// namesBeforeMarker are names that may be there before the marker is: LOCK.held is a lock where
+// files have none.
+var namesBeforeMarker = []string{vfs.LockName, vfs.LockName + ".held", "lost+found", markerName + ".tmp", restoringName, restoringName + ".tmp"}
 
-// foreign refuses a directory that holds something and no marker (D3). A restore is for volumes,
-// too, that were moved to a place of their own, and for the key that opens what is restored.
-func (d *Dir) foreign(restore bool) error {
+// checkForeignFiles refuses a directory that holds something and no marker (D3). A restore is for
+// volumes, too, that were moved to a place of their own, and for the key that opens what is
+// restored.
+func (d *Dir) checkForeignFiles(restore bool) error {
 	entries, err := d.fs.List(d.Path)
 	if err != nil || slices.Contains(entries, markerName) {
 		return err
 	}
 	for _, e := range entries {
-		if !slices.Contains(before, e) && !slices.Contains(d.beside, e) && !(restore && (isVolume(e) || e == ringKeyName)) {
+		if !slices.Contains(namesBeforeMarker, e) && !slices.Contains(d.allowedNames, e) && !(restore && (isVolume(e) || e == ringKeyName)) {
 			advice := ""
 			if slices.Contains(entries, disks.MetadataDir) || slices.ContainsFunc(entries, isVolume) {
 				advice = fmt.Sprintf(". If it is one that has lost only this file, run touch %s, and start again",
@@ -325,7 +326,7 @@ func isVolume(name string) bool {
 }
 
 func (d *Dir) create(restore bool) error {
-	if err := d.foreign(restore); err != nil {
+	if err := d.checkForeignFiles(restore); err != nil {
 		return err
 	}
 	if err := d.checkRestore(restore); err != nil {

@@ -48,7 +48,7 @@ func TestFirstAndSecondStart(t *testing.T) {
 	require.NotContains(t, first.String()+first.GoString(), first.SecretKey)
 }
 
-func TestSecondProcessIsToldTheHolder(t *testing.T) {
+func TestLockErrorNamesTheHolder(t *testing.T) {
 	path := t.TempDir()
 	open(t, path)
 	_, err := Open(vfs.OS(), path)
@@ -72,7 +72,7 @@ func TestNewerFormatIsRefusedAndUnchanged(t *testing.T) {
 	require.Equal(t, `{"format": 99}`, string(b))
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidDirectoriesAreRefused(t *testing.T) {
 	for name, tc := range map[string]struct {
 		file, content string
 		kind          errs.Kind
@@ -102,8 +102,8 @@ func TestReadableCredentialsAreRefused(t *testing.T) {
 	require.True(t, errs.Is(err, errs.AccessDenied), "%v", err)
 }
 
-// TestTheNodesID is drawn once, and goes with the directory.
-func TestTheNodesID(t *testing.T) {
+// TestNodeIDIsStablePerDirectory is drawn once, and goes with the directory.
+func TestNodeIDIsStablePerDirectory(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	id, err := d.NodeID()

@@ -64,9 +64,9 @@ func TestRestoreBesideVolumes(t *testing.T) {
 	}
 }
 
-// TestACoordinatorThatCameBack ends the refusal: the operator moved the old one in again, or the
-// restore ended between its last two steps.
-func TestACoordinatorThatCameBack(t *testing.T) {
+// TestCoordinatorDirectoryClearsRestoreMarker ends the refusal: the operator moved the old one in
+// again, or the restore ended between its last two steps.
+func TestCoordinatorDirectoryClearsRestoreMarker(t *testing.T) {
 	path := t.TempDir()
 	d, err := OpenToRestore(vfs.OS(), path)
 	require.NoError(t, err)
@@ -76,8 +76,9 @@ func TestACoordinatorThatCameBack(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(path, "RESTORING"))
 }
 
-// TestNoCutMakesAnEmptyStoreOfARestore: after each operation of its beginning, the power goes.
-func TestNoCutMakesAnEmptyStoreOfARestore(t *testing.T) {
+// TestCrashDuringRestoreNeverYieldsEmptyStore: after each operation of its beginning, the power
+// goes.
+func TestCrashDuringRestoreNeverYieldsEmptyStore(t *testing.T) {
 	mem := vfs.NewMem()
 	refused := 0
 	fs := vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {

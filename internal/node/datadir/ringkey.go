@@ -30,12 +30,12 @@ func (d *Dir) RingKey() ([]byte, error) {
 // RepairRingKey gives all disks the first copy of the file whose key is right. The file has no
 // checksum, so the disks cannot choose among copies that have no majority. The others are kept
 // under another name.
-func (d *Dir) RepairRingKey(right func(key []byte) bool) {
+func (d *Dir) RepairRingKey(isCorrect func(key []byte) bool) {
 	if d.Disks == nil {
 		return
 	}
 	for _, disk := range d.Disks.InUse() {
-		if key, err := ReadRingKey(disk.FS, disk.Path); err == nil && key != nil && right(key) {
+		if key, err := ReadRingKey(disk.FS, disk.Path); err == nil && key != nil && isCorrect(key) {
 			if err := d.writeHex(ringKeyName, key); err != nil {
 				d.diskOptions.Logf("cannot repair %s: %v", ringKeyName, err)
 			}

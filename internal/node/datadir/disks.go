@@ -93,8 +93,8 @@ func openDisks(paths []string, opt disks.Options, restore bool) (*Dir, error) {
 		return nil, errs.Wrap(op, err)
 	}
 	d := &Dir{Disks: set, lock: set, Fresh: set.Record().Generation.Epoch == 1, diskOptions: opt}
-	d.prefer(set.InUse(), abs[0])
-	if err := d.checkRestores(restore); err != nil {
+	d.selectDisk(set.InUse(), abs[0])
+	if err := d.checkRestoreOnDisks(restore); err != nil {
 		return nil, errs.Wrap(op, errors.Join(err, set.Close()))
 	}
 	return d, nil
@@ -125,8 +125,8 @@ func checkNew(path string, opt disks.Options) error {
 	return err
 }
 
-// prefer makes Path that of one of the disks: the given one, or else the first.
-func (d *Dir) prefer(among []*disks.Disk, path string) {
+// selectDisk makes Path that of one of the disks: the given one, or else the first.
+func (d *Dir) selectDisk(among []*disks.Disk, path string) {
 	d.disk = among[max(0, slices.IndexFunc(among, func(x *disks.Disk) bool { return x.Path == path }))]
 	d.Path, d.fs = d.disk.Path, d.disk.FS
 }
@@ -150,7 +150,7 @@ func (d *Dir) BestCoordinator(path string) string {
 	if best == nil {
 		return named
 	}
-	d.prefer([]*disks.Disk{best}, "")
+	d.selectDisk([]*disks.Disk{best}, "")
 	return d.Coordinator()
 }
 
@@ -159,8 +159,8 @@ func (d *Dir) Includes(path string) bool {
 	return path == d.Path || d.Disks != nil && slices.ContainsFunc(d.Disks.Status(), func(st disks.Status) bool { return st.ID != "" && st.Path == path })
 }
 
-// checkRestores is checkRestore for all disks.
-func (d *Dir) checkRestores(begin bool) error {
+// checkRestoreOnDisks is checkRestore for all disks.
+func (d *Dir) checkRestoreOnDisks(begin bool) error {
 	var there []string
 	for _, disk := range d.Disks.InUse() {
 		one := &Dir{Path: disk.Path, fs: disk.FS}
