@@ -43,7 +43,7 @@ func TestCgroupLimit(t *testing.T) {
 	}
 }
 
-func TestALowLimitOfOpenFilesIsTold(t *testing.T) {
+func TestLowOpenFileLimitIsLogged(t *testing.T) {
 	files := map[string]string{"VOLUME": ""}
 	for i := range 600 {
 		files[fmt.Sprintf("%08x.small.seg", i)] = ""
@@ -56,7 +56,7 @@ func TestALowLimitOfOpenFilesIsTold(t *testing.T) {
 	}
 }
 
-func TestTheJournalIsKnown(t *testing.T) {
+func TestIntoJournal(t *testing.T) {
 	open := func(name string) *os.File {
 		f, err := os.Create(filepath.Join(t.TempDir(), name))
 		require.NoError(t, err)

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// manager is a service manager that hears what a process tells it.
-func manager(t *testing.T) (*Manager, func() string) {
+// fakeManager is a service manager that hears what a process tells it.
+func fakeManager(t *testing.T) (*Manager, func() string) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	require.NoError(t, err)
@@ -27,8 +27,8 @@ func manager(t *testing.T) (*Manager, func() string) {
 	}
 }
 
-func TestTheServiceManagerIsTold(t *testing.T) {
-	m, heard := manager(t)
+func TestManagerSendsNotifications(t *testing.T) {
+	m, heard := fakeManager(t)
 	m.Ready("serves S3\non 127.0.0.1:9000")
 	require.Equal(t, "READY=1\nSTATUS=serves S3 on 127.0.0.1:9000", heard())
 	before := monotonic()
@@ -45,8 +45,8 @@ func TestTheServiceManagerIsTold(t *testing.T) {
 }
 
 // A process that stands still is not said to be alive.
-func TestTheWatchdogIsFedByTheLivingOnly(t *testing.T) {
-	m, heard := manager(t)
+func TestWatchdogIsNotifiedOnlyAfterAliveReturns(t *testing.T) {
+	m, heard := fakeManager(t)
 	t.Setenv("WATCHDOG_USEC", "40000")
 	ctx, cancel := context.WithCancel(t.Context())
 	asked, answer, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
