@@ -31,50 +31,50 @@ type Store struct {
 // Worker carries a plan out.
 type Worker struct {
 	Store
-	plan  *Plan
-	said  map[string]bool // lines of the log
-	later error           // why something could not be made yet
+	plan     *Plan
+	logged   map[string]bool // lines of the log
+	retryErr error           // why something could not be made yet
 }
 
 // New makes a Worker.
-func New(p *Plan, s Store) *Worker { return &Worker{Store: s, plan: p, said: make(map[string]bool)} }
+func New(p *Plan, s Store) *Worker { return &Worker{Store: s, plan: p, logged: make(map[string]bool)} }
 
 // Apply adds what is missing. An error says why something could not be made yet, such as for want
 // of room or of a leader: apply it again. What can't be made at all is told by the log.
 func (w *Worker) Apply(ctx context.Context) error {
-	w.later = nil
+	w.retryErr = nil
 	for i := range w.plan.Policies {
-		w.do(ctx, "policy", w.plan.Policies[i].Name, func() error { return w.policy(ctx, &w.plan.Policies[i]) })
+		w.applyOne(ctx, "policy", w.plan.Policies[i].Name, func() error { return w.policy(ctx, &w.plan.Policies[i]) })
 	}
 	for i := range w.plan.Groups {
-		w.do(ctx, "group", w.plan.Groups[i].Name, func() error { return w.group(ctx, &w.plan.Groups[i]) })
+		w.applyOne(ctx, "group", w.plan.Groups[i].Name, func() error { return w.group(ctx, &w.plan.Groups[i]) })
 	}
 	for i := range w.plan.Users {
-		w.do(ctx, "user", w.plan.Users[i].Name, func() error { return w.user(ctx, &w.plan.Users[i]) })
+		w.applyOne(ctx, "user", w.plan.Users[i].Name, func() error { return w.user(ctx, &w.plan.Users[i]) })
 	}
 	for i := range w.plan.Buckets {
-		w.do(ctx, "bucket", w.plan.Buckets[i].Name, func() error { return w.bucket(ctx, &w.plan.Buckets[i]) })
+		w.applyOne(ctx, "bucket", w.plan.Buckets[i].Name, func() error { return w.bucket(ctx, &w.plan.Buckets[i]) })
 	}
-	return w.later
+	return w.retryErr
 }
 
-func (w *Worker) do(ctx context.Context, kind, name string, make func() error) {
+func (w *Worker) applyOne(ctx context.Context, kind, name string, make func() error) {
 	if ctx.Err() != nil {
-		w.later = ctx.Err()
+		w.retryErr = ctx.Err()
 		return
 	}
 	err := make()
 	switch {
 	case err == nil:
-	case passes(err) || w.later != nil && errs.KindOf(err) == errs.Other: // what it needs may lack only for now
-		w.later = errs.Wrap("creating the "+kind+" "+name, err)
+	case isTransient(err) || w.retryErr != nil && errs.KindOf(err) == errs.Other: // what it needs may lack only for now
+		w.retryErr = errs.Wrap("creating the "+kind+" "+name, err)
 	default:
-		w.say(kind, name, "cannot be created: "+errs.Plain(err))
+		w.warnOnce(kind, name, "cannot be created: "+errs.Plain(err))
 	}
 }
 
-// passes says that an error may be another the next time.
-func passes(err error) bool {
+// isTransient says that an error may be another the next time.
+func isTransient(err error) bool {
 	var e *identity.Error
 	if errors.As(err, &e) {
 		return e.Code == identity.ConcurrentModification
@@ -87,19 +87,21 @@ func passes(err error) bool {
 	return false
 }
 
-// say writes a line once, however often the plan is carried out.
-func (w *Worker) say(kind, name, line string) {
-	if key := strings.Join([]string{kind, name, line}, "\n"); !w.said[key] {
-		w.said[key] = true
+// warnOnce writes a line once, however often the plan is carried out.
+func (w *Worker) warnOnce(kind, name, line string) {
+	if key := strings.Join([]string{kind, name, line}, "\n"); !w.logged[key] {
+		w.logged[key] = true
 		w.Log.Warn("setup: "+line, zap.String(kind, name))
 	}
 }
 
-// differs tells what stays as it is, though the plan has it otherwise.
-func (w *Worker) differs(kind, name, line string) { w.say(kind, name, line+"; left unchanged") }
+// warnDiffers tells what stays as it is, though the plan has it otherwise.
+func (w *Worker) warnDiffers(kind, name, line string) {
+	w.warnOnce(kind, name, line+"; left unchanged")
+}
 
-// did tells of a change.
-func (w *Worker) did(kind, name, line string, action iam.Action) {
+// recordChange tells of a change.
+func (w *Worker) recordChange(kind, name, line string, action iam.Action) {
 	w.Log.Info("setup: "+line, zap.String(kind, name))
 	if kind == "bucket" {
 		w.Did(action, name, "")
@@ -110,8 +112,8 @@ func (w *Worker) did(kind, name, line string, action iam.Action) {
 
 type request map[string]any
 
-// ask does a verb as root.
-func ask[A any](ctx context.Context, w *Worker, service, verb string, q request) (A, error) {
+// callIdentity does a verb as root.
+func callIdentity[A any](ctx context.Context, w *Worker, service, verb string, q request) (A, error) {
 	var a A
 	text, err := json.Marshal(q)
 	if err != nil {
@@ -131,7 +133,7 @@ type none struct{}
 
 // create does a verb that makes something, and says whether it did: it may be there.
 func (w *Worker) create(ctx context.Context, service, verb string, q request) (made bool, err error) {
-	_, err = ask[none](ctx, w, service, verb, q)
+	_, err = callIdentity[none](ctx, w, service, verb, q)
 	var e *identity.Error
 	if errors.As(err, &e) && e.Code == identity.EntityAlreadyExists {
 		return false, nil

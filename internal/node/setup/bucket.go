@@ -17,22 +17,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-func (w *Worker) asks(action iam.Action, bucket string) objects.Ask {
+func (w *Worker) rootAsk(action iam.Action, bucket string) objects.Ask {
 	return objects.Ask{Who: w.Root, Action: action, Bucket: object.Bucket(bucket)}
 }
 
-// looks is the server's own question, which no policy denies.
-func looks(bucket string) objects.Ask {
+// serviceAsk is the server's own question, which no policy denies.
+func serviceAsk(bucket string) objects.Ask {
 	return objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(bucket)}
 }
 
 func (w *Worker) bucket(ctx context.Context, b *Bucket) error {
-	row, err := w.Objects.Bucket(ctx, looks(b.Name))
+	row, err := w.Objects.Bucket(ctx, serviceAsk(b.Name))
 	if errs.Is(err, errs.NoSuchBucket) {
 		row, err = w.newBucket(ctx, b)
 	}
 	if errs.Is(err, errs.BucketExists) || err == nil && row.Owner != w.Root.CanonicalID {
-		w.differs("bucket", b.Name, "the bucket belongs to another account")
+		w.warnDiffers("bucket", b.Name, "the bucket belongs to another account")
 		return nil
 	}
 	if err == nil {
@@ -51,19 +51,19 @@ func (w *Worker) bucket(ctx context.Context, b *Bucket) error {
 }
 
 func (w *Worker) newBucket(ctx context.Context, b *Bucket) (*metapb.BucketRow, error) {
-	row, err := w.Objects.CreateBucket(ctx, w.asks(iam.CreateBucket, b.Name), &metapb.CreateBucket{Owner: w.Root.CanonicalID, Region: w.Region, ObjectLock: b.Locked}, nil)
+	row, err := w.Objects.CreateBucket(ctx, w.rootAsk(iam.CreateBucket, b.Name), &metapb.CreateBucket{Owner: w.Root.CanonicalID, Region: w.Region, ObjectLock: b.Locked}, nil)
 	if errs.Is(err, errs.BucketOwned) { // another gateway was faster
-		return w.Objects.Bucket(ctx, looks(b.Name))
+		return w.Objects.Bucket(ctx, serviceAsk(b.Name))
 	}
 	if err == nil {
-		w.did("bucket", b.Name, "bucket created", iam.CreateBucket)
+		w.recordChange("bucket", b.Name, "bucket created", iam.CreateBucket)
 	}
 	return row, err
 }
 
 // permit asks for a change of a bucket.
 func (w *Worker) permit(ctx context.Context, b *Bucket, action iam.Action) (objects.Permit, error) {
-	return w.Objects.Allow(ctx, w.asks(action, b.Name))
+	return w.Objects.Allow(ctx, w.rootAsk(action, b.Name))
 }
 
 func (w *Worker) versions(ctx context.Context, b *Bucket, row *metapb.BucketRow) error {
@@ -71,7 +71,7 @@ func (w *Worker) versions(ctx context.Context, b *Bucket, row *metapb.BucketRow)
 	case !b.Versioned || row.Versioning == metapb.Versioning_ENABLED:
 		return nil
 	case row.Versioning == metapb.Versioning_SUSPENDED:
-		w.differs("bucket", b.Name, "versioning is suspended")
+		w.warnDiffers("bucket", b.Name, "versioning is suspended")
 		return nil
 	}
 	p, err := w.permit(ctx, b, iam.PutBucketVersioning)
@@ -79,7 +79,7 @@ func (w *Worker) versions(ctx context.Context, b *Bucket, row *metapb.BucketRow)
 		err = w.Objects.SetVersioning(ctx, p, metapb.Versioning_ENABLED)
 	}
 	if err == nil {
-		w.did("bucket", b.Name, "versioning enabled", iam.PutBucketVersioning)
+		w.recordChange("bucket", b.Name, "versioning enabled", iam.PutBucketVersioning)
 	}
 	return err
 }
@@ -90,7 +90,7 @@ func (w *Worker) lock(ctx context.Context, b *Bucket, row *metapb.BucketRow) err
 		return nil
 	case row.ObjectLock && row.Lock != nil:
 		if b.Retention != nil {
-			w.differs("bucket", b.Name, "it has a different default retention")
+			w.warnDiffers("bucket", b.Name, "it has a different default retention")
 		}
 		return nil
 	}
@@ -99,7 +99,7 @@ func (w *Worker) lock(ctx context.Context, b *Bucket, row *metapb.BucketRow) err
 		err = w.Objects.SetBucketLock(ctx, p, b.Retention)
 	}
 	if err == nil {
-		w.did("bucket", b.Name, "object lock configured", iam.PutBucketObjectLock)
+		w.recordChange("bucket", b.Name, "object lock configured", iam.PutBucketObjectLock)
 	}
 	return err
 }
@@ -109,15 +109,15 @@ func (w *Worker) documents(ctx context.Context, b *Bucket) error {
 	if len(b.Documents) == 0 {
 		return nil
 	}
-	has, err := w.Objects.Documents(ctx, looks(b.Name))
+	has, err := w.Objects.Documents(ctx, serviceAsk(b.Name))
 	for _, name := range slices.Sorted(maps.Keys(b.Documents)) {
 		if err != nil {
 			return err
 		}
 		want := b.Documents[name]
 		if old := has[name]; old != nil {
-			if !same(name, old.AppendXML(nil), want.AppendXML(nil)) {
-				w.differs("bucket", b.Name, "its "+name+" differs from the one in the store")
+			if !sameDocument(name, old.AppendXML(nil), want.AppendXML(nil)) {
+				w.warnDiffers("bucket", b.Name, "its "+name+" differs from the one in the store")
 			}
 			continue
 		}
@@ -126,7 +126,7 @@ func (w *Worker) documents(ctx context.Context, b *Bucket) error {
 	return err
 }
 
-func same(name string, a, b []byte) bool {
+func sameDocument(name string, a, b []byte) bool {
 	if name == "policy" {
 		return sameJSON(a, b)
 	}
@@ -142,7 +142,7 @@ func (w *Worker) document(ctx context.Context, b *Bucket, t *documents.Type, d d
 		err = w.Objects.SetDocument(ctx, permit, t, d)
 	}
 	if err == nil {
-		w.did("bucket", b.Name, t.Name+" set", t.Write)
+		w.recordChange("bucket", b.Name, t.Name+" set", t.Write)
 	}
 	return err
 }
@@ -152,7 +152,7 @@ func (w *Worker) quota(ctx context.Context, b *Bucket) error {
 		return nil
 	}
 	type answer struct{ Buckets []identity.BucketUsage }
-	a, err := ask[answer](ctx, w, identity.Usage, "ListUsage", request{"Prefix": b.Name, "MaxItems": 1}) // the first is the bucket itself
+	a, err := callIdentity[answer](ctx, w, identity.Usage, "ListUsage", request{"Prefix": b.Name, "MaxItems": 1}) // the first is the bucket itself
 	if err != nil {
 		return err
 	}
@@ -161,13 +161,13 @@ func (w *Worker) quota(ctx context.Context, b *Bucket) error {
 			continue
 		}
 		if u.QuotaBytes != b.QuotaBytes || u.QuotaObjects != b.QuotaObjects {
-			w.differs("bucket", b.Name, "it has a different quota")
+			w.warnDiffers("bucket", b.Name, "it has a different quota")
 		}
 		return nil
 	}
-	_, err = ask[none](ctx, w, identity.Usage, "PutQuota", request{"BucketName": b.Name, "Bytes": b.QuotaBytes, "Objects": b.QuotaObjects})
+	_, err = callIdentity[none](ctx, w, identity.Usage, "PutQuota", request{"BucketName": b.Name, "Bytes": b.QuotaBytes, "Objects": b.QuotaObjects})
 	if err == nil {
-		w.did("bucket", b.Name, "quota set", "usage:PutQuota")
+		w.recordChange("bucket", b.Name, "quota set", "usage:PutQuota")
 	}
 	return err
 }

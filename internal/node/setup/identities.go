@@ -18,18 +18,18 @@ func (w *Worker) policy(ctx context.Context, p *Policy) error {
 		return err
 	}
 	if made {
-		w.did("policy", p.Name, "policy created", "iam:CreatePolicy")
+		w.recordChange("policy", p.Name, "policy created", "iam:CreatePolicy")
 		return nil
 	}
 	type found struct{ Policy identity.Policy }
-	has, err := ask[found](ctx, w, identity.IAM, "GetPolicy", request{"PolicyArn": p.Name})
+	has, err := callIdentity[found](ctx, w, identity.IAM, "GetPolicy", request{"PolicyArn": p.Name})
 	if err != nil {
 		return err
 	}
 	type version struct{ PolicyVersion struct{ Document string } }
-	v, err := ask[version](ctx, w, identity.IAM, "GetPolicyVersion", request{"PolicyArn": p.Name, "VersionId": has.Policy.DefaultVersionId})
+	v, err := callIdentity[version](ctx, w, identity.IAM, "GetPolicyVersion", request{"PolicyArn": p.Name, "VersionId": has.Policy.DefaultVersionId})
 	if err == nil && !sameJSON([]byte(v.PolicyVersion.Document), []byte(p.Document)) {
-		w.differs("policy", p.Name, "the policy differs from the one in the store")
+		w.warnDiffers("policy", p.Name, "the policy differs from the one in the store")
 	}
 	return err
 }
@@ -40,18 +40,18 @@ func sameJSON(a, b []byte) bool {
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
 		return string(a) == string(b)
 	}
-	return reflect.DeepEqual(allTexts(x), allTexts(y))
+	return reflect.DeepEqual(stringifyScalars(x), stringifyScalars(y))
 }
 
-func allTexts(v any) any {
+func stringifyScalars(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for key, e := range v {
-			v[key] = allTexts(e)
+			v[key] = stringifyScalars(e)
 		}
 	case []any:
 		for i, e := range v {
-			v[i] = allTexts(e)
+			v[i] = stringifyScalars(e)
 		}
 	case bool, float64:
 		return fmt.Sprint(v)
@@ -65,7 +65,7 @@ func (w *Worker) group(ctx context.Context, g *Group) error {
 		return err
 	}
 	if made {
-		w.did("group", g.Name, "group created", "iam:CreateGroup")
+		w.recordChange("group", g.Name, "group created", "iam:CreateGroup")
 	}
 	return w.attach(ctx, "Group", g.Name, g.Policies)
 }
@@ -78,7 +78,7 @@ func (w *Worker) attach(ctx context.Context, noun, name string, policies []strin
 	before, err := w.attached(ctx, noun, name)
 	for _, p := range policies {
 		if err == nil {
-			_, err = ask[none](ctx, w, identity.IAM, "Attach"+noun+"Policy", request{noun + "Name": name, "PolicyArn": p})
+			_, err = callIdentity[none](ctx, w, identity.IAM, "Attach"+noun+"Policy", request{noun + "Name": name, "PolicyArn": p})
 		}
 	}
 	if err != nil {
@@ -87,7 +87,7 @@ func (w *Worker) attach(ctx context.Context, noun, name string, policies []strin
 	after, err := w.attached(ctx, noun, name)
 	for _, p := range after {
 		if !slices.Contains(before, p) {
-			w.did(strings.ToLower(noun), name, "policy "+p+" attached", iam.Action("iam:Attach"+noun+"Policy"))
+			w.recordChange(strings.ToLower(noun), name, "policy "+p+" attached", iam.Action("iam:Attach"+noun+"Policy"))
 		}
 	}
 	return err
@@ -96,7 +96,7 @@ func (w *Worker) attach(ctx context.Context, noun, name string, policies []strin
 // attached are the names of the managed policies of a user or group: it has 20 at most.
 func (w *Worker) attached(ctx context.Context, noun, name string) (all []string, err error) {
 	type answer struct{ AttachedPolicies []struct{ PolicyName string } }
-	a, err := ask[answer](ctx, w, identity.IAM, "ListAttached"+noun+"Policies", request{noun + "Name": name})
+	a, err := callIdentity[answer](ctx, w, identity.IAM, "ListAttached"+noun+"Policies", request{noun + "Name": name})
 	for _, p := range a.AttachedPolicies {
 		all = append(all, p.PolicyName)
 	}
@@ -110,7 +110,7 @@ func (w *Worker) user(ctx context.Context, u *User) error {
 		return err
 	}
 	if made {
-		w.did("user", u.Name, "user created", "iam:CreateUser")
+		w.recordChange("user", u.Name, "user created", "iam:CreateUser")
 	}
 	if err := w.attach(ctx, "User", u.Name, u.Policies); err != nil {
 		return err
@@ -126,13 +126,13 @@ func (w *Worker) join(ctx context.Context, u *User) error {
 		return nil
 	}
 	type answer struct{ Groups []struct{ GroupName string } }
-	in, err := ask[answer](ctx, w, identity.IAM, "ListGroupsForUser", request{"UserName": u.Name})
+	in, err := callIdentity[answer](ctx, w, identity.IAM, "ListGroupsForUser", request{"UserName": u.Name})
 	for _, g := range u.Groups {
 		if err != nil || slices.ContainsFunc(in.Groups, func(o struct{ GroupName string }) bool { return strings.EqualFold(o.GroupName, g) }) {
 			continue
 		}
-		if _, err = ask[none](ctx, w, identity.IAM, "AddUserToGroup", request{"UserName": u.Name, "GroupName": g}); err == nil {
-			w.did("user", u.Name, "joined the group "+g, "iam:AddUserToGroup")
+		if _, err = callIdentity[none](ctx, w, identity.IAM, "AddUserToGroup", request{"UserName": u.Name, "GroupName": g}); err == nil {
+			w.recordChange("user", u.Name, "joined the group "+g, "iam:AddUserToGroup")
 		}
 	}
 	return err
@@ -144,7 +144,7 @@ func (w *Worker) key(ctx context.Context, u *User) error {
 		return err
 	}
 	if made {
-		w.did("user", u.Name, "access key "+u.AccessKey+" created", "iam:CreateAccessKey")
+		w.recordChange("user", u.Name, "access key "+u.AccessKey+" created", "iam:CreateAccessKey")
 		return nil
 	}
 	has, err := w.Callers.Find(ctx, u.AccessKey)
@@ -152,11 +152,11 @@ func (w *Worker) key(ctx context.Context, u *User) error {
 	case err != nil:
 		return err
 	case has == nil:
-		w.differs("user", u.Name, "the access key "+u.AccessKey+" is disabled or has expired")
+		w.warnDiffers("user", u.Name, "the access key "+u.AccessKey+" is disabled or has expired")
 	case has.Account.CanonicalID != w.Root.CanonicalID || !strings.HasSuffix(strings.ToLower(has.Account.ARN()), "/"+strings.ToLower(u.Name)):
-		w.differs("user", u.Name, "the access key "+u.AccessKey+" belongs to "+has.Account.ARN())
+		w.warnDiffers("user", u.Name, "the access key "+u.AccessKey+" belongs to "+has.Account.ARN())
 	case !has.Holds(u.SecretKey):
-		w.differs("user", u.Name, "the access key "+u.AccessKey+" has a different secret")
+		w.warnDiffers("user", u.Name, "the access key "+u.AccessKey+" has a different secret")
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func Read(setting string) (*Plan, error) {
 			"buckets":  func(at *yaml.Node) { f.list(at, "buckets", p.readBucket(f)) },
 		})
 	}
-	return p, errors.Join(f.wrong...)
+	return p, errors.Join(f.errs...)
 }
 
 func (p *Plan) readPolicy(f *file) func(*yaml.Node) {
@@ -55,7 +55,7 @@ func (p *Plan) readPolicy(f *file) func(*yaml.Node) {
 			f.fail(at, "policy %q: %s", x.Name, messageOf(err))
 		}
 		for _, o := range p.Policies {
-			f.once(at, "policy", o.Name, x.Name)
+			f.refuseDuplicate(at, "policy", o.Name, x.Name)
 		}
 		p.Policies = append(p.Policies, x)
 	}
@@ -69,7 +69,7 @@ func (p *Plan) readGroup(f *file) func(*yaml.Node) {
 			f.fail(at, "group %q: %s", x.Name, messageOf(err))
 		}
 		for _, o := range p.Groups {
-			f.once(at, "group", o.Name, x.Name)
+			f.refuseDuplicate(at, "group", o.Name, x.Name)
 		}
 		p.Groups = append(p.Groups, x)
 	}
@@ -78,22 +78,22 @@ func (p *Plan) readGroup(f *file) func(*yaml.Node) {
 func (p *Plan) readUser(f *file) func(*yaml.Node) {
 	return func(at *yaml.Node) {
 		var (
-			x         User
-			from, env string
-			before    = len(f.wrong)
+			x               User
+			secretFile, env string
+			before          = len(f.errs)
 		)
 		f.mapping(at, "user", fields{
 			"name": f.text(&x.Name, "name"), "access_key": f.text(&x.AccessKey, "access_key"),
-			"secret_key": f.text(&x.SecretKey, "secret_key"), "secret_key_file": f.text(&from, "secret_key_file"), "secret_key_env": f.text(&env, "secret_key_env"),
+			"secret_key": f.text(&x.SecretKey, "secret_key"), "secret_key_file": f.text(&secretFile, "secret_key_file"), "secret_key_env": f.text(&env, "secret_key_env"),
 			"policies": f.texts(&x.Policies, "policies"), "groups": f.texts(&x.Groups, "groups"),
 		})
-		if len(f.wrong) > before {
+		if len(f.errs) > before {
 			return
 		}
 		if x.AccessKey == "" {
 			x.AccessKey = x.Name
 		}
-		err := x.secret(from, env)
+		err := x.loadSecret(secretFile, env)
 		if err == nil {
 			err = identity.CheckUser(x.Name, x.AccessKey, x.SecretKey)
 		}
@@ -101,17 +101,17 @@ func (p *Plan) readUser(f *file) func(*yaml.Node) {
 			f.fail(at, "user %q: %s", x.Name, messageOf(err))
 		}
 		for _, o := range p.Users {
-			f.once(at, "user", o.Name, x.Name)
-			f.once(at, "access key", o.AccessKey, x.AccessKey)
+			f.refuseDuplicate(at, "user", o.Name, x.Name)
+			f.refuseDuplicate(at, "access key", o.AccessKey, x.AccessKey)
 		}
 		p.Users = append(p.Users, x)
 	}
 }
 
-// secret takes the secret from where it is: the file itself, another one, or a variable.
-func (u *User) secret(from, env string) error {
+// loadSecret takes the secret from where it is: the file itself, another one, or a variable.
+func (u *User) loadSecret(secretFile, env string) error {
 	given := 0
-	for _, s := range []string{u.SecretKey, from, env} {
+	for _, s := range []string{u.SecretKey, secretFile, env} {
 		if s != "" {
 			given++
 		}
@@ -119,8 +119,8 @@ func (u *User) secret(from, env string) error {
 	switch {
 	case given != 1:
 		return errors.New("it needs one of secret_key, secret_key_file and secret_key_env")
-	case from != "":
-		b, err := config.ReadAll(from)
+	case secretFile != "":
+		b, err := config.ReadAll(secretFile)
 		if err != nil {
 			return fmt.Errorf("secret_key_file: %w", err)
 		}
@@ -133,8 +133,8 @@ func (u *User) secret(from, env string) error {
 	return nil
 }
 
-// once refuses a second one of a name; names have no case.
-func (f *file) once(at *yaml.Node, what, a, b string) {
+// refuseDuplicate refuses a second one of a name; names have no case.
+func (f *file) refuseDuplicate(at *yaml.Node, what, a, b string) {
 	if strings.EqualFold(a, b) {
 		f.fail(at, "%s %q appears twice", what, b)
 	}
@@ -150,11 +150,11 @@ func messageOf(err error) string {
 
 func (f *file) size(into *uint64) func(*yaml.Node) {
 	return func(at *yaml.Node) {
-		n, err := units.ParseSize(f.real(at).Value)
+		n, err := units.ParseSize(f.resolve(at).Value)
 		if err != nil {
 			f.fail(at, "quota: %v", err)
 		} else if n == 0 {
-			f.fail(at, "quota: %q is not allowed; allowed: a size above 0, such as 100GiB", f.real(at).Value)
+			f.fail(at, "quota: %q is not allowed; allowed: a size above 0, such as 100GiB", f.resolve(at).Value)
 		}
 		*into = uint64(n)
 	}
@@ -162,9 +162,9 @@ func (f *file) size(into *uint64) func(*yaml.Node) {
 
 func (f *file) count(into *uint64, what string) func(*yaml.Node) {
 	return func(at *yaml.Node) {
-		n, err := strconv.ParseUint(f.real(at).Value, 10, 64)
+		n, err := strconv.ParseUint(f.resolve(at).Value, 10, 64)
 		if err != nil || n == 0 {
-			f.fail(at, "%s: %q is not a number above 0", what, f.real(at).Value)
+			f.fail(at, "%s: %q is not a number above 0", what, f.resolve(at).Value)
 		}
 		*into = n
 	}

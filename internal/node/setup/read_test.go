@@ -11,7 +11,7 @@ import (
 )
 
 // What is wrong is told with its line and its cause, all at once.
-func TestWhatIsWrongIsToldWithItsLine(t *testing.T) {
+func TestErrorsNameTheirLine(t *testing.T) {
 	t.Setenv("EMPTY", "")
 	for _, c := range []struct{ text, told string }{
 		{"buckets: [x]", `setup:1: bucket "x"`},

@@ -26,11 +26,11 @@ func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 		x := Bucket{Documents: documents.Set{}}
 		var name, anonymous string
 		var versioned, locked bool
-		if n := f.real(at); n.Kind == yaml.ScalarNode {
+		if n := f.resolve(at); n.Kind == yaml.ScalarNode {
 			name = n.Value
 		} else {
 			f.mapping(at, "bucket", fields{
-				"name": f.text(&name, "name"), "versioned": f.yes(&versioned, "versioned"), "locked": f.yes(&locked, "locked"),
+				"name": f.text(&name, "name"), "versioned": f.boolean(&versioned, "versioned"), "locked": f.boolean(&locked, "locked"),
 				"anonymous": f.text(&anonymous, "anonymous"), "quota": f.size(&x.QuotaBytes), "quota_objects": f.count(&x.QuotaObjects, "quota_objects"),
 				"policy": func(at *yaml.Node) { f.document(at, &x, "policy", []byte(f.json(at)), "a policy") },
 				"tags":   func(at *yaml.Node) { f.document(at, &x, "tagging", f.tags(at), tagsForm) },
@@ -84,8 +84,8 @@ func (p *Plan) add(b Bucket) error {
 		b.Documents["policy"] = d
 	}
 	for name, d := range b.Documents {
-		if choosy, ok := d.(documents.Choosy); ok {
-			if err := choosy.Suits(b.Name); err != nil {
+		if validator, ok := d.(documents.Choosy); ok {
+			if err := validator.Suits(b.Name); err != nil {
 				return fmt.Errorf("bucket %q: %s: %s", b.Name, name, s3.ErrorOf(err).Message)
 			}
 		}
@@ -111,7 +111,7 @@ func (f *file) document(at *yaml.Node, b *Bucket, name string, text []byte, form
 
 func (f *file) tags(at *yaml.Node) []byte {
 	var tags []s3.Tag
-	n := f.real(at)
+	n := f.resolve(at)
 	if n.Kind != yaml.MappingNode {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (f *file) rules(at *yaml.Node, root, list string) []byte {
 		v = m[list]
 	}
 	all, ok := v.([]any)
-	if !ok || !elements(v) {
+	if !ok || !validXMLNames(v) {
 		return nil
 	}
 	for _, rule := range all {
@@ -155,7 +155,7 @@ func (f *file) rules(at *yaml.Node, root, list string) []byte {
 
 func (f *file) retention(at *yaml.Node) *metapb.LockDefault {
 	v := f.value(at)
-	if !elements(v) {
+	if !validXMLNames(v) {
 		v = nil
 	}
 	text := appendXML(nil, "ObjectLockConfiguration", map[string]any{"ObjectLockEnabled": "Enabled", "Rule": map[string]any{"DefaultRetention": v}})

@@ -14,14 +14,14 @@ import (
 
 // entries calls visit for every key of every mapping at or below a node.
 func (f *file) entries(at *yaml.Node, visit func(key, value *yaml.Node)) {
-	n := f.real(at)
+	n := f.resolve(at)
 	for i, child := range n.Content {
 		switch {
 		case n.Kind != yaml.MappingNode:
 		case i%2 == 0:
 			continue
 		default:
-			visit(n.Content[i-1], f.real(child))
+			visit(n.Content[i-1], f.resolve(child))
 		}
 		f.entries(child, visit)
 	}
@@ -73,7 +73,7 @@ var ruleKeys = map[string]string{
 // refuse reports a document that has not the right form. It names the unknown keys, or else the
 // place at which the parser stopped. err may be nil.
 func (f *file) refuse(at *yaml.Node, name, form string, err error) {
-	before := len(f.wrong)
+	before := len(f.errs)
 	if known := strings.Fields(ruleKeys[name]); len(known) > 0 {
 		f.entries(at, func(key, _ *yaml.Node) {
 			if !slices.Contains(known, key.Value) {
@@ -81,7 +81,7 @@ func (f *file) refuse(at *yaml.Node, name, form string, err error) {
 			}
 		})
 	}
-	if len(f.wrong) > before {
+	if len(f.errs) > before {
 		return
 	}
 	where := ""

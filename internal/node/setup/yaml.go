@@ -14,23 +14,23 @@ import (
 
 // file is one that is being read. What is wrong is collected with its line.
 type file struct {
-	name   string
-	wrong  []error
-	passed int // aliases, which may stand in one another
+	name    string
+	errs    []error
+	aliases int // aliases, which may stand in one another
 }
 
 // aliasesMax keeps a small file from growing into a large one.
 const aliasesMax = 10000
 
 func (f *file) fail(n *yaml.Node, format string, args ...any) {
-	f.wrong = append(f.wrong, fmt.Errorf("%s:%d: %s", f.name, n.Line, fmt.Sprintf(format, args...)))
+	f.errs = append(f.errs, fmt.Errorf("%s:%d: %s", f.name, n.Line, fmt.Sprintf(format, args...)))
 }
 
-// real is what an alias stands for.
-func (f *file) real(n *yaml.Node) *yaml.Node {
+// resolve is what an alias stands for.
+func (f *file) resolve(n *yaml.Node) *yaml.Node {
 	for n.Kind == yaml.AliasNode {
-		if f.passed++; f.passed > aliasesMax {
-			if f.passed == aliasesMax+1 {
+		if f.aliases++; f.aliases > aliasesMax {
+			if f.aliases == aliasesMax+1 {
 				f.fail(n, "too many aliases")
 			}
 			return &yaml.Node{Line: n.Line}
@@ -54,7 +54,7 @@ var protections = []string{"versioned", "locked", "retention", "policy", "quota"
 var labels = []string{"ID", "Id", "Sid"}
 
 func (f *file) mapping(n *yaml.Node, what string, known fields) {
-	n = f.real(n)
+	n = f.resolve(n)
 	allowed := strings.Join(slices.Sorted(maps.Keys(known)), ", ")
 	if n.Kind != yaml.MappingNode {
 		f.fail(n, "%s: not a mapping; allowed: %s", what, allowed)
@@ -69,7 +69,7 @@ func (f *file) mapping(n *yaml.Node, what string, known fields) {
 			f.fail(key, "%s: unknown key %q; allowed: %s", what, key.Value, allowed)
 		case seen[key.Value]:
 			f.fail(key, "%s: %s appears twice", what, key.Value)
-		case f.real(value).Tag != null:
+		case f.resolve(value).Tag != null:
 			read(value)
 		case slices.Contains(protections, key.Value):
 			f.fail(key, "%s: %s has no value; give it one, or remove the key", what, key.Value)
@@ -79,7 +79,7 @@ func (f *file) mapping(n *yaml.Node, what string, known fields) {
 }
 
 func (f *file) list(n *yaml.Node, what string, each func(*yaml.Node)) {
-	n = f.real(n)
+	n = f.resolve(n)
 	if n.Kind != yaml.SequenceNode {
 		f.fail(n, "%s: not a list", what)
 		return
@@ -92,7 +92,7 @@ func (f *file) list(n *yaml.Node, what string, each func(*yaml.Node)) {
 // text reads a value as it is written: 0123 keeps its zero.
 func (f *file) text(into *string, what string) func(*yaml.Node) {
 	return func(at *yaml.Node) {
-		n := f.real(at)
+		n := f.resolve(at)
 		if n.Kind != yaml.ScalarNode {
 			f.fail(n, "%s: not a string", what)
 			return
@@ -104,7 +104,7 @@ func (f *file) text(into *string, what string) func(*yaml.Node) {
 func (f *file) texts(into *[]string, what string) func(*yaml.Node) {
 	return func(at *yaml.Node) {
 		f.list(at, what, func(e *yaml.Node) {
-			if f.real(e).Tag == null {
+			if f.resolve(e).Tag == null {
 				f.fail(e, "%s: an entry has no value", what)
 				return
 			}
@@ -115,9 +115,9 @@ func (f *file) texts(into *[]string, what string) func(*yaml.Node) {
 	}
 }
 
-func (f *file) yes(into *bool, what string) func(*yaml.Node) {
+func (f *file) boolean(into *bool, what string) func(*yaml.Node) {
 	return func(at *yaml.Node) {
-		if err := f.real(at).Decode(into); err != nil {
+		if err := f.resolve(at).Decode(into); err != nil {
 			f.fail(at, "%s: not true or false", what)
 		}
 	}
@@ -126,7 +126,7 @@ func (f *file) yes(into *bool, what string) func(*yaml.Node) {
 // value is what a node says, with all scalars as texts: YAML would make a date of a policy's
 // version. It refuses missing values and repeated keys, since either can widen a rule.
 func (f *file) value(at *yaml.Node) any {
-	n := f.real(at)
+	n := f.resolve(at)
 	switch n.Kind {
 	case yaml.MappingNode:
 		m := make(map[string]any, len(n.Content)/2)
@@ -135,7 +135,7 @@ func (f *file) value(at *yaml.Node) any {
 			if _, twice := m[key.Value]; twice {
 				f.fail(key, "%s appears twice", key.Value)
 			}
-			if f.real(value).Tag == null && !slices.Contains(labels, key.Value) {
+			if f.resolve(value).Tag == null && !slices.Contains(labels, key.Value) {
 				f.fail(key, `%s has no value; give it one, or write "" if you mean an empty string`, key.Value)
 			}
 			m[key.Value] = f.inBytes(key, f.value(value))
@@ -144,7 +144,7 @@ func (f *file) value(at *yaml.Node) any {
 	case yaml.SequenceNode:
 		l := make([]any, len(n.Content))
 		for i, e := range n.Content {
-			if f.real(e).Tag == null {
+			if f.resolve(e).Tag == null {
 				f.fail(e, `an entry of the list has no value; give it one, or write "" if you mean an empty string`)
 			}
 			l[i] = f.value(e)
@@ -185,17 +185,17 @@ func appendXML(dst []byte, name string, v any) []byte {
 	return s3.AppendElement(dst, name, fmt.Sprint(v))
 }
 
-// elements are names that XML can have: keys of the file become some.
-func elements(v any) bool {
+// validXMLNames are names that XML can have: keys of the file become some.
+func validXMLNames(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
 		for key, e := range v {
-			if strings.Trim(key, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz") != "" || key == "" || !elements(e) {
+			if strings.Trim(key, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz") != "" || key == "" || !validXMLNames(e) {
 				return false
 			}
 		}
 	case []any:
-		return !slices.ContainsFunc(v, func(e any) bool { return !elements(e) })
+		return !slices.ContainsFunc(v, func(e any) bool { return !validXMLNames(e) })
 	}
 	return true
 }
