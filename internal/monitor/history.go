@@ -22,9 +22,9 @@ const (
 
 // tier holds the samples of one resolution, oldest first.
 type tier struct {
-	step    int64
-	most    int
-	samples []packed
+	step     int64
+	capacity int
+	samples  []packed
 }
 
 // roundUp returns the end of the interval that contains t.
@@ -45,7 +45,7 @@ func (t *tier) add(s sample) {
 		s = *before
 	}
 	t.samples = append(t.samples[:n], s.pack())
-	t.samples = t.samples[max(0, len(t.samples)-t.most):]
+	t.samples = t.samples[max(0, len(t.samples)-t.capacity):]
 }
 
 // History holds the samples of one node. Safe for concurrent use.
@@ -59,8 +59,8 @@ type History struct {
 // OpenHistory loads the history from a file. A damaged file costs samples, never the start.
 func OpenHistory(fs vfs.FS, path string, log *zap.Logger) *History {
 	h := &History{
-		fine:   tier{step: fineStep, most: fineSeconds / fineStep},
-		coarse: tier{step: coarseStep, most: ops.HistorySecondsMax / coarseStep},
+		fine:   tier{step: fineStep, capacity: fineSeconds / fineStep},
+		coarse: tier{step: coarseStep, capacity: ops.HistorySecondsMax / coarseStep},
 		file:   historyFile{fs: fs, path: path, log: log},
 	}
 	h.file.load(h)
@@ -130,7 +130,7 @@ func (h *History) read(q *historyQuery) *historyReply {
 	if q.Coarse {
 		from = &h.coarse
 	}
-	out := tier{step: max(q.Step, from.step), most: from.most}
+	out := tier{step: max(q.Step, from.step), capacity: from.capacity}
 	for _, p := range from.samples {
 		if end := p.end(); end > q.First-q.Step && end <= roundUp(q.Last, from.step) {
 			out.add(*p.unpack())

@@ -14,8 +14,8 @@ import (
 
 const epoch = 1_800_000_000 // a multiple of both steps
 
-// gets is ten seconds with some GET requests of one duration.
-func gets(end int64, n uint64, took time.Duration) *sample {
+// getSample is ten seconds with some GET requests of one duration.
+func getSample(end int64, n uint64, took time.Duration) *sample {
 	s := &sample{end: end, millis: 10_000}
 	s.set(Gateway, 1)
 	s.set(UsedBytes, 100)
@@ -39,13 +39,13 @@ func answerOf(q ops.HistoryRequest, now int64, nodes ...*History) *ops.HistoryAn
 	return combineHistory(query, count, q.PerNode, replies, nil)
 }
 
-func TestNodesAddUpAndLeaveGaps(t *testing.T) {
+func TestHistorySumsNodesAndMarksGaps(t *testing.T) {
 	fast, slow := openHistory(t.TempDir()+"/h"), openHistory(t.TempDir()+"/h")
 	for _, end := range []int64{10, 20, 40} {
-		fast.add(gets(epoch+end, 950, time.Millisecond))
+		fast.add(getSample(epoch+end, 950, time.Millisecond))
 	}
 	for _, end := range []int64{10, 40} {
-		slow.add(gets(epoch+end, 50, time.Second))
+		slow.add(getSample(epoch+end, 50, time.Second))
 	}
 	a := answerOf(ops.HistoryRequest{Seconds: 50, PerNode: true}, epoch+40, fast, slow)
 	require.Equal(t, []int64{epoch, epoch + 10, epoch + 20, epoch + 30, epoch + 40}, a.Times)
@@ -63,22 +63,22 @@ func TestNodesAddUpAndLeaveGaps(t *testing.T) {
 func TestAWeekOfTheBusiestSamplesFitsTheFile(t *testing.T) {
 	path := t.TempDir() + "/h"
 	h := openHistory(path)
-	busy := gets(0, 0, 0)
+	busy := getSample(0, 0, 0)
 	for class := range busy.latency {
 		for i := range busy.latency[class] {
 			busy.latency[class][i] = 5000
 		}
 	}
 	end := int64(epoch)
-	for range h.coarse.most + 5 {
+	for range h.coarse.capacity + 5 {
 		end += coarseStep
 		busy.end = end
 		h.add(busy)
 	}
-	for i := range h.fine.most + 5 {
+	for i := range h.fine.capacity + 5 {
 		end += fineStep
 		busy.end = end
-		if i < h.fine.most-500 {
+		if i < h.fine.capacity-500 {
 			h.add(busy)
 		} else {
 			h.record(busy)
@@ -99,17 +99,17 @@ func TestTornFileAndClockSetBack(t *testing.T) {
 	path := t.TempDir() + "/h"
 	h := openHistory(path)
 	for _, end := range []int64{10, 20, 86400, 30, 40} {
-		h.record(gets(epoch+end, 10, time.Millisecond))
+		h.record(getSample(epoch+end, 10, time.Millisecond))
 	}
 	require.NoError(t, os.Truncate(path, h.file.size-1))
 	h = openHistory(path)
-	h.record(gets(epoch+50, 10, time.Millisecond))
+	h.record(getSample(epoch+50, 10, time.Millisecond))
 	a := answerOf(ops.HistoryRequest{Seconds: 50}, epoch+50, openHistory(path))
 	require.Equal(t, []*float64{new(1.0), new(1.0), new(1.0), nil, new(1.0)}, a.Total.All.Rate)
 }
 
 func FuzzSample(f *testing.F) {
-	f.Add([]byte(gets(epoch, 7, time.Second).pack()))
+	f.Add([]byte(getSample(epoch, 7, time.Second).pack()))
 	f.Add([]byte{0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := packed(b).unpack()

@@ -50,22 +50,22 @@ func applyEvent(job *ops.JobInfo, event []byte) (finding json.RawMessage) {
 func hasProblems(operation string, result []byte) bool {
 	switch operation {
 	case ops.Verify.Name:
-		return check(result, func(a *ops.VerifyAnswer) bool { return !a.Sound })
+		return resultIsBad(result, func(a *ops.VerifyAnswer) bool { return !a.Sound })
 	case ops.VerifyContents.Name:
-		return check(result, func(a *ops.ContentsAnswer) bool { return a.Wrong+a.Unread > 0 })
+		return resultIsBad(result, func(a *ops.ContentsAnswer) bool { return a.Wrong+a.Unread > 0 })
 	case ops.Repair.Name:
-		return check(result, func(a *ops.RepairAnswer) bool { return a.Missing > 0 })
+		return resultIsBad(result, func(a *ops.RepairAnswer) bool { return a.Missing > 0 })
 	case ops.Compact.Name:
-		return check(result, func(a *ops.CompactAnswer) bool {
+		return resultIsBad(result, func(a *ops.CompactAnswer) bool {
 			return slices.ContainsFunc(a.Volumes, func(v ops.CompactVolume) bool { return v.Error != "" })
 		})
 	}
-	return check(result, func(a *ops.OriginCopied) bool {
+	return resultIsBad(result, func(a *ops.OriginCopied) bool {
 		return a.Failed > 0 || slices.ContainsFunc(a.Losses, func(l ops.OriginLoss) bool { return !l.Accepted })
 	})
 }
 
-func check[A any](result []byte, bad func(*A) bool) bool {
+func resultIsBad[A any](result []byte, bad func(*A) bool) bool {
 	a := new(A)
 	return json.Unmarshal(result, a) != nil || bad(a)
 }

@@ -88,34 +88,34 @@ func OpenJobs(node string, fs vfs.FS, path string, log *zap.Logger) *Jobs {
 func (j *Jobs) Start(q *ops.JobStartRequest, caller ops.Caller) (*ops.JobInfo, error) {
 	spec, _ := ops.Find(q.Operation) // the request was checked
 	ctx, cancel := context.WithCancelCause(context.Background())
-	one := &job{owner: j, cancel: cancel, done: make(chan struct{}), saved: time.Now(), JobInfo: ops.JobInfo{
+	newJob := &job{owner: j, cancel: cancel, done: make(chan struct{}), saved: time.Now(), JobInfo: ops.JobInfo{
 		ID: strings.ToLower(rand.Text()[:12]), Operation: q.Operation, Request: q.Request, Node: j.node,
 		State: ops.JobRunning, Started: time.Now(),
 	}}
-	if err := j.admit(one); err != nil {
+	if err := j.admit(newJob); err != nil {
 		cancel(nil)
 		return nil, err
 	}
 	go func() {
-		defer close(one.done)
+		defer close(newJob.done)
 		defer cancel(nil)
-		j.log.Info("a job has started", zap.String("id", one.ID), zap.String("operation", spec.Name))
+		j.log.Info("a job has started", zap.String("id", newJob.ID), zap.String("operation", spec.Name))
 		j.save()
-		result, err := caller.Operate(ctx, spec, q.Request, one)
-		state := one.end(result, err, context.Cause(ctx))
+		result, err := caller.Operate(ctx, spec, q.Request, newJob)
+		state := newJob.end(result, err, context.Cause(ctx))
 		j.save()
-		j.log.Info("a job has ended", zap.String("id", one.ID), zap.String("operation", spec.Name), zap.String("state", state), zap.Error(err))
+		j.log.Info("a job has ended", zap.String("id", newJob.ID), zap.String("operation", spec.Name), zap.String("state", state), zap.Error(err))
 	}()
 	wait := time.NewTimer(jobStartWait)
 	defer wait.Stop()
 	select {
-	case <-one.done:
+	case <-newJob.done:
 	case <-wait.C:
 		j.save() // waits for the first write, so that a crash cannot forget a job that was reported
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return new(one.JobInfo), nil
+	return new(newJob.JobInfo), nil
 }
 
 func (j *Jobs) admit(one *job) error {
@@ -179,7 +179,7 @@ func (one *job) end(result []byte, err, stopped error) (state string) {
 	case err == nil:
 		one.State, one.Result, one.Progress, one.Problems = ops.JobFinished, result, result, hasProblems(one.Operation, result)
 	case errs.Is(err, errs.IndeterminateResult), errs.Is(err, errs.NotLeader), errs.Is(err, errs.NotProposed):
-		one.State, one.Error = ops.JobInterrupted, reason(err)
+		one.State, one.Error = ops.JobInterrupted, failureReason(err)
 	default:
 		one.State, one.Error = ops.JobFailed, errs.Plain(err)
 	}

@@ -95,9 +95,9 @@ type logQuery struct {
 	ops.LogRequest
 }
 
-// after copies the lines after the cursor, in order, and returns a batch with the next cursor and
-// the number of lines that were overwritten unread.
-func (l *Log) after(q *logQuery) ([]slot, *batch) {
+// linesAfter copies the lines after the cursor, in order, and returns a batch with the next cursor
+// and the number of lines that were overwritten unread.
+func (l *Log) linesAfter(q *logQuery) ([]slot, *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var slots []slot
@@ -125,7 +125,7 @@ func (l *Log) after(q *logQuery) ([]slot, *batch) {
 }
 
 var callLog = newNodeCall("log", func(m *Monitor, _ context.Context, q *logQuery) (*batch, error) {
-	slots, b := m.Log.after(q)
+	slots, b := m.Log.linesAfter(q)
 	least, _ := zapcore.ParseLevel(cmp.Or(q.Level, "debug"))
 	contains := []byte(strings.ToLower(q.Contains))
 	var lines []*ops.LogLine
@@ -159,7 +159,7 @@ func (o *operations) log(ctx context.Context, q *ops.LogRequest, send ops.Progre
 		return nil, err
 	}
 	q.NoRequests = q.NoRequests || ops.Viewer(ctx) != "" // they show the keys of all accounts
-	s := &stream{o: o, which: which, follow: q.Follow, keep: -1}
+	s := &stream{o: o, selection: which, follow: q.Follow, keep: -1}
 	s.read = func(ctx context.Context, node string, before *batch) (*batch, error) {
 		query := logQuery{LogRequest: *q}
 		if before != nil {

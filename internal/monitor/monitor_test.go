@@ -19,9 +19,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-type direct struct{}
+type noProxies struct{}
 
-func (direct) ClientAddress(remote string, _ []string) string { return remote }
+func (noProxies) ClientAddress(remote string, _ []string) string { return remote }
 
 func newMonitor(t *testing.T) *Monitor {
 	return &Monitor{
@@ -31,7 +31,7 @@ func newMonitor(t *testing.T) *Monitor {
 }
 
 func serve(r *Requests, running *Running, status int) {
-	running.Origin = Origin{Start: time.Now(), Proxies: direct{}}
+	running.Origin = Origin{Start: time.Now(), Proxies: noProxies{}}
 	r.Begin(running)
 	subject := Subject{Operation: "GetObject", Bucket: "b", Key: "k", Storage: true}
 	running.Describe(subject)
@@ -192,7 +192,7 @@ func (s scripted) Operate(_ context.Context, _ ops.Spec, _ []byte, sink ops.Sink
 	return []byte(s.result), nil
 }
 
-func TestJobKeepsFindingsAndOldRecordsGo(t *testing.T) {
+func TestJobsKeepFindingsAndDropOldRecords(t *testing.T) {
 	m := newMonitor(t)
 	run := func(op scripted) ops.JobInfo {
 		job, err := m.Jobs.Start(&ops.JobStartRequest{Operation: "verify"}, op)

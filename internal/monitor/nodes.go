@@ -43,7 +43,7 @@ func (o *operations) peers(ctx context.Context, maxAge time.Duration) []Peer {
 	return o.cluster.Peers(ctx, maxAge)
 }
 
-func (s selection) of(peers []Peer) (names []string) {
+func (s selection) filter(peers []Peer) (names []string) {
 	for _, p := range peers {
 		if (s.node == "" || p.Name == s.node) && (p.Gateway || !s.gateways) {
 			names = append(names, p.Name)
@@ -53,12 +53,14 @@ func (s selection) of(peers []Peer) (names []string) {
 }
 
 // allNodes returns the names of all nodes.
-func (o *operations) allNodes(ctx context.Context) []string { return selection{}.of(o.peers(ctx, 0)) }
+func (o *operations) allNodes(ctx context.Context) []string {
+	return selection{}.filter(o.peers(ctx, 0))
+}
 
 // selectNodes returns the names of the selected nodes, or an error if there are none.
 func (o *operations) selectNodes(ctx context.Context, op string, s selection) ([]string, error) {
 	peers := o.peers(ctx, 0)
-	if names := s.of(peers); len(names) > 0 {
+	if names := s.filter(peers); len(names) > 0 {
 		return names, nil
 	}
 	kind := "node"
@@ -68,7 +70,7 @@ func (o *operations) selectNodes(ctx context.Context, op string, s selection) ([
 	if s.node == "" {
 		return nil, errs.E(op, errs.Unavailable, "the cluster has no %s", kind)
 	}
-	known := selection{gateways: s.gateways}.of(peers)
+	known := selection{gateways: s.gateways}.filter(peers)
 	return nil, errs.E(op, errs.NoSuchKey, "there is no %s %.64q; known: %s", kind, s.node, strings.Join(known, ", "))
 }
 
@@ -116,14 +118,14 @@ func (c nodeCall[Q, A]) askEach(ctx context.Context, o *operations, nodes []stri
 	missing = []ops.MissingNode{}
 	for i, err := range failures {
 		if err != nil {
-			missing = append(missing, ops.MissingNode{Node: nodes[i], Reason: reason(err)})
+			missing = append(missing, ops.MissingNode{Node: nodes[i], Reason: failureReason(err)})
 		}
 	}
 	return slices.DeleteFunc(replies, func(r reply[A]) bool { return r.answer == nil }), missing
 }
 
-// reason says why a node did not answer.
-func reason(err error) string {
+// failureReason says why a node did not answer.
+func failureReason(err error) string {
 	if errs.Is(err, errs.Timeout) {
 		return "it did not answer in time"
 	}

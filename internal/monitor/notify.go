@@ -52,7 +52,7 @@ var callNotifyTest = newNodeCall("notify/test", func(m *Monitor, ctx context.Con
 })
 
 func (o *operations) notifyTargets(ctx context.Context, q *ops.None, _ ops.Progress) (*ops.NotifyTargetsAnswer, error) {
-	replies, missing := callNotifyTargets.askEach(ctx, o, selection{gateways: true}.of(o.peers(ctx, 0)), q)
+	replies, missing := callNotifyTargets.askEach(ctx, o, selection{gateways: true}.filter(o.peers(ctx, 0)), q)
 	a := &ops.NotifyTargetsAnswer{Targets: []ops.NotifyTarget{}, Gateways: []string{}, Missing: missing}
 	for _, r := range replies {
 		a.Gateways = append(a.Gateways, r.node)

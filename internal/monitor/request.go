@@ -65,8 +65,8 @@ type Denial struct {
 	Position int // of the denying statement, from 1
 }
 
-// slowFrom is the duration from which a request is kept among the recent ones.
-const slowFrom = time.Second
+// slowThreshold is the duration from which a request is kept among the recent ones.
+const slowThreshold = time.Second
 
 func (e *Ended) failed() bool {
 	return e.Status >= http.StatusBadRequest || e.Aborted || e.Denial.Refused

@@ -28,10 +28,10 @@ type Requests struct {
 	runningMu sync.Mutex
 	running   Running // the head of a ring, oldest first
 
-	mu       sync.Mutex // guards recent, and changes of watchers
-	recent   [recentMax]Ended
-	recents  int // how many were ever added
-	watchers atomic.Pointer[[]*watcher]
+	mu          sync.Mutex // guards recent, and changes of watchers
+	recent      [recentMax]Ended
+	recentCount int // how many were ever added
+	watchers    atomic.Pointer[[]*watcher]
 
 	streams  atomic.Int32
 	closing  context.Context
@@ -81,10 +81,10 @@ func (r *Requests) End(request *Running, e *Ended) {
 		r.count(e)
 	}
 	var watchers []*watcher
-	if !e.Probe && (e.failed() || e.Took >= slowFrom && !e.Stream) {
+	if !e.Probe && (e.failed() || e.Took >= slowThreshold && !e.Stream) {
 		r.mu.Lock() // a trace that begins now gets the request exactly once
-		r.recent[r.recents%recentMax] = *e
-		r.recents++
+		r.recent[r.recentCount%recentMax] = *e
+		r.recentCount++
 		watchers = *r.watchers.Load()
 		r.mu.Unlock()
 	} else {
@@ -189,7 +189,7 @@ func (r *Requests) watch(w *watcher, lease time.Duration) (_ *watcher, recent []
 	w.lease = time.AfterFunc(lease, func() { r.unwatch(w.id) })
 	all = append(slices.Clone(all), w)
 	r.watchers.Store(&all)
-	for i := max(0, r.recents-recentMax); i < r.recents; i++ {
+	for i := max(0, r.recentCount-recentMax); i < r.recentCount; i++ {
 		recent = append(recent, r.recent[i%recentMax])
 	}
 	return w, recent, nil

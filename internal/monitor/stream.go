@@ -65,10 +65,10 @@ type streamEvent struct {
 // stream merges the lines of several nodes. One goroutine per node reads them into a bounded queue,
 // so that neither a slow client nor a frozen node holds up the others.
 type stream struct {
-	o      *operations
-	which  selection
-	follow bool
-	keep   int // the most earlier lines to begin with
+	o         *operations
+	selection selection
+	follow    bool
+	keep      int // the most earlier lines to begin with
 	// read returns a node's next lines. before is the node's previous batch, or nil.
 	read func(ctx context.Context, node string, before *batch) (*batch, error)
 
@@ -79,7 +79,7 @@ type stream struct {
 // feed is the state of one node in a stream.
 type feed struct {
 	stop    context.CancelFunc
-	asked   bool
+	polled  bool
 	failure string // why the last read failed; empty if it did not
 	queue   batch
 }
@@ -98,8 +98,8 @@ func (s *stream) run(ctx context.Context, nodes []string, send ops.Progress) err
 		s.startFeed(ctx, &readers, node, func(b *batch) { earlier[i] = b; first.Done() })
 	}
 	first.Wait()
-	told := s.nodes()
-	if err := send(streamEvent{Nodes: told}); err != nil {
+	reported := s.nodes()
+	if err := send(streamEvent{Nodes: reported}); err != nil {
 		return err
 	}
 	if err := sendLines(nodes, earlier, s.keep, send); err != nil || !s.follow {
@@ -112,9 +112,9 @@ func (s *stream) run(ctx context.Context, nodes []string, send ops.Progress) err
 		}
 	})
 	for pace.Sleep(ctx, pollBusy) == nil {
-		if now := s.nodes(); !slices.Equal(now.Watching, told.Watching) || len(now.Missing) != len(told.Missing) {
-			told = now
-			if err := send(streamEvent{Nodes: told}); err != nil {
+		if now := s.nodes(); !slices.Equal(now.Watching, reported.Watching) || len(now.Missing) != len(reported.Missing) {
+			reported = now
+			if err := send(streamEvent{Nodes: reported}); err != nil {
 				return err
 			}
 		}
@@ -167,7 +167,7 @@ func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node st
 			b, err := s.read(ctx, node, before)
 			pause, failure := pollIdle, ""
 			if err != nil {
-				b, pause, failure = new(batch), pollFailed, reason(err)
+				b, pause, failure = new(batch), pollFailed, failureReason(err)
 			} else {
 				before = b
 				if len(b.Lines) > 0 {
@@ -175,7 +175,7 @@ func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node st
 				}
 			}
 			s.mu.Lock()
-			f.asked, f.failure = true, failure
+			f.polled, f.failure = true, failure
 			if first == nil {
 				f.queue.Dropped += b.Dropped
 				for _, l := range b.Lines {
@@ -196,12 +196,12 @@ func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node st
 
 // updateFeeds follows nodes that have joined, and forgets those that are gone.
 func (s *stream) updateFeeds(ctx context.Context, readers *sync.WaitGroup) {
-	added := s.which.of(s.o.peers(ctx, peersMaxAge))
+	added := s.selection.filter(s.o.peers(ctx, peersMaxAge))
 	s.mu.Lock()
 	for node, f := range s.feeds {
 		if i := slices.Index(added, node); i >= 0 {
 			added = slices.Delete(added, i, i+1)
-		} else if f.failure != "" && len(f.queue.Lines) == 0 && s.which.node == "" {
+		} else if f.failure != "" && len(f.queue.Lines) == 0 && s.selection.node == "" {
 			f.stop()
 			delete(s.feeds, node)
 		}
@@ -219,7 +219,7 @@ func (s *stream) nodes() *ops.StreamNodes {
 	for _, node := range slices.Sorted(maps.Keys(s.feeds)) {
 		if f := s.feeds[node]; f.failure != "" {
 			n.Missing = append(n.Missing, ops.MissingNode{Node: node, Reason: f.failure})
-		} else if f.asked {
+		} else if f.polled {
 			n.Watching = append(n.Watching, node)
 		}
 	}

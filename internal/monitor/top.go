@@ -153,7 +153,7 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 	defer cancel()
 	listing.Go(func() { // without a leader, listing the nodes takes longer than an interval
 		for q.Node == "" && pace.Sleep(ctx, peersMaxAge) == nil {
-			names := which.of(o.peers(ctx, peersMaxAge))
+			names := which.filter(o.peers(ctx, peersMaxAge))
 			if ctx.Err() == nil {
 				current.Store(&names)
 			}

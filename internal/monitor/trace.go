@@ -93,7 +93,7 @@ func (o *operations) trace(ctx context.Context, q *ops.TraceRequest, send ops.Pr
 		return nil, err
 	}
 	query := traceQuery{ID: rand.Text(), Viewer: ops.Viewer(ctx), TraceRequest: *q}
-	s := &stream{o: o, which: which, follow: q.Follow, keep: recentMax}
+	s := &stream{o: o, selection: which, follow: q.Follow, keep: recentMax}
 	s.read = func(ctx context.Context, node string, before *batch) (*batch, error) {
 		next := query
 		next.NoRecent = next.NoRecent || before != nil // also if the gateway has restarted
