@@ -30,11 +30,11 @@ type excuses struct {
 const settleTime = 30 * time.Second
 
 // recoverAndAudit brings the stores back to health, and compares them with the model.
-func (s *sim) recoverAndAudit(calm time.Time) {
+func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	for _, st := range s.sites() {
 		st.recover(s.excused.data)
 	}
-	time.Sleep(time.Until(calm.Add(settleTime)))
+	time.Sleep(time.Until(faultsEnded.Add(settleTime)))
 	s.logf("audit", "begins, with the excuses %+v", s.excused)
 	if s.excused.restored {
 		s.home.mustRun("resume")

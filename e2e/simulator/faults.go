@@ -87,8 +87,8 @@ func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
 // injectFaults starts faults, some of which overlap, until ctx ends. It returns when all have
 // ended.
 func (x *storm) injectFaults(ctx context.Context) {
-	var lasting sync.WaitGroup
-	defer lasting.Wait()
+	var active sync.WaitGroup
+	defer active.Wait()
 	for {
 		select {
 		case <-time.After(x.randomDuration(12 * time.Second)):
@@ -105,7 +105,7 @@ func (x *storm) injectFaults(ctx context.Context) {
 		x.count("total: faults")
 		x.noteOverlap(f, length)
 		if undo := f.start(x); undo != nil {
-			lasting.Go(func() {
+			active.Go(func() {
 				time.Sleep(length)
 				x.logf("fault", "end of the %s", f.name)
 				undo()

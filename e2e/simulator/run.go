@@ -266,11 +266,11 @@ func (s *sim) maybeDisaster() {
 		x := &storm{sim: s, rng: s.newRand(), noDiskFaults: true}
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
-		var blowing sync.WaitGroup
+		var storming sync.WaitGroup
 		s.stormy.Store(true)
-		blowing.Go(func() { x.run(ctx) })
+		storming.Go(func() { x.run(ctx) })
 		s.home.recover(s.excused.data)
-		blowing.Wait()
+		storming.Wait()
 	}
 	s.recoverAndAudit(time.Time{})
 }

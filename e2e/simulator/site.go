@@ -161,17 +161,17 @@ func (m *machine) offline(stdin []byte, args ...string) commandResult {
 	return m.command(command.Machine{In: bytes.NewReader(stdin), FS: m.offlineFiles()}, args)
 }
 
-func (m *machine) command(on command.Machine, args []string) commandResult {
+func (m *machine) command(env command.Machine, args []string) commandResult {
 	ctx, cancel := context.WithTimeout(context.Background(), commandMax)
 	defer cancel()
 	var out, errOut strings.Builder
-	on.Out, on.Err = &out, &errOut
+	env.Out, env.Err = &out, &errOut
 	all := args
-	if on.Transport != nil {
+	if env.Transport != nil {
 		all = slices.Concat(args, []string{"--endpoint", m.restURL(), "--access-key", inproc.RootKey, "--secret-key", inproc.RootSecret})
 	}
 	m.logf("operator", "%s$ minikv %s", m.name, strings.Join(args, " "))
-	code := command.Run(ctx, on, all)
+	code := command.Run(ctx, env, all)
 	shown := out.String()
 	if args[0] == "backup" {
 		shown = ""

@@ -244,15 +244,15 @@ func (b *bucket) settleRestore() {
 }
 
 // checkRestored checks that a key has the object that it had, and has lost no version.
-func (b *bucket) checkRestored(key string, shown, had chain) {
-	if shown.current() != had.current() || had.current() != 0 && shown[0].tag != had[0].tag {
-		b.failf("after a restore to %v, %s has %v; it had %v", had, key, shown, b.keys[key])
+func (b *bucket) checkRestored(key string, shown, want chain) {
+	if shown.current() != want.current() || want.current() != 0 && shown[0].tag != want[0].tag {
+		b.failf("after a restore to %v, %s has %v; it had %v", want, key, shown, b.keys[key])
 	}
-	for _, v := range slices.Concat(had, b.keys[key]) {
+	for _, v := range slices.Concat(want, b.keys[key]) {
 		// A write may replace the null version, unless that was noncurrent at both times.
-		spared := v.id != nullID || slices.Index(had, v) > 0 && slices.Index(b.keys[key], v) > 0
-		if spared && v.serial != 0 && !slices.ContainsFunc(shown, func(s version) bool { return s.serial == v.serial }) {
-			b.failf("after a restore to %v, %s has %v and lacks %v; it had %v", had, key, shown, v, b.keys[key])
+		mustSurvive := v.id != nullID || slices.Index(want, v) > 0 && slices.Index(b.keys[key], v) > 0
+		if mustSurvive && v.serial != 0 && !slices.ContainsFunc(shown, func(s version) bool { return s.serial == v.serial }) {
+			b.failf("after a restore to %v, %s has %v and lacks %v; it had %v", want, key, shown, v, b.keys[key])
 		}
 	}
 }
