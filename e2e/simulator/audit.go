@@ -13,23 +13,34 @@ import (
 	"minikv/internal/vfs"
 )
 
-// excuses are the documented losses that the next audit accepts.
+// excuses lists the documented kinds of loss that the next audit accepts.
 type excuses struct {
-	data           bool // more was destroyed than the store promises to survive, so objects may be unreadable
-	onlyCopy       bool // and it may have been the only copy of some metadata
-	metadata       bool // and an operator has accepted that loss, so objects may be old or gone
-	restored       bool // the metadata was restored: the history and the positions in feeds are gone
-	homeRolledBack bool // the first site has gone back in time, and its feeds with it
-	sitesDiverged  bool // one of the sites has lost writes that the other may have
-	// suspects are the objects, as BUCKET/KEY, that a restore has listed as possibly older.
+	// data is set if more was destroyed than the store promises to survive, so that objects may be
+	// unreadable.
+	data bool
+	// onlyCopy is set if the damage may have hit the only copy of some metadata.
+	onlyCopy bool
+	// metadata is set if the operator has accepted a loss of metadata, so that objects may be outdated
+	// or missing.
+	metadata bool
+	// restored is set if the metadata was restored, which discards the soft delete history and
+	// invalidates positions in change feeds.
+	restored bool
+	// homeRolledBack is set if the home site, including its change feeds, was reverted to an earlier
+	// state.
+	homeRolledBack bool
+	// sitesDiverged is set if one site has lost writes that the other site may still have.
+	sitesDiverged bool
+	// suspects lists the objects, as BUCKET/KEY, that restore --from-coordinator has reported as
+	// possibly containing older data.
 	suspects []string
 }
 
-// settleTime is how long a write without an answer may still take effect once the faults have
-// ended.
+// settleTime is how long after the last fault a write that got no response may still take effect.
 const settleTime = 30 * time.Second
 
-// recoverAndAudit brings the stores back to health, and compares them with the model.
+// recoverAndAudit has the operator make all sites healthy, and then compares them with the model.
+// The comparison begins at least settleTime after faultsEnded.
 func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	for _, st := range s.sites() {
 		st.recover(s.excused.data)
@@ -40,8 +51,10 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 		s.home.mustRun("resume")
 		s.historyWasCut.Store(true)
 	}
-	if s.excused.onlyCopy { // the recovery may lose metadata, so it must come first
-		s.home.minikv("verify", "--deep", "--repair") // the scrub would take a day
+	// Repairing the damage may lose metadata, so it must happen before the objects are compared.
+	if s.excused.onlyCopy {
+		// Repair explicitly, because the background scrub would take a day to find the damage.
+		s.home.minikv("verify", "--deep", "--repair")
 		s.home.recover(true)
 	}
 	for _, b := range s.buckets {
@@ -72,8 +85,9 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	}
 }
 
-// auditExport ends the run of a store whose only metadata has holes. The manual says to export it
-// to a new one, so all that must hold is that no read returns wrong data, except of the suspects.
+// auditExport ends the run of a store that has lost parts of its only copy of the metadata. The
+// manual advises exporting such a store to a new one, so the only requirement is that reads return
+// no wrong data. The objects in excuses.suspects are exempt.
 func (s *sim) auditExport() {
 	s.count("outcome: the store must be exported")
 	time.Sleep(settleTime)
@@ -94,14 +108,14 @@ func (b *bucket) isSuspect(key string) bool {
 	return slices.Contains(b.excused.suspects, b.name+"/"+key)
 }
 
-// keyVersion names a version of a key.
+// keyVersion is a version together with the key of its object.
 type keyVersion struct {
 	key string
 	version
 }
 
-// observe reads all versions in the bucket at a site, and checks their bytes. It also returns those
-// whose data cannot be read.
+// observe reads all versions in the bucket at site st and verifies their data. It returns all
+// versions in shown, and those whose data cannot be read also in unreadable.
 func (b *bucket) observe(st *site) (shown state, unreadable []keyVersion) {
 	shown = state{}
 	for _, l := range st.listVersions(b.name) {
@@ -149,7 +163,8 @@ func (b *bucket) readVersion(st *site, l listedVersion) (v version, readable boo
 	return v, readable
 }
 
-// auditObjects checks that no acknowledged write is lost or revived, except as excused.
+// auditObjects checks that no acknowledged write was lost and no deleted object has reappeared,
+// unless the excuses allow it.
 func (b *bucket) auditObjects() {
 	b.paused = false
 	if b.paired {
@@ -188,8 +203,8 @@ func (b *bucket) abortUploads() {
 	}
 }
 
-// deleteLostObjects checks that verify names each object that cannot be read. It then deletes them
-// with all their past, as the status advises.
+// deleteLostObjects checks that minikv verify names each unreadable object. It then deletes these
+// objects and purges the snapshots and the soft delete history, as minikv status advises.
 func (s *sim) deleteLostObjects() {
 	report := s.home.minikv("verify", "--deep")
 	for _, b := range s.buckets {
@@ -218,10 +233,11 @@ func (s *sim) deleteLostObjects() {
 	(&bucket{sim: s, name: restBucket, primary: s.home}).removeAll("")
 	s.home.mustRun("undo", "purge", "--all", "--yes")
 	s.historyWasCut.Store(true)
-	s.excused.sitesDiverged = true // the remotes may have what is lost here
+	// The remote buckets may still have the objects that were lost here.
+	s.excused.sitesDiverged = true
 }
 
-// remove deletes a version, whatever protects it.
+// remove deletes a version, even if a legal hold or a retention period protects it.
 func (b *bucket) remove(key string, v version) {
 	q := request{method: http.MethodDelete, target: b.name + "/" + key + "?versionId=" + v.id}
 	if b.lockable {
@@ -234,7 +250,7 @@ func (b *bucket) remove(key string, v version) {
 	b.primary.mustSend(q)
 }
 
-// removeAll deletes all versions with a prefix.
+// removeAll deletes all versions of the keys that begin with prefix.
 func (b *bucket) removeAll(prefix string) {
 	b.removeWhere(func(key string) bool { return strings.HasPrefix(key, prefix) })
 }
@@ -253,8 +269,8 @@ func (b *bucket) removeSnapshots() {
 	}
 }
 
-// auditDerivedState checks all that follows from the objects: the past, the feed, remotes and
-// expiry.
+// auditDerivedState checks the state that is derived from a bucket's objects: its history,
+// lifecycle expiry, its remote or standby bucket, and its change feed.
 func (b *bucket) auditDerivedState() {
 	e := b.excused
 	if e.restored {
@@ -280,9 +296,10 @@ func (b *bucket) auditDerivedState() {
 	b.skipFeed()
 }
 
-// auditExpiry waits until the lifecycle rule has deleted its objects.
+// auditExpiry waits until the lifecycle rule has deleted all objects under expiringPrefix.
 func (b *bucket) auditExpiry() {
-	if b.clocksJump() { // objects from a clock that was ahead expire late
+	// Objects that were written while a clock was ahead expire late, so delete them directly.
+	if b.clocksJump() {
 		b.removeAll(expiringPrefix)
 	}
 	b.eventually(10*lifecycleDay, func() error {
@@ -295,8 +312,8 @@ func (b *bucket) auditExpiry() {
 	clear(b.expiring)
 }
 
-// auditUsage compares the usage of each bucket with the model, and that of the account with their
-// sum.
+// auditUsage compares the reported usage of each bucket with the model, and the usage of the
+// account with the sum over its buckets.
 func (s *sim) auditUsage() {
 	type amount struct{ Objects, Bytes uint64 }
 	var usage struct {
@@ -321,7 +338,8 @@ func (s *sim) auditUsage() {
 	}
 }
 
-// auditReports checks what a healthy store says of itself.
+// auditReports checks the usage, redundancy and metadata agreement that the healthy sites report.
+// It also records which disks of the home site are in use, for later faults.
 func (s *sim) auditReports() {
 	s.auditUsage()
 	for _, st := range s.sites() {
@@ -343,11 +361,12 @@ func (s *sim) auditReports() {
 	maps.DeleteFunc(s.images, func(d *disk, _ *vfs.Mem) bool { return !slices.Contains(s.inUse, d) })
 }
 
-// diskOf returns the disk that the first site has listed.
+// diskOf returns the simulated disk for an entry in the disk list of the home site.
 func (s *sim) diskOf(listed ops.Disk) *disk { return s.home.machineOf(listed.Node).diskAt(listed.Path) }
 
-// auditRedundancy checks that every replica and piece is there and intact. The first verify is the
-// scrub: the store cannot know of damage before it has read the data.
+// auditRedundancy checks that every replica and erasure-coded piece is present and intact. The
+// first minikv verify may fail: it acts as the scrub, because the store cannot know of damage until
+// it has read the data.
 func (st *site) auditRedundancy() {
 	if first := st.minikv("verify", "--deep"); first.code != 0 {
 		st.count("outcome: verify finds something in a healthy store")
@@ -361,7 +380,7 @@ func (st *site) auditRedundancy() {
 	}
 }
 
-// auditAgreement waits until the coordinators have compared their metadata, and found it equal.
+// auditAgreement waits until the coordinators have compared their metadata and found it equal.
 func (st *site) auditAgreement() {
 	if !st.clustered() {
 		return

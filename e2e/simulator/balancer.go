@@ -9,7 +9,7 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// startBalancer starts the load balancer through which the other site reaches this one.
+// startBalancer starts the load balancer through which the other site reaches st.
 func (st *site) startBalancer(port uint16) {
 	st.balancer = st.outside.Address(port)
 	l, err := st.outside.Listen(context.Background(), "tcp", st.balancer)
@@ -25,7 +25,7 @@ func (st *site) startBalancer(port uint16) {
 
 func (st *site) balancerURL() string { return "http://" + st.balancer }
 
-// forward joins a connection to one of the site's gateways, until either side ends it.
+// forward relays a client connection to one of the site's gateways, until either side closes it.
 func (st *site) forward(client net.Conn) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

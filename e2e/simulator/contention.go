@@ -16,14 +16,15 @@ import (
 // restBucket is the bucket that the REST API serves.
 const restBucket = "minikv"
 
-// sharedKeyRun is several clients that read and write the same few keys, through S3 and with the
-// batches of the REST API. Porcupine checks its history (I2 to I5).
+// sharedKeyRun is a workload in which several clients read and write the same few keys, through S3
+// and through batches of the REST API. Porcupine checks that its history is linearizable (I2 to
+// I5).
 type sharedKeyRun struct {
 	load     history.Workload
 	recorder *history.Recorder
 }
 
-// runSharedKeys runs a contest until ctx ends.
+// runSharedKeys runs clients that share keys until ctx is done, and returns their recorded history.
 func (s *sim) runSharedKeys(ctx context.Context, seed uint64) *sharedKeyRun {
 	c := &sharedKeyRun{load: history.Workload{
 		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: 150_000, Ops: 40, Pause: 2 * time.Second, Timeout: 5 * time.Second, UnknownMax: 6,
@@ -53,7 +54,7 @@ func (s *sim) historyStoreAt(m *machine) history.Store {
 	}
 }
 
-// checkSharedKeys reads all keys once more, and checks that the history is linearizable.
+// checkSharedKeys reads all keys of c once more, and checks that the history is linearizable.
 func (s *sim) checkSharedKeys(c *sharedKeyRun) {
 	c.load.Settle(context.Background(), c.recorder, s.historyStoreAt(s.home.gateway()))
 	h := c.recorder.History()

@@ -2,7 +2,8 @@ package simulator
 
 import "strings"
 
-// recoveries are the ways in which nodes recover by themselves, with a part of their log line.
+// recoveries maps each kind of automatic recovery to a substring of the line that a node logs for
+// it.
 var recoveries = map[string]string{
 	"an election":                                 "starting election",
 	"a Raft log is cut back to the leader's":      "clearing log suffix",
@@ -29,7 +30,7 @@ var recoveries = map[string]string{
 	"a delivery is resumed":                       "changes are delivered again",
 }
 
-// remedies are the recoveries that the operator or the service manager counts.
+// remedies lists the recoveries that the simulated operator or service manager performs and counts.
 var remedies = []string{
 	"exit after a fatal error", "a node with new disks", "--disks.lost", "restore --from-coordinator", "restore --lost-volumes",
 	"an interrupted switch", "rejoin",
@@ -43,7 +44,7 @@ func (s *sim) countRecoveries(line string) {
 	}
 }
 
-// expectedCounts returns the names of all that a long campaign must have done at least once.
+// expectedCounts returns the names of the counters that must be nonzero after a long campaign.
 func expectedCounts(realTime bool) (names []string) {
 	for _, f := range faults {
 		if f.name != hungDisk || realTime {

@@ -14,11 +14,13 @@ import (
 
 const sectorBytes = 512
 
-// fileKinds divide the files of a disk, so that the small ones are damaged as often as the large.
+// fileKinds classifies the files of a disk by the first of these substrings that their path
+// contains. pickFile chooses the kind first, so that rare kinds of file are damaged as often as
+// common ones.
 var fileKinds = []string{".wal", "/log/", ".sst", "/snapshots/", "/coordinator/", ".seg", "/INDEX", "/volume-", "/"}
 
-// pickFile chooses a file of a kind, and often the newest. If the disk has none of that kind, it
-// chooses another kind. It returns "" for an empty disk.
+// pickFile chooses a file of the given kind on d, and often the newest. If the disk has no file of
+// that kind, it chooses a random kind. It returns "" if the disk is empty.
 func pickFile(rng *rand.Rand, d *disk, kind string) string {
 	d.machine.site.disksDisturbed.Store(true)
 	byKind := map[string][]string{}
@@ -33,29 +35,33 @@ func pickFile(rng *rand.Rand, d *disk, kind string) string {
 		kind = pick(rng, keysOf(byKind))
 	}
 	names := slices.Sorted(slices.Values(byKind[kind]))
-	if strings.HasPrefix(kind, ".") && rng.IntN(2) == 0 { // these have numbers as names
+	// Files of these kinds have numbers as names, so the last one is the newest.
+	if strings.HasPrefix(kind, ".") && rng.IntN(2) == 0 {
 		return names[len(names)-1]
 	}
 	return pick(rng, names)
 }
 
 func (s *sim) deleteFile(rng *rand.Rand, d *disk) {
-	if name := pickFile(rng, d, ""); name != "" && d.contents().Remove(name) == nil { // the node may have been faster
+	// Remove fails if the node has deleted the file since pickFile listed it.
+	if name := pickFile(rng, d, ""); name != "" && d.contents().Remove(name) == nil {
 		s.logf("fault", "%s:%s is deleted", d.machine.name, name)
 	}
 }
 
-// badSector is damage that was done to a file.
+// badSector records the damage that the simulator has done to one sector of a file.
 type badSector struct {
 	disk     *disk
 	file     string
-	at, size int // of the sector, and of the file
-	content  []byte
+	at, size int // the offset of the sector and the size of the file
+	// the bytes of the sector after the damage
+	content []byte
 }
 
 func (s *sim) damage(rng *rand.Rand, d *disk) { s.damageFile(rng, d, pickFile(rng, d, "")) }
 
-// damageFile zeroes a sector that is not all zeros, or flips a bit in it.
+// damageFile chooses a sector of the file that is not all zeros, and zeroes it or flips one bit in
+// it.
 func (s *sim) damageFile(rng *rand.Rand, d *disk, name string) {
 	bad := badSector{disk: d, file: name}
 	how, err := bad.inflict(rng)
@@ -80,7 +86,9 @@ func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 	if len(used) == 0 {
 		return "it has only zeros", nil
 	}
-	b.at, b.size = pick(rng, pick(rng, [][]int{used, used[:min(len(used), 3)]})), len(data) // often a header, or the first record
+	// Half of the time, choose among the first three used sectors, which hold a header or the first
+	// record.
+	b.at, b.size = pick(rng, pick(rng, [][]int{used, used[:min(len(used), 3)]})), len(data)
 	b.content = slices.Clone(data[b.at:min(len(data), b.at+sectorBytes)])
 	how = "is zeroed"
 	if rng.IntN(2) == 0 {
@@ -100,10 +108,12 @@ func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 	return fmt.Sprintf("the sector at %d of %d %s", b.at, used[len(used)-1], how), err
 }
 
-// auditDamage checks, without asking the store, that a sound verify has left no damage in the
-// tables of the metadata (I31). Other files have parts that nothing will read again.
+// auditDamage reads the disks directly to check that a successful verify --deep has left no damage
+// in the Pebble tables of the metadata (I31). Other files are not checked, because they have parts
+// that the store never reads again.
 func (s *sim) auditDamage() {
-	const footerMax = 64 // a part of it has no checksum
+	// Damage near the end of a table is ignored, because a part of the footer has no checksum.
+	const footerMax = 64
 	for _, b := range s.badSectors {
 		current := slices.Contains(s.withMetadata, b.disk)
 		inUse := strings.Contains(b.file, "/coordinator/") && !strings.Contains(b.file, ".bad/")
@@ -111,7 +121,8 @@ func (s *sim) auditDamage() {
 			continue
 		}
 		s.count("checked: repairs of tables")
-		s.eventually(10*time.Second, func() error { // an obsolete table is deleted soon
+		// The damaged table may be obsolete, in which case Pebble deletes it soon.
+		s.eventually(10*time.Second, func() error {
 			if data, _ := vfs.ReadFile(b.disk.contents(), b.file, diskBytes); len(data) == b.size && bytes.HasPrefix(data[b.at:], b.content) {
 				return fmt.Errorf("verify --deep is sound, but %s:%s is still damaged at %d", b.disk.machine.name, b.file, b.at)
 			}

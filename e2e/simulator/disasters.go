@@ -9,7 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// disaster hits a healthy store without clients, so that its effect is known exactly.
+// disaster is a severe fault. It hits a healthy store while no clients run, so that its effect is
+// known exactly.
 type disaster struct {
 	name    string
 	applies func(*sim) bool
@@ -35,7 +36,8 @@ var disasters = []disaster{
 	{"rolled-back remote site", func(s *sim) bool { return s.awayArchive.matchesDisks(s.away) }, (*sim).rollBackAway},
 }
 
-// claimedTolerance returns what pool list says that all objects survive.
+// claimedTolerance returns how many lost disks and nodes all objects survive, according to minikv
+// pool list.
 func (s *sim) claimedTolerance() ops.PoolSurvival {
 	least := ops.PoolSurvival{Disks: len(s.inUse), Nodes: nodesMax}
 	for _, p := range mustCall(s.home, ops.PoolList, nil).Pools {
@@ -44,12 +46,14 @@ func (s *sim) claimedTolerance() ops.PoolSurvival {
 	return least
 }
 
-// destroy does damage to a store that runs, or that has crashed. Some writes come just before.
+// destroy calls damage, either while the home site runs or after killing all its nodes. Sometimes
+// it sends a burst of writes first.
 func (s *sim) destroy(rng *rand.Rand, damage func()) {
 	s.dataWasDestroyed = true
 	if s.plan.syncs() && rng.IntN(2) == 0 {
 		pick(rng, s.buckets).burst()
-		time.Sleep(time.Second) // for the replicas beyond a write's quorum
+		// Let the writes also reach the replicas that were not part of their quorum.
+		time.Sleep(time.Second)
 	}
 	if rng.IntN(2) == 0 {
 		for _, m := range s.home.all() {
@@ -91,14 +95,17 @@ func (s *sim) damageClaimedDisks(rng *rand.Rand) {
 	})
 }
 
-// damageOnlyDisk may cost data. The store must say so.
+// damageOnlyDisk damages a sector of a store that has one disk. Data may be lost, but the store
+// must report the loss.
 func (s *sim) damageOnlyDisk(rng *rand.Rand) {
 	s.excused.data, s.excused.onlyCopy, s.backup = true, true, nil
-	s.ringKey, _ = vfs.ReadFile(s.inUse[0].contents(), ringKeyFile, sectorBytes) // a new store has none yet
+	// A new store has no key file yet, so the error is ignored.
+	s.ringKey, _ = vfs.ReadFile(s.inUse[0].contents(), ringKeyFile, sectorBytes)
 	s.destroy(rng, func() { s.damage(rng, s.inUse[0]) })
 }
 
-// loseTooManyDisks may cost data, but no metadata: it spares a disk that has all of it.
+// loseTooManyDisks destroys one disk more than the store claims to survive. Object data may be
+// lost, but no metadata, because one disk with a full copy of the metadata is left intact.
 func (s *sim) loseTooManyDisks(rng *rand.Rand) {
 	spared := pick(rng, filter(s.home.all(), func(m *machine) bool { return m.coordinator })).metadataDisk()
 	lost := pickSome(rng, filter(s.inUse, func(d *disk) bool { return d != spared }), s.claimedTolerance().Disks+1)
@@ -110,8 +117,9 @@ func (s *sim) loseTooManyDisks(rng *rand.Rand) {
 	})
 }
 
-// loseUnsyncedWrites cuts the power of the site right after some writes. Their data may be lost
-// and, with fsync never, that of all others.
+// loseUnsyncedWrites cuts the power of the home site right after a burst of writes. With fsync
+// interval, only the data of those writes may be lost. With fsync never, the data of any write may
+// be lost.
 func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	time.Sleep(2 * fsyncInterval)
 	for _, b := range s.buckets {
@@ -131,7 +139,8 @@ func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	}
 }
 
-// fillOneDisk must not cut the history, because the other disks take the writes.
+// fillOneDisk fills one of at least three disks while some writes are sent. The store must keep its
+// soft delete history, because the other disks still accept the writes.
 func (s *sim) fillOneDisk(rng *rand.Rand) {
 	for _, b := range filter(s.buckets, keepsPast) {
 		if !s.clocksJump() {
@@ -152,8 +161,9 @@ func (s *sim) stealKey(*rand.Rand) {
 	}
 }
 
-// startWithoutDisks lets a node start without some disks, which are often those with its metadata.
-// They stay away for so long that the operator follows the advice for lost ones.
+// startWithoutDisks restarts a node with some of its disks unmounted, often those with its
+// metadata. The disks return after 40 seconds, which is long enough for the operator to follow the
+// advice for lost disks.
 func (s *sim) startWithoutDisks(rng *rand.Rand) {
 	m := pick(rng, s.inUse).machine
 	own := filter(s.inUse, func(d *disk) bool { return d.machine == m })

@@ -12,7 +12,7 @@ import (
 
 const diskBytes = 2 << 30
 
-// disk is a file system that belongs at one path of a machine.
+// disk is an in-memory file system with a fixed mount point on a machine.
 type disk struct {
 	machine *machine
 	path    string
@@ -21,7 +21,8 @@ type disk struct {
 	files     *vfs.Mem // replaced by a copy whenever a process ends
 	unmounted bool
 
-	dead  atomic.Bool // every operation fails, for good
+	dead atomic.Bool // if set, every operation fails permanently
+	// the injected fault, or nil
 	fault atomic.Pointer[func(vfs.Op) vfs.Fault]
 }
 
@@ -34,17 +35,17 @@ func newDisk(m *machine, path string) *disk {
 
 func (d *disk) String() string { return d.machine.name + ":" + d.path }
 
-// contents returns the file system as the machine has it at present.
+// contents returns the current file system of the disk.
 func (d *disk) contents() *vfs.Mem {
 	d.machine.mu.Lock()
 	defer d.machine.mu.Unlock()
 	return d.files
 }
 
-// image returns a copy of the disk, as a snapshot of a block device would after a sync.
+// image returns a copy of the disk, like a snapshot of a block device that is taken after a sync.
 func (d *disk) image() *vfs.Mem { return d.contents().CrashClone(vfs.Survival{Percent: 100}) }
 
-// putBack gives the disk of a stopped node the contents of an image.
+// putBack replaces the contents of the disk with a copy of image. The node must be stopped.
 func (d *disk) putBack(image *vfs.Mem) {
 	d.machine.changeDisk(d, func() {
 		d.files = image.Clone()
@@ -52,7 +53,7 @@ func (d *disk) putBack(image *vfs.Mem) {
 	})
 }
 
-// blank reports whether the disk has no files.
+// blank reports whether the disk has no files that contain data.
 func (d *disk) blank() bool { return len(regularFiles(d.contents(), d.path)) == 0 }
 
 func (d *disk) isUnmounted() bool {
@@ -66,22 +67,22 @@ func (d *disk) hasMetadata() bool {
 	return err == nil
 }
 
-// resize sets the space that the store's files can have.
+// resize sets the capacity that is available to the store's files.
 func (d *disk) resize(bytes int64) {
 	d.machine.mu.Lock()
 	defer d.machine.mu.Unlock()
 	d.files.SetCapacity(max(bytes, 1))
 }
 
-// inject lets fault disturb the disk's operations until undo is called.
+// inject applies fault to the operations of the disk until undo is called.
 func (d *disk) inject(fault func(vfs.Op) vfs.Fault) (undo func()) {
 	d.fault.Store(&fault)
 	return func() { d.fault.CompareAndSwap(&fault, nil) }
 }
 
-// regularFiles returns the names of all files on a file system below dir that are not empty.
+// regularFiles returns the paths of all non-empty files below dir, recursively.
 func regularFiles(fs vfs.FS, dir string) (names []string) {
-	entries, _ := fs.List(dir) // the process may have removed it
+	entries, _ := fs.List(dir) // the node may have removed the directory
 	for _, entry := range entries {
 		name := fs.PathJoin(dir, entry)
 		if info, err := fs.Stat(name); err == nil && info.IsDir() {
@@ -93,10 +94,11 @@ func regularFiles(fs vfs.FS, dir string) (names []string) {
 	return names
 }
 
-// mounts is the file system of one process. It passes each call to the disk that is mounted at the
-// first element of its path, or else to a root file system with empty mount points.
+// mounts is the file system that one process sees. It routes each call to the disk that is mounted
+// at the first element of the path. If no disk is mounted there, it uses a root file system that
+// has only empty mount points.
 type mounts struct {
-	vfs.FS // the root
+	vfs.FS // the root file system
 
 	mu    sync.Mutex
 	disks map[string]vfs.FS
@@ -104,11 +106,11 @@ type mounts struct {
 
 func newMounts() *mounts { return &mounts{FS: vfs.NewMem(), disks: map[string]vfs.FS{}} }
 
-// mount puts a file system at a path. With nil, it unmounts. Open files stay usable.
+// mount mounts fs at path, or unmounts path if fs is nil. Open files remain usable.
 func (m *mounts) mount(path string, fs vfs.FS) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_ = m.FS.MkdirAll(path, 0o700) // the root never fails
+	_ = m.FS.MkdirAll(path, 0o700) // the root file system never fails
 	m.disks[path] = fs
 }
 
@@ -122,7 +124,7 @@ func (m *mounts) at(name string) vfs.FS {
 	return m.FS
 }
 
-// The methods of vfs.FS and vfs.Opener.
+// The following methods implement vfs.FS and vfs.Opener.
 
 func (m *mounts) Create(name string, c vfs.Category) (vfs.File, error) {
 	return m.at(name).Create(name, c)
@@ -154,7 +156,8 @@ func (m *mounts) Lock(name string) (io.Closer, error)    { return m.at(name).Loc
 func (m *mounts) List(dir string) ([]string, error)      { return m.at(dir).List(dir) }
 func (m *mounts) Stat(name string) (vfs.FileInfo, error) { return m.at(name).Stat(name) }
 
-// GetDiskUsage shows a disk whose capacity was lowered as one that other files have filled.
+// GetDiskUsage always reports diskBytes as the total size, so that a disk whose capacity was
+// lowered looks as if other programs had filled it.
 func (m *mounts) GetDiskUsage(name string) (vfs.DiskUsage, error) {
 	u, err := m.at(name).GetDiskUsage(name)
 	free := min(u.AvailBytes, diskBytes)

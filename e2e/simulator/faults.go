@@ -15,23 +15,26 @@ import (
 	"minikv/internal/vfs"
 )
 
-// storm is a time in which faults come and go. Its faults stay within what the store promises to
-// survive. Either any number of disks misbehave but keep their data, or one disk is the victim of
-// all faults of disks, and may lose its data.
+// storm is a period in which random, temporary faults are injected. The faults stay within what the
+// store promises to survive: either any number of disks misbehave but keep their data, or a single
+// disk, the victim, receives all disk faults and may lose its data.
 type storm struct {
 	*sim
 	rng    *rand.Rand
-	victim *disk // nil: no disk loses data
-	// noDiskFaults is for a storm during the recovery from lost disks, when no other may fail.
+	victim *disk // if nil, no disk loses data
+	// noDiskFaults is set for a storm during the recovery from a disaster, when no further disk may
+	// fail.
 	noDiskFaults bool
-	// When the last fault, and the last full disk, will be over.
+	// faultyUntil is when the store will have noticed the end of all faults so far. fullUntil is the
+	// same for full disks only.
 	faultyUntil, fullUntil time.Time
 }
 
-// fault is a kind of fault. It lasts until undo is called, if that is not nil.
+// fault is a kind of fault that a storm can inject. start injects it. If start returns a non-nil
+// undo, the fault lasts until undo is called.
 type fault struct {
 	name    string
-	applies func(*storm) bool // nil: always
+	applies func(*storm) bool // if nil, the fault always applies
 	start   func(*storm) (undo func())
 }
 
@@ -43,7 +46,7 @@ const (
 	kill9     = "kill -9"
 )
 
-// faults are the kinds of fault in a storm.
+// faults lists the kinds of fault that a storm can inject.
 var faults = []fault{
 	{kill9, nil, func(x *storm) func() { return x.takeDown(x.pickMachine(), (*machine).kill) }},
 	{"power cut", syncs, func(x *storm) func() { return x.takeDown(x.pickMachine(), (*machine).cutPower) }},
@@ -78,14 +81,14 @@ func hitsDisks(x *storm) bool   { return !x.noDiskFaults }
 func failsWrites(x *storm) bool { return hitsDisks(x) && syncs(x) }
 func hasVictim(x *storm) bool   { return x.victim != nil && !x.victim.dead.Load() }
 
-// syncs keeps the faults that lose unsynced data away from a store with a weaker fsync setting. A
-// disaster tests what that may lose.
+// syncs reports whether the store runs with fsync always. Storms inject the faults that lose
+// unsynced data only then. The disaster loseUnsyncedWrites covers the weaker settings.
 func syncs(x *storm) bool { return x.plan.syncs() }
 
 func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
 
-// injectFaults starts faults, some of which overlap, until ctx ends. It returns when all have
-// ended.
+// injectFaults starts random faults, some of which overlap, until ctx is done. It returns when all
+// of them have ended.
 func (x *storm) injectFaults(ctx context.Context) {
 	var active sync.WaitGroup
 	defer active.Wait()
@@ -118,7 +121,7 @@ func (x *storm) randomDuration(most time.Duration) time.Duration {
 	return time.Duration(x.rng.Int64N(most.Milliseconds())) * time.Millisecond
 }
 
-// pickMachine chooses a machine, mostly of the first site.
+// pickMachine chooses the machine that a fault hits, usually one of the home site.
 func (x *storm) pickMachine() *machine {
 	st := x.home
 	if x.away != nil && x.rng.IntN(5) == 0 {
@@ -129,12 +132,15 @@ func (x *storm) pickMachine() *machine {
 	return m
 }
 
+// takeDown ends the process of m by calling end, and keeps it down until the returned function is
+// called.
 func (x *storm) takeDown(m *machine, end func(*machine)) func() {
 	release := m.hold()
 	end(m)
 	return release
 }
 
+// blackout cuts the power of all machines of the home site.
 func (x *storm) blackout() func() {
 	var undo []func()
 	for _, m := range x.home.all() {
@@ -143,7 +149,7 @@ func (x *storm) blackout() func() {
 	return callAll(undo)
 }
 
-// cutPowerAtWrite cuts the power at one of the next changes of a file.
+// cutPowerAtWrite cuts the power of a machine at one of its next 60 file modifications.
 func (x *storm) cutPowerAtWrite() func() { return x.schedulePowerCut(x.pickMachine(), 60) }
 
 func (x *storm) schedulePowerCut(m *machine, changesMax int) func() {
@@ -151,7 +157,7 @@ func (x *storm) schedulePowerCut(m *machine, changesMax int) func() {
 	return func() { m.changesUntilPowerCut.Store(0) }
 }
 
-// killThenCutPower cuts the power during the recovery from a crash.
+// killThenCutPower kills a node, and cuts its power while it recovers from that crash.
 func (x *storm) killThenCutPower() func() {
 	m := x.pickMachine()
 	m.kill()
@@ -165,7 +171,7 @@ func (x *storm) restart() func() {
 	return func() { (<-stopped)() }
 }
 
-// block cuts the links for which cut is true.
+// block blocks the network links for which cut returns true, until the returned function is called.
 func (s *sim) block(cut func(from, to netip.Addr) bool) func() {
 	return s.network.Disturb(func(from, to netip.Addr) memnet.Link { return memnet.Link{Blocked: cut(from, to)} })
 }
@@ -175,7 +181,8 @@ func (x *storm) isolate() func() {
 	return x.block(func(from, to netip.Addr) bool { return from == ip || to == ip })
 }
 
-// separate cuts some nodes off from the others. Clients still reach all.
+// separate partitions the given machines from the rest of the home site. Clients still reach all
+// machines.
 func (x *storm) separate(some []*machine) func() {
 	side := map[netip.Addr]int{}
 	for _, m := range x.home.all() {
@@ -222,7 +229,7 @@ func (x *storm) reset() func() {
 	return nil
 }
 
-// cutTargets cuts the first site off from the notification target and from the other site.
+// cutTargets cuts the home site off from the notification target and from the other site.
 func (s *sim) cutTargets() func() {
 	return s.block(func(from, to netip.Addr) bool { return from == s.outside.IP || to == s.outside.IP })
 }
@@ -238,7 +245,8 @@ func (x *storm) jumpClock() func() {
 	return func() { m.clockAhead.Store(0) }
 }
 
-// pickDisk chooses the disk of a fault.
+// pickDisk chooses the disk that a fault hits: the victim if the storm has one, and otherwise any
+// disk of the home site.
 func (x *storm) pickDisk() *disk {
 	d := x.victim
 	if d == nil {
@@ -249,7 +257,8 @@ func (x *storm) pickDisk() *disk {
 	return d
 }
 
-// failOnce lets one of the next operations of some kinds fail. A write may be done in part.
+// failOnce makes one of the next ten operations of the given kinds fail on a disk. A failed write
+// may be partly done.
 func (x *storm) failOnce(kinds ...vfs.OpKind) func() {
 	var left atomic.Int64
 	left.Store(int64(1 + x.rng.IntN(10)))
@@ -267,30 +276,34 @@ func (x *storm) failAll() func() {
 	return x.pickDisk().inject(func(vfs.Op) vfs.Fault { return vfs.Fault{Err: syscall.EIO} })
 }
 
-// hang lets all operations of a disk wait.
+// hang blocks all operations of a disk until the returned function is called.
 func (x *storm) hang() func() {
 	over := make(chan struct{})
 	undo := x.pickDisk().inject(func(vfs.Op) vfs.Fault { <-over; return vfs.Fault{} })
 	return func() { undo(); close(over) }
 }
 
-// fill lets other files take the free space of a disk, or nearly all of it.
+// fill takes all or nearly all free space of a disk, as if other programs had used it.
 func (x *storm) fill() func() {
 	free := x.fillDisk(x.pickDisk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
-	// With replicas on three disks or more, writes go on while one of them is full.
+	// With replicas on three or more disks, writes continue while one disk is full. In all other cases
+	// they may run out of space.
 	if x.fullDiskMayStopWrites.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
 		x.excuseLackOfSpace()
 	}
 	return free
 }
 
+// excuseLackOfSpace tells the next audit that writes may have run out of space, which makes the
+// store discard soft delete history.
 func (x *storm) excuseLackOfSpace() {
 	x.spaceRanOut.Store(true)
 	x.historyWasCut.Store(true)
 }
 
-// noteOverlap finds a full disk beside another fault, which may keep writes from a second disk. A
-// fault counts until the store has noticed its end.
+// noteOverlap calls excuseLackOfSpace if a full disk overlaps with another fault, because that
+// fault may keep writes from a second disk. A fault counts as active until the store has had time
+// to notice its end.
 func (x *storm) noteOverlap(f fault, length time.Duration) {
 	const notice = 5 * time.Second
 	now := time.Now()
@@ -315,8 +328,8 @@ func (s *sim) fillDisk(d *disk, left int64) (free func()) {
 	return func() { d.resize(diskBytes) }
 }
 
-// unmount takes a disk away from its path, unless no other disk of its machine is mounted: a store
-// cannot tell that from a first start.
+// unmount unmounts a disk, unless no other disk in use is mounted on its machine. A store cannot
+// distinguish that case from its first start.
 func (x *storm) unmount() func() {
 	d, done := x.pickDisk(), false
 	d.machine.changeDisk(d, func() {
@@ -332,23 +345,25 @@ func (x *storm) unmount() func() {
 	return func() { d.machine.changeDisk(d, func() { d.unmounted = false }) }
 }
 
-// lose destroys a disk. It returns errors until it is replaced.
+// lose destroys a disk. All operations on the disk fail until the operator replaces it.
 func (s *sim) lose(d *disk) {
 	s.logf("fault", "%s is lost", d)
 	d.machine.site.disksDisturbed.Store(true)
 	d.dead.Store(true)
 }
 
-// damageAndCrash often hits the Raft log, in which damage can look like a torn write.
+// damageAndCrash damages a sector of the victim disk and kills its node. It often chooses the Raft
+// log, in which damage can look like a torn write.
 func (x *storm) damageAndCrash() func() {
 	x.damageFile(x.rng, x.victim, pickFile(x.rng, x.victim, pick(x.rng, []string{"", ".wal"})))
 	return x.takeDown(x.victim.machine, (*machine).kill)
 }
 
-// rollBack crashes the victim's machine, and gives the victim its contents of an earlier audit.
+// rollBack kills the node of the victim disk, and reverts the disk to an image from before the
+// storm.
 func (x *storm) rollBack() func() { return x.crashAndRestoreImage(x.images[x.victim]) }
 
-// loseRecentWrites is rollBack by a few seconds.
+// loseRecentWrites is like rollBack, but reverts the disk by only a few seconds.
 func (x *storm) loseRecentWrites() func() {
 	image := x.victim.image()
 	time.Sleep(x.randomDuration(4 * time.Second))

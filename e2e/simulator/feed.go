@@ -17,15 +17,15 @@ import (
 	"minikv/internal/ops"
 )
 
-// feedState is what the watcher of a bucket has read since the last audit.
+// feedState holds the changes that the watcher of a bucket has read since the last audit.
 type feedState struct {
-	after   string // the ID to continue from; "": the present
+	after   string // the event ID to resume from; if empty, start at the present
 	changes []changestream.Change
 }
 
 var errFeedGone = errors.New("the feed no longer has the changes")
 
-// readFeed continues to read the change feed, up to the present.
+// readFeed reads the bucket's change feed from the last position up to the present.
 func (b *bucket) readFeed() error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
 	defer cancel()
@@ -45,7 +45,9 @@ func (b *bucket) readFeed() error {
 		return errFeedGone
 	}
 	ended := fmt.Errorf("the feed of %s ends early, with the status %d", b.name, a.StatusCode)
-	_ = changestream.Read(a.Body, func(e changestream.Event) error { // ended says whether it was complete
+	// The error of Read is ignored, because the variable ended records whether the stream was
+	// complete.
+	_ = changestream.Read(a.Body, func(e changestream.Event) error {
 		switch e.Type {
 		case "error":
 			return ended
@@ -65,7 +67,8 @@ func (b *bucket) readFeed() error {
 	return ended
 }
 
-// restartFeed begins to watch at the present.
+// restartFeed discards the expected and the observed changes, and starts watching the feed from the
+// present.
 func (b *bucket) restartFeed() {
 	clear(b.changes)
 	b.feed = (feedState{})
@@ -74,15 +77,16 @@ func (b *bucket) restartFeed() {
 	}
 }
 
-// skipFeed discards the changes and events since the last audit, which cannot be compared.
+// skipFeed discards the changes and notifications since the last audit. It is used when they cannot
+// be compared with the model.
 func (b *bucket) skipFeed() {
 	b.awaitWorkers()
 	b.receiver.take(b.name)
 	b.restartFeed()
 }
 
-// auditFeed checks that the feed has had each change once and in order (I17), and that each has
-// reached the notification target (I18).
+// auditFeed checks that the change feed has delivered each change once and in order (I17), and that
+// each change has reached the notification target (I18).
 func (b *bucket) auditFeed() {
 	gone := false
 	if b.watched {
@@ -106,7 +110,7 @@ func (b *bucket) auditFeed() {
 	read := map[string][]change{}
 	for _, c := range b.feed.changes {
 		if strings.HasPrefix(c.Key, expiringPrefix) || strings.HasPrefix(c.AccessKey, "restore-") || c.Kind == "reveal" {
-			continue // the model does not predict these
+			continue // the model does not predict these changes
 		}
 		read[c.Key] = append(read[c.Key], change{c.Kind, createdSize(c)})
 	}
@@ -124,8 +128,8 @@ func (b *bucket) auditFeed() {
 	b.feed.changes = nil
 }
 
-// auditLatest follows the feed as docs/guides/change-feed.md says: the last change of a key with
-// "latest" describes its current object. That includes restores and revealed versions.
+// auditLatest checks the rule in docs/guides/change-feed.md that a key's last change with the flag
+// "latest" describes its current object. The rule also covers restores and revealed versions.
 func (b *bucket) auditLatest() {
 	last := map[string]changestream.Change{}
 	for _, c := range b.feed.changes {
@@ -152,7 +156,7 @@ func (b *bucket) auditLatest() {
 	}
 }
 
-// eventNames are the events that the rule of a bucket selects, by the kind of change.
+// eventNames maps kinds of change to the S3 events that a bucket's notification rule selects.
 var eventNames = map[string]string{
 	"put": "ObjectCreated:Put", "complete": "ObjectCreated:CompleteMultipartUpload",
 	"copy": "ObjectCreated:Copy", "rename": "ObjectCreated:Copy", "restore": "ObjectCreated:Copy",
@@ -168,7 +172,8 @@ func createdSize(c changestream.Change) int {
 	return int(*c.Size)
 }
 
-// auditEvents compares the first deliveries of each key with the feed.
+// auditEvents compares the notifications that the webhook has received for each key, without
+// duplicates, with the change feed.
 func (b *bucket) auditEvents() {
 	want := map[string][]string{}
 	for _, c := range b.feed.changes {
@@ -186,7 +191,7 @@ func (b *bucket) auditEvents() {
 	}
 }
 
-// awaitWorkers waits until the store says that the bucket's workers have delivered everything.
+// awaitWorkers waits until the store reports that the bucket's workers have delivered all changes.
 func (b *bucket) awaitWorkers() {
 	b.eventually(10*time.Minute, func() error {
 		for _, w := range mustCall(b.home, ops.Status, nil).BucketWorkers {
@@ -198,7 +203,7 @@ func (b *bucket) awaitWorkers() {
 	})
 }
 
-// receiver is a webhook that takes notifications.
+// receiver is the webhook that receives the store's notifications. It ignores duplicates.
 type receiver struct {
 	mu     sync.Mutex
 	seen   map[string]bool
@@ -231,20 +236,22 @@ func (h *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			if h.events[bucket] == nil {
 				h.events[bucket] = map[string][]string{}
 			}
-			key, _ := url.QueryUnescape(e.S3.Object.Key) // a wrong key shows in the audit
+			key, _ := url.QueryUnescape(e.S3.Object.Key) // the audit detects a wrong key
 			h.events[bucket][key] = append(h.events[bucket][key], fmt.Sprint(e.EventName, " ", e.S3.Object.Size))
 		}
 	}
 }
 
-// forgetSequencers is what docs/guides/notifications.md asks of a target after a rollback.
+// forgetSequencers clears the record of delivered events that is used to detect duplicates.
+// docs/guides/notifications.md requires that of a target after the store was rolled back.
 func (h *receiver) forgetSequencers() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.seen)
 }
 
-// take returns the first deliveries of a bucket's events since the last call.
+// take returns the events of a bucket, by key and without duplicates, that have arrived since the
+// last call.
 func (h *receiver) take(bucket string) map[string][]string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// journal is the log of a run: its operations, faults and checks, and what the nodes have logged.
-// It also counts what has happened.
+// journal is the log of a run. It holds the run's operations, faults and checks, and the log lines
+// of the nodes. It also counts events by name.
 type journal struct {
 	began time.Time
-	// end reports the result of the run, which is a failure or "". It does not return.
+	// end reports the result of the run, with an empty failure for success. It does not return.
 	end func(failure string, counts map[string]int)
 
 	mu     sync.Mutex
@@ -22,10 +22,11 @@ type journal struct {
 	counts map[string]int
 }
 
-// linesMax ends a run with a busy loop, which stops simulated time, before it exhausts the memory.
+// linesMax limits the length of the log. It ends a run that is in a busy loop, where simulated time
+// stands still, before the log exhausts the memory.
 const linesMax = 200_000
 
-// logf adds a line in the name of an actor.
+// logf adds a line to the log. actor names the source of the line, such as a node or the operator.
 func (j *journal) logf(actor, format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	j.mu.Lock()
@@ -36,7 +37,7 @@ func (j *journal) logf(actor, format string, args ...any) {
 	}
 }
 
-// count notes that something has happened. A name is "group: what".
+// count increments a counter. Names have the form "group: event".
 func (j *journal) count(name string) { j.add(name, 1) }
 
 func (j *journal) add(name string, n int) {
@@ -59,11 +60,12 @@ func (j *journal) must(err error, what string) {
 
 func (j *journal) finish(failure string) {
 	j.add("total: simulated seconds", int(time.Since(j.began).Seconds()))
-	j.mu.Lock() // for good: nothing is logged behind the result
+	// The lock is never released, so that nothing is logged after the result.
+	j.mu.Lock()
 	j.end(failure, maps.Clone(j.counts))
 }
 
-// eventually repeats a check until it passes, and fails the run with its error after limit.
+// eventually repeats check until it returns nil. After limit, it fails the run with the last error.
 func (j *journal) eventually(limit time.Duration, check func() error) {
 	for deadline := time.Now().Add(limit); ; time.Sleep(2 * time.Second) {
 		err := check()

@@ -15,17 +15,20 @@ import (
 	"minikv/internal/vfs"
 )
 
-// objectTables are the first bytes of the keys of the metadata tables that hold objects, references
-// to their data, and their history. coordinator/meta/keys.go describes them.
+// objectTables lists the one-byte key prefixes of the metadata tables that hold objects, references
+// to their data, and their history. coordinator/meta/keys.go describes the tables.
 const objectTables = "ovnuypriWfqmXhOIQN"
 
-// auditLeaks deletes everything, and checks that the store keeps nothing.
+// auditLeaks deletes all objects, uploads, snapshots and history, and checks that the store retains
+// no data or metadata rows for them.
 func (s *sim) auditLeaks() {
 	s.logf("audit", "deleting everything")
 	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, primary: s.home}) {
 		b.removeSnapshots()
 		b.removeAll("")
-		b.abortUploads() // the audits have missed those of a site that was the standby then
+		// Audits abort uploads only at the primary site, so they miss those of a site that was the
+		// standby at the time.
+		b.abortUploads()
 	}
 	s.home.mustRun("undo", "purge", "--all", "--yes")
 	s.eventually(10*time.Minute, func() error {
@@ -46,7 +49,8 @@ func (s *sim) auditLeaks() {
 	})
 }
 
-// rowsIn returns the keys that a backup of the metadata has in some tables.
+// rowsIn takes a backup of the metadata, and returns its keys that begin with one of the bytes in
+// tables.
 func (st *site) rowsIn(tables string) (keys []string) {
 	fs := vfs.NewMem()
 	st.must(unpack(st.mustRun("backup", "-").out, fs, "/db"), "unpacking a backup")
@@ -63,7 +67,7 @@ func (st *site) rowsIn(tables string) (keys []string) {
 	return keys
 }
 
-// unpack writes the database of a backup to a directory.
+// unpack extracts the database files of a backup into dir.
 func unpack(backup string, fs vfs.FS, dir string) error {
 	body, err := backupfile.NewReader(strings.NewReader(backup))
 	if err != nil {

@@ -25,52 +25,65 @@ import (
 	"minikv/volume"
 )
 
-// A service manager starts a process again this long after it has ended, or has refused to start.
+// The simulated service manager starts a process again restartAfter after it has ended, or
+// retryAfter after it has refused to start.
 const (
 	restartAfter = time.Second
 	retryAfter   = 10 * time.Second
 )
 
-// machine has disks, a network address and a clock. Its service manager keeps one node running.
+// machine is a simulated host with disks, a network address and a clock. Its service manager
+// (supervise) keeps one node running on it.
 type machine struct {
 	*sim
-	site                 *site
-	name                 string
-	ip                   netip.Addr
-	args                 []string // of minikv serve, without the disks
-	coordinator          bool
-	clockAhead           atomic.Int64 // nanoseconds
-	changesUntilPowerCut atomic.Int64 // the power fails at the change of a file that makes it 0
-	wiped                bool         // it has lost its metadata, or all its disks, since the last audit
+	site        *site
+	name        string
+	ip          netip.Addr
+	args        []string // flags of minikv serve, without the disks
+	coordinator bool
+	clockAhead  atomic.Int64 // in nanoseconds
+	// changesUntilPowerCut, if positive, counts down with each file modification. The power fails when
+	// it reaches 0.
+	changesUntilPowerCut atomic.Int64
+	// wiped is set if the machine has lost its metadata or all its disks since the last audit.
+	wiped bool
 
-	mu        sync.Mutex // guards what follows
-	host      *memnet.Host
-	disks     map[string]*disk
-	process   *process // nil: none runs
-	holds     int      // reasons why no process starts
+	mu      sync.Mutex // guards the fields below
+	host    *memnet.Host
+	disks   map[string]*disk
+	process *process // nil if no process runs
+	holds   int      // while positive, no process is started; see hold
+	// the earliest time for the next start
 	nextStart time.Time
-	powerOn   func()    // ends the silence after a power cut; nil: the power is on
-	refusal   error     // why the last start has failed; nil once one has succeeded
-	refusedAt time.Time // when that start began; zero once the operator has read why
-	onceFlags []string  // for the next start that succeeds
+	// powerOn reconnects the machine to the network after a power cut. It is nil while the power is
+	// on.
+	powerOn func()
+	refusal error // why the last start failed; nil after a successful start
+	// refusedAt is when the refused start began. It is reset to zero once the operator has read the
+	// refusal.
+	refusedAt time.Time
+	onceFlags []string // extra flags, which are dropped after the next successful start
 }
 
-// process is one start of a node. Once it has ended, it closes unseen, on a network and disks that
-// nothing else uses any more.
+// process is one run of a node, from its start to its end. A killed process shuts down in the
+// background, on a network host and copies of the disks that nothing else uses.
 type process struct {
 	machine *machine
 	began   time.Time
 	files   *mounts
-	cancel  context.CancelFunc // as SIGTERM
+	cancel  context.CancelFunc // requests a clean shutdown, like SIGTERM
 	ended   chan struct{}
 
-	io      sync.RWMutex // shared by file operations, so that all disks are copied at one moment
+	// io is read-locked by file operations, so that endProcess can copy all disks at the same instant.
+	io sync.RWMutex
+	// set by endProcess
 	dead    atomic.Bool
-	exited  atomic.Bool // by fatal
+	exited  atomic.Bool // set by fatal
 	serving atomic.Bool
 }
 
-// supervise is the service manager.
+// supervise is the machine's service manager. It starts a process whenever none runs and no hold
+// prevents it.
 func (m *machine) supervise() {
 	for ; ; time.Sleep(restartAfter / 2) {
 		m.mu.Lock()
@@ -93,7 +106,7 @@ func (m *machine) hold() (release func()) {
 	return sync.OnceFunc(func() { change(-1) })
 }
 
-// start needs m.mu.
+// start starts a new process on the machine. The caller must hold m.mu.
 func (m *machine) start() {
 	if m.powerOn != nil {
 		m.powerOn()
@@ -117,7 +130,8 @@ func (m *machine) start() {
 	})
 }
 
-// adjustCoordinator makes files small, so that a short run has many tables, segments and snapshots.
+// adjustCoordinator makes the coordinator's files small, so that a short run creates many Pebble
+// tables, log segments and Raft snapshots.
 func (p *process) adjustCoordinator(c *coordinator.Config) {
 	plan := &p.machine.plan
 	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 2 * uint64(plan.segmentBytes)}
@@ -130,8 +144,8 @@ func (p *process) adjustVolume(c *volume.Config) {
 	c.Store.ScrubRate = 64 << 10
 }
 
-// adjustGateway gives a cluster a fixed key for its key ring. Deriving one from the cluster secret
-// would take most of the processor time of a start.
+// adjustGateway gives a cluster a fixed key for its key ring. Deriving the key from the cluster
+// secret would take most of the CPU time of a start.
 func (p *process) adjustGateway(o *gateway.Options) {
 	if p.machine.site.clustered() {
 		o.RingSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
@@ -143,7 +157,8 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 	defer m.endProcess(p, nil)
 	defer func() {
 		if p.exited.Load() {
-			_ = recover() // Pebble's Close panics if fatal has ended a goroutine that was reading
+			// Pebble's Close panics if fatal has ended a goroutine in the middle of a read.
+			_ = recover()
 		}
 	}()
 	n, err := node.Open(ctx, opt)
@@ -168,11 +183,14 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 	}
 }
 
-// fatal ends the process. As in the binary it does not return, since Raft and Pebble would panic.
+// fatal ends the process after a fatal error of the node. As in the real binary, it normally does
+// not return, because Raft and Pebble would panic if it did.
 func (p *process) fatal(err error) {
 	switch stack := string(debug.Stack()); {
-	case strings.Contains(stack, "raft-wal.(*WAL).runRotate"): // it must go on, to release its mutex
-	case strings.Contains(stack, "(*DB).runCompaction"): // its deferred calls would panic
+	// The log's rotation goroutine must continue, so that it releases its mutex.
+	case strings.Contains(stack, "raft-wal.(*WAL).runRotate"):
+	// A Pebble compaction is blocked forever instead of ended, because its deferred calls would panic.
+	case strings.Contains(stack, "(*DB).runCompaction"):
 		defer func() { select {} }()
 	default:
 		defer runtime.Goexit()
@@ -194,10 +212,10 @@ func (p *process) fatal(err error) {
 	m.endProcess(p, nil)
 }
 
-// Write takes the node's log, without the lines about single requests.
+// Write copies the node's log to the journal, except for the lines about individual requests.
 func (p *process) Write(lines []byte) (int, error) {
 	for line := range strings.Lines(string(lines)) {
-		_, text, _ := strings.Cut(line, "\t") // behind the time
+		_, text, _ := strings.Cut(line, "\t") // drop the timestamp
 		m := p.machine
 		if !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
 			m.logf(m.name, "%s", text)
@@ -207,7 +225,8 @@ func (p *process) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-// mount shows the process a disk, or its empty mount point. It needs machine.mu.
+// mount makes d visible to the process, or only its empty mount point if d is unmounted. The caller
+// must hold machine.mu.
 func (p *process) mount(d *disk) {
 	if d.unmounted {
 		p.files.mount(d.path, nil)
@@ -224,7 +243,8 @@ func (p *process) mount(d *disk) {
 	}))
 }
 
-// faultFor returns what happens to a file operation.
+// faultFor returns the fault to inject into a file operation on d. It also cuts the power when
+// changesUntilPowerCut runs out.
 func (p *process) faultFor(d *disk, op vfs.Op) vfs.Fault {
 	if op.Kind.Changes() && !p.dead.Load() && p.machine.changesUntilPowerCut.Load() > 0 && p.machine.changesUntilPowerCut.Add(-1) == 0 {
 		p.machine.logf("fault", "%s loses power before %s %s", p.machine.name, op.Kind, op.Path)
@@ -240,15 +260,16 @@ func (p *process) faultFor(d *disk, op vfs.Op) vfs.Fault {
 	return vfs.Fault{}
 }
 
-// randomSurvival chooses what a power cut leaves of the data that was not synced.
+// randomSurvival chooses how much of the unsynced data survives a power cut.
 func randomSurvival() *vfs.Survival {
 	s := vfs.Survivals[rand.N(len(vfs.Survivals))]
 	s.Seed = rand.Uint64()
 	return &s
 }
 
-// endProcess ends a process at once, if it still runs. With powerCut, the disks lose data that was
-// not synced, and the other hosts do not learn that their connections are gone.
+// endProcess ends p immediately if it still runs. A nil p means the current process. If powerCut is
+// not nil, the disks lose unsynced data, and the other hosts are not notified that their
+// connections are gone.
 func (m *machine) endProcess(p *process, powerCut *vfs.Survival) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -289,7 +310,7 @@ func (m *machine) running() *process {
 
 func (m *machine) serves() bool { return m.servesFor(0) }
 
-// servesFor reports whether the node serves, and has started at least so long ago.
+// servesFor reports whether the node is serving and was started at least the given time ago.
 func (m *machine) servesFor(least time.Duration) bool {
 	p := m.running()
 	return p != nil && p.serving.Load() && time.Since(p.began) >= least
@@ -309,7 +330,8 @@ func (m *machine) stop() (release func()) {
 	return release
 }
 
-// changeDisk changes a disk, or puts a new one at its path, and shows that to the running process.
+// changeDisk calls how, which modifies d or puts it at its path, and then remounts d in the running
+// process.
 func (m *machine) changeDisk(d *disk, how func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -319,13 +341,13 @@ func (m *machine) changeDisk(d *disk, how func()) {
 	}
 }
 
-// mountNew mounts an empty disk, in place of any other at that path.
+// mountNew mounts a new, empty disk at path, replacing any disk that is there.
 func (m *machine) mountNew(path string) {
 	d := newDisk(m, path)
 	m.changeDisk(d, func() { m.disks[path] = d })
 }
 
-// allDisks returns the disks by path.
+// allDisks returns the machine's disks, sorted by path.
 func (m *machine) allDisks() (all []*disk) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,19 +12,21 @@ import (
 
 const (
 	nodesMax = 5
-	disksMax = 8 // of a machine
+	disksMax = 8 // per machine
 
 	retirement = "remove a node"
 )
 
-// chore is planned work of an operator. It runs during storms, and may fail there.
+// chore is a planned maintenance task of the operator. Chores run during storms, so their commands
+// are allowed to fail.
 type chore struct {
 	name    string
 	needs   feature
-	applies func(*sim) bool // nil: always
+	applies func(*sim) bool // if nil, the chore always applies
 	do      func(*sim, *rand.Rand)
 }
 
+// commandChore returns a chore function that runs minikv with args against the home site.
 func commandChore(args ...string) func(*sim, *rand.Rand) {
 	return func(s *sim, _ *rand.Rand) { s.home.minikv(args...) }
 }
@@ -49,7 +51,7 @@ var chores = []chore{
 	{"add a pool", changes, func(s *sim) bool { return len(s.inUse) >= 4 }, (*sim).addPool},
 }
 
-// doChores does some chores until ctx ends.
+// doChores runs random chores at random intervals until ctx is done.
 func (s *sim) doChores(ctx context.Context, rng *rand.Rand) {
 	for {
 		select {
@@ -65,7 +67,7 @@ func (s *sim) doChores(ctx context.Context, rng *rand.Rand) {
 	}
 }
 
-// addDisk mounts an empty disk at a new path of a machine, and adds it.
+// addDisk mounts an empty disk at a new path of m, and adds it to the store with minikv disk add.
 func (s *sim) addDisk(m *machine, flags ...string) {
 	if n := len(m.allDisks()); n < disksMax {
 		path := fmt.Sprint("/d", n+1)
@@ -88,8 +90,8 @@ func (s *sim) addNode(*rand.Rand) {
 	s.home.launch(m)
 }
 
-// retireNode drains a node that is no coordinator, removes it and switches it off, unless the store
-// needs it. It is for times without faults.
+// retireNode drains a node that is not a coordinator, removes it from the cluster and switches it
+// off. It gives up if the store refuses the drain. It must be called while no faults are injected.
 func (s *sim) retireNode() {
 	spare := filter(s.home.all(), func(m *machine) bool { return !m.coordinator })
 	if len(spare) == 0 {
@@ -106,7 +108,7 @@ func (s *sim) retireNode() {
 	s.recoverAndAudit(time.Time{})
 }
 
-// drainNode moves the data off a node for some time.
+// drainNode drains a node for up to 20 seconds, and then puts it back into use.
 func (s *sim) drainNode(rng *rand.Rand) {
 	name := pick(rng, s.home.all()).name
 	s.home.minikv("node", "drain", name)
@@ -119,7 +121,8 @@ func (s *sim) addPool(*rand.Rand) {
 	s.home.minikv("pool", "add", "--default")
 }
 
-// pauseMoves leaves it to the status to say when they are needed. The audit resumes them.
+// pauseMoves pauses rebalancing. It stays paused until minikv status advises resuming it, or until
+// the next audit resumes it.
 func (s *sim) pauseMoves(*rand.Rand) {
 	s.movesPaused.Store(true)
 	s.home.minikv("rebalance", "pause")

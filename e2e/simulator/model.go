@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
-// The reference model holds what clients were told. It shares no code with the store.
+// The reference model records the responses that clients have received. It shares no code with the
+// store.
 //
-// Each bucket has one client, so the model is sequential. A write without an answer may take effect
-// at any later time, so its key gets no further write until a read or an audit has shown the
-// outcome. Concurrent writes to one key are the subject of contention.go.
+// Each bucket has one client, so the model is sequential. A write that got no response is "in
+// doubt": it may take effect at any later time. Its key receives no further write until a read or
+// an audit has shown the outcome. contention.go covers concurrent writes to one key.
 
-// content is the data of an object.
+// content describes the data of an object, which is generated from a seed.
 type content struct {
 	seed         uint64
 	size         int
-	compressible bool // it compresses well
-	sseC         bool // it is encrypted with SSE-C
+	compressible bool // if set, the data is repetitive text instead of random bytes
+	sseC         bool // whether the object is encrypted with SSE-C
 }
 
 func (c content) bytes() []byte {
@@ -27,7 +28,7 @@ func (c content) bytes() []byte {
 	var seed [32]byte
 	copy(seed[:], fmt.Sprint(c.seed))
 	if !c.compressible {
-		_, _ = rand.NewChaCha8(seed).Read(b) // it never fails
+		_, _ = rand.NewChaCha8(seed).Read(b) // never fails
 		return b
 	}
 	for at := 0; at < len(b); {
@@ -41,8 +42,10 @@ const nullID = "null"
 
 // version is a version of an object, or a delete marker.
 type version struct {
-	id       string // "": the client has not learned it
-	serial   int    // of the write that has made it, which is in its metadata; 0: a delete marker
+	id string // empty until the client has learned the version ID
+	// serial is the number of the write that created the version, and is stored in the object's user
+	// metadata. It is 0 for a delete marker.
+	serial   int
 	tag      string
 	hold     bool
 	retained bool
@@ -66,10 +69,10 @@ func (v version) String() string {
 	return text
 }
 
-// chain is the versions of a key, with the newest first. It is never changed in place.
+// chain lists the versions of a key, newest first. A chain is never modified in place.
 type chain []version
 
-// current returns the serial number of the key's object; 0 if it has none.
+// current returns the serial number of the key's current object, or 0 if the key has none.
 func (c chain) current() int {
 	if len(c) == 0 {
 		return 0
@@ -77,7 +80,8 @@ func (c chain) current() int {
 	return c[0].serial
 }
 
-// matches reports whether the store may show these versions for c.
+// matches reports whether the versions that the store has shown equal c. A version of c whose ID is
+// not yet known matches any ID.
 func (c chain) matches(shown chain) bool {
 	return slices.EqualFunc(c, shown, func(v, s version) bool {
 		if v.id == "" {
@@ -87,7 +91,8 @@ func (c chain) matches(shown chain) bool {
 	})
 }
 
-// mirrors reports whether c has the current object of source, with its tag and at least its locks.
+// mirrors reports whether c has the same current object as source, with the same tag and at least
+// the same object locks.
 func (c chain) mirrors(source chain) bool {
 	if c.current() == 0 || c.current() != source.current() {
 		return c.current() == source.current()
@@ -105,7 +110,7 @@ func (c chain) with(i int, v version) chain {
 	return c
 }
 
-// versioning is the state of a bucket, as S3 names it.
+// versioning is the versioning state of a bucket, as S3 names it.
 type versioning string
 
 const (
@@ -114,7 +119,7 @@ const (
 	suspended   versioning = "Suspended"
 )
 
-// put returns the versions after a write of an object or a delete marker.
+// put returns the chain that results from writing v, an object or a delete marker, on top of c.
 func (mode versioning) put(c chain, v version) chain {
 	if mode != enabled {
 		v.id, c = nullID, c.without(nullID)
@@ -125,17 +130,18 @@ func (mode versioning) put(c chain, v version) chain {
 // change is an entry of the change feed.
 type change struct {
 	kind string
-	size int // of a new object
+	size int // the size of the object, if the change creates one
 }
 
-// effect is what a write does to one key.
+// effect describes how a write changes one key: the resulting versions, and the entries that it
+// adds to the change feed.
 type effect struct {
 	key     string
 	after   chain
 	changes []change
 }
 
-// inDoubtWrite is a write that has got no answer. All its effects happen, or none does.
+// inDoubtWrite is a write that got no response. Either all of its effects happen, or none.
 type inDoubtWrite struct {
 	effects []effect
 }
@@ -144,24 +150,25 @@ func (d *inDoubtWrite) effectOn(key string) effect {
 	return d.effects[slices.IndexFunc(d.effects, func(e effect) bool { return e.key == key })]
 }
 
-// state is the versions of all keys of a bucket.
+// state maps each key of a bucket to its versions.
 type state map[string]chain
 
 // model is the reference model of one bucket.
 type model struct {
-	mode            versioning
-	keys            state
-	inDoubt         map[string]*inDoubtWrite // by key
-	changes         map[string][]change      // by key, since the feed was last checked
-	contents        map[int]content          // by serial number, of every write that was sent
-	possibleSerials map[string][]int         // the serial numbers that each key may have had at any time
+	mode     versioning
+	keys     state
+	inDoubt  map[string]*inDoubtWrite // by key
+	changes  map[string][]change      // by key, since the feed was last checked
+	contents map[int]content          // by serial number, for every write that was sent
+	// possibleSerials lists, for each key, the serial numbers that the key may have had at any time.
+	possibleSerials map[string][]int
 }
 
 func newModel() model {
 	return model{keys: state{}, inDoubt: map[string]*inDoubtWrite{}, changes: map[string][]change{}, contents: map[int]content{}, possibleSerials: map[string][]int{}}
 }
 
-// newSerial registers the content of a write.
+// newSerial registers the content of a new write, and returns the write's serial number.
 func (m *model) newSerial(c content) int {
 	m.contents[len(m.contents)+1] = c
 	return len(m.contents)
@@ -176,7 +183,7 @@ func (m *model) apply(effects []effect) {
 	}
 }
 
-// recordInDoubt records a write that may take effect.
+// recordInDoubt records a write that got no response and may still take effect.
 func (m *model) recordInDoubt(effects []effect) {
 	d := &inDoubtWrite{effects}
 	for _, e := range effects {
@@ -193,6 +200,7 @@ func (m *model) set(key string, c chain) {
 	m.remember(key, c)
 }
 
+// remember adds the versions in c to the possibleSerials of key.
 func (m *model) remember(key string, c chain) {
 	for _, v := range c {
 		if !slices.Contains(m.possibleSerials[key], v.serial) {
@@ -201,19 +209,20 @@ func (m *model) remember(key string, c chain) {
 	}
 }
 
-// mayShow reports whether a read of a key may find the object with a serial number, or none for 0.
+// mayShow reports whether a read of key may return the object with the given serial number. A
+// serial of 0 means that the read found no object.
 func (m *model) mayShow(key string, serial int) bool {
 	d := m.inDoubt[key]
 	return m.keys[key].current() == serial || d != nil && d.effectOn(key).after.current() == serial
 }
 
-// reconcile compares the model with all that a store shows once no write is on its way any more,
-// and learns the outcomes of the writes in doubt.
+// reconcile compares the model with the complete state that the store shows, and resolves the
+// writes in doubt from that state. It must be called when no write is in flight any more.
 func (m *model) reconcile(shown state) error {
 	for _, key := range slices.Sorted(maps.Keys(m.inDoubt)) {
 		d := m.inDoubt[key]
 		if d == nil {
-			continue // it was settled with another key
+			continue // the write was resolved through another of its keys
 		}
 		if !slices.ContainsFunc(d.effects, func(e effect) bool { return !e.after.matches(shown[e.key]) }) {
 			m.apply(d.effects)
@@ -232,7 +241,8 @@ func (m *model) reconcile(shown state) error {
 	return nil
 }
 
-// adopt makes the model what a store shows.
+// adopt replaces the model's versions with those that the store shows, and forgets the writes in
+// doubt.
 func (m *model) adopt(shown state) {
 	clear(m.keys)
 	clear(m.inDoubt)
@@ -241,8 +251,8 @@ func (m *model) adopt(shown state) {
 	}
 }
 
-// checkEverWritten is all that holds after a loss of metadata: no key has an object that it never
-// had.
+// checkEverWritten checks that each object in shown was written to its key at some time. Nothing
+// more is guaranteed after a loss of metadata.
 func (m *model) checkEverWritten(shown state) error {
 	for key, c := range shown {
 		for _, v := range c {
@@ -254,7 +264,7 @@ func (m *model) checkEverWritten(shown state) error {
 	return nil
 }
 
-// usage returns the number of objects in all versions, and their size.
+// usage returns the number and the total size of all versions that are not delete markers.
 func (m *model) usage() (objects, bytes uint64) {
 	for _, c := range m.keys {
 		for _, v := range c {
@@ -266,7 +276,7 @@ func (m *model) usage() (objects, bytes uint64) {
 	return objects, bytes
 }
 
-// keysOf returns the keys that any of the maps has, in order.
+// keysOf returns the sorted union of the keys of the maps.
 func keysOf[M ~map[string]V, V any](all ...M) (keys []string) {
 	for _, m := range all {
 		keys = slices.AppendSeq(keys, maps.Keys(m))

@@ -11,24 +11,25 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The operator does only what the status and the refusals advise, and what the pages of the manual
-// say to which they refer. Beyond that, the operator knows which disks are dead, and has new ones.
+// This file simulates a human operator. The operator acts only on the advice in minikv status and
+// in the errors of refused starts, and on the pages of the manual that they refer to. Apart from
+// that, the operator knows which disks are dead and has replacements for them.
 
-// recoveryMax is how long the operator may need to bring a store back.
+// recoveryMax is the time within which the operator must get a store healthy again.
 const recoveryMax = 12 * time.Minute
 
-// lossProblems are those that stay until the objects with lost data are deleted.
+// lossProblems lists the status problems that persist until the objects with lost data are deleted.
 var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code, ops.ProblemReplicasRefused.Code}
 
-// reportsLoss reports whether a status asks to delete or purge objects with lost data.
+// reportsLoss reports whether a status advises deleting or purging objects with lost data.
 func reportsLoss(a *ops.StatusAnswer) bool {
 	asksForPurge := func(b ops.RebalanceBlock) bool { return strings.Contains(b.Detail, "minikv undo purge") }
 	return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) ||
 		a.Rebalance != nil && slices.ContainsFunc(a.Rebalance.Blocks, asksForPurge)
 }
 
-// recover returns when the store is healthy and no shard moves. With untilLoss, it also returns
-// when the status has reported lost data for some time.
+// recover polls the status and follows its advice until the store is healthy and no shards are
+// moving. If untilLoss is set, it also returns once ten polls have reported lost data.
 func (st *site) recover(untilLoss bool) {
 	var last string
 	healthyPolls, lossPolls, noSparePolls := 0, 0, 0
@@ -66,20 +67,21 @@ func (st *site) recover(untilLoss bool) {
 		for _, p := range a.Problems {
 			st.count("problem: " + string(p.Code))
 			if st.followAdvice(a, p) {
-				break // the other problems may have changed
+				break // the remedy may have changed the other problems
 			}
 		}
 	}
 }
 
-// The operator follows spareAdvice only when it has been in so many statuses in a row, because the
-// replacement of a lost disk must be enough by itself.
+// The operator follows spareAdvice only after it has appeared in sparePatience consecutive
+// statuses, because replacing a lost disk must normally be enough to recover.
 const (
 	spareAdvice   = "has no spare disk: add a disk or a node"
 	sparePatience = 60
 )
 
-// supplySpare adds a node or a disk, for example after a volume that was only cut off was removed.
+// supplySpare adds a node to a cluster, or a disk to a single process. That is needed, for example,
+// after the operator has removed a volume that was only unreachable.
 func (st *site) supplySpare() {
 	if st.clustered() {
 		st.addNode(nil)
@@ -88,7 +90,7 @@ func (st *site) supplySpare() {
 	}
 }
 
-// describe returns "healthy", or what is not.
+// describe returns "healthy", or a description of everything that is wrong with the site.
 func (st *site) describe(a *ops.StatusAnswer, err error) string {
 	var all []string
 	for _, m := range st.all() {
@@ -113,17 +115,20 @@ func (st *site) describe(a *ops.StatusAnswer, err error) string {
 	return strings.Join(all, "\n")
 }
 
-// followAdvice acts on a problem, and reports whether it has done anything.
+// followAdvice applies the remedy for the status problem p, and reports whether it did anything.
 func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 	switch p.Code {
 	case ops.ProblemDiskFailed.Code, ops.ProblemDiskMissing.Code:
 		return st.repairDisk(a, p)
 	case ops.ProblemVolumeUnreachable.Code:
 		if slices.ContainsFunc(st.all(), func(m *machine) bool { return strings.HasSuffix(p.Remedy, " "+m.name) }) {
-			return false // the remedy removes a node, but this one will start again
+			// The remedy would remove a node that is going to start again.
+			return false
 		}
 		if advice := giveUpAdvice.FindStringSubmatch(p.Message); advice != nil && st.isRetired(advice[1]) && !isSearchingForData(a) {
-			p.Remedy = advice[2] // a restored backup knows a node that has been switched off since
+			// A restored backup still lists a node that has been retired since, so remove that node by
+			// force.
+			p.Remedy = advice[2]
 		}
 	case ops.ProblemNoLeader.Code:
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
@@ -140,7 +145,8 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 	case ops.ProblemMetadataUnrepairable.Code:
 		if st.excused.onlyCopy && !st.stormy.Load() {
 			st.auditExport()
-		} else if !st.stormy.Load() { // the manual says to try again when writes have paused
+			// The manual advises repeating the repair when writes have paused.
+		} else if !st.stormy.Load() {
 			p.Remedy = "minikv verify --deep --repair"
 		}
 	case ops.ProblemKeyringLocked.Code, ops.ProblemRingKeyChanged.Code:
@@ -172,7 +178,7 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 	return true
 }
 
-// calmFor reports whether the last storm ended at least so long ago.
+// calmFor reports whether no storm is running and the last one ended at least d ago.
 func (s *sim) calmFor(d time.Duration) bool {
 	return !s.stormy.Load() && time.Since(s.calmSince()) >= d
 }
@@ -181,7 +187,7 @@ func (st *site) isRetired(node string) bool {
 	return st.clustered() && !slices.ContainsFunc(st.all(), func(m *machine) bool { return m.name == node })
 }
 
-// isSearchingForData reports whether a restored store is still looking for its data.
+// isSearchingForData reports whether a restored store is still searching its volumes for its data.
 func isSearchingForData(a *ops.StatusAnswer) bool {
 	return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemRestoreSearching.Code })
 }
@@ -192,7 +198,8 @@ func (st *site) runRemedy(line string) commandResult {
 	return st.minikv(words...)
 }
 
-// repairDisk replaces a dead disk. One that works again is only asked for.
+// repairDisk acts on a failed or missing disk, and reports whether it did anything. It replaces a
+// dead disk with an empty one. For a disk that works again, it only runs minikv disk add.
 func (st *site) repairDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	i := slices.IndexFunc(a.Disks, func(d ops.Disk) bool { return d.Advice == p.Message })
 	if i < 0 || p.Remedy == "" {
@@ -201,7 +208,7 @@ func (st *site) repairDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	m, path := st.machineOf(a.Disks[i].Node), a.Disks[i].Path
 	d := m.diskAt(path)
 	if slices.ContainsFunc(a.Disks, func(o ops.Disk) bool { return o.Node == a.Disks[i].Node && o.Path == path && o.Health == ops.DiskUp }) {
-		d = nil // its successor is at that path
+		d = nil // a replacement disk is already mounted at this path
 	}
 	if d != nil && !d.dead.Load() && !d.blank() {
 		refusal := st.minikv(m.diskAdd(path)...).err
@@ -209,14 +216,16 @@ func (st *site) repairDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 		if !unusable && !strings.Contains(refusal, "not empty") || !st.dataWasDestroyed {
 			return true
 		}
-		d.dead.Store(true) // the store cannot open its volume, or no longer recognizes it
+		// The store cannot open the disk's volume or no longer recognizes the disk, so treat it as dead.
+		d.dead.Store(true)
 	}
 	if d != nil && d.dead.Load() {
 		st.logf("operator", "mounting an empty disk at %s", d)
 		m.mountNew(path)
 	}
 	if st.runRemedy(p.Remedy).code == 0 && d != nil && !strings.Contains(p.Remedy, "--replace") {
-		st.minikv(m.diskAdd(path)...) // so that the store does not shrink
+		// The remedy did not replace the disk, so add the new disk to keep the store from shrinking.
+		st.minikv(m.diskAdd(path)...)
 	}
 	return true
 }
@@ -241,7 +250,8 @@ var (
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
-// repairIfNeeded looks after a machine whose disks are all dead, or whose node refuses to start.
+// repairIfNeeded gives the machine new disks if all its disks are dead. Otherwise, if its node has
+// refused to start, it follows the advice in the refusal.
 func (m *machine) repairIfNeeded() {
 	all := m.allDisks()
 	if !slices.ContainsFunc(all, func(d *disk) bool { return !d.dead.Load() && !d.blank() }) && slices.ContainsFunc(all, func(d *disk) bool { return d.dead.Load() }) {
@@ -249,7 +259,8 @@ func (m *machine) repairIfNeeded() {
 		return
 	}
 	refusal := m.takeRefusal()
-	if refusal == "" || m.site.stormy.Load() { // the cause may pass
+	// During a storm, the cause of a refusal may be temporary.
+	if refusal == "" || m.site.stormy.Load() {
 		return
 	}
 	if advice := lostDisksAdvice.FindStringSubmatch(refusal); advice != nil {
@@ -273,7 +284,8 @@ func (m *machine) repairIfNeeded() {
 	}
 }
 
-// salvage runs the command that recovers what is left of the only copy of the metadata.
+// salvage runs the advised restore --from-coordinator command, which recovers what is left of the
+// only copy of the metadata.
 func (m *machine) salvage(command string) {
 	m.acceptLoss("restore --from-coordinator")
 	release := m.stop()
@@ -306,8 +318,8 @@ func (m *machine) replaceAllDisks() {
 
 const ringKeyFile = "/d1/ring.key"
 
-// putBackRingKey is for a store with one disk, whose key file is damaged. The manual says to keep a
-// copy of it.
+// putBackRingKey restores the damaged ring.key file of a single-disk store from the copy that the
+// manual advises keeping. It reports whether it did so.
 func (m *machine) putBackRingKey() bool {
 	if !m.excused.onlyCopy || m.site.stormy.Load() {
 		return false
@@ -318,7 +330,8 @@ func (m *machine) putBackRingKey() bool {
 	return true
 }
 
-// takeRefusal returns why the node has refused to start since the last call, if it has.
+// takeRefusal returns the error of the node's last refused start, or "" if there is none. It
+// returns each refusal only once, and ignores starts that began before the last storm ended.
 func (m *machine) takeRefusal() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -329,7 +342,9 @@ func (m *machine) takeRefusal() string {
 	return m.refusal.Error()
 }
 
-// acceptLoss notes a step that may give up writes. It must not, within the stated redundancy.
+// acceptLoss records that the operator takes a recovery step that may give up writes. The run fails
+// if no disk has lost data, because the store must not ask for such a step then (I29). The audit
+// accepts lost metadata only if its only copy was damaged.
 func (s *sim) acceptLoss(step string) {
 	s.count("recovery: " + step)
 	if !s.dataWasDestroyed {
@@ -338,8 +353,8 @@ func (s *sim) acceptLoss(step string) {
 	s.excused.metadata = s.excused.onlyCopy
 }
 
-// recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/backup.md, if most
-// coordinators have lost their disks.
+// recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/backup.md if most
+// coordinators have lost their metadata. It reports whether it did so.
 func (st *site) recoverFromSurvivor() bool {
 	coordinators := filter(st.all(), func(m *machine) bool { return m.coordinator })
 	left := filter(coordinators, func(m *machine) bool { return !m.wiped })
@@ -362,8 +377,8 @@ func (st *site) recoverFromSurvivor() bool {
 
 const damagedAdvice = "If they are lost or damaged too"
 
-// giveUpDamagedCoordinators recovers from a survivor if most coordinators say that their metadata
-// is damaged.
+// giveUpDamagedCoordinators calls recoverFromSurvivor after marking the coordinators that report
+// damaged metadata as wiped.
 func (st *site) giveUpDamagedCoordinators() {
 	if !st.calmFor(time.Minute) {
 		return
@@ -376,8 +391,8 @@ func (st *site) giveUpDamagedCoordinators() {
 	st.recoverFromSurvivor()
 }
 
-// giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes
-// that are down will not return.
+// giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md if the volumes that
+// are down will not return. It reports whether it did so.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
 	if isSearchingForData(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
 		!st.calmFor(time.Minute) {
@@ -408,7 +423,8 @@ func (m *machine) restoreMetadata(backup []byte, flags ...string) {
 	m.must(m.offline(backup, append([]string{"restore", "-", "--data", path}, flags...)...).failure(), "the restore of a backup")
 }
 
-// metadataDisk returns a disk that has the directory of the coordinator, with the current copy.
+// metadataDisk returns a working disk of m that has a coordinator directory. It prefers a disk that
+// had a current copy of the metadata at the last audit.
 func (m *machine) metadataDisk() *disk {
 	all := filter(m.allDisks(), func(d *disk) bool { return d.hasMetadata() && !d.dead.Load() })
 	if all = append(filter(all, func(d *disk) bool { return slices.Contains(m.withMetadata, d) }), all...); len(all) > 0 {
@@ -418,7 +434,7 @@ func (m *machine) metadataDisk() *disk {
 	return nil
 }
 
-// removeMetadata removes the directories of the coordinator of a stopped node.
+// removeMetadata deletes the coordinator directory from all disks of a stopped node.
 func (m *machine) removeMetadata() {
 	for _, d := range m.allDisks() {
 		fs := d.contents()

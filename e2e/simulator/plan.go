@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// layout is the shape of a new store.
+// layout describes the nodes, disks and erasure code of a new store.
 type layout struct {
 	nodes, coordinators int
-	disks               int    // of each node
-	code                string // the setting
+	disks               int    // per node
+	code                string // the value of the --code flag
 }
 
 var layouts = []layout{
@@ -23,7 +23,8 @@ var layouts = []layout{
 	{4, 3, 1, "off"}, {4, 3, 1, "2+2"}, {5, 3, 1, "2+2"}, {5, 5, 1, "3+2"},
 }
 
-// feature is something that only some runs use. A run with few features exercises each more often.
+// feature is a part of the product or the workload that only some runs use. A run with few features
+// exercises each of them more often.
 type feature string
 
 const (
@@ -52,22 +53,24 @@ var features = []feature{
 	replication, standby, contention, maintenance, changes, quickRebuild,
 }
 
-// farJump is an error of a clock that the store never takes for the right time.
+// farJump is a clock error so large that the store never accepts the resulting time as correct.
 const farJump = 400 * 24 * time.Hour
 
-// plan is what a seed has chosen.
+// plan holds the choices that a seed makes for a run.
 type plan struct {
 	layout
 	features map[feature]bool
-	faults   map[string]bool // by name; also disasters
+	faults   map[string]bool // the enabled faults and disasters, by name
 	rounds   int
-	fsync    string // the setting of the first site
+	fsync    string // the fsync setting of the home site
 
-	jumps []time.Duration // by which clocks jump, in both directions
+	jumps []time.Duration // the amounts by which clocks jump, forward or backward
 
-	segmentBytes    int    // of the Raft log, and half of a memtable
-	snapshotBytes   uint64 // of the Raft log between two snapshots
-	trailingEntries uint64 // that stay behind a snapshot; few, so that snapshots are sent
+	segmentBytes  int    // the size of a Raft log segment; a memtable is twice as large
+	snapshotBytes uint64 // bytes of Raft log between two snapshots
+	// trailingEntries is the number of Raft log entries that are kept after a snapshot. A small value
+	// forces the leader to send snapshots.
+	trailingEntries uint64
 }
 
 func newPlan(rng *rand.Rand, realTime bool) plan {
@@ -87,7 +90,8 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	for _, d := range disasters {
 		p.faults[d.name] = rng.IntN(2) == 0
 	}
-	p.faults[clockJump] = rng.IntN(3) == 0 // it rules out some checks of the past
+	// Clock jumps are enabled less often, because they rule out some checks of the history.
+	p.faults[clockJump] = rng.IntN(3) == 0
 	p.fsync = pick(rng, append(slices.Repeat([]string{"always"}, 8), "interval", "never"))
 	p.faults[hungDisk] = realTime
 	if realTime {
@@ -98,7 +102,7 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 
 func (p *plan) has(f feature) bool { return p.features[f] }
 
-// period returns how long soft delete keeps objects, if it is on.
+// period returns how long soft delete keeps objects, if it is enabled.
 func (p *plan) period() time.Duration {
 	if p.has(shortPeriod) {
 		return 2 * time.Minute
@@ -106,7 +110,7 @@ func (p *plan) period() time.Duration {
 	return 24 * time.Hour
 }
 
-// syncs reports whether the first site syncs each write before it acknowledges it.
+// syncs reports whether the home site syncs each write before it acknowledges it.
 func (p *plan) syncs() bool { return p.fsync == "always" }
 
 func (p *plan) String() string {
@@ -124,7 +128,8 @@ func enabledNames[K ~string](set map[K]bool) string {
 	return strings.Join(names, ", ")
 }
 
-// settings returns the flags of every node. They shorten hours and days to what a run can wait for.
+// settings returns the flags that all nodes share. They shorten intervals of hours and days so that
+// a run can wait for them.
 func (p *plan) settings() []string {
 	choose := func(f feature, with, without string) string {
 		if p.has(f) {
@@ -146,7 +151,7 @@ func (p *plan) settings() []string {
 
 func pick[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] }
 
-// pickSome returns n different elements, or all if there are fewer.
+// pickSome returns n distinct random elements of list, or all elements if there are fewer.
 func pickSome[T any](rng *rand.Rand, list []T, n int) []T {
 	list = slices.Clone(list)
 	rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// remoteFlags returns the arguments that name the bucket of the same name at a site.
+// remoteFlags returns the arguments of minikv replicate that select the bucket of the same name at
+// another site.
 func remoteFlags(at *site) []string {
 	return []string{at.balancerURL(), "--remote-access-key", root.accessKey, "--remote-secret-key", root.secretKey, "--allow-unencrypted"}
 }
@@ -25,12 +26,12 @@ func (s *sim) otherSite(st *site) *site {
 	return s.home
 }
 
-// pairedBucket is for plans with a standby.
+// pairedBucket returns the bucket that has a standby. The plan must have the standby feature.
 func (s *sim) pairedBucket() *bucket {
 	return filter(s.buckets, func(b *bucket) bool { return b.paired })[0]
 }
 
-// replicationAt returns the state of the bucket's only remote.
+// replicationAt returns the state of the bucket's only replication, as site st reports it.
 func (b *bucket) replicationAt(st *site) ops.Replication {
 	all := mustCall(st, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name}).Replications
 	if len(all) != 1 {
@@ -39,11 +40,13 @@ func (b *bucket) replicationAt(st *site) ops.Replication {
 	return all[0]
 }
 
-// switchSites lets the sites change roles. If that fails, the audit finds the primary.
+// switchSites runs a planned switch between the primary and the standby. If the switch fails, the
+// client pauses, and the next audit finds out which site is the primary.
 func (b *bucket) switchSites() {
 	ended := make(chan struct{})
 	defer close(ended)
-	// The faults of a storm would rarely hit the milliseconds of a switch.
+	// A switch takes only milliseconds, so the random faults of a storm would rarely hit it. Inject a
+	// fault here instead.
 	if b.plan.faults[cutTarget] && b.rng.IntN(2) == 0 {
 		time.AfterFunc(time.Duration(b.rng.IntN(100))*time.Millisecond, func() { time.AfterFunc(15*time.Second, b.cutTargets()) })
 	} else if b.plan.faults[kill9] && b.stormy.Load() && b.rng.IntN(2) == 0 {
@@ -55,8 +58,8 @@ func (b *bucket) switchSites() {
 	}
 }
 
-// killWhenLeaving kills all nodes of a site once it refuses writes for a switch, unless the switch
-// has ended before that is seen.
+// killWhenLeaving kills all nodes of st as soon as the bucket has the role "leaving" there, in
+// which it refuses writes during a switch. It does nothing if ended is closed first.
 func (b *bucket) killWhenLeaving(st *site, ended <-chan struct{}) {
 	for b.roleAt(st) != ops.RoleLeaving {
 		select {
@@ -71,7 +74,8 @@ func (b *bucket) killWhenLeaving(st *site, ended <-chan struct{}) {
 	}
 }
 
-// findPrimary waits until exactly one site accepts writes.
+// findPrimary waits until one site is the primary and the other is the standby, and sets b.primary.
+// It repairs the pair if necessary.
 func (b *bucket) findPrimary() {
 	b.eventually(5*time.Minute, func() error {
 		home, away := b.replicationAt(b.home).Pair, b.replicationAt(b.away).Pair
@@ -89,7 +93,7 @@ func (b *bucket) findPrimary() {
 	})
 }
 
-// roleAt returns the role of the bucket at a site; "" if the site does not answer.
+// roleAt returns the role of the bucket at st, or "" if the site does not respond.
 func (b *bucket) roleAt(st *site) string {
 	a, err := call(st.gateway(), requestMax, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name})
 	if err != nil || len(a.Replications) == 0 {
@@ -98,7 +102,8 @@ func (b *bucket) roleAt(st *site) string {
 	return a.Replications[0].Pair.Role
 }
 
-// failOver cuts the sites apart, and promotes the standby while the primary still takes writes.
+// failOver disconnects the sites from each other, and promotes the standby while the primary still
+// accepts writes.
 func (s *sim) failOver(*rand.Rand) {
 	b := s.pairedBucket()
 	defer s.cutTargets()()
@@ -116,7 +121,8 @@ func (s *sim) failOver(*rand.Rand) {
 	s.excused.sitesDiverged = true
 }
 
-// repairPair does what docs/guides/disaster-recovery.md advises for the role of a bucket at a site.
+// repairPair does what docs/guides/disaster-recovery.md advises if b has the role "leaving" or
+// "diverged" at st.
 func (st *site) repairPair(b *bucket) {
 	switch b.roleAt(st) {
 	case ops.RoleLeaving:
@@ -131,7 +137,8 @@ func (st *site) repairPair(b *bucket) {
 	}
 }
 
-// auditRemote waits until the store reports in-sync, and checks that this is true (I18, I19).
+// auditRemote waits until the replication reports in-sync, and checks that the other site really
+// has the bucket's objects (I18, I19).
 func (b *bucket) auditRemote() {
 	b.awaitInSync()
 	other := b.otherSite(b.primary)
@@ -166,13 +173,14 @@ func (b *bucket) awaitInSync() {
 	})
 }
 
-// lateArrival is the least time for which the network must hold a request before its sender has
-// given it up, or another node has taken over its worker.
+// lateArrival is the shortest delay in the network after which a replication request can arrive out
+// of order, because its sender has given up on it or another node has taken over the worker.
 const lateArrival = 5 * time.Second
 
-// removeLateReplicas deletes the objects that an upload has brought back at the remote, because it
-// arrived behind the delete of its key. S3 has no condition against that, so replicate verify must
-// name them. It reports whether it has done so, which it does only if no other key differs.
+// removeLateReplicas deletes the objects that have reappeared in the remote bucket because their
+// upload arrived after the delete of their key. S3 has no condition that prevents this, so minikv
+// replicate verify must name these keys. removeLateReplicas acts only if no other key differs, and
+// reports whether it did.
 func (b *bucket) removeLateReplicas(shown state) bool {
 	differing := filter(keysOf(shown, b.keys), func(key string) bool { return !shown[key].mirrors(b.keys[key]) })
 	if len(differing) == 0 || slices.ContainsFunc(differing, func(key string) bool { return b.keys[key].current() != 0 || !b.arrivedLate(key) }) {
@@ -190,8 +198,8 @@ func (b *bucket) removeLateReplicas(shown state) bool {
 	return true
 }
 
-// arrivedLate compares the time at which the current replica of a key was sent with that at which
-// the remote has stored it.
+// arrivedLate reports whether the remote stored its current replica of key at least lateArrival
+// after the replica was sent.
 func (b *bucket) arrivedLate(key string) bool {
 	h := b.away.read(http.MethodHead, b.name+"/"+key).header
 	var timeline, index uint64
@@ -203,24 +211,26 @@ func (b *bucket) arrivedLate(key string) bool {
 	return stored.Sub(time.UnixMilli(sentMs)) >= lateArrival
 }
 
-// unlockReplicas deletes the locked replicas of versions that the client has deleted. Replication
-// never bypasses a lock, and parks such changes.
+// unlockReplicas deletes the locked replicas of versions that the client has deleted at the source.
+// Replication never bypasses an object lock, so it parks such deletes and retries them.
 func (b *bucket) unlockReplicas() {
 	remote := &bucket{sim: b.sim, model: b.model, name: b.name, primary: b.away, lockable: true}
 	here, _ := b.observe(b.primary)
 	for _, l := range b.away.listVersions(b.name) {
-		r := b.away.read(http.MethodHead, b.name+"/"+l.Key+"?versionId="+l.VersionID) // the worker may have deleted it since
+		// The read may fail, because the replication worker may have deleted the version since the
+		// listing.
+		r := b.away.read(http.MethodHead, b.name+"/"+l.Key+"?versionId="+l.VersionID)
 		v := r.version(l.VersionID)
 		if r.ok() && v.locked() && !slices.ContainsFunc(here[l.Key], func(own version) bool { return own.serial == v.serial }) {
 			b.count("outcome: a locked replica outlives its source")
 			remote.remove(l.Key, v)
 		}
 	}
-	time.Sleep(20 * time.Second) // for the next retry
+	time.Sleep(20 * time.Second) // wait for the worker's next retry
 }
 
-// repairStandby sends the data again that the first site has lost as a standby. That cannot replace
-// a locked version, so the client deletes those at the primary.
+// repairStandby resends the data that the home site has lost while it was the standby. A resync
+// cannot replace a locked version, so repairStandby deletes such versions at the primary.
 func (b *bucket) repairStandby() {
 	resync := func() {
 		b.primary.mustRun("replicate", "resync", b.name, "--deep")
@@ -246,7 +256,8 @@ func (b *bucket) repairStandby() {
 	if _, unreadable = b.observe(b.home); len(unreadable) == 0 {
 		return
 	}
-	// Only the standby has these, and only as the primary can it delete them.
+	// The remaining unreadable versions exist only at the standby, which can delete them only after it
+	// has become the primary.
 	b.auditRemote()
 	b.failBack()
 	for _, lost := range unreadable {
@@ -255,8 +266,9 @@ func (b *bucket) repairStandby() {
 	}
 }
 
-// withoutLeftovers leaves out the locked versions that only the standby has. A rejoin cannot remove
-// them, and replicate verify must name their key (I19).
+// withoutLeftovers returns atStandby without the locked versions that only the standby has, and
+// adds those to b.leftovers. A rejoin cannot remove such versions, so minikv replicate verify must
+// name their key (I19).
 func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
 	return filter(atStandby, func(v version) bool {
 		if !v.locked() || b.keys[key].has(v.id) {
@@ -271,15 +283,17 @@ func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
 	})
 }
 
-// auditPair makes the first site the primary again. If a rejoin has left locked versions at the
-// standby, it makes that the primary, and checks that the other site then gets them.
+// auditPair audits the standby, and makes the home site the primary again. If a rejoin has left
+// locked versions at the standby, auditPair switches to that site, and checks that the other site
+// then receives these versions.
 func (b *bucket) auditPair() {
 	for b.auditRemote(); b.primary != b.home || len(b.leftovers) > 0; b.auditRemote() {
 		b.failBack()
 	}
 }
 
-// failBack lets the sites change roles. What only the standby had is then part of the bucket.
+// failBack switches the roles of the two sites. The versions that only the standby had become part
+// of the model.
 func (b *bucket) failBack() {
 	b.primary.mustRun("replicate", "switch", b.name)
 	b.findPrimary()
@@ -290,8 +304,8 @@ func (b *bucket) failBack() {
 	b.leftovers = nil
 }
 
-// auditSavedWrites checks that a rejoin has saved the writes that a failover has left behind (I19).
-// It then deletes the buckets with saved writes.
+// auditSavedWrites checks that a rejoin has saved the writes that a failover left behind at the old
+// primary (I19). It then deletes the buckets that hold the saved writes.
 func (st *site) auditSavedWrites() {
 	var all struct {
 		Names []string `xml:"Buckets>Bucket>Name"`

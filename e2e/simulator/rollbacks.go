@@ -9,9 +9,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The disasters in this file take a site, or a part of it, back in time.
+// The disasters in this file revert a site, or a part of it, to an earlier state.
 
-// savedModel is the model of a bucket at an earlier audit.
+// savedModel is a copy of a bucket's model at the time of a backup or an archive.
 type savedModel struct {
 	mode versioning
 	keys state
@@ -26,7 +26,8 @@ func (s *sim) saveModels() map[*bucket]savedModel {
 	return all
 }
 
-// revertModels goes back to saved models. A pair keeps its objects, because its standby has them.
+// revertModels reverts the buckets to their saved models. A paired bucket keeps its current model,
+// because its standby still has the objects.
 func (s *sim) revertModels(all map[*bucket]savedModel) {
 	for b, old := range all {
 		if !b.paired {
@@ -37,7 +38,7 @@ func (s *sim) revertModels(all map[*bucket]savedModel) {
 	s.backup, s.archive = nil, nil
 }
 
-// backup is a backup of the metadata.
+// backup is a backup of the metadata, with the models of the buckets at that time.
 type backup struct {
 	data   []byte
 	models map[*bucket]savedModel
@@ -48,15 +49,16 @@ func (s *sim) takeBackup() {
 	s.historyWasCut.Store(false)
 }
 
-// restoreBackup sometimes restores a wrong backup first. Only the objects that were deleted since
-// the right one may have lost their data, and none that soft delete has kept.
+// restoreBackup restores s.backup, sometimes after restoring a wrong, newer backup first. Only
+// objects that were deleted after s.backup was taken may have lost their data, and only if soft
+// delete has not kept them.
 func (s *sim) restoreBackup(rng *rand.Rand) {
 	target := pick(rng, filter(s.home.all(), func(m *machine) bool { return m.coordinator }))
 	if rng.IntN(2) == 0 {
 		s.count("fault: restore of a wrong backup")
 		target.restoreMetadata([]byte(s.home.mustRun("backup", "-").out))
 		s.home.recover(false)
-		time.Sleep(2 * time.Minute) // for the operator to notice
+		time.Sleep(2 * time.Minute) // the operator takes a while to notice the mistake
 	}
 	target.restoreMetadata(s.backup.data)
 	for b, old := range s.backup.models {
@@ -72,7 +74,7 @@ func (s *sim) restoreBackup(rng *rand.Rand) {
 	s.excused.data, s.excused.restored = true, true
 }
 
-// archive is a copy of all disks of a stopped site.
+// archive is a copy of all disks of a stopped site, with the models of the buckets at that time.
 type archive struct {
 	disks  map[*disk]*vfs.Mem
 	models map[*bucket]savedModel
@@ -88,7 +90,8 @@ func (st *site) takeArchive() *archive {
 	return a
 }
 
-// matchesDisks reports whether a site still has the disks of the archive, and no others.
+// matchesDisks reports whether st still has exactly the disks that the archive has copied. It
+// returns false for a nil archive.
 func (a *archive) matchesDisks(st *site) bool {
 	return a != nil && len(a.disks) == len(st.allDisks()) && !slices.ContainsFunc(st.allDisks(), func(d *disk) bool { return a.disks[d] == nil })
 }
@@ -104,7 +107,9 @@ func (s *sim) rollBackHome(*rand.Rand) {
 	s.archive.putBack(s.home)
 	s.receiver.forgetSequencers()
 	s.revertModels(s.archive.models)
-	clear(s.images) // they would be from the future
+	// The disk images may be newer than the restored archive, so they can no longer serve as
+	// rollbacks.
+	clear(s.images)
 }
 
 func (s *sim) rollBackAway(*rand.Rand) {
@@ -112,13 +117,14 @@ func (s *sim) rollBackAway(*rand.Rand) {
 	s.awayArchive, s.excused.sitesDiverged = nil, true
 }
 
-// hasImages reports whether a machine has disks in use, and there are earlier copies of them all.
+// hasImages reports whether m has disks in use and s.images has an earlier copy of each of them.
 func (s *sim) hasImages(m *machine) bool {
 	used := filter(s.inUse, func(d *disk) bool { return d.machine == m })
 	return len(used) > 0 && !slices.ContainsFunc(used, func(d *disk) bool { return s.images[d] == nil })
 }
 
-// rollBackNode puts back the disks of one node, while the other nodes have everything.
+// rollBackNode reverts all disks of one node to earlier images, while the other nodes keep their
+// data.
 func (s *sim) rollBackNode(rng *rand.Rand) {
 	m := pick(rng, filter(s.home.all(), s.hasImages))
 	s.logf("fault", "it hits %s", m.name)

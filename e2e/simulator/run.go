@@ -15,44 +15,53 @@ import (
 	"minikv/internal/vfs"
 )
 
-// sim is one run.
+// sim is the state of one simulation run.
 type sim struct {
 	*journal
 	plan plan
-	rng  *rand.Rand // of the goroutine that runs the steps
+	rng  *rand.Rand // used only by the goroutine that executes run
 
-	network    *memnet.Network
-	http       *http.Client // of all clients
-	outside    *memnet.Host // has the notification target, and the load balancers of the sites
-	receiver   *receiver
-	home, away *site // away is nil without replication and a standby
+	network  *memnet.Network
+	http     *http.Client // shared by all clients
+	outside  *memnet.Host // hosts the notification target and the sites' load balancers
+	receiver *receiver
+	// home is the site under test. away is a second site that holds remote and standby buckets, and is
+	// nil if the plan has neither.
+	home, away *site
 	buckets    []*bucket
-	thief      credentials
+	// the access key that simulateKeyTheft misuses
+	thief credentials
 
-	// What the last audit has left for later faults.
-	inUse                []*disk // of the first site
-	withMetadata         []*disk // those of them with a current copy
+	// The following fields record the state between storms, for use by later faults.
+	inUse                []*disk // the disks that the home site uses
+	withMetadata         []*disk // the disks that have a current copy of the metadata
 	images               map[*disk]*vfs.Mem
 	backup               *backup
 	ringKey              []byte
 	archive, awayArchive *archive
 
-	// What has happened since the last audit.
+	// The following fields record what has happened since the last audit.
 	excused          excuses
 	badSectors       []badSector
 	dataWasDestroyed bool
 	changesWereLost  bool
 	diskWasFull      atomic.Bool
-	spaceRanOut      atomic.Bool // writes may have lacked space, which cuts the history
+	// spaceRanOut is set if writes may have lacked space, which makes the store discard soft delete
+	// history.
+	spaceRanOut atomic.Bool
 
-	historyWasCut         atomic.Bool // since the last backup
-	fullDiskMayStopWrites atomic.Bool // one full disk may stop writes: there may be a coded pool, or two replicas
-	movesPaused           atomic.Bool // by a chore
-	stormy                atomic.Bool
-	lastStormEnd          atomic.Pointer[time.Time] // when the last storm has ended
+	// historyWasCut is set if soft delete history may have been discarded since the last backup.
+	historyWasCut atomic.Bool
+	// fullDiskMayStopWrites is set if the store may have an erasure-coded pool or only two replicas.
+	fullDiskMayStopWrites atomic.Bool
+	movesPaused           atomic.Bool // set while a chore has paused rebalancing
+	// set while a storm is running
+	stormy       atomic.Bool
+	lastStormEnd atomic.Pointer[time.Time] // when the last storm ended
 }
 
-// run simulates the store of a seed, writes a log, and ends by calling end.
+// run simulates the store that seed chooses, and writes its journal to log. It finishes by calling
+// end, which must not return.
 func run(seed uint64, realTime bool, log io.Writer, end func(failure string, counts map[string]int)) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := &sim{
@@ -136,7 +145,8 @@ func (s *sim) createBuckets() {
 		b.notifies = s.plan.has(events) && s.rng.IntN(3) > 0
 		b.watched = b.notifies || s.plan.has(watchers)
 		if changesVersioning(b) && s.rng.IntN(2) == 0 {
-			b.mode = unversioned // so that it has null versions
+			// Start without versioning, so that the bucket gets null versions.
+			b.mode = unversioned
 		}
 	}
 	if s.plan.has(standby) {
@@ -188,7 +198,7 @@ func (b *bucket) setVersioning(mode versioning) {
 	b.mode, b.modeInDoubt = mode, false
 }
 
-// prepareDisasters keeps copies of the present, to which later faults can go back.
+// prepareDisasters takes the backups, archives and disk images that later faults can revert to.
 func (s *sim) prepareDisasters() {
 	sometimes := func(name string) bool { return s.plan.faults[name] && s.rng.IntN(2) == 0 }
 	if sometimes("restore of an older backup") {
@@ -210,11 +220,13 @@ func (s *sim) prepareDisasters() {
 	}
 }
 
-// storm lets the clients work under faults, and audits the result.
+// storm runs the clients and the chores while faults are injected, and then audits the result.
 func (s *sim) storm() {
 	x := &storm{sim: s, rng: s.newRand()}
 	if s.claimedTolerance().Disks > 0 && s.rng.IntN(3) > 0 {
-		x.victim, s.dataWasDestroyed = pick(s.rng, append(s.inUse[:1:1], pick(s.rng, s.inUse))), true // the first often wins ties
+		// The first disk is chosen more often than the others, because it often wins when the store
+		// breaks a tie between disks.
+		x.victim, s.dataWasDestroyed = pick(s.rng, append(s.inUse[:1:1], pick(s.rng, s.inUse))), true
 	}
 	s.logf("storm", "begins, with the victim %v", x.victim)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(20+s.rng.IntN(50))*time.Second)
@@ -231,7 +243,8 @@ func (s *sim) storm() {
 	choices := s.newRand()
 	clients.Go(func() { s.doChores(ctx, choices) })
 	x.run(ctx)
-	if x.victim != nil && x.victim.dead.Load() { // some clients wait for its replacement
+	// Some clients are blocked until the dead disk is replaced.
+	if x.victim != nil && x.victim.dead.Load() {
 		s.home.recover(false)
 	}
 	clients.Wait()
@@ -241,7 +254,8 @@ func (s *sim) storm() {
 	}
 }
 
-// run is rage, and tells the operator when causes may still pass by themselves.
+// run injects faults until ctx is done. It sets stormy during that time, so that the operator knows
+// that problems may be temporary.
 func (x *storm) run(ctx context.Context) {
 	x.stormy.Store(true)
 	x.injectFaults(ctx)
@@ -250,7 +264,8 @@ func (x *storm) run(ctx context.Context) {
 	x.logf("storm", "has ended")
 }
 
-// maybeDisaster lets a disaster strike, and sometimes other faults during the recovery from it.
+// maybeDisaster usually injects one of the disasters that the plan allows, and then audits the
+// result. Half of the time, a storm runs during the recovery.
 func (s *sim) maybeDisaster() {
 	possible := filter(disasters, func(d disaster) bool { return s.plan.faults[d.name] && d.applies(s) })
 	if len(possible) == 0 || s.rng.IntN(4) == 0 {

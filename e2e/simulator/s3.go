@@ -28,17 +28,18 @@ type credentials struct{ accessKey, secretKey string }
 
 var root = credentials{inproc.RootKey, inproc.RootSecret}
 
-// request is an S3 request, which is sent once.
+// request is an S3 request. site.send sends it once, without retries.
 type request struct {
 	method, target string   // target is BUCKET/KEY?QUERY
-	header         []string // names and values
+	header         []string // alternating names and values
 	body           []byte
-	creds          credentials // root, if it is empty
+	creds          credentials // if empty, root's credentials are used
 }
 
-// response is what a client has learned.
+// response is the result of a request, as the client sees it.
 type response struct {
-	status int // 0: there was no complete response
+	status int // 0 if there was no complete response
+	// the S3 error code
 	code   string
 	header http.Header
 	body   []byte
@@ -47,12 +48,15 @@ type response struct {
 
 func (r *response) ok() bool { return r.status/100 == 2 }
 
-// refused reports that the request has had no effect, for a reason that says nothing of the data.
+// refused reports whether the request was rejected without any effect, for a reason that is
+// unrelated to the stored data.
 func (r *response) refused() bool {
 	return errors.Is(r.err, syscall.ECONNREFUSED) || r.code == "RequestTimeTooSkewed"
 }
 
-// failed reports that the request got no answer from the store's data. A write may take effect.
+// failed reports whether the request ended in a network error, a server error or a refusal, so that
+// it reveals nothing about the stored data. A failed write that was not refused may still take
+// effect.
 func (r *response) failed() bool { return r.status == 0 || r.status >= 500 || r.refused() }
 
 func (r *response) String() string {
@@ -97,14 +101,16 @@ func (st *site) send(q request) *response {
 	}
 	if (!r.ok() || q.method != http.MethodGet) && xml.Unmarshal(r.body, &e) == nil {
 		r.code = e.Code
-		if r.ok() { // a slow copy or completion fails after its status
+		// A slow copy or multipart completion reports its error in the body, after the status 200.
+		if r.ok() {
 			r.status = http.StatusInternalServerError
 		}
 	}
 	return r
 }
 
-// mustSend repeats a request until it succeeds. It is for times without faults.
+// mustSend repeats a request until it succeeds, and fails the run after a minute. Use it only while
+// no faults are injected.
 func (st *site) mustSend(q request) (r *response) {
 	st.eventually(time.Minute, func() error {
 		if r = st.send(q); !r.ok() {
@@ -115,7 +121,7 @@ func (st *site) mustSend(q request) (r *response) {
 	return r
 }
 
-// putXML returns a PUT of an XML document.
+// putXML returns a PUT request whose body is the formatted XML document.
 func putXML(target, format string, args ...any) request {
 	body := fmt.Appendf(nil, format, args...)
 	return request{method: http.MethodPut, target: target, body: body, header: []string{"Content-MD5", base64MD5(body)}}
@@ -128,19 +134,20 @@ func base64MD5(b []byte) string {
 
 var customerKey = bytes.Repeat([]byte("k"), 32)
 
-// customerHeaders returns the headers of SSE-C, for an object or, with "copy-source-", a source.
+// customerHeaders returns the SSE-C headers for an object or, if infix is "copy-source-", for the
+// source of a copy.
 func customerHeaders(infix string) []string {
 	prefix := "x-amz-" + infix + "server-side-encryption-customer-"
 	return []string{prefix + "algorithm", "AES256", prefix + "key", base64.StdEncoding.EncodeToString(customerKey), prefix + "key-MD5", base64MD5(customerKey)}
 }
 
-// read sends a GET or a HEAD of an object, and again with the customer's key if it needs one.
-// Between storms, a node may still exit because the read has met damaged metadata. The read is then
-// repeated after the recovery.
+// read sends a GET or HEAD for an object, and repeats it with the SSE-C key if the object needs
+// that. Even between storms, a node may exit because the read has hit damaged metadata. In that
+// case, read lets the operator recover the site and tries again.
 func (st *site) read(method, target string, header ...string) *response {
 	r := st.readOnce(method, target, header)
 	if r.failed() && st.calmFor(settleTime) && len(st.badSectors) > 0 {
-		time.Sleep(time.Millisecond) // the node may be on its way out
+		time.Sleep(time.Millisecond) // the node may be about to exit
 		if slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.serves() }) {
 			st.recover(st.excused.data)
 			r = st.readOnce(method, target, header)
@@ -159,7 +166,8 @@ func (st *site) readOnce(method, target string, header []string) *response {
 
 const serialHeader = "x-amz-meta-serial"
 
-// serial returns the number of the write that has made the object; 0 if there is none.
+// serial returns the serial number of the write that created the object, or 0 if the response has
+// none.
 func (r *response) serial() int {
 	n, _ := strconv.Atoi(r.header.Get(serialHeader))
 	return n
@@ -173,7 +181,7 @@ func (r *response) version(id string) version {
 	}
 }
 
-// listedVersion is an entry of a listing of versions.
+// listedVersion is an entry in the response to ListObjectVersions.
 type listedVersion struct {
 	XMLName   xml.Name // Version or DeleteMarker
 	Key       string
@@ -184,7 +192,7 @@ type listedVersion struct {
 
 func (l *listedVersion) marker() bool { return l.XMLName.Local == "DeleteMarker" }
 
-// listVersions returns all versions in a bucket, those of a key with the newest first.
+// listVersions returns all versions in a bucket. The versions of each key are ordered newest first.
 func (st *site) listVersions(bucket string) (all []listedVersion) {
 	for after := ""; ; {
 		var page struct {
@@ -202,7 +210,8 @@ func (st *site) listVersions(bucket string) (all []listedVersion) {
 	}
 }
 
-// listKeys returns the keys of the current objects with a prefix, from one page.
+// listKeys returns the keys of the current objects that begin with prefix. It reads only the first
+// page.
 func (st *site) listKeys(bucket, prefix string) (keys []string, r *response) {
 	if r = st.send(request{method: http.MethodGet, target: bucket + "?list-type=2&prefix=" + prefix}); r.ok() {
 		var page struct {

@@ -34,16 +34,16 @@ var (
 	complete = flag.Bool("sim.complete", false, "fail unless every kind of fault, operation and recovery has occurred")
 )
 
-// childVariable holds the seed in the process of a run.
+// childVariable is the environment variable that passes the seed to the child process of a run.
 const childVariable = "SIMULATOR_SEED"
 
-// result is the last line that the process of a run prints.
+// result is the outcome of a run. The child process prints it as JSON on standard output.
 type result struct {
 	Failure string
 	Counts  map[string]int
 }
 
-// TestSimulator runs each seed in a process of its own.
+// TestSimulator runs each seed in its own child process.
 //
 //ci:part simulator
 //ci:part hangs
@@ -62,7 +62,7 @@ func TestSimulator(t *testing.T) {
 	require.DirExists(t, cmp.Or(*logDir, os.TempDir()), "-sim.logs")
 	next, began, parallelism := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
 	if *realTime {
-		parallelism *= 4 // such runs mostly wait
+		parallelism *= 4 // real-time runs spend most of their time waiting
 	}
 	for range parallelism {
 		workers.Go(func() {
@@ -99,7 +99,7 @@ func TestSimulator(t *testing.T) {
 	}
 }
 
-// seeds returns a function that gives the seeds of the flags, one after the other.
+// seeds returns a function that yields the seeds selected by -sim.seeds, one per call.
 func seeds(t *testing.T) func() (uint64, bool) {
 	if *seedList == "new" {
 		require.Positive(t, *duration, "new seeds need -sim.for")
@@ -127,7 +127,8 @@ func seeds(t *testing.T) func() (uint64, bool) {
 	}
 }
 
-// runSeed runs a seed, and reports a failure with the way to repeat it.
+// runSeed runs one seed in a child process. If the run fails, it reports the failure with a command
+// that repeats the run.
 func runSeed(t *testing.T, seed uint64) (r result) {
 	var out, log bytes.Buffer
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSimulator$", fmt.Sprint("-sim.real-time=", *realTime))
@@ -167,7 +168,8 @@ func crashLine(log string) string {
 	return ""
 }
 
-// outline returns the lines of a log that say what was done to the store, with each command once.
+// outline returns the log lines about the plan, storms, faults and audits, and the first occurrence
+// of each operator command.
 func outline(log string) string {
 	var b strings.Builder
 	for line := range strings.Lines(log) {
@@ -180,9 +182,9 @@ func outline(log string) string {
 	return b.String()
 }
 
-// runChild runs one seed, with its log on standard error, and ends the process.
+// runChild runs one seed, writes its log to standard error, and exits the process.
 func runChild(t *testing.T, seed uint64) {
-	ended := make(chan result, 1) // outside the bubble
+	ended := make(chan result, 1) // created outside the synctest bubble
 	end := func(failure string, counts map[string]int) {
 		ended <- result{failure, counts}
 		select {}
@@ -190,7 +192,8 @@ func runChild(t *testing.T, seed uint64) {
 	var ticks atomic.Int64
 	simulate := func(*testing.T) {
 		if !*realTime {
-			// Simulated time begins in 2000. A store takes a clock before 2026 for one that was never set.
+			// Simulated time begins in 2000, but a store treats a clock before 2026 as one that was never
+			// set.
 			time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
 		}
 		go func() {
@@ -207,14 +210,15 @@ func runChild(t *testing.T, seed uint64) {
 	}
 	r := awaitResult(ended, &ticks)
 	if r.Failure != "" {
-		_, _ = os.Stderr.WriteString(allStacks()) // the failure is reported all the same
+		_, _ = os.Stderr.WriteString(allStacks()) // the failure is reported even without the stacks
 	}
 	require.NoError(t, json.NewEncoder(os.Stdout).Encode(r))
 	syscall.Exit(0)
 }
 
-// awaitResult waits for the end of a run. Simulated time passes only while no goroutine runs or
-// waits for a mutex. If it stands still while none runs, the run has failed.
+// awaitResult waits for the end of a run. Simulated time advances only while no goroutine runs or
+// waits for a mutex. The run fails if simulated time stands still while no goroutine runs, or if it
+// stands still for a minute.
 func awaitResult(ended <-chan result, ticks *atomic.Int64) result {
 	for last, still := int64(-1), 0; ; {
 		select {
@@ -240,8 +244,8 @@ func allStacks() string {
 	return string(stacks[:runtime.Stack(stacks, true)])
 }
 
-// findStalled returns the goroutines of the bubble that keep its time from passing, and whether all
-// of them are blocked.
+// findStalled returns the stacks of the goroutines in the synctest bubble that keep simulated time
+// from advancing. stuck reports whether all of them are blocked.
 func findStalled(stacks string) (waiting string, stuck bool) {
 	stuck = true
 	for stack := range strings.SplitSeq(stacks, "\n\n") {

@@ -18,23 +18,25 @@ import (
 	"minikv/internal/ops"
 )
 
-// site is one store.
+// site is one simulated store: a single process or a cluster.
 type site struct {
 	*sim
 	name     string
-	env      []string // of every node
-	founders []string // as the setting cluster has them; empty for a single process
+	env      []string // the environment of every node
+	founders []string // the entries of the --cluster flag; empty for a single process
 
-	balancer string // address
+	balancer string // the address of the site's load balancer
 
-	disksDisturbed atomic.Bool // since the last audit; only then may a process exit by itself
+	// disksDisturbed is set if a fault has hit a disk since the last audit. Only then may a process
+	// exit with a fatal error.
+	disksDisturbed atomic.Bool
 
 	mu              sync.Mutex
 	machines        []*machine
-	machinesCreated int // machines so far
+	machinesCreated int // used to number the names of machines
 }
 
-// newSite starts a store.
+// newSite creates the machines of a store with layout l, and starts them.
 func (s *sim) newSite(name string, l layout, env ...string) *site {
 	st := &site{sim: s, name: name, env: env}
 	for i := range l.nodes {
@@ -83,7 +85,7 @@ func (st *site) all() []*machine {
 	return slices.Clone(st.machines)
 }
 
-// forget takes a stopped machine out of the site.
+// forget removes a stopped machine from the site.
 func (st *site) forget(m *machine) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -97,7 +99,8 @@ func (st *site) allDisks() (all []*disk) {
 	return all
 }
 
-// machineOf returns the machine of a node that the store has named.
+// machineOf returns the machine with the given node name, or the site's first machine if none has
+// that name.
 func (st *site) machineOf(node string) *machine {
 	all := st.all()
 	if i := slices.IndexFunc(all, func(m *machine) bool { return m.name == node }); i >= 0 {
@@ -106,7 +109,8 @@ func (st *site) machineOf(node string) *machine {
 	return all[0]
 }
 
-// gateway chooses a node as a load balancer would: one that serves, if there is any.
+// gateway chooses a random machine as a load balancer would, preferring machines whose node is
+// serving.
 func (st *site) gateway() *machine {
 	all := st.all()
 	if serving := filter(all, (*machine).serves); len(serving) > 0 {
@@ -115,7 +119,7 @@ func (st *site) gateway() *machine {
 	return all[rand.N(len(all))]
 }
 
-// stop shuts all nodes down together, and keeps them stopped until release is called.
+// stop shuts all nodes down concurrently, and keeps them stopped until release is called.
 func (st *site) stop() (release func()) {
 	all := st.all()
 	releases := make([]func(), len(all))
@@ -135,10 +139,10 @@ func callAll(calls []func()) func() {
 	}
 }
 
-// commandMax bounds a command or an admin operation.
+// commandMax is the timeout of a minikv command or an admin operation.
 const commandMax = 5 * time.Minute
 
-// commandResult is what a command has printed, and its exit code.
+// commandResult is the output and the exit code of a minikv command.
 type commandResult struct {
 	out, err string
 	code     int
@@ -151,12 +155,12 @@ func (o commandResult) failure() error {
 	return fmt.Errorf("exit code %d: %s%s", o.code, o.out, o.err)
 }
 
-// minikv runs a command against a node of the site.
+// minikv runs a minikv command against a node of the site.
 func (st *site) minikv(args ...string) commandResult {
 	return st.gateway().command(command.Machine{Transport: st.http.Transport}, args)
 }
 
-// offline runs a command on the disks of a stopped node.
+// offline runs a minikv command directly on the disks of a stopped node.
 func (m *machine) offline(stdin []byte, args ...string) commandResult {
 	return m.command(command.Machine{In: bytes.NewReader(stdin), FS: m.offlineFiles()}, args)
 }
@@ -180,7 +184,8 @@ func (m *machine) command(env command.Machine, args []string) commandResult {
 	return commandResult{out.String(), errOut.String(), code}
 }
 
-// mustRun repeats a command until it succeeds. It is for times without faults.
+// mustRun repeats a command until it succeeds, and fails the run after a minute. Use it only while
+// no faults are injected.
 func (st *site) mustRun(args ...string) (o commandResult) {
 	st.eventually(time.Minute, func() error {
 		if o = st.minikv(args...); o.code != 0 {
@@ -191,7 +196,7 @@ func (st *site) mustRun(args ...string) (o commandResult) {
 	return o
 }
 
-// mustParse is mustRun for a command that prints JSON.
+// mustParse is like mustRun, but adds --json and decodes the command's output.
 func (st *site) mustParse(into any, args ...string) {
 	st.must(json.Unmarshal([]byte(st.mustRun(append(args, "--json")...).out), into), "the output of minikv "+args[0])
 }
@@ -202,14 +207,15 @@ func (m *machine) admin() *client.Client {
 	return c
 }
 
-// call runs an admin operation at a node.
+// call runs an admin operation on the node of m, with limit as its timeout.
 func call[Q, A any](m *machine, limit time.Duration, op ops.Op[Q, A], q *Q) (*A, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	return ops.Call(ctx, m.admin(), op, q, nil)
 }
 
-// mustCall repeats an admin operation until it succeeds. It is for times without faults.
+// mustCall repeats an admin operation until it succeeds, and fails the run after a minute. Use it
+// only while no faults are injected.
 func mustCall[Q, A any](st *site, op ops.Op[Q, A], q *Q) (a *A) {
 	st.eventually(time.Minute, func() (err error) {
 		if a, err = call(st.gateway(), commandMax, op, q); err != nil {

@@ -11,23 +11,23 @@ import (
 	"minikv/internal/ops"
 )
 
-// moment is a point in a bucket's past, with what the bucket had then.
+// moment is a point in a bucket's past, with the versions that the bucket had at that point.
 type moment struct {
-	name     string // of a snapshot, or a time as an alias has it
+	name     string // a snapshot name, or a time in the format of an alias
 	snapshot bool
 	noted    time.Time
 	keys     state
 	unknown  []string // the keys that were in doubt
 }
 
-// pastState is what the model knows of a bucket's past.
+// pastState holds the moments and the point-in-time restores that the model tracks for a bucket.
 type pastState struct {
 	moments   []moment
-	restoring *restoration // a restore whose end the client has not seen
+	restoring *restoration // a restore whose end the client has not seen, or nil
 	jobs      []string     // the IDs of the restores that have ended
 }
 
-// restoration is a restore of a prefix to a state.
+// restoration is a point-in-time restore of a prefix, with the state that it should produce.
 type restoration struct {
 	prefix string
 	to     state
@@ -41,7 +41,8 @@ func (b *bucket) currentMoment(name string) moment {
 	return moment{name: name, noted: time.Now(), keys: maps.Clone(b.keys), unknown: keysOf(b.inDoubt)}
 }
 
-// timedMoment returns a whole second that lies clear of the client's writes.
+// timedMoment returns a moment that is named by a whole second. It sleeps so that none of the
+// client's writes is within a second of that time.
 func (b *bucket) timedMoment() moment {
 	at := time.Now().Truncate(time.Second).Add(2 * time.Second)
 	time.Sleep(time.Until(at) + time.Second)
@@ -63,7 +64,8 @@ func (b *bucket) snapshot() {
 	}
 }
 
-// addMoment adds a moment, and forgets a random one if there are too many.
+// addMoment adds m to the tracked moments. If there are already momentsMax, it first drops a random
+// one.
 func (b *bucket) addMoment(m moment) {
 	p := &b.past
 	if len(p.moments) == momentsMax {
@@ -77,7 +79,8 @@ func (b *bucket) addMoment(m moment) {
 	p.moments = append(slices.Clip(p.moments), m)
 }
 
-// forgetTimes forgets the moments that need the history, and keeps the snapshots.
+// forgetTimes drops the moments that are named by a time, because they depend on the soft delete
+// history. It keeps the snapshots.
 func (b *bucket) forgetTimes() {
 	b.past.moments = filter(b.past.moments, func(m moment) bool { return m.snapshot })
 }
@@ -87,7 +90,8 @@ func (b *bucket) purge() {
 	b.historyWasCut.Store(true)
 	_, err := call(b.primary.gateway(), requestMax, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: b.name})
 	b.logf(b.name, "purge: %v", err)
-	b.paused = err != nil // it could erase later moments
+	// A purge whose outcome is unknown could still erase moments that the client notes later.
+	b.paused = err != nil
 }
 
 func (b *bucket) alias(m moment) string { return b.name + "--" + m.name + "-s3alias" }
@@ -99,7 +103,8 @@ func (b *bucket) readPast() {
 	}
 }
 
-// checkAlias reads a key as of a moment (I20). The error says that there was no answer.
+// checkAlias reads key through the alias of moment m, and compares the result with the model (I20).
+// It returns an error only if the read failed and can be retried.
 func (b *bucket) checkAlias(m moment, key string) error {
 	if slices.Contains(m.unknown, key) {
 		return nil
@@ -121,13 +126,14 @@ func (b *bucket) checkAlias(m moment, key string) error {
 	return nil
 }
 
-// expired reports whether the history may no longer reach back to a moment.
+// expired reports whether m may be older than the soft delete period.
 func (b *bucket) expired(m moment) bool {
 	return !m.snapshot && time.Since(m.noted)+2*time.Second >= b.plan.period()
 }
 
-// auditPast reads every key as of every moment. Jumps of clocks shift the times of changes, so
-// there are no such moments then. But a clock that was far off must not hide a new one (I15).
+// auditPast reads every key as of every tracked moment. If clocks jump, only snapshots are tracked,
+// because jumps shift the recorded times of changes. But a clock that was off by farJump must not
+// prevent reading as of a new time (I15).
 func (b *bucket) auditPast() {
 	if keepsPast(b) && b.clocksJump() && slices.Equal(b.plan.jumps, []time.Duration{farJump}) {
 		b.put()
@@ -157,8 +163,9 @@ func (b *bucket) restore() {
 	}
 }
 
-// simulateKeyTheft lets a stolen key destroy a prefix some time after a moment, and reverts what
-// that key did.
+// simulateKeyTheft notes a moment, sends some legitimate writes, and then uses the stolen access
+// key to overwrite and delete the objects under a prefix. It then starts a restore that reverts
+// only the changes of that access key.
 func (b *bucket) simulateKeyTheft() {
 	m, prefix := b.timedMoment(), pick(b.rng, prefixes)
 	under := func() []string {
@@ -192,8 +199,8 @@ func (b *bucket) simulateKeyTheft() {
 	b.runRestore(&ops.RestoreRequest{Bucket: b.name, Prefix: prefix, To: m.name, AccessKey: b.thief.accessKey}, before.keys)
 }
 
-// runRestore starts a restore and waits for it. If the client cannot learn its result, the audit
-// does.
+// runRestore starts a restore and pauses the client. The next audit checks the result in
+// settleRestore.
 func (b *bucket) runRestore(q *ops.RestoreRequest, to state) {
 	if anyWithPrefix(keysOf(b.inDoubt), q.Prefix) {
 		return
@@ -203,7 +210,8 @@ func (b *bucket) runRestore(q *ops.RestoreRequest, to state) {
 	b.logf(b.name, "restoring %s to %s %s: %+v, %v", q.Prefix, q.To, q.AccessKey, a, err)
 }
 
-// settleRestore waits for the restore that the client has started, and checks its result (I21).
+// settleRestore waits for the restore that the client has started, if any, and checks its result
+// (I21).
 func (b *bucket) settleRestore() {
 	r := b.past.restoring
 	if r == nil {
@@ -223,7 +231,7 @@ func (b *bucket) settleRestore() {
 		return nil
 	})
 	if job == nil {
-		return // it has not started, so the bucket must be unchanged
+		return // the restore never started, so the bucket must be unchanged
 	}
 	b.past.jobs = append(slices.Clip(b.past.jobs), job.ID)
 	shown, _ := b.observe(b.primary)
@@ -243,13 +251,15 @@ func (b *bucket) settleRestore() {
 	}
 }
 
-// checkRestored checks that a key has the object that it had, and has lost no version.
+// checkRestored checks that after a restore, key has the current object of want and has lost no
+// version.
 func (b *bucket) checkRestored(key string, shown, want chain) {
 	if shown.current() != want.current() || want.current() != 0 && shown[0].tag != want[0].tag {
 		b.failf("after a restore to %v, %s has %v; it had %v", want, key, shown, b.keys[key])
 	}
 	for _, v := range slices.Concat(want, b.keys[key]) {
-		// A write may replace the null version, unless that was noncurrent at both times.
+		// The restore may replace the null version, unless that version was noncurrent both at the target
+		// moment and before the restore.
 		mustSurvive := v.id != nullID || slices.Index(want, v) > 0 && slices.Index(b.keys[key], v) > 0
 		if mustSurvive && v.serial != 0 && !slices.ContainsFunc(shown, func(s version) bool { return s.serial == v.serial }) {
 			b.failf("after a restore to %v, %s has %v and lacks %v; it had %v", want, key, shown, v, b.keys[key])

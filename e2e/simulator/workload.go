@@ -14,43 +14,54 @@ import (
 )
 
 const (
-	keysPerBucket = 12 // that are written; keys in doubt add to them
-	chainMax      = 6  // versions of a key, from which on the client deletes some
-	quotaObjects  = 20
-	lifecycleDay  = 10 * time.Second
+	// keysPerBucket is the number of keys that the client writes. A key with a write in doubt is
+	// replaced by a new key.
+	keysPerBucket = 12
+	// chainMax is the number of versions at which the client prefers other keys for new versions.
+	chainMax     = 6
+	quotaObjects = 20
+	lifecycleDay = 10 * time.Second
 )
 
-// bucket is a bucket with its model and its only client.
+// bucket is a bucket of the simulated store, with its reference model and the state of its only
+// client.
 type bucket struct {
 	*sim
 	model
 	name    string
-	primary *site // that accepts writes
+	primary *site // the site that accepts writes
 	rng     *rand.Rand
-	creds   credentials
+	// signs the client's writes; empty means root
+	creds credentials
 
 	lockable, hasQuota, expires bool
 	watched, notifies           bool
-	replicated, paired          bool // at the other site: by a replication rule, or as a standby
+	// replicated is set if a replication rule copies the bucket to the other site. paired is set if
+	// the bucket has a standby there.
+	replicated, paired bool
 
-	past      pastState
-	feed      feedState
-	expiring  map[string]time.Time // keys under the lifecycle rule, with the start of their upload
-	mayBeLost map[int]bool         // if not nil, the only serial numbers whose data the next audit may miss
-	lost      []keyVersion         // what the last audit could not read
-	unsent    []keyVersion         // what a failover has left at the old primary, for a rejoin to save
-	leftovers []keyVersion         // locked versions that a rejoin has left at the standby
-	// paused says that the outcome of an operation on the whole bucket is unknown. The client then
-	// waits for the audit.
+	past pastState
+	feed feedState
+	// expiring maps each key under the lifecycle rule to the time when its upload began.
+	expiring map[string]time.Time
+	// mayBeLost, if not nil, holds the only serial numbers whose data the next audit may find
+	// unreadable.
+	mayBeLost map[int]bool
+	lost      []keyVersion // the versions that the last audit could not read
+	// unsent lists the versions that a failover has left at the old primary. A rejoin must save them.
+	unsent    []keyVersion
+	leftovers []keyVersion // locked versions that a rejoin has left at the standby
+	// paused is set if the outcome of an operation on the whole bucket is unknown. The client then
+	// stops until the next audit.
 	paused      bool
-	modeInDoubt bool // the audit must set the versioning state again
+	modeInDoubt bool // if set, the audit must set the versioning state again
 }
 
-// operation is something that the client of a bucket does.
+// operation is one kind of action of a bucket's client. weight is its relative frequency.
 type operation struct {
 	name    string
 	weight  int
-	applies func(*bucket) bool // nil: always
+	applies func(*bucket) bool // if nil, the operation always applies
 	do      func(*bucket)
 }
 
@@ -62,7 +73,7 @@ func hasVersions(b *bucket) bool { return b.mode != unversioned }
 
 func changesVersioning(b *bucket) bool { return b.name == "versioned" && !b.replicated }
 
-// operations is the workload. A new feature adds its operations here.
+// operations lists the actions of the workload. A new feature adds its operations here.
 var operations = []operation{
 	{"put", 60, nil, (*bucket).put},
 	{"conditional put", 10, nil, (*bucket).putIfAbsent},
@@ -87,7 +98,7 @@ var operations = []operation{
 	{"switch sites", 1, func(b *bucket) bool { return b.paired }, (*bucket).switchSites},
 }
 
-// work does random operations until ctx ends.
+// work runs random operations until ctx is done or the client is paused.
 func (b *bucket) work(ctx context.Context) {
 	var deck []operation
 	for _, op := range operations {
@@ -104,7 +115,8 @@ func (b *bucket) work(ctx context.Context) {
 	}
 }
 
-// burst does a few writes at once. It is for disasters that hit writes on their way.
+// burst sends a few writes without pauses. Disasters use it to hit writes that are still being
+// synced or replicated.
 func (b *bucket) burst() {
 	for range 1 + b.rng.IntN(8) {
 		pick(b.rng, []func(){b.put, b.put, b.put, b.copy, b.delete, b.tag})()
@@ -115,7 +127,7 @@ func (b *bucket) failf(format string, args ...any) {
 	b.sim.failf("bucket %s: %s", b.name, fmt.Sprintf(format, args...))
 }
 
-// writableKeys returns the keys without a write in doubt.
+// writableKeys returns keysPerBucket keys that have no write in doubt.
 func (b *bucket) writableKeys() (keys []string) {
 	for i := 0; len(keys) < keysPerBucket; i++ {
 		if key := fmt.Sprintf("%c/%d", 'a'+i%3, i); b.inDoubt[key] == nil {
@@ -134,7 +146,7 @@ func (b *bucket) pickKey() string {
 	return pick(b.rng, keys)
 }
 
-// pickExistingKey chooses a key that has a current object or, with anyVersion, any version.
+// pickExistingKey chooses a key that has a current object or, if anyVersion is set, any version.
 func (b *bucket) pickExistingKey(anyVersion bool) (key string, ok bool) {
 	keys := filter(keysOf(b.keys), func(key string) bool { return b.inDoubt[key] == nil && (anyVersion || b.keys[key].current() != 0) })
 	if len(keys) == 0 {
@@ -143,14 +155,15 @@ func (b *bucket) pickExistingKey(anyVersion bool) (key string, ok bool) {
 	return pick(b.rng, keys), true
 }
 
-// newContent chooses data of one of the size classes: empty, inline, staged, one blob that is
-// replicated or erasure-coded, and several blobs.
+// newContent chooses data from one of the size classes: empty, inline, staged, one replicated or
+// erasure-coded blob, and several blobs.
 func (b *bucket) newContent() content {
 	most := pick(b.rng, []int{0, 500, 500, 500, 4000, 4000, 4000, 4000, 30_000, 30_000, 30_000, 30_000, 100_000, 400_000, 400_000, 1_200_000})
 	return content{seed: b.rng.Uint64(), size: most - b.rng.IntN(most/2+1), compressible: b.rng.IntN(2) == 0}
 }
 
-// newVersion chooses the properties of a new object, and returns them with their headers.
+// newVersion chooses the encryption and the retention of a new object. It returns the version and
+// the request headers that create it.
 func (b *bucket) newVersion(c content) (version, []string) {
 	var header []string
 	c.sseC = false
@@ -159,7 +172,7 @@ func (b *bucket) newVersion(c content) (version, []string) {
 		case 0:
 			header = []string{"x-amz-server-side-encryption", "AES256"}
 		case 1:
-			if b.creds != b.thief { // who may not use the key
+			if b.creds != b.thief { // the thief may not use the KMS key
 				header = []string{"x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "alias/" + kmsKey}
 			}
 		case 2:
@@ -175,12 +188,13 @@ func (b *bucket) newVersion(c content) (version, []string) {
 	return v, append(header, serialHeader, strconv.Itoa(v.serial))
 }
 
-// creation is the effect of a write of a new object.
+// creation returns the effect of writing the new object v to key. kind is the kind of change in the
+// feed.
 func (b *bucket) creation(kind, key string, v version) effect {
 	return effect{key, b.mode.put(b.keys[key], v), []change{{kind, b.contents[v.serial].size}}}
 }
 
-// write sends a request, and records its effects as done or in doubt.
+// write sends a request, and records its effects in the model as applied or as in doubt.
 func (b *bucket) write(q request, effects ...effect) {
 	q.creds = b.creds
 	r := b.primary.send(q)
@@ -198,7 +212,8 @@ func (b *bucket) write(q request, effects ...effect) {
 	case r.code == "QuotaExceeded" && b.hasQuota:
 		b.count("outcome: quota exceeded")
 		for _, e := range effects {
-			b.remember(e.key, e.after) // it may fit if the log is applied without a lost entry
+			// The write may fit within the quota if a recovery replays the Raft log without a lost entry.
+			b.remember(e.key, e.after)
 		}
 	case r.failed():
 		b.count("total: writes without an answer")
@@ -209,7 +224,8 @@ func (b *bucket) write(q request, effects ...effect) {
 	}
 }
 
-// expectRefusal sends a write that the model forbids, and expects a status.
+// expectRefusal sends a write that must fail according to the model, and checks that it gets the
+// given status.
 func (b *bucket) expectRefusal(q request, status int) {
 	q.creds = b.creds
 	r := b.primary.send(q)
@@ -217,14 +233,17 @@ func (b *bucket) expectRefusal(q request, status int) {
 	key, _, _ := strings.Cut(strings.TrimPrefix(q.target, b.name+"/"), "?")
 	switch {
 	case r.status == status || r.refused() || r.code == "QuotaExceeded" && b.hasQuota:
-	case r.failed(): // it may arrive later, and must still be refused then
+	// The request may still arrive, so its key must stay unchanged to make sure that it is refused
+	// then too.
+	case r.failed():
 		b.recordInDoubt([]effect{{key: key, after: b.keys[key]}})
 	default:
 		b.failf("%s %s gets %s instead of %d", q.method, q.target, r, status)
 	}
 }
 
-// awaitService pauses after a failure, so that one outage does not leave all keys in doubt.
+// awaitService waits up to five seconds for the store to respond again, so that one outage does not
+// leave all keys in doubt.
 func (b *bucket) awaitService() {
 	for range 5 {
 		time.Sleep(time.Second)
@@ -250,7 +269,8 @@ func (b *bucket) putIfAbsent() {
 	}
 	c := b.newContent()
 	v, header := b.newVersion(c)
-	b.remember(key, chain{v}) // its condition may hold if the log is applied without a lost entry
+	// The condition may hold if a recovery replays the Raft log without a lost entry.
+	b.remember(key, chain{v})
 	b.expectRefusal(request{method: http.MethodPut, target: b.name + "/" + key, header: append(header, condition...), body: c.bytes()}, http.StatusPreconditionFailed)
 }
 
@@ -259,7 +279,9 @@ func (b *bucket) delete() { b.deleteAt(b.pickKey()) }
 func (b *bucket) deleteAt(key string) {
 	q, old := request{method: http.MethodDelete, target: b.name + "/" + key}, b.keys[key]
 	switch {
-	case old.current() == 0: // the outcome could not be told from the versions
+	// Skip a key without a current object. If the delete got no response, the versions might not
+	// reveal whether it took effect.
+	case old.current() == 0:
 	case b.mode == unversioned:
 		b.write(q, effect{key, nil, []change{{kind: "delete"}}})
 	default:
@@ -298,7 +320,9 @@ func (b *bucket) copy() {
 		header = append(header, customerHeaders("copy-source-")...)
 	}
 	effects := []effect{b.creation("copy", key, v)}
-	if from != key { // a late copy must find the same source
+	// Add the unchanged source as an effect. If the copy is in doubt, the source then gets no writes,
+	// so that a late copy finds the same data.
+	if from != key {
 		effects = append(effects, effect{key: from, after: b.keys[from]})
 	}
 	b.write(request{method: http.MethodPut, target: b.name + "/" + key, header: header}, effects...)
@@ -323,7 +347,7 @@ func (b *bucket) tag() {
 		effect{key, b.keys[key].with(0, v), []change{{kind: "put-tags"}}})
 }
 
-// changeVersioning enables or suspends versioning, unless a write may still arrive.
+// changeVersioning enables or suspends versioning, unless a write in doubt may still arrive.
 func (b *bucket) changeVersioning() {
 	if len(b.inDoubt) > 0 {
 		return
@@ -350,12 +374,13 @@ func (b *bucket) toggleHold() {
 	}
 }
 
-// holdRequest gives a version the legal hold that v has.
+// holdRequest returns the request that sets the legal hold of version v to v.hold.
 func (b *bucket) holdRequest(key string, v version) request {
 	return putXML(b.name+"/"+key+"?legal-hold&versionId="+v.id, "<LegalHold><Status>%s</Status></LegalHold>", map[bool]string{true: "ON", false: "OFF"}[v.hold])
 }
 
-// upload is a multipart upload. Most have one part, because every other part needs 5 MiB.
+// upload runs a multipart upload. Most uploads have one part, because every part but the last needs
+// 5 MiB.
 func (b *bucket) upload() {
 	const partMin = 5 << 20
 	key, c := b.pickKey(), b.newContent()
@@ -390,7 +415,8 @@ func (b *bucket) upload() {
 	b.write(request{method: http.MethodPost, target: target, header: header, body: []byte(body)}, b.creation("complete", key, v))
 }
 
-// stepDone reports the success of a request that changes no object.
+// stepDone reports whether a request that changes no object in the model has succeeded. It fails
+// the run on an unexpected error.
 func (b *bucket) stepDone(what string, r *response) bool {
 	if !r.ok() && !r.failed() && (r.code != "QuotaExceeded" || !b.hasQuota) {
 		b.failf("%s: %s", what, r)
@@ -398,7 +424,7 @@ func (b *bucket) stepDone(what string, r *response) bool {
 	return r.ok()
 }
 
-// get reads the current object of a key, or a range of it.
+// get reads the current object of a key, or a range of it, and compares the result with the model.
 func (b *bucket) get() {
 	key := pick(b.rng, append(keysOf(b.inDoubt), b.writableKeys()...))
 	var header []string
@@ -419,7 +445,8 @@ func (b *bucket) get() {
 	if r.ok() {
 		b.checkBytes(key, r, from)
 	}
-	// A write in doubt that shows has taken effect, and must not do so again (I3).
+	// If the read shows a write in doubt, that write has taken effect and must not take effect again
+	// (I3).
 	if d := b.inDoubt[key]; d != nil && r.serial() != b.keys[key].current() {
 		if after := d.effectOn(key).after; len(after) > 0 && after[0].id == "" {
 			if after[0].id = r.header.Get("x-amz-version-id"); after[0].id == "" {
@@ -431,7 +458,8 @@ func (b *bucket) get() {
 	}
 }
 
-// checkBytes compares the body of a response with what was written under its serial number (I10).
+// checkBytes compares the body of a response with the data that was written under the response's
+// serial number, starting at offset from (I10).
 func (b *bucket) checkBytes(what string, r *response, from int) {
 	c, known := b.contents[r.serial()]
 	if !known || from > c.size || !bytes.Equal(r.body, c.bytes()[from:]) {
@@ -453,13 +481,15 @@ func (b *bucket) list() {
 	}
 }
 
-// prefixes divide the keys of the model.
+// prefixes are the key prefixes of the objects in the model.
 var prefixes = []string{"a/", "b/", "c/"}
 
-// expiringPrefix has the keys that a lifecycle rule deletes after a day. The model leaves them out.
+// expiringPrefix is the prefix of the keys that the lifecycle rule deletes after one lifecycleDay.
+// The model does not track these keys.
 const expiringPrefix = "tmp/"
 
-// putExpiring writes an object under the lifecycle rule, and checks that none has expired early.
+// putExpiring writes an object under the lifecycle rule, and checks that no such object has expired
+// early.
 func (b *bucket) putExpiring() {
 	key, began := fmt.Sprint(expiringPrefix, b.rng.Uint32()), time.Now()
 	if b.stepDone("writing "+key, b.primary.send(request{method: http.MethodPut, target: b.name + "/" + key, body: b.newContent().bytes()})) {
