@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Visit asks without credentials, as browsers do, whatever address the host has.
+// Visit sends an unsigned request, as a browser would, and returns the response and its body. The
+// request reaches the store regardless of the host name in url.
 func (p *Store) Visit(method, url string, header ...string) (*http.Response, string) {
 	p.T.Helper()
 	req, err := http.NewRequestWithContext(p.T.Context(), method, url, nil)
@@ -26,7 +27,7 @@ func (p *Store) Visit(method, url string, header ...string) (*http.Response, str
 	return a, string(body)
 }
 
-// AnyHost finds this server behind each name.
+// AnyHost returns a transport that connects to the store's S3 port for every host name.
 func (p *Store) AnyHost() *http.Transport {
 	t := &http.Transport{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, strings.TrimPrefix(p.URL, "http://"))

@@ -5,7 +5,8 @@ import (
 	"unsafe"
 )
 
-// timeFields is the layout of time.Time with a monotonic reading. TestNow checks it.
+// timeFields mirrors the memory layout of a time.Time that has a monotonic reading. TestNow checks
+// the layout.
 type timeFields struct {
 	wall      uint64 // hasMonotonic, the seconds since 1885, and 30 bits of nanoseconds
 	monotonic int64
@@ -14,9 +15,9 @@ type timeFields struct {
 
 const hasMonotonic = 1 << 63
 
-// Now returns what time.Now returns on a machine whose clock was set ahead: the wall clock reading
-// has moved, and the monotonic one has not. Time.Add would move both, and under testing/synctest
-// time.Now has no monotonic reading at all.
+// Now returns what time.Now would return on a machine whose clock was set ahead: the wall clock
+// reading is shifted, but the monotonic reading is not. Time.Add would shift both, and under
+// testing/synctest, time.Now has no monotonic reading at all.
 func Now(ahead time.Duration) time.Time {
 	now := time.Now()
 	wall, unixNano := now.Add(ahead), now.UnixNano()

@@ -15,13 +15,15 @@ import (
 	"minikv/sigv4"
 )
 
-// IAM asks the IAM API, with parameters as name and value, and reads the answer's result into into.
+// IAM calls an action of the IAM API. See Query for the arguments and the result.
 func (p *Store) IAM(who Caller, into any, action string, params ...string) string {
 	p.T.Helper()
 	return p.Query("iam", who, into, action, params...)
 }
 
-// Query asks IAM or STS. It gives the code of an error.
+// Query calls an action of the service "iam" or "sts". params are alternating names and values. If
+// into is not nil, the XML response is decoded into it. Query returns the error code, or "" on
+// success.
 func (p *Store) Query(service string, who Caller, into any, action string, params ...string) string {
 	p.T.Helper()
 	form := url.Values{"Action": {action}, "Version": {"2010-05-08"}}
@@ -54,7 +56,8 @@ func (p *Store) Query(service string, who Caller, into any, action string, param
 	return ""
 }
 
-// CreateUser makes a user of an account, with a key and a policy.
+// CreateUser creates an IAM user with an access key in the given account. If policy is not empty,
+// it becomes the user's inline policy.
 func (p *Store) CreateUser(account Caller, name, policy string) Caller {
 	p.T.Helper()
 	require.Empty(p.T, p.IAM(account, nil, "CreateUser", "UserName", name))
@@ -74,7 +77,8 @@ func Allows(actions, resource string) string {
 	return `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"` + actions + `","Resource":"` + resource + `"}}`
 }
 
-// STS asks STS, and reads the credentials it gives.
+// STS calls an STS action. It returns the temporary credentials, their session token, and the error
+// code, which is "" on success.
 func (p *Store) STS(who Caller, action string, params ...string) (Caller, string, string) {
 	p.T.Helper()
 	var a struct {

@@ -28,11 +28,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// openMax bounds the start of a node. It only ends a test that hangs.
+// openMax is the timeout for starting a node. It only serves to end a test that hangs.
 const openMax = 2 * time.Minute
 
-// LoadConfig reads the flags and the environment of minikv serve, after the defaults of all nodes
-// in memory.
+// LoadConfig parses the flags and the environment of minikv serve. They override the defaults that
+// all in-process nodes share.
 func LoadConfig(args, env []string) (*config.Config, error) {
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.AddFlags(flags)
@@ -51,19 +51,19 @@ func useLittleMemory(c *coordinator.Config) {
 	c.Raft.SegmentBytes = 1 << 20
 }
 
-// Node is a machine with a disk and a network in memory, and the node that runs on it. Its fields
-// may be changed while it is stopped.
+// Node is a simulated machine with an in-memory disk and network host, and the node that runs on
+// it. Its fields may be changed while the node is stopped.
 type Node struct {
-	*node.Node // nil while it is stopped
+	*node.Node // nil while the node is stopped
 
 	Name string
-	Host *memnet.Host // Kill replaces it, and FS
+	Host *memnet.Host // Kill replaces Host and FS
 	FS   *vfs.Mem
 	Args []string // flags of minikv serve
-	Env  []string // its environment, as NAME=value
+	Env  []string // the environment of minikv serve, as NAME=value
 	// ClockOffset is how many nanoseconds the machine's clock is ahead. It may change at any time.
 	ClockOffset atomic.Int64
-	// FoundLevel is the format level of a store that the node founds. 0: the newest.
+	// FoundLevel is the format level of a new store that the node founds. Zero means the newest level.
 	FoundLevel uint32
 
 	t   testing.TB
@@ -71,7 +71,7 @@ type Node struct {
 	run *run // the latest start
 }
 
-// run is one start of a Node. After a kill, its log lines and its failures are dropped.
+// run is one start of a Node. After a kill, its log lines and fatal errors are ignored.
 type run struct {
 	log    *syncBuffer
 	killed atomic.Bool
@@ -84,15 +84,15 @@ func (r *run) Write(p []byte) (int, error) {
 	return r.log.Write(p)
 }
 
-// The ports of a Node.
+// These are the ports that a Node listens on.
 const (
 	S3Port   = 9000
 	RESTPort = 5000
 	RPCPort  = 5001
 )
 
-// NewNode adds a machine to a network. Its node is stopped until Open, and again when the test
-// ends. A test that fails prints the node's log.
+// NewNode adds a machine to a network. Its node does not run until Open is called, and is stopped
+// when the test ends. If the test fails, the node's log is printed.
 func NewNode(t testing.TB, network *memnet.Network, name string, args ...string) *Node {
 	n := &Node{Name: name, Host: network.NewHost(), FS: vfs.NewMem(), t: t}
 	n.Args = append([]string{"--s3", n.Host.Address(S3Port), "--rest", n.Host.Address(RESTPort), "--shutdown-delay", "0s"}, args...)
@@ -105,7 +105,7 @@ func NewNode(t testing.TB, network *memnet.Network, name string, args ...string)
 	return n
 }
 
-// StartNode opens a store that is one process.
+// StartNode starts a store that consists of a single node.
 func StartNode(t testing.TB, network *memnet.Network, name string, args ...string) *Node {
 	t.Helper()
 	n := NewNode(t, network, name, args...)
@@ -158,25 +158,26 @@ func (n *Node) stopAtEnd() {
 	}
 }
 
-// Kill cuts the power of a running node: the other hosts hear nothing more of it, and its disk
-// keeps only what was synced.
+// Kill simulates a power cut of a running node. Its connections are closed, and its disk keeps only
+// the data that was synced.
 func (n *Node) Kill() {
 	running := n.Node
 	n.run.killed.Store(true)
 	n.Node, n.Host = nil, n.Host.Replace()
 	n.FS = n.FS.CrashClone(vfs.Survival{})
-	closingNodes.Go(func() { _ = running.Close() }) // nobody sees the old host and disk
+	// The old node shuts down in the background, on a host and a disk that nothing else uses.
+	closingNodes.Go(func() { _ = running.Close() })
 }
 
-// closingNodes are the killed nodes that are still closing, to free their memory. That takes
-// seconds, because they wait for a leader.
+// closingNodes tracks the killed nodes that are still being closed to free their memory. Closing
+// takes seconds, because the nodes wait for a leader.
 var closingNodes sync.WaitGroup
 
-// AwaitKilled waits until all killed nodes have closed. Call it after the tests, before a search
-// for goroutines that are left.
+// AwaitKilled waits until all killed nodes have closed. Call it after the tests and before checking
+// for leaked goroutines.
 func AwaitKilled() { closingNodes.Wait() }
 
-// Log returns what the node has logged, over all its starts.
+// Log returns everything that the node has logged, across all its starts.
 func (n *Node) Log() string { return n.log.String() }
 
 // S3URL returns the URL of the node's S3 port.
@@ -185,32 +186,34 @@ func (n *Node) S3URL() string { return "http://" + n.Host.Address(S3Port) }
 // RESTURL returns the URL of the node's REST port.
 func (n *Node) RESTURL() string { return "http://" + n.Host.Address(RESTPort) }
 
-// S3 returns a client of the node with root's credentials. from is a memnet.Host's Client.
+// S3 returns an S3 client for the node, with root's credentials. from must be the Client of a
+// memnet.Host.
 func (n *Node) S3(from *http.Client) *s3.Client {
 	return s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String(n.S3URL()), UsePathStyle: true, HTTPClient: from,
-		RetryMaxAttempts: 8, // outlasts an election
+		RetryMaxAttempts: 8, // enough to outlast an election
 		Credentials:      credentials.NewStaticCredentialsProvider(RootKey, RootSecret, ""),
 	})
 }
 
-// Admin returns a client of the node's REST port with root's credentials. It is an ops.Caller.
+// Admin returns a client for the node's REST port, with root's credentials. The client implements
+// ops.Caller.
 func (n *Node) Admin(from *http.Client) *client.Client {
 	c, err := client.New(client.Config{Endpoint: n.RESTURL(), AccessKey: RootKey, SecretKey: RootSecret, Transport: from.Transport})
 	require.NoError(n.t, err)
 	return c
 }
 
-// Cluster is the nodes of one store.
+// Cluster holds the nodes of one store.
 type Cluster struct {
 	Nodes []*Node
 
 	t       testing.TB
 	network *memnet.Network
-	args    []string // of every node
+	args    []string // the flags that all nodes share
 }
 
-// NewCluster prepares size nodes, named n1, n2 and so on, with all roles. They are stopped.
+// NewCluster creates size nodes with all roles, named n1, n2 and so on. It does not start them.
 func NewCluster(t testing.TB, network *memnet.Network, size int, args ...string) *Cluster {
 	c := &Cluster{t: t, network: network, args: args}
 	var founders []string
@@ -225,7 +228,7 @@ func NewCluster(t testing.TB, network *memnet.Network, size int, args ...string)
 	return c
 }
 
-// StartCluster is NewCluster and Open.
+// StartCluster calls NewCluster and starts the nodes.
 func StartCluster(t testing.TB, network *memnet.Network, size int, args ...string) *Cluster {
 	t.Helper()
 	c := NewCluster(t, network, size, args...)
@@ -242,7 +245,8 @@ func (c *Cluster) newNode() *Node {
 	return n
 }
 
-// Add prepares a further node, which joins through the earlier ones. It is stopped.
+// Add creates another node, which joins the cluster through the founding nodes. It does not start
+// the node.
 func (c *Cluster) Add(args ...string) *Node {
 	var known []string
 	for _, n := range c.Nodes {
@@ -268,7 +272,8 @@ func (c *Cluster) Open() error {
 	return errors.Join(failures...)
 }
 
-// stop shuts all nodes down together. One after the other, the last would wait for a leader.
+// stop shuts all nodes down concurrently. If they stopped one by one, the last node would wait for
+// a leader.
 func (c *Cluster) stop() {
 	var wg sync.WaitGroup
 	for _, n := range c.Nodes {

@@ -28,7 +28,7 @@ import (
 	"minikv/sigv4"
 )
 
-// Responses as Send returns them.
+// These are common results of Sender.Send.
 const (
 	Denied      = "403 AccessDenied"
 	Unsupported = "501 NotImplemented"
@@ -41,7 +41,8 @@ type Caller struct{ Name, Key, Secret string }
 // Root is the root user of the store.
 var Root = Caller{"root", RootKey, RootSecret}
 
-// Callers are the owner of the bucket that Reset creates, another account, nobody, and root.
+// Callers lists four identities: the owner of the buckets that Reset creates, another account, an
+// anonymous client, and root.
 var Callers = []Caller{
 	{"owner", OtherKey, OtherSecret}, {"other", ThirdKey, ThirdSecret}, {"anonymous", "", ""}, {"root", RootKey, RootSecret},
 }
@@ -49,15 +50,17 @@ var Callers = []Caller{
 // Sender sends raw HTTP requests to a store, signed as a Caller.
 type Sender struct {
 	*Store
-	T      testing.TB
+	T testing.TB
+	// the ID of the multipart upload that Reset creates
 	Upload string
-	REST   string // URL
+	REST   string // the URL of the REST port; set by ServeREST
 
-	User, Session Caller // of the owner's account
-	Presigns      bool   // signatures are in URLs
+	User, Session Caller // an IAM user and an STS session of the owner's account
+	Presigns      bool   // if set, S3 requests use presigned URLs
 }
 
-// Reset makes bucket bkt with the object k, an upload of it, and the bucket empty.
+// Reset creates the bucket "bkt" with the object "k" and a multipart upload for that key, and the
+// empty bucket "empty".
 func (x *Sender) Reset() {
 	owner := Callers[0]
 	for _, path := range []string{"/bkt", "/empty"} {
@@ -71,16 +74,17 @@ func (x *Sender) Reset() {
 	x.Upload = up.UploadId
 }
 
-// SendOperation sends the simplest request that is the operation.
+// SendOperation sends the simplest request for op, and returns the result as Send does.
 func (x *Sender) SendOperation(op *s3.Operation, who Caller) string {
-	if op.Name == "PostObject" { // signed in its fields
+	// A form upload carries its signature in the form fields.
+	if op.Name == "PostObject" {
 		return x.Send(x.URL, Caller{}, op.Method, "/bkt", FormOf(who, x.tokenField(who)...), op.Header, FormType)
 	}
 	target, header := x.RequestOf(op)
 	return x.Send(x.URL, who, op.Method, target, S3Bodies[op.Name], header...)
 }
 
-// RequestOf returns the target and the headers of the simplest request that is the operation.
+// RequestOf returns the target and the headers of the simplest request for op.
 func (x *Sender) RequestOf(op *s3.Operation) (target string, header []string) {
 	path := map[s3.Level]string{s3.LevelService: "/", s3.LevelBucket: "/bkt", s3.LevelObject: "/bkt/k"}[op.Level]
 	q := url.Values{}
@@ -120,10 +124,11 @@ func (x *Sender) RequestOf(op *s3.Operation) (target string, header []string) {
 	return path, header
 }
 
-// FormType is the content type of FormOf.
+// FormType is the content type of the bodies that FormOf returns.
 const FormType = "multipart/form-data; boundary=x"
 
-// FormOf is a form upload of the object k, signed with version 2.
+// FormOf returns the body of a form upload (PostObject) for the key "k", signed with Signature
+// Version 2. more lists additional fields as alternating names and values.
 func FormOf(who Caller, more ...string) string {
 	fields := append([]string{"key", "k"}, more...)
 	if who.Key != "" {
@@ -147,7 +152,7 @@ func FormOf(who Caller, more ...string) string {
 	return form + "--x--\r\n"
 }
 
-// S3Bodies are those of operations that need one.
+// S3Bodies maps the names of the operations that need a request body to a minimal body.
 var S3Bodies = map[string]string{
 	"PutBucketCors":                      "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>",
 	"PutBucketAbac":                      "<AbacStatus><Status>Disabled</Status></AbacStatus>",
@@ -167,7 +172,8 @@ var S3Bodies = map[string]string{
 	"CompleteMultipartUpload":            "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>x</ETag></Part></CompleteMultipartUpload>",
 }
 
-// Send gives the status and the code of an error.
+// Send sends a request and returns its status, followed by the error code if there is one, as in
+// "403 AccessDenied".
 func (x *Sender) Send(base string, who Caller, method, target, body string, header ...string) string {
 	a, b := x.Do(base, who, method, target, body, header...)
 	code := a.Header.Get("x-minio-error-code")
@@ -178,7 +184,8 @@ func (x *Sender) Send(base string, who Caller, method, target, body string, head
 	return strings.TrimSpace(fmt.Sprint(a.StatusCode, " ", code, e.Code))
 }
 
-// Do sends a request, with headers as name and value, and returns the response and its body.
+// Do sends a request and returns the response and its body. header lists alternating names and
+// values.
 func (x *Sender) Do(base string, who Caller, method, target, body string, header ...string) (*http.Response, []byte) {
 	req, err := http.NewRequestWithContext(x.T.Context(), method, base+target, strings.NewReader(body))
 	require.NoError(x.T, err)
@@ -223,7 +230,8 @@ func (x *Sender) Do(base string, who Caller, method, target, body string, header
 	return a, b
 }
 
-// tokenField is the field of a form with the session's token; nil: the caller has none.
+// tokenField returns the name and the value of the form field with the caller's session token, or
+// nil if the caller is not x.Session.
 func (x *Sender) tokenField(who Caller) []string {
 	if who.Key == "" || who != x.Session {
 		return nil
@@ -231,12 +239,14 @@ func (x *Sender) tokenField(who Caller) []string {
 	return []string{"x-amz-security-token", x.tokens[who.Key]}
 }
 
-// ServeREST opens another gateway with a REST port, for the owner's bucket.
+// ServeREST opens another gateway whose REST API serves the bucket "bkt", and sets x.REST to its
+// URL.
 func (x *Sender) ServeREST() {
 	l, url := listen(x.T)
 	x.REST = url
 	x.OpenGateway(func(o *gateway.Options) {
-		// A gateway serves only a bucket of its first account, so the owner of the bucket goes first.
+		// A gateway's REST API serves only a bucket of its first account, so move the bucket's owner to
+		// the front.
 		users := slices.Clone(Users)
 		if row, err := x.Objects.Bucket(x.T.Context(), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: "bkt"}); err == nil {
 			i := slices.IndexFunc(users, func(u iam.User) bool { return u.CanonicalID == row.Owner })
@@ -244,7 +254,8 @@ func (x *Sender) ServeREST() {
 		}
 		o.Accounts = gateway.NewAccounts(users, nil)
 		o.REST, o.RESTBucket, o.RESTBucketOnDemand = l, "bkt", true
-		if o.Node != "" { // two gateways of one name would keep taking the workers from each other
+		// Two gateways with the same name would keep taking the background workers from each other.
+		if o.Node != "" {
 			o.Node += "-rest"
 		}
 		o.Metrics = prometheus.NewRegistry()
@@ -252,7 +263,7 @@ func (x *Sender) ServeREST() {
 	})
 }
 
-// FindOperation finds one of gateway/s3's table.
+// FindOperation returns the operation with the given name from the table in gateway/s3, or nil.
 func FindOperation(name string) *s3.Operation {
 	for _, op := range s3.Operations() {
 		if op.Name == name {
@@ -273,7 +284,7 @@ func (x *Sender) SetOwnership(bucket, o string) {
 	require.Equal(x.T, "200", x.Send(x.URL, Callers[0], "PUT", bucket+"?ownershipControls", body))
 }
 
-// BeginUpload opens an upload.
+// BeginUpload creates a multipart upload and returns its ID.
 func (x *Sender) BeginUpload(who Caller, target string, header ...string) (id string) {
 	a, body := x.Do(x.URL, who, "POST", target+"?uploads", "", header...)
 	require.Equal(x.T, 200, a.StatusCode, "%s", body)
@@ -282,7 +293,8 @@ func (x *Sender) BeginUpload(who Caller, target string, header ...string) (id st
 	return up.UploadId
 }
 
-// CompleteUpload gives an upload one part, and completes it.
+// CompleteUpload uploads one part and completes the multipart upload. It returns the result as Send
+// does.
 func (x *Sender) CompleteUpload(who Caller, target, id string) string {
 	a, body := x.Do(x.URL, who, "PUT", target+"?partNumber=1&uploadId="+id, "text")
 	require.Equal(x.T, 200, a.StatusCode, "%s", body)
@@ -290,7 +302,7 @@ func (x *Sender) CompleteUpload(who Caller, target, id string) string {
 		"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+a.Header.Get("ETag")+"</ETag></Part></CompleteMultipartUpload>")
 }
 
-// Expect sends a request to the S3 port and compares its status and error code.
+// Expect sends a request to the S3 port, and requires that Send returns want.
 func (x *Sender) Expect(want string, who Caller, method, target, body string, header ...string) {
 	x.T.Helper()
 	require.Equal(x.T, want, x.Send(x.URL, who, method, target, body, header...), "%s: %s %s %v", who.Name, method, target, header)

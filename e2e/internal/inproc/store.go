@@ -1,6 +1,9 @@
-// Package inproc opens nodes in the test's own process, where the race detector sees all of them.
-// A Store is one node on a loopback port, with helpers that send signed requests to it. A Node or a
-// Cluster is on a network in memory, and can be killed.
+// Package inproc runs nodes inside the test's own process, where the race detector covers all of
+// them.
+//
+// A Store is one node on a loopback port, and a Sender sends signed requests to it. Begin with
+// Start. A Node or a Cluster runs on an in-memory network and can be killed. Begin with StartNode
+// or StartCluster.
 package inproc
 
 import (
@@ -30,16 +33,16 @@ import (
 	"minikv/volume"
 )
 
-// Store is a node with one disk in memory, on a loopback port. Staging, compression, soft delete
-// and the workers are off, unless a test turns them on.
+// Store is a node with one in-memory disk that listens on a loopback port. Staging, compression,
+// soft delete and the background workers are off, unless a test turns them on.
 type Store struct {
 	T              testing.TB
 	URL            string
 	Node           *node.Node
 	Blobs          *CountingVolume
 	Gateway        *gateway.Gateway
-	options        gateway.Options // of further gateways
-	volumeOverride objects.Volume  // of volume; nil: none
+	options        gateway.Options // the options for additional gateways
+	volumeOverride objects.Volume  // if not nil, used instead of Blobs
 
 	Meta      objects.Metadata
 	Objects   *objects.Objects
@@ -47,17 +50,17 @@ type Store struct {
 	Ring      *keyring.Ring
 	Directory *iam.Directory
 	Keys      *kms.Keys
-	tokens    map[string]string // of sessions, by access key
+	tokens    map[string]string // session tokens, by access key
 }
 
-// The credentials of Users.
+// These are the access keys and secret keys of Users.
 const (
 	RootKey, RootSecret   = "AKINPROC", "inproc-secret"
 	OtherKey, OtherSecret = "AKOTHER", "other-secret"
 	ThirdKey, ThirdSecret = "AKTHIRD", "third-secret"
 )
 
-// Users are the three accounts of every store. The first one is root.
+// Users lists the three accounts that every Store has. The first one is root.
 var Users = []iam.User{
 	{Account: iam.Account{AccessKey: RootKey, CanonicalID: "inproc-id", AccountID: "111111111111", DisplayName: "inproc", Root: true}, SecretKey: RootSecret},
 	{Account: iam.Account{AccessKey: OtherKey, CanonicalID: "other-id", AccountID: "222222222222", DisplayName: "other"}, SecretKey: OtherSecret},
@@ -69,19 +72,21 @@ func Start(t testing.TB, change ...func(*gateway.Options)) *Store {
 	return StartWithVolume(t, nil, change...)
 }
 
-// StartWithVolume is Start with another volume, unless that is nil.
+// StartWithVolume is like Start, but the gateway uses override as its volume if that is not nil.
 func StartWithVolume(t testing.TB, override objects.Volume, change ...func(*gateway.Options)) *Store {
 	t.Helper()
 	return StartWithDay(t, override, 0, change...)
 }
 
-// StartWithDay also says how long a day is for lifecycle rules.
+// StartWithDay is like StartWithVolume, and also sets the length of a day for lifecycle rules. Zero
+// means the default.
 func StartWithDay(t testing.TB, override objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
 	return StartAtLevel(t, 0, override, day, change...)
 }
 
-// StartAtLevel also sets the format level of the new store; 0: the newest.
+// StartAtLevel is like StartWithDay, and also sets the format level of the new store. Zero means
+// the newest level.
 func StartAtLevel(t testing.TB, level uint32, override objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
 	cfg, err := LoadConfig([]string{
@@ -101,7 +106,7 @@ func StartAtLevel(t testing.TB, level uint32, override objects.Volume, day time.
 		},
 		AdjustGateway: func(o *gateway.Options) {
 			o.Accounts, o.Node, o.RESTBucket, o.Connect = accounts, "", "", p.countingBlobs(o.Connect)
-			// A fixed key file, so that the data directory need not be asked for one.
+			// Use a fixed key for the key ring, so that no key file in the data directory is needed.
 			o.RingSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
 			for _, c := range change {
 				c(o)
@@ -122,7 +127,7 @@ func StartAtLevel(t testing.TB, level uint32, override objects.Volume, day time.
 	return p
 }
 
-// countingBlobs puts p.Blobs between the node's gateway and its volume.
+// countingBlobs wraps connect so that the node's gateway reaches its volume through p.Blobs.
 func (p *Store) countingBlobs(connect func(context.Context) (gateway.Backend, error)) func(context.Context) (gateway.Backend, error) {
 	return func(ctx context.Context) (gateway.Backend, error) {
 		b, err := connect(ctx)
@@ -142,7 +147,7 @@ func listen(t testing.TB) (net.Listener, string) {
 	return l, "http://" + l.Addr().String()
 }
 
-// OpenGateway opens a gateway over the store, which runs until the test ends.
+// OpenGateway opens an additional gateway for the store. It runs until the test ends.
 func (p *Store) OpenGateway(change ...func(*gateway.Options)) *gateway.Gateway {
 	opt := p.options
 	for _, c := range change {
@@ -157,7 +162,8 @@ func (p *Store) OpenGateway(change ...func(*gateway.Options)) *gateway.Gateway {
 	return g
 }
 
-// AnotherGateway returns the URL of another gateway, which shares only the store with the first.
+// AnotherGateway opens an additional gateway with its own S3 port, and returns its URL. It shares
+// only the metadata and the volume with the first gateway.
 func (p *Store) AnotherGateway(change ...func(*gateway.Options)) string {
 	l, url := listen(p.T)
 	p.OpenGateway(append(change, func(o *gateway.Options) { o.S3 = l })...)
@@ -172,6 +178,7 @@ func (p *Store) Volume(n uint32) (objects.Volume, bool) {
 	return p.Blobs, n == 1
 }
 
+// Client returns an S3 client with the given credentials that does not retry.
 func (p *Store) Client(key, secret string) *s3.Client {
 	return s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String(p.URL), UsePathStyle: true, Retryer: aws.NopRetryer{},
@@ -179,7 +186,7 @@ func (p *Store) Client(key, secret string) *s3.Client {
 	})
 }
 
-// Bucket makes a client and a bucket.
+// Bucket creates a bucket as root, and returns root's client and the bucket's name.
 func (p *Store) Bucket() (*s3.Client, *string) {
 	p.T.Helper()
 	c := p.Client(RootKey, RootSecret)
@@ -189,14 +196,15 @@ func (p *Store) Bucket() (*s3.Client, *string) {
 	return c, name
 }
 
-// CountingVolume is a real volume that counts the blobs it was given.
+// CountingVolume wraps a real volume and counts the blobs that are prepared on it.
 type CountingVolume struct {
 	*volume.Server
 	Prepared atomic.Int64
-	Change   func([]byte) []byte // of blobs that come; nil: they are kept as they are
+	// Change, if not nil, transforms the data of each blob before it is stored.
+	Change func([]byte) []byte
 }
 
-// PrepareMany counts and changes blobs as Prepare does.
+// PrepareMany counts and transforms the blobs, as Prepare does.
 func (v *CountingVolume) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	v.Prepared.Add(int64(len(ids)))
 	if v.Change != nil {

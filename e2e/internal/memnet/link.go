@@ -8,16 +8,19 @@ import (
 )
 
 // Link is the state of one direction between two hosts. As in TCP, a connection delivers its bytes
-// in order or not at all, so lost packets show as a delay.
+// in order or not at all, so packet loss appears as a delay.
 type Link struct {
-	Delay   time.Duration // the longest time that bytes travel; they take at least half of it
-	Blocked bool          // nothing arrives, not even the end of a connection, until it is unblocked
+	// Delay is the longest time that bytes take to arrive. They take at least half of it.
+	Delay time.Duration
+	// Blocked holds back all bytes, and even the end of a connection, until the link is unblocked.
+	Blocked bool
 }
 
-// Rule returns how it disturbs the link from one host to another. Its answers must not change.
+// Rule returns the disturbance of the link from one host to another. It must always return the same
+// result for the same arguments.
 type Rule func(from, to netip.Addr) Link
 
-// Disturb applies a rule to all present and future connections, until undo is called. The delays of
+// Disturb applies a rule to all current and future connections until undo is called. The delays of
 // several rules add up.
 func (n *Network) Disturb(rule Rule) (undo func()) {
 	n.changeRules(func() { n.rules = append(n.rules, &rule) })
@@ -39,7 +42,7 @@ func (n *Network) changeRules(change func()) {
 	}
 }
 
-// link combines all rules. The caller holds the network's lock.
+// link returns the combined effect of all rules on one direction. The caller must hold n.mu.
 func (n *Network) link(from, to netip.Addr) (sum Link) {
 	if from == to {
 		return Link{}
@@ -51,7 +54,7 @@ func (n *Network) link(from, to netip.Addr) (sum Link) {
 	return sum
 }
 
-// applyRules updates both directions of a connection. The caller holds the network's lock.
+// applyRules updates both directions of a connection. The caller must hold n.mu.
 func (n *Network) applyRules(c *conn) {
 	out, in := n.link(c.local.Addr(), c.remote.Addr()), n.link(c.remote.Addr(), c.local.Addr())
 	c.out.update(func() { c.out.link, c.out.back = out, in })

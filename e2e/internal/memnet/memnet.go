@@ -1,5 +1,7 @@
-// Package memnet is a TCP network in memory, whose hosts can be cut off and whose links can be
-// disturbed. It has no names: addresses are IP:PORT.
+// Package memnet is an in-memory TCP network whose hosts can be disconnected and whose links can be
+// delayed or blocked. It has no name resolution, so addresses have the form IP:PORT.
+//
+// Begin with Network.NewHost. A Host listens and dials, and Network.Disturb injects faults.
 package memnet
 
 import (
@@ -16,18 +18,18 @@ import (
 )
 
 const (
-	backlog       = 128 // connections that wait for Accept
+	backlog       = 128 // the most connections that can wait for Accept
 	firstFreePort = 32768
 )
 
-// Network connects its hosts. The zero value is an empty network. Safe for concurrent use.
+// Network connects its hosts. The zero value is an empty network. It is safe for concurrent use.
 type Network struct {
 	mu        sync.Mutex // guards the network and all its hosts
 	hosts     int
 	listeners map[netip.AddrPort]*listener
 	conns     map[*conn]bool
 	rules     []*Rule
-	changed   chan struct{} // closed when a rule is removed; nil: nobody waits
+	changed   chan struct{} // closed when the rules change; nil if no Dial is waiting
 }
 
 // Host is one machine of a Network.
@@ -35,11 +37,11 @@ type Host struct {
 	IP netip.Addr
 
 	network *Network
-	ports   uint16 // how many free ports were given out
+	ports   uint16 // the number of ephemeral ports assigned so far
 	cut     bool
 }
 
-// NewHost adds a host. Its address is in 127.0.0.0/8, so that code which bypasses this network by
+// NewHost adds a host. Its address is in 127.0.0.0/8, so that code that bypasses this network by
 // mistake cannot reach another machine.
 func (n *Network) NewHost() *Host {
 	n.mu.Lock()
@@ -51,7 +53,7 @@ func (n *Network) NewHost() *Host {
 // Address returns the address of one of the host's ports.
 func (h *Host) Address(port uint16) string { return netip.AddrPortFrom(h.IP, port).String() }
 
-// freePort returns a port that nobody listens on. The caller holds the network's lock.
+// freePort returns an ephemeral port that has no listener. The caller must hold the network's lock.
 func (h *Host) freePort() netip.AddrPort {
 	for {
 		h.ports++
@@ -61,7 +63,7 @@ func (h *Host) freePort() netip.AddrPort {
 	}
 }
 
-// Listen opens a port of the host, or a free one for port 0.
+// Listen listens on a port of the host. For port 0, it chooses a free port.
 func (h *Host) Listen(_ context.Context, _, address string) (net.Listener, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -117,7 +119,7 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	return client, nil
 }
 
-// Client returns an HTTP client on the host.
+// Client returns an HTTP client that connects from the host.
 func (h *Host) Client() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: h.Dial}}
 }
@@ -130,14 +132,15 @@ func (h *Host) Cut() {
 	h.closeConns()
 }
 
-// Reset closes the host's connections, as a router that has forgotten them would.
+// Reset closes the host's connections, as if a router had dropped their state. New connections
+// still work.
 func (h *Host) Reset() {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	h.closeConns()
 }
 
-// closeConns needs the network's lock.
+// closeConns closes the host's connections. The caller must hold the network's lock.
 func (h *Host) closeConns() {
 	for c := range h.network.conns {
 		if c.host == h {
@@ -147,15 +150,15 @@ func (h *Host) closeConns() {
 	}
 }
 
-// Reconnect ends a Cut.
+// Reconnect undoes Cut, so that the host can open and accept connections again.
 func (h *Host) Reconnect() {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	h.cut = false
 }
 
-// Replace cuts the host off for good, and returns a new one with its address and no open ports.
-// What still runs on the old host cannot disturb the new one.
+// Replace disconnects the host permanently, and returns a new host with the same address and no
+// listeners. Goroutines that still use the old host cannot affect the new one.
 func (h *Host) Replace() *Host {
 	h.Cut()
 	n := h.network
@@ -177,8 +180,9 @@ type conn struct {
 
 func (c *conn) Read(b []byte) (int, error) { return c.in.Read(b) }
 
-// Write fails if the peer has closed the connection. As in TCP, reads then no longer wait: gRPC
-// retries without a pause until its reader has noticed the end.
+// Write fails if the peer has closed the connection. As in TCP, reads then stop waiting for delayed
+// data. That matters because gRPC retries in a busy loop until its reader has seen the end of the
+// connection.
 func (c *conn) Write(b []byte) (int, error) {
 	n, err := c.out.Write(b)
 	if errors.Is(err, syscall.EPIPE) {
@@ -251,7 +255,7 @@ func (l *listener) Close() error {
 	for {
 		select {
 		case c := <-l.waiting:
-			_ = c.Close() // it cannot fail
+			_ = c.Close() // never fails
 		default:
 			return nil
 		}

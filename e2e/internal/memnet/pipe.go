@@ -11,22 +11,23 @@ import (
 	"time"
 )
 
-// bufferBytes is what one direction of a connection holds.
+// bufferBytes is the buffer size of one direction of a connection.
 const bufferBytes = 256 << 10
 
-// pipe is one direction of a connection. net.Pipe has no buffer, so it blocks when both sides write
-// first, and in gRPC's bufconn a deadline can still fire after it has been cleared.
+// pipe is one direction of a connection. Existing implementations do not work here: net.Pipe has no
+// buffer, so it blocks when both sides write first, and in gRPC's bufconn a deadline can still fire
+// after it has been cleared.
 type pipe struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	data    bytes.Buffer
-	packets []packet // divide data, in order
+	packets []packet // the boundaries and arrival times of the bytes in data
 
-	link, back     Link // towards the reader, and towards the writer
+	link, back     Link // the links toward the reader and toward the writer
 	reader, writer endpoint
 }
 
-// packet is the bytes of one write that have not been read.
+// packet describes the unread bytes of one write.
 type packet struct {
 	length  int
 	arrives time.Time
@@ -44,7 +45,7 @@ func newPipe() *pipe {
 	return p
 }
 
-// err returns why the end cannot be used.
+// err returns an error if the endpoint is closed or its deadline has passed.
 func (e *endpoint) err() error {
 	switch {
 	case e.closed:
@@ -55,7 +56,7 @@ func (e *endpoint) err() error {
 	return nil
 }
 
-// update changes the pipe's state, and wakes the calls that wait.
+// update calls change with the pipe locked, and wakes blocked reads and writes.
 func (p *pipe) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +64,8 @@ func (p *pipe) update(change func()) {
 	p.changed.Broadcast()
 }
 
-// wait waits for a change, or until a time if that is not zero. The caller holds p.mu.
+// wait blocks until the pipe changes or, if until is not zero, until that time. The caller must
+// hold p.mu.
 func (p *pipe) wait(until time.Time) {
 	if !until.IsZero() {
 		defer time.AfterFunc(time.Until(until), func() { p.update(func() {}) }).Stop()
@@ -93,7 +95,7 @@ func (p *pipe) Read(b []byte) (int, error) {
 	}
 }
 
-// take removes up to most bytes from the packets that have arrived, and returns their number.
+// take consumes up to most bytes of the packets that have arrived, and returns the number of bytes.
 func (p *pipe) take(most int) (n int) {
 	for now := time.Now(); n < most && len(p.packets) > 0 && !now.Before(p.packets[0].arrives); {
 		part := min(most-n, p.packets[0].length)
@@ -105,7 +107,7 @@ func (p *pipe) take(most int) (n int) {
 	return n
 }
 
-// deliver lets all packets arrive at once.
+// deliver makes all delayed packets arrive immediately.
 func (p *pipe) deliver() {
 	for i := range p.packets {
 		p.packets[i].arrives = time.Time{}

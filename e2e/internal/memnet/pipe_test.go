@@ -23,7 +23,8 @@ func connect(t *testing.T) (client, server net.Conn) {
 	return client, server
 }
 
-// net/http interrupts a read with a deadline in the past after each request, and then clears it.
+// After each request, net/http interrupts a read by setting a deadline in the past, and then clears
+// the deadline. Later reads must not be affected.
 func TestClearedDeadlineHasNoEffect(t *testing.T) {
 	client, server := connect(t)
 	go func() { _, _ = io.Copy(client, client) }()
