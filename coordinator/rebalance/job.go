@@ -370,14 +370,14 @@ func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []lists.
 	if len(failed) == 0 {
 		return nil
 	}
-	worth, err := j.classify(ctx, failed)
+	classes, err := j.classify(ctx, failed)
 	if err != nil {
 		return err
 	}
 	var hopeless []object.BlobID
 	for i, f := range causes {
 		switch {
-		case worth[i] != blobAlive:
+		case classes[i] != blobAlive:
 		case j.unrecoverable(f, sources):
 			hopeless = append(hopeless, failed[i].ID)
 		case errs.Is(f.Err, errs.StorageFull):
