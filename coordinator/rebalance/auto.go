@@ -16,20 +16,29 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Policy holds the periods of automatic rebalancing. Zero values mean the defaults in brackets.
+// Policy configures automatic rebalancing and the detection of slow and overloaded volumes. A zero
+// duration selects the default.
 type Policy struct {
-	Delay      time.Duration // for which volumes must be uneven before shards move [10 min]
-	SlowWindow time.Duration // for which a volume must lag before it is avoided [1 min]
-	LoadWindow time.Duration // for most of which it must be strained to be overloaded [1 h]
-	Load       bool          // overloaded volumes give up shards
+	// Delay is how long the volumes must be unevenly full before shards move. The default is 10
+	// minutes.
+	Delay time.Duration
+	// SlowWindow is how long a volume must lag behind the others before requests avoid it. The default
+	// is one minute.
+	SlowWindow time.Duration
+	// LoadWindow is the period for most of which a volume must be slow or very busy to count as
+	// overloaded. The default is one hour.
+	LoadWindow time.Duration
+	// Load reduces the share of overloaded volumes, so that shards move off them.
+	Load bool
 }
 
 const (
-	// urgentDelayDivisor is the part of Policy.Delay that a rebalancing waits after a change of the
-	// topology, or for a full disk: enough for volumes that start together to register.
+	// urgentDelayDivisor shortens Policy.Delay after a change of the topology, or for an urgent move
+	// such as one off a full disk. The remaining delay lets volumes that start together register.
 	urgentDelayDivisor = 20
-	// An overloaded volume loses a step at most once in stepWindows load windows, and regains one
-	// after quietWindows of them. None is lost while a disk is fuller than stepFillMax.
+	// An overloaded volume loses a step (a tenth of its share of the data) at most once in stepWindows
+	// load windows. It regains a step after quietWindows load windows without overload. No step is
+	// lost while any disk is filled to stepFillMax or more.
 	stepWindows  = 24
 	quietWindows = 7 * 24
 	stepFillMax  = 0.8
@@ -37,16 +46,17 @@ const (
 	upgradedTimeout = 2 * time.Second
 )
 
-// trigger decides when a rebalancing starts by itself. Only Step uses it.
+// trigger decides when an automatic rebalancing starts. Only Mover.Step uses it.
 type trigger struct {
-	topology string // of the volumes, when the mover last looked
-	changed  bool   // since the volumes were last even
+	topology string // the result of topologyOf at the last call of wait
+	changed  bool   // the topology has changed since the volumes were last even
 	uneven   bool
-	since    time.Duration // when they became uneven
+	since    time.Duration // when the volumes became uneven, by Clock.Elapsed
 }
 
-// topologyOf describes what operators change. It leaves out the capacity, which drifts on some file
-// systems.
+// topologyOf returns a string that changes when the replication factor, the number of slots, or a
+// volume's state, location, weight or load steps change. It leaves out the capacity, which drifts
+// on some file systems.
 func topologyOf(l *metapb.Layout) string {
 	s := fmt.Append(nil, l.Pools[0].Replication, len(l.Slots))
 	for _, v := range l.Volumes {
@@ -55,7 +65,8 @@ func topologyOf(l *metapb.Layout) string {
 	return string(s)
 }
 
-// wait returns the time until a rebalancing starts, and its first move; nil if none is needed.
+// wait returns the time until an automatic rebalancing should start, and the first move that
+// justifies it. The move is nil if no rebalancing is needed.
 func (t *trigger) wait(now, delay time.Duration, l *metapb.Layout, p *plan) (left time.Duration, first *Move) {
 	if topology := topologyOf(l); topology != t.topology {
 		t.topology, t.changed = topology, t.changed || t.topology != ""
@@ -86,7 +97,7 @@ func (t *trigger) wait(now, delay time.Duration, l *metapb.Layout, p *plan) (lef
 }
 
 // startIfUneven starts a rebalancing, as an operator would, when the volumes have been uneven for
-// long enough. It returns what the rebalancing waits for.
+// long enough. If the start is still pending, it returns a note for operators that explains why.
 func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err error) {
 	l := f.layout
 	if !m.cfg.Spread || l.GetRebalance().GetRunning() || l.GetRebalance().GetPaused() {
@@ -100,7 +111,7 @@ func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err e
 	if left > 0 {
 		return fmt.Sprintf("automatic rebalancing starts in %v, because %s", max(time.Second, left.Round(time.Second)), first.Reason.Detail), nil
 	}
-	// An older leader would move the shards back, to where its own planner wants them.
+	// If a coordinator of an older release became the leader, its planner would move the shards back.
 	if l.GetCluster().GetLevel() < object.LevelWorkers && m.cfg.Upgraded != nil {
 		call, cancel := context.WithTimeout(ctx, upgradedTimeout)
 		defer cancel()
@@ -117,8 +128,9 @@ func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err e
 	return "", nil
 }
 
-// adjustShares reduces the share of overloaded volumes by a step, and restores that of quiet ones.
-// It returns notes about the overloaded volumes that keep their share.
+// adjustShares reduces the share of the data that overloaded volumes get by one step, and restores
+// a step to volumes that have been quiet for long enough. It returns notes about the overloaded
+// volumes whose share cannot be reduced.
 func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err error) {
 	l, policy := f.layout, m.cfg.Policy
 	for i, row := range l.Volumes {
@@ -136,7 +148,8 @@ func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err
 			if why := m.whyShareIsKept(f, row); why != "" {
 				notes = append(notes, nameOf(row)+" is overloaded; "+why)
 			} else if age >= stepWindows*policy.LoadWindow && !l.GetRebalance().GetRunning() && !slices.ContainsFunc(layout.All(l), meta.Moving) {
-				steps++ // not during moves, which are load themselves
+				// No share is reduced while shards move, because the moves cause load themselves.
+				steps++
 			}
 		case steps > 0 && quiet && age >= quietWindows*policy.LoadWindow:
 			steps--
@@ -155,7 +168,8 @@ func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err
 	return notes, nil
 }
 
-// whyShareIsKept returns why an overloaded volume cannot lose a step, or "".
+// whyShareIsKept returns the reason why the share of an overloaded volume cannot be reduced, or ""
+// if it can.
 func (m *Mover) whyShareIsKept(f *facts, row *metapb.VolumeRow) string {
 	switch {
 	case !canMove(f.layout):
@@ -174,20 +188,23 @@ func (m *Mover) whyShareIsKept(f *facts, row *metapb.VolumeRow) string {
 	return ""
 }
 
-// receipt is a finished copy, which the last heartbeat of its target may not include.
+// receipt records the bytes that a move has copied to a volume, which the volume's last heartbeat
+// may not include yet.
 type receipt struct {
 	volume uint32
 	bytes  int64
 	at     time.Time
 }
 
-// Bounds on the age of a heartbeat's numbers when it arrives, and on that of receipts.
+// reportLag is how old the numbers in a heartbeat may be when it arrives. receiptMax is how long
+// receipts are kept.
 const (
 	reportLag  = time.Second
 	receiptMax = time.Minute
 )
 
-// facts gathers what a plan for the layout depends on.
+// facts gathers the planner's input for a layout: the condition of each volume, the shard sizes,
+// the missing rows and the moves that keep failing.
 func (m *Mover) facts(l *metapb.Layout) *facts {
 	f := factsOf(l, m.cfg.Up)
 	reported := map[uint32]time.Time{}
@@ -225,8 +242,8 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 	return f
 }
 
-// observe keeps what a step has read for those who ask between steps, and measures the shards when
-// that is due. It waits for a measurement only briefly.
+// observe saves the volume rows and missing counts that a step has read, for use between steps. It
+// also starts a measurement of the shard sizes if one is due, and waits at most stepEvery for it.
 func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing missingByShard) {
 	holds := map[uint32]bool{}
 	for _, row := range layout.All(l) {

@@ -18,11 +18,11 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// disks are the file systems of a world's volumes, of 1,000 GiB each.
+// disks simulates the file systems of a world's volumes, of 1,000 GiB each.
 type disks struct {
 	mu      sync.Mutex
-	free    map[uint32]uint64        // GiB; absent: all
-	latency map[uint32]time.Duration // of a write; absent: 1 ms
+	free    map[uint32]uint64        // free GiB by volume; a disk without an entry is empty
+	latency map[uint32]time.Duration // write latency by volume; the default is 1 ms
 	loads   map[uint32]*volumepb.DiskLoad
 	began   time.Time
 }
@@ -53,7 +53,7 @@ func (d *disks) probe(_ context.Context, v uint32) (*volumepb.StatsReply, error)
 	return &volumepb.StatsReply{Load: d.loads[v]}, nil
 }
 
-// timestampedWorld gives commands the time of the clock, as a leader does.
+// timestampedWorld is a world that sets the current time in each command, as a leader does.
 type timestampedWorld struct{ *world }
 
 func (s timestampedWorld) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
@@ -61,7 +61,8 @@ func (s timestampedWorld) Propose(ctx context.Context, c *metapb.Command) (*meta
 	return s.world.Propose(ctx, c)
 }
 
-// newBalancedWorld returns a world of four volumes with 36 shards each, and its running mover.
+// newBalancedWorld returns a world of four volumes with 36 shards each, its disks, and its running
+// Mover.
 func newBalancedWorld(t *testing.T, policy Policy) (*world, *disks, *Mover) {
 	w := newWorld(t, 48, 3, 4)
 	for _, row := range w.layout().Volumes {
@@ -86,7 +87,8 @@ func shardsOn(w *world, v uint32) int {
 
 func notesOf(m *Mover) string { return strings.Join(m.Progress().Notes, "\n") }
 
-// TestFullerVolumeGivesUpShards, but only when the difference has lasted for the delay.
+// TestFullerVolumeGivesUpShards checks that shards move off a fuller volume, but only after the
+// difference has lasted for Policy.Delay.
 func TestFullerVolumeGivesUpShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d, m := newBalancedWorld(t, Policy{Delay: time.Minute})
@@ -107,7 +109,8 @@ func TestFullerVolumeGivesUpShards(t *testing.T) {
 	})
 }
 
-// TestFullVolumeIsReleasedEarly; the others keep what has left them until the horizon passes.
+// TestFullVolumeIsReleasedEarly checks that an almost full volume may drop the shards that have
+// left it immediately, while other volumes keep theirs until the horizon passes.
 func TestFullVolumeIsReleasedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d, _ := newBalancedWorld(t, Policy{})
@@ -123,7 +126,8 @@ func TestFullVolumeIsReleasedEarly(t *testing.T) {
 	})
 }
 
-// TestMoveToFullDiskIsCanceled: it would hold one of the places for moves forever.
+// TestMoveToFullDiskIsCanceled checks that a move to a full disk is canceled. It would otherwise
+// count toward the limit of concurrent moves forever.
 func TestMoveToFullDiskIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := newWorld(t, 4, 3, 4), &disks{free: map[uint32]uint64{4: 90}}
@@ -136,7 +140,8 @@ func TestMoveToFullDiskIsCanceled(t *testing.T) {
 	})
 }
 
-// TestWaitsForOlderCoordinators: one of them could lead next, and move the shards back.
+// TestWaitsForOlderCoordinators checks that automatic rebalancing waits until all coordinators are
+// upgraded. An older one could become the leader and move the shards back.
 func TestWaitsForOlderCoordinators(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, old := newWorld(t, 16, 3, 4), errors.New("older")
@@ -157,7 +162,8 @@ func TestWaitsForOlderCoordinators(t *testing.T) {
 	})
 }
 
-// TestSlowVolume is avoided after the window and for five more, and keeps its shards.
+// TestSlowVolume checks that a volume is marked as slow after lagging for a slow window, stays
+// marked for five more windows after it recovers, and keeps its shards.
 func TestSlowVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d, m := newBalancedWorld(t, Policy{LoadWindow: 2 * time.Minute})
@@ -188,7 +194,8 @@ func TestSlowVolume(t *testing.T) {
 	})
 }
 
-// TestOverloadedVolume loses its share step by step, down to half, and regains it when it is quiet.
+// TestOverloadedVolume checks that an overloaded volume loses its share of the data step by step,
+// down to half, and regains a step after a quiet period.
 func TestOverloadedVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = time.Second
@@ -210,7 +217,8 @@ func TestOverloadedVolume(t *testing.T) {
 	})
 }
 
-// TestBusyVolumeIsOverloaded although each of its operations is quick. A distant one is not slow.
+// TestBusyVolumeIsOverloaded checks that a very busy volume is overloaded although each of its
+// operations is fast, and that a volume with a constant network delay is not slow.
 func TestBusyVolumeIsOverloaded(t *testing.T) {
 	all, policy := loads{}, Policy{SlowWindow: time.Minute, LoadWindow: time.Hour}
 	for now := time.Second; now < 61*time.Minute; now += 5 * time.Second {

@@ -12,13 +12,13 @@ import (
 	"minikv/internal/layout"
 )
 
-// Cause is why a move cannot start or cannot finish.
+// Cause is the reason why a shard move cannot start or cannot finish.
 type Cause struct {
-	Kind   string // one of the constants below
-	Detail string // for people, with the remedy
+	Kind   string // one of the Cause constants
+	Detail string // an explanation for operators, with the remedy
 }
 
-// Kinds of causes. They appear in the admin API, so they keep their meaning.
+// The values of Cause.Kind. They appear in the admin API, so their meaning must not change.
 const (
 	CauseDown        = "volume-down"
 	CauseUnconfirmed = "loss-unconfirmed"
@@ -32,8 +32,9 @@ const (
 	CauseError       = "error"
 )
 
-// A lost blob holds up the moves of its shard until nothing refers to it. The advice names the
-// purge, because the store is healthy if only soft delete keeps such a blob.
+// Messages for moves that wait for repair. A lost blob blocks the moves of its shard until nothing
+// refers to the blob. The advice mentions the purge, because the store reports itself as healthy if
+// only soft-deleted objects refer to such a blob.
 const (
 	repairFirst = "replicas must be repaired first"
 	lossAdvice  = ". If this lasts, minikv verify names the objects that cannot be repaired: delete them, " +
@@ -60,11 +61,12 @@ var (
 	causeMeasuring = Cause{CauseMeasuring, "the leader is still measuring the disks and shards"}
 )
 
-// Block counts the moves that are blocked by one kind of cause. Detail is that of the first.
+// Block counts the moves that are blocked by one kind of cause. Its Detail describes the first of
+// these moves.
 type Block struct {
 	Cause
 	Moves    int
-	Rebuilds int // those of the moves that would restore redundancy
+	Rebuilds int // how many of the blocked moves would restore redundancy
 }
 
 func (b Block) String() string {
@@ -84,8 +86,9 @@ func (p *plan) block(bytes int64, rebuild bool, cause Cause) {
 	}
 }
 
-// listingBlocked returns why the members of a shard or group that are up cannot tell a move what to
-// copy (B2, B8), or false if they can. from is the member that leaves a group.
+// listingBlocked reports whether the reachable members of a shard or group cannot list all the
+// blobs that a move must copy (B2, B8), and returns the cause. For an erasure-coded group, from is
+// the member that leaves.
 func (p *planner) listingBlocked(shard uint32, from *volume) (Cause, bool) {
 	members := p.members[shard]
 	if layout.IsSlot(shard) {
@@ -117,11 +120,12 @@ func (p *planner) listingBlocked(shard uint32, from *volume) (Cause, bool) {
 	return causeIncomplete, awaited && !complete
 }
 
-// listsNeeded is the number of members of which one is in every write quorum.
+// listsNeeded returns how many members of a shard must list their blobs, so that every write quorum
+// includes at least one of them.
 func listsNeeded(members int) int { return members - meta.Quorum(members) + 1 }
 
-// moveBlocked returns why a move could start but not finish, or false if nothing is known against
-// it.
+// moveBlocked reports whether a move of the shard is known to be unable to finish, and returns the
+// cause.
 func (p *planner) moveBlocked(shard uint32, leaving []*volume) (Cause, bool) {
 	var from *volume
 	if len(leaving) > 0 {
@@ -130,42 +134,45 @@ func (p *planner) moveBlocked(shard uint32, leaving []*volume) (Cause, bool) {
 	if cause, yes := p.listingBlocked(shard, from); yes || layout.IsSlot(shard) || from != nil && from.lost() {
 		return cause, yes
 	}
-	return causeDown, slices.ContainsFunc(p.members[shard], func(v *volume) bool { // the flip would wait for its repair
+	// The flip would wait for the repair of a member that stays, lacks blobs and is down.
+	return causeDown, slices.ContainsFunc(p.members[shard], func(v *volume) bool {
 		return v.down && !slices.Contains(leaving, v) && p.missing[shard][v.row.Number] > 0
 	})
 }
 
-// A move is blocked after it has failed stallFailures times in a row without getting further. It
-// then gives up its slot, and is tried again every retryBlocked in at most half of the slots. After
-// cancelAfter it is canceled, so that writes no longer depend on its target and the planner can
-// choose another move, which starts retryCanceled later or when the volumes change.
+// A move is blocked after it has failed stallFailures times in a row without progress. It then no
+// longer counts toward Config.MovesMax, except while it is retried. That happens every
+// retryBlocked, and retries use at most half of MovesMax. After cancelAfter the move is canceled,
+// so that writes no longer depend on its target and the planner can choose another move. The new
+// move starts after retryCanceled, or when the state of the volumes changes.
 const (
 	stallFailures = 3
 	retryBlocked  = 5 * time.Second
 	cancelAfter   = time.Minute
 	retryCanceled = 2 * time.Minute
-	logBlockAfter = 5 * time.Second // shorter blocks are part of a normal rebalancing
+	logBlockAfter = 5 * time.Second // shorter blocks are normal during a rebalancing, and are not logged
 )
 
-// failedMove is a move that is to be tried again.
+// failedMove records a move that failed or was interrupted, so that it can be retried and resumed.
 type failedMove struct {
-	epoch   uint64 // of the shard's row
+	epoch   uint64 // the shard's epoch during the move
 	retryAt time.Time
 	at      position
 
-	leaving  []uint32  // the members that it replaces
-	failures int       // in a row, without progress
-	since    time.Time // of the first of them in this epoch
-	cause    Cause     // of the last
+	leaving  []uint32  // the members that the move replaces
+	failures int       // consecutive failures without progress
+	since    time.Time // when the consecutive failures began in this shard epoch
+	cause    Cause     // the cause of the last failure
 }
 
 func (f failedMove) blocked() bool { return f.failures >= stallFailures }
 
-// matches reports whether the record is that of a planned move, and not of another one of its
-// shard.
+// matches reports whether f records the failures of m, rather than those of another move of the
+// same shard.
 func (f failedMove) matches(m Move) bool { return !m.deferred && slices.Equal(f.leaving, m.Leaving) }
 
-// withFailure returns the record of a move after another one of its jobs has failed.
+// withFailure returns f updated with the failure of job j. If the job made progress, the count of
+// failures starts again.
 func (f failedMove) withFailure(j *job, err error, now time.Time) failedMove {
 	resumed := f.epoch == j.row.Epoch
 	if resumed && (j.at.bytes > f.at.bytes || j.at.finished && !f.at.finished) {
@@ -193,8 +200,9 @@ func causeOfError(j *job, err error) Cause {
 	return Cause{CauseError, fmt.Sprintf("they fail repeatedly, for example that of shard %s: %s", layout.Name(j.row.Shard), errs.Message(err))}
 }
 
-// blockFailing counts the moves that keep failing as blocked, and with them the later moves of
-// their shards and groups. It keeps those that can be tried again in p.retries.
+// blockFailing counts the moves that keep failing as blocked, together with the later moves of
+// their shards and groups, and removes them from p.running and p.moves. It puts the failing moves
+// into p.retries, and returns p.
 func (p *plan) blockFailing(failing map[uint32]failedMove) *plan {
 	held := map[uint32]Cause{}
 	blocked := func(m Move) bool {
@@ -213,8 +221,8 @@ func (p *plan) blockFailing(failing map[uint32]failedMove) *plan {
 	return p
 }
 
-// dueRetries returns the blocked moves to try now, those that have waited longest first, and how
-// many are being tried already. It forgets the failures of moves that are no longer needed.
+// dueRetries returns the blocked moves to retry now, longest waiting first, and the number of
+// retries that are already running. It forgets the failures of moves that are no longer needed.
 func (m *Mover) dueRetries(f *facts, p *plan) (due []Move, running int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -241,7 +249,8 @@ func (m *Mover) dueRetries(f *facts, p *plan) (due []Move, running int) {
 	return due, running
 }
 
-// volumeStates changes when something happens to the volumes that may unblock a move.
+// volumeStates returns a string that changes whenever the volumes change in a way that may unblock
+// a move.
 func (f *facts) volumeStates() string {
 	s := []byte(topologyOf(f.layout))
 	for _, row := range f.layout.Volumes {
@@ -251,13 +260,14 @@ func (f *facts) volumeStates() string {
 	return string(s)
 }
 
-// loggedBlock is a kind of cause that blocks moves.
+// loggedBlock records since when a kind of cause has blocked moves, and whether that was logged.
 type loggedBlock struct {
 	since  time.Duration
 	logged bool
 }
 
-// logBlocks logs a cause once when it has blocked moves for a while, and when it no longer does.
+// logBlocks logs each kind of cause once when it has blocked moves for logBlockAfter, and again
+// when it no longer blocks any.
 func (m *Mover) logBlocks(blocks []Block) {
 	now, present := m.cfg.Clock.Elapsed(), map[string]loggedBlock{}
 	for _, b := range blocks {

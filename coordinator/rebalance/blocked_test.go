@@ -18,8 +18,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestFailingMovesDoNotBlockOthers: more moves fail than there are slots, and the others finish all
-// the same. The failing ones are reported with their cause, canceled, and tried again.
+// TestFailingMovesDoNotBlockOthers checks that healthy moves finish although more moves fail than
+// may run concurrently. The failing moves are reported with their cause, canceled, and retried.
 func TestFailingMovesDoNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const shards, failing = 24, 12
@@ -70,7 +70,8 @@ func TestFailingMovesDoNotBlockOthers(t *testing.T) {
 	})
 }
 
-// TestStuckDrainIsCanceledForRebuild: a member that was to stay is lost during the move.
+// TestStuckDrainIsCanceledForRebuild checks that a drain and a rebuild both finish if a member that
+// was to stay is lost while the drain waits for its repair.
 func TestStuckDrainIsCanceledForRebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -88,8 +89,9 @@ func TestStuckDrainIsCanceledForRebuild(t *testing.T) {
 	})
 }
 
-// TestRebuildsUseTheSpaceDownToTheReserve, and so do moves off a replaced disk. While that space is
-// needed, new objects stay off the target.
+// TestRebuildsUseTheSpaceDownToTheReserve checks that rebuilds and moves off a replaced disk may
+// fill their target beyond 90 %. While they need that space, the target is claimed, so that it gets
+// no new objects.
 func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 	for _, state := range []uint32{meta.VolumeOut, meta.VolumeDraining} {
 		l := layoutOf(8, 3, equalVolumes(3, 0)...)
@@ -116,7 +118,8 @@ func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 	}
 }
 
-// TestTooLittleSpaceForRebuildIsReported before a disk fails.
+// TestTooLittleSpaceForRebuildIsReported checks that operators are warned, before any disk fails,
+// if the other disks lack the space for a rebuild.
 func TestTooLittleSpaceForRebuildIsReported(t *testing.T) {
 	f := factsOf(layoutOf(4, 3, equalVolumes(4, 0)...), everyVolumeUp)
 	f.sizes = []int64{25 * gib, 25 * gib, 25 * gib, 25 * gib}
@@ -128,15 +131,16 @@ func TestTooLittleSpaceForRebuildIsReported(t *testing.T) {
 	}
 }
 
-// TestEstimatesCountMoves, not only bytes: shards may be small, or not measured yet.
+// TestEstimatesCountMoves checks that the percentage and the ETA count moves as well as bytes,
+// because shards may be small or not measured yet.
 func TestEstimatesCountMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(nil, nil, Config{})
-		m.recordCopied(0, 1) // long ago
+		m.recordCopied(0, 1) // This old activity must not affect the estimates.
 		m.work.add(time.Now(), 1)
 		time.Sleep(time.Hour)
 		m.recordPlan(&plan{moves: make([]Move, 300)}, &metapb.RebalanceRow{})
-		for range 10 { // ten moves a second, of one small blob each
+		for range 10 { // Finish ten moves per second, each with one small blob.
 			time.Sleep(time.Second)
 			for range 10 {
 				m.recordCopied(0, 100)

@@ -20,7 +20,8 @@ import (
 
 const testBlob = 1000 // bytes
 
-// world is a state machine without Raft, and volumes in memory.
+// world is a test cluster that consists of the real state machine, without Raft, and fake volumes
+// in memory.
 type world struct {
 	t           testing.TB
 	mu          sync.Mutex
@@ -30,21 +31,21 @@ type world struct {
 	runs        int
 	volumes     map[uint32]*fakeVolume
 	bucket      *metapb.BucketRef
-	refuse      func(c *metapb.Command) error // before a command is applied
+	refuse      func(c *metapb.Command) error // if not nil, is called before each command and can reject it
 	copies      int
-	had         int            // blobs that volumes were asked to fetch and had good
-	listedEpoch uint64         // the epoch that lists tell
-	unread      map[uint32]int // blobs listed and not asked for yet, by volume; nil: not counted
-	unreadMax   int            // the most of them
-	wanted      []object.Want  // that volumes were asked to fetch
+	had         int            // blobs that Fetch found already intact on the target
+	listedEpoch uint64         // the cluster epoch that ListShard reports for each blob
+	unread      map[uint32]int // by volume, blobs listed but not yet fetched; not counted if nil
+	unreadMax   int            // the highest value that unread has had
+	wanted      []object.Want  // all requests that Fetch has received
 }
 
 type fakeVolume struct {
 	down   bool
 	blobs  map[object.BlobID]bool
-	bad    map[object.BlobID]bool // can't be read
+	bad    map[object.BlobID]bool // blobs that cannot be read
 	fenced map[uint32]uint64
-	fetch  func() error // before each
+	fetch  func() error // if not nil, is called before each Fetch and can fail it
 }
 
 func newWorld(t testing.TB, shards, replication uint32, volumes int) *world {
@@ -131,7 +132,7 @@ func (w *world) missing() []*metapb.MissingRow {
 	return a.GetMissing().GetRows()
 }
 
-// prepare is a new run of one blob on some volumes, for a decision that may come.
+// prepare stores a new run of one blob on the volumes that on returns, without publishing it.
 func (w *world) prepare(l *metapb.Layout, on func(row *metapb.ShardRow) []uint32) (*metapb.Written, object.BlobID) {
 	w.runs++
 	var random [12]byte
@@ -162,7 +163,7 @@ func (w *world) publish(key string, x *metapb.Written) *metapb.Result {
 
 func members(row *metapb.ShardRow) []uint32 { return append([]uint32(nil), row.Members...) }
 
-// put publishes a blob that all members but those left out have.
+// put publishes a blob that is stored on all members of its shard except the volumes in without.
 func (w *world) put(key string, without ...uint32) object.BlobID {
 	w.t.Helper()
 	x, id := w.prepare(w.layout(), func(row *metapb.ShardRow) []uint32 {
@@ -173,14 +174,15 @@ func (w *world) put(key string, without ...uint32) object.BlobID {
 	return id
 }
 
-// setState changes a volume's state. It goes out as it does after out-after.
+// setState changes a volume's state. A volume that is set to out is marked as silent, as if the
+// out-after timeout had passed.
 func (w *world) setState(volume, from, to uint32) {
 	w.t.Helper()
 	set := &metapb.SetVolumeState{Number: volume, From: from, To: to, Silent: to == meta.VolumeOut}
 	w.do(&metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: set}})
 }
 
-// declareLost takes a volume out as an operator does.
+// declareLost marks a volume as out, as an operator does.
 func (w *world) declareLost(volume uint32) {
 	w.t.Helper()
 	set := &metapb.SetVolumeState{Number: volume, From: w.layout().Volumes[volume-1].State, To: meta.VolumeOut}
@@ -298,8 +300,8 @@ func (w *world) shards() int {
 	return len(a.GetLayout().GetShards())
 }
 
-// requireReplicated requires that all members of a blob's shard have it, but those with a missing
-// row.
+// requireReplicated checks that every member of each blob's shard has either an intact copy or a
+// missing row.
 func (w *world) requireReplicated(ids ...object.BlobID) {
 	w.t.Helper()
 	lacks := map[string]bool{}

@@ -16,44 +16,46 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of a job.
+// Limits and timeouts of a job.
 const (
-	listPage     = 8192 // blobs of each source at hand
+	listPage     = 8192 // blobs in one page of a source's list
 	batchBlobs   = 64
-	batchBytes   = 8 << 20          // and one blob
-	fenceTimeout = 35 * time.Second // a prepare that runs ends after 30 s
+	batchBytes   = 8 << 20          // a batch may exceed this by one blob
+	fenceTimeout = 35 * time.Second // longer than the 30 s that a prepare in flight may take
 	listTimeout  = 30 * time.Second
 	fetchTimeout = 2 * time.Minute
 )
 
-// job is one shard's move, from the acknowledgement of its epoch to the flip.
+// job carries out the move of one shard after the join: it fences the replicas, copies the blobs,
+// and proposes the flip.
 type job struct {
 	m         *Mover
 	row       *metapb.ShardRow
-	pool      *metapb.PoolRow // pool 0
+	pool      *metapb.PoolRow // the replicated pool (pool 0)
 	slot      *slotMove       // nil for a replicated shard
-	replacing bool            // an operator has replaced a volume that leaves
-	volumes   volumeRows      // as they were when the job began
-	epoch     uint64          // of the cluster, to prepare under
+	replacing bool            // an operator has added a replacement for a leaving volume
+	volumes   volumeRows      // the volume rows when the job began
+	epoch     uint64          // the cluster epoch with which the copies are prepared
 
 	cancel context.CancelFunc
 
-	// Guarded by m.mu.
+	// The following fields are guarded by m.mu.
 	phase    string
 	at       position
-	rebuilds bool // its slot has no member to copy from
+	rebuilds bool // the slot's member is unreachable, so its pieces are rebuilt
 }
 
-// position is how far a move has come. It outlives its job in memory, so that one that
-// failed goes on there (B6).
+// position is the progress of a move through the blobs of its shard. The Mover keeps it in memory
+// when a job fails, so that the next job resumes there (B6).
 type position struct {
 	began    time.Time
-	after    object.BlobID // blobs up to this one are done
-	bytes    int64         // of them
-	finished bool          // there are no others
+	after    object.BlobID // all blobs up to and including this one are done
+	bytes    int64         // the total size of the blobs that are done
+	finished bool          // all blobs of the shard are done
 }
 
-// total estimates the bytes of the shard: hashes are spread evenly, and blobs come in their order.
+// total estimates the size of the shard in bytes. Blobs are listed in the order of their hashes,
+// which are evenly distributed, so the last hash shows which fraction is done.
 func (p *position) total() int64 {
 	if share := float64(p.after.Hash()) / (1 << 64); !p.finished && share > 0 {
 		return max(p.bytes, int64(min(float64(p.bytes)/share, math.MaxInt64/2)))
@@ -63,10 +65,10 @@ func (p *position) total() int64 {
 
 const phaseEnding = "ending"
 
-// volumeRows are the volumes of a layout.
+// volumeRows holds the volume rows of a layout.
 type volumeRows []*metapb.VolumeRow
 
-// row returns a volume's row. One that the layout lacks counts as removed.
+// row returns a volume's row. A volume that is not in the layout counts as removed.
 func (rows volumeRows) row(volume uint32) *metapb.VolumeRow {
 	if i := slices.IndexFunc(rows, func(v *metapb.VolumeRow) bool { return v.Number == volume }); i >= 0 {
 		return rows[i]
@@ -76,12 +78,13 @@ func (rows volumeRows) row(volume uint32) *metapb.VolumeRow {
 
 func (rows volumeRows) state(volume uint32) uint32 { return rows.row(volume).State }
 
-// mayReturn reports whether a volume that does not answer may be back soon.
+// mayReturn reports whether a volume is neither out nor removed, so that it is worth waiting for if
+// it does not respond.
 func (rows volumeRows) mayReturn(volume uint32) bool { return rows.state(volume) < meta.VolumeOut }
 
 var errPaused = errs.E("rebalance.job", errs.Unavailable, "moves are paused")
 
-// checkPaused is errPaused when moves are paused.
+// checkPaused returns errPaused if moves are paused.
 func (m *Mover) checkPaused() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +94,7 @@ func (m *Mover) checkPaused() error {
 	return nil
 }
 
-// run does what is left of the move; after an error it can be done again, by any leader.
+// run performs the rest of the move. After an error, any leader can safely run the move again.
 func (j *job) run(ctx context.Context) (err error) {
 	ctx, span := tracing.StartRoot(ctx, "rebalance.move")
 	defer func() { span.Int("minikv.shard", int64(j.row.Shard)).End(err) }()
@@ -109,7 +112,8 @@ func (j *job) run(ctx context.Context) (err error) {
 	}
 	j.setPhase(phaseEnding)
 	j.m.mu.Lock()
-	for _, v := range j.row.Joining { // before the flip, so that every plan counts these bytes
+	// The receipts are added before the flip, so that every plan counts these bytes.
+	for _, v := range j.row.Joining {
 		j.m.receipts = append(j.m.receipts, receipt{v, j.at.bytes, j.m.cfg.Clock.Now()})
 	}
 	j.m.mu.Unlock()
@@ -119,8 +123,8 @@ func (j *job) run(ctx context.Context) (err error) {
 	return j.flip(ctx)
 }
 
-// targets are the volumes that must have everything before the move ends: those that join. If none
-// joins, others leave without a replacement, and the targets are those that stay (B7).
+// targets returns the volumes that must have all blobs before the move ends. These are the joining
+// volumes or, if the move only removes replicas, the members that stay (B7).
 func (j *job) targets() []uint32 {
 	if len(j.row.Joining) > 0 {
 		return j.row.Joining
@@ -128,7 +132,7 @@ func (j *job) targets() []uint32 {
 	return meta.Next(j.row)
 }
 
-// leaving are the members that the move replaces or gives up.
+// leaving returns the current members that the move replaces or removes.
 func (j *job) leaving() []uint32 {
 	return slices.DeleteFunc(slices.Clone(j.row.Leaving), func(v uint32) bool { return !slices.Contains(j.row.Members, v) })
 }
@@ -139,8 +143,9 @@ func (j *job) setPhase(phase string) {
 	j.m.mu.Unlock()
 }
 
-// checkNoRestart refuses to go on when a target has started since the first copy. What it had not
-// synced is gone, so everything must be looked at again.
+// checkNoRestart returns an error if a target volume has restarted since the copy began. The volume
+// may have lost blobs that it had not synced, so the position is reset and all blobs are checked
+// again.
 func (j *job) checkNoRestart() error {
 	j.m.mu.Lock()
 	defer j.m.mu.Unlock()
@@ -153,9 +158,9 @@ func (j *job) checkNoRestart() error {
 	return nil
 }
 
-// fence has the replicas acknowledge the move's epoch (B2). It returns the members that did: enough
-// of them to meet every write quorum, or all that were not declared lost (B10). A slot can do
-// without its member.
+// fence makes the replicas acknowledge the move's shard epoch (B2), and returns the members that
+// did. All targets must acknowledge it. So must enough members to intersect every write quorum, or
+// else all that were not declared lost (B10). The move of a slot does not need its member.
 func (j *job) fence(ctx context.Context) ([]uint32, error) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -192,10 +197,11 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 	return acknowledged, nil
 }
 
-// checkSources refuses to copy when a member does not answer and each of the others is known to
-// lack blobs. They may lack the same ones, and then no list names these. Repair brings them once
-// that member is back. A member that lacks nothing lists everything. If no member is left to wait
-// for, the joining volumes get missing rows for the blobs that no list names.
+// checkSources returns an error if a member is unreachable and every source is known to lack blobs.
+// The sources may lack the same blobs, which would then be on no list. Repair restores these blobs
+// when the unreachable member is back. One source that lacks nothing is enough, because it lists
+// every blob. If there is no member left to wait for, the joining volumes get missing rows for the
+// unlisted blobs instead.
 func (j *job) checkSources(ctx context.Context, sources []uint32) error {
 	if j.slot != nil {
 		return nil
@@ -214,8 +220,8 @@ func (j *job) checkSources(ctx context.Context, sources []uint32) error {
 	return errs.E("rebalance.complete", errs.Unavailable, "all reachable replicas lack blobs that the unreachable ones may have")
 }
 
-// copyAll brings what the sources list to the targets, page by page and batch by batch, from where
-// an earlier job ended.
+// copyAll copies the blobs that the sources list to the targets, in batches. It resumes where an
+// earlier job of the same move stopped.
 func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 	if j.at.finished {
 		return nil
@@ -248,7 +254,7 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 	}
 }
 
-// nextBatch is empty at the end.
+// nextBatch returns the next blobs of the merged lists, or an empty batch at their end.
 func nextBatch(ctx context.Context, union *lists.Merge) (batch []lists.Blob, err error) {
 	size := int64(0)
 	for len(batch) < batchBlobs && size < batchBytes {
@@ -265,7 +271,8 @@ func nextBatch(ctx context.Context, union *lists.Merge) (batch []lists.Blob, err
 	return batch, nil
 }
 
-// advance notes that a batch is done; after an empty one nothing is left.
+// advance moves the job's position past a completed batch. An empty batch marks the copy as
+// finished.
 func (j *job) advance(batch []lists.Blob) {
 	j.m.mu.Lock()
 	defer j.m.mu.Unlock()
@@ -278,7 +285,7 @@ func (j *job) advance(batch []lists.Blob) {
 	j.m.work.add(j.m.cfg.Clock.Now(), j.at.bytes-before)
 }
 
-// reader reads what a volume lists of a shard.
+// reader returns a function that reads pages of a volume's list of the blobs in a shard.
 func (j *job) reader(volume, shard uint32) lists.Read {
 	return func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 		ctx, cancel := context.WithTimeout(ctx, listTimeout)
@@ -287,8 +294,9 @@ func (j *job) reader(volume, shard uint32) lists.Read {
 	}
 }
 
-// copyBatch has a target get the blobs of a batch that are worth it, also those that it lists
-// already: Fetch reads what it has, and replaces what is bad (B1).
+// copyBatch makes a target volume fetch the alive and undecided blobs of a batch. That includes
+// blobs that the target already has, because Fetch verifies an existing copy and replaces it if it
+// is damaged (B1).
 func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch []lists.Blob) error {
 	classes, err := j.classify(ctx, batch)
 	if err != nil {
@@ -301,9 +309,9 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 			continue
 		}
 		size += x.Length
-		// A copy of an undecided blob must not have an older epoch than the write. The horizon
-		// would pass the copy first, and the volume would drop it, although it may have confirmed a
-		// write that can still be decided.
+		// A copy of an undecided blob must not have an older cluster epoch than the original write.
+		// Otherwise the horizon would pass the copy first, and the volume would drop it, although the
+		// volume may have confirmed a write that can still be published.
 		epochs := object.Epochs{Cluster: max(j.epoch, x.Epoch), Shard: j.row.Epoch}
 		want := object.Want{ID: x.ID, Length: x.Length, Epochs: epochs, Replacing: j.replacing}
 		if j.slot != nil {
@@ -331,8 +339,8 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 	return j.checkFetched(ctx, sources, batch, wants, got)
 }
 
-// sourcesOf are the volumes that have the blob. Which one comes first depends on the blob, so that
-// load spreads, and it is not a slow one.
+// sourcesOf returns the sources that list a blob, in the order in which to try them. The order
+// depends on the blob, to spread the load, and a slow volume is first only if all of them are slow.
 func (j *job) sourcesOf(x lists.Blob, sources, slow []uint32) []uint32 {
 	var out []uint32
 	first := int(x.ID.Hash() >> 32 % uint64(len(sources)))
@@ -348,10 +356,10 @@ func (j *job) sourcesOf(x lists.Blob, sources, slow []uint32) []uint32 {
 	return out
 }
 
-// checkFetched takes the outcomes in. A blob that failed and is still alive keeps the move from
-// ending. One that was undecided does not: if it is decided later, the joining volume gets a
-// missing row. Neither does a piece that cannot be rebuilt, or a blob that the last replicas cannot
-// give.
+// checkFetched processes the outcomes of a Fetch. It returns an error if a blob that is still alive
+// could not be copied, which keeps the move from ending. The failure of an undecided blob is
+// ignored, because the joining volume gets a missing row if the blob is published later.
+// Unrecoverable blobs and pieces get missing rows instead of failing the move.
 func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
 	var failed []lists.Blob
 	var causes []*object.Fetched
@@ -401,16 +409,17 @@ func (j *job) unrecoverable(f *object.Fetched, sources []uint32) bool {
 	return !f.Own && len(f.Away) == 0 && j.replacesLost() && j.othersDeclaredLost(sources)
 }
 
-// blobClass of a blob to the volume that joins.
+// blobClass determines whether a move has to copy a blob.
 type blobClass uint8
 
 const (
-	blobDead      blobClass = iota // of no run, or of a dying one
-	blobUndecided                  // its decision may be on its way
-	blobAlive                      // alive
+	blobDead      blobClass = iota // an orphan older than the horizon, or a deleted blob; not copied
+	blobUndecided                  // its write may still be published; copied if possible
+	blobAlive                      // referenced by the metadata; must be copied
 )
 
-// classify asks what the blobs are worth.
+// classify reads the states of the blobs' runs from the metadata, and returns the class of each
+// blob.
 func (j *job) classify(ctx context.Context, blobs []lists.Blob) ([]blobClass, error) {
 	var bases [][]byte
 	place := map[object.RunBase]int{}

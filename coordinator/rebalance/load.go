@@ -14,23 +14,25 @@ import (
 )
 
 const (
-	// A volume is slow in a round if it takes over slowMin, and slowFactor times the median of the
-	// others, for a read, a write or the probe itself.
+	// A volume lags in a round of probes if its reads, its writes or the probe itself take longer than
+	// both slowMin and slowFactor times the median of the other volumes.
 	slowMin    = 50 * time.Millisecond
 	slowFactor = 4
-	slowHold   = 5 // slow windows for which it is avoided afterwards
-	// timePerByte is not counted as latency, so that large operations do not look slow: 50 MB/s.
+	slowHold   = 5 // how many slow windows a volume stays marked as slow
+	// timePerByte is the transfer time at 50 MB/s. It is subtracted from latencies, so that large
+	// operations do not look slow.
 	timePerByte = 20 * time.Nanosecond
-	// A volume is overloaded in a round if it is slow, or busy for over busyMin of the time and
-	// busyFactor times as much as the median of the others.
+	// A volume is strained in a round of probes if it is slow, or if it is busy for more than the
+	// fraction busyMin of the time and busyFactor times as much as the median of the other volumes. A
+	// volume that is strained for most of a load window is overloaded.
 	busyMin    = 0.8
 	busyFactor = 2
 
-	windowSlots  = 12 // also the number of rounds in a slow window
+	windowSlots  = 12 // also the number of probe rounds in a slow window
 	probeTimeout = 5 * time.Second
 )
 
-// The latencies that are compared, each with those of its own kind.
+// The kinds of latencies. Each is compared with the same kind on the other volumes.
 const (
 	latencyRead = iota
 	latencyWrite
@@ -38,19 +40,23 @@ const (
 	latencyKinds
 )
 
-// window counts the verdicts of the rounds in a sliding period.
+// window counts the yes and no verdicts of the probe rounds in a sliding period.
 type window struct {
-	first time.Duration // when it began to count
+	first time.Duration // when the window began to count, by Clock.Elapsed
 	slots [windowSlots]slot
 }
 
+// slot counts the rounds in one of the windowSlots intervals of a window.
 type slot struct {
-	number          int64
-	yes, no, rounds int // a round without any reads or writes has no verdict
+	number int64
+	// yes and no count the rounds with each verdict, and rounds counts all. A round in which the
+	// volume was idle may have no verdict.
+	yes, no, rounds int
 }
 
-// add counts a round, and reports whether the period had a verdict of yes in three of four rounds
-// that had one, and in half of all rounds.
+// add counts a probe round. It reports whether a full period has been observed, and the verdict in
+// the last period was yes in at least three quarters of the rounds with a verdict, and in at least
+// half of all rounds.
 func (w *window) add(now, period time.Duration, yes, no bool) bool {
 	number := int64((now - w.first) / (period / windowSlots))
 	s := &w.slots[number%windowSlots]
@@ -72,32 +78,36 @@ func (w *window) add(now, period time.Duration, yes, no bool) bool {
 	return now-w.first >= period && sum.yes >= 3*sum.no && 2*sum.yes >= sum.rounds
 }
 
-// sample is the answer of a volume to a probe.
+// sample is a volume's response to a probe.
 type sample struct {
 	took time.Duration
-	load *volumepb.DiskLoad // nil: its version does not report any
+	load *volumepb.DiskLoad // nil if the probe timed out or the volume's release reports no load
 }
 
-// volumeLoad is what the probes have shown of a volume.
+// volumeLoad is the load of one volume, as measured by the probes.
 type volumeLoad struct {
-	last    *volumepb.DiskLoad
-	fastest time.Duration               // of all probes: its distance, which is not slowness
-	latency [latencyKinds]time.Duration // in the last round that had such operations
-	active  [latencyKinds]bool          // the current round had some
+	last *volumepb.DiskLoad
+	// fastest is the shortest time that any probe took. It reflects the network distance, which does
+	// not count as slowness.
+	fastest time.Duration
+	latency [latencyKinds]time.Duration // from the last round that had operations of each kind
+	active  [latencyKinds]bool          // whether the current round had operations of each kind
 	busy    float64
 
 	slowRounds, busyRounds window
 	slowUntil              time.Duration
 	slow, overloaded       bool
-	quietSince             time.Duration // when it was last overloaded, or first seen
+	quietSince             time.Duration // when the volume was last overloaded, or first seen
 }
 
+// addSample updates the latencies and the busy fraction from the difference between s and the
+// previous sample.
 func (v *volumeLoad) addSample(s sample) {
 	v.fastest = min(v.fastest, s.took)
 	v.latency[latencyProbe], v.active = s.took-v.fastest, [latencyKinds]bool{latencyProbe: true}
 	old, now := v.last, s.load
 	v.last = now
-	if old == nil || now.GetOpenNs() <= old.OpenNs { // it may have restarted
+	if old == nil || now.GetOpenNs() <= old.OpenNs { // There is no earlier sample, or the volume may have restarted.
 		return
 	}
 	v.busy = min(1, max(0, float64(now.BusyNs-old.BusyNs)/float64(now.OpenNs-old.OpenNs)))
@@ -111,10 +121,11 @@ func (v *volumeLoad) addSample(s sample) {
 	mean(latencyWrite, now.Writes-old.Writes, now.WriteNs-old.WriteNs, now.WriteBytes-old.WriteBytes)
 }
 
-// loads finds slow and overloaded volumes.
+// loads tracks the load of each volume, by number, to find the slow and overloaded ones.
 type loads map[uint32]*volumeLoad
 
-// round takes the samples of the volumes that answered, and forgets the others.
+// round processes one round of probes, and forgets the volumes that have no sample. At most half of
+// the volumes are marked as slow.
 func (all loads) round(now time.Duration, samples map[uint32]sample, policy Policy) {
 	for n := range all {
 		if _, ok := samples[n]; !ok {
@@ -146,7 +157,8 @@ func (all loads) round(now time.Duration, samples map[uint32]sample, policy Poli
 		slices.Sort(latencies[kind])
 	}
 	slices.Sort(busy)
-	median := (len(all) - 1) / 2 // of the others, for a volume that is above it
+	// For a volume above the median, this is the index of the median of the other volumes.
+	median := (len(all) - 1) / 2
 	for _, v := range all {
 		lags := false
 		for kind, took := range v.latency {
@@ -194,7 +206,8 @@ func (m *Mover) watchLoad(ctx context.Context) {
 	}
 }
 
-// probe asks the volumes for their load. One that does not answer in time took the whole timeout.
+// probe requests the load of all volumes that are up. A volume that does not respond in time gets a
+// sample with the whole timeout as its latency.
 func (m *Mover) probe(ctx context.Context, rows []*metapb.VolumeRow) map[uint32]sample {
 	call, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

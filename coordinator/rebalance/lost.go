@@ -12,10 +12,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// This file has what the rebuild of a replicated shard does about blobs that it cannot copy (B10,
-// B11).
+// This file handles the blobs that the rebuild of a replicated shard cannot copy (B10, B11).
 
-// carriedMax bounds the missing rows that a flip carries: it is the limit of one command.
+// carriedMax is the most missing rows that a flip can clear and write again. It is the limit of one
+// command.
 const carriedMax = 10000
 
 // replacesLost reports whether the move takes a replicated shard off a volume that is out or
@@ -24,15 +24,15 @@ func (j *job) replacesLost() bool {
 	return j.slot == nil && slices.ContainsFunc(j.leaving(), func(v uint32) bool { return !j.volumes.mayReturn(v) })
 }
 
-// othersDeclaredLost reports whether some members are not among the sources, and an operator has
-// declared each of them lost.
+// othersDeclaredLost reports whether the sources are only some of the members of a replicated
+// shard, and an operator has declared all other members lost.
 func (j *job) othersDeclaredLost(sources []uint32) bool {
 	awaited := func(v uint32) bool { return !slices.Contains(sources, v) && !meta.DeclaredLost(j.volumes.row(v)) }
 	return j.slot == nil && len(sources) > 0 && len(sources) < len(j.row.Members) && !slices.ContainsFunc(j.row.Members, awaited)
 }
 
-// eachMissing calls visit with the missing rows that some volumes have in the job's shard, in the
-// order of their blobs.
+// eachMissing calls visit for each missing row of the given volumes in the job's shard, in the
+// order of the blob IDs.
 func (j *job) eachMissing(ctx context.Context, volumes []uint32, visit func(object.BlobID, *metapb.MissingRow) error) error {
 	q := &metapb.MissingQuery{Limit: carriedMax}
 	for _, v := range j.volumes {
@@ -61,8 +61,8 @@ func (j *job) eachMissing(ctx context.Context, volumes []uint32, visit func(obje
 }
 
 // reportUnlisted gives the joining volumes missing rows for the blobs that every source lacks,
-// since no list will name those. It must come before the lists are read: if a lost volume returns,
-// repair can clear the sources' rows at any time.
+// because no list will contain those blobs. It must run before the lists are read, because repair
+// can clear the sources' rows at any time if a lost volume returns.
 func (j *job) reportUnlisted(ctx context.Context, sources []uint32) error {
 	var blobs []object.BlobID
 	var last object.BlobID
@@ -89,13 +89,13 @@ func (j *job) reportUnlisted(ctx context.Context, sources []uint32) error {
 	return errs.Wrap("rebalance.noteUnlisted", err)
 }
 
-// reportMissing writes missing rows for blobs that some volumes cannot get. Repair keeps looking
-// for them.
+// reportMissing writes a missing row for each of the blobs on each of the volumes, so that repair
+// keeps looking for the blobs.
 func (j *job) reportMissing(ctx context.Context, blobs []object.BlobID, volumes []uint32) error {
 	report := &metapb.ReportMissing{}
 	for _, id := range blobs {
 		for _, v := range volumes {
-			// Apply drops MissingLost for a joining volume.
+			// The state machine would ignore a row with the reason MissingLost for a joining volume.
 			report.Rows = append(report.Rows, &metapb.MissingRow{Blob: id[:], Volume: v, Reason: meta.MissingUnconfirmed})
 		}
 	}
@@ -106,9 +106,9 @@ func (j *job) reportMissing(ctx context.Context, blobs []object.BlobID, volumes 
 	return err
 }
 
-// flip ends the move. Apply refuses that while one of the next members has a missing row. A rebuild
-// must not wait for rows that may never be repaired, so it clears them, flips and writes them again
-// in one log entry (B11).
+// flip ends the move by making the next members the members. The state machine refuses that while
+// one of them has a missing row. A rebuild must not wait for rows that may never be repaired, so it
+// clears the rows, flips, and writes them again in one log entry (B11).
 func (j *job) flip(ctx context.Context) error {
 	const op = "rebalance.flip"
 	flip := &metapb.Command{Op: &metapb.Command_FlipShard{FlipShard: &metapb.FlipShard{Shard: j.row.Shard, Epoch: j.row.Epoch}}}
@@ -123,7 +123,8 @@ func (j *job) flip(ctx context.Context) error {
 			return refusal
 		}
 		again := &metapb.MissingRow{Blob: row.Blob, Volume: row.Volume, Reason: row.Reason}
-		if slices.Contains(j.row.Joining, row.Volume) { // see reportMissing
+		// As in reportMissing, a row with the reason MissingLost would be ignored for a joining volume.
+		if slices.Contains(j.row.Joining, row.Volume) {
 			again.Reason = meta.MissingUnconfirmed
 		}
 		cleared.Rows, written.Rows = append(cleared.Rows, row), append(written.Rows, again)

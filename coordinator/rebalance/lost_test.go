@@ -25,8 +25,9 @@ func (w *world) lacking(id object.BlobID) (volumes []uint32) {
 	return volumes
 }
 
-// TestALostMajorityNeedsAnOperator (B10): out-after alone starts no rebuild from the last replica.
-// Afterwards every member has a row for each blob that the last replica could not give.
+// TestALostMajorityNeedsAnOperator checks that a shard is rebuilt from its last replica only after
+// an operator has declared the others lost (B10). The out-after timeout is not enough. Afterward,
+// every member has a missing row for each blob that the last replica could not supply.
 func TestALostMajorityNeedsAnOperator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -53,8 +54,8 @@ func TestALostMajorityNeedsAnOperator(t *testing.T) {
 	})
 }
 
-// TestOneReplacementForTwoLostReplicas restores the write quorum, although the member that has to
-// stay can never be repaired (B11).
+// TestOneReplacementForTwoLostReplicas checks that a single spare volume restores the write quorum,
+// although the other lost member has to stay and can never be repaired (B11).
 func TestOneReplacementForTwoLostReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
@@ -71,7 +72,8 @@ func TestOneReplacementForTwoLostReplicas(t *testing.T) {
 	})
 }
 
-// Further replicas cannot join while a lost one lacks blobs, so that one must be replaced first.
+// Additional replicas cannot join while a lost member lacks blobs, so the lost member must be
+// replaced first.
 func TestLostReplicaIsReplacedBeforeRaisingReplication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -85,8 +87,8 @@ func TestLostReplicaIsReplacedBeforeRaisingReplication(t *testing.T) {
 	})
 }
 
-// TestALostVolumeReturnsDuringTheRebuild, and repair completes the last replica after that has been
-// listed. The new members must not pass for complete.
+// TestALostVolumeReturnsDuringTheRebuild has a lost volume return, and repair give the last replica
+// a blob after that replica was listed. The new members must keep their missing rows for the blob.
 func TestALostVolumeReturnsDuringTheRebuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -119,7 +121,8 @@ func TestALostVolumeReturnsDuringTheRebuild(t *testing.T) {
 	})
 }
 
-// TestTwoOfFiveReplicasAreRebuilt without an operator, although each lacks what the other has.
+// TestTwoOfFiveReplicasAreRebuilt checks that two lost replicas out of five are replaced without an
+// operator, although both have a missing row.
 func TestTwoOfFiveReplicasAreRebuilt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 5, 7)

@@ -23,67 +23,71 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// Volumes is what the mover needs of volumes, by their numbers.
+// Volumes is the interface through which the Mover calls volumes, which it identifies by number.
 type Volumes interface {
-	// Fence makes a volume refuse prepares of the shard by older epochs; nil: those that ran have
-	// ended.
+	// Fence makes a volume refuse prepares for the shard that have an older shard epoch. It returns
+	// nil when all such prepares in flight have ended.
 	Fence(ctx context.Context, volume, shard, shards uint32, epoch uint64) error
-	// ListShard gives up to limit blobs of the shard after the given one; fewer mean the end. What
-	// cannot be read is an error.
+	// ListShard returns up to limit of the shard's blobs on a volume, starting after the given blob. A
+	// shorter page marks the end. It returns an error if any part of the list cannot be read.
 	ListShard(ctx context.Context, volume, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error)
-	// Fetch has a volume get blobs from others, verified; at most object.FetchBlobsMax and
-	// object.CareBytesMax.
+	// Fetch makes a volume copy blobs from other volumes and verify them. One call is limited to
+	// object.FetchBlobsMax blobs and object.CareBytesMax bytes.
 	Fetch(ctx context.Context, volume uint32, wants []object.Want) ([]object.Fetched, error)
 }
 
-// Metadata is what the mover needs of its coordinator. New also accepts a plain upkeep.Metadata; a
-// rebuild then waits until every missing replica of a shard is repaired.
+// Metadata is the Mover's access to the coordinator's state machine. New also accepts a plain
+// upkeep.Metadata, but a rebuild then waits until all missing rows of its shard are repaired.
 type Metadata interface {
 	upkeep.Metadata
 	// ProposeTogether puts commands into one log entry, and returns the result of each.
 	ProposeTogether(ctx context.Context, commands ...*metapb.Command) ([]*metapb.Result, error)
 }
 
-// Config of a Mover.
+// Config configures a Mover. Up must be set.
 type Config struct {
 	Log   *zap.Logger
 	Clock upkeep.Clock
-	Up    func(volume uint32) bool // it was heard of lately
-	// Started tells when a volume's process started, by Clock; false, or nil: it has not told.
+	// Up reports whether a volume has been heard from recently.
+	Up func(volume uint32) bool
+	// Started, if not nil, returns when a volume's process started, by Clock. It returns false if the
+	// volume has not reported its start.
 	Started func(volume uint32) (time.Time, bool)
 	// Spread starts a rebalancing whenever the volumes are unevenly full.
 	Spread bool
 	Policy Policy
-	// Report returns a volume's last heartbeat and its time by Clock; nil if there was none. Without
-	// the function, all disks have space.
+	// Report returns a volume's last heartbeat, or nil if there was none, and the heartbeat's time by
+	// Clock. If Report is nil, all disks are assumed to have free space.
 	Report func(*metapb.VolumeRow) (*coordpb.NodeVolume, time.Time)
-	// Digests returns what a volume holds of each shard. Without it, shards are of equal size.
+	// Digests returns a summary of the blobs that a volume holds in each shard. If it is nil, all
+	// shards are assumed to be of equal size.
 	Digests func(ctx context.Context, volume *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error)
-	// Probe asks a volume for its load. Without it, no volume is slow.
+	// Probe requests the load statistics of a volume. If it is nil, no volume counts as slow or
+	// overloaded.
 	Probe func(ctx context.Context, volume uint32) (*volumepb.StatsReply, error)
-	// Upgraded returns nil if all coordinators have this planner. Without it, they do.
+	// Upgraded returns nil if all coordinators run a release that has this planner. If Upgraded is
+	// nil, they are assumed to.
 	Upgraded func(context.Context) error
-	// Replaced returns the volumes for which an operator has added a replacement. Without it, there
-	// are none.
+	// Replaced, if not nil, returns the volumes for which an operator has added a replacement.
 	Replaced func() []uint32
-	// MovesMax is how many shards move at once. 0: 8
+	// MovesMax is the most shards that move concurrently. Zero means 8.
 	MovesMax int
 }
 
-// Bounds and times.
+// Limits and intervals of the Mover.
 const (
 	movesMaxDefault = 8
-	// BytesPerSecondDefault is how fast blobs are copied, all moves together, unless an
-	// operator says otherwise.
+	// BytesPerSecondDefault is the rate limit that all moves share, unless an operator sets another.
 	BytesPerSecondDefault = 64 << 20
 	stepEvery             = time.Second
-	retryAfter            = 2 * time.Second // a move that failed is tried again
-	clearPages            = 16              // of missing rows looked at in one step
-	releasesMax           = 64              // proposed at once, so that they share entries of the log
+	retryAfter            = 2 * time.Second // the delay before a failed move is retried
+	clearPages            = 16              // the most pages of missing rows that clearObsoleteRows reads in a step
+	releasesMax           = 64              // releases are proposed concurrently, so that they share log entries
 	clearPage             = 1000
 )
 
-// Mover carries out moves while its coordinator leads a term. Make a new one for each term.
+// Mover plans and carries out shard moves while its coordinator is the leader. Each Raft term needs
+// a new Mover.
 type Mover struct {
 	metadata upkeep.Metadata
 	volumes  Volumes
@@ -91,25 +95,25 @@ type Mover struct {
 
 	pace *pace.Pace
 	wake chan struct{}
-	wg   sync.WaitGroup // jobs
+	wg   sync.WaitGroup // counts the jobs and other background goroutines
 
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the following fields
 	paused      bool
 	jobs        map[uint32]*job
 	failed      map[uint32]failedMove
-	finished    map[uint32]uint64 // by shard, the epoch of its last move that has ended
+	finished    map[uint32]uint64 // by shard, the shard epoch of its last completed move
 	progress    Progress
-	rate        rate                  // of copied bytes
-	work        rate                  // of what moveCost describes
-	rebuilds    map[uint32]*pace.Pace // by the volume that receives them
-	clearCursor *metapb.MissingRow    // where clearing goes on
+	rate        rate                  // bytes copied per second
+	work        rate                  // bytes checked or copied per second, plus moveCost for each move
+	rebuilds    map[uint32]*pace.Pace // the rate limiter of each volume that receives rebuilt pieces
+	clearCursor *metapb.MissingRow    // where clearObsoleteRows resumes
 	measured    measurement
 	loads       loads
 	receipts    []receipt
 	fresh       map[uint32]bool // volumes that had no shards when the current rebalancing began
-	// As of the last step.
+	// The following fields hold the results of the last step.
 	replaced     []uint32 // see Config.Replaced
-	claimed      []uint32 // see Claimed; replaced, never changed
+	claimed      []uint32 // see Claimed; the slice is replaced, never modified
 	rows         []*metapb.VolumeRow
 	missing      missingByShard
 	notes        []string
@@ -117,12 +121,12 @@ type Mover struct {
 	limit        int64
 	volumeStates string
 
-	// Only Step uses these.
+	// Only Step uses the following fields.
 	trigger trigger
-	logged  map[string]loggedBlock // by the kind of cause
+	logged  map[string]loggedBlock // by Cause.Kind
 }
 
-// New makes a Mover; Run it.
+// New returns a Mover. Call Run to start it.
 func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
@@ -146,7 +150,7 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	}
 }
 
-// Run moves what is to be moved until ctx ends, and waits for what runs.
+// Run calls Step repeatedly until ctx ends, and then waits for the running jobs.
 func (m *Mover) Run(ctx context.Context) {
 	defer m.wg.Wait()
 	if m.cfg.Probe != nil {
@@ -165,8 +169,8 @@ func (m *Mover) Run(ctx context.Context) {
 	}
 }
 
-// Step looks at the layout once. It gives up moves that cannot end, begins others, and releases
-// volumes that have left. Copying goes on beside it.
+// Step reads the layout once and acts on it. It cancels moves that cannot finish, starts new moves,
+// and releases volumes that have left their shards. The blobs are copied in the background.
 func (m *Mover) Step(ctx context.Context) error {
 	const op = "rebalance.Step"
 	l, err := m.layout(ctx)
@@ -211,6 +215,7 @@ func limitOf(r *metapb.RebalanceRow) int64 {
 	return int64(min(cmp.Or(r.GetBytesPerSecond(), BytesPerSecondDefault), math.MaxInt64))
 }
 
+// applySettings applies the operator's rate limit and pause setting.
 func (m *Mover) applySettings(r *metapb.RebalanceRow) {
 	m.pace.Set(limitOf(r))
 	m.mu.Lock()
@@ -230,9 +235,9 @@ func (m *Mover) propose(ctx context.Context, c *metapb.Command) (*metapb.Result,
 	return upkeep.Propose(ctx, m.metadata, "rebalance.Mover", c)
 }
 
-// cancelHopeless gives up moves of which a target is not in or not up, those to a disk that has
-// become too full, those that lead away from the number of replicas that the pool asks for, and
-// those that have been blocked for long.
+// cancelHopeless cancels the moves that cannot or should not finish: those with a target that is
+// down or not in the state VolumeIn, those to a disk that has become too full (unless they restore
+// redundancy), those that lead away from the pool's replication factor, and those that are stuck.
 func (m *Mover) cancelHopeless(ctx context.Context, f *facts) error {
 	l, usable := f.layout, map[uint32]bool{}
 	for _, v := range l.Volumes {
@@ -267,8 +272,9 @@ func (m *Mover) cancelHopeless(ctx context.Context, f *facts) error {
 	return nil
 }
 
-// stuck reports whether a move has been blocked for cancelAfter. One that has copied everything and
-// waits for the repair of usable volumes is not stuck: another move would have to wait as well.
+// stuck reports whether a blocked move has been failing for cancelAfter. A move that has copied
+// everything and only waits for the repair of usable volumes is not stuck, because any other move
+// would have to wait as well.
 func (m *Mover) stuck(row *metapb.ShardRow, usable map[uint32]bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -279,7 +285,8 @@ func (m *Mover) stuck(row *metapb.ShardRow, usable map[uint32]bool) bool {
 	return !f.at.finished || slices.ContainsFunc(meta.Next(row), func(v uint32) bool { return !usable[v] })
 }
 
-// startMoves goes on with the moves in the layout, and begins planned ones while there is room.
+// startMoves resumes the moves that are recorded in the layout, and starts planned moves up to
+// Config.MovesMax. It ends a rebalancing when no move is left.
 func (m *Mover) startMoves(ctx context.Context, f *facts) error {
 	l := f.layout
 	spread := l.GetRebalance().GetRunning()
@@ -288,7 +295,8 @@ func (m *Mover) startMoves(ctx context.Context, f *facts) error {
 		m.startJob(ctx, l, layout.Shard(l, move.Shard))
 	}
 	moves := p.ready()
-	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(b.lost, a.lost) }) // what is least safe goes first
+	// Shards that have lost the most members move first.
+	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(b.lost, a.lost) })
 	m.recordPlan(p, l.GetRebalance())
 	m.logBlocks(p.blocks)
 	retries, retrying := m.dueRetries(f, p)
@@ -303,7 +311,9 @@ func (m *Mover) startMoves(ctx context.Context, f *facts) error {
 	}
 	first := func(moves []Move, n int) []Move { return moves[:min(len(moves), max(0, n))] }
 	moves = slices.Concat(first(retries, max(1, m.cfg.MovesMax/2)-retrying), moves)
-	var g errgroup.Group // they are of different shards and groups, and share entries of the log
+	// The moves belong to different shards and groups, so they are proposed concurrently to share log
+	// entries.
+	var g errgroup.Group
 	for _, move := range first(moves, m.cfg.MovesMax-len(p.running)-retrying) {
 		if row := layout.Shard(l, move.Shard); meta.Moving(row) {
 			m.startJob(ctx, l, row)
@@ -314,11 +324,12 @@ func (m *Mover) startMoves(ctx context.Context, f *facts) error {
 	return g.Wait()
 }
 
+// join records a planned move in the shard's row, and starts its job.
 func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
 	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_JoinShard{JoinShard: &metapb.JoinShard{
 		Shard: move.Shard, Epoch: move.Epoch, Joining: move.Joining, Leaving: move.Leaving,
 	}}})
-	if errs.Is(err, errs.Conflict) { // it was planned by what was so
+	if errs.Is(err, errs.Conflict) { // The layout has changed since the move was planned.
 		return nil
 	}
 	if err != nil {
@@ -330,8 +341,9 @@ func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
 	return nil
 }
 
-// startJob runs a job for a shard that moves, unless one runs or it has just failed. The move may
-// also have ended since the layout was read.
+// startJob starts a job for a moving shard. It does nothing if moves are paused, too many jobs run,
+// the shard already has a job or has just failed, or the move has finished since the layout was
+// read.
 func (m *Mover) startJob(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -359,6 +371,8 @@ func (m *Mover) startJob(ctx context.Context, l *metapb.Layout, row *metapb.Shar
 	})
 }
 
+// recordOutcome removes a job that has ended, and records its success or the position at which to
+// resume it.
 func (m *Mover) recordOutcome(ctx context.Context, j *job, err error) {
 	m.mu.Lock()
 	delete(m.jobs, j.row.Shard)
@@ -370,7 +384,7 @@ func (m *Mover) recordOutcome(ctx context.Context, j *job, err error) {
 		m.progress.Moved++
 		m.progress.movedBytes += j.at.bytes
 		m.work.add(now, moveCost)
-	case ctx.Err() != nil || errors.Is(err, errPaused): // it was stopped, and has not failed
+	case ctx.Err() != nil || errors.Is(err, errPaused): // The job was interrupted, which does not count as a failure.
 		failed.epoch, failed.leaving, failed.at, failed.since = j.row.Epoch, j.leaving(), j.at, now
 		m.failed[j.row.Shard] = failed
 	default:
@@ -384,12 +398,13 @@ func (m *Mover) recordOutcome(ctx context.Context, j *job, err error) {
 		case m.wake <- struct{}{}:
 		default:
 		}
-	case ctx.Err() == nil && !failed.blocked(): // else logBlocks reports it
+	case ctx.Err() == nil && !failed.blocked(): // logBlocks reports the failures of blocked moves.
 		m.cfg.Log.Info("cannot move a shard now", zap.Uint32("shard", j.row.Shard), zap.Error(err))
 	}
 }
 
-// startedSince says that a volume told of a start after a time. The caller holds mu.
+// startedSince reports whether a volume's process is known to have started after the given time.
+// The caller must hold m.mu.
 func (m *Mover) startedSince(volume uint32, since time.Time) bool {
 	if m.cfg.Started == nil {
 		return false
@@ -398,12 +413,13 @@ func (m *Mover) startedSince(volume uint32, since time.Time) bool {
 	return known && at.After(since)
 }
 
-// replicationOf is how many members a shard is to have.
+// replicationOf returns the number of members that a shard should have.
 func replicationOf(l *metapb.Layout, row *metapb.ShardRow) uint32 {
 	return layout.Pool(l, layout.PoolOf(row.Shard)).GetReplication()
 }
 
-// formerMembers are the volumes that left the shard and keep their blobs.
+// formerMembers returns the volumes that have left the shard but keep its blobs until they are
+// released.
 func formerMembers(row *metapb.ShardRow) (out []uint32) {
 	for _, v := range row.Leaving {
 		if !slices.Contains(row.Members, v) {

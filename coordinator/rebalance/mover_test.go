@@ -16,7 +16,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// runMover runs a mover as a leader's term does, for a while.
+// runMover runs a new Mover for the duration d, like one term of a leader, and returns it.
 func runMover(w *world, d time.Duration) *Mover {
 	w.t.Helper()
 	m := New(w, w, Config{Up: w.up})
@@ -26,7 +26,8 @@ func runMover(w *world, d time.Duration) *Mover {
 	return m
 }
 
-// countShards counts the shards that a volume is a member of, and those that move.
+// countShards returns the number of shards that have v as a member, and the number of shards that
+// any volume is joining.
 func countShards(l *metapb.Layout, v uint32) (shards, moving int) {
 	for _, row := range l.Shards {
 		for _, m := range row.Members {
@@ -41,8 +42,8 @@ func countShards(l *metapb.Layout, v uint32) (shards, moving int) {
 	return shards, moving
 }
 
-// TestNewVolumesGetTheirShareAutomatically, once, if the mover is told so; not while moves are
-// paused.
+// TestNewVolumesGetTheirShareAutomatically checks that Config.Spread starts exactly one rebalancing
+// for new volumes, and none while moves are paused.
 func TestNewVolumesGetTheirShareAutomatically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 3, 5)
@@ -74,8 +75,8 @@ func putMany(w *world, n int) (ids []object.BlobID) {
 	return ids
 }
 
-// TestSpreadAndDrain: new volumes get nothing until they are asked for, then their share; a drained
-// one gives everything away; dead runs and old orphans are not copied, undecided ones are.
+// TestSpreadAndDrain checks that new volumes get no shards until a rebalancing is requested, that
+// undecided blobs are copied too, and that a drained volume gives away all its shards.
 func TestSpreadAndDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 3, 5)
@@ -97,7 +98,7 @@ func TestSpreadAndDrain(t *testing.T) {
 		require.EqualValues(t, w.copies*testBlob, p.CopiedBytes)
 		w.requireReplicated(append(ids, undecidedID)...)
 		r := w.publish("late", undecided)
-		if r.Failed { // its shard has moved: the gateway asks again with what it has
+		if r.Failed { // The blob's shard has moved, so a gateway would propose the write again.
 			require.Equal(t, errs.StaleShardEpoch, errs.Kind(r.Kind))
 		}
 		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
@@ -113,8 +114,9 @@ func TestSpreadAndDrain(t *testing.T) {
 	})
 }
 
-// TestALostVolumeIsReplaced from the others, what only some of them have included; missing rows of
-// the lost one go with it.
+// TestALostVolumeIsReplaced checks that the shards of a lost volume are rebuilt from the other
+// members, including blobs that only one of them has. The missing rows of the lost volume are
+// cleared.
 func TestALostVolumeIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 4)
@@ -137,8 +139,8 @@ func TestALostVolumeIsReplaced(t *testing.T) {
 	})
 }
 
-// TestNewLeaderResumesMoves with the moves of another, which died at any point: before the
-// copy, in it, at the flip.
+// TestNewLeaderResumesMoves checks that a new leader finishes the moves of a leader that died
+// during the copy or at the flip.
 func TestNewLeaderResumesMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, dies := range []string{"copy", "flip"} {
@@ -176,8 +178,8 @@ func TestNewLeaderResumesMoves(t *testing.T) {
 	})
 }
 
-// TestAVolumeDiesInAMove: a move to it is given up and goes elsewhere; a member that dies is done
-// without as long as N-W+1 answer.
+// TestAVolumeDiesInAMove checks that a move to a volume that dies is canceled and gets another
+// target. A member that is down does not stop a move, as long as N-W+1 members respond.
 func TestAVolumeDiesInAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 5)
@@ -193,7 +195,8 @@ func TestAVolumeDiesInAMove(t *testing.T) {
 		require.Zero(t, n, "all went to volume 5")
 		w.requireReplicated(ids...)
 
-		w.volumes[3].down = true // now only one member of each shard answers: not enough to know of every blob
+		// Only one member of each shard responds from here on, which is too few to list every blob.
+		w.volumes[3].down = true
 		w.setState(5, meta.VolumeIn, meta.VolumeDraining)
 		w.volumes[4].down, w.volumes[4].fetch = false, nil
 		runMover(w, 30*time.Second)
@@ -207,8 +210,8 @@ func TestAVolumeDiesInAMove(t *testing.T) {
 	})
 }
 
-// TestPauseAndLimit: while paused nothing is copied and no move begins or ends by
-// copying; the limit holds.
+// TestPauseAndLimit checks that copying obeys the rate limit, and that no blob is copied and no
+// move starts or ends while moves are paused.
 func TestPauseAndLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 4)
@@ -217,7 +220,8 @@ func TestPauseAndLimit(t *testing.T) {
 		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		runMover(w, 20*time.Second)
 		require.Greater(t, w.copies, 100)
-		// Each of 8 moves may be a batch ahead: bytes are counted before they are copied.
+		// All moves share one rate limiter, which admits a batch first and then delays the next one. The
+		// copies can therefore be one batch ahead of the limit, and the bound allows for two.
 		require.LessOrEqual(t, w.copies, 20*10+2*batchBlobs)
 		w.setRebalance(&metapb.SetRebalance{Paused: proto.Bool(true)})
 		before, l := w.copies, w.layout()
@@ -233,8 +237,9 @@ func TestPauseAndLimit(t *testing.T) {
 	})
 }
 
-// TestWritesDuringAMove: what is decided meanwhile and does not reach the joining volume holds the
-// flip up; what was prepared before the move is decided by the new rows only.
+// TestWritesDuringAMove checks that a write which misses the joining volume delays the flip until
+// its missing row is cleared, and that a write prepared before the move is refused for its old
+// shard epoch.
 func TestWritesDuringAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
@@ -263,8 +268,9 @@ func TestWritesDuringAMove(t *testing.T) {
 	})
 }
 
-// TestBlobsThatCannotBeCopied: one that is alive keeps its shard from moving; a dead one, and one
-// that nobody may ever publish, do not.
+// TestBlobsThatCannotBeCopied checks that an unreadable blob keeps its shard from moving if it is
+// alive, but not if it is undecided. Readable undecided blobs are copied, and deleted blobs are
+// not.
 func TestBlobsThatCannotBeCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
@@ -288,7 +294,6 @@ func TestBlobsThatCannotBeCopied(t *testing.T) {
 	})
 }
 
-// TestReleaseWaitsForHorizon waits for the horizon.
 func TestReleaseWaitsForHorizon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)

@@ -11,24 +11,28 @@ const (
 	// shardBase is added to the size of each shard, so that an empty store is balanced by the number
 	// of shards.
 	shardBase = 16 << 20
-	// Automatic rebalancing starts when a volume is fuller than another by startGap. Any rebalancing
-	// ends when none is fuller by more than stopGap.
+	// Automatic rebalancing starts when a volume is fuller than another by the fraction startGap. Any
+	// rebalancing ends when no volume is fuller than another by more than stopGap.
 	startGap = 0.10
 	stopGap  = 0.03
-	// moveMargin is the part of a shard that a move must find on both sides of the gap. A half would
-	// already reduce the sum of bytes²/room, so that plans end. More keeps a small change of the sizes
-	// from sending the shard back.
+	// A shard moves only if its target would be no fuller than its source after the transfer of the
+	// fraction moveMargin of the shard. A margin of one half would already make each move reduce the
+	// sum of bytes²/room, so that plans end. The larger margin keeps a small change of the sizes from
+	// sending the shard back.
 	moveMargin = 0.75
 )
 
+// weightOf returns the size of a shard for the purpose of balancing, which includes shardBase.
 func (p *planner) weightOf(shard uint32) float64 { return float64(p.size(shard) + shardBase) }
 
-// fill is the volume's planned fill with extra bytes more. Only its ratio to others has a meaning.
+// fill returns how full the volume would be after the planned moves and extra more bytes. The
+// result is meaningful only in comparison with that of other volumes.
 func (v *volume) fill(extra float64) float64 {
 	return (float64(v.bytes) + float64(len(v.shards))*shardBase + extra) / v.room
 }
 
-// obstacle returns why no optional move should start now, or the zero value.
+// obstacle returns the reason why no optional move should start now, or the zero Cause if there is
+// none.
 func (p *planner) obstacle() (cause Cause) {
 	if p.measuring {
 		cause = causeMeasuring
@@ -45,8 +49,8 @@ func (p *planner) obstacle() (cause Cause) {
 	return cause
 }
 
-// planOptional plans a rebalancing. It empties volumes of weight 0, separates replicas that share a
-// failure domain, and evens out the fill.
+// planOptional plans the moves of a rebalancing. They empty volumes of weight 0, separate replicas
+// that share a failure domain, and even out the fill of the volumes.
 func (p *planner) planOptional() {
 	for _, shard := range p.order {
 		for p.vacate(shard) {
@@ -60,14 +64,16 @@ func (p *planner) planOptional() {
 		planned := len(p.moves)
 		for p.levelFill() {
 		}
-		if len(p.moves) == planned { // otherwise a shard may have lost the member that held it up
+		// If levelFill has moved shards, it may have removed a member that kept separate from moving a
+		// replica, so the loop repeats.
+		if len(p.moves) == planned {
 			return
 		}
 	}
 }
 
-// addOptional plans an optional move. These start in their order, because each one is an
-// improvement only after those before it.
+// addOptional adds an optional move to the plan. Optional moves start in the order in which they
+// were planned, because each is an improvement only after the moves before it.
 func (p *planner) addOptional(shard uint32, from, to *volume, gap float64) {
 	m := p.apply(shard, []*volume{to}, []*volume{from})
 	p.stalled = p.stalled || m.deferred
@@ -75,12 +81,12 @@ func (p *planner) addOptional(shard uint32, from, to *volume, gap float64) {
 	p.moves = append(p.moves, m)
 }
 
-// movable reports whether a shard can give up a member. A move cannot finish while another member
-// lacks blobs. Those of a slow volume do not count: it has some all the time, until the shard moves
-// and writes wait for it.
+// movable reports whether a shard's replica can move off the volume from. A move cannot finish
+// while another member lacks blobs. A slow member is exempt, because it lacks some blobs all the
+// time, until the shard moves and writes wait for it.
 func (p *planner) movable(shard uint32, from *volume) bool {
 	members := p.members[shard]
-	if layout.IsSlot(shard) { // it flips in spite of missing rows
+	if layout.IsSlot(shard) { // A slot flips despite missing rows.
 		return !slices.ContainsFunc(members, notIn)
 	}
 	return len(members) == p.replication && !slices.ContainsFunc(members, func(v *volume) bool {
@@ -88,7 +94,8 @@ func (p *planner) movable(shard uint32, from *volume) bool {
 	})
 }
 
-// vacate moves a replica off a volume of weight 0.
+// vacate plans to move one of the shard's replicas off a volume of weight 0, and reports whether it
+// found such a move.
 func (p *planner) vacate(shard uint32) bool {
 	for _, from := range p.members[shard] {
 		if from.room > 0 || !p.movable(shard, from) {
@@ -102,7 +109,8 @@ func (p *planner) vacate(shard uint32) bool {
 	return false
 }
 
-// separate moves a replica that shares a failure domain with another one to a free domain.
+// separate plans to move a replica that shares a failure domain with other replicas of the shard to
+// a less crowded domain. It reports whether it found such a move.
 func (p *planner) separate(shard uint32) bool {
 	members := p.members[shard]
 	var from, to *volume
@@ -126,8 +134,8 @@ func (p *planner) separate(shard uint32) bool {
 	return from != nil
 }
 
-// levelFill moves one shard from the fullest volume that can give one to the emptiest that can take
-// it.
+// levelFill plans to move one shard from the fullest volume that can give one to the emptiest
+// volume that can take it. It reports whether it found such a move.
 func (p *planner) levelFill() bool {
 	byFill := slices.DeleteFunc(slices.Clone(p.plan.volumes), func(v *volume) bool { return v.room == 0 })
 	slices.SortStableFunc(byFill, func(a, b *volume) int { return cmp.Compare(a.fill(0), b.fill(0)) })
@@ -146,7 +154,8 @@ func (p *planner) levelFill() bool {
 	return false
 }
 
-// pick finds a shard whose move brings two volumes closer, if possible one that can move at once.
+// pick finds a shard whose move brings the fill of two volumes closer together. It prefers a shard
+// that has no other running or planned move, so that the move can start immediately.
 func (p *planner) pick(from, to *volume) (shard uint32, ok bool) {
 	closer := func(bytes float64) bool { return to.fill(moveMargin*bytes) <= from.fill(-moveMargin*bytes) }
 	if to.slow || to.headroom(from) < 0 || !closer(shardBase) {

@@ -16,8 +16,8 @@ import (
 
 const gib = 1 << 30
 
-// drawCluster draws volumes of any size, weight, load and failure domain, of which some are new or
-// leaving, and whose disks may hold other files.
+// drawCluster generates a random cluster whose volumes vary in size, weight, load and failure
+// domain. Some volumes are new or draining, and their disks may hold other files.
 func drawCluster(t *rapid.T) *facts {
 	replication := rapid.IntRange(1, 3).Draw(t, "replication")
 	old, zones := rapid.IntRange(replication, 9).Draw(t, "volumes"), rapid.IntRange(0, 4).Draw(t, "zones")
@@ -58,8 +58,8 @@ func drawCluster(t *rapid.T) *facts {
 	return f
 }
 
-// carryOutOnDisks carries out the moves that the mover would start at once, and returns them.
-// Sources keep their blobs.
+// carryOutOnDisks applies the moves that the Mover would start immediately, and returns them. The
+// targets' disks fill up, and the sources free no space.
 func carryOutOnDisks(t require.TestingT, f *facts) []Move {
 	moves := f.plan(true).ready()
 	moves = moves[:min(len(moves), movesMaxDefault)]
@@ -82,8 +82,9 @@ func carryOutOnDisks(t require.TestingT, f *facts) []Move {
 	return moves
 }
 
-// TestRebalancingTerminates: in any cluster, moves keep the failure domains and the limit of 90 %,
-// and they end. Afterwards no single move would even out two volumes much.
+// TestRebalancingTerminates checks, for random clusters, that the moves end, and respect the
+// failure domains and the fill limit of 90 %. Afterward, no single move would make two volumes much
+// more even.
 func TestRebalancingTerminates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawCluster(t)
@@ -121,7 +122,8 @@ func equalVolumes(n, zones int) (rows []*metapb.VolumeRow) {
 	return rows
 }
 
-// TestNewClustersAreEven: hashing alone gives these volumes 47 to 74 shards.
+// TestNewClustersAreEven checks that EvenOut balances a new shard table. Placement by hashing alone
+// leaves these volumes uneven.
 func TestNewClustersAreEven(t *testing.T) {
 	l := layoutOf(256, 3, equalVolumes(12, 3)...)
 	EvenOut(l)
@@ -132,8 +134,8 @@ func TestNewClustersAreEven(t *testing.T) {
 	require.Empty(t, Plan(l, true, everyVolumeUp))
 }
 
-// TestNewVolumeGetsItsShare: little more than its share moves, and nothing moves back when the
-// sizes drift afterwards.
+// TestNewVolumeGetsItsShare checks that a new volume gets its share of the shards, that little more
+// than this share moves, and that a later drift of the shard sizes starts no rebalancing.
 func TestNewVolumeGetsItsShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(3, 16).Draw(t, "volumes")
@@ -161,8 +163,8 @@ func TestNewVolumeGetsItsShare(t *testing.T) {
 	})
 }
 
-// TestFewShardsDoNotFlap: with a difference of one shard, a small change of the free space would
-// otherwise decide the direction.
+// TestFewShardsDoNotFlap checks that small differences in free space cause no moves between volumes
+// that differ by one shard. The shard could otherwise move back and forth.
 func TestFewShardsDoNotFlap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := layoutOf(rapid.Uint32Range(1, 24).Draw(t, "shards"), 3, equalVolumes(rapid.IntRange(4, 7).Draw(t, "volumes"), 0)...)
@@ -175,8 +177,8 @@ func TestFewShardsDoNotFlap(t *testing.T) {
 	})
 }
 
-// TestRoomAccountsForOtherFilesAndLoad: other files reduce a volume's share, whatever the unit of
-// its weight.
+// TestRoomAccountsForOtherFilesAndLoad checks that other files on the disk and load steps reduce a
+// volume's share of the data, whatever the unit of its weight.
 func TestRoomAccountsForOtherFilesAndLoad(t *testing.T) {
 	half := register.Disk{Size: 1000, Used: 100, Free: 430, Reserve: 30}
 	for _, c := range []struct {
@@ -188,7 +190,8 @@ func TestRoomAccountsForOtherFilesAndLoad(t *testing.T) {
 	}
 }
 
-// TestPlanReportsWhyMovesAreBlocked: the plan names the obstacle, and does not count as finished.
+// TestPlanReportsWhyMovesAreBlocked checks that a plan names the cause that blocks its moves, and
+// that a blocked rebalancing does not count as finished.
 func TestPlanReportsWhyMovesAreBlocked(t *testing.T) {
 	fresh := func() *facts {
 		l := layoutOf(8, 3, equalVolumes(3, 0)...)
@@ -224,7 +227,9 @@ func TestPlanReportsWhyMovesAreBlocked(t *testing.T) {
 	blocked(f, true, causeMissing)
 	require.Contains(t, f.plan(true).blocks[0].Detail, "minikv undo purge", "soft delete may keep blobs that no repair brings back")
 
-	for shard := range uint32(8) { // a full volume lacks blobs, and must be able to give shards away
+	// A volume that lacks blobs must be able to give away shards, because it may lack them for being
+	// full.
+	for shard := range uint32(8) {
 		delete(f.missing[shard], 2)
 	}
 	require.Equal(t, []uint32{1}, f.plan(true).moves[0].Leaving)

@@ -11,24 +11,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Move is a change of a shard's replicas: one goes from a volume to another, some are added,
-// or some are too many.
+// Move is a change of a shard's members. It replaces volumes with others, adds replicas, or removes
+// replicas.
 type Move struct {
 	Shard   uint32
-	Epoch   uint64 // of the row that it was planned by
+	Epoch   uint64 // the shard's epoch when the move was planned
 	Joining []uint32
 	Leaving []uint32
-	Bytes   int64 // to copy, as last measured
+	Bytes   int64 // the bytes to copy, by the last measurement
 	Reason  Reason
 
-	lost     int     // of a rebuild: the members of its shard or group that are out or removed
-	restores bool    // it restores redundancy or empties a replaced disk, so it may use all space down to the reserve
-	deferred bool    // another move must finish first
-	gap      float64 // by which share its source is fuller than its target; 0 unless that is why it moves
+	lost int // for a rebuild, how many members of the shard or group are out or removed
+	// restores is set if the move restores redundancy or empties a replaced disk. Such a move may fill
+	// its target beyond 90 %; see volume.headroom.
+	restores bool
+	deferred bool // another move must finish first
+	// gap is the fraction by which the source is fuller than the target. It is 0 unless the move evens
+	// out the fill.
+	gap float64
 }
 
-// VolumeOf is a volume's row as placement sees it: it weighs as an operator said, or by its
-// capacity.
+// VolumeOf converts a volume's row for package placement. The weight is the one that an operator
+// has set, or else the volume's capacity.
 func VolumeOf(r *metapb.VolumeRow) placement.Volume {
 	weight := max(r.Capacity, 1)
 	if r.Weight != nil {
@@ -37,17 +41,22 @@ func VolumeOf(r *metapb.VolumeRow) placement.Volume {
 	return placement.Volume{Number: r.Number, Weight: float64(weight), Node: r.Node, Zone: r.Zone}
 }
 
-// Plan returns the moves that can start now, at most one for each shard that is not moving, for
-// shards of equal size on disks that have space. Shards get as many members as their pool asks for,
-// and replicas leave volumes that are not in. With spread, replicas also move until the volumes are
-// equally full. Only volumes for which up is true get replicas, or are left with fewer others. Plan
-// depends on its arguments alone. An empty plan means that nothing is left that could be moved.
+// Plan returns the moves that can start now, at most one for each shard that is not already moving.
+// It assumes that shards are of equal size and that all disks have free space.
+//
+// The moves give each shard as many members as its pool's replication factor, and take replicas off
+// volumes that are not in the state VolumeIn. If spread is true, replicas also move until the
+// volumes are equally full. Only volumes for which up returns true receive replicas, or stay when a
+// shard's replicas are reduced.
+//
+// The result depends only on the arguments. It is empty if nothing more can be moved.
 func Plan(l *metapb.Layout, spread bool, up func(volume uint32) bool) []Move {
 	return factsOf(l, up).plan(spread).ready()
 }
 
-// Due is the plan of a layout as its operator asks for it, and the number of shards that should
-// move and cannot: their volumes are down, or too few are in.
+// Due is like Plan, but evens out the volumes only if the layout has a running rebalancing. It also
+// returns the number of moves that are needed but blocked, for example because volumes are down or
+// too few.
 func Due(l *metapb.Layout, up func(volume uint32) bool) (moves []Move, blocked int) {
 	p := factsOf(l, up).plan(l.GetRebalance().GetRunning())
 	return p.ready(), p.blocked
@@ -64,27 +73,27 @@ func EvenOut(l *metapb.Layout) {
 
 func allUp(uint32) bool { return true }
 
-// facts are everything that a plan depends on.
+// facts is the complete input of the planner.
 type facts struct {
 	layout  *metapb.Layout
 	volumes map[uint32]condition
-	sizes   []int64          // bytes of each shard; nil: none has any
-	pieces  map[uint32]int64 // bytes of each slot of a group
+	sizes   []int64          // the bytes of each replicated shard; if nil, all count as empty
+	pieces  map[uint32]int64 // by group, the bytes of each of its slots
 	missing missingByShard
 	failing map[uint32]failedMove // the moves that keep failing
 	// measuring means that the sizes are not known yet. Only required moves are planned.
 	measuring bool
 }
 
-// condition is what the leader knows of a volume besides its row.
+// condition is the leader's knowledge of a volume beyond its row in the metadata.
 type condition struct {
 	down       bool
-	unreported bool // it has not reported its disk to this leader yet
+	unreported bool // the volume has not reported its disk to this leader yet
 	slow       bool
-	replaced   bool // an operator has added a disk in its place
-	fresh      bool // it had no shards when the current rebalancing began
+	replaced   bool // an operator has added a disk to replace this volume
+	fresh      bool // the volume had no shards when the current rebalancing began
 	disk       register.Disk
-	received   int64 // bytes that moves have copied to it and that disk may not include yet
+	received   int64 // bytes copied by moves that the numbers in disk may not include yet
 }
 
 func factsOf(l *metapb.Layout, up func(volume uint32) bool) *facts {
@@ -102,24 +111,25 @@ func (f *facts) size(shard uint32) int64 {
 	return f.pieces[shard]
 }
 
-// restores is Move.restores for a move that is in the layout.
+// restores reports whether a move that is recorded in a shard's row restores redundancy or empties
+// a replaced disk, like Move.restores.
 func (f *facts) restores(row *metapb.ShardRow) bool {
 	return len(meta.Next(row)) > len(row.Members) || slices.ContainsFunc(row.Members, func(v uint32) bool {
 		return slices.Contains(row.Leaving, v) && (f.volumes[v].replaced || volumeRows(f.layout.Volumes).state(v) >= meta.VolumeOut)
 	})
 }
 
-// plan is all the moves that lead from a layout to its goal, in order.
+// plan lists, in order, all the moves that lead from a layout to its goal.
 type plan struct {
 	moves        []Move
-	running      []Move // the moves that are in the layout
+	running      []Move // the moves that are already recorded in the layout
 	retries      []Move // blocked moves that the mover tries again from time to time
 	blocked      int    // moves that are needed and cannot start or finish
 	blockedBytes int64
 	blocks       []Block
 	volumes      []*volume
-	widest       int  // the most volumes that a shard or group needs
-	unfinished   bool // a rebalancing has more to do once an obstacle is gone
+	widest       int  // the largest number of volumes that any shard or group needs
+	unfinished   bool // the rebalancing has more to do once an obstacle is gone
 }
 
 // ready returns the moves that can start now.
@@ -127,7 +137,7 @@ func (p *plan) ready() []Move {
 	return slices.DeleteFunc(slices.Clone(p.moves), func(m Move) bool { return m.deferred })
 }
 
-// plan returns the required moves, and with even also those that even out the volumes.
+// plan plans the required moves and, if even is true, the optional moves that even out the volumes.
 func (f *facts) plan(even bool) *plan {
 	if len(f.layout.GetPools()) == 0 {
 		return &plan{}
@@ -151,7 +161,8 @@ func (f *facts) plan(even bool) *plan {
 			return &p.plan
 		}
 	}
-	// The work is not done if there would be moves without the obstacle.
+	// The rebalancing is not finished if there would be moves without the obstacle. Plan again without
+	// it, and count those moves as blocked.
 	ideal := &facts{layout: f.layout, sizes: f.sizes, pieces: f.pieces, volumes: map[uint32]condition{}}
 	for n, c := range f.volumes {
 		ideal.volumes[n] = condition{slow: c.slow || c.down && p.byNumber[n].held == 0, disk: c.disk}
@@ -167,30 +178,33 @@ func (f *facts) plan(even bool) *plan {
 	return &p.plan
 }
 
-// volume is a volume as it will be after the moves that are planned so far.
+// volume is the planner's model of a volume, as it will be after the moves planned so far.
 type volume struct {
 	condition
 	row        *metapb.VolumeRow
-	zone, node int                // equal for the volumes of one failure domain
-	room       float64            // its share of the data is in proportion to it; 0: it takes no shards
-	shards     []uint32           // sorted
-	bytes      int64              // of the shards
-	pools      map[uint32]float64 // weightOf the shards, by pool
-	incoming   int64              // bytes that moves add to what its disk reports
-	restoring  bool               // one of these moves restores redundancy
-	held       int                // shards that it is a member of in the layout
-	heldBytes  int64
+	zone, node int // IDs that are equal for volumes in the same zone or on the same node
+	// room is proportional to the volume's share of the data. A volume with room 0 takes no shards.
+	room      float64
+	shards    []uint32           // sorted
+	bytes     int64              // the total size of the shards
+	pools     map[uint32]float64 // by pool, the sum of weightOf over the shards
+	incoming  int64              // bytes that moves will add to the usage that the disk reports
+	restoring bool               // a move to this volume restores redundancy
+	held      int                // the number of its shards before the moves
+	heldBytes int64
 }
 
 func (v *volume) in() bool { return v.row.State == meta.VolumeIn }
 
 func (v *volume) lost() bool { return v.row.State >= meta.VolumeOut }
 
-// urgent reports whether moves off the volume may use all space down to the reserve.
+// urgent reports whether the volume is lost or replaced, so that moves off it may fill their
+// targets beyond 90 %.
 func (v *volume) urgent() bool { return v.lost() || v.replaced }
 
-// headroom is how many more bytes moves may bring from another volume. Without one, the moves give
-// shards replicas that they lack.
+// headroom returns how many more bytes v can take from the volume from. If from is nil, the moves
+// add replicas that shards lack. Such moves, and those off a lost volume, may fill the disk down to
+// its reserve. Moves off a replaced volume may also use half of the reserve.
 func (v *volume) headroom(from *volume) int64 {
 	switch {
 	case from != nil && from.replaced:
@@ -201,8 +215,8 @@ func (v *volume) headroom(from *volume) int64 {
 	return v.disk.Headroom() - v.incoming
 }
 
-// roomOf returns a volume's weight, reduced by the space that other files take from it and by its
-// load steps. A weight need not be a number of bytes.
+// roomOf returns a volume's weight, reduced for the disk space that other files occupy and for the
+// volume's load steps. A weight need not be a number of bytes.
 func roomOf(row *metapb.VolumeRow, disk register.Disk) float64 {
 	room := VolumeOf(row).Weight
 	if row.State != meta.VolumeIn || room == 0 {
@@ -221,10 +235,10 @@ type planner struct {
 	replication int
 	byNumber    map[uint32]*volume
 	order       []uint32                    // the shards and groups, sorted
-	shares      map[object.Code]map[int]int // see zoneShares
-	members     map[uint32][]*volume        // of each shard
-	busy        map[uint32]bool             // the shard is moving, or has a planned move
-	stalled     bool                        // an optional move has to wait, and so do those after it
+	shares      map[object.Code]map[int]int // caches the results of zoneShares
+	members     map[uint32][]*volume        // by shard or group
+	busy        map[uint32]bool             // the shards that are moving or have a planned move
+	stalled     bool                        // an optional move is deferred, so all later ones are too
 }
 
 func newPlanner(f *facts) *planner {
@@ -286,7 +300,8 @@ func (p *planner) addShard(v *volume, shard uint32) {
 	v.pools[layout.PoolOf(shard)] += p.weightOf(shard)
 }
 
-// apply simulates a move. A source gets no headroom back, because it deletes its blobs later.
+// apply simulates a move and returns it. The source gains no headroom, because it deletes its blobs
+// only later.
 func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 	members, number := p.members[shard], shard
 	size, next := p.size(shard), replaced(members, joining, leaving)
@@ -319,12 +334,13 @@ func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 	return m
 }
 
+// replaced returns members with the joining volumes added and the leaving volumes removed.
 func replaced(members, joining, leaving []*volume) []*volume {
 	return slices.DeleteFunc(slices.Concat(members, joining), func(v *volume) bool { return slices.Contains(leaving, v) })
 }
 
-// accepts reports whether a volume can get a replica of a shard now, in place of from if that is
-// not nil.
+// accepts reports whether v can receive a replica of the shard now. If from is not nil, it is the
+// member that v would replace.
 func (p *planner) accepts(v *volume, shard uint32, from *volume) bool {
 	return v.room > 0 && !v.down && !v.unreported && v.headroom(from) >= p.size(shard) && !slices.Contains(p.members[shard], v) &&
 		(!layout.IsSlot(shard) || v.takesSlots())
@@ -338,7 +354,8 @@ func diversity(volumes []*volume) (score int) {
 	return score
 }
 
-// gain is what v adds to the diversity of others without the volume except.
+// gain returns how much v adds to the diversity of the volumes in others, ignoring except. A new
+// zone outweighs a new node.
 func gain(v *volume, others []*volume, except *volume) int {
 	zone, node := 1<<8, 1
 	for _, w := range others {

@@ -17,7 +17,7 @@ import (
 
 func everyVolumeUp(uint32) bool { return true }
 
-// layoutOf places shards on volumes as a new cluster is.
+// layoutOf returns a layout whose shards are placed on the volumes by hashing, without EvenOut.
 func layoutOf(shards, replication uint32, rows ...*metapb.VolumeRow) *metapb.Layout {
 	l := &metapb.Layout{
 		Cluster: &metapb.ClusterRow{Id: []byte{1}, Epoch: 1}, Rebalance: &metapb.RebalanceRow{},
@@ -34,7 +34,7 @@ func layoutOf(shards, replication uint32, rows ...*metapb.VolumeRow) *metapb.Lay
 	return l
 }
 
-// carryOut applies moves as join and flip do.
+// carryOut applies moves to a layout, with the effect of a join followed by a flip.
 func carryOut(l *metapb.Layout, moves []Move) {
 	for _, m := range moves {
 		row := layout.Shard(l, m.Shard)
@@ -44,7 +44,8 @@ func carryOut(l *metapb.Layout, moves []Move) {
 	}
 }
 
-// settle plans and carries out until nothing is left, and counts the replicas that moved.
+// settle plans and applies moves until none is left, and returns their number. It calls check with
+// the row of each shard that has moved.
 func settle(t require.TestingT, l *metapb.Layout, spread bool, check func(row *metapb.ShardRow)) (moved int) {
 	for range 100 {
 		moves := Plan(l, spread, everyVolumeUp)
@@ -62,9 +63,9 @@ func settle(t require.TestingT, l *metapb.Layout, spread bool, check func(row *m
 	return 0
 }
 
-// TestPlansTerminateWithValidLayout: for any topology, a plan ends; afterwards no replica is on a
-// volume that is not in, replicas are on different nodes when they were to be spread, and no
-// replica moved that need not.
+// TestPlansTerminateWithValidLayout checks, for random topologies, that planning ends with all
+// replicas on volumes in the state VolumeIn. With spread, the replicas of a shard end up on
+// different nodes if there are enough. Without it, no replica moves unnecessarily.
 func TestPlansTerminateWithValidLayout(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replication := uint32(rapid.IntRange(1, 3).Draw(t, "replication"))
@@ -128,9 +129,9 @@ func TestPlansTerminateWithValidLayout(t *testing.T) {
 	})
 }
 
-// TestPlanOmitsUnneededAndImpossibleMoves: a new volume gets nothing until it is asked for, nothing
-// moves to a volume that is down, a shard that moves is left alone, and without enough
-// volumes nothing happens.
+// TestPlanOmitsUnneededAndImpossibleMoves checks that a new volume gets no shards without spread,
+// that nothing moves to a volume that is down, that a moving shard gets no second move, and that
+// nothing moves if there are too few volumes.
 func TestPlanOmitsUnneededAndImpossibleMoves(t *testing.T) {
 	row := func(n uint32) *metapb.VolumeRow {
 		return &metapb.VolumeRow{Number: n, Capacity: 1 << 30, Node: fmt.Sprint("n", n)}

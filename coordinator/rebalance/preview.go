@@ -8,12 +8,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Preview is what a rebalancing would do if it started now.
+// Preview describes the moves that a rebalancing would make if it started now.
 type Preview struct {
-	Moves   []Move // that have not started, in order
+	Moves   []Move // the moves that have not started yet, in order
 	Blocked int
-	Bytes   int64         // that the moves copy
-	ETA     time.Duration // at the rate limit
+	Bytes   int64         // the total size that the moves would copy
+	ETA     time.Duration // the time that copying takes at the rate limit
 	Notes   []string
 	Volumes []VolumeProgress
 }

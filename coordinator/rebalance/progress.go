@@ -12,68 +12,76 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Progress is how far moves are, as the leader of the present term knows (B5).
+// Progress describes the state of the shard moves. It is kept in the leader's memory, and starts
+// over with each term (B5).
 type Progress struct {
 	Paused         bool
-	Planning       bool          // what is due has not been taken up yet
-	Moving         int           // shards on their way
-	Planned        int           // further moves that are due and can begin
-	Blocked        int           // further moves that are due and cannot begin or finish
-	Blocks         []Block       // the same by cause
-	Rebuilds       int           // those of the running and planned moves that restore redundancy
-	Moved          int           // moves that ended in this term
-	CopiedBytes    int64         // in this term
-	RemainingBytes int64         // of the moves on their way, and as an estimate of the planned ones
-	BytesPerSecond float64       // of late
-	ETA            time.Duration // until nothing is left; 0: nothing is, or unknown
-	Percent        float64       // of the work since there last was nothing to do in this term; 100 only when nothing is left
-	Shards         []ShardProgress
-	// UnderReplicated are the shards with a member that lacks a blob, is down, out or removed, or with
-	// fewer members than the pool asks for.
+	Planning       bool          // there is new work that the Mover has not picked up yet
+	Moving         int           // moves that are running
+	Planned        int           // further moves that are needed and not blocked
+	Blocked        int           // moves that are needed but cannot start or finish
+	Blocks         []Block       // the blocked moves, by cause
+	Rebuilds       int           // how many running and planned moves restore redundancy
+	Moved          int           // moves completed in this term
+	CopiedBytes    int64         // bytes copied in this term
+	RemainingBytes int64         // an estimate for the running, planned and blocked moves
+	BytesPerSecond float64       // the copy rate over the last 16 seconds
+	ETA            time.Duration // the estimated time left; 0 if nothing is left or it is unknown
+	// Percent is the completed part of the work since the Mover was last idle. It is 100 only when
+	// nothing is left.
+	Percent float64
+	Shards  []ShardProgress
+	// UnderReplicated is the number of shards that have fewer members than their pool's replication
+	// factor, or a member that lacks a blob or is down, out or removed.
 	UnderReplicated int
-	Reasons         []ReasonCount // of the running and planned moves
-	Notes           []string      // for operators
+	Reasons         []ReasonCount // the running and planned moves, by reason
+	Notes           []string      // messages for operators
 	Volumes         []VolumeProgress
-	Auto, Load      bool // Config.Spread and Policy.Load
+	Auto, Load      bool // copies of Config.Spread and Policy.Load
 
-	plan                    *plan
-	movedBytes              int64 // of the moves that ended
-	idleMoved               int   // Moved and movedBytes when there last was nothing to do
-	idleMovedBytes, started int64 // when the rebalance began that a plan was made for, ms
+	plan       *plan
+	movedBytes int64 // the total size of the completed moves
+	idleMoved  int   // the value of Moved when the Mover was last idle
+	// idleMovedBytes is the value of movedBytes when the Mover was last idle. started is the start
+	// time, in Unix milliseconds, of the rebalancing that the last plan was made for.
+	idleMovedBytes, started int64
 }
 
-// ShardProgress is how far one move is.
+// ShardProgress describes the progress of one running move.
 type ShardProgress struct {
-	Shard             uint32
-	Joining, Leaving  []uint32
-	Phase             string
-	Bytes, TotalBytes int64 // looked at, and copied where needed; an estimate until all are
+	Shard            uint32
+	Joining, Leaving []uint32
+	Phase            string
+	// Bytes is the size of the blobs that have been checked, and copied where needed. TotalBytes is
+	// the size of the shard, which is an estimate until all blobs are done.
+	Bytes, TotalBytes int64
 	Reason            Reason
 }
 
-// ReasonCount is the number of moves that have a reason.
+// ReasonCount is the number of moves that share one Reason.
 type ReasonCount struct {
 	Reason
 	Moves int
 }
 
-// VolumeProgress is a volume's data before and after the moves, and its load.
+// VolumeProgress describes a volume's data before and after the moves, and its load.
 type VolumeProgress struct {
 	Row                   *metapb.VolumeRow
 	Shards, PlannedShards int
 	Bytes, PlannedBytes   int64
-	Fill, Busy            float64 // from 0 to 1
+	Fill, Busy            float64 // fractions from 0 to 1
 	Slow, Overloaded      bool
 }
 
-// Progress is taken without waiting, by the plan that was made last.
+// Progress returns the progress according to the plan of the last step. It does no I/O.
 func (m *Mover) Progress() Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.fillProgress(m.progress)
 }
 
-// ProgressOf is taken by what is due in this layout, whether it has been taken up or not.
+// ProgressOf returns the progress according to a new plan for the layout l, so it includes work
+// that the Mover has not picked up yet.
 func (m *Mover) ProgressOf(l *metapb.Layout) Progress {
 	f := m.facts(l)
 	due := f.plan(l.GetRebalance().GetRunning()).blockFailing(f.failing)
@@ -91,7 +99,8 @@ func (p *Progress) setPlan(due *plan) {
 	p.plan, p.Planned, p.Moving, p.Blocked, p.Blocks = due, len(due.moves), len(due.running), due.blocked, due.blocks
 }
 
-// fillProgress adds what running jobs tell. m.mu is held.
+// fillProgress returns p completed with the state of the running jobs, the rates and the estimates.
+// The caller must hold m.mu.
 func (m *Mover) fillProgress(p Progress) Progress {
 	now := m.cfg.Clock.Now()
 	p.Paused, p.BytesPerSecond = m.paused, m.rate.at(now)
@@ -144,9 +153,9 @@ func (m *Mover) fillProgress(p Progress) Progress {
 	return p
 }
 
-// moveCost is the work of a move besides its bytes, for the percentage and the time left: its log
-// entries and listings take about as long as a copy of this size. Bytes alone say little while the
-// shards are small, or have not been measured yet.
+// moveCost is the fixed cost of a move, expressed in bytes, for Progress.Percent and Progress.ETA.
+// A move's log entries and listings take about as long as a copy of this size. Bytes alone would
+// give poor estimates while the shards are small or have not been measured yet.
 const moveCost = 4 << 20
 
 // Claimed returns the volumes whose free space is needed to restore redundancy. New objects must
@@ -157,10 +166,10 @@ func (m *Mover) Claimed() []uint32 {
 	return m.claimed
 }
 
-// claims returns the volumes that the moves which restore redundancy leave with little space to
-// spare. The unused ends of segments grow with the data, so the margin does too. A volume that was
-// claimed before stays so while it would end up over 90 % full: a burst of writes could otherwise
-// take the rest before the next plan.
+// claims returns the volumes that will have little free space left after the moves that restore
+// redundancy. The margin grows with the incoming data, because the unused ends of segments do too.
+// A volume in before, the previous result, stays claimed while it would end up over 90 % full.
+// Otherwise a burst of writes could use up the remaining space before the next plan.
 func (p *plan) claims(before []uint32) (volumes []uint32) {
 	for _, v := range p.volumes {
 		tight := v.headroom(nil) < 2*v.disk.Margin()+v.incoming/16 || slices.Contains(before, v.row.Number) && v.disk.Headroom() < v.incoming
@@ -171,8 +180,9 @@ func (p *plan) claims(before []uint32) (volumes []uint32) {
 	return volumes
 }
 
-// spareNote warns if a store has a disk to spare, but too little free space to rebuild its fullest
-// volume. It returns "" otherwise, and while a rebuild is due.
+// spareNote returns a warning if the store has a spare disk but too little free space to rebuild
+// its fullest volume. It returns "" otherwise, and while a volume with shards is down, leaving, or
+// has not reported its disk.
 func (p *plan) spareNote() string {
 	var fullest *volume
 	takers, free := 0, 0.0
@@ -194,12 +204,12 @@ func (p *plan) spareNote() string {
 		"add a disk or a node, or free disk space", nameOf(fullest.row))
 }
 
-// timeFor is the time that a copy takes, in whole seconds.
+// timeFor returns how long it takes to copy bytes at the given rate, rounded up to whole seconds.
 func timeFor(bytes int64, perSecond float64) time.Duration {
 	return time.Duration(min(math.Ceil(float64(bytes)/perSecond), math.MaxInt32)) * time.Second
 }
 
-// volumesOf describes the volumes of a plan. m.mu is held.
+// volumesOf describes the volumes of a plan. The caller must hold m.mu.
 func (m *Mover) volumesOf(p *plan) (out []VolumeProgress) {
 	for _, v := range p.volumes {
 		if v.row.State == meta.VolumeRemoved && v.held == 0 {
@@ -214,7 +224,8 @@ func (m *Mover) volumesOf(p *plan) (out []VolumeProgress) {
 	return out
 }
 
-// notesOf returns what operators should know besides the numbers. m.mu is held.
+// notesOf returns the messages for operators about slow, overloaded and claimed volumes, blocked
+// moves and the last step. The caller must hold m.mu.
 func (m *Mover) notesOf(p *plan) (notes []string) {
 	for _, v := range m.volumesOf(p) {
 		if v.Slow {
@@ -238,7 +249,8 @@ func (m *Mover) notesOf(p *plan) (notes []string) {
 	return append(notes, m.notes...)
 }
 
-// recordPlan notes the moves that are due, and for which rebalance they were found.
+// recordPlan saves a step's plan for Progress, with the start time of the rebalancing that it
+// belongs to, and updates the claimed volumes.
 func (m *Mover) recordPlan(due *plan, r *metapb.RebalanceRow) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -254,7 +266,7 @@ func (m *Mover) recordPlan(due *plan, r *metapb.RebalanceRow) {
 	}
 }
 
-// countUnderReplicated notes how many shards have all their replicas.
+// countUnderReplicated updates Progress.UnderReplicated.
 func (m *Mover) countUnderReplicated(l *metapb.Layout, missing missingByShard) {
 	good := map[uint32]bool{}
 	for _, v := range l.Volumes {
@@ -271,7 +283,8 @@ func (m *Mover) countUnderReplicated(l *metapb.Layout, missing missingByShard) {
 	m.progress.UnderReplicated = n
 }
 
-// recordCopied counts bytes that a move has copied. A move that copies is not blocked.
+// recordCopied counts n bytes that a shard's move has copied. If n is positive, it resets the
+// move's count of failures, because a move that copies is not blocked.
 func (m *Mover) recordCopied(shard uint32, n int64) {
 	now := m.cfg.Clock.Now()
 	m.mu.Lock()
@@ -284,11 +297,11 @@ func (m *Mover) recordCopied(shard uint32, n int64) {
 	}
 }
 
-// rate is bytes per second over the last seconds.
+// rate measures bytes per second over the last rateSlots seconds.
 type rate struct {
 	slots [rateSlots]int64
-	last  int64 // the second of the newest slot
-	first int64 // the second of the first byte after a pause
+	last  int64 // the Unix time of the newest slot
+	first int64 // the Unix time of the first byte after an idle period
 }
 
 const rateSlots = 16

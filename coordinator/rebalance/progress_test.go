@@ -14,18 +14,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestProgressIsCompleteOnlyWhenNoWorkIsLeft: work that is due shows from the moment that it is
-// asked for, and 100 % only when none is left; work that was done before does not count.
+// TestProgressIsCompleteOnlyWhenNoWorkIsLeft checks that ProgressOf shows work as soon as it is
+// requested, and 100 % only when none is left. Earlier work does not count toward the percentage.
 func TestProgressIsCompleteOnlyWhenNoWorkIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 3, 5)
 		putMany(w, 200)
-		m := New(w, w, Config{Up: allUp}) // w.up would take the lock that fetch is called under
+		m := New(w, w, Config{Up: allUp}) // w.up would take w.mu, which is held when fetch calls ProgressOf.
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); m.Run(ctx) }()
 		defer func() { cancel(); <-done }()
-		synctest.Wait() // it has looked, and there was nothing to do
+		synctest.Wait() // The Mover has taken its first step, and found nothing to do.
 		require.EqualValues(t, 100, m.ProgressOf(w.layout()).Percent)
 
 		var looks atomic.Int64
@@ -51,7 +51,8 @@ func TestProgressIsCompleteOnlyWhenNoWorkIsLeft(t *testing.T) {
 		require.EqualValues(t, 100, p.Percent)
 		moved := p.Moved
 
-		w.setRebalance(&metapb.SetRebalance{Running: proto.Bool(true)}) // there is nothing to do, and nobody has looked yet
+		// This rebalancing has nothing to do, but the Mover has not found that out yet.
+		w.setRebalance(&metapb.SetRebalance{Running: proto.Bool(true)})
 		p = m.ProgressOf(w.layout())
 		require.True(t, p.Planning)
 		require.Zero(t, p.Percent)
@@ -69,7 +70,6 @@ func TestProgressIsCompleteOnlyWhenNoWorkIsLeft(t *testing.T) {
 	})
 }
 
-// TestBlockedMovesCountAsRemainingWork are work that is left.
 func TestBlockedMovesCountAsRemainingWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 3)

@@ -8,13 +8,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Reason is why a shard moves.
+// Reason explains why a shard moves.
 type Reason struct {
-	Kind   string // one of the constants below
-	Detail string // for people
+	Kind   string // one of the Reason constants
+	Detail string // an explanation for operators
 }
 
-// Kinds of reasons. Moves for the first three are required; the others belong to a rebalancing.
+// The values of Reason.Kind. Moves for the first three reasons are required. The others happen only
+// during a rebalancing.
 const (
 	ReasonReplication   = "replication"
 	ReasonDrain         = "drain"
@@ -31,7 +32,8 @@ func (r Reason) required() bool {
 	return r.Kind == ReasonReplication || r.Kind == ReasonDrain || r.Kind == ReasonRebuild
 }
 
-// reasonOf derives the reason from the volumes, so that a new leader can name it too.
+// reasonOf derives the reason for a move from the state of its volumes. The reason is not stored,
+// and a new leader must be able to report it too.
 func (p *planner) reasonOf(shard uint32, joining, leaving []*volume) Reason {
 	if len(joining) == 0 || len(joining) != len(leaving) {
 		return Reason{ReasonReplication, fmt.Sprintf("the replication factor is %d", p.replication)}

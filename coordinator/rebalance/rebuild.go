@@ -11,16 +11,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// slotMove is what the job of a slot knows besides its row.
+// slotMove is the additional state of a job that moves a slot of an erasure-coded pool.
 type slotMove struct {
 	group []*metapb.ShardRow
 
-	siblings []uint32 // by slot: the members whose lists are read, or 0
-	silent   bool     // a volume that is not out has not answered
+	siblings []uint32 // by slot, the volume whose list is read, or 0
+	silent   bool     // a volume that is neither out nor removed did not respond
 }
 
-// listSiblings adds the lists of the other slots to that of the member, if it is among the sources
-// (B8). Unless the member is complete, k of them must answer, or all that were not removed.
+// listSiblings adds the lists of the group's other slots to union, which already has the list of
+// the slot's own member if that is a source (B8). Unless the member is a source and lacks nothing,
+// k other slots must respond, or else every volume of the group that was not removed.
 func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []uint32) error {
 	const op = "rebalance.rebuild"
 	s, own, member := j.slot, layout.SlotOf(j.row.Shard), j.row.Members[0]
@@ -50,8 +51,8 @@ func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []ui
 	return errs.E(op, errs.Unavailable, "%d other slots of the group are reachable, but a rebuild needs %d", answered, need)
 }
 
-// pieceSources are the volumes that may have a piece: the member if it lists it, and former
-// members.
+// pieceSources returns the volumes that may have a copy of a piece: the slot's member if it lists
+// the piece, and the former members that are up.
 func (j *job) pieceSources(x lists.Blob, sources []uint32) (from []uint32) {
 	if len(sources) > 0 && x.From&1 != 0 {
 		from = append(from, sources[0])
@@ -66,8 +67,8 @@ func (j *job) pieceSources(x lists.Blob, sources []uint32) (from []uint32) {
 	return from
 }
 
-// paceOf returns the rate limit of a job. The limit counts for each volume that receives rebuilt
-// pieces, and for all other moves together.
+// paceOf returns the rate limiter for a job. Each volume that receives rebuilt pieces has its own
+// limiter, and all other moves share one.
 func (m *Mover) paceOf(j *job, sources []uint32) *pace.Pace {
 	if j.slot == nil || len(sources) > 0 {
 		return m.pace
@@ -82,7 +83,8 @@ func (m *Mover) paceOf(j *job, sources []uint32) *pace.Pace {
 	return m.rebuilds[to]
 }
 
-// rateMax is the most that the running moves can copy in a second. m.mu is held.
+// rateMax returns the most bytes per second that the rate limit allows the running moves to copy.
+// The caller must hold m.mu.
 func (m *Mover) rateMax() float64 {
 	receivers := map[uint32]bool{}
 	for _, j := range m.jobs {

@@ -18,8 +18,8 @@ import (
 
 const rebuildCode = object.Code(2<<4 | 2)
 
-// codedWorld has a 2+2 pool on the volumes 2 to 5, and the spare volume 6. Only group 0 is on
-// volume 2, so that its loss makes one move.
+// codedWorld is a world with a 2+2 pool whose group 0 is on the volumes 2 to 5. Volume 6 is spare.
+// Volume 2 holds no other group, so its loss causes exactly one move.
 type codedWorld struct{ *world }
 
 func newCodedWorld(t *testing.T) codedWorld {
@@ -58,7 +58,8 @@ func (w codedWorld) stripe() object.BlobID {
 	return base.Piece(rebuildCode, counter, 0)
 }
 
-// Fetch rebuilds what the world cannot copy.
+// Fetch is like world.Fetch, but rebuilds a piece that cannot be copied if k of its siblings are
+// reachable.
 func (w codedWorld) Fetch(ctx context.Context, v uint32, wants []object.Want) ([]object.Fetched, error) {
 	got, err := w.world.Fetch(ctx, v, wants)
 	w.mu.Lock()
@@ -77,7 +78,7 @@ func (w codedWorld) Fetch(ctx context.Context, v uint32, wants []object.Want) ([
 	return got, errs.Wrap("fake", err)
 }
 
-// runMover runs a mover for a while, and returns the first slot.
+// runMover runs a new Mover for five seconds, and returns the row of the first slot.
 func (w codedWorld) runMover() *metapb.ShardRow {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
 	defer cancel()
@@ -85,7 +86,8 @@ func (w codedWorld) runMover() *metapb.ShardRow {
 	return layout.Shard(w.layout(), rebuildCode.Shard(0, 0))
 }
 
-// TestLostSlotIsRebuilt: B8 and B9.
+// TestLostSlotIsRebuilt checks that a rebuild needs the lists of k other slots (B8), and gives up
+// on a piece only after all volumes that are not out have responded (B9).
 func TestLostSlotIsRebuilt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCodedWorld(t)
@@ -110,7 +112,8 @@ func TestLostSlotIsRebuilt(t *testing.T) {
 	})
 }
 
-// TestDrainedSlotIsCopied without its siblings. With them, it also gets what its member has lost.
+// TestDrainedSlotIsCopied checks that a drained slot can move while the rest of its group is down.
+// If the group is up, a piece that the slot's member has lost is rebuilt.
 func TestDrainedSlotIsCopied(t *testing.T) {
 	for _, alone := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// missingByShard is how many blobs replicas lack, by shard and volume.
+// missingByShard holds the number of missing rows, by shard and then by volume.
 type missingByShard map[uint32]map[uint32]uint64
 
 func (m *Mover) missingCounts(ctx context.Context) (missingByShard, error) {
@@ -31,9 +31,9 @@ func (m *Mover) missingCounts(ctx context.Context) (missingByShard, error) {
 	return out, nil
 }
 
-// release lets volumes that left a shard drop its blobs: once the horizon has passed the flip and
-// no member lacks a blob, or at once if they were removed. A volume that is short of space does not
-// wait for the horizon, if the format level allows that.
+// release lets the volumes that have left a shard drop its blobs, once the horizon has passed the
+// flip and no member lacks a blob. Removed volumes are released immediately. A volume that is short
+// of space does not wait for the horizon, if the format level allows that.
 func (m *Mover) release(ctx context.Context, f *facts) error {
 	l, missing, removed := f.layout, f.missing, map[uint32]bool{}
 	for _, v := range l.Volumes {
@@ -60,7 +60,7 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 			_, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_ReleaseShard{ReleaseShard: &metapb.ReleaseShard{
 				Shard: row.Shard, Epoch: row.Epoch, Volumes: volumes, Early: early,
 			}}})
-			if errs.Is(err, errs.Conflict) || errs.Is(err, errs.Unavailable) { // the row has changed: next time
+			if errs.Is(err, errs.Conflict) || errs.Is(err, errs.Unavailable) { // The shard has changed, so a later step tries again.
 				return nil
 			}
 			return err
@@ -69,7 +69,8 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	return g.Wait()
 }
 
-// delayedReleaseNotes names the volumes that only an older format level keeps from freeing space.
+// delayedReleaseNotes returns a note for each almost full volume that cannot be released early
+// because the format level is too low.
 func delayedReleaseNotes(f *facts) (notes []string) {
 	if f.layout.GetCluster().GetLevel() >= object.LevelWorkers {
 		return nil
@@ -84,13 +85,13 @@ func delayedReleaseNotes(f *facts) (notes []string) {
 	return notes
 }
 
-// notReplica says that a volume is no replica of a shard.
+// notReplica reports whether a volume is neither a member of a shard nor joining it.
 func notReplica(l *metapb.Layout, shard, volume uint32) bool {
 	row := layout.Shard(l, shard)
 	return row != nil && !slices.Contains(row.Members, volume) && !slices.Contains(row.Joining, volume)
 }
 
-// obsoleteRows are the missing rows of volumes that are no replicas.
+// obsoleteRows returns the missing rows whose volumes are no longer replicas of the blob's shard.
 func obsoleteRows(l *metapb.Layout, rows []*metapb.MissingRow) (out []*metapb.MissingRow) {
 	for _, x := range rows {
 		if id, err := object.BlobIDFrom(x.Blob); err == nil && notReplica(l, id.Shard(uint32(len(l.Shards))), x.Volume) {
@@ -100,10 +101,13 @@ func obsoleteRows(l *metapb.Layout, rows []*metapb.MissingRow) (out []*metapb.Mi
 	return out
 }
 
-// clearObsoleteRows forgets missing rows of volumes that are no replicas any more, some pages in
-// each step. The layout must be read after the rows. A volume that joins later gets the blobs
-// copied, since they were decided before. With an older layout, rows of a volume that has joined
-// since would go, and its move must wait for them.
+// clearObsoleteRows clears the missing rows of volumes that are no longer replicas, at most
+// clearPages pages in each step.
+//
+// The layout must be read after the rows. With an older layout, the rows of a volume that has just
+// joined would be cleared, although its move must wait for them. A volume that joins after the
+// layout was read is safe, because the blobs were published before the join, so the move copies
+// them.
 func (m *Mover) clearObsoleteRows(ctx context.Context, l *metapb.Layout, missing missingByShard) error {
 	some := false
 	for shard, volumes := range missing {

@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// hookedWorld is a world in which something happens once a command of some kind was applied.
+// hookedWorld is a world that calls do after each proposed command.
 type hookedWorld struct {
 	*world
 	do func(c *metapb.Command)
@@ -27,8 +27,9 @@ func (a *hookedWorld) Propose(ctx context.Context, c *metapb.Command) (*metapb.R
 	return r, err
 }
 
-// TestMissingRowsOfJoiningVolumeAreKept: they say what it lacks of what was decided since, and
-// hold its flip up; only those of volumes that are no replicas are cleared.
+// TestMissingRowsOfJoiningVolumeAreKept checks that the Mover clears only the missing rows of
+// volumes that are not replicas. The rows of a volume that has just joined name writes that it has
+// missed since the join, and must delay the flip.
 func TestMissingRowsOfJoiningVolumeAreKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -69,13 +70,14 @@ func TestMissingRowsOfJoiningVolumeAreKept(t *testing.T) {
 	})
 }
 
-// TestCopyKeepsEpochOfNewerWrite: else the horizon passes the copy of an undecided blob before
-// it passes the write.
+// TestCopyKeepsEpochOfNewerWrite checks that a copy is prepared with a cluster epoch no older than
+// the original's. Otherwise the horizon would pass the copy of an undecided blob before it passes
+// the write.
 func TestCopyKeepsEpochOfNewerWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
 		w.prepare(w.layout(), members)
-		w.listedEpoch = 7 // the epoch ticked after the mover had read it
+		w.listedEpoch = 7 // The cluster epoch has advanced since the Mover read it.
 		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		runMover(w, 5*time.Second)
 		require.Len(t, w.wanted, 1)

@@ -8,8 +8,8 @@ import (
 	"minikv/internal/layout"
 )
 
-// planRequired plans the moves that need no rebalancing to be running: they give each shard the
-// number of replicas that its pool asks for, on volumes that are in.
+// planRequired plans the moves that happen even if no rebalancing is running. They give each shard
+// as many replicas as its pool requires, on volumes in the state VolumeIn.
 func (p *planner) planRequired() {
 	for _, shard := range p.order {
 		var cause Cause
@@ -18,7 +18,8 @@ func (p *planner) planRequired() {
 			joining, leaving := p.resize(shard)
 			if len(joining)+len(leaving) == 0 {
 				joining, leaving = p.replace(shard)
-			} else if _, waits := p.moveBlocked(shard, leaving); waits { // perhaps for a member that is lost
+				// The resize is blocked, perhaps by a lost member, so try to replace that member first.
+			} else if _, waits := p.moveBlocked(shard, leaving); waits {
 				if to, from := p.replace(shard); len(from) > 0 {
 					joining, leaving = to, from
 				}
@@ -45,7 +46,7 @@ func (p *planner) planRequired() {
 
 func notIn(v *volume) bool { return !v.in() }
 
-// causeOf explains why a shard has no move although it needs one.
+// causeOf explains why no move could be planned for a shard that needs one.
 func (p *planner) causeOf(shard uint32, restores bool) Cause {
 	if len(p.members[shard]) > p.width(shard) {
 		return causeDown
@@ -76,12 +77,13 @@ func (p *planner) causeOf(shard uint32, restores bool) Cause {
 	return cause
 }
 
-// staying are the members that are on volumes that are in.
+// staying returns the shard's members that are in the state VolumeIn.
 func (p *planner) staying(shard uint32) []*volume {
 	return slices.DeleteFunc(slices.Clone(p.members[shard]), notIn)
 }
 
-// resize gives a shard the number of members that its pool asks for, as far as there are volumes.
+// resize returns the change that gives a shard the number of members that its pool requires, as far
+// as volumes are available.
 func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
 	lacks := p.width(shard) - len(p.members[shard])
 	if lacks < 0 {
@@ -95,9 +97,10 @@ func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
 	return joining, nil
 }
 
-// lowerReplication lets go of members that are too many: those that are not in or not up, and those
-// that placement would take last. The members that stay are all in and up, since with fewer of them
-// each counts for more. If there are not enough such members, nothing happens.
+// lowerReplication chooses the surplus members that leave a shard: first those that are down or not
+// in the state VolumeIn, then those that placement ranks last. All members that stay must be in and
+// up, because each matters more when there are fewer. If there are not enough such members, it
+// returns no change.
 func (p *planner) lowerReplication(shard uint32) (joining, leaving []*volume) {
 	var healthy []placement.Volume
 	for _, v := range p.staying(shard) {
@@ -106,7 +109,8 @@ func (p *planner) lowerReplication(shard uint32) (joining, leaving []*volume) {
 		}
 	}
 	numbers := placement.Shard(shard, uint32(p.replication), healthy)
-	for _, v := range healthy { // of weight 0
+	// placement.Shard skips volumes of weight 0, so add them if they are needed.
+	for _, v := range healthy {
 		if len(numbers) < p.replication && !slices.Contains(numbers, v.Number) {
 			numbers = append(numbers, v.Number)
 		}
@@ -115,7 +119,9 @@ func (p *planner) lowerReplication(shard uint32) (joining, leaving []*volume) {
 		return nil, nil
 	}
 	stay, apart := p.lookup(numbers), gain(&volume{}, nil, nil)
-	if diversity(stay) < apart*len(stay) { // one that is to go may be replaced from another failure domain first
+	// The remaining members would share a failure domain. If possible, first replace a member that
+	// must leave anyway with a volume in another domain.
+	if diversity(stay) < apart*len(stay) {
 		if joining, leaving = p.replace(shard); len(joining) > 0 && gain(joining[0], p.staying(shard), nil) == apart {
 			return joining, leaving
 		}
@@ -123,8 +129,9 @@ func (p *planner) lowerReplication(shard uint32) (joining, leaving []*volume) {
 	return nil, replaced(p.members[shard], nil, stay)
 }
 
-// replace moves replicas off volumes that are not in: all that are lost and down at once, as far as
-// there are volumes for them, or else one.
+// replace chooses new volumes for members that are not in the state VolumeIn. Members that are both
+// lost and down are replaced together, as far as there are volumes for them. Other members are
+// replaced one at a time.
 func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
 	if layout.IsSlot(shard) {
 		return p.replaceSlot(shard)
@@ -151,10 +158,10 @@ func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
 	return []*volume{v}, []*volume{p.members[shard][i]}
 }
 
-// target chooses the volume for one more replica beside those that stay: in a failure domain of its
-// own, then not slow, then the emptiest. It returns nil if no volume accepts the shard. Staying
-// volumes count for failure domains whether they are up or not. from is the member that it
-// replaces, if any.
+// target chooses the volume for a new replica of a shard, in addition to the volumes in stay. It
+// prefers a separate failure domain, then a volume that is not slow, then the emptiest. The volumes
+// in stay occupy their failure domains whether or not they are up. from is the member that is
+// replaced, or nil. target returns nil if no volume accepts the shard.
 func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volume) {
 	slow := func(v *volume) int {
 		if v.slow {

@@ -24,7 +24,7 @@ func (w *world) setReplication(to uint32) {
 	}}})
 }
 
-// memberCounts are how many members the shards have, and how many shards move.
+// memberCounts returns the number of shards for each member count, and the number of moving shards.
 func memberCounts(l *metapb.Layout) (members map[int]int, moving int) {
 	members = map[int]int{}
 	for _, row := range l.Shards {
@@ -43,15 +43,16 @@ func (w *world) requireSettled(replication int) {
 	require.Zero(w.t, moving)
 }
 
-// requireOnAllMembers requires that every member has every blob, with no row to excuse it.
+// requireOnAllMembers checks that every member of each blob's shard has the blob, and that there
+// are no missing rows.
 func (w *world) requireOnAllMembers(ids ...object.BlobID) {
 	w.t.Helper()
 	require.Empty(w.t, w.missing())
 	w.requireReplicated(ids...)
 }
 
-// TestRaiseAndLower: what is there is copied to those that join, and taken from those that leave
-// only when the horizon has passed.
+// TestRaiseAndLower checks that raising the replication factor copies the blobs to the joining
+// volumes, and that lowering it releases the leaving volumes only after the horizon has passed.
 func TestRaiseAndLower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 16, 1, 5)
@@ -87,13 +88,13 @@ func TestRaiseAndLower(t *testing.T) {
 	})
 }
 
-// TestLoweringKeepsTheOnlyCopies: what only those that leave have is brought to those that stay
-// first, whether a row says so or not.
+// TestLoweringKeepsTheOnlyCopies checks that blobs which only the leaving members have are first
+// copied to the members that stay, whether or not a missing row records their absence.
 func TestLoweringKeepsTheOnlyCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 3, 3)
 		ids := putMany(w, 60)
-		for i, id := range ids { // nobody has noticed
+		for i, id := range ids { // Leave each blob on one volume only, without missing rows.
 			for v := uint32(1); v <= 3; v++ {
 				if v != uint32(1+i%3) {
 					delete(w.volumes[v].blobs, id)
@@ -105,7 +106,8 @@ func TestLoweringKeepsTheOnlyCopies(t *testing.T) {
 		w.setReplication(1)
 		runMover(w, 10*time.Second)
 		members, moving := memberCounts(w.layout())
-		if moving > 0 { // volume 1 is the one to stay with the shard of what it is known to lack
+		// A shard still moves if volume 1 was chosen to stay in it, and has a missing row there.
+		if moving > 0 {
 			require.Equal(t, map[int]int{1: 3, 3: 1}, members)
 			require.Equal(t, stay.Members, w.layout().Shards[stay.Shard].Members)
 		}
@@ -116,8 +118,8 @@ func TestLoweringKeepsTheOnlyCopies(t *testing.T) {
 	})
 }
 
-// TestNewLeaderResumesReplicationChange, which another began and died over: in the copy, at the
-// flip.
+// TestNewLeaderResumesReplicationChange checks that a new leader finishes a change of the
+// replication factor after the previous leader died at a join or at a flip.
 func TestNewLeaderResumesReplicationChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, to := range []uint32{1, 3} {
@@ -140,7 +142,7 @@ func TestNewLeaderResumesReplicationChange(t *testing.T) {
 				ids = append(ids, putMany(w, 20)...)
 				w.refuse = nil
 				runMover(w, 10*time.Second)
-				for _, x := range w.missing() { // repair
+				for _, x := range w.missing() { // Simulate repair.
 					w.volumes[x.Volume].blobs[object.BlobID(x.Blob)] = true
 				}
 				w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: w.missing()}}})
@@ -152,8 +154,8 @@ func TestNewLeaderResumesReplicationChange(t *testing.T) {
 	})
 }
 
-// TestReplicationChangesTwice: what has begun and leads away from what is asked now is given up,
-// what leads there goes on.
+// TestReplicationChangesTwice checks that another change of the replication factor cancels the
+// running moves that lead away from the new factor, and starts moves toward it.
 func TestReplicationChangesTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 12, 2, 5)
@@ -189,8 +191,9 @@ func TestReplicationChangesTwice(t *testing.T) {
 	})
 }
 
-// TestAVolumeIsDownWhileLowering: it is what leaves; with too few others up, nothing does. One that
-// dies before the flip is not stayed with.
+// TestAVolumeIsDownWhileLowering checks that a member that is down is the one to leave, and that no
+// member leaves if too few are up. The move is canceled if a member that was to stay dies before
+// the flip.
 func TestAVolumeIsDownWhileLowering(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 8, 3, 3)
@@ -236,8 +239,8 @@ func TestAVolumeIsDownWhileLowering(t *testing.T) {
 	})
 }
 
-// TestDrainWhileRaising: a volume that is drained gets nothing more, what was on its way there is
-// given up, and in the end it has nothing.
+// TestDrainWhileRaising drains two volumes while the replication factor is raised. Moves to these
+// volumes must be canceled, and the volumes must end up without shards.
 func TestDrainWhileRaising(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 12, 1, 5)
@@ -264,9 +267,9 @@ func TestDrainWhileRaising(t *testing.T) {
 	})
 }
 
-// TestPlansReachNewReplicationFactor: for any topology a plan ends with as many members as are
-// asked for; replicas that need not move do not; those that stay are up; no two are in one
-// zone while a zone is unused.
+// TestPlansReachNewReplicationFactor checks, for random topologies, that planning ends with the
+// requested number of members, none of them out. Replicas do not move unnecessarily, and no two
+// share a zone while another zone is unused.
 func TestPlansReachNewReplicationFactor(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		from, to := rapid.IntRange(1, 4).Draw(t, "from"), rapid.IntRange(1, 4).Draw(t, "to")
@@ -312,8 +315,8 @@ func TestPlansReachNewReplicationFactor(t *testing.T) {
 	})
 }
 
-// TestWeights: a volume of weight 0 keeps what it has and gets nothing, until shards are
-// spread; weights are shares.
+// TestWeights checks that a rebalancing distributes shards according to the weights. A volume of
+// weight 0 gets no new shards, but keeps its own until a rebalancing runs.
 func TestWeights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 64, 2, 4)

@@ -14,8 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestExistingBlobsOnJoiningVolumeAreVerified: a blob that it lists, of an earlier try or an
-// earlier membership, and that has a flipped byte there, is copied anew before the flip (B1).
+// TestExistingBlobsOnJoiningVolumeAreVerified checks that a damaged blob which a joining volume
+// still has, from an earlier attempt or membership, is copied again before the flip (B1).
 func TestExistingBlobsOnJoiningVolumeAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 3, 4)
@@ -34,15 +34,15 @@ func TestExistingBlobsOnJoiningVolumeAreVerified(t *testing.T) {
 	})
 }
 
-// TestListsAreReadAsTheyAreNeeded: whatever the shard holds, at most a page of each member's list
-// waits to be copied (B6).
+// TestListsAreReadAsTheyAreNeeded checks that a move reads each member's list only about one page
+// ahead of the copy, however large the shard is (B6).
 func TestListsAreReadAsTheyAreNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 4)
 		w.unread = map[uint32]int{1: 0, 2: 0, 3: 0}
 		l := w.layout()
 		for range 2 * listPage {
-			w.prepare(l, members) // undecided: copied as well
+			w.prepare(l, members) // Undecided blobs are copied too.
 		}
 		w.setState(1, meta.VolumeIn, meta.VolumeDraining)
 		m := runMover(w, 10*time.Second)
@@ -53,9 +53,8 @@ func TestListsAreReadAsTheyAreNeeded(t *testing.T) {
 	})
 }
 
-// TestFailedMoveResumesAfterLastBatch after the last batch when it failed, or was refused at the
-// end, and not from the beginning; unless a joining volume has started meanwhile, or the move is
-// another one.
+// TestFailedMoveResumesAfterLastBatch checks that a move whose copy or flip failed resumes after
+// its last completed batch. It starts over if a joining volume has restarted.
 func TestFailedMoveResumesAfterLastBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -88,7 +87,7 @@ func TestFailedMoveResumesAfterLastBatch(t *testing.T) {
 
 		started = time.Now()
 		w.refuse, w.volumes[4].fetch = nil, nil
-		for id := range w.volumes[4].blobs { // what it had not synced is gone
+		for id := range w.volumes[4].blobs { // The restarted volume has lost a blob that it had not synced.
 			delete(w.volumes[4].blobs, id)
 			break
 		}
@@ -100,8 +99,8 @@ func TestFailedMoveResumesAfterLastBatch(t *testing.T) {
 	})
 }
 
-// TestNewMoveIgnoresPositionOfCanceledMove: a move that was given up says nothing of the next,
-// which may be to another volume.
+// TestNewMoveIgnoresPositionOfCanceledMove checks that a shard's next move does not resume at the
+// position of a canceled one, because it may have another target.
 func TestNewMoveIgnoresPositionOfCanceledMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 5)
@@ -133,7 +132,8 @@ func TestNewMoveIgnoresPositionOfCanceledMove(t *testing.T) {
 	})
 }
 
-// TestPositionEstimatesTotalBytes of what is left, until all lists have ended.
+// TestPositionEstimatesTotalBytes checks that position.total is never less than the bytes done, and
+// is exact when the copy has finished.
 func TestPositionEstimatesTotalBytes(t *testing.T) {
 	p := position{}
 	require.Zero(t, p.total())

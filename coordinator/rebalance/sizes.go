@@ -14,18 +14,21 @@ import (
 )
 
 const (
-	measureEvery   = time.Hour // also if the volumes report no change: deletions do not shrink segments
+	// measureEvery is the age at which a measurement is repeated even if the volumes report no change,
+	// because deletions do not shrink segments.
+	measureEvery   = time.Hour
 	measureTimeout = 90 * time.Second
-	changeDivisor  = 32 // the volumes have changed if their bytes or blobs differ by this part
+	// The volumes count as changed if their total bytes or blobs differ by more than 1/changeDivisor.
+	changeDivisor = 32
 )
 
-// measurement is the size of each shard. Volumes read their whole index for it, so it is repeated
-// only when they have changed.
+// measurement holds the measured size of each shard. Volumes must read their whole index for it, so
+// it is repeated only when their contents have changed, or after measureEvery.
 type measurement struct {
-	sizes  []int64          // nil: not measured
-	pieces map[uint32]int64 // see facts
+	sizes  []int64          // nil before the first measurement
+	pieces map[uint32]int64 // see facts.pieces
 	at     time.Duration
-	total  usage         // of the volumes at that time; zero if a volume did not answer
+	total  usage         // the usage of all volumes at that time; zero if one did not respond
 	done   chan struct{} // not nil while a measurement runs; closed at its end
 }
 
@@ -44,7 +47,9 @@ func (m *Mover) usageOf(l *metapb.Layout) (u usage) {
 	return u
 }
 
-// canMove reports whether some volume lacks some shard. If none does, sizes decide nothing.
+// canMove reports whether any shard could move: the store has an erasure-coded pool, a shard has
+// fewer members than there are volumes in the state VolumeIn, or a volume is draining or out.
+// Otherwise there is no need to measure the shards.
 func canMove(l *metapb.Layout) bool {
 	in := 0
 	for _, row := range l.Volumes {
@@ -58,8 +63,9 @@ func canMove(l *metapb.Layout) bool {
 		})
 }
 
-// measureIfDue measures the shards if the last measurement is at least minAge old and outdated. The
-// caller that gets a function must call it. The channel is closed when the sizes are current.
+// measureIfDue returns a function that measures the shard sizes, if the last measurement is
+// outdated and at least minAge old. The caller must call run unless it is nil. The channel done is
+// closed when the sizes are current.
 func (m *Mover) measureIfDue(l *metapb.Layout, minAge time.Duration) (run func(context.Context), done <-chan struct{}) {
 	total, now := m.usageOf(l), m.cfg.Clock.Elapsed()
 	m.mu.Lock()
@@ -89,8 +95,9 @@ func (m *Mover) measureIfDue(l *metapb.Layout, minAge time.Duration) (run func(c
 	}, finished
 }
 
-// measureShards takes the size of a shard from its largest member. Shards of which no member
-// answered get the mean of the others. all is false if a volume that is up did not answer.
+// measureShards returns the size of each shard on its largest member. A replicated shard none of
+// whose members responded gets the mean of the other shards. all is false if a volume that is up
+// did not respond.
 func (m *Mover) measureShards(ctx context.Context, l *metapb.Layout) (sizes []int64, pieces map[uint32]int64, all bool) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
@@ -110,7 +117,7 @@ func (m *Mover) measureShards(ctx context.Context, l *metapb.Layout) (sizes []in
 				all = false
 				return
 			}
-			for _, d := range digests[len(sizes):] { // all slots of a group are of one size
+			for _, d := range digests[len(sizes):] { // All slots of a group have the same size.
 				if slices.Contains(layout.Shard(l, d.Shard).GetMembers(), row.Number) {
 					group := layout.GroupOf(d.Shard)
 					pieces[group] = max(pieces[group], int64(min(d.Bytes, 1<<46)))

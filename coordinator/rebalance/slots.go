@@ -14,13 +14,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The planner treats a group of an erasure-coded pool as one shard with k+m members, in the order
-// of their slots, under the number of its first slot. So one slot of a group moves at a time. This
-// file has what differs from replicated shards.
+// This file has the planner's rules for erasure-coded pools. The planner treats a group as one
+// shard with k+m members in slot order, which has the shard number of the first slot. As a result,
+// only one slot of a group moves at a time.
 
 func codeOf(shard uint32) object.Code { return object.Code(layout.PoolOf(shard)) }
 
-// width is how many members a shard is to have.
+// width returns the number of members that a shard or group should have.
 func (p *planner) width(shard uint32) int {
 	if layout.IsSlot(shard) {
 		return codeOf(shard).Pieces()
@@ -30,9 +30,10 @@ func (p *planner) width(shard uint32) int {
 
 func (v *volume) takesSlots() bool { return v.room > 0 && v.row.Format >= object.VolumeFormatPieces }
 
-// gainFor ranks v as a member of a shard beside others, without except. For a group it is 0, or
-// negative if v crowds a failure domain. The worst is a zone with more than m slots, then such a
-// node, and then a zone with more than its share.
+// gainFor scores v as a member of a shard whose other members are others, ignoring except. Higher
+// is better. For an erasure-coded group the score is 0, or negative if v crowds a failure domain. A
+// zone with more than m slots is worst, then a node with more than m, and then a zone with more
+// than its share.
 func (p *planner) gainFor(shard uint32, v *volume, others []*volume, except *volume) int {
 	if !layout.IsSlot(shard) {
 		return gain(v, others, except)
@@ -49,8 +50,9 @@ func (p *planner) gainFor(shard uint32, v *volume, others []*volume, except *vol
 	return -(max(0, zone-code.Parity())<<16 + max(0, node-code.Parity())<<8 + max(0, zone-p.zoneShares(code)[v.zone]))
 }
 
-// zoneShares returns how many slots of a group each zone should have at most: its share by weight,
-// rounded up. So a group survives as many zones as it can without wasting space.
+// zoneShares returns the most slots of a group that each zone should have, which is its share by
+// weight, rounded up. A group then survives the loss of as many zones as it can without wasting
+// space.
 func (p *planner) zoneShares(code object.Code) map[int]int {
 	if shares := p.shares[code]; shares != nil {
 		return shares
@@ -69,14 +71,14 @@ func (p *planner) zoneShares(code object.Code) map[int]int {
 		if i < 0 {
 			i, zones = len(zones), append(zones, zone{id: v.zone})
 		}
-		weight := VolumeOf(v.row).Weight // not its room, which drifts
+		weight := VolumeOf(v.row).Weight // The weight is stable, whereas the room drifts.
 		zones[i].most, zones[i].weight, total = min(zones[i].most+1, code.Parity()), zones[i].weight+weight, total+weight
 	}
-	// What a large zone cannot take goes to the others.
+	// The slots that a large zone cannot take are divided among the other zones.
 	slices.SortStableFunc(zones, func(a, b zone) int { return cmp.Compare(b.weight/float64(b.most), a.weight/float64(a.most)) })
 	shares, left := map[int]int{}, float64(code.Pieces())
 	for _, z := range zones {
-		const slack = 0.05 // zones of nearly equal size are equal
+		const slack = 0.05 // treats zones of nearly equal weight as equal
 		share := min(left*z.weight/max(total, z.weight), float64(z.most))
 		shares[z.id], left, total = max(1, int(math.Ceil(share-slack))), left-share, total-z.weight
 	}
@@ -84,7 +86,8 @@ func (p *planner) zoneShares(code object.Code) map[int]int {
 	return shares
 }
 
-// mayReplace reports whether Apply lets a volume take the place of a member; see meta.ZoneTakes.
+// mayReplace reports whether the state machine's limit on the slots in a zone allows the volume to
+// to replace the member from; see meta.ZoneTakes.
 func (p *planner) mayReplace(shard uint32, from, to *volume) bool {
 	if !layout.IsSlot(shard) || from.zone == to.zone || from.row.State == meta.VolumeRemoved {
 		return true
@@ -101,7 +104,8 @@ func (p *planner) mayReplace(shard uint32, from, to *volume) bool {
 	return meta.ZoneTakes(codeOf(shard), source, target)
 }
 
-// replaceSlot moves a slot off a volume that is not in: a lost one before one that drains.
+// replaceSlot chooses a new volume for one slot of a group whose member is not in the state
+// VolumeIn. Lost members come before draining ones.
 func (p *planner) replaceSlot(shard uint32) (joining, leaving []*volume) {
 	for _, lost := range []bool{true, false} {
 		for _, from := range p.members[shard] {
@@ -116,9 +120,9 @@ func (p *planner) replaceSlot(shard uint32) (joining, leaving []*volume) {
 	return nil, nil
 }
 
-// byExcess returns the shards of a volume, pool by pool. The pool of which it has most, compared
-// with another volume, comes first. So volumes get their share of each pool, and stay even
-// whichever grows.
+// byExcess returns the shards of the volume from, grouped by pool. The pool in which from exceeds
+// the other volume most comes first. Volumes thus get their share of each pool, and stay balanced
+// whichever pool grows.
 func byExcess(from, to *volume) [][]uint32 {
 	var pools [][]uint32
 	for rest := from.shards; len(rest) > 0; {
@@ -133,17 +137,17 @@ func byExcess(from, to *volume) [][]uint32 {
 	return pools
 }
 
-// PlaceSlots chooses the volume of each slot of a new pool, group by group: apart in failure
-// domains, and in proportion to the volumes' weights. It uses the volumes for which meta.TakesSlots
-// is true, and returns nil if they are too few.
+// PlaceSlots chooses the volume for each slot of a new erasure-coded pool, group by group. It
+// spreads a group across failure domains, and fills volumes in proportion to their weights. It uses
+// only the volumes for which meta.TakesSlots is true, and returns nil if there are too few.
 func PlaceSlots(volumes []*metapb.VolumeRow, code object.Code) (members []uint32) {
 	p := newPlanner(&facts{layout: &metapb.Layout{Pools: []*metapb.PoolRow{{}}, Volumes: volumes}})
 	all := slices.DeleteFunc(slices.Clone(p.plan.volumes), func(v *volume) bool { return !v.takesSlots() })
 	if len(all) < code.Pieces() {
 		return nil
 	}
-	// Ties are broken by chance, so that a volume shares its groups with all others, and has data and
-	// parity slots alike.
+	// Ties are broken at random, so that each volume shares groups with all other volumes, and gets
+	// both data and parity slots.
 	random := rand.New(rand.NewPCG(uint64(code), 0))
 	shuffle := func(s []*volume) { random.Shuffle(len(s), func(i, j int) { s[i], s[j] = s[j], s[i] }) }
 	for g := range uint32(object.Groups) {
@@ -166,8 +170,9 @@ func PlaceSlots(volumes []*metapb.VolumeRow, code object.Code) (members []uint32
 	return members
 }
 
-// Stranded returns the code of a pool whose slots could not all leave the volumes, even with all
-// other volumes up and empty, or 0. zones means that the limit of slots in a zone is in the way.
+// Stranded returns the code of an erasure-coded pool whose slots could not all move off the leaving
+// volumes, even if all other volumes were up and empty. It returns 0 if there is no such pool.
+// zones reports whether the limit on the slots in a zone is the obstacle.
 func Stranded(l *metapb.Layout, leaving []*metapb.VolumeRow) (code object.Code, zones bool) {
 	if len(l.GetSlots()) == 0 {
 		return 0, false

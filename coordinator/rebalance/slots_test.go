@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// volumesOnNodes are equal volumes, so many on each node.
+// volumesOnNodes returns equal volumes, of which disks[i] are on node i.
 func volumesOnNodes(disks ...int) (rows []*metapb.VolumeRow) {
 	for node, n := range disks {
 		for range n {
@@ -27,7 +27,8 @@ func volumesOnNodes(disks ...int) (rows []*metapb.VolumeRow) {
 	return rows
 }
 
-// codedLayout has the first groups of a new pool, which keeps plans small.
+// codedLayout returns a layout with an erasure-coded pool that is cut down to its first groups,
+// which keeps plans small.
 func codedLayout(code object.Code, groups int, rows []*metapb.VolumeRow) *metapb.Layout {
 	l := layoutOf(uint32(groups), 3, rows...)
 	EvenOut(l)
@@ -51,8 +52,9 @@ func perNode(t require.TestingT, l *metapb.Layout, shard uint32) map[string]int 
 	return nodes
 }
 
-// settleSlots carries out plans until none is left. No move takes a node above m slots of a group,
-// unless it evens the group out or replaces a removed volume.
+// settleSlots plans and applies moves until none is left, and returns the bytes copied. It checks
+// that no move gives a node more than m slots of a group, unless the move evens out the group or
+// replaces a removed volume.
 func settleSlots(t require.TestingT, f *facts) (bytes int64) {
 	l := f.layout
 	for moved := 0; ; {
@@ -86,7 +88,7 @@ func TestNewPoolsAreBalancedAcrossNodes(t *testing.T) {
 	for _, c := range []struct {
 		code  string
 		disks []int
-		nodes int // whose loss it survives
+		nodes int // the number of nodes whose loss the pool survives
 	}{{"2+2", []int{5}, 0}, {"4+2", []int{3, 3, 3}, 1}, {"6+2", []int{3, 3, 3, 3}, 1}, {"4+2", []int{2, 2, 2, 2, 2, 2}, 2}, {"4+2", []int{3, 3, 3, 1}, 1}} {
 		code, err := object.ParseCode(c.code)
 		require.NoError(t, err)
@@ -103,8 +105,9 @@ func TestNewPoolsAreBalancedAcrossNodes(t *testing.T) {
 	}
 }
 
-// TestSlotMovesTerminate: whatever happens to the volumes, the caps hold and the moves end (I28). A
-// slot stays on a volume that is not in only if no other may take it.
+// TestSlotMovesTerminate checks, for random changes to the volumes, that the moves end (I28) and
+// respect the limits on slots per volume and node. A slot stays on a volume that is draining, out
+// or removed only if no other volume may take it.
 func TestSlotMovesTerminate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		k := rapid.IntRange(2, 5).Draw(t, "k")
@@ -145,8 +148,8 @@ func TestSlotMovesTerminate(t *testing.T) {
 	})
 }
 
-// TestNewDiskGetsItsShareOfSlots: one more disk of any size gets its share of each pool, and
-// little more than that is copied.
+// TestNewDiskGetsItsShareOfSlots checks that an added disk gets about its share of the slots for
+// its size, and that little more than this share is copied.
 func TestNewDiskGetsItsShareOfSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		disks := rapid.SampledFrom([][]int{{7}, {9}, {3, 3, 3}, {2, 2, 2, 2}, {1, 1, 1, 1, 1, 1, 1}}).Draw(t, "disks")
@@ -178,7 +181,8 @@ func TestNewDiskGetsItsShareOfSlots(t *testing.T) {
 	})
 }
 
-// TestPlanReportsWhySlotsCannotMove, and which drains are possible.
+// TestPlanReportsWhySlotsCannotMove checks which drains Stranded rejects, and the causes that a
+// plan reports for blocked rebuilds.
 func TestPlanReportsWhySlotsCannotMove(t *testing.T) {
 	const code = object.Code(4<<4 | 2)
 	l := codedLayout(code, 16, volumesOnNodes(3, 3, 3))

@@ -14,7 +14,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// loseBlob takes a blob from a volume, and says so in a row.
+// loseBlob deletes a blob from a volume, and records that in a missing row.
 func (w *world) loseBlob(v uint32, id object.BlobID) {
 	w.t.Helper()
 	w.mu.Lock()
@@ -25,7 +25,7 @@ func (w *world) loseBlob(v uint32, id object.BlobID) {
 	}}}})
 }
 
-// repairAll brings members what their rows say.
+// repairAll gives each volume the blobs that its missing rows name, and clears the rows.
 func (w *world) repairAll() {
 	w.t.Helper()
 	rows := w.missing()
@@ -37,14 +37,15 @@ func (w *world) repairAll() {
 	w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: rows}}})
 }
 
-// TestMoveWaitsForOnlyCopyOnDownVolume comes to a joining volume, too: a move does not go by the
-// lists of members that all lack blobs, neither to its end, where no row is of who stays, nor as
-// far as to where it goes on when they were repaired.
+// TestMoveWaitsForOnlyCopyOnDownVolume checks that a joining volume also gets a blob whose only
+// copy is on a volume that is down. If all reachable members lack blobs, the move must not rely on
+// their lists. It could otherwise finish without the blob, or resume past the blob after the
+// members are repaired.
 func TestMoveWaitsForOnlyCopyOnDownVolume(t *testing.T) {
 	for _, x := range []struct {
 		name        string
 		replication uint32
-		holds, goes uint32 // has the only copy and is down; leaves
+		holds, goes uint32 // holds has the only copy and is down; goes leaves the shard
 	}{
 		{"and stays", 2, 1, 2},
 		{"and is replaced", 3, 1, 1},
