@@ -15,7 +15,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// RESTAsRoot does a request of the REST API and gives its body.
+// RESTAsRoot sends a REST API request with root's credentials, and returns the response body. It
+// fails the test unless the status is below 300.
 func RESTAsRoot(t *testing.T, n *Node, method, path, body string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, n.REST+path, strings.NewReader(body))
@@ -30,7 +31,8 @@ func RESTAsRoot(t *testing.T, n *Node, method, path, body string) string {
 	return string(b)
 }
 
-// Metric reads one number of /metrics by its name and labels as printed.
+// Metric returns the value of one series in /metrics. name includes the labels exactly as they are
+// printed.
 func Metric(t *testing.T, n *Node, name string) float64 {
 	t.Helper()
 	for line := range strings.Lines(RESTAsRoot(t, n, http.MethodGet, "/metrics", "")) {
@@ -44,7 +46,7 @@ func Metric(t *testing.T, n *Node, name string) float64 {
 	return 0
 }
 
-// StatusOf runs minikv status --json.
+// StatusOf runs "minikv status --json", and returns the status and the exit code.
 func StatusOf(t *testing.T, n *Node) (ops.StatusAnswer, int) {
 	t.Helper()
 	r := n.CLI(t, "status", "--json")
@@ -53,7 +55,7 @@ func StatusOf(t *testing.T, n *Node) (ops.StatusAnswer, int) {
 	return st, r.Code
 }
 
-// StatusShows waits until the status of n is as wanted.
+// StatusShows polls "minikv status" on n until wanted returns true, and returns that status.
 func StatusShows(t *testing.T, n *Node, what string, wanted func(ops.StatusAnswer) bool) (st ops.StatusAnswer) {
 	t.Helper()
 	Eventually(t, 2*time.Minute, what, func() error {
@@ -66,7 +68,8 @@ func StatusShows(t *testing.T, n *Node, what string, wanted func(ops.StatusAnswe
 	return st
 }
 
-// AwaitStatus waits until the status is as wanted: while a leader is elected it says less.
+// AwaitStatus polls Node.Status until wanted returns true. Tests have to poll, because the status
+// is incomplete during a leader election.
 func AwaitStatus(t *testing.T, n *Node, what string, wanted func(ClusterStatus) bool) {
 	t.Helper()
 	Eventually(t, 2*time.Minute, what, func() error {
@@ -78,7 +81,8 @@ func AwaitStatus(t *testing.T, n *Node, what string, wanted func(ClusterStatus) 
 	})
 }
 
-// Verify runs minikv verify at a node and gives its answer, its problems by kind, and how it ended.
+// Verify runs "minikv verify" against a node. It returns the summary, the number of problems of
+// each kind, and the exit code.
 func Verify(t *testing.T, n *Node, args ...string) (a ops.VerifyAnswer, problems map[string]int, code int) {
 	t.Helper()
 	ran := n.Ask(t, append([]string{"verify", "--json"}, args...)...)
@@ -100,8 +104,8 @@ func Verify(t *testing.T, n *Node, args ...string) (a ops.VerifyAnswer, problems
 	return a, problems, ran.Code
 }
 
-// Rebalance calls an operation of the admin API that answers with the state of the rebalancing, and
-// retries until it succeeds.
+// Rebalance calls an admin API operation that returns the state of rebalancing, and retries until
+// it succeeds.
 func Rebalance(t *testing.T, n *Node, name string, request any) (a ops.RebalanceAnswer) {
 	t.Helper()
 	Eventually(t, 2*time.Minute, name, func() error {
@@ -126,7 +130,7 @@ func VolumesByNode(t *testing.T, n *Node) map[string]ops.NodeVolume {
 	return out
 }
 
-// AwaitVolumes waits until the volumes are as wanted.
+// AwaitVolumes waits until ok returns true for the cluster's volumes, which are keyed by node name.
 func AwaitVolumes(t *testing.T, n *Node, what string, ok func(map[string]ops.NodeVolume) bool) {
 	t.Helper()
 	Eventually(t, 2*time.Minute, what, func() error {
@@ -137,7 +141,7 @@ func AwaitVolumes(t *testing.T, n *Node, what string, ok func(map[string]ops.Nod
 	})
 }
 
-// AwaitPool waits until the pool is as wanted.
+// AwaitPool waits until ok returns true for the replicated pool.
 func AwaitPool(t *testing.T, n *Node, what string, ok func(p ops.Pool) bool) {
 	t.Helper()
 	Eventually(t, 2*time.Minute, what, func() error {
@@ -149,14 +153,15 @@ func AwaitPool(t *testing.T, n *Node, what string, ok func(p ops.Pool) bool) {
 	})
 }
 
-// SteadyAt is the condition that no shard moves and each has the given number of replicas.
+// SteadyAt returns a condition for AwaitPool: no shard is moving, and each has the given number of
+// replicas.
 func SteadyAt(replication uint32) func(p ops.Pool) bool {
 	return func(p ops.Pool) bool {
 		return p.State == "steady" && p.Moving == 0 && p.Replication == replication && p.MembersMin == int(replication)
 	}
 }
 
-// PoolOf asks for the replicated pool.
+// PoolOf returns the state of the replicated pool, which is pool 0.
 func PoolOf(n *Node) (ops.Pool, error) {
 	var a ops.PoolListAnswer
 	if err := n.Operate("pool/list", ops.None{}, &a); err != nil {

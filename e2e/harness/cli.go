@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// Ran is what a command of the binary left.
+// Ran holds the standard output, standard error and exit code of a finished minikv command.
 type Ran struct {
 	Out, Err string
 	Code     int
 }
 
-// CLI runs the binary with some arguments as root of this node, and waits for it, two minutes at
-// most.
+// CLI runs a minikv command against this node with root's credentials, and waits up to two minutes
+// for it.
 func (n *Node) CLI(t testing.TB, args ...string) Ran {
 	t.Helper()
 	return Command(t, map[string]string{
@@ -26,8 +26,8 @@ func (n *Node) CLI(t testing.TB, args ...string) Ran {
 	}, args...)
 }
 
-// Ask is CLI, again and again while the cluster cannot answer now (exit code 5), as
-// when it elects a leader.
+// Ask is like CLI, but retries for up to a minute while the cluster is unavailable (exit code 5),
+// such as during a leader election.
 func (n *Node) Ask(t testing.TB, args ...string) (r Ran) {
 	t.Helper()
 	Eventually(t, time.Minute, "minikv "+strings.Join(args, " "), func() error {
@@ -39,10 +39,11 @@ func (n *Node) Ask(t testing.TB, args ...string) (r Ran) {
 	return r
 }
 
-// codeTryAgain is how the binary ends when there was no answer.
+// codeTryAgain is minikv's exit code when the server is unavailable.
 const codeTryAgain = 5
 
-// Command runs the binary with some arguments and nothing in its environment but env.
+// Command runs the minikv binary with the given arguments. Its environment contains only env and a
+// temporary HOME.
 func Command(t testing.TB, env map[string]string, args ...string) Ran {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -62,7 +63,8 @@ func Command(t testing.TB, env map[string]string, args ...string) Ran {
 	return Ran{out.String(), errOut.String(), cmd.ProcessState.ExitCode()}
 }
 
-// Join makes a further node, with some roles, that joins the cluster; it is not started yet.
+// Join creates an additional node with the given roles, which will join the cluster when it is
+// started. It returns the node, not yet started, and its RPC address.
 func (c *Cluster) Join(name, roles string, args ...string) (n *Node, rpc string) {
 	c.t.Helper()
 	rpc = freePort(c.t)
@@ -80,7 +82,7 @@ func (c *Cluster) Join(name, roles string, args ...string) (n *Node, rpc string)
 	}), rpc
 }
 
-// flag is the value of a flag that the node is started with.
+// flag returns the value of one of the node's command-line flags, or "".
 func (n *Node) flag(name string) string {
 	for i, a := range n.args {
 		if a == name && i+1 < len(n.args) {

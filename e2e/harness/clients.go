@@ -14,30 +14,32 @@ import (
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// AWS is an aws-sdk-go-v2 client of the node with the root key. Options may change it.
+// AWS returns an aws-sdk-go-v2 client for the node with root's credentials. The options can change
+// its configuration.
 func (n *Node) AWS(options ...func(*s3.Options)) *s3.Client {
 	return n.AWSAs(RootUser, RootPassword, options...)
 }
 
-// Attempts of Retries, and the longest pause between two: together longer than a machine that
-// stalls again and again keeps a cluster without a leader.
+// These are the number of attempts of Retries and the longest pause between two. Together they
+// outlast the time for which a repeatedly stalling test machine can leave a cluster without a
+// leader.
 const (
 	retriesMax      = 60
 	retriesPauseMax = time.Second
 )
 
-// Retries is an option of AWS: the SDK tries again, as it does by default, what was answered 5xx or
-// not at all. A cluster may elect a leader at any moment, as when the machine stands still for a
-// second; it refuses with 503 when that takes longer than a failover.
+// Retries is an option for Node.AWS that makes the SDK retry 5xx responses and network errors. A
+// cluster may hold an election at any time, for example after the machine stalls for a second, and
+// responds with 503 if that takes longer than a normal failover.
 func Retries(o *s3.Options) {
 	o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts, o.MaxBackoff = retriesMax, retriesPauseMax
 	})
 }
 
-// AWSAs is an aws-sdk-go-v2 client with a user's key. Retries are off, so that a test sees what the
-// server said. Checksums are those of a client made from a loaded configuration: sent and verified
-// wherever they can be.
+// AWSAs returns an aws-sdk-go-v2 client for the node with the given credentials. Retries are off,
+// so that a test sees the server's first response. As with the SDK's default configuration,
+// checksums are sent and verified wherever they are supported.
 func (n *Node) AWSAs(key, secret string, options ...func(*s3.Options)) *s3.Client {
 	o := s3.Options{
 		Region:       "us-east-1",
@@ -50,7 +52,9 @@ func (n *Node) AWSAs(key, secret string, options ...func(*s3.Options)) *s3.Clien
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenSupported,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenSupported,
 	}
-	if Tiers() { // suites that are written for one process know of no elections
+	// Suites that were written for a single process do not expect the 503 responses of an election, so
+	// retry those.
+	if Tiers() {
 		o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 			o.MaxAttempts, o.MaxBackoff = retriesMax, retriesPauseMax
 			o.Retryables = []retry.IsErrorRetryable{retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{503: {}}}}
@@ -59,7 +63,7 @@ func (n *Node) AWSAs(key, secret string, options ...func(*s3.Options)) *s3.Clien
 	return s3.New(o, options...)
 }
 
-// Minio is a minio-go client of the node with the root key.
+// Minio returns a minio-go client for the node with root's credentials.
 func (n *Node) Minio(t testing.TB, options ...func(*minio.Options)) *minio.Client {
 	t.Helper()
 	host := n.S3[len("http://"):]
@@ -84,19 +88,20 @@ func (n *Node) Minio(t testing.TB, options ...func(*minio.Options)) *minio.Clien
 	return c
 }
 
-// Bucket makes a bucket with a name of its own for the test.
+// Bucket creates a bucket that is named after the test, and returns its name.
 func (n *Node) Bucket(t testing.TB) string {
 	t.Helper()
 	name := bucketName(t.Name())
 	_, err := n.AWS(Retries).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
-	if owned := (*types.BucketAlreadyOwnedByYou)(nil); err != nil && !errors.As(err, &owned) { // an attempt without an answer made it
+	// BucketAlreadyOwnedByYou means that an earlier attempt succeeded and its response was lost.
+	if owned := (*types.BucketAlreadyOwnedByYou)(nil); err != nil && !errors.As(err, &owned) {
 		t.Fatalf("create bucket %s: %v", name, err)
 	}
 	return name
 }
 
-// bucketName turns a test's name into a bucket name: lower-case letters, digits and
-// hyphens, at most 63.
+// bucketName converts a test's name to a valid bucket name, which has at most 63 lower-case
+// letters, digits and hyphens.
 func bucketName(test string) string {
 	b := []byte("b-")
 	for i := 0; i < len(test) && len(b) < 62; i++ {

@@ -13,22 +13,22 @@ import (
 	"time"
 )
 
-// ClusterSecret is that of every cluster that the harness starts. It is long enough to open the key
-// ring.
+// ClusterSecret is the secret of every cluster that the harness starts. It is long enough to unlock
+// the key ring.
 const ClusterSecret = "cluster-secret-0123456789-0123456789"
 
-// Cluster is nodes n1, n2, ... with all roles, each a process.
+// Cluster is a set of minikv processes named n1, n2 and so on, each with all roles.
 type Cluster struct {
-	release bool   // new nodes run a release
-	commit  string // of that release; "": the last
+	release bool   // new nodes run an earlier release
+	commit  string // commit of that release; empty for the latest release
 	Nodes   []*Node
 	t       testing.TB
-	peers   string // as each node has it in cluster
+	peers   string // the value of every node's --cluster flag
 	args    []string
-	disks   int // of each node
+	disks   int // number of data directories on each node
 }
 
-// ClusterStatus is what a test looks at of /admin/status.
+// ClusterStatus holds the parts of the /admin/status response that tests use.
 type ClusterStatus struct {
 	Leader          string `json:"leader"`
 	Term            uint64 `json:"term"`
@@ -44,26 +44,30 @@ type ClusterStatus struct {
 	} `json:"volumes"`
 }
 
-// StartCluster runs size nodes, in the order given by order (of 0 to size-1; nil: ascending), and
-// waits until all are ready.
+// StartCluster starts a cluster of size nodes, and waits until all are ready. order lists the node
+// indexes, from 0 to size-1, in the order in which to start them. If it is nil, the order is
+// ascending.
 func StartCluster(t testing.TB, size int, order []int, args ...string) *Cluster {
 	t.Helper()
 	return startCluster(&Cluster{t: t, args: args}, "", size, order)
 }
 
-// GrowCluster makes n1 of the data of a process that was alone, and has others join it.
+// GrowCluster starts a cluster whose first node, n1, takes over the data directory of a stopped
+// single-process store.
 func GrowCluster(t testing.TB, alone *Node, size int, args ...string) *Cluster {
 	t.Helper()
 	return startCluster(&Cluster{t: t, args: args}, alone.Data, size, nil)
 }
 
-// StartReleaseCluster is StartCluster with nodes that run the last release: see SetRelease.
+// StartReleaseCluster is like StartCluster, but the nodes run the latest release. Node.SetRelease
+// upgrades a node.
 func StartReleaseCluster(t testing.TB, size int, args ...string) *Cluster {
 	t.Helper()
 	return StartClusterOfRelease(t, "", size, args...)
 }
 
-// StartClusterOfRelease is StartReleaseCluster with the release of a commit.
+// StartClusterOfRelease is like StartReleaseCluster, but the nodes run the release at the given
+// commit.
 func StartClusterOfRelease(t testing.TB, commit string, size int, args ...string) *Cluster {
 	t.Helper()
 	return startCluster(&Cluster{t: t, args: args, release: true, commit: commit}, "", size, nil)
@@ -114,10 +118,11 @@ func (c *Cluster) add(data string, more ...string) *Node {
 	return n
 }
 
-// Peers are the founding nodes, as in the setting cluster.
+// Peers returns the founding nodes in the format of the --cluster flag.
 func (c *Cluster) Peers() string { return c.peers }
 
-// More runs one more node with the settings of the others, which does not stand in their cluster.
+// More starts one more node with the same settings as the others. Its name is not in the --cluster
+// list.
 func (c *Cluster) More() *Node {
 	c.t.Helper()
 	n := c.add("", "--rpc", freePort(c.t))
@@ -125,7 +130,7 @@ func (c *Cluster) More() *Node {
 	return n
 }
 
-// newNode is a node that was not started yet.
+// newNode returns a node that has not been started yet.
 func newNode(t testing.TB, opts Options) *Node {
 	t.Helper()
 	n := &Node{t: t, opts: opts, Data: opts.Data, log: &bytes.Buffer{}}
@@ -145,10 +150,10 @@ func newNode(t testing.TB, opts Options) *Node {
 	return n
 }
 
-// Status asks a node how the cluster is.
+// Status returns the cluster's status as this node reports it.
 func (n *Node) Status() (ClusterStatus, error) { return n.StatusWithin(5 * time.Second) }
 
-// StatusWithin is Status with a limit.
+// StatusWithin is like Status, but with the given timeout.
 func (n *Node) StatusWithin(d time.Duration) (ClusterStatus, error) {
 	var out struct {
 		Store ClusterStatus `json:"store"`
@@ -176,7 +181,7 @@ func (n *Node) StatusWithin(d time.Duration) (ClusterStatus, error) {
 	return out.Store, json.Unmarshal(text, &out)
 }
 
-// Roles finds the leader and the others, as the first node that answers tells.
+// Roles waits until a node reports a leader, and returns the leader and the followers.
 func (c *Cluster) Roles() (leader *Node, followers []*Node) {
 	c.t.Helper()
 	Eventually(c.t, 2*time.Minute, "a leader", func() error {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// diskFlags fills Disks, and returns the flags for those beyond the first. The ballast is small,
-// since each disk has one.
+// diskFlags sets n.Disks, and returns the flags for the data directories after the first. It keeps
+// the ballast small, because each disk has its own.
 func (n *Node) diskFlags() (flags []string) {
 	if n.opts.Disks < 2 {
 		return nil

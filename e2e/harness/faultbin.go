@@ -13,27 +13,29 @@ import (
 	"time"
 )
 
-// The binary of the fault suite is minikv built with the tag faults, whose disks can be slow, and
-// with a time package of our own, whose wall clock can jump: the file of Go's own distribution,
-// with an offset in Now. So whatever reads the wall clock anywhere in the process sees the jump, at
-// once, and the monotonic clock does not, as on a machine whose clock is set. The binary that is
-// shipped knows nothing of all this.
+// faultBuild caches the binary of the fault suite. That is minikv built with the tag "faults",
+// which lets a test slow down its disks, and with an overlay of the standard time package that adds
+// an offset in time.Now. All code in the process therefore sees a jump of the wall clock
+// immediately, while the monotonic clock is unaffected, as on a machine whose clock is set. The
+// released binary contains none of this.
 var faultBuild struct {
 	once sync.Once
 	path string
 	err  error
 }
 
-// Variables that tell a process of the fault binary its files.
+// These environment variables name the files through which a test controls the fault binary.
 const (
-	faultClockVar = "FAULTS_OF_MINIKV_CLOCK" // 8 bytes, little endian: seconds that the wall clock is ahead
-	faultDiskVar  = "FAULTS_OF_MINIKV_DISK"  // rules of package vfs
+	// The clock file has 8 bytes: the offset of the wall clock in seconds, little endian.
+	faultClockVar = "FAULTS_OF_MINIKV_CLOCK"
+	faultDiskVar  = "FAULTS_OF_MINIKV_DISK" // a file with the delay rules of package vfs
 )
 
-// FaultVars are their names, for a test that no other binary knows them.
+// FaultVars lists the environment variables of the fault binary, so that a test can check that the
+// released binary does not contain them.
 var FaultVars = []string{faultClockVar, faultDiskVar}
 
-// FaultBinary builds the binary of the fault suite once.
+// FaultBinary returns the path of the fault suite's binary, which it builds on the first call.
 func FaultBinary(t testing.TB) string {
 	t.Helper()
 	faultBuild.once.Do(func() { faultBuild.path, faultBuild.err = buildFaults() })
@@ -80,7 +82,8 @@ func buildFaults() (string, error) {
 	return path, nil
 }
 
-// patchTimeSource is Go's file with the offset in it.
+// patchTimeSource returns the source of the standard library's time.go, with the clock offset added
+// to Now.
 func patchTimeSource(file string) (string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -124,12 +127,14 @@ func openFaultClock() *int64 {
 func faultOffset() int64 { return atomic.LoadInt64(faultClock) }
 `
 
-// faultFiles are what the process of a node with Options.Faults is told by.
+// faultFiles returns the paths of the files that control the clock and the disks of a node with
+// Options.Faults.
 func (n *Node) faultFiles() (clock, disk string) {
 	return n.Data + ".clock", n.Data + ".disk"
 }
 
-// prepareFaults makes the files and gives the environment.
+// prepareFaults creates the node's clock file if necessary, and returns the environment variables
+// that name the fault files.
 func (n *Node) prepareFaults() ([]string, error) {
 	clock, disk := n.faultFiles()
 	if _, err := os.Stat(clock); err != nil {
@@ -140,7 +145,8 @@ func (n *Node) prepareFaults() ([]string, error) {
 	return []string{faultClockVar + "=" + clock, faultDiskVar + "=" + disk}, nil
 }
 
-// SetClock makes the node's wall clock differ from the true one, from now on and after restarts.
+// SetClock sets the offset of the node's wall clock from the real time. The offset persists across
+// restarts.
 func (n *Node) SetClock(ahead time.Duration) {
 	n.t.Helper()
 	clock, _ := n.faultFiles()
@@ -154,8 +160,9 @@ func (n *Node) SetClock(ahead time.Duration) {
 	}
 }
 
-// SetDisk makes operations on paths that contain part wait; kinds as in package vfs. An empty part
-// makes the disk well again.
+// SetDisk delays the node's file operations on paths that contain part, by between least and most.
+// kinds selects the operations, as in the fault rules of package vfs. An empty part removes the
+// delay.
 func (n *Node) SetDisk(part, kinds string, least, most time.Duration) {
 	n.t.Helper()
 	_, disk := n.faultFiles()

@@ -10,22 +10,25 @@ import (
 	"time"
 )
 
-// Plan of a Fleet. Counts of zero are none.
+// Plan describes the nodes of a Fleet. Each count may be zero.
 type Plan struct {
-	Nodes         int // n1, n2, ...: coordinator, volume and gateway in one process
-	Coordinators  int // c1, c2, ...
-	Volumes       int // v1, v2, ...
-	Gateways      int // g1, g2, ...
-	Args          []string
-	Held          []string // not started; then nobody is waited for
-	Faults        bool     // all run the binary of the fault suite
-	Release       bool     // all begin with the last release
-	ReleaseCommit string   // another release than the last
-	// Change is asked before a node is made what is special about it.
+	Nodes        int // n1, n2, ..., each with all three roles
+	Coordinators int // c1, c2, ...
+	Volumes      int // v1, v2, ...
+	Gateways     int // g1, g2, ...
+	Args         []string
+	// Held lists the nodes that StartFleet does not start. If there are any, it does not wait for the
+	// others to be ready.
+	Held          []string
+	Faults        bool   // all nodes run the binary of the fault suite
+	Release       bool   // all nodes start with an earlier release
+	ReleaseCommit string // commit of that release; empty for the latest release
+	// Change, if not nil, is called to adjust the options of each node before it is created.
 	Change func(name string, o *Options)
 }
 
-// Fleet is a cluster whose processes talk through a Network.
+// Fleet is a cluster whose processes communicate through a Network, so that tests can inject
+// network faults.
 type Fleet struct {
 	Net   *Network
 	Nodes map[string]*Node
@@ -36,7 +39,7 @@ type Fleet struct {
 	cluster, join                   string
 }
 
-// StartFleet runs the cluster of the plan and waits until all of it is ready.
+// StartFleet starts the cluster that the plan describes, and waits until all nodes are ready.
 func StartFleet(t testing.TB, p Plan) *Fleet {
 	t.Helper()
 	f := &Fleet{Net: NewNetwork(t), Nodes: map[string]*Node{}, t: t, plan: p}
@@ -110,16 +113,16 @@ func (f *Fleet) add(name string, args ...string) *Node {
 	return n
 }
 
-// Names of all nodes, sorted.
+// Names returns the sorted names of all nodes.
 func (f *Fleet) Names() []string { return slices.Sorted(maps.Keys(f.Nodes)) }
 
-// Gateways are the nodes that answer clients.
+// Gateways returns the plan's nodes that have the gateway role.
 func (f *Fleet) Gateways() []*Node { return f.of(f.gateways) }
 
-// Coordinators are the nodes that decide.
+// Coordinators returns the plan's nodes that have the coordinator role.
 func (f *Fleet) Coordinators() []*Node { return f.of(f.coordinators) }
 
-// Volumes are the nodes that hold blobs.
+// Volumes returns the plan's nodes that have the volume role.
 func (f *Fleet) Volumes() []*Node { return f.of(f.volumes) }
 
 func (f *Fleet) of(names []string) (nodes []*Node) {
@@ -129,7 +132,7 @@ func (f *Fleet) of(names []string) (nodes []*Node) {
 	return nodes
 }
 
-// Leader is the coordinator that leads, as most of those that run can tell.
+// Leader waits until FindLeader succeeds, and returns the leader.
 func (f *Fleet) Leader() *Node {
 	f.t.Helper()
 	var leader *Node
@@ -141,7 +144,8 @@ func (f *Fleet) Leader() *Node {
 	return leader
 }
 
-// FindLeader asks all that run: of several that are named, the one of the highest term leads.
+// FindLeader queries all running coordinators, and returns the leader that is reported with the
+// highest Raft term.
 func (f *Fleet) FindLeader() (*Node, error) {
 	var best ClusterStatus
 	var last error
@@ -164,7 +168,7 @@ func (f *Fleet) FindLeader() (*Node, error) {
 	return nil, fmt.Errorf("no one leads: %v", last)
 }
 
-// Isolate cuts a node off all others, both ways.
+// Isolate cuts the links between a node and all other nodes, in both directions.
 func (f *Fleet) Isolate(node string) {
 	for _, other := range f.Names() {
 		if other != node {
@@ -173,10 +177,10 @@ func (f *Fleet) Isolate(node string) {
 	}
 }
 
-// Freeze stops the process as it is; Thaw lets it go on.
+// Freeze suspends the process with SIGSTOP, until Thaw is called.
 func (n *Node) Freeze() { n.signalFreeze(syscall.SIGSTOP, true) }
 
-// Thaw lets a frozen process go on.
+// Thaw resumes a frozen process with SIGCONT.
 func (n *Node) Thaw() { n.signalFreeze(syscall.SIGCONT, false) }
 
 func (n *Node) signalFreeze(sig syscall.Signal, frozen bool) {
@@ -191,14 +195,15 @@ func (n *Node) signalFreeze(sig syscall.Signal, frozen bool) {
 	n.frozen = frozen
 }
 
-// Running says that the process was started, not ended by us and is not frozen.
+// Running reports whether the process has been started, and has not been stopped, killed or frozen
+// by the test.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cmd != nil && !n.frozen
 }
 
-// Dead says that the process was ended by us.
+// Dead reports whether the test has stopped or killed the process, or has never started it.
 func (n *Node) Dead() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

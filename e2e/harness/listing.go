@@ -8,12 +8,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// Row is a line of a listing: a key, or a common prefix in parentheses.
+// Row is an entry of a listing: a key, or a common prefix in parentheses.
 type Row string
 
-// NaiveList is the oracle: keys rolled up to common prefixes, then what comes after the marker.
-// So a marker inside of a common prefix has that prefix behind it, as it has a prefix that is
-// the last row of a page.
+// NaiveList is the reference implementation of an S3 listing. It first rolls keys up into common
+// prefixes, and then keeps the rows that sort after the marker after. A common prefix is therefore
+// skipped both if the marker equals it and if the marker lies inside it.
 func NaiveList(keys []string, prefix, delimiter, after string) (out []Row) {
 	sorted := slices.Clone(keys)
 	slices.Sort(sorted)
@@ -33,7 +33,7 @@ func NaiveList(keys []string, prefix, delimiter, after string) (out []Row) {
 	return out
 }
 
-// RowsOf gives the rows of a page, in order.
+// RowsOf returns the keys and common prefixes of a listing page as rows, in sorted order.
 func RowsOf(contents []types.Object, prefixes []types.CommonPrefix) (out []Row) {
 	for _, o := range contents {
 		out = append(out, Row(aws.ToString(o.Key)))

@@ -13,19 +13,21 @@ import (
 	"minikv/internal/pace"
 )
 
-// Network is the network between the processes of a cluster: every address that a node tells others
-// is one of its proxies. Who connects says its name in the first bytes of our handshake (package
-// secure), so that a link is a pair of nodes and each direction has faults of its own.
+// Network simulates the network between the processes of a cluster. Every address that a node
+// advertises belongs to one of its TCP proxies. A proxy learns the connecting node's name from the
+// first bytes of the handshake (package internal/rpc/secure), so faults can be set for each pair of
+// nodes and each direction.
 //
-// A cut link loses nothing that was sent: it holds it back, as TCP would send it again, and closes
-// nothing, since what tells of an end is a packet too. What waits goes on when the link heals.
+// A cut link loses no data. It holds the data back until the link heals, as TCP retransmission
+// would. It also does not close connections, because a FIN or RST packet could not cross the link
+// either.
 type Network struct {
 	t      testing.TB
-	ctx    context.Context // ends with the test
+	ctx    context.Context // canceled when the test ends
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	links map[linkKey]*link
 	conns map[net.Conn]struct{}
 	ended bool
@@ -33,14 +35,15 @@ type Network struct {
 
 type linkKey struct{ from, to string }
 
-// Fault of one direction between two nodes. The zero value is none.
+// Fault describes the faults of the link from one node to another. The zero value is a healthy
+// link.
 type Fault struct {
-	Cut       bool          // nothing passes
-	Delay     time.Duration // of all that passes
-	PerSecond int           // bytes; 0: no limit
+	Cut       bool          // no data passes
+	Delay     time.Duration // added latency
+	PerSecond int           // bandwidth limit in bytes per second; 0 means no limit
 }
 
-// NewNetwork is one without faults; the test's end closes it.
+// NewNetwork returns a network without faults, which is closed when the test ends.
 func NewNetwork(t testing.TB) *Network {
 	n := &Network{t: t, links: map[linkKey]*link{}, conns: map[net.Conn]struct{}{}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -48,7 +51,8 @@ func NewNetwork(t testing.TB) *Network {
 	return n
 }
 
-// Listen makes a proxy of a node's address and gives the one to tell others.
+// Listen starts a proxy for target, a listen address of the named node. It returns the proxy's
+// address, which the node must advertise.
 func (n *Network) Listen(node, target string) string {
 	n.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -71,16 +75,16 @@ func (n *Network) Listen(node, target string) string {
 	return l.Addr().String()
 }
 
-// Set makes the direction from one node to another so.
+// Set sets the faults of the link from one node to another.
 func (n *Network) Set(from, to string, f Fault) { n.link(from, to).set(f) }
 
-// Between sets both directions.
+// Between sets the faults of the links between two nodes in both directions.
 func (n *Network) Between(a, b string, f Fault) {
 	n.Set(a, b, f)
 	n.Set(b, a, f)
 }
 
-// Heal takes all faults away.
+// Heal removes all faults.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -110,7 +114,8 @@ func (n *Network) close() {
 	n.wg.Wait()
 }
 
-// track has the connection closed with the network; false: it was closed already.
+// track registers a connection to be closed with the network. If the network is already closed, it
+// closes the connection and returns false.
 func (n *Network) track(c net.Conn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,7 +134,7 @@ func (n *Network) untrack(c net.Conn) {
 	_ = c.Close()
 }
 
-// proxy takes one connection to its node.
+// proxy forwards an accepted connection to target, the real address of the node named to.
 func (n *Network) proxy(to, target string, in net.Conn) {
 	if !n.track(in) {
 		return
@@ -144,7 +149,8 @@ func (n *Network) proxy(to, target string, in net.Conn) {
 		return
 	}
 	out, err := net.Dial("tcp", target)
-	if err != nil { // the refusal is a packet of the target's machine
+	// The refusal is a packet from the target's machine, so it must cross the link too.
+	if err != nil {
 		_ = back.wait(n.ctx, 0)
 		return
 	}
@@ -158,13 +164,15 @@ func (n *Network) proxy(to, target string, in net.Conn) {
 	both.Wait()
 }
 
-// What the client's hello begins with: see package secure.
+// These describe the client's hello in package internal/rpc/secure: the length of its fixed part,
+// and the offset of the byte that holds the length of the node's name.
 const (
 	helloLen           = 48
 	helloNameLenOffset = 11
 )
 
-// readHello reads the hello of a connection and who says it. The bytes are to be sent on.
+// readHello reads the client's hello from a connection. It returns the name of the connecting node,
+// and the bytes that it has read, which the caller must forward.
 func readHello(c net.Conn) (name string, hello []byte, err error) {
 	hello = make([]byte, helloLen)
 	if _, err := io.ReadFull(c, hello); err != nil {
@@ -178,12 +186,13 @@ func readHello(c net.Conn) (name string, hello []byte, err error) {
 	return string(b), append(hello, b...), err
 }
 
-// link is one direction between two nodes.
+// link is the connection from one node to another, in one direction.
 type link struct {
-	mu        sync.Mutex // guards what follows
-	fault     Fault
-	changed   chan struct{} // closed by the next set
-	busyUntil time.Time     // when the bytes so far have passed, with a limit
+	mu      sync.Mutex // guards the fields below
+	fault   Fault
+	changed chan struct{} // closed by the next call of set
+	// busyUntil is the time at which all bytes so far will have passed under the bandwidth limit.
+	busyUntil time.Time
 }
 
 func (l *link) set(f Fault) {
@@ -200,7 +209,8 @@ func (l *link) state() (Fault, <-chan struct{}) {
 	return l.fault, l.changed
 }
 
-// wait waits until the link lets some bytes through.
+// wait blocks until the link is not cut and its bandwidth limit lets the given number of bytes
+// pass.
 func (l *link) wait(ctx context.Context, bytes int) error {
 	for {
 		f, changed := l.state()
@@ -215,7 +225,8 @@ func (l *link) wait(ctx context.Context, bytes int) error {
 	}
 }
 
-// reserve tells how long the bytes have to wait for those before them.
+// reserve queues bytes on a link with a bandwidth limit, and returns how long it takes until they
+// have passed.
 func (l *link) reserve(perSecond, bytes int) time.Duration {
 	if perSecond == 0 {
 		return 0
@@ -230,7 +241,7 @@ func (l *link) reserve(perSecond, bytes int) time.Duration {
 	return l.busyUntil.Sub(now)
 }
 
-// packet is some bytes on their way; without any, the end.
+// packet is a chunk of data in transit, with the time at which it was sent.
 type packet struct {
 	bytes []byte
 	at    time.Time
@@ -238,10 +249,10 @@ type packet struct {
 
 const (
 	packetBytesMax     = 64 << 10
-	packetsInFlightMax = 64 // on their way
+	packetsInFlightMax = 64 // per connection and direction
 )
 
-// pipe carries bytes to dst, and then the end.
+// pipe copies src to dst across the link, and then closes the write side of dst.
 func (l *link) pipe(ctx context.Context, dst net.Conn, src io.Reader) {
 	pieces := make(chan packet, packetsInFlightMax)
 	ctx, cancel := context.WithCancel(ctx)
@@ -287,7 +298,7 @@ func (l *link) deliver(ctx context.Context, dst net.Conn, p packet) error {
 	return err
 }
 
-// closeWrite tells dst that nothing more comes.
+// closeWrite shuts down the write side of a TCP connection.
 func closeWrite(dst net.Conn) {
 	if c, ok := dst.(*net.TCPConn); ok {
 		_ = c.CloseWrite()

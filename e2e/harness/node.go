@@ -1,5 +1,9 @@
-// Package harness is the end-to-end test harness: it starts the real minikv binary, waits until it
-// is ready, kills it, restarts it and sends it requests.
+// Package harness runs the real minikv binary for end-to-end tests. It starts processes, waits
+// until they are ready, kills and restarts them, and provides clients for them.
+//
+// Begin reading at Start, which returns a Node: one "minikv serve" process. A Cluster is a set of
+// nodes with all roles. A Fleet is a cluster with separate roles if desired, whose nodes
+// communicate through a Network that can inject faults.
 package harness
 
 import (
@@ -23,39 +27,40 @@ import (
 	"time"
 )
 
-// Root credentials of every node that the harness starts.
+// These are the root credentials of every node that the harness starts.
 const (
 	RootUser     = "rootkey"
 	RootPassword = "root-secret-key-0123456789"
 	readyWithin  = 2 * time.Minute
 )
 
-// Options of a node.
+// Options configures a Node.
 type Options struct {
-	Args []string          // further flags of `minikv serve`
-	Env  map[string]string // further environment
-	TLS  bool              // S3 and REST over TLS with a certificate made for the test
-	Data string            // data directory; empty: a temporary one
+	Args []string          // additional flags for "minikv serve"
+	Env  map[string]string // additional environment variables
+	TLS  bool              // serve S3 and REST over TLS, with a generated certificate
+	Data string            // data directory; if empty, a temporary one
 	// Disks, if more than 1, is the number of data directories. They share a file system.
 	Disks int
-	// Faults runs the binary of the fault suite: see SetClock and SetDisk.
+	// Faults runs the binary of the fault suite, which supports Node.SetClock and Node.SetDisk.
 	Faults bool
-	// Release runs the last release: see SetRelease.
+	// Release runs an earlier release instead of the binary under test. See also Node.SetRelease.
 	Release bool
-	// ReleaseCommit is the release that Release means; "": the last.
+	// ReleaseCommit is the commit of the release that Release runs. If it is empty, the latest release
+	// is used.
 	ReleaseCommit string
-	// Wrap starts the command by other means, for example inside a cgroup: it gets the
-	// command before Start.
+	// Wrap, if not nil, is called with the command before it is started. It can change how the process
+	// is run, for example to put it into a cgroup.
 	Wrap func(*exec.Cmd)
 }
 
-// Node is one `minikv serve` process and its directory.
+// Node is one "minikv serve" process and its data directory.
 type Node struct {
-	Name     string // in a cluster
-	S3, REST string // URLs
+	Name     string // set only for the nodes of a Fleet
+	S3, REST string // base URLs of the two APIs
 	Data     string
 	Disks    []string       // with Options.Disks, all data directories; Data is the first
-	CA       *x509.CertPool // with TLS
+	CA       *x509.CertPool // trusts the node's certificate; nil without TLS
 
 	t    testing.TB
 	opts Options
@@ -65,15 +70,17 @@ type Node struct {
 	mu   sync.Mutex
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the process has ended
-	err  error         // of Wait, once done
+	err  error         // the result of cmd.Wait, once done is closed
 	log  *bytes.Buffer
 
-	parts []*Node // the processes of a cluster that stands for a node; then cmd is nil
+	// parts holds the processes of the cluster that this Node represents if Tiers is true. In that
+	// case cmd is nil.
+	parts []*Node
 
 	frozen bool
 }
 
-// Start runs a node and waits until it is ready; the test's end stops it.
+// Start starts a node and waits until it is ready. The node is killed when the test ends.
 func Start(t testing.TB, opts Options) *Node {
 	t.Helper()
 	if Tiers() {
@@ -156,7 +163,7 @@ func (n *Node) Launch() error {
 	return nil
 }
 
-// WaitReady waits until the node answers that it is ready.
+// WaitReady waits until the node's readiness check succeeds.
 func (n *Node) WaitReady() {
 	n.t.Helper()
 	if n.parts != nil {
@@ -198,10 +205,11 @@ func ready(ctx context.Context, client *http.Client, rest string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// Kill ends the process with SIGKILL and waits for its end.
+// Kill sends SIGKILL to the process and waits for it to exit.
 func (n *Node) Kill() { _ = n.signal(syscall.SIGKILL) }
 
-// Stop ends the process with SIGTERM and gives its exit error, nil for status 0.
+// Stop sends SIGTERM to the process and waits for it to exit. It returns nil if the exit status is
+// 0.
 func (n *Node) Stop() error { return n.signal(syscall.SIGTERM) }
 
 func (n *Node) signal(sig syscall.Signal) error {
@@ -230,7 +238,7 @@ func (n *Node) signal(sig syscall.Signal) error {
 	return n.err
 }
 
-// Wait waits for the process to end by itself and gives its exit error.
+// Wait waits for the process to exit on its own, and returns the result of exec.Cmd.Wait.
 func (n *Node) Wait(ctx context.Context) error {
 	select {
 	case <-n.done:
@@ -249,17 +257,18 @@ func (n *Node) Restart() {
 	n.Run()
 }
 
-// Set gives the next start further flags, which win over those from before.
+// Set adds flags for the following starts of the node. They override earlier flags of the same
+// name.
 func (n *Node) Set(flags ...string) { n.args = append(n.args, flags...) }
 
-// Pid is the process id.
+// Pid returns the process ID.
 func (n *Node) Pid() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cmd.Process.Pid
 }
 
-// Log is what the process wrote to standard output and error.
+// Log returns everything that the node has written to standard output and standard error.
 func (n *Node) Log() string {
 	if n.parts != nil {
 		return n.partLogs()
@@ -269,7 +278,7 @@ func (n *Node) Log() string {
 	return n.log.String()
 }
 
-// HTTPClient trusts the node's certificate and keeps many connections.
+// HTTPClient returns a client that trusts the node's certificate and keeps many idle connections.
 func (n *Node) HTTPClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		TLSClientConfig:     &tls.Config{RootCAs: n.CA, MinVersion: tls.VersionTLS12},
@@ -277,7 +286,7 @@ func (n *Node) HTTPClient() *http.Client {
 	}}
 }
 
-// CertFile is the certificate of a node with TLS, PEM, which is its own authority.
+// CertFile returns the path of the node's self-signed TLS certificate, in PEM format.
 func (n *Node) CertFile() string { return n.cert.certFile }
 
 type lockedWriter struct{ n *Node }
@@ -295,12 +304,12 @@ func tail(s string, n int) string {
 	return s
 }
 
-// notableLogLines is the last n lines of a log that warn, tell of an error or of a request that was
-// not served, and of who leads.
+// notableLogLines returns the last n lines of a log that are warnings or errors, or that report a
+// 5xx response or a change of leader.
 func notableLogLines(log string, n int) string {
 	var lines []string
 	for line := range strings.Lines(log) {
-		if strings.Contains(line, "/admin/status") { // tests ask again and again
+		if strings.Contains(line, "/admin/status") { // Tests poll the status, so its errors are noise.
 			continue
 		}
 		for _, mark := range []string{"\tWARN\t", "\tERROR\t", "\"status\": 5", " leads"} {
@@ -313,8 +322,8 @@ func notableLogLines(log string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "")
 }
 
-// Eventually polls until ok holds or the time is over; then it looks once more, as the machine
-// may have stood still.
+// Eventually polls until ok returns nil, and fails the test if that takes longer than within. It
+// tries once more after the deadline, because the machine may have stalled.
 func Eventually(t testing.TB, within time.Duration, what string, ok func() error) {
 	t.Helper()
 	deadline := time.NewTimer(within)
@@ -343,11 +352,13 @@ var build struct {
 	err  error
 }
 
-// Binary is the path of the binary under test: $MINIKV_BIN, or one built once from this module.
+// Binary returns the path of the binary under test. That is $MINIKV_BIN, or else a binary that it
+// builds once from this module.
 func Binary(t testing.TB) string {
 	t.Helper()
 	if p := os.Getenv("MINIKV_BIN"); p != "" {
-		if _, err := os.Stat(p); err != nil { // by which the go command knows, too, that results of another binary don't count
+		// Stat also makes go test invalidate its cached results when the binary changes.
+		if _, err := os.Stat(p); err != nil {
 			t.Fatal(err)
 		}
 		return p
@@ -372,13 +383,14 @@ func Binary(t testing.TB) string {
 	return build.path
 }
 
-// Main is the TestMain of a package whose tests call Binary.
+// Main runs the tests and then calls Cleanup. A package whose tests call Binary uses it as its
+// TestMain.
 func Main(m *testing.M) {
 	defer Cleanup()
 	m.Run()
 }
 
-// Cleanup removes what Binary built; for TestMain.
+// Cleanup removes the binaries that the harness has built. TestMain should call it.
 func Cleanup() {
 	for _, path := range slices.AppendSeq([]string{build.path, faultBuild.path}, maps.Values(releases.paths)) {
 		if path != "" {

@@ -40,8 +40,8 @@ func ETagOf(body string) *string {
 	return aws.String(`"` + hex.EncodeToString(sum[:]) + `"`)
 }
 
-// PutMixed is PutKey with every second object encrypted, so that volumes and coordinators are
-// tested with both kinds.
+// PutMixed is like PutKey, but encrypts the object if i is odd, so that volumes and coordinators
+// are tested with both encrypted and plain objects.
 func PutMixed(ctx context.Context, c *s3.Client, bucket, key string, i int, body []byte) error {
 	in := &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(body)}
 	if i%2 == 1 {
@@ -51,6 +51,6 @@ func PutMixed(ctx context.Context, c *s3.Client, bucket, key string, i int, body
 	return err
 }
 
-// ForVolumes pads a text so that an object with it is neither inline nor staged by default: its
-// blob is on volumes as soon as it is written.
+// ForVolumes pads text to more than 4 KiB. With default settings, an object of that size is neither
+// inline nor staged, so its blob is on the volumes as soon as it is written.
 func ForVolumes(text string) []byte { return fmt.Appendf(nil, "%-4097s", text) }

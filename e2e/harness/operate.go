@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Operate has the cluster do an operation of internal/ops, by POST /admin/v1/NAME as root,
-// and decodes the answer.
+// Operate calls an admin operation of package internal/ops as root, with POST /admin/v1/NAME, and
+// decodes the response into answer.
 func (n *Node) Operate(name string, request, answer any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -39,7 +39,7 @@ func (n *Node) Operate(name string, request, answer any) error {
 	return json.Unmarshal(text, answer)
 }
 
-// Join starts a further node with these roles and waits until it is ready.
+// Join starts an additional node with the given roles, and waits until it is ready.
 func (f *Fleet) Join(name, roles string) *Node {
 	f.t.Helper()
 	n := f.addJoining(name, roles)
@@ -47,8 +47,8 @@ func (f *Fleet) Join(name, roles string) *Node {
 	return n
 }
 
-// Another makes, without starting it, a second node of a name, with a data directory
-// and ports of its own.
+// Another creates a second node with the name of an existing one, but with its own data directory
+// and ports. It does not start the node.
 func (f *Fleet) Another(name, roles string) *Node {
 	f.t.Helper()
 	first := f.Nodes[name]

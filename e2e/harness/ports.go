@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// Ports of servers lie below those that the kernel gives to outgoing connections: a server that is
-// restarted finds its own free. Test processes that run beside each other have blocks of ports of
-// their own, or one could take what a server of another is about to use: whoever listens on the
-// first port of a block has the rest of it, until its process ends.
+// Servers use ports below the kernel's ephemeral range, so that no outgoing connection takes the
+// port of a server while it restarts. Each test process allocates from its own blocks of ports,
+// because concurrent processes could otherwise pick the same port. A process claims a block by
+// listening on its first port until it exits.
 const portFirst, portBlock, portBlocks = 10240, 200, 112
 
 var ports struct {
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	claims    []net.Listener
-	next, end int // of the last block
+	next, end int // the unused ports of the most recently claimed block
 }
 
 func freePort(t testing.TB) string {
@@ -37,7 +37,7 @@ func freePort(t testing.TB) string {
 	}
 }
 
-// claimPorts takes a block that no process has.
+// claimPorts claims a block of ports that no other process holds, and reports whether it found one.
 func claimPorts() bool {
 	for _, b := range rand.Perm(portBlocks) {
 		first := portFirst + b*portBlock
@@ -54,5 +54,5 @@ func listenAt(port int) (net.Listener, error) {
 	return net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 }
 
-// FreePort is a loopback address that was free a moment ago.
+// FreePort returns a loopback address whose port was free at the time of the call.
 func FreePort(t testing.TB) string { return freePort(t) }

@@ -21,8 +21,8 @@ func WriteConfig(t *testing.T, yaml string) string {
 	return path
 }
 
-// ServeFails runs `minikv serve` and gives what it said; it must end by itself with a
-// Status other than 0.
+// ServeFails runs "minikv serve" and returns its output. It fails the test unless the process exits
+// on its own with a nonzero status.
 func ServeFails(t *testing.T, env []string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -35,7 +35,8 @@ func ServeFails(t *testing.T, env []string, args ...string) string {
 	return string(out)
 }
 
-// ServiceManager stands for systemd. hears gives the next message that begins so.
+// ServiceManager simulates systemd's notification socket. It returns the socket's path, and a
+// function that waits for the next message with the given prefix.
 func ServiceManager(t *testing.T) (socket string, waitFor func(what string) string) {
 	socket = filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

@@ -12,26 +12,28 @@ import (
 	"testing"
 )
 
-// The commits of earlier releases, for tests that need a node without a later feature.
-// e2e/release/COMMIT names the last release.
+// These are the commits of earlier releases, for tests that need a node without a later feature.
+// The file e2e/release/COMMIT names the latest release.
 const (
 	FirstRelease  = "1df4e69" // format level 3
 	SecondRelease = "2790657" // format level 9
 )
 
-// releases are the binaries that were built, by commit.
+// releases caches the paths of the release binaries that have been built, by commit.
 var releases = struct {
 	sync.Mutex
 	paths map[string]string
 }{paths: map[string]string{}}
 
-// ReleaseBinary builds the last release once, from the commit that e2e/release/COMMIT names.
+// ReleaseBinary returns the path of the latest release's binary. It builds it once, from the commit
+// that e2e/release/COMMIT names.
 func ReleaseBinary(t testing.TB) string {
 	t.Helper()
 	return releaseBinary(t, "")
 }
 
-// releaseBinary builds a commit once; "" is the last release.
+// releaseBinary returns the path of the binary for a commit, which it builds once. An empty commit
+// means the latest release.
 func releaseBinary(t testing.TB, commit string) string {
 	t.Helper()
 	releases.Lock()
@@ -78,7 +80,7 @@ func buildRelease(commit string) (string, error) {
 	return path, nil
 }
 
-// SetRelease says whether the next start of the node runs the last release, or the binary under
+// SetRelease selects whether the node's next start runs the earlier release or the binary under
 // test.
 func (n *Node) SetRelease(release bool) {
 	n.mu.Lock()
@@ -86,7 +88,7 @@ func (n *Node) SetRelease(release bool) {
 	n.opts.Release = release
 }
 
-// SetEnv sets a variable of the node's environment from its next start on.
+// SetEnv sets an environment variable for the following starts of the node.
 func (n *Node) SetEnv(name, value string) {
 	env := maps.Clone(n.opts.Env)
 	env[name] = value

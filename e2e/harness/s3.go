@@ -17,7 +17,7 @@ import (
 	"minikv/internal/pace"
 )
 
-// Noise is n reproducible bytes that do not compress.
+// Noise returns n incompressible pseudo-random bytes, which depend only on the seed.
 func Noise(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	r := rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24)})
@@ -31,14 +31,15 @@ func Get(t *testing.T, c *s3.Client, bucket, key string) []byte {
 	out, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 	require.NoError(t, err, "get %q", key)
 	defer func() { _ = out.Body.Close() }()
-	b := bytes.NewBuffer(make([]byte, 0, aws.ToInt64(out.ContentLength)+bytes.MinRead)) // each copy of it costs under the race detector
+	// Allocate the whole buffer up front, because growing it is slow under the race detector.
+	b := bytes.NewBuffer(make([]byte, 0, aws.ToInt64(out.ContentLength)+bytes.MinRead))
 	_, err = b.ReadFrom(out.Body)
 	require.NoError(t, err, "read %q", key)
 	require.Equal(t, int64(b.Len()), aws.ToInt64(out.ContentLength))
 	return b.Bytes()
 }
 
-// Status gives the HTTP status and S3 code of an SDK error.
+// Status returns the HTTP status and the S3 error code of an SDK error.
 func Status(err error) (int, string) {
 	var re interface{ HTTPStatusCode() int }
 	var ae smithy.APIError
@@ -52,7 +53,8 @@ func Status(err error) (int, string) {
 	return st, code
 }
 
-// RequireStatus wants an SDK error of this status, and of this code unless it is empty.
+// RequireStatus fails the test unless err is an SDK error with the HTTP status want and, if code is
+// not empty, with that S3 error code.
 func RequireStatus(t *testing.T, err error, want int, code string) {
 	t.Helper()
 	require.Error(t, err)
@@ -63,10 +65,11 @@ func RequireStatus(t *testing.T, err error, want int, code string) {
 	}
 }
 
-// Pause waits, unless the context ends before.
+// Pause sleeps for d, or until ctx is done.
 func Pause(ctx context.Context, d time.Duration) { _ = pace.Sleep(ctx, d) }
 
-// Repeat is n bytes made of one block again and again, seekable so that the SDK can sign it.
+// Repeat returns a reader of n bytes that repeats block. It is seekable, so that the SDK can sign
+// it.
 func Repeat(block []byte, n int64) io.ReadSeeker { return &repeatReader{block: block, n: n} }
 
 type repeatReader struct {

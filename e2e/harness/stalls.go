@@ -12,23 +12,24 @@ import (
 
 const (
 	probeInterval  = 20 * time.Millisecond
-	stallThreshold = 60 * time.Millisecond  // between two looks: the machine stood still, or its disk, or had no time for us
-	stallTotalMin  = 250 * time.Millisecond // in all, to say anything
+	stallThreshold = 60 * time.Millisecond  // a longer gap between two probes counts as a stall
+	stallTotalMin  = 250 * time.Millisecond // Since ignores stalls that add up to less
 	stallsMax      = 10_000
 )
 
-// Stalls knows when the machine did not run, or its disk took very long: then times say nothing of
-// minikv. All times of cluster tests are those of a machine that others use, too.
+// Stalls records the periods in which the test machine did not run the process or its disk was very
+// slow. Cluster tests run on shared machines, and a duration that includes a stall says nothing
+// about minikv.
 type Stalls struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	last time.Time
-	all  []stall // the newest, at most stallsMax
+	all  []stall // the most recent stalls, at most stallsMax
 }
 
 type stall struct{ from, to time.Time }
 
-// WatchStalls looks until the test ends: who wanted to look soon, and to write a byte, and did not
-// Get to it for long, tells how long.
+// WatchStalls detects stalls until the test ends. A goroutine writes and syncs one byte at short
+// intervals, and records a stall whenever such a probe finishes late.
 func WatchStalls(t *testing.T) *Stalls {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "stalls"))
@@ -71,9 +72,10 @@ func (s *Stalls) recordProbe(now time.Time) {
 	s.last = now
 }
 
-// Since is how long the machine stood still, in all, after a moment; 0: not long enough to matter.
+// Since returns the total duration of the stalls after began, or 0 if it is too short to matter.
 func (s *Stalls) Since(began time.Time) (stood time.Duration) {
-	s.recordProbe(time.Now()) // perhaps it has just gone on, and who looks has not yet
+	// A stall may have just ended, before the probing goroutine could record it.
+	s.recordProbe(time.Now())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range s.all {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenTerminal opens a pseudo-terminal. A command gets terminal, and the test reads and types on
-// screen.
+// OpenTerminal opens a pseudo-terminal. The command under test gets terminal, the slave side. The
+// test reads its output from screen, the master side, and writes its input there.
 func OpenTerminal(t testing.TB) (screen, terminal *os.File) {
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// OpenTerminal skips the test: pseudo-terminals are only opened on Linux.
+// OpenTerminal skips the test, because the harness opens pseudo-terminals only on Linux.
 func OpenTerminal(t testing.TB) (screen, terminal *os.File) {
 	t.Skip("the test needs a pseudo-terminal of Linux")
 	return nil, nil

@@ -13,17 +13,18 @@ import (
 	"testing"
 )
 
-// tiersVar in the environment makes Start run 3 coordinators, 3 volumes and 2 gateways instead of
-// one process: each suite of the single process is a suite of the cluster too. Connections go to
-// the gateways in turn.
+// tiersVar is the environment variable that makes Start run 3 coordinators, 3 volumes and 2
+// gateways instead of one process. This lets every single-process suite test a cluster too.
+// Connections are distributed to the gateways round-robin.
 const tiersVar = "E2E_TIERS"
 
 const tierCoordinators, tierVolumes, tierGateways = 3, 3, 2
 
-// Tiers says whether Start runs a cluster.
+// Tiers reports whether E2E_TIERS is set, so that Start runs a cluster instead of one process.
 func Tiers() bool { return os.Getenv(tiersVar) != "" }
 
-// startTiers is Start of a cluster. The options hold for the gateways.
+// startTiers implements Start for a cluster with separate roles. The options apply only to the
+// gateways.
 func startTiers(t testing.TB, opts Options) *Node {
 	t.Helper()
 	n := &Node{t: t, opts: opts, CA: nil}
@@ -90,7 +91,7 @@ func (n *Node) launchParts() error {
 	return nil
 }
 
-// eachPart does f to all processes at once.
+// eachPart calls f concurrently for all processes of the cluster.
 func (n *Node) eachPart(f func(p *Node) error) error {
 	failed := make([]error, len(n.parts))
 	var wg sync.WaitGroup
@@ -109,8 +110,8 @@ func (n *Node) partLogs() string {
 	return b.String()
 }
 
-// startRoundRobinProxy accepts connections on loopback and passes each on to the next target; it
-// gives its address. The test's end closes it.
+// startRoundRobinProxy starts a TCP proxy on loopback that forwards each connection to the next
+// target, and returns its address. The proxy is closed when the test ends.
 func startRoundRobinProxy(t testing.TB, targets []string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -137,7 +138,8 @@ func startRoundRobinProxy(t testing.TB, targets []string) string {
 	return l.Addr().String()
 }
 
-// forwardConn joins a connection with one to a target that answers, beginning at the given turn.
+// forwardConn connects c to the first target that accepts a connection, beginning at the index
+// turn.
 func forwardConn(ctx context.Context, c net.Conn, targets []string, turn uint64) {
 	defer func() { _ = c.Close() }()
 	for i := range uint64(len(targets)) {
@@ -153,8 +155,8 @@ func forwardConn(ctx context.Context, c net.Conn, targets []string, turn uint64)
 			_ = s.(*net.TCPConn).CloseWrite()
 		}()
 		_, _ = io.Copy(c, s)
-		// A server that answers early reads on for a while: closed here, the connection would be reset
-		// before its client has read the answer.
+		// Close only the write side. A server may respond before it has read the whole request, and a
+		// full close would then reset the connection before the client has read the response.
 		_ = c.(*net.TCPConn).CloseWrite()
 		<-done
 		_, _ = c.Close(), s.Close()

@@ -21,7 +21,7 @@ type certificate struct {
 	pool              *x509.CertPool
 }
 
-// newCertificate makes a self-signed certificate for localhost, its own authority.
+// newCertificate creates a self-signed certificate for localhost.
 func newCertificate(t testing.TB) *certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -63,8 +63,8 @@ func write(t testing.TB, path string, data []byte) {
 	}
 }
 
-// ChangeCertificate puts another certificate and key in the place of a running node's, and gives
-// the new certificate.
+// ChangeCertificate replaces the certificate and key files of a running node, and returns the new
+// certificate.
 func (n *Node) ChangeCertificate(t testing.TB) *x509.Certificate {
 	t.Helper()
 	next := newCertificate(t)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// PartMin is the least size of a part that is not the last.
+// PartMin is the minimum size of every part except the last.
 const PartMin = 5 << 20
 
 // Upload is a multipart upload in progress.
@@ -22,7 +22,7 @@ type Upload struct {
 	Parts  []types.CompletedPart
 }
 
-// NewUpload begins one.
+// NewUpload starts a multipart upload.
 func NewUpload(t *testing.T, c *s3.Client, bucket *string, key string, change ...func(*s3.CreateMultipartUploadInput)) *Upload {
 	t.Helper()
 	in := &s3.CreateMultipartUploadInput{Bucket: bucket, Key: &key}
@@ -34,7 +34,7 @@ func NewUpload(t *testing.T, c *s3.Client, bucket *string, key string, change ..
 	return &Upload{t: t, Client: c, Bucket: bucket, Key: key, ID: out.UploadId}
 }
 
-// Put sends a part, which counts if it was taken.
+// Put uploads a part, and appends it to u.Parts if the upload succeeds.
 func (u *Upload) Put(number int32, body []byte, change ...func(*s3.UploadPartInput)) (*s3.UploadPartOutput, error) {
 	in := &s3.UploadPartInput{Bucket: u.Bucket, Key: &u.Key, UploadId: u.ID, PartNumber: &number, Body: bytes.NewReader(body)}
 	for _, f := range change {
@@ -48,7 +48,7 @@ func (u *Upload) Put(number int32, body []byte, change ...func(*s3.UploadPartInp
 	return out, err
 }
 
-// Must is Put of a part that must be taken.
+// Must is like Put, but fails the test if the upload fails.
 func (u *Upload) Must(number int32, body []byte) *s3.UploadPartOutput {
 	u.t.Helper()
 	out, err := u.Put(number, body)
@@ -56,7 +56,7 @@ func (u *Upload) Must(number int32, body []byte) *s3.UploadPartOutput {
 	return out
 }
 
-// Complete asks for the object of the parts that were taken.
+// Complete completes the upload with the parts in u.Parts.
 func (u *Upload) Complete(change ...func(*s3.CompleteMultipartUploadInput)) (*s3.CompleteMultipartUploadOutput, error) {
 	in := &s3.CompleteMultipartUploadInput{Bucket: u.Bucket, Key: &u.Key, UploadId: u.ID, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.Parts}}
 	for _, f := range change {
