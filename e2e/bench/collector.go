@@ -10,18 +10,19 @@ import (
 	"sync/atomic"
 )
 
-// traceVariable, among the variables of a store, stands for a collector that discards the spans.
+// traceVariable is a placeholder for the variables of -store. It sends the store's traces to a
+// collector that discards them.
 const traceVariable = "OTEL_EXPORTER_OTLP_ENDPOINT=discard"
 
 // startCollector points the stores that have traceVariable at an OTLP collector in this process.
-// stop fails if they sent nothing, because the run has then not measured tracing.
+// stop returns an error if they sent no spans, because the run has then not measured tracing.
 func startCollector(stores []spec) (stop func() error) {
 	if !slices.ContainsFunc(stores, func(s spec) bool { return slices.Contains(s.env, traceVariable) }) {
 		return func() error { return nil }
 	}
 	var received atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		n, _ := io.Copy(io.Discard, r.Body) // a broken export counts as far as it came
+		n, _ := io.Copy(io.Discard, r.Body) // A failed export counts with the bytes that arrived.
 		received.Add(n)
 	}))
 	for _, s := range stores {

@@ -11,7 +11,8 @@ import (
 	"minikv/cmd/minikv/bench"
 )
 
-// The stores of -disks, besides controlStore, which equals codedStore.
+// These are the names of the stores that -disks compares. It also uses controlStore, as a duplicate
+// of codedStore.
 const (
 	codedStore      = "2+2"
 	replicaStore    = "3 replicas"
@@ -21,13 +22,15 @@ const (
 	compressStore   = "one disk, compressing"
 )
 
-// comparison is a ratio between two stores in one row.
+// comparison names two stores whose ratio is printed for a row. They are compared by CPU time or,
+// if byRate is set, by throughput.
 type comparison struct {
 	of, against string
 	byRate      bool
 }
 
-// control is the store that equals the first of the comparison, or for compression the second.
+// control returns the names of a control store and of the store that it duplicates. Their ratio
+// shows the noise of this comparison.
 func (c comparison) control() (control, of string) {
 	if c.of == codedStore {
 		return controlStore, codedStore
@@ -40,7 +43,8 @@ type diskRow struct {
 	comparisons []comparison
 }
 
-// diskRows are in the order of measurement. A disk that is down stays so.
+// diskRows returns the workloads of -disks in the order of measurement. The row that takes a disk
+// down is last, because the disk stays down.
 func diskRows() []diskRow {
 	of := func(name, title string, op bench.Op, size string, comparisons ...comparison) diskRow {
 		return diskRow{row{name: name, title: title, op: op, size: size, clients: 16, nodes: 1}, comparisons}
@@ -114,7 +118,7 @@ func (o *options) compareDisks(ctx context.Context) error {
 	}
 	printDetailsHeader(os.Stderr)
 	var results []result
-	defer func() { printComparisons(rows, results) }() // also after an error
+	defer func() { printComparisons(rows, results) }() // Print the finished rows even after an error.
 	for _, r := range rows {
 		res, err := o.measure(ctx, r.row, slices.DeleteFunc(slices.Clone(stores), func(s *store) bool { return !r.uses(s.name) }))
 		if err != nil {
@@ -135,7 +139,7 @@ func printComparisons(rows []diskRow, results []result) {
 	for i, r := range results {
 		for _, c := range rows[i].comparisons {
 			own, base := r.seriesOf(c.of), r.seriesOf(c.against)
-			if base == nil { // -peers none
+			if base == nil { // With -peers none, MinIO was not measured.
 				continue
 			}
 			figure, unit := turn.cpuMicros, " µs"
@@ -151,11 +155,12 @@ func printComparisons(rows []diskRow, results []result) {
 	}
 }
 
-// diskPath is where one of several disks is, for MinIO too. They count from 1.
+// diskPath returns the directory of one of a store's disks, which are numbered from 1. MinIO's
+// drives have the same paths.
 func (s *store) diskPath(disk int) string { return filepath.Join(s.dir, fmt.Sprint("data", disk)) }
 
-// loseDisk replaces a disk by a file, on which no server can rebuild it, and waits until minikv has
-// taken it out of use.
+// loseDisk replaces a disk's directory with a file, so that no server can rebuild the disk. For
+// minikv, it then waits until the disk is out of use.
 func (s *store) loseDisk(ctx context.Context) error {
 	path := s.diskPath(2)
 	if err := os.Rename(path, path+".lost"); err != nil {

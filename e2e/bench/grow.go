@@ -13,11 +13,12 @@ import (
 	"minikv/cmd/minikv/bench"
 )
 
-// growWindow is the least number of puts before a mark that are measured.
+// growWindow is the minimum number of puts that are measured before each reported object count.
 const growWindow = 100_000
 
-// grow fills one process with objects of 1,000 bytes, in batches. At each mark it prints what the
-// latest puts cost, the process's private memory, and how long a clean stop and a start take.
+// grow fills one process with objects of 1,000 bytes, in batches. marks is a comma-separated list
+// of object counts. At each count, grow prints the cost of the most recent puts, the process's
+// private memory, and the duration of a clean stop and of a start.
 func grow(ctx context.Context, of spec, dir, marks string) error {
 	s := &store{spec: of, dir: filepath.Join(dir, "grown")}
 	defer s.stop(os.Kill)
@@ -80,7 +81,7 @@ func (s *store) putBatches(ctx context.Context, objects int) (turn, error) {
 	return turn{operations: float64(got.Keys), seconds: got.Seconds, cpu: (after - before).Seconds()}, err
 }
 
-// privateMiB is a process's resident memory without mapped files.
+// privateMiB returns the resident memory of a process in MiB, excluding mapped files.
 func privateMiB(pid int) (float64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

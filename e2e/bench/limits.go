@@ -16,16 +16,20 @@ import (
 	"github.com/minio/sha256-simd"
 )
 
-// limits of the machine, in one run with what is compared to them.
+// limits holds the measured hardware limits of the machine, which are upper bounds for minikv's
+// results.
 type limits struct {
-	hash     float64         // bytes/s of one core through SHA-256, MD5 and CRC64NVME, one after the other
-	write    float64         // bytes/s, buffered, fdatasync every 4 MiB
-	loopback float64         // bytes/s over one TCP connection on loopback
-	commits  map[int]float64 // writers -> 4 KiB appends/s with group commit, prewritten file
+	// hash is the bytes per second that one core can hash with SHA-256, MD5 and CRC64NVME in turn.
+	hash     float64
+	write    float64 // bytes/s of buffered writes with fdatasync every 4 MiB
+	loopback float64 // bytes/s over one TCP connection on loopback
+	// commits maps a number of writers to the 4 KiB records per second that they can write to a
+	// preallocated file with group commit.
+	commits map[int]float64
 }
 
-// limitRounds is how often the limits are measured: other work on the machine only ever lowers
-// them, so the best counts.
+// limitRounds is how often the limits are measured. The best result counts, because other work on
+// the machine can only lower them.
 const limitRounds = 3
 
 func measureLimits(dir string, writers []int) (best limits, err error) {
@@ -70,7 +74,8 @@ func (l limits) print() {
 	fmt.Printf("| loopback TCP, one connection | %.0f MiB/s |\n", l.loopback/(1<<20))
 }
 
-// putBytes is the hashing-and-write bound: a byte is hashed by one core and then written.
+// putBytes returns the upper bound on PUT throughput in bytes per second, if each byte is first
+// hashed by one core and then written.
 func (l limits) putBytes() float64 { return 1 / (1/l.hash + 1/l.write) }
 
 func hashLimit() float64 {
@@ -107,8 +112,8 @@ func writeLimit(path string) (float64, error) {
 	return size / time.Since(begin).Seconds(), nil
 }
 
-// commitLimit: writers hand 4 KiB records to one committer, which writes all that wait and syncs
-// once.
+// commitLimit measures group commit in records per second. The writers pass 4 KiB records to one
+// committer, which writes all waiting records and syncs once.
 func commitLimit(path string, writers int) (float64, error) {
 	const record, fileBytes = 4 << 10, 64 << 20
 	f, err := os.Create(path)

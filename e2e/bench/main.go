@@ -1,10 +1,13 @@
-// Command bench starts several stores and loads them in turns with the load generator of
-// `minikv bench`. It prints Markdown tables of their CPU time per operation and their throughput.
+// Command bench starts several stores and loads them alternately with the load generator of "minikv
+// bench". It prints Markdown tables of their CPU time per operation and their throughput.
 // docs/benchmarks.md describes the method.
 //
 //	go run ./e2e/bench -old bin/minikv-599c349                      # everything
 //	go run ./e2e/bench -old bin/minikv-599c349 -rows get-1k,head    # some rows
 //	go run ./e2e/bench -rows put-1m -store 'a|bin/minikv' -store 'b|bin/minikv|--encrypt|GOGC=400'
+//
+// A row is a workload (rows.go), a store is a running server (store.go), and a turn is one short
+// measurement of a row on a store (turns.go). Begin reading at options.run.
 package main
 
 import (
@@ -32,7 +35,7 @@ type options struct {
 	grow, memory   string
 	replication    string
 	replicationFor time.Duration
-	stores         []spec // of -store
+	stores         []spec // from the -store flags
 	turn           time.Duration
 	rounds         int
 	counts         bool
@@ -186,7 +189,7 @@ func (o *options) compare(ctx context.Context, own []spec) error {
 	for _, name := range missing {
 		fmt.Printf("- Not measured: %s\n", name)
 	}
-	details := os.Stderr // shows the progress
+	details := os.Stderr // The details go to standard error, where they show progress.
 	if o.stores != nil {
 		details = os.Stdout
 	}
@@ -201,7 +204,7 @@ func (o *options) compare(ctx context.Context, own []spec) error {
 		group, err = o.measureGroup(ctx, rows[:n], slices.Concat(own, others), details)
 		results, rows = append(results, group...), rows[n:]
 	}
-	if o.stores == nil { // also after an error, for the rows before it
+	if o.stores == nil { // Print the finished rows even after an error.
 		printRatios(os.Stdout, results, strings.TrimPrefix(filepath.Base(o.old), "minikv-"))
 		printRates(os.Stdout, results)
 		printPeers(os.Stdout, results, others)
@@ -221,8 +224,8 @@ func (o *options) printSetup(ctx context.Context, specs []spec) {
 	}
 }
 
-// startStores starts stores side by side. stop ends them and removes their data; call it after an
-// error too.
+// startStores starts the stores concurrently. stop kills them and removes their data, and must be
+// called even after an error.
 func (o *options) startStores(ctx context.Context, specs []spec, nodes int) (stores []*store, stop func(), err error) {
 	dir := filepath.Join(o.dir, "stores")
 	starting, ctx := errgroup.WithContext(ctx)

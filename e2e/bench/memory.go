@@ -16,8 +16,9 @@ import (
 // memorySample is the time between two readings of the process's memory.
 const memorySample = 20 * time.Millisecond
 
-// peakMemory fills one process by batches, reads and lists the objects, and restarts it. It prints
-// the peak of its private memory in each phase. what is OBJECTS:SIZE.
+// peakMemory fills one process with batches of puts, reads and lists the objects, and restarts the
+// process. It prints the peak of the process's private memory in each phase. The argument what has
+// the form OBJECTS:SIZE.
 func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	count, size, _ := strings.Cut(what, ":")
 	objects, err := strconv.Atoi(count)
@@ -36,7 +37,7 @@ func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	defer session.Close()
 	requests := func(op bench.Op, n int) func() error {
 		return func() error {
-			session.Close() // the server may have closed idle connections
+			session.Close() // The server may have closed idle connections.
 			if _, err := session.Turn(ctx, op, 0, int64(n)); err != nil {
 				return err
 			}
@@ -51,7 +52,7 @@ func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	}
 	for _, p := range []struct {
 		name string
-		stop os.Signal // before the phase; nil: none
+		stop os.Signal // if not nil, stops the store for a restart before the phase
 		run  func() error
 	}{
 		{"20,000 GETs", nil, requests(bench.Get, 20_000)},
@@ -82,7 +83,7 @@ func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	return nil
 }
 
-// phase samples the memory of the store's process while run works, and prints a row.
+// phase samples the memory of the store's process while run executes, and prints a table row.
 func (s *store) phase(name string, run func() error) error {
 	before, err := s.cpu()
 	if err != nil {

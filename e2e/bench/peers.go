@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// peers are the other servers, by the names that -peers accepts. Each runs as one process with its
-// default durability, on loopback only, without telemetry or update checks.
+// peers holds the other S3 servers to compare with, by the names that -peers accepts. Each runs as
+// one process with its default durability, on loopback only, without telemetry or update checks.
 var peers = map[string]spec{
 	"minio":     {name: minioStore, bin: "minio", peer: startMinIO("data")},
 	"minio4":    {name: minio4Store, bin: "minio", peer: startMinIO("data{1...4}")},
@@ -25,7 +25,7 @@ func startMinIO(drives string) func(context.Context, *store) error {
 		return s.spawn([]string{
 			"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey,
 			"MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off",
-			"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // the drives are directories of one file system
+			"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // the drives are directories on one file system
 		}, "server", "--quiet", "--address", addr, filepath.Join(s.dir, drives))
 	}
 }
@@ -48,7 +48,7 @@ func startSeaweedFS(_ context.Context, s *store) error {
 		if role, ok := strings.CutSuffix(flag, ".port.grpc"); ok {
 			s.sockets = append(s.sockets, "/tmp/seaweedfs-"+role+"-grpc-"+port+".sock")
 		}
-		s.s3 = []string{"http://" + addr} // the last one stays
+		s.s3 = []string{"http://" + addr} // The last port, s3.port, is the one that remains.
 	}
 	return s.spawn(nil, args...)
 }
@@ -99,7 +99,7 @@ api_bind_addr = %[3]q
 	return err
 }
 
-// version is the first line of what the store's binary reports about itself.
+// version returns the first line of the version output of the store's binary.
 func (s spec) version(ctx context.Context) string {
 	arg := "version"
 	if name := filepath.Base(s.bin); s.peer != nil && name != "weed" {

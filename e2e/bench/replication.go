@@ -91,7 +91,8 @@ func replicateAtHalfRate(ctx context.Context, of spec, dir, size string, length 
 	return nil
 }
 
-// putAt writes new keys at a rate, or as fast as it can if that is 0. Its CPU time includes then.
+// putAt writes new keys at the given rate, or as fast as possible if rate is 0. It then calls
+// after, and includes the store's CPU time during that call in the result.
 func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Duration, after func() error) (turn, error) {
 	session, err := s.session(ctx, r, 0)
 	if err != nil {
@@ -117,7 +118,8 @@ func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Dura
 	return turn{operations: float64(got.Requests), seconds: got.Seconds, cpu: (cpuAfter - before).Seconds()}, err
 }
 
-// highestLag samples the lag of the store's replication until ctx ends.
+// highestLag samples the store's replication lag until ctx is done, and keeps the maximum in
+// seconds.
 func (s *store) highestLag(ctx context.Context, seconds *float64) error {
 	for pace.Sleep(ctx, 250*time.Millisecond) == nil {
 		text, err := get(context.WithoutCancel(ctx), s.rest[0], "/admin/v1/"+ops.ReplicateStatus.Name)
@@ -135,7 +137,7 @@ func (s *store) highestLag(ctx context.Context, seconds *float64) error {
 	return nil
 }
 
-// command runs a command of the store's binary against it.
+// command runs a minikv command against the store, using the store's own binary.
 func (s *store) command(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, s.bin, args...)
 	cmd.Env = []string{"HOME=" + s.dir, "MINIKV_ENDPOINT=" + s.rest[0], "MINIKV_ACCESS_KEY=" + accessKey, "MINIKV_SECRET_KEY=" + secretKey}

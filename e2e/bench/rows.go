@@ -11,7 +11,7 @@ import (
 
 const batchSize = 1000
 
-// row is one workload.
+// row is a workload, which becomes one row of the result tables.
 type row struct {
 	name, title string
 	op          bench.Op
@@ -19,16 +19,16 @@ type row struct {
 	clients     int
 	nodes       int
 	apply       bool // count only the CPU time of applying Raft entries, on one coordinator
-	slow        bool // a request takes so long that turns are twice as long
-	overwrite   bool // puts replace the objects of the warm-up
+	slow        bool // requests are slow, so turns last twice as long
+	overwrite   bool // puts overwrite the objects that the warm-up wrote
 	peers       bool // the row is part of the comparison with other servers
 
-	rangeBytes       int64 // a GET reads only so many bytes; 0: all
-	compressionRatio int   // the data compresses to one part in so many; 0: not at all
+	rangeBytes       int64 // if not 0, each GET reads a range of this many bytes
+	compressionRatio int   // how well the data compresses; 0 means incompressible
 	diskDown         bool  // each store loses a disk after the objects are written
 
-	// versus names the store that the row is compared with, by CPU time or with byRate by
-	// throughput. Empty: it is only in the tables of the other servers.
+	// versus names the store that the row is compared with, by CPU time or, if byRate is set, by
+	// throughput. If it is empty, the row exists only for the comparison with other servers.
 	versus string
 	byRate bool
 }
@@ -58,15 +58,16 @@ var allRows = []row{
 // peersOnly reports whether a row exists only for the comparison with other servers.
 func (r row) peersOnly() bool { return r.versus == "" }
 
-// objects is how many objects are written for a row that reads or deletes them.
+// objects returns the number of objects to write in advance for a row that reads or deletes them.
 func (r row) objects() int {
-	if r.op == bench.Get && r.size == "4MiB" { // writing more would take longer than the turns
+	if r.op == bench.Get && r.size == "4MiB" { // Writing more would take longer than the measurement.
 		return 48
 	}
 	switch r.op {
-	case bench.Delete: // again before each turn
+	case bench.Delete: // The objects are written again before each turn.
 		return 500
-	case bench.List: // so that half of the pages are full
+	// A listing starts at an arbitrary key, so about half of the pages have 1,000 keys.
+	case bench.List:
 		return 2000
 	}
 	return batchSize

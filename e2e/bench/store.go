@@ -20,7 +20,8 @@ import (
 	"minikv/sigv4"
 )
 
-// The root credentials of all stores, which listen only on loopback. Garage requires this form.
+// These are the root credentials of all stores, which listen only on loopback. Garage requires keys
+// of this form.
 var (
 	accessKey = "GK" + randomHex(12)
 	secretKey = randomHex(32)
@@ -32,21 +33,24 @@ func randomHex(bytes int) string {
 	return fmt.Sprintf("%x", b)
 }
 
-// The names of the stores that a run has by default.
+// These are the names of the stores that a run has by default.
 const (
-	oldStore     = "old"
-	newStore     = "minikv"
-	controlStore = "control" // equal to newStore: any difference between them is noise
+	oldStore = "old"
+	newStore = "minikv"
+	// controlStore is configured like newStore, so any difference between the two is noise.
+	controlStore = "control"
 	minioStore   = "MinIO"
 )
 
-// spec describes a store.
+// spec describes how to start a store.
 type spec struct {
 	name, bin  string
 	flags, env []string
-	disks      int                                 // of one minikv process, as directories of one file system; 0: one
-	webhook    string                              // the kind of the webhook that gets its events: see startWebhooks
-	peer       func(context.Context, *store) error // starts another server; nil: minikv
+	// disks is the number of data directories of a minikv process, all on one file system. 0 means
+	// one.
+	disks   int
+	webhook string                              // webhookDiscards, webhookStalls or empty; see startWebhooks
+	peer    func(context.Context, *store) error // starts a server other than minikv; nil for minikv
 }
 
 // store is a running store.
@@ -54,12 +58,12 @@ type store struct {
 	spec
 	dir       string
 	processes []*exec.Cmd
-	s3, rest  []string // the origins of each node; only minikv has rest
+	s3, rest  []string // base URLs of each node; only minikv has rest
 	sockets   []string // files outside dir that its processes leave behind
-	prefixes  int      // key prefixes that were used
+	prefixes  int      // number of key prefixes used so far
 }
 
-// readyWithin bounds the start of a store, on a busy machine too.
+// readyWithin is the time limit for a store to start, which allows for a busy machine.
 const readyWithin = 2 * time.Minute
 
 // start starts the store in dir and waits until every node accepts a PUT. The caller must stop it,
@@ -107,13 +111,13 @@ func (s *store) tryPut(ctx context.Context) error {
 	return session.Prepare(ctx, bench.Get)
 }
 
-// startMinikv starts one process, or equal nodes that each have all roles.
+// startMinikv starts a single process, or a cluster of nodes that each have all roles.
 func (s *store) startMinikv(nodes int) error {
 	var members []string
 	for i := range nodes {
 		members = append(members, fmt.Sprintf("n%d=%s", i+1, freeAddr()))
 	}
-	for len(s.s3) < nodes { // a restart keeps the addresses
+	for len(s.s3) < nodes { // A restart keeps the addresses.
 		s.s3, s.rest = append(s.s3, "http://"+freeAddr()), append(s.rest, "http://"+freeAddr())
 	}
 	for i, member := range members {
@@ -145,14 +149,14 @@ func (s *store) logFile(process int) string {
 	return filepath.Join(s.dir, fmt.Sprintf("%d.log", process+1))
 }
 
-// spawn starts a process of the store. It inherits no environment, so that only its defaults apply.
-// Its log is part of what a request costs.
+// spawn starts a process of the store. The process inherits no environment, so that only its
+// defaults apply. Its log goes to a file, and writing the log counts toward the cost of a request.
 func (s *store) spawn(env []string, args ...string) error {
 	log, err := os.Create(s.logFile(len(s.processes)))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the process has its own descriptor
+	defer func() { _ = log.Close() }() // The process has its own descriptor.
 	cmd := exec.Command(s.bin, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	cmd.Env = slices.Concat([]string{"HOME=" + s.dir}, env, s.env)
@@ -178,8 +182,8 @@ func (s *store) stop(signal os.Signal) {
 	}
 }
 
-// session connects the load generator, under a new key prefix. It prepares at most objects objects
-// for reading or deleting.
+// session creates a load generator session for a row, under a new key prefix. The session prepares
+// at most the given number of objects for reading or deleting.
 func (s *store) session(ctx context.Context, r row, objects int) (*bench.Session, error) {
 	sizes, err := bench.ParseSizes(r.size)
 	if err != nil {
@@ -191,7 +195,7 @@ func (s *store) session(ctx context.Context, r row, objects int) (*bench.Session
 		PartSize: 8 << 20, Seed: uint64(s.prefixes), BatchSize: batchSize, Range: r.rangeBytes, Shrinks: r.compressionRatio,
 	}
 	if r.op == bench.Get || r.op == bench.Put && !r.slow {
-		cfg.PartSize = 5 << 30 // one request
+		cfg.PartSize = 5 << 30 // Upload each object in one request.
 	}
 	if r.op.IsBatch() {
 		cfg.REST = s.rest
@@ -203,8 +207,8 @@ func (s *store) session(ctx context.Context, r row, objects int) (*bench.Session
 	return bench.NewSession(ctx, cfg)
 }
 
-// freeAddr returns a free loopback address. Its port is below the range from which the kernel picks
-// the ports of outgoing connections, so none of them takes it before the server does.
+// freeAddr returns a free loopback address. The port is below the kernel's ephemeral range, so no
+// outgoing connection can take it before the server does.
 func freeAddr() string {
 	for {
 		addr := fmt.Sprintf("127.0.0.1:%d", firstPort+nextPort.Add(1)%portCount)
@@ -219,6 +223,6 @@ const firstPort, portCount = 12000, 8000
 
 var nextPort = func() *atomic.Int64 {
 	var n atomic.Int64
-	n.Store(int64(os.Getpid()) * 211) // concurrent runs start far apart
+	n.Store(int64(os.Getpid()) * 211) // Concurrent runs start at distant ports.
 	return &n
 }()

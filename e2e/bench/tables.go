@@ -10,7 +10,7 @@ import (
 	"minikv/cmd/minikv/bench"
 )
 
-// result is one row, measured on several stores.
+// result holds the measurements of one row on several stores.
 type result struct {
 	row
 	series []*series
@@ -26,7 +26,8 @@ func (r result) seriesOf(name string) *series {
 	return nil
 }
 
-// ratio compares a figure of two stores: over all turns, and its range over the rounds.
+// ratio divides a figure of the series s by that of base, over all turns. text also shows the
+// lowest and the highest ratio of the individual rounds.
 func ratio(s, base *series, figure func(turn) float64) (all float64, text string) {
 	all = figure(sum(s.turns)) / figure(sum(base.turns))
 	var rounds []float64
@@ -39,7 +40,8 @@ func ratio(s, base *series, figure func(turn) float64) (all float64, text string
 	return all, fmt.Sprintf("%.2f (%.2f to %.2f)", all, slices.Min(rounds), slices.Max(rounds))
 }
 
-// formatNumber has about three significant digits, and separators for thousands.
+// formatNumber formats f with about three significant digits, or as an integer with thousands
+// separators if it is 1,000 or more.
 func formatNumber(f float64) string {
 	switch {
 	case f >= 999.5:
@@ -89,7 +91,7 @@ func (r result) printDetails(w io.Writer) {
 	}
 }
 
-// printRatios compares each row with the store that it names.
+// printRatios prints the table that compares minikv with the store in each row's versus field.
 func printRatios(w io.Writer, results []result, oldName string) {
 	printHeader(w, "Comparison with "+oldName, "Nodes", "Operation", "Against", "Its figure", "minikv", "Ratio (range)", "Control")
 	for _, r := range results {
@@ -116,7 +118,7 @@ func printRates(w io.Writer, results []result) {
 	for _, r := range results {
 		s := r.seriesOf(newStore)
 		total, mib := sum(s.turns), ""
-		if r.apply { // the rate at which one goroutine could apply them
+		if r.apply { // Print the rate at which one goroutine could apply the puts.
 			printRow(w, fmt.Sprint(r.nodes), r.title, "at most "+formatNumber(1e6/total.cpuMicros()), "", "", "", formatNumber(total.cpuMicros()))
 			continue
 		}

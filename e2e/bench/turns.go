@@ -19,10 +19,10 @@ import (
 
 // turn is one measurement of one store, or the sum of several.
 type turn struct {
-	operations float64 // requests; of batches, their objects
+	operations float64 // number of requests or, for batches, of their objects
 	bytes      float64
-	seconds    float64 // until the last response
-	cpu        float64 // seconds of the store's processes, background work included
+	seconds    float64 // wall time until the last response
+	cpu        float64 // CPU seconds of the store's processes, including background work
 }
 
 func (t turn) cpuMicros() float64 { return t.cpu / t.operations * 1e6 }
@@ -35,18 +35,19 @@ func sum(turns []turn) (s turn) {
 	return s
 }
 
-// series is what one store did in one row.
+// series holds the turns of one store for one row.
 type series struct {
 	store          *store
 	session        *bench.Session
 	turns          []turn
-	p50, p99       []float64          // seconds, of each turn
-	profileSeconds int                // the length of the next profile of loadApply
-	counts         map[string]float64 // with -counts
+	p50, p99       []float64          // latency percentiles of each turn, in seconds
+	profileSeconds int                // duration of the next profile that loadApply takes
+	counts         map[string]float64 // event counters; filled only with -counts
 }
 
-// measure loads the stores in turns: in each round first in their order and then in reverse (ABBA),
-// so that a steady change of the machine's speed affects all of them equally.
+// measure runs a row on the stores, one store at a time. Each round visits the stores first in
+// order and then in reverse (ABBA), so that a steady drift in the machine's speed affects all of
+// them equally.
 func (o *options) measure(ctx context.Context, r row, stores []*store) (result, error) {
 	res := result{row: r}
 	length := o.turn
@@ -96,7 +97,7 @@ func (o *options) measure(ctx context.Context, r row, stores []*store) (result, 
 func (s *series) warmUp(ctx context.Context, r row, length time.Duration) error {
 	op := r.op
 	var requests int64
-	if op.IsBatch() { // one for every client would take seconds
+	if op.IsBatch() { // One batch for every client would take seconds.
 		requests = 3
 	}
 	err := s.session.Prepare(ctx, op)
@@ -115,7 +116,8 @@ func (s *series) warmUp(ctx context.Context, r row, length time.Duration) error 
 	return nil
 }
 
-// roundsOf is -rounds, or else a number that keeps the whole run near 8 minutes.
+// roundsOf returns the number of rounds for a row: the value of -rounds, or else a default that
+// keeps the whole run near 8 minutes.
 func (o *options) roundsOf(r row) int {
 	switch {
 	case o.rounds > 0:
@@ -178,7 +180,7 @@ func (s *series) loadApply(ctx context.Context, op bench.Op, length time.Duratio
 	for {
 		seconds, begin := max(s.profileSeconds, int(length.Seconds()+1.5)), time.Now()
 		wait := s.store.profileCPU(ctx, seconds)
-		_ = pace.Sleep(ctx, 50*time.Millisecond) // nothing signals that the profiles have begun
+		_ = pace.Sleep(ctx, 50*time.Millisecond) // There is no signal that the profiles have started.
 		got, _, err := s.load(ctx, op, length)
 		took := time.Since(begin).Seconds()
 		s.profileSeconds = int(took*1.3) + 1

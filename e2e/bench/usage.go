@@ -20,7 +20,8 @@ import (
 	"minikv/internal/pace"
 )
 
-// cpu is the CPU time that the store's processes have used. See clock_getcpuclockid(3).
+// cpu returns the CPU time that the store's processes have used. It reads their CPU clocks, whose
+// IDs it computes as clock_getcpuclockid(3) does.
 func (s *store) cpu() (sum time.Duration, err error) {
 	for _, p := range s.processes {
 		var t unix.Timespec
@@ -32,14 +33,14 @@ func (s *store) cpu() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// get returns what a node's REST port responds to a path.
+// get returns the body of a GET request to a node's REST port.
 func get(ctx context.Context, origin, path string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, origin+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	req.SetBasicAuth(accessKey, secretKey)
-	req.Header.Set("Accept-Encoding", "identity") // compression would cost the server CPU time
+	req.Header.Set("Accept-Encoding", "identity") // Compression would cost the server CPU time.
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
@@ -70,18 +71,22 @@ func (s *store) metrics(ctx context.Context) (map[string]float64, error) {
 	return sums, nil
 }
 
-// backlogMetrics are 0 when minikv has done the background work of the writes that it acknowledged.
+// backlogMetrics lists the metrics that are 0 once minikv has finished the background work for the
+// writes that it has acknowledged.
 var backlogMetrics = []string{"minikv_raft_apply_lag", "minikv_staged_objects"}
 
-// catchUp waits for the background work of writes, so that their CPU time includes it.
+// catchUp waits until the store has finished the background work for recent writes, so that the
+// measured CPU time includes that work.
 func (s *store) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	backlog := backlogMetrics
-	if slices.Contains(s.flags, "--soft-delete.period=1s") { // so that the cost of trimming can be measured
+	// Also wait until the soft delete history is trimmed, so that the cost of trimming is measured.
+	if slices.Contains(s.flags, "--soft-delete.period=1s") {
 		backlog = append(slices.Clone(backlog), "minikv_soft_delete_objects")
 	}
-	// The first wait covers commit hints. Later ones grow, since each scrape costs CPU time.
+	// The first wait leaves time for commit hints. Later waits grow, because each scrape of the
+	// metrics costs the store CPU time.
 	for wait := 100 * time.Millisecond; pace.Sleep(ctx, wait) == nil; wait = min(wait*3/2, time.Second) {
 		m, err := s.metrics(ctx)
 		if s.webhook == webhookDiscards && m["minikv_worker_lag_changes"] > 0 {
@@ -96,7 +101,8 @@ func (s *store) catchUp(ctx context.Context) error {
 
 var procCount = regexp.MustCompile(`(?m)^(voluntary_ctxt_switches|syscr|syscw):\s*(\d+)`)
 
-// counts returns event counters. On a busy machine they repeat better than CPU time does.
+// counts returns counters of events such as allocations and system calls. On a busy machine they
+// are more reproducible than CPU time.
 func (s *store) counts(ctx context.Context) (map[string]float64, error) {
 	m, err := s.metrics(ctx)
 	counts := map[string]float64{
@@ -107,7 +113,7 @@ func (s *store) counts(ctx context.Context) (map[string]float64, error) {
 	for _, p := range s.processes {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.Process.Pid))
 		for _, file := range append(threads, fmt.Sprintf("/proc/%d/io", p.Process.Pid)) {
-			text, _ := os.ReadFile(file) // a thread may have ended
+			text, _ := os.ReadFile(file) // The thread may have exited.
 			for _, match := range procCount.FindAllStringSubmatch(string(text), -1) {
 				value, _ := strconv.ParseFloat(match[2], 64)
 				counts[names[match[1]]] += value
@@ -117,7 +123,8 @@ func (s *store) counts(ctx context.Context) (map[string]float64, error) {
 	return counts, err
 }
 
-// profileCPU starts a CPU profile on every node. wait returns them merged.
+// profileCPU starts a CPU profile on every node. wait returns the merged profiles when they are
+// done.
 func (s *store) profileCPU(ctx context.Context, seconds int) (wait func() (*profile.Profile, error)) {
 	var group errgroup.Group
 	profiles := make([]*profile.Profile, len(s.rest))
@@ -138,7 +145,7 @@ func (s *store) profileCPU(ctx context.Context, seconds int) (wait func() (*prof
 	}
 }
 
-// applyTime is the CPU time of the goroutines that apply Raft entries.
+// applyTime returns the CPU time in a profile that was spent applying Raft entries.
 func applyTime(p *profile.Profile) (sum time.Duration) {
 	isApply := func(l *profile.Location) bool {
 		return slices.ContainsFunc(l.Line, func(line profile.Line) bool {

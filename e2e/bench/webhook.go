@@ -13,8 +13,9 @@ import (
 	"minikv/sigv4"
 )
 
-// webhookVariable, among the variables of a store, gives its bucket a notification rule for a
-// webhook in this process. That takes all events, or never answers.
+// webhookVariable, followed by webhookDiscards or webhookStalls, is a placeholder for the variables
+// of -store. It gives the store's bucket a notification rule for a webhook in this process. The
+// webhook either accepts and discards all events, or never responds.
 const (
 	webhookVariable = "MINIO_NOTIFY_WEBHOOK_ENDPOINT="
 	webhookDiscards = "discard"
@@ -66,7 +67,8 @@ func (s *store) addNotificationRule(ctx context.Context) error {
 	if s.webhook != webhookStalls {
 		return nil
 	}
-	// Reading ahead is a part of delivery. It ends once 10,000 changes wait.
+	// The delivery worker reads ahead until 10,000 changes are waiting. Write more than that now, so
+	// that the measurement does not include the reading.
 	session, err := s.session(ctx, row{op: bench.BatchPut, size: "1", clients: 1}, 1)
 	if err != nil {
 		return err

@@ -4,10 +4,11 @@
 //	go run ./e2e/start -bin bin/minikv
 //	go run ./e2e/start -bin bin/minikv-599c349 -bin bin/minikv -bin bin/minikv
 //
-// Several binaries take turns. The same binary twice shows the noise.
+// Several binaries are measured alternately. Giving the same binary twice shows the noise.
 //
-// Each row is the best of its runs: other work on the machine only adds to it. Beside the time
-// stands what the process computed, and how long it was ready to compute and had no processor.
+// Each row shows the best run and the median, because other work on the machine can only add time.
+// For the best run, it also shows the process's CPU time, and how long its threads were runnable
+// but waiting for a CPU.
 package main
 
 import (
@@ -38,7 +39,7 @@ const (
 
 type settings struct {
 	bin, args string
-	s3, rest  string // addresses
+	s3, rest  string // listen addresses
 	idle      time.Duration
 }
 
@@ -65,13 +66,14 @@ func main() {
 	}
 }
 
-// measurement is one start of a process.
+// measurement holds the timings of one start of a process.
 type measurement struct {
-	took        time.Duration // from exec to the answer
-	ran, waited time.Duration // of all threads: on a processor, and waiting for one
+	took        time.Duration // from exec to the first successful PUT
+	ran, waited time.Duration // time on a CPU and waiting for one, summed over all threads
 }
 
-// kinds are the states of the data directory, in the order in which one run leaves them.
+// kinds names the states of the data directory at a start, in the order in which one run goes
+// through them.
 var kinds = [...]string{"an empty folder", "after SIGTERM", "after SIGKILL"}
 
 func (s settings) run(ctx context.Context, binaries []string, base string, runs int) error {
@@ -86,7 +88,7 @@ func (s settings) run(ctx context.Context, binaries []string, base string, runs 
 	data := filepath.Join(dir, "data")
 	all := make([][len(kinds)][]measurement, len(binaries))
 	for i := range runs * len(binaries) {
-		b := (i + i/len(binaries)) % len(binaries) // each round begins with another binary
+		b := (i + i/len(binaries)) % len(binaries) // Each round begins with a different binary.
 		s.bin = binaries[b]
 		for k, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM} {
 			one, err := s.measureStart(ctx, data, sig, nil)
@@ -125,7 +127,8 @@ func (s settings) run(ctx context.Context, binaries []string, base string, runs 
 
 func ms(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// measureStart starts the binary, PUTs an object, and ends it by a signal.
+// measureStart starts the binary, measures the time until a PUT succeeds, and stops the process
+// with sig. If inspect is not nil, it is called before the process is stopped.
 func (s settings) measureStart(ctx context.Context, data string, sig syscall.Signal, inspect func(pid int) error) (one measurement, err error) {
 	if s.s3, err = freeAddr(); err == nil {
 		s.rest, err = freeAddr()
@@ -153,7 +156,7 @@ func (s settings) measureStart(ctx context.Context, data string, sig syscall.Sig
 		err = inspect(cmd.Process.Pid)
 	}
 	_ = cmd.Process.Signal(sig)
-	_ = cmd.Wait() // of SIGKILL it is an error
+	_ = cmd.Wait() // Wait returns an error after SIGKILL, which is expected.
 	if err != nil {
 		text, _ := os.ReadFile(data + ".log")
 		err = fmt.Errorf("%w\n%s", err, text)
@@ -161,7 +164,8 @@ func (s settings) measureStart(ctx context.Context, data string, sig syscall.Sig
 	return one, err
 }
 
-// put tries until the object is stored. Nothing listens at first.
+// put retries a signed PUT until it succeeds or startTimeout has passed. The first attempts fail
+// because the server is not listening yet.
 func (s settings) put(ctx context.Context, began time.Time) error {
 	client := &http.Client{Transport: &http.Transport{}, Timeout: startTimeout}
 	defer client.CloseIdleConnections()
@@ -184,7 +188,7 @@ func (s settings) put(ctx context.Context, began time.Time) error {
 		if time.Since(began) > startTimeout || ctx.Err() != nil {
 			return err
 		}
-		time.Sleep(500 * time.Microsecond) // there is no event to wait for
+		time.Sleep(500 * time.Microsecond) // Poll, because there is no event to wait for.
 	}
 }
 

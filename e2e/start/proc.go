@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// schedulerTimes is how long the threads of a process ran, and waited for a processor. Source:
-// /proc/pid/task/tid/schedstat, in nanoseconds.
+// schedulerTimes returns how long the threads of a process have run, and how long they have waited
+// for a CPU. It reads /proc/PID/task/TID/schedstat, whose values are in nanoseconds.
 func schedulerTimes(pid int) (ran, waited time.Duration) {
 	names, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	for _, name := range names {
@@ -22,8 +22,8 @@ func schedulerTimes(pid int) (ran, waited time.Duration) {
 	return ran, waited
 }
 
-// printMemory tells what is resident: memory of the process's own, and pages of files that are
-// mapped, of which the system takes back what it needs.
+// printMemory prints the resident memory of a process. It distinguishes private memory from pages
+// of mapped files, which the kernel can reclaim.
 func printMemory(bin string, pid int, after time.Duration) error {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
