@@ -22,8 +22,8 @@ var (
 // CheckTimeout bounds a check for which no other time is given.
 const CheckTimeout = 60 * time.Second
 
-// drawTimeout bounds the search for what is drawn of a bad history.
-const drawTimeout = 5 * time.Second
+// visualizeTimeout bounds the search for what is drawn of a bad history.
+const visualizeTimeout = 5 * time.Second
 
 // Check returns nil when the history is linearizable. ErrIllegal and ErrUndecided name a file
 // with a drawing of it, which is made in the directory for temporary files and left there.
@@ -46,17 +46,17 @@ func Check(h *History, within time.Duration) error {
 		failed = ErrIllegal
 	}
 	m := model(h, math.MaxInt)
-	_, info := porcupine.CheckOperationsVerbose(m, whole, min(within, drawTimeout)) // slower: it remembers how far it came
-	path, err := draw(m, info)
+	_, info := porcupine.CheckOperationsVerbose(m, placeholderOps, min(within, visualizeTimeout)) // slower: it remembers how far it came
+	path, err := visualize(m, info)
 	if err != nil {
 		return fmt.Errorf("%w (%d operations; not drawn: %v)", failed, len(h.Entries), err)
 	}
 	return fmt.Errorf("%w (%d operations, drawn in %s)", failed, len(h.Entries), path)
 }
 
-// whole stands for the history in calls of porcupine, which gets the operations from the model's
-// Partition.
-var whole = []porcupine.Operation{{}}
+// placeholderOps stands for the history in calls of porcupine, which gets the operations from the
+// model's Partition.
+var placeholderOps = []porcupine.Operation{{}}
 
 // search looks for a linearization in which few of the open writes took effect, and allows more of
 // them in each round. Most open writes never took effect, and without a limit, porcupine tries
@@ -65,12 +65,12 @@ var whole = []porcupine.Operation{{}}
 func search(h *History, within time.Duration) porcupine.CheckResult {
 	const rounds = 5
 	share := max(within/(2*rounds), 1) // for porcupine, a timeout of 0 means none
-	for openMax := range rounds {
-		if porcupine.CheckOperationsTimeout(model(h, openMax), whole, share) == porcupine.Ok {
+	for pendingMax := range rounds {
+		if porcupine.CheckOperationsTimeout(model(h, pendingMax), placeholderOps, share) == porcupine.Ok {
 			return porcupine.Ok
 		}
 	}
-	return porcupine.CheckOperationsTimeout(model(h, math.MaxInt), whole, within)
+	return porcupine.CheckOperationsTimeout(model(h, math.MaxInt), placeholderOps, within)
 }
 
 // validate finds what the model cannot mean.
@@ -89,7 +89,7 @@ func (h *History) validate() error {
 		if e.Return < e.Call && e.Result.Outcome != Unknown {
 			return fmt.Errorf("%w: an operation returned before it was called", ErrMalformed)
 		}
-		for _, v := range e.Op.wrote() {
+		for _, v := range e.Op.writtenValues() {
 			if written[v] || v == 0 || v == Foreign {
 				return fmt.Errorf("%w: value %d is written twice, or is not one to write", ErrMalformed, v)
 			}
@@ -99,7 +99,7 @@ func (h *History) validate() error {
 	return nil
 }
 
-func draw(m porcupine.Model, info porcupine.LinearizationInfo) (string, error) {
+func visualize(m porcupine.Model, info porcupine.LinearizationInfo) (string, error) {
 	f, err := os.CreateTemp("", "minikv-history-*.html")
 	if err != nil {
 		return "", err

@@ -25,15 +25,15 @@ const (
 	tornMove     fault = "torn move"     // both names hold the object for a moment
 	shortListing fault = "short listing" // a page sometimes lacks its last key
 	twoMoments   fault = "page of two moments"
-	twice        fault = "effect twice" // a lost write happens again, later
+	appliedTwice fault = "effect twice" // a lost write happens again, later
 	tornBody     fault = "torn body"    // a body is sometimes half another's
 	lostAck      fault = "acknowledged and lost"
 )
 
 // memory is a store in a map.
 type memory struct {
-	fault fault
-	lose  int // of a hundred writes, how many lose their answer
+	fault       fault
+	lossPercent int // of a hundred writes, how many lose their answer
 
 	mu      sync.Mutex // guards what follows
 	objects map[string][]byte
@@ -43,24 +43,24 @@ type memory struct {
 }
 
 func newMemory(f fault, lose int, seed uint64) *memory {
-	return &memory{fault: f, lose: lose, objects: map[string][]byte{}, before: map[string][]byte{}, rng: rand.New(rand.NewPCG(seed, 2))}
+	return &memory{fault: f, lossPercent: lose, objects: map[string][]byte{}, before: map[string][]byte{}, rng: rand.New(rand.NewPCG(seed, 2))}
 }
 
 var errLost = errors.New("the connection broke")
 
-// lie is true now and then.
-func (m *memory) lie(f fault) bool { return m.fault == f && m.rng.IntN(20) == 0 }
+// misbehaves is true now and then.
+func (m *memory) misbehaves(f fault) bool { return m.fault == f && m.rng.IntN(20) == 0 }
 
-// settle lets late writes happen now and then. The caller holds mu.
-func (m *memory) settle() {
+// applyLateWrite lets late writes happen now and then. The caller holds mu.
+func (m *memory) applyLateWrite() {
 	if len(m.late) > 0 && m.rng.IntN(8) == 0 {
 		m.late[0]()
 		m.late = m.late[1:]
 	}
 }
 
-// breathe lets others in. The caller holds mu.
-func (m *memory) breathe() {
+// yield lets others in. The caller holds mu.
+func (m *memory) yield() {
 	m.mu.Unlock()
 	for range 1 + rand.IntN(100) {
 		runtime.Gosched()
@@ -94,15 +94,15 @@ func (m *memory) check(key string, c Condition) error {
 func (m *memory) write(f func() error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.settle()
-	m.breathe()
-	if m.rng.IntN(100) >= m.lose {
+	m.applyLateWrite()
+	m.yield()
+	if m.rng.IntN(100) >= m.lossPercent {
 		return f()
 	}
 	switch m.rng.IntN(3) {
 	case 0:
 		_ = f()
-		if m.fault == twice {
+		if m.fault == appliedTwice {
 			m.late = append(m.late, func() { _ = f() })
 		}
 	case 1:
@@ -114,17 +114,17 @@ func (m *memory) write(f func() error) error {
 func (m *memory) Get(_ context.Context, key string) (Object, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.settle()
-	m.breathe()
+	m.applyLateWrite()
+	m.yield()
 	body, there := m.objects[key]
-	if m.lie(staleRead) {
+	if m.misbehaves(staleRead) {
 		body, there = m.before[key], m.before[key] != nil
 	}
 	if !there {
 		return Object{}, ErrAbsent
 	}
 	o := Object{Key: key, ETag: MD5(body), Body: body}
-	if m.lie(tornBody) {
+	if m.misbehaves(tornBody) {
 		o.Body = slices.Concat(body[:len(body)/2], bytes.Repeat([]byte{0}, len(body)-len(body)/2))
 	}
 	return o, nil
@@ -142,9 +142,9 @@ func (m *memory) Put(_ context.Context, key string, body []byte, cond Condition)
 			return err
 		}
 		if m.fault == lostUpdate {
-			m.breathe()
+			m.yield()
 		}
-		if !m.lie(lostAck) {
+		if !m.misbehaves(lostAck) {
 			m.set(key, body)
 		}
 		return nil
@@ -180,7 +180,7 @@ func (m *memory) Move(_ context.Context, from, to string) error {
 		}
 		m.set(to, body)
 		if m.fault == tornMove {
-			m.breathe()
+			m.yield()
 		}
 		m.set(from, nil)
 		return nil
@@ -190,8 +190,8 @@ func (m *memory) Move(_ context.Context, from, to string) error {
 func (m *memory) List(_ context.Context, prefix, after string, limit int) (Page, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.settle()
-	m.breathe()
+	m.applyLateWrite()
+	m.yield()
 	var keys []string
 	for k := range m.objects {
 		if strings.HasPrefix(k, prefix) && k > after {
@@ -202,13 +202,13 @@ func (m *memory) List(_ context.Context, prefix, after string, limit int) (Page,
 	p := Page{More: len(keys) > limit}
 	for _, k := range keys[:min(limit, len(keys))] {
 		if m.fault == twoMoments {
-			m.breathe()
+			m.yield()
 		}
 		if body := m.objects[k]; body != nil {
 			p.Objects = append(p.Objects, Object{Key: k, ETag: MD5(body)})
 		}
 	}
-	if n := len(p.Objects); n > 0 && m.lie(shortListing) {
+	if n := len(p.Objects); n > 0 && m.misbehaves(shortListing) {
 		p.Objects = p.Objects[:n-1]
 	}
 	return p, nil
@@ -234,7 +234,7 @@ func (m *memory) Batch(_ context.Context, ops []BatchOp) ([]BatchResult, error) 
 				res[i] = BatchResult{Found: Yes, Object: Object{Key: o.Key, ETag: MD5(body), Body: body}}
 			}
 			if m.fault == tornBatch && i > 0 {
-				m.breathe()
+				m.yield()
 			}
 			switch o.Kind {
 			case Put:
@@ -279,8 +279,9 @@ func record(f fault, w Workload, clients, lose int) *History {
 	return r.History()
 }
 
-// TestWorkload: an honest store passes, however many answers are lost; each lie is found.
-func TestWorkload(t *testing.T) {
+// TestWorkloadDetectsStoreBugs: an honest store passes, however many answers are lost; each lie is
+// found.
+func TestWorkloadDetectsStoreBugs(t *testing.T) {
 	for _, c := range []struct {
 		fault   fault
 		weights Weights
@@ -288,7 +289,7 @@ func TestWorkload(t *testing.T) {
 	}{
 		{honest, Weights{}, 0}, {honest, Weights{}, 3}, {honest, PerKey, 0}, {honest, PerKey, 10},
 		{staleRead, PerKey, 0}, {staleRead, Weights{}, 2}, {lostUpdate, PerKey, 0}, {tornBatch, Weights{}, 0}, {tornMove, Weights{}, 0}, {shortListing, Weights{}, 2},
-		{twoMoments, Weights{}, 0}, {tornBody, PerKey, 0}, {lostAck, PerKey, 0}, {twice, PerKey, 4},
+		{twoMoments, Weights{}, 0}, {tornBody, PerKey, 0}, {lostAck, PerKey, 0}, {appliedTwice, PerKey, 4},
 	} {
 		name := string(c.fault)
 		if c.fault == honest {

@@ -9,20 +9,20 @@ type bucket [KeysMax]Value
 // each of them from its absence. before holds what those keys held before the last such
 // write, and 0 for all others.
 type state struct {
-	at, before bucket
-	marked     uint16 // set of keys
-	opened     int    // how many open writes took effect
-	ended      bool   // only open writes remain, and nobody can tell whether they happened
+	current, before bucket
+	marked          uint16 // set of keys
+	pendingApplied  int    // how many open writes took effect
+	ended           bool   // only open writes remain, and nobody can tell whether they happened
 }
 
 // role of an event in a linearization.
 type role uint8
 
 const (
-	answered role = iota // its result is known
-	happened             // it surely took effect; its result is not known
-	open                 // it may take effect, or never
-	end                  // marks the end of the history
+	answered  role = iota // its result is known
+	observed              // it surely took effect; its result is not known
+	pending               // it may take effect, or never
+	endMarker             // marks the end of the history
 )
 
 // event is a porcupine input.
@@ -37,47 +37,47 @@ type event struct {
 func step(s state, e *event) (bool, state) {
 	switch {
 	case s.ended:
-		return e.role == open, s
-	case e.role == end:
-		return s.marked == 0, state{at: s.at, ended: true}
+		return e.role == pending, s
+	case e.role == endMarker:
+		return s.marked == 0, state{current: s.current, ended: true}
 	}
-	ok, next := e.apply(s.at)
-	if !ok || e.role == open && next == s.at { // an open write without effect comes as well at the end
+	ok, next := e.apply(s.current)
+	if !ok || e.role == pending && next == s.current { // an open write without effect comes as well at the end
 		return false, s
 	}
-	if e.role == open && e.op.single() {
+	if e.role == pending && e.op.isSingleKeyWrite() {
 		return s.mark(e, next)
 	}
 	for k := 0; s.marked>>k != 0; k++ {
-		if s.marked>>k&1 != 0 && !e.tells(s.at, next, s.without(k)) {
+		if s.marked>>k&1 != 0 && !e.distinguishes(s.current, next, s.without(k)) {
 			return false, s
 		}
 	}
-	return true, state{at: next}
+	return true, state{current: next}
 }
 
 // mark puts an open single-key write in. Such writes commute across keys, so they come in the order
 // of their keys; of two on one key, the second must tell the first.
 func (s state) mark(e *event, next bucket) (bool, state) {
 	k := e.op.Key
-	if s.marked>>(k+1) != 0 || s.marked>>k&1 != 0 && !e.tells(s.at, next, s.without(k)) {
+	if s.marked>>(k+1) != 0 || s.marked>>k&1 != 0 && !e.distinguishes(s.current, next, s.without(k)) {
 		return false, s
 	}
-	s.before[k] = s.at[k]
-	s.at = next
+	s.before[k] = s.current[k]
+	s.current = next
 	s.marked |= 1 << k
 	return true, s
 }
 
 // without is the bucket as it were without the last open write to the marked key.
 func (s state) without(key int) bucket {
-	s.at[key] = s.before[key]
-	return s.at
+	s.current[key] = s.before[key]
+	return s.current
 }
 
-// tells says whether the event, which leads from at to next, would have gone otherwise from other:
-// failed, or written something else.
-func (e *event) tells(at, next, other bucket) bool {
+// distinguishes says whether the event, which leads from at to next, would have gone otherwise from
+// other: failed, or written something else.
+func (e *event) distinguishes(at, next, other bucket) bool {
 	ok, then := e.apply(other)
 	if !ok {
 		return true
@@ -94,23 +94,23 @@ func (e *event) tells(at, next, other bucket) bool {
 // apply says whether the event is possible in b, and what b is then.
 func (e *event) apply(b bucket) (bool, bucket) {
 	switch e.role {
-	case open:
-		_, b = e.op.attempt(b)
+	case pending:
+		_, b = e.op.execute(b)
 		return true, b
-	case happened:
-		o, next := e.op.attempt(b)
+	case observed:
+		o, next := e.op.execute(b)
 		return o == Done, next
 	}
-	return e.op.answer(b, e.result, e.keys)
+	return e.op.checkResult(b, e.result, e.keys)
 }
 
-// attempt carries a write out as the store must.
-func (o *Op) attempt(b bucket) (Outcome, bucket) {
+// execute carries a write out as the store must.
+func (o *Op) execute(b bucket) (Outcome, bucket) {
 	if o.Kind == Batch {
 		next := b
 		for i := range o.Ops {
 			var out Outcome
-			if out, next = o.Ops[i].attempt(next); out != Done {
+			if out, next = o.Ops[i].execute(next); out != Done {
 				return out, b
 			}
 		}
@@ -140,8 +140,8 @@ func (o *Op) attempt(b bucket) (Outcome, bucket) {
 	return Done, b
 }
 
-// answer says whether the store, holding b, may have answered so.
-func (o *Op) answer(b bucket, r *Result, keys []string) (bool, bucket) {
+// checkResult says whether the store, holding b, may have answered so.
+func (o *Op) checkResult(b bucket, r *Result, keys []string) (bool, bucket) {
 	switch o.Kind {
 	case Get, Head:
 		if b[o.Key] == 0 {
@@ -149,17 +149,17 @@ func (o *Op) answer(b bucket, r *Result, keys []string) (bool, bucket) {
 		}
 		return r.Outcome == Done && r.Value == b[o.Key], b
 	case List:
-		return r.Outcome == Done && o.page(b, r, keys), b
+		return r.Outcome == Done && o.checkPage(b, r, keys), b
 	case Batch:
-		return o.answerBatch(b, r, keys)
+		return o.checkBatchResult(b, r, keys)
 	}
-	out, next := o.attempt(b)
+	out, next := o.execute(b)
 	return out == r.Outcome, next
 }
 
-// answerBatch checks each operation's result in the state that those before it left.
-func (o *Op) answerBatch(b bucket, r *Result, keys []string) (bool, bucket) {
-	out, next := o.attempt(b)
+// checkBatchResult checks each operation's result in the state that those before it left.
+func (o *Op) checkBatchResult(b bucket, r *Result, keys []string) (bool, bucket) {
+	out, next := o.execute(b)
 	if r.Outcome != Done {
 		return out != Done, b
 	}
@@ -171,7 +171,7 @@ func (o *Op) answerBatch(b bucket, r *Result, keys []string) (bool, bucket) {
 		sub, res := &o.Ops[i], &r.Results[i]
 		switch sub.Kind {
 		case Get:
-			if ok, _ := sub.answer(at, res, keys); !ok {
+			if ok, _ := sub.checkResult(at, res, keys); !ok {
 				return false, b
 			}
 		case Delete:
@@ -180,17 +180,17 @@ func (o *Op) answerBatch(b bucket, r *Result, keys []string) (bool, bucket) {
 			}
 		}
 		if sub.Kind.writes() {
-			_, at = sub.attempt(at)
+			_, at = sub.execute(at)
 		}
 	}
 	return true, next
 }
 
-// page says whether the items are exactly the first Limit keys after After.
-func (o *Op) page(b bucket, r *Result, keys []string) bool {
+// checkPage says whether the items are exactly the first Limit keys after After.
+func (o *Op) checkPage(b bucket, r *Result, keys []string) bool {
 	n := 0
 	for i, k := range keys {
-		if b[i] == 0 || !o.lists(k) {
+		if b[i] == 0 || !o.inListRange(k) {
 			continue
 		}
 		if n == o.Limit {

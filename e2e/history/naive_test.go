@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// naively tries every order, and every unanswered write at every place and never: the oracle for
-// the clever checker. Only for short histories.
-func naively(h *History) bool {
+// checkNaively tries every order, and every unanswered write at every place and never: the oracle
+// for the clever checker. Only for short histories.
+func checkNaively(h *History) bool {
 	var es []*Entry
 	for i := range h.Entries {
 		if e := &h.Entries[i]; e.Result.Outcome != Refused && (e.Result.Outcome != Unknown || e.Op.Kind.writes()) {
@@ -42,10 +42,10 @@ func naiveFrom(keys []string, es []*Entry, used uint64, b bucket, failed map[nai
 		}
 		next := b
 		if e.Result.Outcome == Unknown {
-			_, next = e.Op.attempt(b)
+			_, next = e.Op.execute(b)
 		} else {
 			var ok bool
-			if ok, next = e.Op.answer(b, &e.Result, keys); !ok {
+			if ok, next = e.Op.checkResult(b, &e.Result, keys); !ok {
 				continue
 			}
 		}
@@ -57,13 +57,13 @@ func naiveFrom(keys []string, es []*Entry, used uint64, b bucket, failed map[nai
 	return false
 }
 
-// TestAgainstNaive compares verdicts over random short histories, most of them of a true store,
-// some with an answer falsified.
-func TestAgainstNaive(t *testing.T) {
+// TestCheckAgreesWithNaiveChecker compares verdicts over random short histories, most of them of a
+// true store, some with an answer falsified.
+func TestCheckAgreesWithNaiveChecker(t *testing.T) {
 	verdicts := [2]int{}
 	for seed := range uint64(4000) {
 		h := randomHistory(rand.New(rand.NewPCG(seed, 1)))
-		want := naively(h)
+		want := checkNaively(h)
 		err := Check(h, time.Minute)
 		removeDrawing(t, err)
 		if got := err == nil; got != want {
@@ -128,7 +128,7 @@ func randomHistory(rng *rand.Rand) *History {
 // perform lets an entry take effect and notes its answer.
 func perform(rng *rand.Rand, keys []string, e *Entry, b bucket) bucket {
 	isLost := e.Result.Outcome == Refused
-	out, next := e.Op.attempt(b)
+	out, next := e.Op.execute(b)
 	e.Result = Result{Outcome: out}
 	switch e.Op.Kind {
 	case Get:
@@ -148,7 +148,7 @@ func perform(rng *rand.Rand, keys []string, e *Entry, b bucket) bucket {
 				r = readIn(at, sub.Key)
 				r.Found = f
 			} else {
-				_, at = sub.attempt(at)
+				_, at = sub.execute(at)
 			}
 			if out == Done {
 				e.Result.Results = append(e.Result.Results, r)
@@ -174,7 +174,7 @@ func readIn(b bucket, k int) Result {
 func pageIn(b bucket, keys []string, o *Op) Result {
 	r := Result{Outcome: Done}
 	for i, k := range keys {
-		if b[i] == 0 || !o.lists(k) {
+		if b[i] == 0 || !o.inListRange(k) {
 			continue
 		}
 		if len(r.Items) == o.Limit {

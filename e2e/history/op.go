@@ -146,7 +146,7 @@ func (o *Op) touches(keys []string, visit func(key int)) {
 	switch o.Kind {
 	case List:
 		for i, k := range keys {
-			if o.lists(k) {
+			if o.inListRange(k) {
 				visit(i)
 			}
 		}
@@ -162,8 +162,8 @@ func (o *Op) touches(keys []string, visit func(key int)) {
 	}
 }
 
-// lists says whether a key belongs on the page or after it.
-func (o *Op) lists(key string) bool { return strings.HasPrefix(key, o.Prefix) && key > o.After }
+// inListRange says whether a key belongs on the page or after it.
+func (o *Op) inListRange(key string) bool { return strings.HasPrefix(key, o.Prefix) && key > o.After }
 
 func (o *Op) describe(keys []string) string {
 	var b strings.Builder
@@ -220,26 +220,26 @@ func (r *Result) describe(kind Kind, keys []string) string {
 	return "done"
 }
 
-// single says whether an operation writes at most one key and reads no other.
-func (o *Op) single() bool { return o.Kind == Put || o.Kind == Delete }
+// isSingleKeyWrite says whether an operation writes at most one key and reads no other.
+func (o *Op) isSingleKeyWrite() bool { return o.Kind == Put || o.Kind == Delete }
 
-// wrote are the values that an operation would write.
-func (o *Op) wrote() []Value {
+// writtenValues are the values that an operation would write.
+func (o *Op) writtenValues() []Value {
 	switch o.Kind {
 	case Put:
 		return []Value{o.Value}
 	case Batch:
 		var vs []Value
 		for i := range o.Ops {
-			vs = append(vs, o.Ops[i].wrote()...)
+			vs = append(vs, o.Ops[i].writtenValues()...)
 		}
 		return vs
 	}
 	return nil
 }
 
-// saw are the values that an answered operation proves to have been in the store.
-func (e *Entry) saw() []Value {
+// observedValues are the values that an answered operation proves to have been in the store.
+func (e *Entry) observedValues() []Value {
 	r, o := &e.Result, &e.Op
 	if r.Outcome != Done {
 		return nil
@@ -261,10 +261,10 @@ func (e *Entry) saw() []Value {
 		var vs []Value
 		for i := range o.Ops {
 			if i < len(r.Results) {
-				vs = append(vs, (&Entry{Op: o.Ops[i], Result: r.Results[i]}).saw()...)
+				vs = append(vs, (&Entry{Op: o.Ops[i], Result: r.Results[i]}).observedValues()...)
 			}
 		}
-		own := o.wrote()
+		own := o.writtenValues()
 		return slices.DeleteFunc(vs, func(v Value) bool { return slices.Contains(own, v) })
 	}
 	return nil

@@ -109,14 +109,14 @@ func (r *Recorder) read(o *Object, body bool, err error) Result {
 	if err != nil {
 		return Result{Outcome: outcomeOf(err)}
 	}
-	v := r.named(o.ETag)
+	v := r.valueOfETag(o.ETag)
 	if body && ParseBody(o.Body) != v {
 		v = Foreign
 	}
 	return Result{Outcome: Done, Value: v}
 }
 
-func (r *Recorder) named(etag string) Value {
+func (r *Recorder) valueOfETag(etag string) Value {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if v, ok := r.etags[etag]; ok {
@@ -135,7 +135,7 @@ func (r *Recorder) list(ctx context.Context, s Store, op *Op) Result {
 			res.Items = append(res.Items, Item{0, Foreign})
 			continue
 		}
-		res.Items = append(res.Items, Item{k, r.named(o.ETag)})
+		res.Items = append(res.Items, Item{k, r.valueOfETag(o.ETag)})
 	}
 	return res
 }

@@ -7,26 +7,28 @@ import (
 	"testing"
 )
 
-// silent answers no write.
-type silent struct {
+// unresponsiveStore answers no write.
+type unresponsiveStore struct {
 	Store
 	writes *atomic.Int64
 }
 
-var errSilent = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
-func (s silent) say() error { s.writes.Add(1); return errSilent }
+func (s unresponsiveStore) failWrite() error { s.writes.Add(1); return errNoResponse }
 
-func (s silent) Put(context.Context, string, []byte, Condition) error { return s.say() }
-func (s silent) Delete(context.Context, string, Condition) error      { return s.say() }
-func (s silent) Copy(context.Context, string, string) error           { return s.say() }
-func (s silent) Move(context.Context, string, string) error           { return s.say() }
-func (s silent) Batch(context.Context, []BatchOp) ([]BatchResult, error) {
-	return nil, s.say()
+func (s unresponsiveStore) Put(context.Context, string, []byte, Condition) error {
+	return s.failWrite()
 }
-func (s silent) Get(context.Context, string) (Object, error)  { return Object{}, ErrAbsent }
-func (s silent) Head(context.Context, string) (Object, error) { return Object{}, ErrAbsent }
-func (s silent) List(context.Context, string, string, int) (Page, error) {
+func (s unresponsiveStore) Delete(context.Context, string, Condition) error { return s.failWrite() }
+func (s unresponsiveStore) Copy(context.Context, string, string) error      { return s.failWrite() }
+func (s unresponsiveStore) Move(context.Context, string, string) error      { return s.failWrite() }
+func (s unresponsiveStore) Batch(context.Context, []BatchOp) ([]BatchResult, error) {
+	return nil, s.failWrite()
+}
+func (s unresponsiveStore) Get(context.Context, string) (Object, error)  { return Object{}, ErrAbsent }
+func (s unresponsiveStore) Head(context.Context, string) (Object, error) { return Object{}, ErrAbsent }
+func (s unresponsiveStore) List(context.Context, string, string, int) (Page, error) {
 	return Page{}, nil
 }
 
@@ -35,7 +37,7 @@ func TestUnansweredWritesAreBounded(t *testing.T) {
 	for _, most := range []int{0, 3} {
 		var writes atomic.Int64
 		r := NewRecorder([]string{"a", "b"}, nil)
-		stores := []Store{silent{writes: &writes}, silent{writes: &writes}}
+		stores := []Store{unresponsiveStore{writes: &writes}, unresponsiveStore{writes: &writes}}
 		Workload{Seed: 1, Ops: 100, UnknownMax: most}.Run(t.Context(), r, stores)
 		if n := int(writes.Load()); most > 0 && n >= most+len(stores) || most == 0 && n < 50 {
 			t.Errorf("%d writes were not answered, %d at most", n, most)
@@ -43,10 +45,10 @@ func TestUnansweredWritesAreBounded(t *testing.T) {
 	}
 }
 
-// TestOpenWritesDoNotHideAWrongChoice: a put gets no answer and takes effect much later, after many
-// copies that got no answer either. The checker tries the put first, and must be able to take that
-// choice back without trying every order of the copies.
-func TestOpenWritesDoNotHideAWrongChoice(t *testing.T) {
+// TestCheckBacktracksPastPendingWrites: a put gets no answer and takes effect much later, after
+// many copies that got no answer either. The checker tries the put first, and must be able to take
+// that choice back without trying every order of the copies.
+func TestCheckBacktracksPastPendingWrites(t *testing.T) {
 	h := &History{Keys: []string{"a", "b", "c", "d", "e", "f"}}
 	add := func(op Op, result Result) {
 		at := int64(2 * len(h.Entries))

@@ -19,7 +19,7 @@ type Weights struct {
 // PerKey is a mix in which every operation touches one key, so that keys are checked apart.
 var PerKey = Weights{Get: 30, Head: 8, Put: 22, PutIf: 22, Delete: 10, DeleteIf: 8}
 
-var everything = Weights{Get: 24, Head: 6, Put: 18, PutIf: 16, Delete: 8, DeleteIf: 5, Copy: 5, Move: 5, List: 10, Batch: 8}
+var defaultWeights = Weights{Get: 24, Head: 6, Put: 18, PutIf: 16, Delete: 8, DeleteIf: 5, Copy: 5, Move: 5, List: 10, Batch: 8}
 
 // Workload is a random load. What the clients do depends on the seed and on what they are told.
 type Workload struct {
@@ -47,7 +47,7 @@ const refusedPause = 5 * time.Millisecond
 // Operations are not cut off by ctx.
 func (w Workload) Run(ctx context.Context, r *Recorder, stores []Store) {
 	if w.Weights == (Weights{}) {
-		w.Weights = everything
+		w.Weights = defaultWeights
 	}
 	if w.SizeMax == 0 {
 		w.SizeMax = 4 << 10

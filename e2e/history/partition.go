@@ -8,17 +8,17 @@ import (
 
 // model shows h's parts to porcupine. In each part, at most openMax open writes may take effect
 // before the end of the history.
-func model(h *History, openMax int) porcupine.Model {
+func model(h *History, pendingMax int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return state{} },
 		Step: func(s, in, _ any) (bool, any) {
 			from, e := s.(state), in.(*event)
 			ok, next := step(from, e)
-			next.opened = from.opened
-			if e.role == open && !from.ended {
-				next.opened++
+			next.pendingApplied = from.pendingApplied
+			if e.role == pending && !from.ended {
+				next.pendingApplied++
 			}
-			return ok && next.opened <= openMax, next
+			return ok && next.pendingApplied <= pendingMax, next
 		},
 		Equal:             func(a, b any) bool { return a.(state) == b.(state) },
 		Partition:         func([]porcupine.Operation) [][]porcupine.Operation { return h.parts() },
@@ -38,7 +38,7 @@ func (h *History) parts() [][]porcupine.Operation {
 	}
 	for i := range h.Entries {
 		e := &h.Entries[i]
-		if e.Result.Outcome == Refused || e.Result.Outcome == Unknown && !h.matters(e, seen) {
+		if e.Result.Outcome == Refused || e.Result.Outcome == Unknown && !h.canMatter(e, seen) {
 			continue
 		}
 		g := -1
@@ -52,17 +52,17 @@ func (h *History) parts() [][]porcupine.Operation {
 	var parts [][]porcupine.Operation
 	for g := range KeysMax {
 		if ops := byGroup[g]; len(ops) > 0 {
-			ops = append(ops, porcupine.Operation{Input: &event{keys: h.Keys, role: end}, Call: last + 1, Return: last + 2})
+			ops = append(ops, porcupine.Operation{Input: &event{keys: h.Keys, role: endMarker}, Call: last + 1, Return: last + 2})
 			parts = append(parts, ops)
 		}
 	}
 	return parts
 }
 
-// matters says whether an unanswered operation can make a difference. A read cannot. A put whose
+// canMatter says whether an unanswered operation can make a difference. A read cannot. A put whose
 // value nobody saw can only by being there: something must have found its key present without
 // saying what it held.
-func (h *History) matters(e *Entry, seen map[Value]int64) bool {
+func (h *History) canMatter(e *Entry, seen map[Value]int64) bool {
 	if e.Op.Kind != Put {
 		return e.Op.Kind.writes()
 	}
@@ -76,14 +76,14 @@ func (h *History) matters(e *Entry, seen map[Value]int64) bool {
 		}
 		vague := o.Result.Outcome == Precondition || o.Op.Kind == Batch || o.Op.Kind == Copy || o.Op.Kind == Move ||
 			o.Result.Outcome == Unknown && o.Op.When != Always
-		if vague && o.Op.has(e.Op.Key, h.Keys) {
+		if vague && o.Op.touchesKey(e.Op.Key, h.Keys) {
 			return true
 		}
 	}
 	return false
 }
 
-func (o *Op) has(key int, keys []string) (yes bool) {
+func (o *Op) touchesKey(key int, keys []string) (yes bool) {
 	o.touches(keys, func(k int) { yes = yes || k == key })
 	return yes
 }
@@ -95,10 +95,10 @@ func (h *History) operation(e *Entry, seen map[Value]int64, last int64) porcupin
 	if e.Result.Outcome != Unknown {
 		return op
 	}
-	ev.role, op.Return = open, last+3
-	for _, v := range e.Op.wrote() {
+	ev.role, op.Return = pending, last+3
+	for _, v := range e.Op.writtenValues() {
 		if at, ok := seen[v]; ok {
-			ev.role, op.Return = happened, min(op.Return, max(at, e.Call))
+			ev.role, op.Return = observed, min(op.Return, max(at, e.Call))
 		}
 	}
 	return op
@@ -109,7 +109,7 @@ func (h *History) firstSeen() map[Value]int64 {
 	seen := map[Value]int64{}
 	for i := range h.Entries {
 		e := &h.Entries[i]
-		for _, v := range e.saw() {
+		for _, v := range e.observedValues() {
 			if at, ok := seen[v]; !ok || e.Return < at {
 				seen[v] = e.Return
 			}
@@ -142,11 +142,11 @@ func (h *History) groups() []int {
 
 func (e *event) describe() string {
 	switch e.role {
-	case end:
+	case endMarker:
 		return "the end"
-	case open:
+	case pending:
 		return e.op.describe(e.keys) + " -> may have happened"
-	case happened:
+	case observed:
 		return e.op.describe(e.keys) + " -> unanswered, and seen"
 	}
 	return e.op.describe(e.keys) + " -> " + e.result.describe(e.op.Kind, e.keys)
@@ -155,8 +155,8 @@ func (e *event) describe() string {
 func (s state) describe(keys []string) string {
 	var parts []string
 	for i, k := range keys {
-		if s.at[i] != 0 {
-			parts = append(parts, k+"="+itoa(s.at[i]))
+		if s.current[i] != 0 {
+			parts = append(parts, k+"="+itoa(s.current[i]))
 		}
 	}
 	slices.Sort(parts)
