@@ -38,9 +38,9 @@ type Store struct {
 	Surprise func(format string, args ...any)
 }
 
-// outcome says what an error tells of the state: a refused connection, that nothing was done; a 5xx
-// or a broken connection, nothing.
-func (s *Store) outcome(what string, err error) error {
+// classify says what an error tells of the state: a refused connection, that nothing was done; a
+// 5xx or a broken connection, nothing.
+func (s *Store) classify(what string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -48,10 +48,10 @@ func (s *Store) outcome(what string, err error) error {
 		return fmt.Errorf("%w: %w", hist.ErrRefused, err)
 	}
 	st, code := harness.Status(err)
-	return s.judge(what, st, code, err)
+	return s.classifyStatus(what, st, code, err)
 }
 
-func (s *Store) judge(what string, st int, code string, err error) error {
+func (s *Store) classifyStatus(what string, st int, code string, err error) error {
 	switch {
 	case st == http.StatusPreconditionFailed:
 		return fmt.Errorf("%w: %w", hist.ErrPrecondition, err)
@@ -67,24 +67,24 @@ func (s *Store) judge(what string, st int, code string, err error) error {
 	return err
 }
 
-func bare(etag *string) string { return strings.Trim(aws.ToString(etag), `"`) }
+func unquoteETag(etag *string) string { return strings.Trim(aws.ToString(etag), `"`) }
 
 func (s *Store) Get(ctx context.Context, key string) (hist.Object, error) {
 	out, err := s.S3.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.Bucket, Key: &key})
 	if err != nil {
-		return hist.Object{}, s.outcome("get", err)
+		return hist.Object{}, s.classify("get", err)
 	}
 	defer func() { _ = out.Body.Close() }()
 	body, err := io.ReadAll(out.Body)
-	return hist.Object{Key: key, ETag: bare(out.ETag), Body: body}, err
+	return hist.Object{Key: key, ETag: unquoteETag(out.ETag), Body: body}, err
 }
 
 func (s *Store) Head(ctx context.Context, key string) (hist.Object, error) {
 	out, err := s.S3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.Bucket, Key: &key})
 	if err != nil {
-		return hist.Object{}, s.outcome("head", err)
+		return hist.Object{}, s.classify("head", err)
 	}
-	return hist.Object{Key: key, ETag: bare(out.ETag)}, nil
+	return hist.Object{Key: key, ETag: unquoteETag(out.ETag)}, nil
 }
 
 func (s *Store) Put(ctx context.Context, key string, body []byte, c hist.Condition) error {
@@ -96,7 +96,7 @@ func (s *Store) Put(ctx context.Context, key string, body []byte, c hist.Conditi
 		in.IfMatch = aws.String(`"` + c.ETag + `"`)
 	}
 	_, err := s.S3.PutObject(ctx, in)
-	return s.outcome("put", err)
+	return s.classify("put", err)
 }
 
 func (s *Store) Delete(ctx context.Context, key string, c hist.Condition) error {
@@ -105,19 +105,19 @@ func (s *Store) Delete(ctx context.Context, key string, c hist.Condition) error 
 		in.IfMatch = aws.String(`"` + c.ETag + `"`)
 	}
 	_, err := s.S3.DeleteObject(ctx, in)
-	return s.outcome("delete", err)
+	return s.classify("delete", err)
 }
 
 func (s *Store) Copy(ctx context.Context, from, to string) error {
 	source := s.Bucket + "/" + url.PathEscape(from)
 	_, err := s.S3.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &s.Bucket, Key: &to, CopySource: &source})
-	return s.outcome("copy", err)
+	return s.classify("copy", err)
 }
 
 func (s *Store) Move(ctx context.Context, from, to string) error {
 	source := url.PathEscape(from)
 	_, err := s.S3.RenameObject(ctx, &s3.RenameObjectInput{Bucket: &s.Bucket, Key: &to, RenameSource: &source})
-	return s.outcome("rename", err)
+	return s.classify("rename", err)
 }
 
 func (s *Store) List(ctx context.Context, prefix, after string, limit int) (hist.Page, error) {
@@ -125,11 +125,11 @@ func (s *Store) List(ctx context.Context, prefix, after string, limit int) (hist
 		Bucket: &s.Bucket, Prefix: &prefix, StartAfter: &after, MaxKeys: aws.Int32(int32(limit)),
 	})
 	if err != nil {
-		return hist.Page{}, s.outcome("list", err)
+		return hist.Page{}, s.classify("list", err)
 	}
 	p := hist.Page{More: aws.ToBool(out.IsTruncated)}
 	for _, o := range out.Contents {
-		p.Objects = append(p.Objects, hist.Object{Key: aws.ToString(o.Key), ETag: bare(o.ETag)})
+		p.Objects = append(p.Objects, hist.Object{Key: aws.ToString(o.Key), ETag: unquoteETag(o.ETag)})
 	}
 	return p, nil
 }
@@ -169,7 +169,7 @@ func (s *Store) Batch(ctx context.Context, ops []hist.BatchOp) ([]hist.BatchResu
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := s.HTTP.Do(req)
 	if err != nil {
-		return nil, s.outcome("batch", err)
+		return nil, s.classify("batch", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if text, err = io.ReadAll(resp.Body); err != nil {
@@ -202,7 +202,7 @@ func (s *Store) batchError(st int, text []byte) error {
 		Code string `json:"code"`
 	}
 	_ = json.Unmarshal(text, &e)
-	err := s.judge("batch", st, e.Code, fmt.Errorf("batch: %d: %s", st, text))
+	err := s.classifyStatus("batch", st, e.Code, fmt.Errorf("batch: %d: %s", st, text))
 	if errors.Is(err, hist.ErrAbsent) {
 		return fmt.Errorf("%w: %w", hist.ErrPrecondition, err)
 	}
