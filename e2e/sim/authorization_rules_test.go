@@ -36,17 +36,18 @@ func simAccounts() *gateway.Accounts {
 	}, nil)
 }
 
-// simDoor is a gateway's front door: what a client sends to it is verified and decided as always.
-type simDoor struct {
+// simEndpoint is a gateway's front door: what a client sends to it is verified and decided as
+// always.
+type simEndpoint struct {
 	http.Handler
 	t    *testing.T
 	name string
 }
 
-func (g *simGate) door(t *testing.T) *simDoor { return &simDoor{g.gate.S3(), t, g.name} }
+func (g *simGate) endpoint(t *testing.T) *simEndpoint { return &simEndpoint{g.gate.S3(), t, g.name} }
 
 // send signs a request for a service and gives the answer.
-func (d *simDoor) send(who caller, service, method, target, body string, header ...string) (status int, answer []byte) {
+func (d *simEndpoint) send(who caller, service, method, target, body string, header ...string) (status int, answer []byte) {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	r.Header.Set("Content-Length", strconv.Itoa(len(body)))
 	for i := 0; i < len(header); i += 2 {
@@ -63,7 +64,7 @@ func (d *simDoor) send(who caller, service, method, target, body string, header 
 }
 
 // iam asks for a verb, with parameters as name and value.
-func (d *simDoor) iam(verb string, params ...string) (status int, answer []byte) {
+func (d *simEndpoint) iam(verb string, params ...string) (status int, answer []byte) {
 	form := url.Values{"Action": {verb}, "Version": {"2010-05-08"}}
 	for i := 0; i < len(params); i += 2 {
 		form.Set(params[i], params[i+1])
@@ -72,15 +73,15 @@ func (d *simDoor) iam(verb string, params ...string) (status int, answer []byte)
 }
 
 // object reads one of a bucket or writes another one, for a rule of the given number.
-func (d *simDoor) object(who caller, method, bucket string, number int) int {
+func (d *simEndpoint) object(who caller, method, bucket string, number int) int {
 	key := map[string]string{http.MethodGet: "/k", http.MethodPut: "/new"}[method]
 	status, _ := d.send(who, "s3", method, "/"+bucket+key, "", "User-Agent", strconv.Itoa(number))
 	return status
 }
 
-// letting is a policy that lets requests through that have its number: it allows these only, or it
-// allows all and denies the others.
-func letting(number int, who, bucket string) string {
+// numberedPolicy is a policy that lets requests through that have its number: it allows these only,
+// or it allows all and denies the others.
+func numberedPolicy(number int, who, bucket string) string {
 	statement := func(effect, condition string) string {
 		return fmt.Sprintf(`{"Effect":"%s",%s"Action":"s3:*","Resource":"arn:aws:s3:::%s/*","Condition":{%s}}`, effect, who, bucket, condition)
 	}
@@ -91,39 +92,41 @@ func letting(number int, who, bucket string) string {
 	return `{"Version":"2012-10-17","Statement":[` + statements + `]}`
 }
 
-// lawsOf makes all that the laws are about, with the first rule of each.
-func lawsOf(t *testing.T, d *simDoor) []*law {
-	keys := new(livesOfKeys)
+// newAccessControls makes all that the laws are about, with the first rule of each.
+func newAccessControls(t *testing.T, d *simEndpoint) []*accessControl {
+	keys := new(keyLifecycle)
 	same := func(rule, number int) bool { return rule == number }
-	laws := []*law{
+	controls := []*accessControl{
 		{
 			name: "policy of a bucket", allows: same,
-			change: func(d *simDoor, number int) bool {
-				status, _ := d.send(simRoot, "s3", http.MethodPut, "/ruled?policy", letting(number, `"Principal":{"AWS":"222222222222"},`, "ruled"))
+			change: func(d *simEndpoint, number int) bool {
+				status, _ := d.send(simRoot, "s3", http.MethodPut, "/ruled?policy", numberedPolicy(number, `"Principal":{"AWS":"222222222222"},`, "ruled"))
 				return status == http.StatusNoContent
 			},
-			ask: func(d *simDoor, method string, number int) int { return d.object(simStranger, method, "ruled", number) },
+			request: func(d *simEndpoint, method string, number int) int {
+				return d.object(simStranger, method, "ruled", number)
+			},
 		},
 		{
 			name: "policy of a user", allows: same,
-			change: func(d *simDoor, number int) bool {
-				status, _ := d.iam("PutUserPolicy", "UserName", "ann", "PolicyName", "p", "PolicyDocument", letting(number, "", "own"))
+			change: func(d *simEndpoint, number int) bool {
+				status, _ := d.iam("PutUserPolicy", "UserName", "ann", "PolicyName", "p", "PolicyDocument", numberedPolicy(number, "", "own"))
 				return status == http.StatusOK
 			},
-			ask: func(d *simDoor, method string, number int) int { return d.object(keys.ann, method, "own", number) },
+			request: func(d *simEndpoint, method string, number int) int { return d.object(keys.ann, method, "own", number) },
 		},
 		{
 			name: "public access block", allows: func(rule, _ int) bool { return rule%2 == 0 },
-			change: func(d *simDoor, number int) bool {
+			change: func(d *simEndpoint, number int) bool {
 				status, _ := d.send(simRoot, "s3", http.MethodPut, "/public?publicAccessBlock", fmt.Sprintf(
 					"<PublicAccessBlockConfiguration><RestrictPublicBuckets>%t</RestrictPublicBuckets></PublicAccessBlockConfiguration>", number%2 == 1))
 				return status == http.StatusOK
 			},
-			ask: func(d *simDoor, method string, number int) int {
+			request: func(d *simEndpoint, method string, number int) int {
 				return d.object(simStranger, method, "public", number)
 			},
 		},
-		{name: "access key", allows: keys.allows, change: keys.change, ask: keys.ask},
+		{name: "access key", allows: keys.allows, change: keys.change, request: keys.request},
 	}
 	for _, bucket := range []string{"ruled", "own", "public"} {
 		for _, path := range []string{"/" + bucket, "/" + bucket + "/k"} {
@@ -141,16 +144,16 @@ func lawsOf(t *testing.T, d *simDoor) []*law {
 		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}`)
 	require.Equal(t, http.StatusOK, status, "%s", answer)
 	keys.ann = d.newKey("ann")
-	for _, l := range laws {
+	for _, l := range controls {
 		l.answers = map[bool]int{}
 		require.True(t, l.change(d, 0), l.name)
 	}
-	return laws
+	return controls
 }
 
 // newKey makes an access key of a user. One without a name: whether there is another now is not
 // known.
-func (d *simDoor) newKey(user string) caller {
+func (d *simEndpoint) newKey(user string) caller {
 	status, answer := d.iam("CreateAccessKey", "UserName", user)
 	if status != http.StatusOK {
 		return caller{}
@@ -164,41 +167,41 @@ func (d *simDoor) newKey(user string) caller {
 	return caller{user, made.Key.AccessKeyId, made.Key.SecretAccessKey}
 }
 
-// simLives is how many rules are about one access key: it is made, disabled, enabled and removed.
-// Then comes another one.
-const simLives = 4
+// rulesPerKey is how many rules are about one access key: it is made, disabled, enabled and
+// removed. Then comes another one.
+const rulesPerKey = 4
 
-type livesOfKeys struct {
+type keyLifecycle struct {
 	ann caller // whose key stays
 
 	mu  sync.Mutex
 	bob []caller // each with another key, the last of which may be there
 }
 
-func (k *livesOfKeys) of(number int) caller {
+func (k *keyLifecycle) callerFor(number int) caller {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if n := number / simLives; n < len(k.bob) {
+	if n := number / rulesPerKey; n < len(k.bob) {
 		return k.bob[n]
 	}
 	return caller{}
 }
 
-func (k *livesOfKeys) allows(rule, number int) bool {
-	return rule/simLives == number/simLives && rule%2 == 0
+func (k *keyLifecycle) allows(rule, number int) bool {
+	return rule/rulesPerKey == number/rulesPerKey && rule%2 == 0
 }
 
-func (k *livesOfKeys) ask(d *simDoor, method string, number int) int {
-	who := k.of(number)
+func (k *keyLifecycle) request(d *simEndpoint, method string, number int) int {
+	who := k.callerFor(number)
 	if who.key == "" {
 		return 0
 	}
 	return d.object(who, method, "own", number)
 }
 
-func (k *livesOfKeys) change(d *simDoor, number int) bool {
-	key := k.of(number).key
-	switch number % simLives {
+func (k *keyLifecycle) change(d *simEndpoint, number int) bool {
+	key := k.callerFor(number).key
+	switch number % rulesPerKey {
 	case 0:
 		made := d.newKey("bob")
 		if made.key != "" {
@@ -211,6 +214,6 @@ func (k *livesOfKeys) change(d *simDoor, number int) bool {
 		status, _ := d.iam("DeleteAccessKey", "UserName", "bob", "AccessKeyId", key)
 		return status == http.StatusOK || status == http.StatusNotFound // removed by a request that had no answer
 	}
-	status, _ := d.iam("UpdateAccessKey", "UserName", "bob", "AccessKeyId", key, "Status", map[int]string{1: "Inactive", 2: "Active"}[number%simLives])
+	status, _ := d.iam("UpdateAccessKey", "UserName", "bob", "AccessKeyId", key, "Status", map[int]string{1: "Inactive", 2: "Active"}[number%rulesPerKey])
 	return status == http.StatusOK
 }

@@ -36,27 +36,27 @@ func TestSimulatedAccessBinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed)
 		defer s.close()
-		var doors []*simDoor
+		var endpoints []*simEndpoint
 		for _, g := range s.openGates() {
-			doors = append(doors, g.door(t))
+			endpoints = append(endpoints, g.endpoint(t))
 		}
-		laws := lawsOf(t, doors[0])
+		controls := newAccessControls(t, endpoints[0])
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		var wg sync.WaitGroup
-		for _, l := range laws {
-			wg.Go(func() { l.keep(ctx, s, doors) })
-			for _, d := range doors {
-				wg.Go(func() { l.watch(ctx, t, s, d) })
+		for _, l := range controls {
+			wg.Go(func() { l.changeRepeatedly(ctx, s, endpoints) })
+			for _, d := range endpoints {
+				wg.Go(func() { l.probe(ctx, t, s, d) })
 			}
 		}
 		faults := s.faults(ctx)
 		wg.Wait()
 		s.heal()
-		s.agree()
+		s.awaitAgreement()
 		t.Logf("%d faults", faults)
-		for _, l := range laws {
-			inForce := l.now()
+		for _, l := range controls {
+			inForce := l.currentRule()
 			t.Logf("%s: changed %d times, allowed %d requests, denied %d", l.name, inForce, l.answers[true], l.answers[false])
 			require.Greater(t, inForce, 10, l.name)
 			require.Greater(t, l.answers[true], 20, l.name)
@@ -65,35 +65,36 @@ func TestSimulatedAccessBinds(t *testing.T) {
 	})
 }
 
-// law decides requests, and is another one again and again. Each of its rules has a number.
-type law struct {
+// accessControl decides requests, and is another one again and again. Each of its rules has a
+// number.
+type accessControl struct {
 	name string
 	// change brings a rule into force, and may be done again. false: whether it is, is not known.
-	change func(d *simDoor, number int) bool
-	// ask sends a request that belongs to a rule, and gives the status.
-	ask func(d *simDoor, method string, number int) int
+	change func(d *simEndpoint, number int) bool
+	// request sends a request that belongs to a rule, and gives the status.
+	request func(d *simEndpoint, method string, number int) int
 	// allows says what a rule decides about a request that belongs to one.
 	allows func(rule, number int) bool
 
-	mu             sync.Mutex // guards what follows
-	inForce, asked int        // the last rule that was acknowledged, and the last that was asked for
-	answers        map[bool]int
+	mu                 sync.Mutex // guards what follows
+	inForce, requested int        // the last rule that was acknowledged, and the last that was asked for
+	answers            map[bool]int
 }
 
-func (l *law) now() (inForce int) {
+func (l *accessControl) currentRule() (inForce int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.inForce
 }
 
-// keep changes the law until ctx ends, through any door.
-func (l *law) keep(ctx context.Context, s *sim, doors []*simDoor) {
+// changeRepeatedly changes the law until ctx ends, through any door.
+func (l *accessControl) changeRepeatedly(ctx context.Context, s *sim, endpoints []*simEndpoint) {
 	for next := 1; ; next++ {
 		harness.Pause(ctx, time.Duration(s.random(int(200*time.Millisecond))))
 		l.mu.Lock()
-		l.asked = next
+		l.requested = next
 		l.mu.Unlock()
-		for !l.change(doors[s.random(len(doors))], next) {
+		for !l.change(endpoints[s.random(len(endpoints))], next) {
 			if ctx.Err() != nil {
 				return
 			}
@@ -108,34 +109,34 @@ func (l *law) keep(ctx context.Context, s *sim, doors []*simDoor) {
 	}
 }
 
-// watch asks at one door, mostly for what the rule of this moment or the last one allows.
-func (l *law) watch(ctx context.Context, t *testing.T, s *sim, d *simDoor) {
+// probe asks at one door, mostly for what the rule of this moment or the last one allows.
+func (l *accessControl) probe(ctx context.Context, t *testing.T, s *sim, d *simEndpoint) {
 	for ctx.Err() == nil {
 		harness.Pause(ctx, time.Duration(s.random(int(50*time.Millisecond))))
-		from := l.now()
+		from := l.currentRule()
 		method, number := []string{http.MethodGet, http.MethodPut}[s.random(2)], max(0, from+1-s.random(3))
-		status := l.ask(d, method, number)
+		status := l.request(d, method, number)
 		if status != http.StatusOK && status != http.StatusForbidden {
 			continue // nobody leads, or the outcome is not known
 		}
-		if err := l.decided(status == http.StatusOK, number, from); err != nil {
+		if err := l.checkDecision(status == http.StatusOK, number, from); err != nil {
 			t.Errorf("%s at %s: %v", method, d.name, err)
 			return
 		}
 	}
 }
 
-// decided finds a rule that may have decided so about a request that began when rule from was in
-// force.
-func (l *law) decided(allowed bool, number, from int) error {
+// checkDecision finds a rule that may have decided so about a request that began when rule from was
+// in force.
+func (l *accessControl) checkDecision(allowed bool, number, from int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for rule := from; rule <= l.asked; rule++ {
+	for rule := from; rule <= l.requested; rule++ {
 		if l.allows(rule, number) == allowed {
 			l.answers[allowed]++
 			return nil
 		}
 	}
 	return fmt.Errorf("%s: a request of rule %d was allowed: %t; rule %d was in force when it began, and %d was asked for last",
-		l.name, number, allowed, from, l.asked)
+		l.name, number, allowed, from, l.requested)
 }

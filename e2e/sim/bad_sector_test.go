@@ -28,7 +28,7 @@ func TestSimulatedBadSector(t *testing.T) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	for n := range uint64(*simHistories / simPerPutBack) {
+	for n := range uint64(*simHistories / historiesPerRun) {
 		t.Run(fmt.Sprintf("seed-%d", seed+n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { simBadSector(t, seed+n) })
 		})
@@ -44,7 +44,7 @@ func simBadSector(t *testing.T, seed uint64) {
 
 	w.write("before", 1+s.random(20))
 	away.crash()
-	s.elect(damaged, intact)
+	s.forceElections(damaged, intact)
 	w.write("without", 1+s.random(20))
 	harness.Pause(t.Context(), simNoted)
 	damaged.crash()
@@ -73,7 +73,7 @@ func simBadSector(t *testing.T, seed uint64) {
 	}
 	w.write("after", 1)
 	for _, key := range w.acked {
-		require.True(t, w.there(key), "%s was acknowledged and is gone", key)
+		require.True(t, w.exists(key), "%s was acknowledged and is gone", key)
 	}
 }
 

@@ -22,14 +22,14 @@ type simCoord struct {
 	s    *sim
 	name string
 
-	mu    sync.Mutex // guards what follows
-	fs    *vfs.Mem
-	coord *coordinator.Coordinator // nil: down
-	trans *simTransport
-	fuse  int // changes of the disk until it crashes; 0: it does not
+	mu                sync.Mutex // guards what follows
+	fs                *vfs.Mem
+	coord             *coordinator.Coordinator // nil: down
+	trans             *simTransport
+	changesUntilCrash int // changes of the disk until it crashes; 0: it does not
 }
 
-func (c *simCoord) now() *coordinator.Coordinator {
+func (c *simCoord) current() *coordinator.Coordinator {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.coord
@@ -40,7 +40,7 @@ func (c *simCoord) open() {
 	life := s.lifeOf(c.name)
 	alive := func() bool { return s.lifeOf(c.name) == life }
 	c.mu.Lock()
-	disk := vfs.NewInject(c.fs, vfs.Hooks{Before: c.burn})
+	disk := vfs.NewInject(c.fs, vfs.Hooks{Before: c.countDownToCrash})
 	c.mu.Unlock()
 	cfg := coordinator.Config{
 		FS: disk, Dir: "/coordinator", Log: zap.NewNop(),
@@ -63,7 +63,7 @@ func (c *simCoord) open() {
 	}
 	cfg.Raft.SegmentBytes, cfg.Raft.SnapshotEveryBytes, cfg.Raft.TrailingEntries = 64<<10, s.snapshotBytes, s.trailing
 	cfg.Raft.Transport, cfg.Raft.Confirmer = c.transport, simConfirmer{s, c.name}
-	cfg.Raft.Witness = &simWitness{agreed: s.agreed, name: fmt.Sprint(c.name, " in life ", life/2), alive: alive, storing: s.stall}
+	cfg.Raft.Witness = &simWitness{agreementChecker: s.agreement, name: fmt.Sprint(c.name, " in life ", life/2), alive: alive, storing: s.stall}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	coord, err := coordinator.Open(ctx, cfg)
@@ -81,14 +81,14 @@ func (c *simCoord) open() {
 	}
 }
 
-// burn crashes the coordinator before a certain change of its disk.
-func (c *simCoord) burn(op vfs.Op) vfs.Fault {
+// countDownToCrash crashes the coordinator before a certain change of its disk.
+func (c *simCoord) countDownToCrash(op vfs.Op) vfs.Fault {
 	if !op.Kind.Changes() {
 		return vfs.Fault{}
 	}
 	c.mu.Lock()
-	now := c.fuse == 1
-	c.fuse = max(0, c.fuse-1)
+	now := c.changesUntilCrash == 1
+	c.changesUntilCrash = max(0, c.changesUntilCrash-1)
 	c.mu.Unlock()
 	if now {
 		c.crash()
@@ -96,28 +96,28 @@ func (c *simCoord) burn(op vfs.Op) vfs.Fault {
 	return vfs.Fault{}
 }
 
-func (c *simCoord) light(changes int) {
+func (c *simCoord) crashAfter(changes int) {
 	c.mu.Lock()
-	c.fuse = changes
+	c.changesUntilCrash = changes
 	c.mu.Unlock()
 }
 
 // crash leaves what the disk kept.
 func (c *simCoord) crash() {
-	if !c.s.die(c.name) {
+	if !c.s.markDown(c.name) {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old, fs := c.coord, c.fs
-	c.fs, c.coord, c.fuse = fs.CrashClone(c.s.survival()), nil, 0
+	c.fs, c.coord, c.changesUntilCrash = fs.CrashClone(c.s.survival()), nil, 0
 	if old != nil {
 		c.s.wg.Go(func() { _ = old.Close() })
 	}
 }
 
 func (c *simCoord) restart() {
-	c.s.revive(c.name)
+	c.s.markUp(c.name)
 	c.open()
 }
 
@@ -154,7 +154,7 @@ var _ raft.WithPreVote = (*simTransport)(nil)
 func (t *simTransport) call(to raft.ServerAddress, do func() error) error {
 	s, c := t.s, t.s.coords[string(to)]
 	if s.lifeOf(t.from) != t.life {
-		return s.lost(context.Background())
+		return s.timeOut(context.Background())
 	}
 	if s.lifeOf(c.name)%2 == 1 {
 		harness.Pause(context.Background(), time.Millisecond)
@@ -181,8 +181,8 @@ func (t *simTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) 
 func (t *simTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest,
 	r *raft.AppendEntriesResponse) error {
 	err := t.call(to, func() error { return t.InmemTransport.AppendEntries(id, to, a, r) })
-	if err == nil && len(a.Entries) > 0 && t.s.forgets(t.from, string(to)) {
-		return t.s.lost(context.Background())
+	if err == nil && len(a.Entries) > 0 && t.s.shouldDropAppendResponse(t.from, string(to)) {
+		return t.s.timeOut(context.Background())
 	}
 	return err
 }
@@ -202,10 +202,10 @@ func (t *simTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, 
 	r *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.call(to, func() error { return t.InmemTransport.InstallSnapshot(id, to, a, r, data) })
 	if t.s.random(2) == 0 {
-		t.s.forget(t.from, string(to))
+		t.s.dropNextAppendResponse(t.from, string(to))
 	}
 	if err == nil && t.s.random(8) == 0 {
-		return t.s.lost(context.Background())
+		return t.s.timeOut(context.Background())
 	}
 	return err
 }
@@ -222,7 +222,7 @@ type simConfirmer struct {
 
 func (x simConfirmer) Confirm(ctx context.Context, to raft.Server, term uint64) error {
 	_, err := x.s.call(ctx, x.from, string(to.Address), func() error {
-		c := x.s.coords[string(to.Address)].now()
+		c := x.s.coords[string(to.Address)].current()
 		if c == nil {
 			return errLost
 		}

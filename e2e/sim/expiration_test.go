@@ -46,7 +46,7 @@ func TestSimulatedExpiry(t *testing.T) {
 			wg.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
 					key := fmt.Sprintf("%d-%d", i, n)
-					if stay, known := s.oldThenNew(ctx, gates[(i+n)%len(gates)], key); known {
+					if stay, known := s.putAndMaybeKeep(ctx, gates[(i+n)%len(gates)], key); known {
 						mu.Lock()
 						stays[key] = stay
 						mu.Unlock()
@@ -83,9 +83,9 @@ func (g *simGate) setLifecycle(t *testing.T, bucket object.Bucket, rule string) 
 	require.NoError(t, g.objs.SetDocument(t.Context(), permit, kind, rules))
 }
 
-// oldThenNew writes an object that expires, and about when it does so, makes it one that does not.
-// known: all writes were answered.
-func (s *sim) oldThenNew(ctx context.Context, g *simGate, key string) (stay, known bool) {
+// putAndMaybeKeep writes an object that expires, and about when it does so, makes it one that does
+// not. known: all writes were answered.
+func (s *sim) putAndMaybeKeep(ctx context.Context, g *simGate, key string) (stay, known bool) {
 	put := func(tags ...*metapb.Pair) error {
 		permit, err := g.objs.Allow(ctx, ownerAsks(iam.PutObject, simBucket, object.Key(key)))
 		if err == nil {

@@ -63,7 +63,7 @@ func (s *sim) fault(ctx context.Context) (undo func()) {
 	case 8, 9, 10:
 		for _, c := range s.coords {
 			if s.random(2) == 0 {
-				c.light(1 + s.random(simFuseMax))
+				c.crashAfter(1 + s.random(simFuseMax))
 			}
 		}
 	default:
@@ -78,7 +78,7 @@ func (s *sim) fault(ctx context.Context) (undo func()) {
 func (s *sim) leaderAlone(ctx context.Context) {
 	c := s.coords[simName("c", s.random(simNodes))]
 	for _, o := range s.coords {
-		if now := o.now(); now != nil && now.Status().State == raft.Leader.String() {
+		if now := o.current(); now != nil && now.Status().State == raft.Leader.String() {
 			c = o
 		}
 	}
@@ -89,7 +89,7 @@ func (s *sim) leaderAlone(ctx context.Context) {
 	}
 	harness.Pause(ctx, time.Duration(s.random(int(simAloneMax))))
 	s.mu.Lock()
-	s.stalls = true
+	s.stallNextLeader = true
 	s.mu.Unlock()
 	if s.random(4) > 0 {
 		c.crash()
@@ -102,8 +102,8 @@ func (s *sim) stall(logs []*raft.Log) {
 	var d time.Duration
 	s.mu.Lock()
 	switch {
-	case s.stalls && len(logs) > 0 && logs[0].Type == raft.LogNoop: // the first entry of a leader
-		s.stalls = false
+	case s.stallNextLeader && len(logs) > 0 && logs[0].Type == raft.LogNoop: // the first entry of a leader
+		s.stallNextLeader = false
 		d = time.Duration(s.rng.IntN(int(simStallMax)))
 	case s.slow:
 		d = time.Duration(s.rng.IntN(int(simSlowMax)))
@@ -114,18 +114,18 @@ func (s *sim) stall(logs []*raft.Log) {
 	}
 }
 
-// forget has the answer to the next entries lost that from sends.
-func (s *sim) forget(from, to string) {
+// dropNextAppendResponse has the answer to the next entries lost that from sends.
+func (s *sim) dropNextAppendResponse(from, to string) {
 	s.mu.Lock()
-	s.forgotten[linkOf{from, to}] = true
+	s.dropResponse[link{from, to}] = true
 	s.mu.Unlock()
 }
 
-func (s *sim) forgets(from, to string) bool {
+func (s *sim) shouldDropAppendResponse(from, to string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	was := s.forgotten[linkOf{from, to}]
-	delete(s.forgotten, linkOf{from, to})
+	was := s.dropResponse[link{from, to}]
+	delete(s.dropResponse, link{from, to})
 	return was
 }
 
@@ -156,11 +156,11 @@ func (s *sim) restartAll() {
 
 func (s *sim) heal() {
 	for _, c := range s.coords {
-		c.light(0)
+		c.crashAfter(0)
 	}
 	s.mu.Lock()
 	clear(s.cut)
-	s.loss, s.slow, s.stalls = 0, false, false
+	s.loss, s.slow, s.stallNextLeader = 0, false, false
 	s.mu.Unlock()
 	s.restartAll()
 }
@@ -173,7 +173,7 @@ func (s *sim) setLoss(percent int) {
 
 func (s *sim) setCut(from, to string, on bool) {
 	s.mu.Lock()
-	s.cut[linkOf{from, to}] = on
+	s.cut[link{from, to}] = on
 	s.mu.Unlock()
 }
 

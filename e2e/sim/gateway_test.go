@@ -55,7 +55,7 @@ func (m *simMeta) Propose(ctx context.Context, cmd *metapb.Command) (res *metapb
 		c, i := m.at(n)
 		var sent bool
 		sent, err = m.s.call(ctx, m.from, c.name, func() error {
-			coord := c.now()
+			coord := c.current()
 			if coord == nil {
 				return errs.E("sim", errs.NotProposed, "down")
 			}
@@ -84,7 +84,7 @@ func (m *simMeta) Read(ctx context.Context, q *metapb.Query) (a *metapb.Answer, 
 	for n := range simNodes {
 		c, i := m.at(n)
 		_, err = m.s.call(ctx, m.from, c.name, func() error {
-			coord := c.now()
+			coord := c.current()
 			if coord == nil {
 				return errLost
 			}
@@ -128,7 +128,7 @@ type simBlobs struct {
 }
 
 func (b simBlobs) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
-	return b.s.vols[number].ask(ctx, b.from, func(v *volume.Server) error { return v.Delete(ctx, ids...) })
+	return b.s.vols[number].call(ctx, b.from, func(v *volume.Server) error { return v.Delete(ctx, ids...) })
 }
 
 // simVolumes is the volumes as a gateway sees them.
@@ -153,7 +153,7 @@ func (x simVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epoc
 		copied = append(copied, bytes.Clone(d))
 	}
 	var stored bool
-	err = x.v.ask(ctx, x.from, func(v *volume.Server) (err error) {
+	err = x.v.call(ctx, x.from, func(v *volume.Server) (err error) {
 		stored, err = v.Prepare(ctx, id, ep, copied)
 		return err
 	})
@@ -165,7 +165,7 @@ func (x simVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epoc
 
 func (x simVolume) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	var stored bool
-	err := x.v.ask(ctx, x.from, func(v *volume.Server) (err error) {
+	err := x.v.call(ctx, x.from, func(v *volume.Server) (err error) {
 		stored, err = v.PrepareMany(ctx, ids, epochs, data)
 		return err
 	})
@@ -173,15 +173,15 @@ func (x simVolume) PrepareMany(ctx context.Context, ids []object.BlobID, epochs 
 }
 
 func (x simVolume) Commit(ctx context.Context, ids ...object.BlobID) error {
-	return x.v.ask(ctx, x.from, func(v *volume.Server) error { return v.Commit(ctx, ids...) })
+	return x.v.call(ctx, x.from, func(v *volume.Server) error { return v.Commit(ctx, ids...) })
 }
 
 func (x simVolume) Abort(ctx context.Context, ids ...object.BlobID) error {
-	return x.v.ask(ctx, x.from, func(v *volume.Server) error { return v.Abort(ctx, ids...) })
+	return x.v.call(ctx, x.from, func(v *volume.Server) error { return v.Abort(ctx, ids...) })
 }
 
 func (x simVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (n int, err error) {
-	err = x.v.ask(ctx, x.from, func(v *volume.Server) error {
+	err = x.v.call(ctx, x.from, func(v *volume.Server) error {
 		n, err = v.ReadAt(ctx, id, dst, off)
 		return err
 	})
@@ -261,8 +261,8 @@ func (x simStore) ask(action iam.Action, key string) objects.Ask {
 	return ownerAsks(action, simBucket, object.Key(key))
 }
 
-// may is the permit for the bucket as it was when the simulation began, if it had no rules then.
-func (x simStore) may(ctx context.Context, action iam.Action, key string) (objects.Permit, error) {
+// permit is the permit for the bucket as it was when the simulation began, if it had no rules then.
+func (x simStore) permit(ctx context.Context, action iam.Action, key string) (objects.Permit, error) {
 	if x.g.row.Revision != 0 {
 		return x.g.objs.Allow(ctx, x.ask(action, key))
 	}
@@ -282,7 +282,7 @@ func (simStore) outcome(err error) error {
 	return err
 }
 
-func tagOf(row *metapb.ObjectRow) string {
+func etagOf(row *metapb.ObjectRow) string {
 	e := digest.ETag{Parts: row.EtagParts}
 	copy(e.Sum[:], row.Etag)
 	return e.String()
@@ -311,7 +311,7 @@ func (x simStore) Get(ctx context.Context, key string) (hist.Object, error) {
 		return hist.Object{}, hist.ErrAbsent
 	}
 	body, err := io.ReadAll(rd)
-	return hist.Object{Key: key, ETag: tagOf(obj.Row), Body: body}, err
+	return hist.Object{Key: key, ETag: etagOf(obj.Row), Body: body}, err
 }
 
 func (x simStore) Head(ctx context.Context, key string) (hist.Object, error) {
@@ -322,11 +322,11 @@ func (x simStore) Head(ctx context.Context, key string) (hist.Object, error) {
 	if obj.Row == nil || obj.Row.DeleteMarker {
 		return hist.Object{}, hist.ErrAbsent
 	}
-	return hist.Object{Key: key, ETag: tagOf(obj.Row)}, nil
+	return hist.Object{Key: key, ETag: etagOf(obj.Row)}, nil
 }
 
 func (x simStore) Put(ctx context.Context, key string, body []byte, c hist.Condition) error {
-	permit, err := x.may(ctx, iam.PutObject, key)
+	permit, err := x.permit(ctx, iam.PutObject, key)
 	if err == nil {
 		_, err = x.g.objs.Put(ctx, objects.PutRequest{
 			Permit: permit, Conditions: conditionsOf(c), Body: objects.Body{Reader: bytes.NewReader(body), Size: int64(len(body))},
@@ -336,7 +336,7 @@ func (x simStore) Put(ctx context.Context, key string, body []byte, c hist.Condi
 }
 
 func (x simStore) Delete(ctx context.Context, key string, c hist.Condition) error {
-	permit, err := x.may(ctx, iam.DeleteObject, key)
+	permit, err := x.permit(ctx, iam.DeleteObject, key)
 	if err != nil {
 		return x.outcome(err)
 	}
@@ -352,11 +352,11 @@ func (x simStore) Delete(ctx context.Context, key string, c hist.Condition) erro
 }
 
 func (x simStore) Copy(ctx context.Context, from, to string) error {
-	permit, err := x.may(ctx, iam.PutObject, to)
+	permit, err := x.permit(ctx, iam.PutObject, to)
 	if err != nil {
 		return x.outcome(err)
 	}
-	source, err := x.may(ctx, iam.GetObject, from)
+	source, err := x.permit(ctx, iam.GetObject, from)
 	if err == nil {
 		_, err = x.g.objs.Copy(ctx, objects.CopyRequest{Permit: permit, Source: objects.CopySource{Permit: source}})
 	}
@@ -364,7 +364,7 @@ func (x simStore) Copy(ctx context.Context, from, to string) error {
 }
 
 func (x simStore) Move(ctx context.Context, from, to string) error {
-	permit, err := x.may(ctx, iam.PutObject, to)
+	permit, err := x.permit(ctx, iam.PutObject, to)
 	if err == nil {
 		err = x.g.objs.Rename(ctx, objects.RenameRequest{Permit: permit, Source: object.Key(from)})
 	}
@@ -378,7 +378,7 @@ func (x simStore) List(ctx context.Context, prefix, after string, limit int) (hi
 	}
 	p := hist.Page{More: page.Truncated}
 	for _, e := range page.Entries {
-		p.Objects = append(p.Objects, hist.Object{Key: e.Key, ETag: tagOf(e.Row)})
+		p.Objects = append(p.Objects, hist.Object{Key: e.Key, ETag: etagOf(e.Row)})
 	}
 	return p, nil
 }
@@ -406,7 +406,7 @@ func (x simStore) Batch(ctx context.Context, ops []hist.BatchOp) ([]hist.BatchRe
 			b.Found = map[bool]hist.Found{true: hist.Yes, false: hist.No}[r.Found]
 		}
 		if r.Row != nil {
-			b.Object.ETag = tagOf(r.Row)
+			b.Object.ETag = etagOf(r.Row)
 		}
 		out = append(out, b)
 	}

@@ -29,9 +29,9 @@ const (
 	simOps        = 10 // of a client in one history
 	simAttempts   = 20
 
-	simPatience   = 2 * time.Second // of a client
-	simUnknownMax = 8               // writes without an answer in one history
-	simCatchUp    = time.Minute     // of coordinators, when all is well again
+	simClientTimeout = 2 * time.Second // of a client
+	simUnknownMax    = 8               // writes without an answer in one history
+	simCatchUp       = time.Minute     // of coordinators, when all is well again
 )
 
 // TestSimulated: many short histories of coordinators, volumes and gateways in one process, whose
@@ -69,17 +69,17 @@ func simCluster(t *testing.T, seed uint64, histories int) (recorded []*hist.Hist
 		recorded = append(recorded, h)
 		acknowledged, faults = acknowledged+h.Acknowledged(), faults+f
 	}
-	s.moved(gates[0])
+	s.awaitUnstaged(gates[0])
 	// One history may have no leader for most of its time: each fault can hit the next one.
 	require.Greater(t, acknowledged, histories*simClients, "too little happened")
 	t.Logf("%d histories, versions %t: %d operations acknowledged, %d faults, %d snapshots travelled, %v simulated", histories, s.versions,
-		acknowledged, faults, s.agreed.travelled(), time.Since(began).Round(time.Second))
+		acknowledged, faults, s.agreement.snapshotsReceived(), time.Since(began).Round(time.Second))
 	return recorded
 }
 
 func simHistory(t *testing.T, s *sim, gates []*simGate, seed uint64) (h *hist.History, faults int) {
 	w := hist.Workload{
-		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: 150_000, Ops: simOps, Pause: 200 * time.Millisecond, Timeout: simPatience,
+		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: 150_000, Ops: simOps, Pause: 200 * time.Millisecond, Timeout: simClientTimeout,
 		UnknownMax: simUnknownMax,
 	}
 	if seed%2 == 1 {
@@ -106,15 +106,16 @@ func simHistory(t *testing.T, s *sim, gates []*simGate, seed uint64) (h *hist.Hi
 	<-done
 	s.heal()
 	for i, key := range keys {
-		s.readable(stores[i%len(stores)], key)
+		s.awaitReadable(stores[i%len(stores)], key)
 	}
 	w.Settle(t.Context(), r, stores[0])
-	s.agree()
+	s.awaitAgreement()
 	return r.History(), faults
 }
 
-// moved waits until no object is staged, whichever gateway held the mover during the faults.
-func (s *sim) moved(g *simGate) {
+// awaitUnstaged waits until no object is staged, whichever gateway held the mover during the
+// faults.
+func (s *sim) awaitUnstaged(g *simGate) {
 	for deadline := time.Now().Add(simCatchUp); ; harness.Pause(s.t.Context(), simWorkers) {
 		a, err := g.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
 		if err == nil && a.GetWorkers().StagedObjects == 0 {
@@ -125,18 +126,18 @@ func (s *sim) moved(g *simGate) {
 	}
 }
 
-// readable waits until a key can be read: what metadata points to is there, whatever crashed (I1,
-// I7).
-func (s *sim) readable(st hist.Store, key string) {
+// awaitReadable waits until a key can be read: what metadata points to is there, whatever crashed
+// (I1, I7).
+func (s *sim) awaitReadable(st hist.Store, key string) {
 	var err error
 	for range simAttempts {
-		ctx, cancel := context.WithTimeout(s.t.Context(), simPatience)
+		ctx, cancel := context.WithTimeout(s.t.Context(), simClientTimeout)
 		_, err = st.Get(ctx, key)
 		cancel()
 		if err == nil || errors.Is(err, hist.ErrAbsent) {
 			return
 		}
-		harness.Pause(s.t.Context(), simPatience)
+		harness.Pause(s.t.Context(), simClientTimeout)
 	}
 	s.t.Errorf("%s can't be read: %v", key, err)
 }

@@ -20,39 +20,39 @@ import (
 	"minikv/proto/metapb"
 )
 
-// simReborn is deleted and made again all the time.
-const simReborn = object.Bucket("reborn")
+// recreatedBucket is deleted and made again all the time.
+const recreatedBucket = object.Bucket("reborn")
 
-// rebirths is what one keeper knows of a bucket that it alone deletes and makes.
-type rebirths struct {
-	mu     sync.Mutex
-	steps  int             // begun and ended: odd while one is on its way
-	id     string          // after the last step; empty: there is none
-	buried map[string]bool // ids whose deletion was acknowledged
+// bucketTracker is what one keeper knows of a bucket that it alone deletes and makes.
+type bucketTracker struct {
+	mu      sync.Mutex
+	steps   int             // begun and ended: odd while one is on its way
+	id      string          // after the last step; empty: there is none
+	deleted map[string]bool // ids whose deletion was acknowledged
 }
 
-func (r *rebirths) begin() {
+func (r *bucketTracker) begin() {
 	r.mu.Lock()
 	r.steps++
 	r.mu.Unlock()
 }
 
-func (r *rebirths) end(id string) {
+func (r *bucketTracker) end(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.steps++
 	if id == "" {
-		r.buried[r.id] = true
+		r.deleted[r.id] = true
 	}
 	r.id = id
 }
 
-// seen says what a read that ends now, and began with the given state, may not have seen.
-func (r *rebirths) seen(steps int, buried map[string]bool, id string) error {
+// checkRead says what a read that ends now, and began with the given state, may not have seen.
+func (r *bucketTracker) checkRead(steps int, deleted map[string]bool, id string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case buried[id]:
+	case deleted[id]:
 		return fmt.Errorf("bucket %x was seen after its deletion was acknowledged", id)
 	case steps%2 == 0 && steps == r.steps && id != r.id:
 		return fmt.Errorf("bucket %x was seen; all the time there was %x", id, r.id)
@@ -60,14 +60,14 @@ func (r *rebirths) seen(steps int, buried map[string]bool, id string) error {
 	return nil
 }
 
-func (r *rebirths) now() (steps int, buried map[string]bool) {
+func (r *bucketTracker) snapshot() (steps int, deleted map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	buried = map[string]bool{}
-	for id := range r.buried {
-		buried[id] = true
+	deleted = map[string]bool{}
+	for id := range r.deleted {
+		deleted[id] = true
 	}
-	return r.steps, buried
+	return r.steps, deleted
 }
 
 // TestSimulatedBucketsThatAreMadeAnew: a gateway deletes a bucket and makes it again while others
@@ -84,7 +84,7 @@ func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
 		gates := s.openGates()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		r := &rebirths{buried: map[string]bool{}}
+		r := &bucketTracker{deleted: map[string]bool{}}
 		var wg sync.WaitGroup
 		var stale, written, reads int
 		var mu sync.Mutex // guards these
@@ -111,35 +111,35 @@ func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
 				}
 			})
 		}
-		r.keep(ctx, t, gates[0])
+		r.recreateRepeatedly(ctx, t, gates[0])
 		cancel()
 		wg.Wait()
-		t.Logf("%d rebirths, %d reads, %d writes, %d refused as stale", len(r.buried), reads, written, stale)
-		require.Greater(t, len(r.buried), 20)
+		t.Logf("%d rebirths, %d reads, %d writes, %d refused as stale", len(r.deleted), reads, written, stale)
+		require.Greater(t, len(r.deleted), 20)
 		require.Greater(t, written, 20)
 		require.Positive(t, stale)
 	})
 }
 
-// keep deletes and makes the bucket until ctx ends. Before each deletion it looks who
+// recreateRepeatedly deletes and makes the bucket until ctx ends. Before each deletion it looks who
 // has written into it.
-func (r *rebirths) keep(ctx context.Context, t *testing.T, g *simGate) {
+func (r *bucketTracker) recreateRepeatedly(ctx context.Context, t *testing.T, g *simGate) {
 	for ctx.Err() == nil {
 		r.begin()
-		row, err := g.objs.CreateBucket(ctx, ownerAsks(iam.CreateBucket, simReborn, ""), &metapb.CreateBucket{Owner: "o"}, nil)
+		row, err := g.objs.CreateBucket(ctx, ownerAsks(iam.CreateBucket, recreatedBucket, ""), &metapb.CreateBucket{Owner: "o"}, nil)
 		if err != nil {
 			return
 		}
 		r.end(string(row.Id))
-		remove, err := objects.Grant(row, ownerAsks(iam.DeleteObject, simReborn, ""))
+		remove, err := objects.Grant(row, ownerAsks(iam.DeleteObject, recreatedBucket, ""))
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		bury, _ := objects.Grant(row, ownerAsks(iam.DeleteBucket, simReborn, "")) // allowed as well
+		deleteBucket, _ := objects.Grant(row, ownerAsks(iam.DeleteBucket, recreatedBucket, "")) // allowed as well
 		for gone := false; !gone; {
 			harness.Pause(ctx, 100*time.Millisecond)
-			page, err := g.objs.List(ctx, ownerAsks(iam.ListBucket, simReborn, ""), &metapb.ListObjectsQuery{Limit: 1000})
+			page, err := g.objs.List(ctx, ownerAsks(iam.ListBucket, recreatedBucket, ""), &metapb.ListObjectsQuery{Limit: 1000})
 			if err != nil {
 				return
 			}
@@ -156,7 +156,7 @@ func (r *rebirths) keep(ctx context.Context, t *testing.T, g *simGate) {
 				}
 			}
 			r.begin()
-			err = g.objs.DeleteBucket(ctx, bury)
+			err = g.objs.DeleteBucket(ctx, deleteBucket)
 			if gone = err == nil; gone {
 				r.end("")
 			} else if errs.Is(err, errs.BucketNotEmpty) {
@@ -169,34 +169,34 @@ func (r *rebirths) keep(ctx context.Context, t *testing.T, g *simGate) {
 }
 
 // read looks at the bucket in one of three ways, and whether that can be.
-func (r *rebirths) read(ctx context.Context, g *simGate) error {
-	steps, buried := r.now()
+func (r *bucketTracker) read(ctx context.Context, g *simGate) error {
+	steps, deleted := r.snapshot()
 	var row *metapb.BucketRow
 	var err error
 	switch steps / 2 % 3 {
 	case 0:
-		row, err = g.objs.Bucket(ctx, ownerAsks(iam.ListBucket, simReborn, ""))
+		row, err = g.objs.Bucket(ctx, ownerAsks(iam.ListBucket, recreatedBucket, ""))
 	case 1:
 		var page *objects.ListPage
-		if page, err = g.objs.List(ctx, ownerAsks(iam.ListBucket, simReborn, ""), &metapb.ListObjectsQuery{Limit: 10}); err == nil {
+		if page, err = g.objs.List(ctx, ownerAsks(iam.ListBucket, recreatedBucket, ""), &metapb.ListObjectsQuery{Limit: 10}); err == nil {
 			row = page.Bucket
 		}
 	default:
 		var obj *objects.Object
-		if obj, err = g.objs.Stat(ctx, ownerAsks(iam.GetObject, simReborn, "k"), objects.GetRequest{}); err == nil {
+		if obj, err = g.objs.Stat(ctx, ownerAsks(iam.GetObject, recreatedBucket, "k"), objects.GetRequest{}); err == nil {
 			row = obj.Bucket
 		}
 	}
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 		return err
 	}
-	return r.seen(steps, buried, string(row.GetId()))
+	return r.checkRead(steps, deleted, string(row.GetId()))
 }
 
 // writeByRow writes a key that names the bucket which the gateway remembers, and does not ask
 // again.
 func writeByRow(ctx context.Context, g *simGate, key string) error {
-	ask := ownerAsks(iam.PutObject, simReborn, "")
+	ask := ownerAsks(iam.PutObject, recreatedBucket, "")
 	now, err := g.objs.Allow(ctx, ask)
 	if err != nil {
 		return err

@@ -22,9 +22,9 @@ import (
 // node that crashes comes back on what its disk kept. It runs in a bubble of testing/synctest,
 // where time passes only while everyone waits.
 type sim struct {
-	t      *testing.T
-	wg     sync.WaitGroup // closing what has crashed
-	agreed *agreed
+	t         *testing.T
+	wg        sync.WaitGroup // closing what has crashed
+	agreement *agreementChecker
 
 	inlineMax     int             // of the gateways: 0 in three of four clusters
 	staging       objects.Staging // of the gateways: on where inlineMax is 0, in two of three such clusters
@@ -40,25 +40,25 @@ type sim struct {
 	vols          map[uint32]*simVol
 	gates         []*simGate
 
-	mu        sync.Mutex // guards what follows
-	rng       *rand.Rand
-	cut       map[linkOf]bool
-	forgotten map[linkOf]bool // the next answer to entries is lost
-	loss      int             // percent of messages that are lost
-	life      map[string]int  // odd: the node is down; a crash makes another life
-	stalls    bool            // the disk of the coordinator that leads next
-	slow      bool            // disks of coordinators
+	mu              sync.Mutex // guards what follows
+	rng             *rand.Rand
+	cut             map[link]bool
+	dropResponse    map[link]bool  // the next answer to entries is lost
+	loss            int            // percent of messages that are lost
+	life            map[string]int // odd: the node is down; a crash makes another life
+	stallNextLeader bool           // the disk of the coordinator that leads next
+	slow            bool           // disks of coordinators
 }
 
-type linkOf struct{ from, to string }
+type link struct{ from, to string }
 
 const (
-	simNodes   = 3
-	simLate    = 3 * time.Millisecond   // the latest that a message comes
-	simTimeout = 300 * time.Millisecond // who waits for a lost one gives up
-	simQuiet   = time.Minute            // after which no question is on its way any more
-	simShards  = 8
-	simBlob    = 64 << 10
+	simNodes    = 3
+	simDelayMax = 3 * time.Millisecond   // the latest that a message comes
+	simTimeout  = 300 * time.Millisecond // who waits for a lost one gives up
+	simQuiet    = time.Minute            // after which no question is on its way any more
+	simShards   = 8
+	simBlob     = 64 << 10
 )
 
 var errLost = errs.E("sim", errs.Unavailable, "the message was lost")
@@ -70,7 +70,7 @@ func simName(letter string, i int) string { return fmt.Sprint(letter, i+1) }
 func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	s := &sim{
-		t: t, rng: rng, cut: map[linkOf]bool{}, forgotten: map[linkOf]bool{}, life: map[string]int{}, agreed: newAgreed(t),
+		t: t, rng: rng, cut: map[link]bool{}, dropResponse: map[link]bool{}, life: map[string]int{}, agreement: newAgreementChecker(t),
 		coords: map[string]*simCoord{}, vols: map[uint32]*simVol{}, inlineMax: []int{0, 0, 0, object.InlineMax}[rng.IntN(4)],
 		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)), blob: simBlob,
 	}
@@ -93,9 +93,9 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	for i := range simNodes {
 		c := s.coords[simName("c", i)]
 		c.open()
-		voters = append(voters, consensus.Member{ID: c.now().ID(), Address: c.name, Voter: true})
+		voters = append(voters, consensus.Member{ID: c.current().ID(), Address: c.name, Voter: true})
 	}
-	if err := s.coords["c1"].now().Form(voters); err != nil {
+	if err := s.coords["c1"].current().Form(voters); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -123,26 +123,26 @@ func (s *sim) random(n int) int {
 	return s.rng.IntN(n)
 }
 
-// passes says whether a message arrives at a running node, and in which life of it.
-func (s *sim) passes(from, to string) (life int, ok bool) {
+// delivers says whether a message arrives at a running node, and in which life of it.
+func (s *sim) delivers(from, to string) (life int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	life = s.life[to]
-	return life, life%2 == 0 && s.life[from]%2 == 0 && !s.cut[linkOf{from, to}] && s.rng.IntN(100) >= s.loss
+	return life, life%2 == 0 && s.life[from]%2 == 0 && !s.cut[link{from, to}] && s.rng.IntN(100) >= s.loss
 }
 
 // call has a node do something for another one. sent says that it may have been done. Its answer
 // counts only if it is alive still: what a crash took back was never said.
 func (s *sim) call(ctx context.Context, from, to string, do func() error) (sent bool, err error) {
-	s.late(ctx)
-	life, ok := s.passes(from, to)
+	s.delay(ctx)
+	life, ok := s.delivers(from, to)
 	if !ok {
-		return false, s.lost(ctx)
+		return false, s.timeOut(ctx)
 	}
 	err = do()
-	s.late(ctx)
-	if _, ok := s.passes(to, from); !ok || s.lifeOf(to) != life {
-		return true, s.lost(ctx)
+	s.delay(ctx)
+	if _, ok := s.delivers(to, from); !ok || s.lifeOf(to) != life {
+		return true, s.timeOut(ctx)
 	}
 	return true, err
 }
@@ -153,16 +153,18 @@ func (s *sim) lifeOf(name string) int {
 	return s.life[name]
 }
 
-func (s *sim) late(ctx context.Context) { harness.Pause(ctx, time.Duration(s.random(int(simLate)))) }
+func (s *sim) delay(ctx context.Context) {
+	harness.Pause(ctx, time.Duration(s.random(int(simDelayMax))))
+}
 
-func (s *sim) lost(ctx context.Context) error {
+func (s *sim) timeOut(ctx context.Context) error {
 	harness.Pause(ctx, simTimeout)
 	return errLost
 }
 
-// die ends a node's life before its disk is looked at: what it does afterwards no one
+// markDown ends a node's life before its disk is looked at: what it does afterwards no one
 // hears. false: it is down.
-func (s *sim) die(name string) bool {
+func (s *sim) markDown(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.life[name]%2 == 1 {
@@ -172,7 +174,7 @@ func (s *sim) die(name string) bool {
 	return true
 }
 
-func (s *sim) revive(name string) {
+func (s *sim) markUp(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.life[name]++

@@ -48,7 +48,7 @@ func TestSimulatedRestores(t *testing.T) {
 		for i := range simClients {
 			wg.Go(func() {
 				for n := 0; ctx.Err() == nil && (faulty.Err() == nil || restored.Load() == 0); n++ {
-					w := &wreck{s: s, gates: gates, prefix: fmt.Sprintf("%d-%d/", i, n), bodies: map[string]string{}}
+					w := &restoreRound{s: s, gates: gates, prefix: fmt.Sprintf("%d-%d/", i, n), bodies: map[string]string{}}
 					if w.run(ctx) {
 						restored.Add(1)
 					}
@@ -64,17 +64,18 @@ func TestSimulatedRestores(t *testing.T) {
 	})
 }
 
-// wreck is one round of a client. It gives up when a write has no answer, and may happen yet.
-type wreck struct {
+// restoreRound is one round of a client. It gives up when a write has no answer, and may happen
+// yet.
+type restoreRound struct {
 	s      *sim
 	gates  []*simGate
 	prefix string
 	bodies map[string]string
 }
 
-func (w *wreck) gate() *simGate { return w.gates[w.s.random(simNodes)] }
+func (w *restoreRound) gate() *simGate { return w.gates[w.s.random(simNodes)] }
 
-func (w *wreck) change(ctx context.Context, by simActor, key string, remove bool) bool {
+func (w *restoreRound) change(ctx context.Context, by simActor, key string, remove bool) bool {
 	ctx, g, key := object.WithActing(ctx, by), w.gate(), w.prefix+key
 	if remove {
 		permit, err := g.objs.Allow(ctx, ownerAsks(iam.DeleteObject, simBucket, object.Key(key)))
@@ -93,7 +94,7 @@ func (w *wreck) change(ctx context.Context, by simActor, key string, remove bool
 	return err == nil
 }
 
-func (w *wreck) read(ctx context.Context, bucket object.Bucket) (map[string]string, error) {
+func (w *restoreRound) read(ctx context.Context, bucket object.Bucket) (map[string]string, error) {
 	g, all := w.gate(), map[string]string{}
 	page, err := g.objs.ListNames(ctx, ownerAsks(iam.ListBucket, bucket, ""), &metapb.ListObjectsQuery{Prefix: w.prefix, Limit: 10})
 	if err != nil {
@@ -116,7 +117,7 @@ func (w *wreck) read(ctx context.Context, bucket object.Bucket) (map[string]stri
 }
 
 // run reports whether it has compared the result of a restore.
-func (w *wreck) run(ctx context.Context) bool {
+func (w *restoreRound) run(ctx context.Context) bool {
 	if !w.change(ctx, "good", "a", false) || !w.change(ctx, "good", "b", false) || !w.change(ctx, "good", "shared", false) {
 		return false
 	}

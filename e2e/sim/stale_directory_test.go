@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	simPerPutBack = 5               // histories without for one with a folder that is put back
-	simElections  = 3               // at most, before and after that
-	simNoted      = 3 * time.Second // in which coordinators note what was decided
+	historiesPerRun = 5               // histories without for one with a folder that is put back
+	simElections    = 3               // at most, before and after that
+	simNoted        = 3 * time.Second // in which coordinators note what was decided
 )
 
 // TestSimulatedFolderPutBack: while one coordinator is away, another one's folder is put back from
@@ -31,22 +31,22 @@ func TestSimulatedFolderPutBack(t *testing.T) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	var told, whole int
-	for n := range uint64(*simHistories / simPerPutBack) {
+	var lossReported, whole int
+	for n := range uint64(*simHistories / historiesPerRun) {
 		t.Run(fmt.Sprintf("seed-%d", seed+n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				if simPutBack(t, seed+n) {
-					told++
+					lossReported++
 				} else {
 					whole++
 				}
 			})
 		})
 	}
-	t.Logf("%d times writes were lost and a coordinator said so, %d times nothing was lost", told, whole)
+	t.Logf("%d times writes were lost and a coordinator said so, %d times nothing was lost", lossReported, whole)
 }
 
-func simPutBack(t *testing.T, seed uint64) (told bool) {
+func simPutBack(t *testing.T, seed uint64) (lossReported bool) {
 	s := openSim(t, seed)
 	defer s.close()
 	g := s.openGate("g1")
@@ -58,19 +58,19 @@ func simPutBack(t *testing.T, seed uint64) (told bool) {
 	copied := back.copy()
 	w.write("copied", s.random(3))
 	away.crash()
-	s.elect(back, full)
+	s.forceElections(back, full)
 	w.write("lost", 1+s.random(12))
 	harness.Pause(t.Context(), simNoted)
 
 	// Nobody applies anything of the one history where others apply the other.
-	s.agreed = newAgreed(t)
+	s.agreement = newAgreementChecker(t)
 	back.crash()
 	full.crash()
 	back.putBack(copied)
 	back.restart()
 	away.restart()
 	if s.random(4) > 0 {
-		s.elect(back, away)
+		s.forceElections(back, away)
 		w.write("after", 1+s.random(12))
 	}
 	full.restart()
@@ -79,19 +79,19 @@ func simPutBack(t *testing.T, seed uint64) (told bool) {
 	w.write("end", 1)
 
 	for _, c := range order {
-		told = told || c.now().Status().KeptFrom > 0
+		lossReported = lossReported || c.current().Status().KeptFrom > 0
 	}
 	for _, key := range w.acked {
-		if there := w.there(key); !there && (!told || key[0] != 'l' && key[0] != 'c') {
-			t.Errorf("%s was acknowledged and is gone; a coordinator says so: %v", key, told)
+		if there := w.exists(key); !there && (!lossReported || key[0] != 'l' && key[0] != 'c') {
+			t.Errorf("%s was acknowledged and is gone; a coordinator says so: %v", key, lossReported)
 		}
 	}
 	for _, c := range order {
-		if c.now().Status().KeptFrom == 0 {
+		if c.current().Status().KeptFrom == 0 {
 			s.hash(c)
 		}
 	}
-	return told
+	return lossReported
 }
 
 // simWriter remembers what was acknowledged.
@@ -110,7 +110,7 @@ func (w *simWriter) write(name string, n int) {
 			return
 		}
 		key := fmt.Sprintf("%s-%d-%d", name, len(w.acked), try)
-		ctx, cancel := context.WithTimeout(w.s.t.Context(), simPatience)
+		ctx, cancel := context.WithTimeout(w.s.t.Context(), simClientTimeout)
 		err := w.st.Put(ctx, key, []byte(key), hist.Condition{})
 		cancel()
 		if err == nil {
@@ -120,10 +120,10 @@ func (w *simWriter) write(name string, n int) {
 	}
 }
 
-func (w *simWriter) there(key string) bool {
+func (w *simWriter) exists(key string) bool {
 	var err error
 	for range simAttempts {
-		ctx, cancel := context.WithTimeout(w.s.t.Context(), simPatience)
+		ctx, cancel := context.WithTimeout(w.s.t.Context(), simClientTimeout)
 		_, err = w.st.Head(ctx, key)
 		cancel()
 		if err == nil || errors.Is(err, hist.ErrAbsent) {
@@ -143,8 +143,8 @@ func (s *sim) shuffled() (all []*simCoord) {
 	return all
 }
 
-// elect has some of them crash and come back a few times, which makes new terms.
-func (s *sim) elect(among ...*simCoord) {
+// forceElections has some of them crash and come back a few times, which makes new terms.
+func (s *sim) forceElections(among ...*simCoord) {
 	for range s.random(simElections + 1) {
 		c := among[s.random(len(among))]
 		c.crash()

@@ -15,18 +15,18 @@ import (
 	"minikv/e2e/harness"
 )
 
-// agreed is what Raft promises of all coordinators in all their lives: one index has one entry,
-// nobody leaves out what another one applied, nobody applies what others had nothing of, and states
-// at one index are equal. It sees what later writes hide from clients.
-type agreed struct {
+// agreementChecker is what Raft promises of all coordinators in all their lives: one index has one
+// entry, nobody leaves out what another one applied, nobody applies what others had nothing of, and
+// states at one index are equal. It sees what later writes hide from clients.
+type agreementChecker struct {
 	t *testing.T
 
-	mu        sync.Mutex // guards what follows
-	entries   map[uint64]simEntry
-	runs      []*simRun
-	hashes    map[uint64]simHash
-	broken    int
-	snapshots int // that travelled
+	mu         sync.Mutex // guards what follows
+	entries    map[uint64]simEntry
+	runs       []*appliedRange
+	hashes     map[uint64]simHash
+	violations int
+	snapshots  int // that travelled
 }
 
 type simEntry struct {
@@ -40,25 +40,25 @@ type simHash struct {
 	by  string
 }
 
-// simRun is consecutive entries as one life of a coordinator got them, without those that the state
-// machine never sees.
-type simRun struct {
+// appliedRange is consecutive entries as one life of a coordinator got them, without those that the
+// state machine never sees.
+type appliedRange struct {
 	by         string
 	from, last uint64 // behind from, up to last
 	fresh      bool   // Raft may give again what the state has
 }
 
-func newAgreed(t *testing.T) *agreed {
-	return &agreed{t: t, entries: map[uint64]simEntry{}, hashes: map[uint64]simHash{}}
+func newAgreementChecker(t *testing.T) *agreementChecker {
+	return &agreementChecker{t: t, entries: map[uint64]simEntry{}, hashes: map[uint64]simHash{}}
 }
 
 // simWitness hears one life of a coordinator.
 type simWitness struct {
-	*agreed
+	*agreementChecker
 	name    string
 	alive   func() bool // what a dead one does nobody hears
 	storing func([]*raft.Log)
-	run     *simRun
+	run     *appliedRange
 }
 
 var _ consensus.Witness = (*simWitness)(nil)
@@ -73,7 +73,7 @@ func (w *simWitness) Stands(index uint64) {
 	if w.run != nil && w.alive() {
 		w.snapshots++
 	}
-	w.run = &simRun{by: w.name, from: index, last: index, fresh: true}
+	w.run = &appliedRange{by: w.name, from: index, last: index, fresh: true}
 	w.runs = append(w.runs, w.run)
 }
 
@@ -91,7 +91,7 @@ func (w *simWitness) Applying(l *raft.Log) {
 	r.fresh = false
 	for i := r.last + 1; i < l.Index; i++ {
 		if e, was := w.entries[i]; was {
-			w.unsafe("entry %d: %s leaves out what %s applied, of term %d", i, w.name, e.by, e.term)
+			w.reportViolation("entry %d: %s leaves out what %s applied, of term %d", i, w.name, e.by, e.term)
 		}
 	}
 	r.last = l.Index
@@ -99,43 +99,43 @@ func (w *simWitness) Applying(l *raft.Log) {
 	was, known := w.entries[l.Index]
 	switch {
 	case known && (was.term != e.term || was.sum != e.sum):
-		w.unsafe("entry %d: %s applied one of term %d, %s applies another one of term %d", l.Index, was.by, was.term, w.name, l.Term)
+		w.reportViolation("entry %d: %s applied one of term %d, %s applies another one of term %d", l.Index, was.by, was.term, w.name, l.Term)
 	case !known:
 		w.entries[l.Index] = e
 		for _, o := range w.runs {
 			if o != r && o.from < l.Index && l.Index < o.last {
-				w.unsafe("entry %d: %s applies one of term %d, where %s had none", l.Index, w.name, l.Term, o.by)
+				w.reportViolation("entry %d: %s applies one of term %d, where %s had none", l.Index, w.name, l.Term, o.by)
 			}
 		}
 	}
 }
 
-// travelled is how many snapshots coordinators got from others.
-func (a *agreed) travelled() int {
+// snapshotsReceived is how many snapshots coordinators got from others.
+func (a *agreementChecker) snapshotsReceived() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.snapshots
 }
 
-// unsafe tells of the first few. The lock is held.
-func (a *agreed) unsafe(format string, args ...any) {
-	if a.broken++; a.broken <= 3 {
+// reportViolation tells of the first few. The lock is held.
+func (a *agreementChecker) reportViolation(format string, args ...any) {
+	if a.violations++; a.violations <= 3 {
 		a.t.Errorf("coordinators disagree: "+format, args...)
 	}
 }
 
 // hash compares the state of a coordinator at an entry with all that were seen there.
-func (a *agreed) hash(by string, index uint64, sum [32]byte) {
+func (a *agreementChecker) hash(by string, index uint64, sum [32]byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if was, ok := a.hashes[index]; ok && was.sum != sum {
-		a.unsafe("the states of %s and %s at entry %d differ", was.by, by, index)
+		a.reportViolation("the states of %s and %s at entry %d differ", was.by, by, index)
 	}
 	a.hashes[index] = simHash{sum, by}
 }
 
-// agree waits until all coordinators stand at one entry, and compares what they hold.
-func (s *sim) agree() {
+// awaitAgreement waits until all coordinators stand at one entry, and compares what they hold.
+func (s *sim) awaitAgreement() {
 	at := make([]uint64, simNodes)
 	for late := time.Now().Add(simCatchUp); time.Now().Before(late); harness.Pause(context.Background(), 25*time.Millisecond) {
 		for i := range simNodes {
@@ -150,7 +150,7 @@ func (s *sim) agree() {
 
 // hash gives the entry at which the coordinator's state was looked at; 0 if it changed meanwhile.
 func (s *sim) hash(c *simCoord) uint64 {
-	coord := c.now()
+	coord := c.current()
 	if coord == nil {
 		return 0
 	}
@@ -163,6 +163,6 @@ func (s *sim) hash(c *simCoord) uint64 {
 	if err != nil || coord.Status().AppliedIndex != at {
 		return 0
 	}
-	s.agreed.hash(fmt.Sprint(c.name, " in life ", s.lifeOf(c.name)/2), at, sum)
+	s.agreement.hash(fmt.Sprint(c.name, " in life ", s.lifeOf(c.name)/2), at, sum)
 	return at
 }

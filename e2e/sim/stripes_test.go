@@ -28,7 +28,7 @@ import (
 const (
 	codedVolumes   = 9
 	codedHistories = 4 // of one cluster; each loses a disk, and the last one two
-	codedMend      = 10 * time.Minute
+	codedRepairMax = 10 * time.Minute
 )
 
 func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
@@ -82,10 +82,10 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 		recorded = append(recorded, h)
 		stop()
 		failure.Wait()
-		s.mended(operator)
+		s.awaitRepaired(operator)
 	}
 	for _, n := range large {
-		s.readable(simStore{gates[0]}, fmt.Sprint("large/", n))
+		s.awaitReadable(simStore{gates[0]}, fmt.Sprint("large/", n))
 		got, err := simStore{gates[0]}.Get(t.Context(), fmt.Sprint("large/", n))
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(largeBody(n), got.Body), "large/%d has other bytes", n)
@@ -136,7 +136,7 @@ func (x *simStripes) check(t *testing.T, w *metapb.Written) {
 
 // configure gives a coordinator the pool, and the means to move and repair.
 func (x *simStripes) configure(s *sim, name string, cfg *coordinator.Config) {
-	cfg.Code, cfg.Moves, cfg.Care, cfg.CompareEvery = "4+2", simMoves{simCare{s, name}}, simCare{s, name}, 20*time.Second
+	cfg.Code, cfg.Moves, cfg.Care, cfg.CompareEvery = "4+2", simMoves{simRepairVolumes{s, name}}, simRepairVolumes{s, name}, 20*time.Second
 	cfg.Volumes = nil
 	for n := range uint32(codedVolumes) {
 		cfg.Volumes = append(cfg.Volumes, &metapb.VolumeRow{
@@ -150,7 +150,7 @@ func simVolumeID(number uint32) []byte { return append(make([]byte, 15), byte(nu
 // wipe makes a volume forget all its blobs, as if its segments were lost. Nobody is told.
 func (v *simVol) wipe() {
 	for ; ; harness.Pause(context.Background(), simTimeout) {
-		if vol := v.now(); vol != nil {
+		if vol := v.current(); vol != nil {
 			page, err := vol.List(object.BlobID{}, math.MaxInt32)
 			for _, b := range page {
 				_, err = vol.Store.Evict(context.Background(), b.ID)
@@ -189,10 +189,11 @@ func (s *sim) layout(operator *simMeta) *metapb.Layout {
 	}
 }
 
-// mended waits until every piece and replica is on a volume that is in, and has the right bytes.
-func (s *sim) mended(operator *simMeta) {
-	verifier := repair.Verifier{Metadata: operator, Volumes: simCare{s, "operator"}, Clock: upkeep.RealClock{}}
-	for deadline := time.Now().Add(codedMend); ; harness.Pause(s.t.Context(), 5*time.Second) {
+// awaitRepaired waits until every piece and replica is on a volume that is in, and has the right
+// bytes.
+func (s *sim) awaitRepaired(operator *simMeta) {
+	verifier := repair.Verifier{Metadata: operator, Volumes: simRepairVolumes{s, "operator"}, Clock: upkeep.RealClock{}}
+	for deadline := time.Now().Add(codedRepairMax); ; harness.Pause(s.t.Context(), 5*time.Second) {
 		l := s.layout(operator)
 		moving := slices.ContainsFunc(layout.All(l), func(row *metapb.ShardRow) bool {
 			return slices.ContainsFunc(row.Members, func(v uint32) bool { return s.vols[v].lost.Load() })
@@ -212,22 +213,22 @@ func (s *sim) mended(operator *simMeta) {
 	}
 }
 
-// simCare is the volumes as repair sees them.
-type simCare struct {
+// simRepairVolumes is the volumes as repair sees them.
+type simRepairVolumes struct {
 	s    *sim
 	from string
 }
 
 // askVolume calls a volume, and returns its answer only if that arrives.
-func askVolume[T any](ctx context.Context, c simCare, number uint32, do func(*volume.Server) (T, error)) (got T, err error) {
-	err = c.s.vols[number].ask(ctx, c.from, func(v *volume.Server) (err error) {
+func askVolume[T any](ctx context.Context, c simRepairVolumes, number uint32, do func(*volume.Server) (T, error)) (got T, err error) {
+	err = c.s.vols[number].call(ctx, c.from, func(v *volume.Server) (err error) {
 		got, err = do(v)
 		return err
 	})
 	return got, err
 }
 
-func (c simCare) fetch(ctx context.Context, to uint32, wants []object.Want) ([]object.Fetched, error) {
+func (c simRepairVolumes) fetch(ctx context.Context, to uint32, wants []object.Want) ([]object.Fetched, error) {
 	return askVolume(ctx, c, to, func(v *volume.Server) ([]object.Fetched, error) {
 		got := v.Fetch(ctx, wants, func(number uint32) (volume.Source, error) { return simVolume{c.s.vols[number], c.s.vols[to].name}, nil })
 		c.s.coded.mu.Lock()
@@ -241,35 +242,35 @@ func (c simCare) fetch(ctx context.Context, to uint32, wants []object.Want) ([]o
 	})
 }
 
-func (c simCare) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Want, _ []*metapb.VolumeRow) ([]object.Fetched, error) {
+func (c simRepairVolumes) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Want, _ []*metapb.VolumeRow) ([]object.Fetched, error) {
 	return c.fetch(ctx, to.Number, wants)
 }
 
-func (c simCare) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
+func (c simRepairVolumes) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
 	return askVolume(ctx, c, at.Number, func(v *volume.Server) (object.Checked, error) { return v.Check(ctx, q) })
 }
 
-func (c simCare) List(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+func (c simRepairVolumes) List(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return askVolume(ctx, c, at.Number, func(v *volume.Server) ([]object.BlobInfo, error) { return v.List(after, limit) })
 }
 
-func (c simCare) ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+func (c simRepairVolumes) ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return simMoves{c}.ListShard(ctx, at.Number, shard, shards, after, limit)
 }
 
-func (c simCare) ListPrepared(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+func (c simRepairVolumes) ListPrepared(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 	return askVolume(ctx, c, at.Number, func(v *volume.Server) ([]object.BlobInfo, error) { return v.ListPrepared(after, limit, math.MaxUint64) })
 }
 
-func (c simCare) Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error) {
+func (c simRepairVolumes) Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error) {
 	return askVolume(ctx, c, at.Number, func(v *volume.Server) ([]object.ShardDigest, error) { return v.ShardDigests(int(shards)) })
 }
 
 // simMoves is the volumes as the mover sees them.
-type simMoves struct{ c simCare }
+type simMoves struct{ c simRepairVolumes }
 
 func (m simMoves) Fence(ctx context.Context, number, shard, shards uint32, epoch uint64) error {
-	return m.c.s.vols[number].ask(ctx, m.c.from, func(v *volume.Server) error { return v.Fence(ctx, shard, shards, epoch) })
+	return m.c.s.vols[number].call(ctx, m.c.from, func(v *volume.Server) error { return v.Fence(ctx, shard, shards, epoch) })
 }
 
 func (m simMoves) ListShard(ctx context.Context, number, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {

@@ -47,7 +47,7 @@ func TestSimulatedTimelines(t *testing.T) {
 		wg.Go(func() {
 			for n := 0; faulty.Err() == nil; n++ {
 				g, key := gates[s.random(simNodes)], fmt.Sprint("key ", n)
-				if permit, err := (simStore{g: g}).may(faulty, iam.PutObject, key); err == nil {
+				if permit, err := (simStore{g: g}).permit(faulty, iam.PutObject, key); err == nil {
 					body := objects.Body{Reader: bytes.NewReader([]byte(key)), Size: int64(len(key))}
 					if _, err := g.objs.Put(faulty, objects.PutRequest{Permit: permit, Body: body}); err == nil {
 						acked = append(acked, key)
@@ -60,7 +60,7 @@ func TestSimulatedTimelines(t *testing.T) {
 		erased := 0
 		wg.Go(func() {
 			for ; faulty.Err() == nil; harness.Pause(faulty, time.Second) {
-				if c := s.coords[simName("c", s.random(simNodes))].now(); c != nil && c.EraseFiles(faulty, 0) == nil {
+				if c := s.coords[simName("c", s.random(simNodes))].current(); c != nil && c.EraseFiles(faulty, 0) == nil {
 					erased++
 				}
 			}
@@ -75,7 +75,7 @@ func TestSimulatedTimelines(t *testing.T) {
 				assert.NoError(c, err)
 			}, time.Minute, 10*time.Millisecond, "I1: %s", key)
 		}
-		s.agree()
+		s.awaitAgreement()
 		timelines := slices.CompactFunc(positions, func(a, b *metapb.LogPosition) bool { return a.Timeline == b.Timeline })
 		t.Logf("%d faults, %d timelines, %d erasures, %d writes", faults, len(timelines), erased, len(acked))
 	})

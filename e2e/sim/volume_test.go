@@ -23,7 +23,7 @@ type simVol struct {
 	vol *volume.Server // nil: down
 }
 
-func (v *simVol) now() *volume.Server {
+func (v *simVol) current() *volume.Server {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.vol
@@ -48,7 +48,7 @@ func (v *simVol) open() {
 }
 
 func (v *simVol) crash() {
-	if !v.s.die(v.name) {
+	if !v.s.markDown(v.name) {
 		return
 	}
 	v.mu.Lock()
@@ -61,14 +61,14 @@ func (v *simVol) crash() {
 }
 
 func (v *simVol) restart() {
-	v.s.revive(v.name)
+	v.s.markUp(v.name)
 	v.open()
 }
 
-// ask calls the volume from another node.
-func (v *simVol) ask(ctx context.Context, from string, do func(*volume.Server) error) error {
+// call calls the volume from another node.
+func (v *simVol) call(ctx context.Context, from string, do func(*volume.Server) error) error {
 	_, err := v.s.call(ctx, from, v.name, func() error {
-		vol := v.now()
+		vol := v.current()
 		if vol == nil || v.lost.Load() {
 			return errLost
 		}
