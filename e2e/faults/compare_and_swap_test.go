@@ -57,8 +57,9 @@ func (g *generations) enough() bool {
 	return g.wins > casWins
 }
 
-// twice names generations that two attempts replaced, whether or not their writers were told.
-func (g *generations) twice() (all []string) {
+// doubleReplacements names generations that two attempts replaced, whether or not their writers
+// were told.
+func (g *generations) doubleReplacements() (all []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	by := map[string]string{}
@@ -88,7 +89,7 @@ func TestClusterCAS(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), gateways[0].AWS(harness.Retries), bucket, key, []byte("0")))
 	g := &generations{replaced: map[string]string{}, done: map[string]bool{}}
 	var kills atomic.Int64
-	ctx, cancel := lasting(t.Context(), *casDuration, func() bool { return g.enough() && kills.Load() > 0 })
+	ctx, cancel := runUntilEnough(t.Context(), *casDuration, func() bool { return g.enough() && kills.Load() > 0 })
 	defer cancel()
 	var wg sync.WaitGroup
 	for w := range casWriters {
@@ -107,7 +108,7 @@ func TestClusterCAS(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	require.Empty(t, g.twice())
+	require.Empty(t, g.doubleReplacements())
 	require.Greater(t, g.wins, casWins)
 	require.NotZero(t, kills.Load())
 	t.Logf("%d generations were acknowledged, %d kills", g.wins, kills.Load())

@@ -23,11 +23,11 @@ var (
 )
 
 const (
-	failoverMax   = 5 * time.Second // I13
-	failoverSlow  = 3 * time.Second // the nodes' logs are shown
-	failoverAnew  = 8               // how often in all a time is taken anew because the machine stood still during it
-	failoverMany  = 4               // times of which more than half are within failoverMax, whatever the machine does
-	failoverGrant = 5 * time.Second // added when it did again and again: as much as it stood still, and one more election
+	failoverMax     = 5 * time.Second // I13
+	failoverSlow    = 3 * time.Second // the nodes' logs are shown
+	failoverRetries = 8               // how often in all a time is taken anew because the machine stood still during it
+	failoverMany    = 4               // times of which more than half are within failoverMax, whatever the machine does
+	failoverGrace   = 5 * time.Second // added when it did again and again: as much as it stood still, and one more election
 )
 
 // TestFailover: after each loss of the leader writes and reads are answered within 5 s, and the
@@ -52,20 +52,20 @@ func TestFailover(t *testing.T) {
 		{"isolate", func(n *harness.Node) { r.f.Isolate(n.Name) }, func(*harness.Node) { r.f.Net.Heal() }, cuts},
 	} {
 		var resumed, longest, excused []time.Duration
-		for anew := failoverAnew; len(resumed) < way.times; {
+		for retries := failoverRetries; len(resumed) < way.times; {
 			marks := r.logLengths()
-			first, last, stood := r.failover(way.lose, way.back)
-			if first > failoverMax && stood > 0 {
-				t.Logf("%s: resumed after %v; the machine stood still for %v", way.name, first, stood)
-				if anew--; anew >= 0 {
+			first, last, stalled := r.failover(way.lose, way.back)
+			if first > failoverMax && stalled > 0 {
+				t.Logf("%s: resumed after %v; the machine stood still for %v", way.name, first, stalled)
+				if retries--; retries >= 0 {
 					continue
 				}
-				require.LessOrEqual(t, first, failoverMax+failoverGrant+stood)
+				require.LessOrEqual(t, first, failoverMax+failoverGrace+stalled)
 				excused = append(excused, first)
 			}
 			if first > failoverSlow {
 				t.Logf("%s: resumed after %v, the longest took %v", way.name, first, last)
-				r.tellLogs(marks)
+				r.printLogs(marks)
 			}
 			resumed, longest = append(resumed, first), append(longest, last)
 		}
@@ -93,7 +93,7 @@ const (
 // how long the longest took that was under way until then, and how long the machine stood still
 // meanwhile. Requests follow one another without waiting for answers, a write and a read of
 // what it wrote in turn.
-func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, stood time.Duration) {
+func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, stalled time.Duration) {
 	leader, gateway := r.f.Leader(), r.f.Gateways()[0]
 	require.NoError(r.t, r.store(r.t.Context(), r.newKey(), content{1, 1000})) // it works, and the gateway knows the leader
 	client := r.clients[gateway]
@@ -107,10 +107,10 @@ func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, s
 		probes.Go(func() {
 			began := time.Since(start)
 			key, v := r.newKey(), content{1, 1000}
-			r.may(key, v)
+			r.mayContain(key, v)
 			err := r.put(r.t.Context(), client, key, v)
 			if err == nil {
-				r.is(key, v)
+				r.setContent(key, v)
 				err = r.read(r.t.Context(), gateway, key)
 			}
 			if err == nil {
@@ -124,7 +124,7 @@ func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, s
 		}
 	}
 	probes.Wait()
-	stood = r.stalls.Since(start)
+	stalled = r.stalls.Since(start)
 	close(answers)
 	enough()
 	resumed = time.Hour
@@ -142,7 +142,7 @@ func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, s
 		}
 		return nil
 	})
-	return resumed, longest, stood
+	return resumed, longest, stalled
 }
 
 // distribution is least, median, 90 % and most of some times.
@@ -163,8 +163,8 @@ func (r *faultRun) logLengths() map[string]int {
 	return lengths
 }
 
-// tellLogs shows what coordinators and gateways have logged since, but for requests.
-func (r *faultRun) tellLogs(since map[string]int) {
+// printLogs shows what coordinators and gateways have logged since, but for requests.
+func (r *faultRun) printLogs(since map[string]int) {
 	for _, n := range append(r.f.Coordinators(), r.f.Gateways()...) {
 		for line := range strings.Lines(n.Log()[since[n.Name]:]) {
 			if !strings.Contains(line, "\trequest\t") {

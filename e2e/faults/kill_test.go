@@ -25,8 +25,8 @@ import (
 var killRounds = flag.Int("kill.rounds", 5, "how often the kill test kills the server")
 
 const (
-	killWriters     = 6
-	killKeysPerGoer = 8 // every writer rewrites its own keys
+	killWriters       = 6
+	killKeysPerWriter = 8 // every writer rewrites its own keys
 )
 
 // history is what one writer knows of one key: the last acknowledged value and what
@@ -94,7 +94,7 @@ func killWriter(ctx context.Context, n *harness.Node, bucket string, h *history,
 	acked := 0
 	for ctx.Err() == nil {
 		seed++
-		key := fmt.Sprintf("w%d/%d", w, rand.IntN(killKeysPerGoer))
+		key := fmt.Sprintf("w%d/%d", w, rand.IntN(killKeysPerWriter))
 		var err error
 		switch p := rand.IntN(100); {
 		case p < 15:

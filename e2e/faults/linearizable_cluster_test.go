@@ -55,17 +55,17 @@ func TestClusterLinearizable(t *testing.T) {
 	}
 }
 
-// clusterAttempt is how long a client waits; afterwards its operation may have happened.
-const clusterAttempt = 3 * time.Second
+// clusterTimeout is how long a client waits; afterwards its operation may have happened.
+const clusterTimeout = 3 * time.Second
 
-// faultAcknowledged operations are the fewest of a history that says anything.
-const faultAcknowledged = 20
+// clusterAcknowledgedMin operations are the fewest of a history that says anything.
+const clusterAcknowledgedMin = 20
 
 func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.Weights) {
 	awaitService(t, f)
 	w := hist.Workload{
 		Seed: seed, Weights: weights, Prefix: fmt.Sprintf("cluster/%x/", seed), SizeMax: 300_000, Pause: linearizablePause,
-		Timeout: clusterAttempt, UnknownMax: unknownMax,
+		Timeout: clusterTimeout, UnknownMax: unknownMax,
 	}
 	var keys []string
 	for i := range linearizableKeys {
@@ -78,7 +78,7 @@ func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.We
 		n := gateways[i%len(gateways)]
 		stores = append(stores, storeAt(t, n, *faultMachines))
 	}
-	ctx, cancel := lasting(t.Context(), *faultDuration, func() bool { return r.History().Acknowledged() > faultAcknowledged })
+	ctx, cancel := runUntilEnough(t.Context(), *faultDuration, func() bool { return r.History().Acknowledged() > clusterAcknowledgedMin })
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
@@ -90,7 +90,7 @@ func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.We
 	awaitService(t, f)
 	w.Settle(t.Context(), r, stores[0])
 	h := r.History()
-	require.Greater(t, h.Acknowledged(), faultAcknowledged, "too little happened: %v", h.Stats())
+	require.Greater(t, h.Acknowledged(), clusterAcknowledgedMin, "too little happened: %v", h.Stats())
 	require.NotZero(t, faults)
 	began := time.Now()
 	require.NoError(t, hist.Check(h, 0), "seed %d", seed)
@@ -104,7 +104,7 @@ func awaitService(t *testing.T, f *harness.Fleet) {
 	for _, g := range f.Gateways() {
 		g.WaitReady()
 		harness.Eventually(t, 2*time.Minute, g.Name+" serves", func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), clusterAttempt)
+			ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout)
 			defer cancel()
 			return harness.PutKey(ctx, g.AWS(), restBucket, "service", []byte(g.Name))
 		})

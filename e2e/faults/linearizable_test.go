@@ -29,8 +29,8 @@ const (
 	// unknownMax writes without an answer are as many as a history of real processes seldom has, and
 	// can surely be checked in time.
 	unknownMax = 16
-	// linearizableAcknowledged operations are the fewest of a history that says anything.
-	linearizableAcknowledged = 100
+	// linearizableAcknowledgedMin operations are the fewest of a history that says anything.
+	linearizableAcknowledgedMin = 100
 	// linearizablePause keeps a history at a length that can be checked within the time.
 	linearizablePause = 4 * time.Millisecond
 )
@@ -71,18 +71,18 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 	for range linearizableClients {
 		stores = append(stores, storeAt(t, n, false))
 	}
-	ctx, cancel := lasting(t.Context(), *linearizableDuration, func() bool { return r.History().Acknowledged() > linearizableAcknowledged })
+	ctx, cancel := runUntilEnough(t.Context(), *linearizableDuration, func() bool { return r.History().Acknowledged() > linearizableAcknowledgedMin })
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		w.Run(ctx, r, stores)
 	}()
-	kills := killNowAndThen(ctx, n)
+	kills := killRepeatedly(ctx, n)
 	<-done
 	w.Settle(t.Context(), r, stores[0])
 	h := r.History()
-	require.Greater(t, h.Acknowledged(), linearizableAcknowledged, "too little happened: %v", h.Stats())
+	require.Greater(t, h.Acknowledged(), linearizableAcknowledgedMin, "too little happened: %v", h.Stats())
 	start := time.Now()
 	err := hist.Check(h, 4*time.Minute) // on a busy machine
 	require.NoError(t, err, "seed %d", seed)
@@ -90,8 +90,8 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 		seed, len(h.Entries), h.Acknowledged(), kills, time.Since(start).Round(time.Millisecond), h.Stats())
 }
 
-// killNowAndThen restarts the server a few times until ctx ends; it is running then.
-func killNowAndThen(ctx context.Context, n *harness.Node) (kills int) {
+// killRepeatedly restarts the server a few times until ctx ends; it is running then.
+func killRepeatedly(ctx context.Context, n *harness.Node) (kills int) {
 	for {
 		timer := time.NewTimer(*linearizableDuration/8 + rand.N(*linearizableDuration/4))
 		select {
@@ -105,13 +105,13 @@ func killNowAndThen(ctx context.Context, n *harness.Node) (kills int) {
 	}
 }
 
-// lastingMore is how much longer than asked for something may last.
-const lastingMore = time.Minute
+// extensionMax is how much longer than asked for something may last.
+const extensionMax = time.Minute
 
-// lasting ends after d, and later where not enough has happened by then: on a busy machine faults
-// may take nearly all of a short time.
-func lasting(parent context.Context, d time.Duration, enough func() bool) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(parent, d+lastingMore)
+// runUntilEnough ends after d, and later where not enough has happened by then: on a busy machine
+// faults may take nearly all of a short time.
+func runUntilEnough(parent context.Context, d time.Duration, enough func() bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(parent, d+extensionMax)
 	go func() {
 		defer cancel()
 		for harness.Pause(ctx, d); ctx.Err() == nil && !enough(); {

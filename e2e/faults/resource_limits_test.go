@@ -199,9 +199,9 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestFirstStartWithoutRoom: the error says where the room lacks and what helps, and the folder is
+// TestFirstStartOnFullDisk: the error says where the room lacks and what helps, and the folder is
 // not half made: with room it starts.
-func TestFirstStartWithoutRoom(t *testing.T) {
+func TestFirstStartOnFullDisk(t *testing.T) {
 	t.Parallel()
 	mnt := mountSmall(t, 640<<20)
 	filler := filepath.Join(mnt, "filler")

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	faultAnswered = time.Minute     // a client that tries again is answered within
-	faultAttempt  = 4 * time.Second // and gives up one attempt after, the first two; later ones have twice and four times as long
-	faultPause    = 50 * time.Millisecond
-	faultAvoid    = 10 * time.Second // a gateway that did not answer is asked last
+	faultResponseMax    = time.Minute     // a client that tries again is answered within
+	faultAttemptTimeout = 4 * time.Second // and gives up one attempt after, the first two; later ones have twice and four times as long
+	faultPause          = 50 * time.Millisecond
+	faultAvoid          = 10 * time.Second // a gateway that did not answer is asked last
 )
 
 // content is the bytes of an object, made of a seed; the zero value is no object.
@@ -43,31 +43,31 @@ type faultRun struct {
 	gates   []*harness.Node // the gateways; loads take them from here while nodes join the fleet
 	stalls  *harness.Stalls
 
-	mu      sync.Mutex // guards what follows: loads run beside steps
-	seq     uint64
-	objects map[string][]content // what each key may be: one, unless an attempt was not answered
-	strays  map[string][]stray   // what attempts that were not answered may still do to each key
-	loads   map[string]bool      // keys that belong to a client of a load
-	turn    int                  // whose gateway's it is
-	silent  map[*s3.Client]time.Time
+	mu           sync.Mutex // guards what follows: loads run beside steps
+	seq          uint64
+	objects      map[string][]content // what each key may be: one, unless an attempt was not answered
+	strays       map[string][]stray   // what attempts that were not answered may still do to each key
+	loadKeys     map[string]bool      // keys that belong to a client of a load
+	turn         int                  // whose gateway's it is
+	unresponsive map[*s3.Client]time.Time
 
-	puts     map[string]*halfPut
-	uploads  map[string]*openUpload
-	stutters sync.WaitGroup
-	calm     context.CancelFunc // ends the stutters
-	load     *faultLoad
-	it       *harness.Node // whose clock or disk was changed last
-	blobs    uint64        // at the step of that name
-	usual    time.Duration // within which 99 of 100 operations of a load were answered, without a limit
+	puts         map[string]*halfPut
+	uploads      map[string]*openUpload
+	stutters     sync.WaitGroup
+	stopStutters context.CancelFunc // ends the stutters
+	load         *faultLoad
+	lastTarget   *harness.Node // whose clock or disk was changed last
+	blobs        uint64        // at the step of that name
+	baselineP99  time.Duration // within which 99 of 100 operations of a load were answered, without a limit
 }
 
 func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 	r := &faultRun{
 		t: t, clients: map[*harness.Node]*s3.Client{}, objects: map[string][]content{}, puts: map[string]*halfPut{},
-		uploads: map[string]*openUpload{},
-		silent:  map[*s3.Client]time.Time{},
-		strays:  map[string][]stray{},
-		loads:   map[string]bool{},
+		uploads:      map[string]*openUpload{},
+		unresponsive: map[*s3.Client]time.Time{},
+		strays:       map[string][]stray{},
+		loadKeys:     map[string]bool{},
 	}
 	r.stalls = harness.WatchStalls(t)
 	p.Args = slices.Concat(faultArgs, p.Args)
@@ -104,44 +104,44 @@ func (r *faultRun) next() *s3.Client {
 	var c *s3.Client
 	for range r.gates {
 		r.turn++
-		if c = r.clients[r.gates[r.turn%len(r.gates)]]; time.Since(r.silent[c]) > faultAvoid {
+		if c = r.clients[r.gates[r.turn%len(r.gates)]]; time.Since(r.unresponsive[c]) > faultAvoid {
 			break
 		}
 	}
 	return c
 }
 
-// heard remembers whether a gateway answered at all.
-func (r *faultRun) heard(c *s3.Client, err error) {
+// recordResponse remembers whether a gateway answered at all.
+func (r *faultRun) recordResponse(c *s3.Client, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.silent, c)
+	delete(r.unresponsive, c)
 	if st, code := harness.Status(err); err != nil && (st == 0 || code == codeSkewed) {
-		r.silent[c] = time.Now()
+		r.unresponsive[c] = time.Now()
 	}
 }
 
-// again tries an operation at one gateway after the other until it is answered. Refusals of the
+// retry tries an operation at one gateway after the other until it is answered. Refusals of the
 // client's fault are final.
-func (r *faultRun) again(ctx context.Context, at *harness.Node, do func(context.Context, *s3.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, faultAnswered)
+func (r *faultRun) retry(ctx context.Context, at *harness.Node, do func(context.Context, *s3.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, faultResponseMax)
 	defer cancel()
 	for n := 0; ; n++ {
 		c := r.clients[at]
 		if at == nil {
 			c = r.next()
 		}
-		attempt, done := context.WithTimeout(ctx, faultAttempt<<min(n/2, 2))
+		attempt, done := context.WithTimeout(ctx, faultAttemptTimeout<<min(n/2, 2))
 		err := do(attempt, c)
 		done()
-		r.heard(c, err)
+		r.recordResponse(c, err)
 		if st, code := harness.Status(err); err == nil || st >= 400 && st < 500 && code != codeSkewed {
 			return err
 		}
 		select {
 		case <-time.After(faultPause):
 		case <-ctx.Done():
-			return fmt.Errorf("not answered within %v, %d attempts: %w", faultAnswered, n+1, err)
+			return fmt.Errorf("not answered within %v, %d attempts: %w", faultResponseMax, n+1, err)
 		}
 	}
 }
@@ -173,8 +173,8 @@ func (r *faultRun) newKey() string {
 	return fmt.Sprintf("k%06d", r.seq)
 }
 
-// may adds a content that an unanswered attempt may have made; is says what it is now.
-func (r *faultRun) may(key string, v content) {
+// mayContain adds a content that an unanswered attempt may have made; is says what it is now.
+func (r *faultRun) mayContain(key string, v content) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.objects[key]) == 0 {
@@ -183,7 +183,7 @@ func (r *faultRun) may(key string, v content) {
 	r.objects[key] = append(r.objects[key], v)
 }
 
-func (r *faultRun) is(key string, v content) {
+func (r *faultRun) setContent(key string, v content) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.objects[key] = []content{v}
@@ -208,27 +208,27 @@ func (r *faultRun) possible(key string) []content {
 
 // store puts a key until it is answered.
 func (r *faultRun) store(ctx context.Context, key string, v content) error {
-	r.may(key, v)
-	err := r.again(ctx, nil, func(ctx context.Context, c *s3.Client) error {
-		return r.strayed(key, v, r.put(ctx, c, key, v))
+	r.mayContain(key, v)
+	err := r.retry(ctx, nil, func(ctx context.Context, c *s3.Client) error {
+		return r.recordStray(key, v, r.put(ctx, c, key, v))
 	})
 	if err != nil {
 		return fmt.Errorf("put %s: %w", key, err)
 	}
-	r.is(key, v)
+	r.setContent(key, v)
 	return nil
 }
 
 func (r *faultRun) remove(ctx context.Context, key string) error {
-	r.may(key, content{})
-	err := r.again(ctx, nil, func(ctx context.Context, c *s3.Client) error {
+	r.mayContain(key, content{})
+	err := r.retry(ctx, nil, func(ctx context.Context, c *s3.Client) error {
 		_, err := c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &r.bucket, Key: &key})
-		return r.strayed(key, content{}, err)
+		return r.recordStray(key, content{}, err)
 	})
 	if err != nil {
 		return fmt.Errorf("delete %s: %w", key, err)
 	}
-	r.is(key, content{})
+	r.setContent(key, content{})
 	return nil
 }
 
@@ -236,7 +236,7 @@ func (r *faultRun) remove(ctx context.Context, key string) error {
 func (r *faultRun) read(ctx context.Context, at *harness.Node, key string) error {
 	var body []byte
 	absent := false
-	err := r.again(ctx, at, func(ctx context.Context, c *s3.Client) error {
+	err := r.retry(ctx, at, func(ctx context.Context, c *s3.Client) error {
 		out, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &r.bucket, Key: &key})
 		if st, code := harness.Status(err); st == 404 && code == "NoSuchKey" {
 			absent = true
@@ -253,9 +253,9 @@ func (r *faultRun) read(ctx context.Context, at *harness.Node, key string) error
 	if err != nil {
 		return fmt.Errorf("get %s: %w", key, err)
 	}
-	for _, v := range append(r.possible(key), r.astray(key)...) {
+	for _, v := range append(r.possible(key), r.strayContents(key)...) {
 		if absent && v == (content{}) || !absent && v != (content{}) && bytes.Equal(body, v.bytes()) {
-			r.is(key, v)
+			r.setContent(key, v)
 			return nil
 		}
 	}
@@ -267,7 +267,7 @@ func (r *faultRun) read(ctx context.Context, at *harness.Node, key string) error
 func (r *faultRun) check(at *harness.Node) error {
 	err := r.checkOnce(at)
 	for range 3 {
-		if err == nil || !r.anyAstray() {
+		if err == nil || !r.hasStrays() {
 			break
 		}
 		r.t.Logf("    again: %v", err)
@@ -287,7 +287,7 @@ func (r *faultRun) checkOnce(at *harness.Node) error {
 		}
 	}
 	var got []string
-	err := r.again(r.t.Context(), at, func(ctx context.Context, c *s3.Client) error {
+	err := r.retry(r.t.Context(), at, func(ctx context.Context, c *s3.Client) error {
 		got = nil
 		for p := s3.NewListObjectsV2Paginator(c, &s3.ListObjectsV2Input{Bucket: &r.bucket, MaxKeys: aws.Int32(100)}); p.HasMorePages(); {
 			page, err := p.NextPage(ctx)

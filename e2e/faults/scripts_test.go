@@ -202,7 +202,7 @@ func (r *faultRun) targets(word string) ([]*harness.Node, error) {
 		}
 		return all, nil
 	case "it":
-		return []*harness.Node{r.it}, nil
+		return []*harness.Node{r.lastTarget}, nil
 	case "leader":
 		return []*harness.Node{r.f.Leader()}, nil
 	case "follower", "followers":

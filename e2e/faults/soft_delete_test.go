@@ -21,7 +21,7 @@ import (
 // all that was deleted can be written again.
 //
 //ci:part undo
-func TestUndoGivesWayOnAFullDisk(t *testing.T) {
+func TestSoftDeleteFreesSpaceOnFullDisk(t *testing.T) {
 	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, 640<<20), "data"),
 		Args: []string{"--volume.reserve=64MiB", "--ballast.size=16MiB", "--soft-delete.limit=1GiB"}})
 	c, bucket, body := n.AWS(), n.Bucket(t), harness.Noise(1, 4<<20)
@@ -62,7 +62,7 @@ func TestUndoGivesWayOnAFullDisk(t *testing.T) {
 // Keys and small objects are kept in the metadata, which has its own limit: a tenth of the disk.
 //
 //ci:part undo
-func TestUndoLimitsItsMetadata(t *testing.T) {
+func TestSoftDeleteLimitsItsMetadata(t *testing.T) {
 	const disk, keys = 640 << 20, 500
 	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, disk), "data"),
 		Args: []string{"--volume.reserve=16MiB", "--ballast.size=16MiB"}})

@@ -11,11 +11,11 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs
+// TestThawedLeaderInMixedCluster does the same during a rolling upgrade. The first leader runs
 // release 2790657. The last one runs this program, and has a follower that does not.
 //
 //ci:part faults
-func TestAThawedLeaderInAMixedCluster(t *testing.T) {
+func TestThawedLeaderInMixedCluster(t *testing.T) {
 	t.Parallel()
 	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
 	old := r.f.Leader()
@@ -27,11 +27,11 @@ func TestAThawedLeaderInAMixedCluster(t *testing.T) {
 	thawLeaders(t, r, old)
 }
 
-// TestAThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
+// TestThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
 // hang. None may take that for a hanging disk and exit.
 //
 //ci:part faults
-func TestAThawedLeaderKeepsRunning(t *testing.T) {
+func TestThawedLeaderKeepsRunning(t *testing.T) {
 	t.Parallel()
 	r := newFaultRun(t, harness.Plan{Nodes: 3})
 	require.NoError(t, r.store(t.Context(), "key", content{1, 100}))

@@ -21,13 +21,13 @@ var staleRounds = flag.Int("stale.rounds", 1, "how often a leader is frozen, ove
 
 const staleReaders, staleWriters = 48, 16
 
-// TestAThawedLeaderServesNothingOld: a leader stands still while another one is elected and writes.
-// Requests wait at it when it goes on, before it can have noticed; each is answered with what is
-// there now, or not at all (I2, I14). Every other request goes to a follower, which may forward it
-// to the old leader along with its term.
+// TestThawedLeaderServesNoStaleReads: a leader stands still while another one is elected and
+// writes. Requests wait at it when it goes on, before it can have noticed; each is answered with
+// what is there now, or not at all (I2, I14). Every other request goes to a follower, which may
+// forward it to the old leader along with its term.
 //
 //ci:part faults
-func TestAThawedLeaderServesNothingOld(t *testing.T) {
+func TestThawedLeaderServesNoStaleReads(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}), nil)
 }
@@ -55,7 +55,7 @@ func thawLeaders(t *testing.T, r *faultRun, old *harness.Node) {
 		busy := r.busy(leader)
 		leader.Freeze()
 		r.mu.Lock()
-		r.silent[r.clients[leader]] = time.Now()
+		r.unresponsive[r.clients[leader]] = time.Now()
 		r.mu.Unlock()
 		require.NoError(t, r.store(t.Context(), key, content{before.seed + 1, 100}))
 		now := r.possible(key)[0].bytes()
@@ -98,7 +98,7 @@ func (r *faultRun) busy(n *harness.Node) (end func()) {
 		writers.Go(func() {
 			c, first := n.AWS(), began.Done
 			for ctx.Err() == nil {
-				attempt, done := context.WithTimeout(ctx, faultAnswered)
+				attempt, done := context.WithTimeout(ctx, faultResponseMax)
 				_ = harness.PutKey(attempt, c, restBucket, "busy", []byte("busy"))
 				done()
 				if first != nil {
@@ -116,7 +116,7 @@ func (r *faultRun) busy(n *harness.Node) (end func()) {
 }
 
 func (r *faultRun) readOnce(c *s3.Client, key string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), faultAnswered)
+	ctx, cancel := context.WithTimeout(r.t.Context(), faultResponseMax)
 	defer cancel()
 	out, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &r.bucket, Key: &key})
 	if err != nil {

@@ -21,29 +21,29 @@ type halfPut struct {
 	done chan error
 }
 
-var errGivenUp = errors.New("the test has ended")
+var errTestEnded = errors.New("the test has ended")
 
-// half gives the first half of the body at once and the rest when it is told to.
-type half struct {
-	r    io.Reader
-	mid  int
-	read int
-	rest <-chan struct{}
-	end  <-chan struct{}
-	told chan struct{} // closed when half was taken
+// pausingReader gives the first half of the body at once and the rest when it is told to.
+type pausingReader struct {
+	r        io.Reader
+	mid      int
+	read     int
+	rest     <-chan struct{}
+	end      <-chan struct{}
+	halfRead chan struct{} // closed when half was taken
 }
 
-func (h *half) Read(p []byte) (int, error) {
-	if h.read >= h.mid && h.told != nil {
-		close(h.told)
-		h.told = nil
+func (h *pausingReader) Read(p []byte) (int, error) {
+	if h.read >= h.mid && h.halfRead != nil {
+		close(h.halfRead)
+		h.halfRead = nil
 		select {
 		case <-h.rest:
 		case <-h.end:
-			return 0, errGivenUp
+			return 0, errTestEnded
 		}
 	}
-	if h.told != nil {
+	if h.halfRead != nil {
 		p = p[:min(len(p), h.mid-h.read)]
 	}
 	n, err := h.r.Read(p)
@@ -55,13 +55,13 @@ func (r *faultRun) beginPut(key string, size int, at *harness.Node) {
 	r.t.Helper()
 	v := content{seed: uint64(len(key)) + 77, size: size}
 	p := &halfPut{v: v, rest: make(chan struct{}), done: make(chan error, 1)}
-	h := &half{r: bytes.NewReader(v.bytes()), mid: size / 2, rest: p.rest, end: r.t.Context().Done(), told: make(chan struct{})}
-	told := h.told
-	r.may(key, v)
+	h := &pausingReader{r: bytes.NewReader(v.bytes()), mid: size / 2, rest: p.rest, end: r.t.Context().Done(), halfRead: make(chan struct{})}
+	halfRead := h.halfRead
+	r.mayContain(key, v)
 	r.puts[key] = p
 	go func() { p.done <- putStream(r.t.Context(), at, r.bucket, key, h, int64(size)) }()
 	select {
-	case <-told:
+	case <-halfRead:
 	case err := <-p.done:
 		require.NoError(r.t, err, "the put ended before half of it was sent")
 	}
@@ -76,7 +76,7 @@ func (r *faultRun) finishPut(key string, mayFail bool) error {
 	select {
 	case err := <-p.done:
 		if err == nil {
-			r.is(key, p.v)
+			r.setContent(key, p.v)
 			return nil
 		}
 		r.t.Logf("    put of %s: %v", key, err)
@@ -84,7 +84,7 @@ func (r *faultRun) finishPut(key string, mayFail bool) error {
 			return nil
 		}
 		return err
-	case <-time.After(3 * faultAnswered):
+	case <-time.After(3 * faultResponseMax):
 		return errors.New("the put was not answered")
 	}
 }

@@ -49,12 +49,12 @@ func (r *faultRun) fill([]string) error {
 	unanswered := 0
 	for n := range fillMax {
 		key, v := r.newBig()
-		r.may(key, v)
-		ctx, cancel := context.WithTimeout(r.t.Context(), faultAnswered)
+		r.mayContain(key, v)
+		ctx, cancel := context.WithTimeout(r.t.Context(), faultResponseMax)
 		err := r.put(ctx, r.next(), key, v)
 		cancel()
 		if st, code := harness.Status(err); st == http.StatusInsufficientStorage {
-			r.is(key, content{})
+			r.setContent(key, content{})
 			r.t.Logf("    %d objects fit: %s", n, code)
 			return nil
 		}
@@ -66,7 +66,7 @@ func (r *faultRun) fill([]string) error {
 		if err != nil {
 			return err
 		}
-		r.is(key, v)
+		r.setContent(key, v)
 	}
 	return fmt.Errorf("%d objects of %d bytes fit", fillMax, bigSize)
 }
@@ -75,11 +75,11 @@ func (r *faultRun) fill([]string) error {
 func (r *faultRun) full([]string) error {
 	g := r.f.Gateways()[0]
 	key, v := r.newBig()
-	harness.Eventually(r.t, faultAnswered, "full", func() error {
-		r.may(key, v)
+	harness.Eventually(r.t, faultResponseMax, "full", func() error {
+		r.mayContain(key, v)
 		err := r.put(r.t.Context(), r.clients[g], key, v)
 		if err == nil {
-			r.is(key, v)
+			r.setContent(key, v)
 			key, v = r.newBig()
 			return errors.New("one more fits")
 		}
@@ -90,7 +90,7 @@ func (r *faultRun) full([]string) error {
 		if st != http.StatusInsufficientStorage || code != "InsufficientStorage" {
 			r.t.Fatalf("S3 answers %d %s", st, code)
 		}
-		r.is(key, content{})
+		r.setContent(key, content{})
 		return nil
 	})
 	return r.fullREST(g, v)
@@ -103,7 +103,7 @@ func (r *faultRun) fullREST(g *harness.Node, v content) error {
 	}
 	req.SetBasicAuth(harness.RootUser, harness.RootPassword)
 	var resp *http.Response
-	harness.Eventually(r.t, faultAnswered, "full", func() error {
+	harness.Eventually(r.t, faultResponseMax, "full", func() error {
 		if req.Body, err = req.GetBody(); err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (r *faultRun) spread([]string) error {
 
 func (r *faultRun) drain(args []string) error {
 	return r.each(args, func(n *harness.Node) {
-		harness.Eventually(r.t, faultAnswered, "drain", func() error {
+		harness.Eventually(r.t, faultResponseMax, "drain", func() error {
 			var a ops.NodeListAnswer
 			return r.f.Gateways()[0].Operate("node/drain", ops.NodeRequest{Node: n.Name}, &a)
 		})
@@ -162,7 +162,7 @@ func (r *faultRun) replicate(args []string) error {
 	if err != nil {
 		return err
 	}
-	harness.Eventually(r.t, faultAnswered, "set-replication", func() error {
+	harness.Eventually(r.t, faultResponseMax, "set-replication", func() error {
 		var a ops.PoolListAnswer
 		return r.f.Gateways()[0].Operate("pool/set-replication", ops.PoolReplicationRequest{Replication: uint32(n), Yes: true}, &a)
 	})

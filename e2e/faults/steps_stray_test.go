@@ -18,8 +18,8 @@ type stray struct {
 // strayMax is longer than a gateway tries a command whose client has gone.
 const strayMax = 30 * time.Second
 
-// strayed remembers an attempt by how it ended, and gives that back.
-func (r *faultRun) strayed(key string, v content, err error) error {
+// recordStray remembers an attempt by how it ended, and gives that back.
+func (r *faultRun) recordStray(key string, v content, err error) error {
 	if st, _ := harness.Status(err); err != nil && (st == 0 || st >= 500) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -28,8 +28,8 @@ func (r *faultRun) strayed(key string, v content, err error) error {
 	return err
 }
 
-// astray is what the key may become.
-func (r *faultRun) astray(key string) (all []content) {
+// strayContents is what the key may become.
+func (r *faultRun) strayContents(key string) (all []content) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.strays[key] {
@@ -40,9 +40,9 @@ func (r *faultRun) astray(key string) (all []content) {
 	return all
 }
 
-func (r *faultRun) anyAstray() bool {
+func (r *faultRun) hasStrays() bool {
 	for _, key := range r.keys() {
-		if len(r.astray(key)) > 0 {
+		if len(r.strayContents(key)) > 0 {
 			return true
 		}
 	}
@@ -53,15 +53,15 @@ func (r *faultRun) anyAstray() bool {
 func (r *faultRun) claim(key string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.loads[key] = true
+	r.loadKeys[key] = true
 	return key
 }
 
-// free are the keys that belong to no load.
-func (r *faultRun) free() (keys []string) {
+// unclaimedKeys are the keys that belong to no load.
+func (r *faultRun) unclaimedKeys() (keys []string) {
 	for _, key := range r.keys() {
 		r.mu.Lock()
-		if !r.loads[key] {
+		if !r.loadKeys[key] {
 			keys = append(keys, key)
 		}
 		r.mu.Unlock()

@@ -31,11 +31,11 @@ func init() {
 	faultVerbs = map[string]func(r *faultRun, args []string) error{
 		"put": times(func(r *faultRun) error { return r.store(r.t.Context(), r.newKey(), r.newContent()) }),
 		"overwrite": times(func(r *faultRun) error {
-			keys := r.free()
+			keys := r.unclaimedKeys()
 			return r.store(r.t.Context(), keys[rand.IntN(len(keys))], r.newContent())
 		}),
 		"delete": times(func(r *faultRun) error {
-			keys := r.free()
+			keys := r.unclaimedKeys()
 			return r.remove(r.t.Context(), keys[rand.IntN(len(keys))])
 		}),
 		"big":        times((*faultRun).putBig),
@@ -76,7 +76,7 @@ func init() {
 		"unsummed":  (*faultRun).unsummed,
 		"serves":    (*faultRun).serves,
 		"sealed":    (*faultRun).sealed,
-		"unsealed":  func(r *faultRun, args []string) error { return r.refused(args, r.seal) },
+		"unsealed":  func(r *faultRun, args []string) error { return r.expectRefusal(args, r.putEncrypted) },
 		"unopened":  (*faultRun).unopened,
 		"downgrade": func(r *faultRun, args []string) error { return r.switchTo(args, true) },
 
@@ -136,19 +136,19 @@ func (r *faultRun) try(args []string) error {
 	failed := 0
 	for i := range n {
 		key, v := r.newKey(), r.newContent()
-		if keys := r.free(); i%2 == 1 && len(keys) > 0 {
+		if keys := r.unclaimedKeys(); i%2 == 1 && len(keys) > 0 {
 			key = keys[rand.IntN(len(keys))]
 		}
 		c := r.clients[at]
 		if at == nil {
 			c = r.next()
 		}
-		r.may(key, v)
-		ctx, cancel := context.WithTimeout(r.t.Context(), faultAttempt)
-		err := r.strayed(key, v, r.put(ctx, c, key, v))
+		r.mayContain(key, v)
+		ctx, cancel := context.WithTimeout(r.t.Context(), faultAttemptTimeout)
+		err := r.recordStray(key, v, r.put(ctx, c, key, v))
 		cancel()
 		if err == nil {
-			r.is(key, v)
+			r.setContent(key, v)
 			continue
 		}
 		failed++
@@ -157,9 +157,9 @@ func (r *faultRun) try(args []string) error {
 	return err
 }
 
-// late fails when something took longer than it may. A machine that stood still says nothing of
-// that: elections begin anew.
-func (r *faultRun) late(began time.Time, within time.Duration) error {
+// checkDeadline fails when something took longer than it may. A machine that stood still says
+// nothing of that: elections begin anew.
+func (r *faultRun) checkDeadline(began time.Time, within time.Duration) error {
 	took := time.Since(began)
 	if took <= within {
 		return nil
@@ -180,7 +180,7 @@ func (r *faultRun) resumes(args []string) error {
 	if err := r.store(r.t.Context(), r.newKey(), r.newContent()); err != nil {
 		return err
 	}
-	return r.late(began, within)
+	return r.checkDeadline(began, within)
 }
 
 // refuses asks all at once: a gateway looks for a leader for 10 s before it gives up.
@@ -188,7 +188,7 @@ func (r *faultRun) refuses(args []string) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
 	defer cancel()
 	key := "refused"
-	r.may(key, content{1, 10})
+	r.mayContain(key, content{1, 10})
 	var asked sync.WaitGroup
 	err := r.each(args, func(n *harness.Node) {
 		asked.Go(func() {
@@ -289,8 +289,8 @@ func (r *faultRun) slow(args []string) error {
 // stutter freezes the node nine tenths of the time.
 func (r *faultRun) stutter(n *harness.Node) {
 	ctx, cancel := context.WithCancel(context.Background())
-	before := r.calm
-	r.calm = func() {
+	before := r.stopStutters
+	r.stopStutters = func() {
 		cancel()
 		if before != nil {
 			before()
@@ -307,10 +307,10 @@ func (r *faultRun) stutter(n *harness.Node) {
 }
 
 func (r *faultRun) endStutters() {
-	if r.calm != nil {
-		r.calm()
+	if r.stopStutters != nil {
+		r.stopStutters()
 		r.stutters.Wait()
-		r.calm = nil
+		r.stopStutters = nil
 	}
 }
 
@@ -366,7 +366,7 @@ const uploadPart = 5 << 20
 func (r *faultRun) beginUpload(key string, parts int) error {
 	u := &openUpload{whole: content{seed: uint64(len(key)) + 99, size: parts * uploadPart}}
 	body := u.whole.bytes()
-	err := r.again(r.t.Context(), nil, func(ctx context.Context, c *s3.Client) error {
+	err := r.retry(r.t.Context(), nil, func(ctx context.Context, c *s3.Client) error {
 		out, err := c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &r.bucket, Key: &key})
 		if err == nil {
 			u.id = *out.UploadId
@@ -374,7 +374,7 @@ func (r *faultRun) beginUpload(key string, parts int) error {
 		return err
 	})
 	for i := 0; i < parts && err == nil; i++ {
-		err = r.again(r.t.Context(), nil, func(ctx context.Context, c *s3.Client) error {
+		err = r.retry(r.t.Context(), nil, func(ctx context.Context, c *s3.Client) error {
 			out, err := c.UploadPart(ctx, &s3.UploadPartInput{
 				Bucket: &r.bucket, Key: &key, UploadId: &u.id, PartNumber: aws.Int32(int32(i + 1)),
 				Body: bytes.NewReader(body[i*uploadPart : (i+1)*uploadPart]),
@@ -398,10 +398,10 @@ func (r *faultRun) complete(args []string) error {
 	if u == nil {
 		return fmt.Errorf("no upload of %s was begun", key)
 	}
-	r.may(key, u.whole)
+	r.mayContain(key, u.whole)
 	done := make(chan error, 1)
 	go func() {
-		done <- r.again(r.t.Context(), nil, func(ctx context.Context, c *s3.Client) error {
+		done <- r.retry(r.t.Context(), nil, func(ctx context.Context, c *s3.Client) error {
 			_, err := c.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 				Bucket: &r.bucket, Key: &key, UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
 			})
@@ -416,7 +416,7 @@ func (r *faultRun) complete(args []string) error {
 	if err := errors.Join(<-done, at); err != nil {
 		return err
 	}
-	r.is(key, u.whole)
+	r.setContent(key, u.whole)
 	return nil
 }
 
@@ -444,15 +444,16 @@ func (r *faultRun) beginLoad(args []string) error {
 		r.load.wg.Go(func() {
 			var own []string
 			for ctx.Err() == nil {
-				r.load.one(r, &own)
+				r.load.runOperation(r, &own)
 			}
 		})
 	}
 	return nil
 }
 
-// one does one operation on keys of this client alone, which is not cut off when the load ends.
-func (l *faultLoad) one(r *faultRun, own *[]string) {
+// runOperation does one operation on keys of this client alone, which is not cut off when the load
+// ends.
+func (l *faultLoad) runOperation(r *faultRun, own *[]string) {
 	began := time.Now()
 	ctx := r.t.Context()
 	var err error
@@ -492,11 +493,11 @@ func (r *faultRun) endLoad(args []string) error {
 	}
 	r.t.Logf("    %s", distribution(r.load.took))
 	if len(args) == 3 && args[1] == "p99" {
-		if err := r.shareWithin(r.load.took, r.load.began, 0.99, args[2]); err != nil {
+		if err := r.checkPercentile(r.load.took, r.load.began, 0.99, args[2]); err != nil {
 			return err
 		}
 	} else {
-		r.usual = shareOf(r.load.took, 0.99)
+		r.baselineP99 = percentile(r.load.took, 0.99)
 	}
 	return errors.Join(r.load.failed...)
 }

@@ -28,7 +28,7 @@ func (r *faultRun) setClock(args []string) error {
 	}
 	return r.each(args[:1], func(n *harness.Node) {
 		n.SetClock(ahead)
-		r.it = n
+		r.lastTarget = n
 	})
 }
 
@@ -58,13 +58,13 @@ func (r *faultRun) setDisk(args []string) error {
 	}
 	return r.each(args[:1], func(n *harness.Node) {
 		n.SetDisk(args[1], args[2], least, most)
-		r.it = n
+		r.lastTarget = n
 	})
 }
 
 // skewed asks with new clients, which know nothing of the gateway's time yet.
 func (r *faultRun) skewed(args []string) error {
-	ctx, cancel := context.WithTimeout(r.t.Context(), faultAnswered)
+	ctx, cancel := context.WithTimeout(r.t.Context(), faultResponseMax)
 	defer cancel()
 	var failed error
 	err := r.each(args, func(n *harness.Node) {
@@ -110,7 +110,7 @@ func (r *faultRun) countBlobs([]string) error {
 		if n != last || n == 0 {
 			same, last = 0, n
 		}
-		if same++; same < blobsSteady {
+		if same++; same < steadyPolls {
 			return fmt.Errorf("%d blobs", n)
 		}
 		return nil
@@ -120,8 +120,8 @@ func (r *faultRun) countBlobs([]string) error {
 	return nil
 }
 
-// blobsSteady looks in a row, at least 20 ms apart, are longer than a heartbeat takes.
-const blobsSteady = 75
+// steadyPolls looks in a row, at least 20 ms apart, are longer than a heartbeat takes.
+const steadyPolls = 75
 
 func (r *faultRun) kept(args []string) error {
 	d, err := time.ParseDuration(args[0])
@@ -135,16 +135,16 @@ func (r *faultRun) kept(args []string) error {
 			fewer = 0
 			continue
 		}
-		if fewer++; fewer == keptLooks {
+		if fewer++; fewer == keptPolls {
 			return fmt.Errorf("%d of %d blobs are left", n, r.blobs)
 		}
 	}
 	return nil
 }
 
-// keptLooks at least 100 ms apart are longer than a volume takes to be heard by a new leader. Blobs
+// keptPolls at least 100 ms apart are longer than a volume takes to be heard by a new leader. Blobs
 // that are collected do not come back.
-const keptLooks = 50
+const keptPolls = 50
 
 func (r *faultRun) collected([]string) error {
 	harness.Eventually(r.t, 2*time.Minute, "blobs of the deleted are collected", func() error {
@@ -178,25 +178,25 @@ func (r *faultRun) quickReads(args []string) error {
 		took = append(took, time.Since(began))
 	}
 	r.t.Logf("    %s", distribution(took))
-	return r.shareWithin(took, start, 0.9, args[1])
+	return r.checkPercentile(took, start, 0.9, args[1])
 }
 
-// shareWithin fails when more than the rest of a share of the times are longer than a limit and a
-// few times what they usually are here: on a machine that is busy with other things, or has stood
+// checkPercentile fails when more than the rest of a share of the times are longer than a limit and
+// a few times what they usually are here: on a machine that is busy with other things, or has stood
 // still since they began, they are long without any fault.
-func (r *faultRun) shareWithin(all []time.Duration, began time.Time, share float64, limit string) error {
+func (r *faultRun) checkPercentile(all []time.Duration, began time.Time, share float64, limit string) error {
 	most, err := time.ParseDuration(limit)
 	if err != nil {
 		return err
 	}
 	stood := r.stalls.Since(began)
-	if at := shareOf(all, share); at > most+3*r.usual+stood {
-		return fmt.Errorf("%v of a hundred took up to %v, usual is %v, the machine stood still for %v", 100*share, at, r.usual, stood)
+	if at := percentile(all, share); at > most+3*r.baselineP99+stood {
+		return fmt.Errorf("%v of a hundred took up to %v, usual is %v, the machine stood still for %v", 100*share, at, r.baselineP99, stood)
 	}
 	return nil
 }
 
-func shareOf(all []time.Duration, share float64) time.Duration {
+func percentile(all []time.Duration, share float64) time.Duration {
 	slices.Sort(all)
 	return all[int(share*float64(len(all)-1))]
 }
@@ -204,7 +204,7 @@ func shareOf(all []time.Duration, share float64) time.Duration {
 func (r *faultRun) exits(args []string) error {
 	var failed error
 	err := r.each(args, func(n *harness.Node) {
-		ctx, cancel := context.WithTimeout(r.t.Context(), faultAnswered)
+		ctx, cancel := context.WithTimeout(r.t.Context(), faultResponseMax)
 		defer cancel()
 		if err := n.Wait(ctx); err == nil || ctx.Err() != nil {
 			failed = fmt.Errorf("%s: %v", n.Name, err)

@@ -22,15 +22,15 @@ import (
 // switchTo stops nodes as an operator would and starts the last release, or this
 // program, on their data.
 func (r *faultRun) switchTo(args []string, release bool) (err error) {
-	told := r.each(args, func(n *harness.Node) {
+	targetErr := r.each(args, func(n *harness.Node) {
 		if stopped := n.Stop(); stopped != nil && err == nil {
 			err = fmt.Errorf("%s: %w", n.Name, stopped)
 		}
 		n.SetRelease(release)
 		n.Run()
 	})
-	if told != nil {
-		return told
+	if targetErr != nil {
+		return targetErr
 	}
 	return err
 }
@@ -72,7 +72,7 @@ func (r *faultRun) tag(ctx context.Context, node string) error {
 }
 
 func (r *faultRun) tagged(args []string) error {
-	return r.again(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error { return r.tag(ctx, args[0]) })
+	return r.retry(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error { return r.tag(ctx, args[0]) })
 }
 
 // rename does it to an object that is not there.
@@ -83,10 +83,10 @@ func (r *faultRun) rename(ctx context.Context, node string) error {
 
 // untagged wants refusals that say the further words, of tags and of renames.
 func (r *faultRun) untagged(args []string) error {
-	return errors.Join(r.refused(args, r.tag), r.refused(args, r.rename))
+	return errors.Join(r.expectRefusal(args, r.tag), r.expectRefusal(args, r.rename))
 }
 
-func (r *faultRun) refused(args []string, do func(ctx context.Context, node string) error) error {
+func (r *faultRun) expectRefusal(args []string, do func(ctx context.Context, node string) error) error {
 	harness.Eventually(r.t, time.Minute, "a refusal with its reason", func() error {
 		err := do(r.t.Context(), args[0])
 		if st, _ := harness.Status(err); st != http.StatusServiceUnavailable || !strings.Contains(err.Error(), strings.Join(args[1:], " ")) {
@@ -97,9 +97,9 @@ func (r *faultRun) refused(args []string, do func(ctx context.Context, node stri
 	return nil
 }
 
-// sum stores an object, in a bucket of its own, with a checksum that the last release does not
-// know.
-func (r *faultRun) sum(ctx context.Context, node string) error {
+// putWithChecksum stores an object, in a bucket of its own, with a checksum that the last release
+// does not know.
+func (r *faultRun) putWithChecksum(ctx context.Context, node string) error {
 	c, bucket := r.clients[r.f.Nodes[node]], "summed"
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
 	if err == nil {
@@ -109,31 +109,31 @@ func (r *faultRun) sum(ctx context.Context, node string) error {
 	return err
 }
 
-// open stores an object that everybody may read, in the same bucket.
-func (r *faultRun) open(ctx context.Context, node string) error {
+// putPublic stores an object that everybody may read, in the same bucket.
+func (r *faultRun) putPublic(ctx context.Context, node string) error {
 	_, err := r.clients[r.f.Nodes[node]].PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String("summed"), Key: aws.String("open"),
 		Body: strings.NewReader("v"), ACL: types.ObjectCannedACLPublicRead})
 	return err
 }
 
-// version lets the same bucket keep versions.
-func (r *faultRun) version(ctx context.Context, node string) error {
+// enableVersioning lets the same bucket keep versions.
+func (r *faultRun) enableVersioning(ctx context.Context, node string) error {
 	_, err := r.clients[r.f.Nodes[node]].PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{Bucket: aws.String("summed"),
 		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
 	return err
 }
 
 func (r *faultRun) summed(args []string) error {
-	return r.again(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error {
-		return errors.Join(r.sum(ctx, args[0]), r.open(ctx, args[0]), r.version(ctx, args[0]))
+	return r.retry(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error {
+		return errors.Join(r.putWithChecksum(ctx, args[0]), r.putPublic(ctx, args[0]), r.enableVersioning(ctx, args[0]))
 	})
 }
 
 func (r *faultRun) unsummed(args []string) error {
-	if err := errors.Join(r.refused(args, r.sum), r.refused(args, r.open), r.refused(args, r.version)); err != nil {
+	if err := errors.Join(r.expectRefusal(args, r.putWithChecksum), r.expectRefusal(args, r.putPublic), r.expectRefusal(args, r.enableVersioning)); err != nil {
 		return err
 	}
-	return r.refused(args, func(ctx context.Context, node string) error {
+	return r.expectRefusal(args, func(ctx context.Context, node string) error {
 		_, err := r.clients[r.f.Nodes[node]].CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: aws.String("summed"), Key: aws.String("k"),
 			ChecksumAlgorithm: types.ChecksumAlgorithmXxhash3})
 		return err
@@ -157,8 +157,8 @@ func (r *faultRun) serves(args []string) error {
 	})
 }
 
-// seal stores an object that is encrypted, in a bucket without documents.
-func (r *faultRun) seal(ctx context.Context, node string) error {
+// putEncrypted stores an object that is encrypted, in a bucket without documents.
+func (r *faultRun) putEncrypted(ctx context.Context, node string) error {
 	c, bucket := r.clients[r.f.Nodes[node]], "sealed"
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
 	for _, size := range []int{20, 100_000} {
@@ -171,7 +171,7 @@ func (r *faultRun) seal(ctx context.Context, node string) error {
 }
 
 func (r *faultRun) sealed(args []string) error {
-	return r.again(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error { return r.seal(ctx, args[0]) })
+	return r.retry(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error { return r.putEncrypted(ctx, args[0]) })
 }
 
 // unopened wants a gateway to send nothing of those objects.
