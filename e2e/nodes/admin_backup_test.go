@@ -50,7 +50,7 @@ func restore(t *testing.T, cluster *inproc.Cluster, from io.Reader) {
 }
 
 // backup restores the cluster from a backup, and ends the pauses that follow.
-func (x *tour) backup(t *testing.T) {
+func (x *adminSuite) backup(t *testing.T) {
 	const bucket = "backed-up"
 	scope, objects := &ops.ReplicationScope{Bucket: bucket}, numbered("key", 2)
 	createBucket(t, x.s3, bucket)
@@ -97,7 +97,7 @@ func TestRestoredObjectThatMostVolumesHaveDeleted(t *testing.T) {
 	leader, follower := leaderOf(t, cluster)
 	s, objects := siteAt(leader, network.NewHost().Client()), contents{"key": make([]byte, 300<<10)}
 	replicas := func(a *ops.StatusAnswer) (blobs uint64) {
-		for _, v := range where(a.Volumes, func(v ops.StatusVolume) bool { return v.Node != follower.Name }) {
+		for _, v := range filter(a.Volumes, func(v ops.StatusVolume) bool { return v.Node != follower.Name }) {
 			blobs += v.Blobs
 		}
 		return blobs

@@ -12,22 +12,22 @@ import (
 )
 
 // bystander returns the node that neither leads nor gets the requests.
-func (x *tour) bystander(t *testing.T) *inproc.Node {
+func (x *adminSuite) bystander(t *testing.T) *inproc.Node {
 	t.Helper()
-	return only(t, where(x.cluster.Nodes, func(n *inproc.Node) bool { return n != x.leader && n != x.node }))
+	return only(t, filter(x.cluster.Nodes, func(n *inproc.Node) bool { return n != x.leader && n != x.node }))
 }
 
 // voters returns the names of the members that vote.
 func voters(a *ops.RaftMembers) []string {
-	return pluck(where(a.Members, func(m ops.RaftMember) bool { return m.Voter }), func(m ops.RaftMember) string { return m.Node })
+	return pluck(filter(a.Members, func(m ops.RaftMember) bool { return m.Voter }), func(m ops.RaftMember) string { return m.Node })
 }
 
 // nodes drains and removes the volumes of a node, and returns them to service.
-func (x *tour) nodes(t *testing.T) {
+func (x *adminSuite) nodes(t *testing.T) {
 	n := x.bystander(t)
 	q := &ops.NodeRequest{Node: n.Name}
 	volumes := func(a *ops.NodeListAnswer) []ops.NodeVolume {
-		return where(a.Volumes, func(v ops.NodeVolume) bool { return v.Node == n.Name })
+		return filter(a.Volumes, func(v ops.NodeVolume) bool { return v.Node == n.Name })
 	}
 	requireState := func(a *ops.NodeListAnswer, state string) {
 		t.Helper()
@@ -40,7 +40,7 @@ func (x *tour) nodes(t *testing.T) {
 	do(t, x.site, ops.RebalancePause, nil)
 	requireState(do(t, x.site, ops.NodeDrain, q), "draining")
 	require.Equal(t, "paused", do(t, x.site, ops.RebalanceStatus, nil).State)
-	refused(t, x.site, ops.NodeRemove, q, "shards")
+	requireRefused(t, x.site, ops.NodeRemove, q, "shards")
 	do(t, x.site, ops.RebalanceResume, nil)
 	await(t, x.site, ops.NodeList, nil, empty)
 	x.awaitMoves(t)
@@ -58,7 +58,7 @@ func (x *tour) nodes(t *testing.T) {
 	}
 }
 
-func (x *tour) raft(t *testing.T) {
+func (x *adminSuite) raft(t *testing.T) {
 	n := x.bystander(t)
 	require.ElementsMatch(t, []string{x.leader.Name, x.node.Name}, voters(do(t, x.site, ops.RaftRemove, &ops.RaftRemoveRequest{Member: n.Name})))
 	require.NoError(t, n.Stop())
@@ -71,14 +71,14 @@ func (x *tour) raft(t *testing.T) {
 	await(t, x.site, ops.Status, nil, func(st *ops.StatusAnswer) bool { return st.Leader == n.Name })
 }
 
-func (x *tour) clock(t *testing.T) {
+func (x *adminSuite) clock(t *testing.T) {
 	const jump = 10 * time.Minute // signatures allow 15
 	for _, n := range x.cluster.Nodes {
 		n.ClockOffset.Store(int64(jump))
 	}
 	before := do(t, x.site, ops.ClockShow, nil)
 	require.Greater(t, before.Leader.Sub(before.Trusted), jump/2)
-	refused(t, x.site, ops.ClockAccept, &ops.ClockAcceptRequest{}, "moves the trusted time forward")
+	requireRefused(t, x.site, ops.ClockAccept, &ops.ClockAcceptRequest{}, "moves the trusted time forward")
 	do(t, x.site, ops.ClockAccept, &ops.ClockAcceptRequest{Yes: true})
 	require.WithinRange(t, do(t, x.site, ops.ClockShow, nil).Trusted, before.Leader.Truncate(time.Second), before.Leader.Add(jump))
 }

@@ -19,28 +19,28 @@ func missingNames(nodes []ops.MissingNode) []string {
 	return pluck(nodes, func(n ops.MissingNode) string { return n.Node })
 }
 
-func (x *tour) status(t *testing.T) {
+func (x *adminSuite) status(t *testing.T) {
 	st := await(t, x.site, ops.Status, nil, func(st *ops.StatusAnswer) bool { return st.Health == ops.Degraded })
 	require.Equal(t, x.node.Name, st.Node)
 	require.Equal(t, x.leader.Name, st.Leader)
 	require.EqualValues(t, 2*len(sizes)+compactedObjects, st.Counts.Objects)
-	require.Equal(t, x.killed.Name, only(t, where(st.Coordinators, func(c ops.StatusCoordinator) bool { return !c.Up })).Node)
+	require.Equal(t, x.killed.Name, only(t, filter(st.Coordinators, func(c ops.StatusCoordinator) bool { return !c.Up })).Node)
 
 	members := do(t, x.site, ops.RaftList, nil).Members
 	require.Len(t, members, 3)
-	require.Equal(t, x.leader.Name, only(t, where(members, func(m ops.RaftMember) bool { return m.Leader })).Node)
-	require.Equal(t, x.killed.Name, only(t, where(members, func(m ops.RaftMember) bool { return !m.Up })).Node)
+	require.Equal(t, x.leader.Name, only(t, filter(members, func(m ops.RaftMember) bool { return m.Leader })).Node)
+	require.Equal(t, x.killed.Name, only(t, filter(members, func(m ops.RaftMember) bool { return !m.Up })).Node)
 
 	settings := await(t, x.site, ops.Settings, nil, func(a *ops.SettingsAnswer) bool { return len(a.Nodes) == 2 })
 	require.Equal(t, []string{x.killed.Name}, missingNames(settings.Missing))
-	name := only(t, where(settings.Settings, func(s ops.SettingInfo) bool { return s.Name == "node" }))
+	name := only(t, filter(settings.Settings, func(s ops.SettingInfo) bool { return s.Name == "node" }))
 	require.True(t, name.Differs)
 	require.ElementsMatch(t, namesOf(running(x.cluster)), pluck(name.Values, func(v ops.SettingValue) string { return v.Value }))
 
-	refused(t, x.site, ops.FormatRaise, nil, "is unreachable")
+	requireRefused(t, x.site, ops.FormatRaise, nil, "is unreachable")
 }
 
-func (x *tour) logs(t *testing.T) {
+func (x *adminSuite) logs(t *testing.T) {
 	levels := func() map[string]string {
 		all := map[string]string{}
 		for _, n := range do(t, x.site, ops.LogLevels, nil).Nodes {
@@ -54,7 +54,7 @@ func (x *tour) logs(t *testing.T) {
 	require.Equal(t, map[string]string{x.leader.Name: "info", x.node.Name: "info"}, levels())
 
 	_, events := doWithEvents[ops.LogEvent](t, x.site, ops.Log, &ops.LogRequest{Node: x.leader.Name, Contains: "leader"})
-	lines := where(events, func(e ops.LogEvent) bool { return e.Line != nil })
+	lines := filter(events, func(e ops.LogEvent) bool { return e.Line != nil })
 	require.NotEmpty(t, lines)
 	for _, e := range lines {
 		require.Equal(t, x.leader.Name, e.Line.Node)
@@ -65,29 +65,29 @@ func (x *tour) logs(t *testing.T) {
 // watch follows a stream, and calls provoke after each event until one satisfies found.
 func watch[E, Q any](t *testing.T, s *site, op ops.Op[Q, ops.None], q *Q, provoke func(), found func(E) bool) (event E) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
-	enough := errors.New("the event has arrived")
+	errFound := errors.New("the event has arrived")
 	_, err := ops.Call(ctx, s.admin, op, q, func(text json.RawMessage) error {
 		event = *new(E)
 		require.NoError(t, json.Unmarshal(text, &event))
 		if found(event) {
-			return enough
+			return errFound
 		}
 		provoke()
 		return nil
 	})
-	require.ErrorIs(t, err, enough)
+	require.ErrorIs(t, err, errFound)
 	return event
 }
 
 // requests watches at one node the requests that another one serves.
-func (x *tour) requests(t *testing.T) {
-	elsewhere, filter := x.leader.S3(x.client), ops.RequestFilter{Bucket: "watched", Operation: "PutObject"}
+func (x *adminSuite) requests(t *testing.T) {
+	elsewhere, requestFilter := x.leader.S3(x.client), ops.RequestFilter{Bucket: "watched", Operation: "PutObject"}
 	createBucket(t, elsewhere, "watched")
 	write := func() { put(t, elsewhere, "watched", "key", []byte("12345")) }
 
-	traced := watch(t, x.site, ops.Trace, &ops.TraceRequest{RequestFilter: filter, Follow: true, NoRecent: true}, write,
+	traced := watch(t, x.site, ops.Trace, &ops.TraceRequest{RequestFilter: requestFilter, Follow: true, NoRecent: true}, write,
 		func(e ops.TraceEvent) bool { return e.Request != nil }).Request
 	require.Equal(t, x.leader.Name, traced.Node)
 	require.Equal(t, "key", traced.Key)
@@ -98,7 +98,7 @@ func (x *tour) requests(t *testing.T) {
 	var failed []ops.TraceEvent
 	eventually(t, func() error { // a request is recorded after its response
 		_, events := doWithEvents[ops.TraceEvent](t, x.site, ops.Trace, &ops.TraceRequest{RequestFilter: ops.RequestFilter{Bucket: "absent"}})
-		if failed = where(events, func(e ops.TraceEvent) bool { return e.Request != nil }); len(failed) == 0 {
+		if failed = filter(events, func(e ops.TraceEvent) bool { return e.Request != nil }); len(failed) == 0 {
 			return errors.New("the trace lacks the failed request")
 		}
 		return nil
@@ -110,7 +110,7 @@ func (x *tour) requests(t *testing.T) {
 		var events []ops.TopEvent
 		ended := make(chan error, 1)
 		go func() {
-			_, err := ops.Call(t.Context(), x.admin, ops.Top, &ops.TopRequest{RequestFilter: filter}, collect(&events))
+			_, err := ops.Call(t.Context(), x.admin, ops.Top, &ops.TopRequest{RequestFilter: requestFilter}, collect(&events))
 			ended <- err
 		}()
 		for len(ended) == 0 {
@@ -123,10 +123,10 @@ func (x *tour) requests(t *testing.T) {
 		return nil
 	})
 	require.Equal(t, "watched", only(t, top.Buckets).Name)
-	require.Equal(t, x.leader.Name, only(t, where(top.Nodes, func(r ops.TopRow) bool { return r.Requests > 0 })).Name)
+	require.Equal(t, x.leader.Name, only(t, filter(top.Nodes, func(r ops.TopRow) bool { return r.Requests > 0 })).Name)
 }
 
-func (x *tour) history(t *testing.T) {
+func (x *adminSuite) history(t *testing.T) {
 	a := await(t, x.site, ops.MetricsHistory, &ops.HistoryRequest{Seconds: 600, PerNode: true}, func(a *ops.HistoryAnswer) bool {
 		return slices.ContainsFunc(a.Total.Put.Rate, func(rate *float64) bool { return rate != nil && *rate > 0 })
 	})
@@ -134,7 +134,7 @@ func (x *tour) history(t *testing.T) {
 	require.ElementsMatch(t, namesOf(x.cluster.Nodes), pluck(a.Nodes, func(n ops.HistoryNode) string { return n.Node }))
 }
 
-func (x *tour) jobs(t *testing.T) {
+func (x *adminSuite) jobs(t *testing.T) {
 	job := func(id, state string) ops.JobInfo {
 		return await(t, x.site, ops.JobList, &ops.JobListRequest{ID: id}, func(a *ops.JobListAnswer) bool {
 			return only(t, a.Jobs).State == state

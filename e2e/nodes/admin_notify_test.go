@@ -9,7 +9,7 @@ import (
 	"minikv/internal/ops"
 )
 
-func (x *tour) notifications(t *testing.T) {
+func (x *adminSuite) notifications(t *testing.T) {
 	targets := do(t, x.site, ops.NotifyTargets, nil)
 	target := only(t, targets.Targets)
 	require.Equal(t, hookName, target.Name)
@@ -18,11 +18,11 @@ func (x *tour) notifications(t *testing.T) {
 
 	results := do(t, x.site, ops.NotifyTest, &ops.NotifyTestRequest{Target: hookName}).Results
 	require.Len(t, results, 3)
-	require.Equal(t, x.killed.Name, only(t, where(results, func(r ops.NotifyTestResult) bool { return r.Error != "" })).Gateway)
+	require.Equal(t, x.killed.Name, only(t, filter(results, func(r ops.NotifyTestResult) bool { return r.Error != "" })).Gateway)
 	require.EqualValues(t, 2, x.hook.tests.Load())
 }
 
-func (x *tour) workers(t *testing.T) {
+func (x *adminSuite) workers(t *testing.T) {
 	const bucket = "notifying"
 	q := &ops.WorkerRequest{Bucket: bucket, Worker: "notify/" + hookName + ":webhook"}
 	worker := func(ok func(ops.BucketWorker) bool) *ops.WorkersAnswer {

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/ops"
 )
 
-func (x *tour) origin(t *testing.T) {
+func (x *adminSuite) origin(t *testing.T) {
 	const bucket = "imported"
 	objects := numbered("key", 5)
 	createBucket(t, x.other.s3, "source")
@@ -27,7 +27,7 @@ func (x *tour) origin(t *testing.T) {
 
 	loss := ops.OriginLoss{Property: "tags", Reason: "they could not be read"}
 	do(t, x.site, ops.OriginRecord, &ops.OriginRecordRequest{Bucket: bucket, Losses: []ops.OriginLoss{loss}})
-	refused(t, x.site, ops.OriginEnd, &ops.OriginEndRequest{Bucket: bucket}, loss.Reason)
+	requireRefused(t, x.site, ops.OriginEnd, &ops.OriginEndRequest{Bucket: bucket}, loss.Reason)
 	ended := do(t, x.site, ops.OriginEnd, &ops.OriginEndRequest{Bucket: bucket, AcceptLoss: []string{loss.Property}})
 	require.Equal(t, loss.Property, only(t, ended.Losses).Property)
 	require.Empty(t, do(t, x.site, ops.OriginList, nil).Origins)

@@ -10,7 +10,7 @@ import (
 	"minikv/internal/ops"
 )
 
-func (x *tour) remotes(t *testing.T) {
+func (x *adminSuite) remotes(t *testing.T) {
 	const bucket = "with-remote"
 	createBucket(t, x.s3, bucket)
 	createBucket(t, x.other.s3, bucket)
@@ -24,7 +24,7 @@ func (x *tour) remotes(t *testing.T) {
 	require.Empty(t, do(t, x.site, ops.RemoteList, &ops.ReplicationScope{Bucket: bucket}).Remotes)
 }
 
-func (x *tour) replication(t *testing.T) {
+func (x *adminSuite) replication(t *testing.T) {
 	const bucket = "replicated"
 	scope, objects := ops.ReplicationScope{Bucket: bucket}, numbered("key", 3)
 	createBucket(t, x.s3, bucket)
@@ -57,7 +57,7 @@ func (x *tour) replication(t *testing.T) {
 	require.Empty(t, do(t, x.site, ops.RemoteList, &scope).Remotes)
 }
 
-func (x *tour) standby(t *testing.T) {
+func (x *adminSuite) standby(t *testing.T) {
 	const bucket = "paired"
 	objects := contents{}
 	write := func(at *site, key string) {
@@ -91,7 +91,7 @@ func (x *tour) standby(t *testing.T) {
 	x.requireReadOnly(t, bucket)
 
 	promote := &ops.PromoteRequest{Bucket: bucket}
-	refused(t, x.site, ops.ReplicatePromote, promote, "is running")
+	requireRefused(t, x.site, ops.ReplicatePromote, promote, "is running")
 	x.other.node.Host.Cut()
 	require.Equal(t, ops.RolePrimary, do(t, x.site, ops.ReplicatePromote, promote).Role)
 	write(x.site, "after the promotion")

@@ -13,7 +13,7 @@ import (
 )
 
 // repair opens the killed node again.
-func (x *tour) repair(t *testing.T) {
+func (x *adminSuite) repair(t *testing.T) {
 	listed, events := doWithEvents[ops.RepairEvent](t, x.site, ops.Repair, &ops.RepairRequest{DryRun: true})
 	require.NotZero(t, listed.Missing)
 	require.Len(t, events, int(listed.Missing))
@@ -26,7 +26,7 @@ func (x *tour) repair(t *testing.T) {
 	require.Zero(t, do(t, x.site, ops.Repair, &ops.RepairRequest{}).Missing)
 }
 
-func (x *tour) verify(t *testing.T) {
+func (x *adminSuite) verify(t *testing.T) {
 	objects := await(t, x.site, ops.Status, nil, healthy).Counts.Objects
 	verified := do(t, x.site, ops.Verify, &ops.VerifyRequest{Deep: true})
 	require.True(t, verified.Sound, "%+v", verified)
@@ -41,7 +41,7 @@ func (x *tour) verify(t *testing.T) {
 	require.Equal(t, want, do(t, x.site, ops.VerifyContents, &ops.ContentsRequest{Bucket: "after"}))
 }
 
-func (x *tour) format(t *testing.T) {
+func (x *adminSuite) format(t *testing.T) {
 	require.Equal(t, &ops.FormatAnswer{From: meta.Level - 1, Level: meta.Level}, do(t, x.site, ops.FormatRaise, nil))
 	require.EqualValues(t, meta.Level, do(t, x.site, ops.Status, nil).Level)
 }
@@ -57,7 +57,7 @@ func (s *site) fillForCompaction(t *testing.T) {
 	}
 }
 
-func (x *tour) compaction(t *testing.T) {
+func (x *adminSuite) compaction(t *testing.T) {
 	const bucket = "compacted"
 	used := func() (sum uint64) {
 		for _, v := range do(t, x.site, ops.Status, nil).Volumes {
@@ -81,7 +81,7 @@ func (x *tour) compaction(t *testing.T) {
 		do(t, x.site, ops.VerifyContents, &ops.ContentsRequest{Bucket: bucket}))
 }
 
-func (x *tour) pools(t *testing.T) {
+func (x *adminSuite) pools(t *testing.T) {
 	codes := func() []string {
 		return pluck(do(t, x.site, ops.PoolList, nil).Pools, func(p ops.Pool) string { return p.Code })
 	}
@@ -98,7 +98,7 @@ func (x *tour) pools(t *testing.T) {
 	})
 }
 
-func (x *tour) storage(t *testing.T) {
+func (x *adminSuite) storage(t *testing.T) {
 	const bucket = "compressed"
 	body := bodyOf(1 << 20)
 	createBucket(t, x.s3, bucket)
@@ -121,11 +121,11 @@ func (x *tour) storage(t *testing.T) {
 // diskAt returns the disk with a path on a node.
 func diskAt(t *testing.T, a *ops.DiskListAnswer, node, path string) ops.Disk {
 	t.Helper()
-	return only(t, where(a.Disks, func(d ops.Disk) bool { return d.Node == node && d.Path == path }))
+	return only(t, filter(a.Disks, func(d ops.Disk) bool { return d.Node == node && d.Path == path }))
 }
 
 // disks gives the leader a third disk, moves shards onto it, and removes it again.
-func (x *tour) disks(t *testing.T) {
+func (x *adminSuite) disks(t *testing.T) {
 	const path = "/d3"
 	node := x.leader.Name
 	require.Len(t, do(t, x.site, ops.DiskList, nil).Disks, 6)
@@ -137,7 +137,7 @@ func (x *tour) disks(t *testing.T) {
 	x.rebalance(t, added.Number)
 
 	disk := &ops.DiskRequest{Disk: strconv.Itoa(int(added.Number))}
-	refused(t, x.site, ops.DiskRemove, disk, "still holds")
+	requireRefused(t, x.site, ops.DiskRemove, disk, "still holds")
 	require.Equal(t, "draining", diskAt(t, do(t, x.site, ops.DiskDrain, disk), node, path).State)
 	await(t, x.site, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool { return diskAt(t, a, node, path).Shards == 0 })
 	x.awaitMoves(t)
@@ -148,9 +148,9 @@ func (x *tour) disks(t *testing.T) {
 }
 
 // rebalance moves shards onto an empty volume.
-func (x *tour) rebalance(t *testing.T, empty uint32) {
+func (x *adminSuite) rebalance(t *testing.T, empty uint32) {
 	shards := func() int {
-		return only(t, where(do(t, x.site, ops.NodeList, nil).Volumes, func(v ops.NodeVolume) bool { return v.Volume == empty })).Shards
+		return only(t, filter(do(t, x.site, ops.NodeList, nil).Volumes, func(v ops.NodeVolume) bool { return v.Volume == empty })).Shards
 	}
 	await(t, x.site, ops.RebalancePlan, nil, func(a *ops.RebalancePlanAnswer) bool {
 		return slices.ContainsFunc(a.Moves, func(m ops.RebalanceMove) bool { return slices.Contains(m.Joining, empty) })

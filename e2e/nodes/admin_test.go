@@ -17,8 +17,8 @@ import (
 // twoDisks are the flags of a node with two disks.
 var twoDisks = []string{"--data=/d1", "--data=/d2", "--disks.shared"}
 
-// tour is the state that the steps of TestEveryAdminOperation share.
-type tour struct {
+// adminSuite is the state that the steps of TestEveryAdminOperation share.
+type adminSuite struct {
 	*site // a node that does not lead; its admin operations are recorded
 
 	cluster *inproc.Cluster
@@ -46,7 +46,7 @@ func (r recorder) Operate(ctx context.Context, op ops.Spec, request []byte, sink
 }
 
 // useFollower directs the following requests to a node that does not lead.
-func (x *tour) useFollower(t *testing.T) {
+func (x *adminSuite) useFollower(t *testing.T) {
 	t.Helper()
 	var follower *inproc.Node
 	x.leader, follower = awaitLeader(t, x.cluster)
@@ -61,7 +61,7 @@ func (x *tour) useFollower(t *testing.T) {
 func TestEveryAdminOperation(t *testing.T) {
 	t.Parallel()
 	network := new(memnet.Network)
-	x := &tour{client: network.NewHost().Client()}
+	x := &adminSuite{client: network.NewHost().Client()}
 	flags := []string{"--rebalance.auto=false", "--changes.limit=64KiB", "--queue.delay=0s", "--collect.interval=200ms"}
 	x.cluster = inproc.NewCluster(t, network, 3, append(flags, twoDisks...)...)
 	x.hook = startWebhook(t, network, x.cluster)

@@ -20,7 +20,7 @@ func kindsOf(changes []ops.Change) map[string]string {
 	return kinds
 }
 
-func (x *tour) softDelete(t *testing.T) {
+func (x *adminSuite) softDelete(t *testing.T) {
 	const bucket = "undone"
 	first := contents{"deleted": bodyOf(100 << 10), "modified": []byte("old")}
 	createBucket(t, x.s3, bucket)
@@ -88,7 +88,7 @@ func filesWith(t *testing.T, fs *vfs.Mem, dir string, text []byte) (found []stri
 }
 
 // syncedWith returns the files of all nodes that would contain text after a power cut.
-func (x *tour) syncedWith(t *testing.T, text []byte) (found []string) {
+func (x *adminSuite) syncedWith(t *testing.T, text []byte) (found []string) {
 	t.Helper()
 	for _, n := range x.cluster.Nodes {
 		for _, name := range filesWith(t, n.FS.CrashClone(vfs.Survival{}), "/", text) {
@@ -98,7 +98,7 @@ func (x *tour) syncedWith(t *testing.T, text []byte) (found []string) {
 	return found
 }
 
-func (x *tour) erasure(t *testing.T) {
+func (x *adminSuite) erasure(t *testing.T) {
 	const bucket = "erased"
 	secret := []byte("a text that must leave the disks")
 	createBucket(t, x.s3, bucket)

@@ -55,7 +55,7 @@ func TestDiskIsReplacedAfterAKill(t *testing.T) {
 }
 
 // ring.key has no checksum, and two disks have no majority. The key ring shows which copy is right.
-func TestADamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
+func TestStartSurvivesDamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
 	t.Parallel()
 	network := new(memnet.Network)
 	n := inproc.StartNode(t, network, "n1", twoDisks...)
@@ -75,7 +75,7 @@ func TestADamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
 }
 
 // The id only tells the node's directories from others, so a new one is as good.
-func TestADamagedNodeIDOnOneOfTwoDisks(t *testing.T) {
+func TestStartSurvivesDamagedNodeIDOnOneOfTwoDisks(t *testing.T) {
 	t.Parallel()
 	cluster := inproc.StartCluster(t, new(memnet.Network), 3, twoDisks...)
 	leader, n := leaderOf(t, cluster)
@@ -97,7 +97,7 @@ func TestAddingADiskWhoseVolumeDoesNotOpenFails(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, vfs.AtomicWriteFile(n.FS, file, make([]byte, len(intact)), 0o644))
 	require.NoError(t, n.Open())
-	refused(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: "/d3"}, file)
+	requireRefused(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: "/d3"}, file)
 
 	require.NoError(t, vfs.AtomicWriteFile(n.FS, file, intact, 0o644))
 	require.NotZero(t, diskAt(t, do(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: "/d3"}), "local", "/d3").Free)

@@ -9,12 +9,12 @@ import (
 )
 
 // TestMain fails if a node leaves a goroutine behind after Close.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(untilClosed{m}) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(awaitKilledRunner{m}) }
 
-// untilClosed runs the tests, and waits for the nodes that they have killed.
-type untilClosed struct{ *testing.M }
+// awaitKilledRunner runs the tests, and waits for the nodes that they have killed.
+type awaitKilledRunner struct{ *testing.M }
 
-func (m untilClosed) Run() int {
+func (m awaitKilledRunner) Run() int {
 	defer inproc.AwaitKilled()
 	return m.M.Run()
 }

@@ -13,7 +13,7 @@ import (
 
 // The gateway that delivers is killed while events wait. The size of an object numbers the writes
 // of its key.
-func TestNotificationsSurviveTheirSender(t *testing.T) {
+func TestNotificationsSurviveLossOfSender(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
 	network := new(memnet.Network)
@@ -45,7 +45,7 @@ func TestNotificationsSurviveTheirSender(t *testing.T) {
 
 	for _, key := range keys {
 		events := hook.await(t, key, len(written))
-		require.Equal(t, written, pluck(events, func(e notified) int { return e.Size }), key)
-		require.True(t, slices.IsSorted(pluck(events, func(e notified) string { return e.Sequencer })), "%v", events)
+		require.Equal(t, written, pluck(events, func(e eventObject) int { return e.Size }), key)
+		require.True(t, slices.IsSorted(pluck(events, func(e eventObject) string { return e.Sequencer })), "%v", events)
 	}
 }

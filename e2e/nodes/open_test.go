@@ -18,26 +18,26 @@ import (
 	"minikv/internal/ops"
 )
 
-// patience only ends a test that hangs.
-const patience = 2 * time.Minute
+// waitMax only ends a test that hangs.
+const waitMax = 2 * time.Minute
 
 // call runs an operation as root, and requires its success.
 func call[Q, A any](t *testing.T, n *inproc.Node, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
-	return succeed[any](t, n.Operations(), op, q, nil)
+	return mustCall[any](t, n.Operations(), op, q, nil)
 }
 
 // awaitStatus waits until a node's status satisfies ok.
 func awaitStatus(t *testing.T, n *inproc.Node, what string, ok func(*ops.StatusAnswer) bool) *ops.StatusAnswer {
 	t.Helper()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for late := time.Now().Add(patience); ; <-again.C {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(waitMax); ; <-tick.C {
 		st := call(t, n, ops.Status, nil)
 		if ok(st) {
 			return st
 		}
-		require.False(t, time.Now().After(late), "%s does not show %s: %+v", n.Name, what, st)
+		require.False(t, time.Now().After(deadline), "%s does not show %s: %+v", n.Name, what, st)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestOneDiskNeverRegistersItsVolume(t *testing.T) {
 	require.Equal(t, "local", call(t, n, ops.Status, nil).Volumes[0].Node)
 }
 
-func TestClusterSurvivesItsLeader(t *testing.T) {
+func TestClusterSurvivesLossOfLeader(t *testing.T) {
 	t.Parallel()
 	network := new(memnet.Network)
 	cluster, client := inproc.StartCluster(t, network, 3), network.NewHost().Client()

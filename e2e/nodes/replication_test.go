@@ -14,7 +14,7 @@ import (
 )
 
 // The gateway that sends is killed while changes wait, and another one sends them.
-func TestReplicationSurvivesItsSender(t *testing.T) {
+func TestReplicationSurvivesLossOfSender(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
 	network := new(memnet.Network)
@@ -45,7 +45,7 @@ func TestReplicationSurvivesItsSender(t *testing.T) {
 }
 
 // A restore can put a delete marker back below the current version. That deletes nothing.
-func TestARestoredNoncurrentDeleteMarkerIsNotReplicated(t *testing.T) {
+func TestRestoredNoncurrentDeleteMarkerIsNotReplicated(t *testing.T) {
 	t.Parallel()
 	bucket, key := "bucket", "key"
 	network := new(memnet.Network)

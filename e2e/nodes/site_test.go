@@ -43,8 +43,8 @@ func unavailable(err error) bool {
 	return slices.ContainsFunc([]errs.Kind{errs.Unavailable, errs.NotLeader, errs.NotProposed, errs.Timeout}, func(k errs.Kind) bool { return errs.Is(err, k) })
 }
 
-// persist repeats an attempt while the store is unavailable, and returns its last error.
-func persist(t *testing.T, attempt func() error) (err error) {
+// retryUnavailable repeats an attempt while the store is unavailable, and returns its last error.
+func retryUnavailable(t *testing.T, attempt func() error) (err error) {
 	t.Helper()
 	eventually(t, func() error {
 		if err = attempt(); unavailable(err) {
@@ -55,10 +55,10 @@ func persist(t *testing.T, attempt func() error) (err error) {
 	return err
 }
 
-// succeed requires the success of an operation. If events is not nil, it gets those of a job.
-func succeed[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, events *[]E) (a *A) {
+// mustCall requires the success of an operation. If events is not nil, it gets those of a job.
+func mustCall[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, events *[]E) (a *A) {
 	t.Helper()
-	require.NoError(t, persist(t, func() (err error) {
+	require.NoError(t, retryUnavailable(t, func() (err error) {
 		var progress func(json.RawMessage) error
 		if events != nil {
 			*events, progress = nil, collect(events)
@@ -72,7 +72,7 @@ func succeed[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, ev
 // do runs an operation over HTTP, and requires its success.
 func do[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
-	return succeed[any](t, s.admin, op, q, nil)
+	return mustCall[any](t, s.admin, op, q, nil)
 }
 
 // doOnce is do for an operation that a store refuses the second time. An attempt that got 503 may
@@ -80,7 +80,7 @@ func do[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) *A {
 func doOnce[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) {
 	t.Helper()
 	attempts := 0
-	err := persist(t, func() error {
+	err := retryUnavailable(t, func() error {
 		attempts++
 		_, err := ops.Call(t.Context(), s.admin, op, q, nil)
 		return err
@@ -94,7 +94,7 @@ func doOnce[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) {
 func doWithEvents[E, Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) (*A, []E) {
 	t.Helper()
 	var events []E
-	a := succeed(t, s.admin, op, q, &events)
+	a := mustCall(t, s.admin, op, q, &events)
 	return a, events
 }
 
@@ -108,11 +108,11 @@ func collect[E any](events *[]E) func(json.RawMessage) error {
 	}
 }
 
-// refused requires that the server refuses an operation with a message that contains why.
-func refused[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, why string) {
+// requireRefused requires that the server refuses an operation with a message that contains why.
+func requireRefused[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, why string) {
 	t.Helper()
 	var err error
-	_ = persist(t, func() error { // err has the result
+	_ = retryUnavailable(t, func() error { // err has the result
 		if _, err = ops.Call(t.Context(), s.admin, op, q, nil); err != nil && strings.Contains(err.Error(), why) {
 			return nil
 		}
@@ -125,14 +125,14 @@ func refused[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, why string)
 // eventually waits until check returns no error.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for late := time.Now().Add(patience); ; <-again.C {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(waitMax); ; <-tick.C {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Now().After(late) {
+		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
 	}
@@ -159,7 +159,7 @@ func only[T any](t *testing.T, list []T) T {
 	return list[0]
 }
 
-func where[T any](list []T, keep func(T) bool) []T {
+func filter[T any](list []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !keep(x) })
 }
 
@@ -176,11 +176,11 @@ func namesOf(nodes []*inproc.Node) []string {
 
 func nodeNamed(t *testing.T, c *inproc.Cluster, name string) *inproc.Node {
 	t.Helper()
-	return only(t, where(c.Nodes, func(n *inproc.Node) bool { return n.Name == name }))
+	return only(t, filter(c.Nodes, func(n *inproc.Node) bool { return n.Name == name }))
 }
 
 func running(c *inproc.Cluster) []*inproc.Node {
-	return where(c.Nodes, func(n *inproc.Node) bool { return n.Node != nil })
+	return filter(c.Nodes, func(n *inproc.Node) bool { return n.Node != nil })
 }
 
 // awaitLeader waits until a running node leads, and returns it and another running node.
@@ -191,7 +191,7 @@ func awaitLeader(t *testing.T, c *inproc.Cluster) (leader, follower *inproc.Node
 		return st.Counts != nil && slices.Contains(namesOf(up), st.Leader)
 	})
 	leader = nodeNamed(t, c, st.Leader)
-	return leader, where(up, func(n *inproc.Node) bool { return n != leader })[0]
+	return leader, filter(up, func(n *inproc.Node) bool { return n != leader })[0]
 }
 
 // kill cuts the power of a node, and returns a follower once the others have a leader.
@@ -277,7 +277,7 @@ func (s *site) asRemote(bucket string) *ops.RemoteAddRequest {
 // awaitInSync waits until the only remote of a bucket has all changes.
 func (s *site) awaitInSync(t *testing.T, bucket string) ops.Replication {
 	t.Helper()
-	q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: bucket}, TimeoutMs: patience.Milliseconds()}
+	q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: bucket}, TimeoutMs: waitMax.Milliseconds()}
 	return only(t, await(t, s, ops.ReplicateWait, q, func(a *ops.ReplicationAnswer) bool {
 		return only(t, a.Replications).State == ops.ReplicationInSync
 	}).Replications)

@@ -11,7 +11,7 @@ import (
 )
 
 // A quota stops a restore job after its first step, so that the kill always hits it halfway.
-func TestRestoreJobSurvivesItsLeader(t *testing.T) {
+func TestRestoreJobSurvivesLossOfLeader(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
 	network := new(memnet.Network)

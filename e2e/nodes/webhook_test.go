@@ -25,8 +25,8 @@ const (
 	hookPort = 8080
 )
 
-// notified is the object of an event.
-type notified struct {
+// eventObject is the object of an event.
+type eventObject struct {
 	Key       string
 	Size      int
 	Sequencer string
@@ -38,7 +38,7 @@ type webhook struct {
 	tests   atomic.Int64 // number of test events
 
 	mu     sync.Mutex
-	events []notified
+	events []eventObject
 }
 
 // startWebhook starts a target, and adds it to the settings of a cluster that is stopped.
@@ -46,7 +46,7 @@ func startWebhook(t *testing.T, network *memnet.Network, c *inproc.Cluster) *web
 	host, h := network.NewHost(), new(webhook)
 	l, err := host.Listen(t.Context(), "tcp", host.Address(hookPort))
 	require.NoError(t, err)
-	server := &http.Server{Handler: h, ReadHeaderTimeout: patience}
+	server := &http.Server{Handler: h, ReadHeaderTimeout: waitMax}
 	var serving sync.WaitGroup
 	serving.Go(func() { assert.ErrorIs(t, server.Serve(l), http.ErrServerClosed) })
 	t.Cleanup(func() {
@@ -62,7 +62,7 @@ func startWebhook(t *testing.T, network *memnet.Network, c *inproc.Cluster) *web
 func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var message struct {
 		Event   string
-		Records []struct{ S3 struct{ Object notified } }
+		Records []struct{ S3 struct{ Object eventObject } }
 	}
 	if err := json.NewDecoder(r.Body).Decode(&message); err != nil || h.failing.Load() {
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -79,7 +79,7 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // received returns the events of a key in the order of their arrival, without repetitions.
-func (h *webhook) received(key string) (first []notified) {
+func (h *webhook) received(key string) (first []eventObject) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, e := range h.events {
@@ -91,7 +91,7 @@ func (h *webhook) received(key string) (first []notified) {
 }
 
 // await waits until a key has had count different events, and returns them.
-func (h *webhook) await(t *testing.T, key string, count int) []notified {
+func (h *webhook) await(t *testing.T, key string, count int) []eventObject {
 	t.Helper()
 	eventually(t, func() error {
 		if got := h.received(key); len(got) < count {
