@@ -19,62 +19,75 @@ import (
 	"minikv/internal/tracing"
 )
 
-// Call is one request on its way through a port: what metrics and the log tell of it. A port's own
-// type embeds it and so is a Visitor. It is also the http.ResponseWriter that counts the answer.
-// Not for concurrent use.
+// Call holds the state of one HTTP request that metrics and logs report. It is also the request's
+// http.ResponseWriter, which counts the bytes of the response. Each port embeds Call in its own
+// request type, which implements Visitor. A Call is not safe for concurrent use.
 type Call struct {
-	ID        string // in the answer and in the log
-	Operation string // of a fixed set of names, for metrics
-	Quiet     bool   // asked every few seconds: the line is for debugging only
-	Probe     bool   // set before Begin: a health check or a scrape, which is never traced
-	TraceID   string // of its span or its traceparent header; "": none, or tracing is off
-	Status    int    // 0: no header was sent
-	In, Out   int64  // bytes of bodies
-	Code      string // of the error that was answered; "": none
-	Cause     error  // why, for the log
-	Pass      rates.Pass
+	ID        string // the request ID, sent in the response and logged
+	Operation string // the operation's name; a metric label, so from a fixed set
+	// Quiet marks a frequent request such as a health check. It is logged at debug level and not
+	// audited.
+	Quiet bool
+	// Probe marks a health check or a metrics scrape, which is never traced. It must be set before
+	// Begin.
+	Probe bool
+	// TraceID comes from the request's span or its traceparent header. It is empty if there is
+	// neither, or if tracing is off.
+	TraceID string
+	Status  int    // the HTTP status; 0 until the response header is sent
+	In, Out int64  // body bytes received and sent
+	Code    string // the error code of the response; empty on success
+	Cause   error  // the error behind Code, for the log
+	// the rate limits that apply to the request
+	Pass rates.Pass
 
-	// Set by End, for Line.
+	// End sets Took, Broken and Alike before it calls Visitor.Line.
 	Took   time.Duration
-	Broken bool  // the answer was broken off
-	Alike  int64 // requests that ended alike and have no line of their own
+	Broken bool // the response was aborted before it was complete
+	// Alike is the number of earlier requests with the same disk-full error whose log lines were
+	// suppressed.
+	Alike int64
 
 	port     *Port
-	carrier  *Port // see Port.carrier
+	carrier  *Port // the port that owns the connection; see Port.carrier
 	visitor  Visitor
 	audited  bool
 	span     tracing.Span
 	w        http.ResponseWriter
 	r        *http.Request
 	start    time.Time
-	writeErr error // why the answer could not be written
+	writeErr error // the error from writing the response, if any
 }
 
-// Visitor is a request as its port sees it.
+// Visitor is a port's own type for one request. It embeds a Call, and supplies the parts of error
+// handling and logging that differ between ports.
 type Visitor interface {
 	call() *Call
-	// Panicked answers that the server failed. Nothing has been answered yet.
+	// Panicked sends an internal error response after the handler has panicked. It is called only if
+	// no response has begun.
 	Panicked()
-	// Line adds what the port tells of the request to its line in the log, which begins with the
-	// id, the operation and the method.
+	// Line appends the port's own fields to the request's log line. fields already holds the request
+	// ID, the operation and the method.
 	Line(fields []zap.Field) []zap.Field
-	// Audited are the request's lines in the audit log, of one that has what all ports know.
+	// Audited returns the request's audit records. It builds them from r, in which the fields that all
+	// ports share are filled in.
 	Audited(r audit.Record) []audit.Record
 }
 
-// ClientClosed is the Code of requests whose client went away, as players of videos do at every
-// seek. It is never answered.
+// ClientClosed is the Call.Code of a request whose client disconnected, as video players do on
+// every seek. It appears in logs and metrics, but never in a response.
 const ClientClosed = "ClientClosed"
 
 func (c *Call) call() *Call { return c }
 
-// Began is when the request began.
+// Began returns the time at which the request began.
 func (c *Call) Began() time.Time { return c.start }
 
-// Age is how long ago the request began.
+// Age returns the time since the request began.
 func (c *Call) Age() time.Duration { return time.Since(c.start) }
 
-// Begin begins the life of a request. End must be deferred at once.
+// Begin starts tracking a request: it assigns the ID, counts the request as running and starts its
+// trace span. The caller must defer End immediately afterward.
 func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 	c := v.call()
 	c.visitor, c.port, c.w, c.r, c.start, c.ID = v, p, w, r, time.Now(), p.newID()
@@ -84,8 +97,10 @@ func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 	c.startSpan()
 }
 
-// End ends it, however it ended; only as a deferred call. A panic that is not net/http's own is
-// logged, and answered if that can still be done.
+// End records a finished request in the metrics, the trace, the log and the audit log. It must be
+// deferred directly, because it recovers from panics. A panic other than http.ErrAbortHandler is
+// logged, and gets an error response if no response has begun. If the response cannot be completed,
+// End panics with http.ErrAbortHandler to abort the connection.
 func (p *Port) End(v Visitor) {
 	recovered := recover()
 	c := v.call()
@@ -111,21 +126,23 @@ func (p *Port) End(v Visitor) {
 	}
 }
 
-// answerPanic answers that the server failed. It gives the panic that a client who left may end in.
+// answerPanic sends the error response for a handler that panicked. Writing it can panic again if
+// the client has disconnected; answerPanic then returns the value of that second panic.
 func answerPanic(v Visitor) (broken any) {
 	defer func() { broken = recover() }()
 	v.Panicked()
 	return nil
 }
 
-// logRequest writes the request's line into the log.
+// logRequest writes the request's log line.
 func (p *Port) logRequest(v Visitor) {
 	c := v.call()
 	entry := p.log.Check(c.level(), "request")
 	if entry == nil {
 		return
 	}
-	if c.Code == "InsufficientStorage" { // a full disk is no news with each request
+	// A full disk fails every write, so these log lines are rate-limited.
+	if c.Code == "InsufficientStorage" {
 		var now bool
 		if now, c.Alike = p.diskFullLog.Tell(); !now {
 			return
@@ -133,7 +150,7 @@ func (p *Port) logRequest(v Visitor) {
 	}
 	buf := logFields.Get().(*[logFieldsMax]zap.Field)
 	defer func() {
-		clear(buf[:]) // they hold on to the request
+		clear(buf[:]) // the fields would keep the request's memory alive
 		logFields.Put(buf)
 	}()
 	fields := v.Line(append(buf[:0], zap.String("request_id", c.ID), zap.String("operation", c.Operation),
@@ -144,12 +161,13 @@ func (p *Port) logRequest(v Visitor) {
 	entry.Write(fields...)
 }
 
-// mayWrite says that the request may change something.
+// mayWrite reports whether the request's method can change data.
 func (c *Call) mayWrite() bool {
 	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead && c.r.Method != http.MethodOptions
 }
 
-// audit writes the request's lines into the audit log, once. out is the length of the answer.
+// audit writes the request's audit records, unless they have already been written. out is the
+// length of the response body.
 func (c *Call) audit(out int64) {
 	if c.port.audit == nil || c.audited || c.Quiet {
 		return
@@ -170,16 +188,18 @@ func (c *Call) level() zapcore.Level {
 	return zap.InfoLevel
 }
 
-// logFieldsMax is how many fields a line of the access log has at most.
+// logFieldsMax is the largest number of fields in a request's log line.
 const logFieldsMax = 19
 
-// logFields are used again: cores write or copy the fields of an entry, and keep none.
+// logFields pools the field arrays of log lines. Reusing them is safe because zap's cores encode or
+// copy the fields of an entry and do not retain the slice.
 var logFields = sync.Pool{New: func() any { return new([logFieldsMax]zap.Field) }}
 
-// Left says that the client went away. One that only takes nothing is still there.
+// Left reports whether the client has disconnected. A client that has only stopped reading, so that
+// a write timed out, does not count as disconnected.
 func (c *Call) Left() bool {
 	switch {
-	case c.carrier.aborted.Load(): // it was the server
+	case c.carrier.aborted.Load(): // Shutdown closed the connection, not the client
 		return false
 	case c.writeErr != nil:
 		return !errors.Is(c.writeErr, os.ErrDeadlineExceeded)
@@ -190,12 +210,13 @@ func (c *Call) Left() bool {
 // Header implements http.ResponseWriter.
 func (c *Call) Header() http.Header { return c.w.Header() }
 
-// WriteHeader implements http.ResponseWriter. Only the first one counts.
+// WriteHeader implements http.ResponseWriter. Calls after the first are ignored.
 func (c *Call) WriteHeader(status int) {
 	if c.Status == 0 {
 		c.Status = status
-		if c.mayWrite() { // which is answered after its line is written
-			n, _ := strconv.ParseInt(c.w.Header().Get("Content-Length"), 10, 64) // without one the length is not told
+		// A request that may change data is audited before its response is sent.
+		if c.mayWrite() {
+			n, _ := strconv.ParseInt(c.w.Header().Get("Content-Length"), 10, 64) // 0 if there is no Content-Length
 			c.audit(n)
 		}
 		if c.port.Draining() {
@@ -229,7 +250,8 @@ func (c *Call) Write(b []byte) (n int, err error) {
 	}
 }
 
-// Read reads a piece of the request's body, and counts it.
+// Read reads from body, the request's body, into p. It counts the bytes and applies the request's
+// bandwidth limit.
 func (c *Call) Read(body io.Reader, p []byte) (int, error) {
 	if c.Pass.Paced() {
 		p = p[:min(len(p), rates.PieceMax)]
@@ -240,5 +262,5 @@ func (c *Call) Read(body io.Reader, p []byte) (int, error) {
 	return n, err
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying ResponseWriter, for http.ResponseController.
 func (c *Call) Unwrap() http.ResponseWriter { return c.w }

@@ -6,12 +6,14 @@ const (
 	chunkTrailerMax = 8 << 10
 )
 
-// chunkScanner follows the chunked transfer coding to find where it ends. Lines end in
-// CRLF, never in a bare LF.
+// chunkScanner parses a body in chunked transfer coding to find where the body ends. It requires
+// CRLF at the end of each line, and rejects a bare LF.
+//
 // Source: RFC 9112, section 7.1.
 type chunkScanner struct {
 	state  chunkState
 	remain uint64 // bytes of data left in the chunk
+	// hex digits read of the current chunk size
 	digits int
 	line   int // bytes of the current size line, or of all trailers
 }
@@ -31,8 +33,8 @@ const (
 	chunkEndLF
 )
 
-// scan takes the next bytes from the wire. It says how many belong to the body, and whether the
-// body ended with them.
+// scan consumes the next bytes from the connection. It returns how many of them belong to the body,
+// and whether they complete the body.
 func (c *chunkScanner) scan(b []byte) (n int, done bool, err error) {
 	for n < len(b) {
 		if c.state == chunkData {
@@ -53,7 +55,7 @@ func (c *chunkScanner) scan(b []byte) (n int, done bool, err error) {
 	return n, false, nil
 }
 
-// step takes one byte outside of data.
+// step consumes one byte of framing, which is anything but chunk data.
 func (c *chunkScanner) step(b byte) (done bool, err error) {
 	switch c.state {
 	case chunkSize, chunkExtension, chunkSizeLF:

@@ -1,14 +1,24 @@
-// Package door is the HTTP server layer that all HTTP ports share.
+// Package door is the HTTP server layer that all HTTP ports share. It limits connections, rejects
+// ambiguous requests before net/http parses them, and gives each request an ID, metrics, a trace
+// span, a log line and audit records.
 //
-//	D1 A request that can be read in two ways reaches no handler. It is refused, and the connection
-//	   ends, so that a proxy in front and this server never disagree on where a request begins.
-//	D2 A body or an answer may take for ever, but not stand still for longer than the port allows.
-//	D3 A client that is refused reads why, even while it still sends its body.
-//	D4 A request learns that its client hung up.
-//	D5 Clients that hold many connections leave room for others, and for questions after health.
-//	D6 Every request has an id, is counted and has a line in the log, also when its handler panics.
-//	D7 Shutdown waits for requests, which may outlive their connections, and not for ever.
+// A port wraps its listener in [Limit] and [Guard], and serves it with a [Port]. For each request,
+// the port's handler creates a value that embeds a [Call], passes it to [Port.Begin] and defers
+// [Port.End]. TestCustomPortGetsIDsMetricsAndLog is a complete example. Start reading at call.go
+// for the life of a request, and at guard.go for the connection. In this package, the "head" of a
+// request is its request line and header section.
 //
-// A port is made of Limit and Guard over its listener, and of a Port, whose handler begins each
-// request with Begin and defers End. TestCustomPortGetsIDsMetricsAndLog shows all of it.
+// The package maintains these invariants:
+//
+//   - D1: A request whose framing is ambiguous never reaches a handler. It is refused and its
+//     connection is closed, so that a proxy and this server never disagree on where a request
+//     begins (request smuggling).
+//   - D2: A request body or a response may take any time in total, but must not stall for longer
+//     than the port's idle timeout.
+//   - D3: A refused client can read the error response, even while it is still sending its body.
+//   - D4: A request's context is canceled when its client disconnects.
+//   - D5: Clients that hold many connections leave room for other clients and for health checks.
+//   - D6: Every request has an ID, is counted and is logged, even if its handler panics.
+//   - D7: Shutdown waits for requests, which may outlive their connections, but only for a limited
+//     time.
 package door

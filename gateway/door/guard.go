@@ -12,72 +12,93 @@ import (
 	"time"
 )
 
-// Limits of the guard, in bytes.
+// Size limits of the guard, in bytes.
 const (
-	requestLineMax    = 16 << 10 // a key of 1,024 bytes is 3 KiB when percent-encoded; presigned queries add at most about 4
-	headerSectionMax  = 8 << 10  // AWS's limit
-	browserCookiesMax = 24 << 10 // browsers send the cookies of all programs on a host, whatever their port
+	// requestLineMax has room for a percent-encoded key of 1,024 bytes (3 KiB) and the query of a
+	// presigned URL (up to about 4 KiB).
+	requestLineMax   = 16 << 10
+	headerSectionMax = 8 << 10 // the same limit as on AWS
+	// browserCookiesMax is large because browsers send the cookies of every application on a host,
+	// regardless of its port.
+	browserCookiesMax = 24 << 10
 	guardBufferMin    = 4 << 10
-	lingerBytesMax    = 64 << 20 // a client that sends a body twice as large as a batch may be still reads why it is refused
-	writePieceMax     = 64 << 10 // one write deadline covers at most this much on connections that cannot resume a write
+	// lingerBytesMax bounds the unread bytes that are discarded before a connection is closed. It is
+	// twice the largest REST batch, so that the sender of an oversized batch can still read the error.
+	lingerBytesMax = 64 << 20
+	// writePieceMax is the most that one write deadline covers on a TLS connection, which cannot
+	// resume a write after a timeout.
+	writePieceMax = 64 << 10
 )
 
-// HeadMax is http.Server.MaxHeaderBytes for servers over Guard, which is stricter.
+// HeadMax is the value of http.Server.MaxHeaderBytes for a server that listens through Guard. The
+// guard's own limits are stricter.
 const HeadMax = 2 * (requestLineMax + headerSectionMax)
 
-// lingerTime is how long a connection with unread bytes is read from before it is closed. Closed at
-// once it would be reset, and the client might lose the answer. net/http lingers only where the
-// client did not send Expect.
+// lingerTime is how long a connection with unread request bytes is drained before it is closed.
+// Closing it immediately would send a TCP reset, and the client might lose the response (D3).
+// net/http lingers too, but only if the client did not send Expect.
 const lingerTime = 2 * time.Second
 
 // graceTime is how long the read of a body continues after its deadline. It only has to find bytes
 // that have already arrived.
 const graceTime = 100 * time.Millisecond
 
-// ErrChunkFraming is what the body of a request with malformed chunks reads as.
+// ErrChunkFraming is returned when reading a request body whose chunked transfer coding is
+// malformed.
 var ErrChunkFraming = errors.New("malformed chunked transfer coding")
 
-// guard is a connection that hands up only requests which can be read in one way. It sits between
-// the socket (or TLS) and net/http, which would accept Content-Length beside Transfer-Encoding,
-// repeated lengths, bare LF and folded headers. It follows the framing of bodies, so that it knows
-// where each head begins. A refused head is replaced by a stand-in request that the handler answers
-// with a 400, in its turn, and the connection ends.
+// guard is a net.Conn that passes only unambiguous HTTP/1 requests on to net/http (D1). It sits
+// between the socket (or TLS) and net/http, which would accept Content-Length together with
+// Transfer-Encoding, repeated lengths, bare LF and folded headers. The guard follows the framing of
+// each body, so it knows where the next request head begins. It replaces a refused head with a
+// placeholder request. The handler responds to that with a 400, after any earlier pipelined
+// requests, and the connection is closed.
 //
-// It also keeps time: a body or an answer may take for ever, but not idle without one byte.
+// The guard also enforces the idle timeout (D2): a body or a response may take any time in total,
+// but fails if no byte moves for the duration idle.
 type guard struct {
 	net.Conn
+	// 0 leaves the deadlines to the handler
 	idle       time.Duration
-	cookiesMax int // bytes of cookies that a head may have beyond headerSectionMax
+	cookiesMax int // cookie bytes allowed in addition to headerSectionMax
 
-	// Used by reads only, of which there is one at a time.
-	buf         []byte // from the wire, not handed up yet
-	ready       int    // bytes at the front of buf that are checked
-	scanned     int    // bytes of buf without the end of a head
+	// The fields from buf to refusal are used only by reads, which never run concurrently.
+	buf         []byte // read from the connection, not yet passed to net/http
+	ready       int    // validated bytes at the front of buf
+	scanned     int    // bytes of buf already searched for the end of a head
 	state       guardState
-	remain      int64 // bytes of a body of known length
+	remain      int64 // bytes left in a body with a Content-Length
 	chunks      chunkScanner
-	deadlineSet bool      // a deadline of ours is set
+	deadlineSet bool      // the guard has set a read deadline of its own
 	extended    time.Time // the last deadline that extendOnce has extended
 	refusal     *Refusal
 
-	unread atomic.Bool // a body, or what follows a refused head, is not read to its end
+	// unread is true while the client may still be sending: during a request body, and after a refused
+	// head.
+	unread atomic.Bool
 	closed atomic.Bool
 
 	watch watch
 }
 
+// guardState is the part of a request that the guard reads next.
 type guardState uint8
 
 const (
+	// a request head
 	guardHead guardState = iota
+	// a body with a Content-Length
 	guardLength
+	// a body in chunked transfer coding
 	guardChunks
+	// nothing, because a head was refused
 	guardEnd
 )
 
 type guardKey struct{}
 
-// guardOf is the guard below the request of this context; nil: there is none.
+// guardOf returns the guard of the connection that ctx belongs to, or nil if the connection has
+// none.
 func guardOf(ctx context.Context) *guard {
 	g, _ := ctx.Value(guardKey{}).(*guard)
 	return g
@@ -85,7 +106,7 @@ func guardOf(ctx context.Context) *guard {
 
 func newGuard(c net.Conn, idle time.Duration) *guard { return &guard{Conn: c, idle: idle} }
 
-// tlsGuard is a guard over TLS.
+// tlsGuard is a guard on top of a TLS connection.
 type tlsGuard struct {
 	*guard
 	tls *tls.Conn
@@ -94,7 +115,7 @@ type tlsGuard struct {
 // ConnectionState lets net/http set Request.TLS.
 func (g tlsGuard) ConnectionState() tls.ConnectionState { return g.tls.ConnectionState() }
 
-// Read hands up checked bytes.
+// Read returns only bytes that the guard has validated.
 func (g *guard) Read(p []byte) (int, error) {
 	if len(p) == 0 || g.interceptBackgroundRead(p) {
 		return 0, nil
@@ -127,14 +148,14 @@ func (g *guard) Read(p []byte) (int, error) {
 	}
 }
 
-// consume drops n bytes from the front.
+// consume drops n validated bytes from the front of buf.
 func (g *guard) consume(n int) {
 	g.ready -= n
 	rest := copy(g.buf, g.buf[n:])
 	g.buf = g.buf[:rest]
 }
 
-// check looks at buf and sets ready.
+// check validates the bytes in buf and sets ready to the number that Read may return.
 func (g *guard) check() error {
 	switch g.state {
 	case guardHead:
@@ -155,7 +176,7 @@ func (g *guard) check() error {
 	return nil
 }
 
-// fill reads more of a head. Deadlines are those that net/http set.
+// fill reads more of a request head into buf. It relies on the deadlines that net/http has set.
 func (g *guard) fill() error {
 	if len(g.buf) == cap(g.buf) {
 		grown := make([]byte, len(g.buf), max(guardBufferMin, 2*cap(g.buf)))
@@ -173,7 +194,8 @@ func (g *guard) fill() error {
 	return err
 }
 
-// readBody reads straight into p.
+// readBody reads body bytes directly into p, bypassing buf. Bytes that follow the end of a chunked
+// body are saved in buf.
 func (g *guard) readBody(p []byte) (int, error) {
 	var deadline time.Time
 	if g.idle > 0 {
@@ -206,8 +228,8 @@ func (g *guard) readBody(p []byte) (int, error) {
 }
 
 // extendOnce extends an expired read deadline by graceTime, and reports whether it did. If this
-// process was suspended, the deadline may have passed although the client's bytes are waiting. A
-// zero deadline stands for the one that the handler has set.
+// process was suspended, the deadline may have passed although the client's bytes are waiting. If
+// deadline is zero, extendOnce uses the deadline that the handler has set.
 func (g *guard) extendOnce(deadline time.Time) bool {
 	g.watch.mu.Lock()
 	defer g.watch.mu.Unlock()
@@ -223,7 +245,8 @@ func (g *guard) extendOnce(deadline time.Time) bool {
 	return g.Conn.SetReadDeadline(now.Add(graceTime)) == nil
 }
 
-// read reads from the wire, until Close: then the bytes are only thrown away.
+// read reads from the underlying connection. After Close it returns net.ErrClosed and discards any
+// bytes that arrived.
 func (g *guard) read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	if g.closed.Load() {
@@ -232,6 +255,7 @@ func (g *guard) read(p []byte) (int, error) {
 	return n, err
 }
 
+// countBody records that n bytes of a body with a Content-Length were read.
 func (g *guard) countBody(n int) {
 	g.remain -= int64(n)
 	if g.remain == 0 {
@@ -239,19 +263,21 @@ func (g *guard) countBody(n int) {
 	}
 }
 
-// endBody goes on to the next head. Our deadline goes, or it would end the request
-// that is being answered.
+// endBody prepares the guard for the next request head. It clears the guard's read deadline, which
+// would otherwise cancel the request that is still being handled.
 func (g *guard) endBody() {
 	g.state = guardHead
 	g.scanned = 0
 	g.unread.Store(false)
 	if g.deadlineSet {
 		g.deadlineSet = false
-		_ = g.Conn.SetReadDeadline(time.Time{}) // fails only on a closed connection, which the next read finds
+		// Setting a deadline fails only on a closed connection, which the next read reports.
+		_ = g.Conn.SetReadDeadline(time.Time{})
 	}
 }
 
-// checkHead looks for the end of the head, judges it and sets ready.
+// checkHead searches buf for the end of a request head. It validates a complete head and sets
+// ready, or refuses the head.
 func (g *guard) checkHead() {
 	from := max(0, g.scanned-3)
 	i := bytes.Index(g.buf[from:], []byte("\r\n\r\n"))
@@ -279,7 +305,8 @@ func (g *guard) checkHead() {
 	}
 }
 
-// Write writes p; every piece of progress renews the deadline.
+// Write writes p. It renews the write deadline whenever the write makes progress, so only a stalled
+// client times out.
 func (g *guard) Write(p []byte) (int, error) {
 	if g.idle <= 0 {
 		return g.Conn.Write(p)
@@ -306,11 +333,11 @@ func (g *guard) Write(p []byte) (int, error) {
 	}
 }
 
-// SetWriteDeadline is for net/http's use of it, which is to clear it; the guard sets its
-// own before every write.
+// SetWriteDeadline sets the write deadline of the underlying connection. If the guard has an idle
+// timeout, Write replaces that deadline before every write.
 func (g *guard) SetWriteDeadline(t time.Time) error { return g.Conn.SetWriteDeadline(t) }
 
-// CloseWrite ends the sending side.
+// CloseWrite shuts down the sending side of the connection, if the connection supports that.
 func (g *guard) CloseWrite() error {
 	if c, ok := g.Conn.(interface{ CloseWrite() error }); ok {
 		return c.CloseWrite()
@@ -318,8 +345,9 @@ func (g *guard) CloseWrite() error {
 	return nil
 }
 
-// Close closes the connection, or when there are unread bytes, lets the client read the answer
-// first, without waiting for it.
+// Close closes the connection. If the client may still be sending, Close shuts down only the
+// sending side and drains the connection in the background, so that the client can read the
+// response (D3).
 func (g *guard) Close() error {
 	if g.closed.Swap(true) {
 		return net.ErrClosed
@@ -332,8 +360,9 @@ func (g *guard) Close() error {
 	return g.Conn.Close()
 }
 
-// linger throws away what the client still sends, for a bounded time, and closes.
+// linger discards the bytes that the client still sends, for at most lingerTime, and then closes
+// the connection.
 func (g *guard) linger() {
-	_, _ = io.CopyN(io.Discard, g.Conn, lingerBytesMax) // the connection ends whatever comes
+	_, _ = io.CopyN(io.Discard, g.Conn, lingerBytesMax) // the connection is closed regardless of the error
 	_ = g.Conn.Close()
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// scriptConn is a connection that reads what it was given, in pieces of at most step bytes, then
-// ends.
+// scriptConn is a connection whose reads return the bytes of in, at most step at a time, and then
+// io.EOF.
 type scriptConn struct {
 	net.Conn
 	in   []byte
@@ -146,8 +146,8 @@ func TestGuardRefusesChunkFraming(t *testing.T) {
 	}
 }
 
-// Whatever the guard passes, net/http reads as the same requests: there is nothing left that the
-// two see differently.
+// FuzzGuard checks that net/http and the guard agree on the request boundaries in all input that
+// the guard lets through.
 func FuzzGuard(f *testing.F) {
 	f.Add([]byte("PUT /b/k HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\nhiGET / HTTP/1.1\r\nHost: h\r\n\r\n"))
 	f.Add([]byte("PUT /b/k HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5;a=b\r\nhello\r\n0\r\nA: b\r\n\r\nGET / HTTP/1.1\r\nHost: h\r\n\r\n"))
@@ -162,7 +162,7 @@ func FuzzGuard(f *testing.F) {
 		for br := bufio.NewReader(bytes.NewReader(out)); ; heads++ {
 			req, err := http.ReadRequest(br)
 			if err != nil {
-				return // what net/http refuses is no danger
+				return // a request that net/http rejects is harmless
 			}
 			if _, err := io.Copy(io.Discard, req.Body); err != nil {
 				return

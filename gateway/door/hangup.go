@@ -9,44 +9,52 @@ import (
 	"time"
 )
 
-// watchAfter is how long a request runs before somebody looks whether its client is still there.
+// watchAfter is how long a request runs before the guard starts to watch its connection for a
+// disconnect.
 const watchAfter = 100 * time.Millisecond
 
-// watch notices that a client hung up while its request runs, and ends the connection's context.
+// watch detects that a client has disconnected while its request runs, and cancels the connection's
+// context (D4).
 //
-// net/http does that by a read of one byte in a goroutine beside every request. That read finds the
-// end of what a client sends, and takes it for the end of the client: one that closes its sending
-// side behind a request, as `nc -N` does, would lose the race for its answer now and then. It also
-// costs two goroutine switches for nothing, since most requests are over at once.
+// net/http does the same with a background read of one byte during every request. That read treats
+// EOF as a disconnect, so a client that half-closes its connection after a request, as `nc -N`
+// does, would sometimes lose its response. The read also costs two goroutine switches, which are
+// wasted because most requests finish quickly.
 //
-// So that read is answered with nothing, as if nobody asked, and only the connection of a request
-// that lasts is read from. What comes then, of a next request, is kept for the next reader.
+// The guard therefore returns from net/http's background read immediately, without data, and reads
+// from the connection itself only when a request lasts longer than watchAfter. A byte that arrives
+// belongs to the next request, and is kept for the next Read.
 //
-// The read is told by its length: net/http reads heads and bodies through a buffer of kilobytes.
-// TestShortRequestsCauseNoBackgroundRead fails when a release of Go does it in another way.
+// The guard recognizes the background read by its length, since net/http reads heads and bodies
+// through a buffer of several kilobytes. TestShortRequestsCauseNoBackgroundRead fails if a Go
+// release changes that.
 type watch struct {
-	mu       sync.Mutex
-	hangUp   context.CancelFunc // nil: nobody asked for a watch, net/http does it itself
-	timer    *time.Timer
-	state    watchState
-	done     chan struct{} // closed when the reading has ended
+	mu sync.Mutex
+	// hangUp cancels the connection's context. It is nil if the server does not use ConnContext, and
+	// net/http then detects disconnects itself.
+	hangUp context.CancelFunc
+	timer  *time.Timer
+	state  watchState
+	done   chan struct{} // closed when the read in detectHangUp has returned
+	// the first byte of the next request, if hasEarly
 	early    [1]byte
 	hasEarly bool
-	deadline time.Time // that net/http set last
+	deadline time.Time // the last read deadline from net/http or the handler
 }
 
 type watchState uint8
 
 const (
 	unwatched     watchState = iota
-	watchPending             // the timer runs
-	watched                  // the connection is read from
-	watchStopping            // and is to be let go
+	watchPending             // the timer is running
+	watched                  // detectHangUp is reading from the connection
+	watchStopping            // endWatch is interrupting the read in detectHangUp
 	watchClosed              // the connection is closed
 )
 
-// ConnContext is http.Server.ConnContext for listeners of Guard: the context ends when the client
-// hangs up during a request that lasts longer than a moment, and when the connection is closed.
+// ConnContext is the http.Server.ConnContext for listeners from Guard. The returned context is
+// canceled when the client disconnects during a request that has run for at least 100 ms, and when
+// the connection is closed.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if isSpare(Underlying(c)) {
 		ctx = context.WithValue(ctx, spareKey{}, true)
@@ -64,8 +72,9 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, guardKey{}, g)
 }
 
-// interceptBackgroundRead says whether a read is net/http's looking out for the client, for which
-// the watch stands in from now on.
+// interceptBackgroundRead reports whether a read into p is net/http's one-byte background read,
+// which detects disconnects. If so, the guard takes over that job: it starts the timer for
+// detectHangUp, unless a watch is active or the next request has begun to arrive.
 func (g *guard) interceptBackgroundRead(p []byte) bool {
 	w := &g.watch
 	if len(p) != 1 || w.hangUp == nil {
@@ -85,8 +94,9 @@ func (g *guard) interceptBackgroundRead(p []byte) bool {
 	return true
 }
 
-// detectHangUp reads from the connection while its request runs. The timer's goroutine ends with
-// endWatch, or with the connection.
+// detectHangUp blocks in a read from the connection while a request runs, and cancels the
+// connection's context if the client disconnects. It runs on the timer's goroutine, and returns
+// when a byte arrives, endWatch interrupts it or the connection is closed.
 func (g *guard) detectHangUp() {
 	w := &g.watch
 	w.mu.Lock()
@@ -110,7 +120,8 @@ func (g *guard) detectHangUp() {
 	close(done)
 }
 
-// endWatch comes before the next head is read: it ends the watch and takes what it read.
+// endWatch stops watching for a disconnect, and moves a byte that detectHangUp has read into buf.
+// Read calls it before it reads from the connection.
 func (g *guard) endWatch() {
 	w := &g.watch
 	if w.hangUp == nil {
@@ -120,11 +131,14 @@ func (g *guard) endWatch() {
 	defer w.mu.Unlock()
 	switch w.state {
 	case watchPending:
-		w.timer.Stop() // should it run already, it finds the state changed
+		// If the timer has already fired, detectHangUp sees the new state and returns.
+		w.timer.Stop()
 		w.state = unwatched
 	case watched:
 		w.state = watchStopping
-		_ = g.Conn.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed connection, which ends the reading too
+		// A deadline in the past interrupts the read. Setting it fails only on a closed connection, which
+		// also ends the read.
+		_ = g.Conn.SetReadDeadline(time.Unix(1, 0))
 		w.mu.Unlock()
 		<-w.done
 		w.mu.Lock()
@@ -139,7 +153,7 @@ func (g *guard) endWatch() {
 	}
 }
 
-// closeWatch ends the watch for good, and the connection's context.
+// closeWatch stops watching for a disconnect permanently, and cancels the connection's context.
 func (g *guard) closeWatch() {
 	w := &g.watch
 	if w.hangUp == nil {
@@ -154,12 +168,13 @@ func (g *guard) closeWatch() {
 	w.hangUp()
 }
 
-// SetReadDeadline is for net/http's use of it; while a body is read the guard sets its own.
+// SetReadDeadline records and applies a read deadline from net/http or the handler. A guard with an
+// idle timeout replaces the deadline while it reads a body.
 func (g *guard) SetReadDeadline(t time.Time) error {
 	g.watch.mu.Lock()
 	defer g.watch.mu.Unlock()
 	g.watch.deadline = t
-	if g.watch.state == watchStopping { // endWatch sets it in a moment
+	if g.watch.state == watchStopping { // endWatch applies the deadline when it finishes
 		return nil
 	}
 	return g.Conn.SetReadDeadline(t)

@@ -35,7 +35,7 @@ func (c countedConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// watchedServer serves h behind a guard, and gives a connection to it.
+// watchedServer serves h behind a guard, and returns a client connection to the server.
 func watchedServer(t *testing.T, h http.HandlerFunc) net.Conn {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -59,7 +59,7 @@ func serveWatched(t *testing.T, l net.Listener, h http.HandlerFunc) {
 	t.Cleanup(func() { _ = s.Close(); <-served })
 }
 
-// chanListener is a listener that accepts what it is sent.
+// chanListener is a listener that accepts the connections sent on the channel.
 type chanListener chan net.Conn
 
 func (l chanListener) Accept() (net.Conn, error) {
@@ -77,7 +77,7 @@ func (l chanListener) Close() error {
 }
 
 func TestShortRequestsCauseNoBackgroundRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // in which a request takes no time
+	synctest.Test(t, func(t *testing.T) { // with the fake clock, a request takes no time
 		l, reads := make(chanListener, 1), &atomic.Int64{}
 		serveWatched(t, countedListener{l, reads}, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "x") })
 		client, server := net.Pipe()
@@ -94,18 +94,19 @@ func TestShortRequestsCauseNoBackgroundRead(t *testing.T) {
 			_, _ = io.Copy(io.Discard, resp.Body)
 		}
 		synctest.Wait()
-		if n := reads.Load(); n != requests+1 { // the last waits for the next request
+		if n := reads.Load(); n != requests+1 { // the extra read waits for the next request
 			t.Fatalf("%d reads of the connection for %d requests", n, requests)
 		}
 	})
 }
 
-// A client that has said all it wants to say still reads.
+// A client that half-closes its connection after sending a request is still waiting for the
+// response.
 func TestHalfCloseDoesNotCancelShortRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, seen := make(chanListener, 1), make(chan error, 1)
 		serveWatched(t, l, func(_ http.ResponseWriter, r *http.Request) {
-			synctest.Wait() // net/http has looked for the client
+			synctest.Wait() // let net/http's background read finish
 			seen <- r.Context().Err()
 		})
 		client, server := net.Pipe()
@@ -118,7 +119,8 @@ func TestHalfCloseDoesNotCancelShortRequest(t *testing.T) {
 	})
 }
 
-// halfClosed is a connection whose client sent something and closed its sending side.
+// halfClosed is a connection whose client has sent the bytes in sent and then closed its sending
+// side.
 type halfClosed struct {
 	net.Conn
 	sent io.Reader
@@ -145,7 +147,8 @@ func TestDisconnectCancelsLongRequest(t *testing.T) {
 	}
 }
 
-// What comes while a request is watched belongs to the next request.
+// A byte that arrives while the guard watches for a disconnect belongs to the next request, and
+// must not be lost.
 func TestWatchKeepsBytesOfNextRequest(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		t.Run(fmt.Sprintf("early=%v", early), func(t *testing.T) {
@@ -189,7 +192,7 @@ func TestWatchKeepsBytesOfNextRequest(t *testing.T) {
 	}
 }
 
-// await waits until the watch is as wanted.
+// await polls until the guard's watch satisfies the condition is.
 func (g *guard) await(is func(*watch) bool) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// head is what the guard needs of a request head: how its body is framed.
+// head describes the framing of a request's body, which is all that the guard needs from the
+// request line and headers.
 type head struct {
 	length  int64 // Content-Length; 0 when there is none
 	chunked bool
@@ -21,7 +22,8 @@ func headTooLarge() *Refusal {
 	}
 }
 
-// unfinishedHead judges a head that has not ended yet: its size, and what can never become right.
+// unfinishedHead checks an incomplete request head. It refuses one that is already too large or has
+// a line ending other than CRLF, and otherwise returns nil.
 func unfinishedHead(b []byte, cookiesMax int) *Refusal {
 	line := bytes.IndexByte(b, '\n')
 	switch {
@@ -33,8 +35,10 @@ func unfinishedHead(b []byte, cookiesMax int) *Refusal {
 	return nil
 }
 
-// parseHead checks a whole head, its empty line included, and finds the framing of the body. It
-// blanks expectations that are ignored. Up to cookiesMax bytes of cookies do not count as its size.
+// parseHead validates a complete request head, including the final empty line, and returns the
+// framing of the body. It overwrites unsupported Expect values in b with spaces. Up to cookiesMax
+// bytes of cookies do not count toward the size limit.
+//
 // Source: RFC 9112, sections 2.2, 3, 5 and 6.3.
 func parseHead(b []byte, cookiesMax int) (h head, r *Refusal) {
 	end := bytes.Index(b, []byte("\r\n"))
@@ -73,7 +77,8 @@ func parseHead(b []byte, cookiesMax int) (h head, r *Refusal) {
 	return f.finish(version)
 }
 
-// checkRequestLine wants METHOD SP target SP HTTP/1.x and a target whose escapes are whole.
+// checkRequestLine requires the form METHOD SP target SP HTTP/1.x, and a target with valid percent
+// escapes and no fragment.
 func checkRequestLine(line []byte) (version string, r *Refusal) {
 	method, rest, ok := bytes.Cut(line, []byte(" "))
 	target, proto, ok2 := bytes.Cut(rest, []byte(" "))
@@ -92,8 +97,8 @@ func checkRequestLine(line []byte) (version string, r *Refusal) {
 	return version, nil
 }
 
-// parseField splits a header line. Folded lines, space before the colon and control
-// characters are refused.
+// parseField splits a header line into its name and value. It refuses folded lines, space before
+// the colon and control characters.
 func parseField(line []byte) (name, value []byte, r *Refusal) {
 	name, value, ok := bytes.Cut(line, []byte(":"))
 	if !ok || !isToken(name) {
@@ -107,15 +112,17 @@ func parseField(line []byte) (name, value []byte, r *Refusal) {
 	return name, bytes.Trim(value, " \t"), nil
 }
 
-// ignoreExpectation blanks, where it stands, an expectation other than 100-continue, which net/http
-// would answer with a bare 417. A server may ignore it (RFC 9110, section 10.1.1), and S3 does.
+// ignoreExpectation overwrites an Expect value other than 100-continue with spaces, because
+// net/http would respond to it with a bare 417. A server may ignore such a value (RFC 9110, section
+// 10.1.1), and S3 does.
 func ignoreExpectation(value []byte) {
 	if !strings.Contains(strings.ToLower(string(value)), "100-continue") {
 		copy(value, bytes.Repeat([]byte(" "), len(value)))
 	}
 }
 
-// framing gathers the fields that say where a body ends.
+// framing collects the headers that determine where a request body ends, and counts them and Host
+// to detect duplicates.
 type framing struct {
 	length  string
 	coding  string
@@ -164,7 +171,7 @@ func isHexDigit(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
 }
 
-// tokenChar marks the characters of RFC 9110, section 5.6.2.
+// tokenChar is true for the characters that may appear in an HTTP token (RFC 9110, section 5.6.2).
 var tokenChar = func() (t [256]bool) {
 	for c := range t {
 		b := byte(c)

@@ -11,30 +11,36 @@ import (
 	"go.uber.org/zap"
 )
 
-// spareTime is how long a spare connection lives.
+// spareTime is the maximum lifetime of a spare connection; see Limits.Spare.
 const spareTime = 10 * time.Second
 
-// refusalLogInterval is how often the log tells of addresses with too many connections.
+// refusalLogInterval is the minimum time between log messages about client addresses with too many
+// connections.
 const refusalLogInterval = 10 * time.Second
 
-// Limits are how many connections a port may have.
+// Limits bounds the number of connections of a port.
 type Limits struct {
+	// the most regular connections that may be open
 	Total int
-	// Spare connections are taken beyond Total, each for one request and not for long, so that
-	// clients that hold connections can't hide a server from those who watch it. See Spare.
-	Spare      int
-	PerAddress int            // 0: no bound; never more than half of Total
-	Exempt     []netip.Prefix // addresses without a bound of their own: this machine, proxies
-	Log        *zap.Logger    // nil: silent
-	Refused    *atomic.Uint64 // counts connections closed at once; nil: uncounted
+	// Spare is the number of extra connections that are accepted beyond Total, each for one request
+	// and a short time. They keep health checks and metrics reachable while clients hold all regular
+	// connections. See the function Spare.
+	Spare int
+	// PerAddress limits the connections of one client address, and is capped at half of Total. Zero
+	// means no limit.
+	PerAddress int
+	// Exempt lists the networks to which PerAddress does not apply, such as loopback and proxies.
+	Exempt  []netip.Prefix
+	Log     *zap.Logger    // may be nil
+	Refused *atomic.Uint64 // if not nil, counts the connections over PerAddress
 }
 
-// Limit puts limits on a listener, which must be one of TCP. While a port has all that it may have,
-// the next connections wait in the kernel's queue. Those of an address that has its own bound full
-// are closed.
+// Limit returns a listener that enforces limits on l, which must be a TCP listener. While the port
+// is at its total limit, new connections wait in the kernel's accept queue. A new connection from
+// an address that has reached Limits.PerAddress is closed immediately.
 func Limit(l net.Listener, limits Limits) net.Listener { return newLimitListener(l, limits) }
 
-// Capacity returns Limits.Total of a listener that Limit has made, and 0 for any other.
+// Capacity returns Limits.Total of a listener that Limit created, and 0 for any other listener.
 func Capacity(l net.Listener) int {
 	if limited, ok := l.(*limitListener); ok {
 		return limited.limits.Total
@@ -44,20 +50,22 @@ func Capacity(l net.Listener) int {
 
 type spareKey struct{}
 
-// Spare says that a request came on a spare connection: only questions after health and metrics
-// should be answered, and the connection closed.
+// Spare reports whether a request arrived on a spare connection, one beyond Limits.Total. The
+// handler should then serve only health checks and metrics, and close the connection.
 func Spare(ctx context.Context) bool { return ctx.Value(spareKey{}) != nil }
 
-// limitListener is what Limit gives.
+// limitListener is the listener that Limit returns.
 type limitListener struct {
 	net.Listener
 	limits Limits
-	slots  chan struct{} // a value per open connection
+	slots  chan struct{} // a semaphore with one element per open connection
 	closed chan struct{}
 	once   sync.Once
 
-	mu         sync.Mutex // guards what follows
-	open       map[netip.Addr]int
+	mu sync.Mutex // guards the fields below
+	// open connections per client address
+	open map[netip.Addr]int
+	// when a refused connection was last logged
 	lastLogged time.Time
 }
 
@@ -82,27 +90,29 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		tcp, ok := c.(*net.TCPConn)
-		if !ok { // nothing else is listened on
+		if !ok { // not expected, since ports listen only on TCP
 			<-l.slots
 			return c, nil
 		}
 		from := l.addressOf(tcp)
 		if !l.enter(from) {
-			_ = tcp.Close() // it was told nothing
+			_ = tcp.Close() // nothing was sent, so the error is irrelevant
 			<-l.slots
 			continue
 		}
 		lc := &limitedConn{TCPConn: tcp, l: l, from: from}
 		if len(l.slots) > l.limits.Total {
 			lc.expires = time.Now().Add(spareTime)
-			_ = tcp.SetDeadline(lc.expires) // fails only on a broken connection, which the first read finds
+			// Setting a deadline fails only on a broken connection, which the first read reports.
+			_ = tcp.SetDeadline(lc.expires)
 		}
 		return lc, nil
 	}
 }
 
-// addressOf is what a connection counts for: the remote address, of IPv6 the network that one
-// customer has. Zero: exempt.
+// addressOf returns the address that a connection counts toward for Limits.PerAddress: the remote
+// IPv4 address, or the IPv6 /64 network, which usually belongs to one customer. It returns the zero
+// Addr if the limit does not apply.
 func (l *limitListener) addressOf(c *net.TCPConn) netip.Addr {
 	ap, ok := c.RemoteAddr().(*net.TCPAddr)
 	if !ok || l.limits.PerAddress == 0 {
@@ -115,12 +125,14 @@ func (l *limitListener) addressOf(c *net.TCPConn) netip.Addr {
 		}
 	}
 	if a.Is6() {
-		p, _ := a.Prefix(64) // 64 is in range
+		p, _ := a.Prefix(64) // cannot fail, since 64 is valid for IPv6
 		a = p.Addr()
 	}
 	return a
 }
 
+// enter counts a new connection from an address, and reports whether the address was below its
+// limit.
 func (l *limitListener) enter(from netip.Addr) bool {
 	if !from.IsValid() {
 		return true
@@ -141,6 +153,7 @@ func (l *limitListener) enter(from netip.Addr) bool {
 	return false
 }
 
+// leave releases the slot of a closed connection.
 func (l *limitListener) leave(from netip.Addr) {
 	if from.IsValid() {
 		l.mu.Lock()
@@ -157,12 +170,12 @@ func (l *limitListener) Close() error {
 	return l.Listener.Close()
 }
 
-// limitedConn gives its place back when it is closed.
+// limitedConn is a connection that releases its slot in the limitListener when it is closed.
 type limitedConn struct {
 	*net.TCPConn
 	l       *limitListener
 	from    netip.Addr
-	expires time.Time // of a spare connection: its end; zero: none
+	expires time.Time // when a spare connection ends; zero for a regular one
 	once    sync.Once
 }
 
@@ -172,7 +185,7 @@ func (c *limitedConn) Close() error {
 	return err
 }
 
-// capped is a deadline that is not after the end of a spare connection.
+// capped returns the deadline t, limited to the expiry time of a spare connection.
 func (c *limitedConn) capped(t time.Time) time.Time {
 	if !c.expires.IsZero() && (t.IsZero() || t.After(c.expires)) {
 		return c.expires
@@ -188,7 +201,8 @@ func (c *limitedConn) SetWriteDeadline(t time.Time) error {
 	return c.TCPConn.SetWriteDeadline(c.capped(t))
 }
 
-// isSpare says that a connection, taken out of its guard and TLS, is beyond Limits.Total.
+// isSpare reports whether c is a spare connection, one beyond Limits.Total. c must be the result of
+// Underlying.
 func isSpare(c net.Conn) bool {
 	lc, ok := c.(*limitedConn)
 	return ok && !lc.expires.IsZero()

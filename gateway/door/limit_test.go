@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Connections that send nothing must not take what the store needs to open files.
+// The number of connections is limited, so that idle clients cannot use up the file descriptors
+// that the store needs.
 func TestConnectionsAreBounded(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -50,7 +51,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-// dialFrom connects from a loopback address.
+// dialFrom connects to the address to, using the loopback address from as its source.
 func dialFrom(t *testing.T, from, to string) net.Conn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: time.Minute}
@@ -60,7 +61,8 @@ func dialFrom(t *testing.T, from, to string) net.Conn {
 	return c
 }
 
-// One address with many connections leaves room for others; exempt ones have no bound of their own.
+// A client address with many connections leaves room for other addresses. Exempt addresses have no
+// per-address limit.
 func TestConnectionsPerAddress(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -18,10 +18,12 @@ const (
 	acceptPause       = 50 * time.Millisecond
 )
 
-// Guard puts the guard over a listener. config, if not nil, is the TLS that it speaks, with
-// HTTP/1.1 before HTTP/2. idle ends a body or an answer of which no byte moves for so long;
-// 0: the server keeps time itself. That server needs ConnContext, and asks Refused before
-// it does anything else.
+// Guard returns a listener whose connections reject ambiguous HTTP/1 requests before net/http
+// parses them (D1). If config is not nil, the listener serves TLS and prefers HTTP/1.1 to HTTP/2. A
+// request body or a response fails if no byte moves for the duration idle. If idle is 0, the server
+// must set its own deadlines.
+//
+// The http.Server must use ConnContext, and its handler must call Refused before anything else.
 func Guard(l net.Listener, config *tls.Config, idle time.Duration) net.Listener {
 	if config == nil {
 		return &guardListener{l, idle}
@@ -31,7 +33,8 @@ func Guard(l net.Listener, config *tls.Config, idle time.Duration) net.Listener 
 	return newTLSListener(l, config, idle)
 }
 
-// GuardWithCookies is Guard for a port that browsers use: a head may also have 24 KiB of cookies.
+// GuardWithCookies is like Guard, for a port that browsers use. It allows 24 KiB of cookies in
+// addition to the usual header limit.
 func GuardWithCookies(l net.Listener, config *tls.Config, idle time.Duration) net.Listener {
 	return cookieListener{Guard(l, config, idle)}
 }
@@ -49,12 +52,12 @@ func (l cookieListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// Guarded says that a request came through a guard, which keeps time for its body and its answer if
-// it was told to. HTTP/2 comes without one.
+// Guarded reports whether a request arrived on a guarded connection, which enforces the idle
+// timeout passed to Guard. HTTP/2 connections are not guarded.
 func Guarded(ctx context.Context) bool { return guardOf(ctx) != nil }
 
-// HeadTooLarge says that a request which came without a guard has a larger head than one lets
-// through.
+// HeadTooLarge reports whether an HTTP/2 request exceeds the limits on the URL and header size that
+// the guard enforces for HTTP/1.
 func HeadTooLarge(r *http.Request) bool {
 	if r.ProtoMajor < 2 {
 		return false
@@ -68,7 +71,8 @@ func HeadTooLarge(r *http.Request) bool {
 	return size > headerSectionMax || len(r.RequestURI) > requestLineMax
 }
 
-// Underlying is the connection below guard and TLS, as the listener accepted it.
+// Underlying strips the guard and TLS from c, and returns the connection that the inner listener
+// accepted.
 func Underlying(c net.Conn) net.Conn {
 	for {
 		switch o := c.(type) {
@@ -84,7 +88,7 @@ func Underlying(c net.Conn) net.Conn {
 	}
 }
 
-// guardListener puts a guard over every connection.
+// guardListener wraps every accepted connection in a guard.
 type guardListener struct {
 	net.Listener
 	idle time.Duration
@@ -98,9 +102,10 @@ func (l *guardListener) Accept() (net.Conn, error) {
 	return newGuard(c, l.idle), nil
 }
 
-// tlsListener shakes hands before net/http sees a connection, because the protocol decides:
-// HTTP/1.1 goes through a guard, HTTP/2 (for clients that offer nothing else) as the *tls.Conn
-// that net/http wants.
+// tlsListener completes the TLS handshake before net/http sees a connection, because the negotiated
+// protocol determines the wrapper. An HTTP/1.1 connection is wrapped in a guard. An HTTP/2
+// connection, which is used only if the client does not offer HTTP/1.1, is returned as the
+// *tls.Conn that net/http requires.
 type tlsListener struct {
 	net.Listener
 	config *tls.Config
@@ -138,8 +143,8 @@ func (l *tlsListener) run() {
 	}
 }
 
-// waitIfTemporary says that accepting goes on after an error, as net/http does: descriptors run out
-// and come back. It waits a little.
+// waitIfTemporary reports whether Accept should be retried after err, and pauses briefly if so.
+// Like net/http, it treats errors such as running out of file descriptors as temporary.
 func (l *tlsListener) waitIfTemporary(err error) bool {
 	for _, e := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EINTR} {
 		if errors.Is(err, e) {
@@ -165,7 +170,7 @@ func (l *tlsListener) handshake(c net.Conn) {
 	t := tls.Server(c, l.config)
 	if err := t.HandshakeContext(ctx); err != nil {
 		refusePlain(err)
-		_ = c.Close() // nothing was agreed
+		_ = c.Close() // the handshake failed, so the error is irrelevant
 		return
 	}
 	var ready net.Conn = t
@@ -179,7 +184,7 @@ func (l *tlsListener) handshake(c net.Conn) {
 	}
 }
 
-// refusePlain tells a client that spoke plain HTTP.
+// refusePlain sends a plaintext 400 response if err shows that the client did not speak TLS.
 func refusePlain(err error) {
 	var record tls.RecordHeaderError
 	if errors.As(err, &record) && record.Conn != nil {
@@ -204,7 +209,9 @@ func (l *tlsListener) Close() error {
 	l.once.Do(func() {
 		close(l.closed)
 		err = l.Listener.Close()
-		go func() { // handshakes end by their own time limit; what they made is closed
+		// Pending handshakes end by their own timeout. Close the connections that they leave in the
+		// queue.
+		go func() {
 			l.wg.Wait()
 			for {
 				select {

@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// failingListener fails a few times as a process without descriptors does.
+// failingListener fails its first Accept calls with EMFILE, like a process that has run out of file
+// descriptors.
 type failingListener struct {
 	net.Listener
 	left atomic.Int32
@@ -28,9 +29,10 @@ func (l *failingListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// Whoever opens many connections must not end the service for good.
+// Running out of file descriptors, which a client can cause with many connections, must not stop
+// the listener permanently.
 func TestTLSListenerSurvivesDescriptorExhaustion(t *testing.T) {
-	certified := httptest.NewTLSServer(nil) // for its certificate
+	certified := httptest.NewTLSServer(nil) // only its certificate is used
 	defer certified.Close()
 	config := &tls.Config{Certificates: certified.TLS.Certificates}
 	inner, err := net.Listen("tcp", "127.0.0.1:0")

@@ -9,16 +9,16 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Meter counts the requests of a port.
+// Meter holds the Prometheus metrics of a port's requests.
 type Meter struct {
-	requests *prometheus.CounterVec // nil: seconds are told by status
+	requests *prometheus.CounterVec // nil if seconds has a status label instead
 	seconds  *prometheus.HistogramVec
 	bytes    *prometheus.CounterVec
 	running  prometheus.Gauge
 }
 
-// NewMeter registers the metrics of a port. api is a word, as in minikv_s3_requests_total.
-// A nil Registerer makes metrics that nobody sees.
+// NewMeter creates and registers the metrics of a port. api becomes part of their names, like "s3"
+// in minikv_s3_requests_total. If reg is nil, the metrics are not exported.
 func NewMeter(reg prometheus.Registerer, api string) *Meter {
 	m := newMeter(api, telemetry.S3RequestSeconds, telemetry.S3Bytes, telemetry.S3RequestsRunning)
 	m.requests = telemetry.S3Requests.ForAPI(api).NewCounterVec()
@@ -26,8 +26,8 @@ func NewMeter(reg prometheus.Registerer, api string) *Meter {
 	return m
 }
 
-// NewMeterWithoutCodes is NewMeter for the REST port, whose metrics have always told the time by
-// operation and status instead of counting error codes.
+// NewMeterWithoutCodes is like NewMeter, for the REST port. Its metrics label the request duration
+// with the operation and the status, and have no counter of error codes.
 func NewMeterWithoutCodes(reg prometheus.Registerer, api string) *Meter {
 	m := newMeter(api, telemetry.RESTRequestSeconds, telemetry.RESTBytes, telemetry.RESTRequestsRunning)
 	m.register(reg)
@@ -48,7 +48,7 @@ func (m *Meter) register(reg prometheus.Registerer, more ...prometheus.Collector
 	}
 }
 
-// observe counts a request that ended.
+// observe records a finished request in the metrics.
 func (m *Meter) observe(operation string, status int, code string, took time.Duration, in, out int64, traceID string) {
 	m.running.Dec()
 	if m.requests == nil {
@@ -61,7 +61,7 @@ func (m *Meter) observe(operation string, status int, code string, took time.Dur
 	m.bytes.WithLabelValues("out").Add(float64(max(out, 0)))
 }
 
-// statusText is strconv.Itoa, which allocates.
+// statusText is like strconv.Itoa, but does not allocate for the most common statuses.
 func statusText(status int) string {
 	switch status {
 	case 200:

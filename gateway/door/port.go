@@ -16,25 +16,27 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// afterAbortTimeout is how long requests may take to notice that their connections are closed.
+// afterAbortTimeout is how long Shutdown waits for requests to return after their connections were
+// closed.
 const afterAbortTimeout = 5 * time.Second
 
-// Port is an HTTP server behind the door. Each of its requests begins with Begin and ends with End.
-// Safe for concurrent use.
+// Port wraps an http.Server with request IDs, metrics, logging and graceful shutdown. The server's
+// handler must call Begin and End for each request. A Port is safe for concurrent use.
 type Port struct {
 	http        *http.Server
 	log         *zap.Logger
-	audit       *audit.Log // nil: none
+	audit       *audit.Log // may be nil
 	meter       *Meter
-	diskFullLog telemetry.Seldom // tells of refusals for want of space
+	diskFullLog telemetry.Seldom // rate-limits the log lines of disk-full errors
 	idSeed      uint64
 	idsMade     atomic.Uint64
-	running     sync.WaitGroup // requests, which may outlive their connections
+	running     sync.WaitGroup // counts requests, which may outlive their connections
 	draining    atomic.Bool
-	aborted     atomic.Bool // connections were closed while requests ran
+	aborted     atomic.Bool // Shutdown has closed connections with running requests
 }
 
-// NewPort puts an HTTP server behind the door. Its Handler calls Begin and End.
+// NewPort returns a Port for server, whose Handler must call Begin and End. It replaces the
+// server's ConnContext and BaseContext.
 func NewPort(server *http.Server, log *zap.Logger, meter *Meter) *Port {
 	server.ConnContext = ConnContext
 	var seed [8]byte
@@ -46,8 +48,8 @@ func NewPort(server *http.Server, log *zap.Logger, meter *Meter) *Port {
 
 type portKey struct{}
 
-// carrier returns the port whose connection carries a request, and whose Shutdown waits for it.
-// That is not p if another port has passed the request on.
+// carrier returns the port that owns a request's connection, and whose Shutdown therefore waits for
+// the request. It differs from p if another port, such as the console's, has passed the request on.
 func (p *Port) carrier(ctx context.Context) *Port {
 	if carrier, ok := ctx.Value(portKey{}).(*Port); ok {
 		return carrier
@@ -55,34 +57,40 @@ func (p *Port) carrier(ctx context.Context) *Port {
 	return p
 }
 
-// Audit has each request's lines written into a log. Only before Serve.
+// Audit makes the port write audit records for each request to l, and returns p. It must be called
+// before Serve.
 func (p *Port) Audit(l *audit.Log) *Port {
 	p.audit = l
 	return p
 }
 
-// Serve answers on a listener of Guard until Shutdown, and then gives http.ErrServerClosed.
+// Serve serves requests on l, a listener from Guard. After Shutdown it returns
+// http.ErrServerClosed.
 func (p *Port) Serve(l net.Listener) error { return p.http.Serve(l) }
 
-// Drain ends connections with their next answer, so that clients and balancers look elsewhere.
-// Requests are served until Shutdown.
+// Drain makes the port close each connection after its next response, so that clients and load
+// balancers move to other gateways. Requests are still served until Shutdown.
 func (p *Port) Drain() { p.draining.Store(true) }
 
-// Draining says that Drain was called.
+// Draining reports whether Drain was called.
 func (p *Port) Draining() bool { return p.draining.Load() }
 
-// Shutdown stops accepting and waits for the requests that run. When ctx ends it cuts them off.
+// Shutdown stops accepting connections and waits for the running requests. If ctx ends first, it
+// closes their connections and returns an error.
 func (p *Port) Shutdown(ctx context.Context) error {
 	err := p.http.Shutdown(ctx)
 	if err != nil {
 		p.aborted.Store(true)
-		_ = p.http.Close() // the first error says it
+		_ = p.http.Close() // the error from Shutdown is returned instead
 	}
-	p.waitForRequests(afterAbortTimeout) // also without an error: net/http waits for connections only
+	// Wait even after a clean shutdown, because net/http waits only for connections and a request can
+	// outlive its connection.
+	p.waitForRequests(afterAbortTimeout)
 	return err
 }
 
-// waitForRequests waits for the requests that lost their connections to notice it.
+// waitForRequests waits until all requests have returned, and logs a warning if that takes longer
+// than timeout.
 func (p *Port) waitForRequests(timeout time.Duration) {
 	ended := make(chan struct{})
 	go func() { p.running.Wait(); close(ended) }()
@@ -93,10 +101,12 @@ func (p *Port) waitForRequests(timeout time.Duration) {
 	}
 }
 
-// newID makes 16 characters, different for every request of every process.
+// newID returns a request ID of 16 characters. IDs never repeat within a Port, and the random seed
+// makes collisions between processes unlikely.
 func (p *Port) newID() string {
 	const digits = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
-	x := (p.idSeed + p.idsMade.Add(1)) * 0x9E3779B97F4A7C15 // a bijection, so that ids differ
+	// Multiplying by an odd number is a bijection, so distinct counts give distinct IDs.
+	x := (p.idSeed + p.idsMade.Add(1)) * 0x9E3779B97F4A7C15
 	var b [16]byte
 	for i := range b {
 		b[i] = digits[x&31]

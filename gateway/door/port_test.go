@@ -23,7 +23,7 @@ import (
 	"minikv/gateway/audit"
 )
 
-// visit is all that a new port has to say of its requests.
+// visit is a minimal Visitor, with only the methods that a new port must implement.
 type visit struct{ Call }
 
 func (v *visit) Panicked() { http.Error(v, "It is our fault: "+v.ID, http.StatusInternalServerError) }
@@ -34,8 +34,8 @@ func (v *visit) Line(fields []zap.Field) []zap.Field {
 
 func (v *visit) Audited(r audit.Record) []audit.Record { return []audit.Record{r} }
 
-// A port that is neither S3 nor REST gets connections, ids, metrics, the log and the end from the
-// room.
+// A port that is neither S3 nor REST gets connection handling, request IDs, metrics, logging and
+// shutdown from this package.
 func TestCustomPortGetsIDsMetricsAndLog(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	registry := prometheus.NewRegistry()
@@ -103,7 +103,8 @@ func TestCustomPortGetsIDsMetricsAndLog(t *testing.T) {
 	require.Equal(t, map[string]float64{"200": 2, "400": 1, "500": 1}, counted)
 }
 
-// abortingVisit is a visit whose client does not wait for the excuse.
+// abortingVisit is a visit whose client disconnects before the error response to a panic can be
+// written.
 type abortingVisit struct{ visit }
 
 func (*abortingVisit) Panicked() { panic(http.ErrAbortHandler) }
@@ -120,8 +121,8 @@ func TestPanicIsLoggedAfterClientDisconnects(t *testing.T) {
 	require.Equal(t, 1, logs.FilterMessage("request").Len())
 }
 
-// A request over HTTP/2 goes on for a moment when its client hangs up. What it uses is closed after
-// Shutdown.
+// An HTTP/2 request keeps running briefly after its client disconnects. Shutdown must wait for it,
+// because the resources that it uses are closed afterward.
 func TestShutdownWaitsForRequestsWithoutConnections(t *testing.T) {
 	certified := httptest.NewTLSServer(nil)
 	certified.Close()

@@ -6,13 +6,15 @@ import (
 	"net/http"
 )
 
-// Refusal says why a head was refused.
+// Refusal is the reason why the guard refused a request's line or headers.
 type Refusal struct {
-	Code    string // S3's: BadRequest, InvalidURI or RequestHeaderSectionTooLarge
+	// Code is an S3 error code: BadRequest, InvalidURI or RequestHeaderSectionTooLarge.
+	Code    string
 	Message string
 }
 
-// Refused says why the head was refused for which a request stands in. nil: it is a request itself.
+// Refused returns the reason for the refusal if r is the placeholder that the guard substitutes for
+// a malformed request. It returns nil for a real request.
 func Refused(r *http.Request) *Refusal {
 	if v := r.Header[refusedHeader]; len(v) != 1 || v[0] != refusedNonce {
 		return nil
@@ -23,8 +25,8 @@ func Refused(r *http.Request) *Refusal {
 	return nil
 }
 
-// refusedHeader marks the request that stands in for a refused head. Its value is refusedNonce,
-// which no client knows.
+// refusedHeader marks the placeholder request that replaces a refused one. Its value is
+// refusedNonce, which clients do not know and so cannot forge.
 const refusedHeader = "X-Minikv-Refused-Head"
 
 var refusedNonce = func() string {
@@ -33,7 +35,8 @@ var refusedNonce = func() string {
 	return hex.EncodeToString(b)
 }()
 
-// refuse puts the stand-in request in the place of everything that follows.
+// refuse replaces the buffered input with the placeholder request. After that request, Read returns
+// io.EOF.
 func (g *guard) refuse(r *Refusal) {
 	g.refusal = r
 	g.buf = append(g.buf[:0], "GET / HTTP/1.1\r\nHost: refused\r\nConnection: close\r\n"+

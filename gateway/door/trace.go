@@ -11,7 +11,8 @@ import (
 	"minikv/internal/tracing"
 )
 
-// knownMethods are those that OpenTelemetry's conventions allow as attribute values.
+// knownMethods are the HTTP methods that OpenTelemetry's semantic conventions allow as attribute
+// values.
 var knownMethods = []string{
 	http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete,
 	http.MethodOptions, http.MethodPatch, http.MethodConnect, http.MethodTrace,
@@ -32,7 +33,7 @@ func (c *Call) startSpan() {
 // Traced returns the request that was passed to Begin, with the request's span in its context.
 func (c *Call) Traced() *http.Request { return c.r }
 
-// DescribeSpan names the bucket and the key in the request's span.
+// DescribeSpan adds the bucket and the key to the request's span.
 func (c *Call) DescribeSpan(bucket, key string) {
 	c.span.Text("aws.s3.bucket", bucket).Text("aws.s3.key", key)
 }
@@ -45,7 +46,8 @@ func (c *Call) exemplar() string {
 	return c.TraceID
 }
 
-// endSpan ends the request's span. The URL and the headers stay out of it: they can hold secrets.
+// endSpan ends the request's span. It does not record the query string or the headers, because they
+// can hold secrets.
 func (c *Call) endSpan() {
 	s, r := c.span, c.r
 	if !s.Recording() {

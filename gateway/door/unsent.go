@@ -2,8 +2,9 @@ package door
 
 import "context"
 
-// Unsent is how many bytes of the answer to a request the system has yet to bring to the client.
-// It is 0 where the request came without a guard, or on a system that can't tell.
+// Unsent returns the number of response bytes in the kernel's send queue for the connection of the
+// request with context ctx. It returns 0 if the connection is not guarded, or on systems other than
+// Linux.
 func Unsent(ctx context.Context) int64 {
 	if g := guardOf(ctx); g != nil {
 		return queued(Underlying(g.Conn))

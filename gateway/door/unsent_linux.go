@@ -7,7 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// queued is the length of a connection's send queue, what is not acknowledged included.
+// queued returns the number of bytes in a connection's send queue, including those that were sent
+// but not yet acknowledged.
+//
 // Source: tcp(7), SIOCOUTQ.
 func queued(c net.Conn) (n int64) {
 	s, ok := c.(syscall.Conn)
@@ -18,7 +20,8 @@ func queued(c net.Conn) (n int64) {
 	if err != nil {
 		return 0
 	}
-	_ = raw.Control(func(fd uintptr) { // fails only on a closed connection, whose queue does not matter
+	// Control fails only on a closed connection, whose queue does not matter.
+	_ = raw.Control(func(fd uintptr) {
 		if got, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ); err == nil {
 			n = int64(got)
 		}
