@@ -9,13 +9,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// userAgentMax bounds the User-Agent that each change in a feed keeps.
+// userAgentMax is the most bytes of a User-Agent header that are stored with each change in a
+// change feed.
 const userAgentMax = 128
 
-// requestActor is who makes a request that may change something. It does not change once a context
-// has it.
+// requestActor identifies the caller and the client of a request that may change data. It
+// implements object.Acting, and must not be modified once it is in a context.
 type requestActor struct {
-	found    *callers.Found // nil: anonymous
+	found    *callers.Found // nil for an anonymous request
 	http     *http.Request
 	pipeline *Pipeline
 	id       string
@@ -29,7 +30,7 @@ func (a *requestActor) Actor() string {
 	return a.found.Actor()
 }
 
-// Client describes the request for the change feed.
+// Client returns the client's address, request ID and user agent for the change feed.
 func (a *requestActor) Client() *metapb.Client {
 	f, agent := facts.Request{Request: a.http, Proxies: a.pipeline.Proxies}, a.http.UserAgent()
 	return &metapb.Client{
@@ -38,7 +39,7 @@ func (a *requestActor) Client() *metapb.Client {
 	}
 }
 
-// writes reports whether a request may change something.
+// writes reports whether the request's method can change data.
 func (r *Request) writes() bool {
 	return r.HTTP.Method != http.MethodGet && r.HTTP.Method != http.MethodHead
 }

@@ -16,16 +16,20 @@ import (
 // recheckEvery is how often the caller of a live stream is authorized again.
 const recheckEvery = 5 * time.Second
 
-// AuthorizeAdmin authorizes an admin operation of an authenticated request: for root, and for users
-// of root's account whose policies allow its right. Without a right it is for root alone. The
-// context that it returns limits the operation to what the caller may see.
+// AuthorizeAdmin authorizes an admin operation for an authenticated request. It allows root, and
+// users of root's account whose policies allow the action op.Right. If op.Right is empty, only root
+// is allowed. A per-bucket operation is open to the callers of all accounts, because it authorizes
+// each bucket itself. The returned context limits the operation to the resources that the caller
+// may see.
 func (r *Request) AuthorizeAdmin(accounts *iam.Directory, op ops.Spec) (context.Context, error) {
 	ctx, action := r.HTTP.Context(), op.Right
-	if err := r.Found.Renew(ctx); err != nil { // what follows need not read the metadata
+	// Reload the caller's permissions, because the operation may never read the metadata and so would
+	// not notice that they are stale.
+	if err := r.Found.Renew(ctx); err != nil {
 		return nil, err
 	}
 	r.Publish()
-	if op.PerBucket() { // the operation asks for each bucket
+	if op.PerBucket() { // the operation authorizes each bucket itself
 		ctx = r.WithRequester(ctx, action)
 	}
 	if r.Account.Operator() {
@@ -45,7 +49,8 @@ func (r *Request) AuthorizeAdmin(accounts *iam.Directory, op ops.Spec) (context.
 	return ops.WithViewer(ctx, r.Account.CanonicalID), nil
 }
 
-// WithRequester returns the context for work on buckets that needs the caller to have an action.
+// WithRequester returns a context that carries the caller and action, so that an operation on
+// several buckets can check that the caller may perform action on each.
 func (r *Request) WithRequester(ctx context.Context, action string) context.Context {
 	return iam.WithRequester(ctx, &iam.Requester{Who: r.Account, Right: iam.Action(action), Facts: r.ConditionKey, Heard: r.Trail.Identity})
 }
@@ -54,8 +59,9 @@ func (r *Request) decideAdmin(action string) iam.Decision {
 	return iam.DecideIdentity(&iam.Request{Who: r.Account, Action: iam.Action(action), Name: "*", Facts: r.ConditionKey})
 }
 
-// AuthorizeStream is AuthorizeAdmin for a live stream. The context also ends at shutdown, and when
-// the caller's credentials or permissions do. The caller must call end.
+// AuthorizeStream is like AuthorizeAdmin, for a live stream. The returned context is also canceled
+// at shutdown, and when the caller's credentials expire or its permissions are revoked. The caller
+// must call end.
 func (r *Request) AuthorizeStream(accounts *iam.Directory, op ops.Spec) (ctx context.Context, end func(), err error) {
 	r.stream = true
 	if ctx, err = r.AuthorizeAdmin(accounts, op); err != nil {
@@ -84,8 +90,9 @@ func (r *Request) AuthorizeStream(accounts *iam.Directory, op ops.Spec) (ctx con
 	return ctx, func() { done(); cancel(nil); <-watched }, nil
 }
 
-// BeginStream marks the request as a live stream. From a second after ctx has ended, its writes
-// fail: a client that does not read must not keep it alive. The caller must call done.
+// BeginStream marks the request as a live stream. Starting one second after ctx ends, writes to the
+// response fail, so that a client that does not read cannot keep the request alive. The caller must
+// call done.
 func (r *Request) BeginStream(ctx context.Context) (done func()) {
 	r.stream = true
 	r.Publish()
@@ -96,7 +103,7 @@ func (r *Request) BeginStream(ctx context.Context) (done func()) {
 		for {
 			select {
 			case <-time.After(time.Second):
-				_ = control.SetWriteDeadline(time.Unix(1, 0)) // not every writer has deadlines
+				_ = control.SetWriteDeadline(time.Unix(1, 0)) // not every ResponseWriter supports deadlines
 			case <-ended:
 				return
 			}
@@ -110,8 +117,8 @@ func (r *Request) BeginStream(ctx context.Context) (done func()) {
 	}
 }
 
-// StillAuthenticated reports whether the credentials of a long request are still valid. It keeps
-// the previous decision if the metadata cannot be read.
+// StillAuthenticated reports whether the credentials of a long-running request are still valid. If
+// the metadata cannot be read, it assumes that they are.
 func (r *Request) StillAuthenticated(ctx context.Context, accounts *iam.Directory) bool {
 	if f := r.Found; f != nil && !f.Stored() {
 		secret, ok := accounts.Secret(f.AccessKey)
@@ -120,7 +127,8 @@ func (r *Request) StillAuthenticated(ctx context.Context, accounts *iam.Director
 	return !errors.Is(r.Found.Renew(ctx), callers.ErrGone)
 }
 
-// stillAllowed keeps the previous decision if the metadata cannot be read: streams are most needed
+// stillAllowed reports whether the caller of a live stream may still perform action. If the
+// metadata cannot be read, it uses the last known permissions, because streams are most needed
 // while the cluster has no leader.
 func (r *Request) stillAllowed(ctx context.Context, accounts *iam.Directory, action string) bool {
 	if !r.StillAuthenticated(ctx, accounts) {

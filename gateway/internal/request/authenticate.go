@@ -10,8 +10,8 @@ import (
 )
 
 // Authenticate verifies the signature of a request to a service, and sets Auth, Found and Account.
-// A request without credentials passes and leaves Account nil: the protocol decides what it may do.
-// After an error nothing is set.
+// A request without credentials succeeds and leaves Account nil, so the protocol must decide what
+// an anonymous client may do. On error, none of the fields is set.
 func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service string) error {
 	if r.Console {
 		r.acceptConsoleUser(service)
@@ -37,22 +37,23 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 	return nil
 }
 
-// accepted reports whether a verified request may go on. It lists the authentication types, so that
-// a new type is refused until it is added here.
+// accepted reports whether a verified request of type t may proceed. It lists the authentication
+// types explicitly, so that a new type is refused until it is added here.
 func accepted(t sigv4.AuthType, hasCaller bool) bool {
 	switch t {
 	case sigv4.AuthHeaderV4, sigv4.AuthPresignedV4, sigv4.AuthHeaderV2, sigv4.AuthPresignedV2:
 		return hasCaller
 	case sigv4.AuthAnonymous:
 		return !hasCaller
-	case sigv4.AuthPostForm: // signed or not
+	case sigv4.AuthPostForm: // a form upload may be signed or anonymous
 		return true
 	}
 	return false
 }
 
-// AuthenticateSecret checks an access key and its secret, as HTTP Basic sends them, and sets Found
-// and Account if they match. The work is the same whether the key exists or not.
+// AuthenticateSecret checks an access key and its secret from HTTP Basic authentication, and sets
+// Found and Account if they match. It does the same work whether or not the key exists, so that
+// timing does not reveal valid keys.
 func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err error) {
 	ctx, span := tracing.Start(r.HTTP.Context(), "authenticate")
 	defer func() { span.End(err) }()
@@ -68,14 +69,16 @@ func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err err
 	return true, nil
 }
 
-// setCaller makes everything that the request does from now on happen on behalf of the caller.
+// setCaller records the authenticated caller in the request and in its context, so that later
+// metadata operations run on the caller's behalf.
 func (r *Request) setCaller(found *callers.Found) {
 	r.Found, r.Account = found, found.Account
 	ctx, reads := found.Context(r.HTTP.Context()), !r.writes()
 	if !reads {
 		ctx = object.WithActing(ctx, r.actor())
 	}
-	if found.Stored() || !reads { // else nothing was added to the context, and the copy would allocate
+	// WithContext allocates, so it is skipped if nothing was added to the context.
+	if found.Stored() || !reads {
 		r.HTTP = r.HTTP.WithContext(ctx)
 	}
 }
@@ -83,7 +86,9 @@ func (r *Request) setCaller(found *callers.Found) {
 // LimitRate refuses a request that exceeds the rate limit of its caller or bucket. Otherwise it
 // subjects the request's bodies to their bandwidth limits.
 func (r *Request) LimitRate() error {
-	r.Publish() // all protocols get here once they know the caller and the operation
+	// Every protocol calls LimitRate once it knows the caller and the operation, so this is the place
+	// to report them to the monitor.
+	r.Publish()
 	limits := r.pipeline.Rates
 	if !limits.On() {
 		return nil

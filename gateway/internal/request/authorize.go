@@ -23,7 +23,8 @@ func (r *Request) ConditionKey(key string) []string {
 	return f.Value(key)
 }
 
-// Secure reports whether the client used TLS, at least as far as a trusted proxy.
+// Secure reports whether the client connected with TLS, either to this gateway or to a trusted
+// proxy.
 func (r *Request) Secure() bool {
 	f := r.facts()
 	return f.Secure()

@@ -23,8 +23,9 @@ func consoleUser(ctx context.Context) *callers.Found {
 	return user
 }
 
-// acceptConsoleUser gives the request the condition keys of a Signature Version 4 header with an
-// unsigned payload.
+// acceptConsoleUser authenticates the request as the console's user. It sets Auth as for a
+// Signature Version 4 header with an unsigned payload, so that policies see the usual condition
+// keys.
 func (r *Request) acceptConsoleUser(service string) {
 	user, now := consoleUser(r.HTTP.Context()), time.Now()
 	r.Auth = &sigv4.Result{

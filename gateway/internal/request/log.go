@@ -8,8 +8,9 @@ import (
 	"minikv/gateway/trail"
 )
 
-// Line implements door.Visitor: it appends the fields of the request's log line. The two ports name
-// the resource and an aborted response differently, and log processors depend on that.
+// Line implements door.Visitor. It appends the fields of the request's log line. The S3 and REST
+// ports use different field names for the resource and for an aborted response, and log processors
+// depend on those names.
 func (r *Request) Line(fields []zap.Field) []zap.Field {
 	rest := r.pipeline.Name != S3
 	accessKey := ""
@@ -67,8 +68,8 @@ func (r *Request) logAccess() {
 	}
 }
 
-// AccessEntry returns the access log entry of a request that has ended. The protocol adds the name
-// of the operation.
+// AccessEntry returns the access log entry of a finished request. The protocol must still set the
+// entry's Operation.
 func (r *Request) AccessEntry() accesslog.Entry {
 	ended := accesslog.Request{Request: r.HTTP, Call: &r.Call, Who: r.Account, Auth: r.Auth, Terms: &r.Terms, Proxies: r.pipeline.Proxies}
 	e := ended.Entry()

@@ -11,7 +11,8 @@ import (
 	"minikv/internal/monitor"
 )
 
-// This file reports requests to the monitor. Nothing in it may allocate.
+// This file reports requests to the monitor, which keeps the list of running requests and feeds
+// live streams. The code runs for every request and must not allocate.
 
 func (r *Request) monitorBegin() {
 	p := r.pipeline
@@ -47,7 +48,9 @@ func (r *Request) subject() monitor.Subject {
 	s.Bucket, s.Key = r.handler.Names()
 	s.Storage = r.pipeline.Name == S3 || s.Bucket != ""
 	if path := r.HTTP.URL.Path; strings.HasPrefix(path, "/admin/") || strings.HasPrefix(path, "/minio/") || s.Probe && r.pipeline.Name == REST {
-		s.Path = path // other paths may contain a ticket
+		// Only these paths are reported, because others may contain a console ticket, which is a
+		// credential.
+		s.Path = path
 	}
 	if who := r.Account; who == iam.Anonymous {
 		s.Anonymous = true

@@ -37,23 +37,24 @@ type PortName string
 const (
 	S3   PortName = "s3"
 	REST PortName = "rest"
-	// Console also names the requests that the console passes to the other two.
+	// Console also labels the requests that the web console forwards to the S3 and REST ports.
 	Console PortName = "console"
 )
 
-// Pipeline holds what the requests of one port share. It must not change once it serves.
+// Pipeline holds the configuration that all requests of one port share. It must not be modified
+// after the first call to Serve.
 type Pipeline struct {
 	Name    PortName
 	Door    *door.Port
 	Callers *callers.Callers
 	Rates   *rates.Limits     // may be nil
-	Proxies []netip.Prefix    // trusted to forward the client's address
-	Region  string            // of requests that are not signed for one
+	Proxies []netip.Prefix    // proxies trusted to forward the client's address
+	Region  string            // the region of requests that are not signed for one
 	Monitor *monitor.Requests // may be nil
 }
 
-// Handler is one request in one protocol. It embeds a Request, which has defaults for all methods
-// but Handle and Fail.
+// Handler handles one request in one protocol. An implementation embeds a Request, which provides
+// defaults for all methods except Handle and Fail.
 type Handler interface {
 	request() *Request
 	// Handle responds to the request, or returns the error to respond with.
@@ -64,19 +65,19 @@ type Handler interface {
 	Finish()
 	// Names returns the bucket and the key that the request addresses, as far as they are known.
 	Names() (bucket, key string)
-	// Describe adds what only the protocol knows to an audit record, such as the IAM action.
+	// Describe adds protocol-specific fields, such as the IAM action, to an audit record.
 	Describe(audit.Record) audit.Record
 	// LogAccess adds the request to the access logs of its buckets; see Request.AccessEntry. It is
 	// called last, and only if a response was sent.
 	LogAccess()
 }
 
-// Request is the state of one request that all protocols have. It is not safe for concurrent use.
+// Request is the per-request state that all protocols share. It is not safe for concurrent use.
 type Request struct {
 	door.Call
 	HTTP *http.Request
-	// Headers are the headers that count for condition keys. The protocol sets them, and includes
-	// those that came in a presigned URL or a form.
+	// Headers are the headers from which policy condition keys are read. The protocol sets them, and
+	// includes those that arrived in a presigned URL or a form.
 	Headers http.Header
 
 	// Console is true if the request came through the web console, which has authenticated it.
@@ -86,23 +87,24 @@ type Request struct {
 	Found   *callers.Found // the caller's access key; nil if there is none
 	Auth    *sigv4.Result  // the verified signature; nil for HTTP Basic
 
-	// FirstByte is how long the response took to begin, if the protocol measures that.
+	// FirstByte is the time from the start of the request to the start of the response. It is zero
+	// unless the protocol measures it.
 	FirstByte time.Duration
 
 	Trail       trail.Trail   // the authorization decisions
-	Terms       objects.Terms // of the bucket: its owner, logging and requester pays
-	SourceTerms objects.Terms // of the source bucket of a copy
+	Terms       objects.Terms // the bucket's owner, logging and Requester Pays state
+	SourceTerms objects.Terms // like Terms, for the source bucket of a copy
 
 	pipeline *Pipeline
 	handler  Handler
 	running  monitor.Running
-	stream   bool // it asks for a live stream
+	stream   bool // the request is for a live stream
 }
 
 // ErrPanic is passed to Handler.Fail after a panic. It must not be modified.
 var ErrPanic error = s3.NewError(s3.CodeInternalError, "")
 
-// Serve takes a request through the pipeline.
+// Serve handles one request by running the steps listed in the package comment.
 func (p *Pipeline) Serve(h Handler, w http.ResponseWriter, hr *http.Request) {
 	r := h.request()
 	r.pipeline, r.handler, r.HTTP = p, h, hr

@@ -29,7 +29,7 @@ var directory = iam.NewDirectory([]iam.User{
 	{Account: iam.Account{AccessKey: "AKANN", CanonicalID: "ann", AccountID: "111111111111"}, SecretKey: "secret"},
 })
 
-// hello is the smallest protocol.
+// hello is a minimal protocol for testing the pipeline.
 type hello struct{ Request }
 
 func (h *hello) Handle() error {
@@ -122,14 +122,15 @@ func TestOnlyKnownAuthenticationTypesAreAccepted(t *testing.T) {
 	}
 }
 
-// successfulPut is a PutObject that has succeeded.
+// successfulPut is a Handler that imitates a successful PutObject request.
 type successfulPut struct{ Request }
 
 func (*successfulPut) Handle() error               { return nil }
 func (*successfulPut) Fail(error)                  {}
 func (*successfulPut) Names() (bucket, key string) { return "bench", "s1024/00001" }
 
-// BenchmarkLogLine measures the pipeline of a request with its log line, as the binary writes it.
+// BenchmarkLogLine measures one request through the pipeline, including its log line, with the
+// logger that the server uses.
 func BenchmarkLogLine(b *testing.B) {
 	log, err := telemetry.NewLogger(io.Discard, zap.InfoLevel, "console")
 	require.NoError(b, err)

@@ -18,17 +18,20 @@ import (
 	"minikv/sigv4"
 )
 
-// WireReader is a request's body as it comes from the connection. It counts, keeps the deadline
-// rolling where no guard does, and says in S3's words why it ended early.
+// WireReader reads a request body as it arrives on the connection, before any aws-chunked decoding.
+// It counts the bytes, renews the read deadline if the connection has no guard, and converts read
+// errors to S3 errors.
 type WireReader struct {
 	c       *Call
 	body    io.Reader
-	control *http.ResponseController // nil: the guard keeps time
+	control *http.ResponseController // nil if the guard enforces the idle timeout
 
-	deadline time.Time // after which no more is read; zero: a body may take for ever
+	deadline time.Time // for the whole body; zero means no limit
 }
 
-// Wire returns the raw body. Of a caller who is not known yet it takes no longer than a head.
+// Wire returns a reader for the raw request body. If the caller is not yet authenticated, the body
+// must arrive within headTimeout, so that it cannot hold a connection longer than slow headers
+// could.
 func (c *Call) Wire() *WireReader {
 	r := &WireReader{c: c, body: c.HTTP.Body}
 	if c.Account == nil {
@@ -40,7 +43,8 @@ func (c *Call) Wire() *WireReader {
 	return r
 }
 
-// LiftTimeLimit lets the rest of the body take as long as it makes progress.
+// LiftTimeLimit removes the time limit that Wire set. The rest of the body may take any time, as
+// long as it makes progress.
 func (r *WireReader) LiftTimeLimit() { r.deadline = time.Time{} }
 
 func (r *WireReader) Read(p []byte) (int, error) {
@@ -49,7 +53,7 @@ func (r *WireReader) Read(p []byte) (int, error) {
 		return 0, s3.NewError(s3.CodeRequestTimeout, "")
 	}
 	if r.control != nil {
-		_ = r.control.SetReadDeadline(time.Now().Add(r.c.Port.IdleTimeout)) // not every writer has deadlines
+		_ = r.control.SetReadDeadline(time.Now().Add(r.c.Port.IdleTimeout)) // not every ResponseWriter supports deadlines
 	}
 	n, err := r.c.Read(r.body, p)
 	if err == nil || err == io.EOF {
@@ -73,17 +77,18 @@ func (r *WireReader) wireError(err error) error {
 	return s3.NewError(s3.CodeIncompleteBody, "")
 }
 
-// Body is a request's body, checked and without framing.
+// Body is a request body with any aws-chunked framing removed. Its Reader verifies the payload's
+// signature or hash, if the request has one.
 type Body struct {
 	Reader  io.Reader
-	Size    int64 // in bytes; -1: unknown until it ends
-	SizeMax int64 // it is not longer, if Size is unknown; 0 or less: neither is this known
+	Size    int64 // in bytes; -1 if unknown until the body ends
+	SizeMax int64 // an upper bound if Size is unknown; 0 or less if there is none
 	Sums    s3.Checksums
-	chunked *sigv4.ChunkedReader // nil: not framed
+	chunked *sigv4.ChunkedReader // nil unless the body is aws-chunked
 }
 
-// OpenBody checks what the headers say of the body, and gives its reader; no byte is read yet.
-// op is nil outside of S3.
+// OpenBody validates the length and checksum headers of the request, and returns its body without
+// reading from it. op is nil for protocols other than S3.
 func (c *Call) OpenBody(op *s3.Operation, sizeMax int64) (*Body, error) {
 	b := &Body{}
 	var err error
@@ -104,7 +109,8 @@ func (c *Call) OpenBody(op *s3.Operation, sizeMax int64) (*Body, error) {
 	return b, nil
 }
 
-// Checksums reads what the headers say of the body's digests. op is nil outside of S3.
+// Checksums parses the request's Content-MD5 and checksum headers. op is nil for protocols other
+// than S3.
 func (c *Call) Checksums(op *s3.Operation) (s3.Checksums, error) {
 	if op == nil {
 		op = new(s3.Operation)
@@ -116,9 +122,9 @@ func (c *Call) Checksums(op *s3.Operation) (s3.Checksums, error) {
 	return sums, err
 }
 
-// bodySize is the length of the body without framing, or -1 when only its end tells: in
-// chunked transfer coding, and over HTTP/2. net/http says 0 for a missing Content-Length,
-// so the header decides.
+// bodySize returns the length of the body without aws-chunked framing. It returns -1 if the length
+// is not known in advance, which is possible with chunked transfer coding and with HTTP/2. net/http
+// reports a length of 0 for a missing Content-Length, so bodySize checks the header itself.
 func (c *Call) bodySize() (int64, error) {
 	if p := &c.Auth.Payload; p.Mode.Framed() {
 		return p.DecodedLength, nil
@@ -129,7 +135,7 @@ func (c *Call) bodySize() (int64, error) {
 	return c.HTTP.ContentLength, nil
 }
 
-// digests lists what Check needs beyond MD5.
+// digests returns the checksum algorithms, other than MD5, that must be computed for check.
 func (b *Body) digests() []uint32 {
 	if b.Sums.Algorithm == digest.None {
 		return nil
@@ -137,13 +143,13 @@ func (b *Body) digests() []uint32 {
 	return []uint32{uint32(b.Sums.Algorithm)}
 }
 
-// declared is the checksum that the body must have: from a header, or from the trailer that came
-// after it. Zero: none.
+// declared returns the checksum that the client sent for the body, in a header or a trailer. It
+// returns the zero Checksum if the client sent none.
 func (b *Body) declared() (digest.Checksum, error) {
 	if b.Sums.Trailer == digest.None {
 		return b.Sums.Value, nil
 	}
-	value, _ := b.chunked.Trailer(b.Sums.Trailer.Header()) // a missing one was refused by the reader
+	value, _ := b.chunked.Trailer(b.Sums.Trailer.Header()) // the reader has already refused a missing trailer
 	sum, err := digest.Parse(b.Sums.Trailer, value)
 	if err != nil || sum.Type != digest.FullObject {
 		return sum, s3.Errorf(s3.CodeInvalidRequest, "Value for %s trailing header is invalid.", b.Sums.Trailer.Header())
@@ -151,7 +157,7 @@ func (b *Body) declared() (digest.Checksum, error) {
 	return sum, nil
 }
 
-// check compares the body's digests with what was declared.
+// check compares the computed digests d with the MD5 and the checksum that the client sent.
 func (b *Body) check(d objects.Digests) error {
 	if b.Sums.HasMD5 && b.Sums.MD5 != d.MD5 {
 		return s3.NewError(s3.CodeBadDigest, "The Content-MD5 you specified did not match what we received.").
@@ -177,27 +183,29 @@ func compareChecksum(want digest.Checksum, got []byte) error {
 	return s3.Errorf(s3.CodeBadDigest, "The %s you specified did not match the calculated checksum.", want.Algorithm)
 }
 
-// ObjectBody is the body of a write, for gateway/objects.
+// ObjectBody converts b to the body of a write in package objects.
 func (b *Body) ObjectBody(c *Call) objects.Body {
 	return objects.Body{Reader: b.Reader, Size: b.Size, SizeMax: uint64(max(0, b.SizeMax)), Want: b.digests(), Check: b.check,
 		Account: c.Account.ID(), Interrupt: c.interruptBody}
 }
 
-// interruptBody makes a read of the body that waits time out.
+// interruptBody makes a blocked read of the request body time out.
 func (c *Call) interruptBody() {
-	_ = http.NewResponseController(c.Unwrap()).SetReadDeadline(time.Unix(1, 0)) // not every writer has deadlines
+	_ = http.NewResponseController(c.Unwrap()).SetReadDeadline(time.Unix(1, 0)) // not every ResponseWriter supports deadlines
 }
 
-// Documents beyond budgetedBodyMin take memory from the budget of bodies, since many clients may
-// send large ones at once: budgetFactor times their size, for the buffer grows, and what is made of
-// them takes some too. It is given back when the request ends.
+// A body that is read into memory as a whole, such as an XML document, counts against the gateway's
+// body memory budget if it is larger than budgetedBodyMin, because many clients may send large
+// bodies concurrently. It reserves budgetFactor times its size, to cover the growth of the buffer
+// and the parsed result. The reservation is released when the request ends.
 const (
 	budgetedBodyMin = 64 << 10
 	budgetFactor    = 2
 )
 
-// budgetedReader is a document's body, which pays for its memory once its client has shown that it
-// sends.
+// budgetedReader reads a body that is kept in memory as a whole. For a large body it reserves
+// memory from the budget, but only after the first 32 KiB have arrived, so that a client cannot
+// reserve memory without sending data.
 type budgetedReader struct {
 	c        *Call
 	r        io.Reader

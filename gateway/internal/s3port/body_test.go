@@ -11,7 +11,8 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Who may not write holds a connection no longer with a form than with a head.
+// An unauthenticated client cannot hold a connection any longer by sending its body slowly, for
+// example the fields of a form upload, than by sending its headers slowly.
 func TestUnauthenticatedBodyHasTimeLimit(t *testing.T) {
 	c := &Call{}
 	c.HTTP = httptest.NewRequest("POST", "/", strings.NewReader("x"))

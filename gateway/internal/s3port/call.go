@@ -21,11 +21,11 @@ type Call struct {
 	Port *Port
 
 	cors []s3.Field    // the CORS headers, which an error response keeps
-	held *payload.Held // the memory of the document that was read, or nil
+	held *payload.Held // memory reserved by Body.ReadAll, or nil
 
-	values   [20]string // backs the values of response headers
+	values   [20]string // storage for response header values, to avoid allocations
 	nvalues  uint8
-	unusable bool // the connection cannot carry another request
+	unusable bool // the connection must be closed after the response
 }
 
 func (c *Call) call() *Call { return c }
@@ -62,8 +62,8 @@ func (c *Call) SetUint(name string, n uint64) { c.Set(name, strconv.FormatUint(n
 
 var serverValue = []string{"minikv"}
 
-// WriteHeader implements http.ResponseWriter. It adds the headers that every response has; net/http
-// adds Date. Only the first call counts.
+// WriteHeader implements http.ResponseWriter. It adds the headers that every response has, except
+// Date, which net/http adds. Calls after the first are ignored.
 func (c *Call) WriteHeader(status int) {
 	if c.Status != 0 {
 		return
@@ -79,7 +79,8 @@ func (c *Call) WriteHeader(status int) {
 		c.Set("x-amz-request-charged", "requester")
 	}
 	if shares := c.Port.SharesConsoleOrigin; shares != nil && shares(c.HTTP) {
-		c.Set("Content-Security-Policy", "sandbox") // a stored page could act as the console's user
+		// Without the sandbox, a stored HTML page could act as the console's user.
+		c.Set("Content-Security-Policy", "sandbox")
 	}
 	if c.Port.AccessLog != nil {
 		c.FirstByte = c.Age()
@@ -87,15 +88,16 @@ func (c *Call) WriteHeader(status int) {
 	c.Call.WriteHeader(status)
 }
 
-// awaitsContinueForEmptyBody says that a client waits for 100 before it sends an empty body.
-// net/http sends none then, and botocore, which got the final answer instead, reads the next answer
-// on the connection wrongly.
+// awaitsContinueForEmptyBody reports whether the client waits for 100 Continue although its body is
+// empty. net/http sends no 100 in that case, and botocore, which gets the final response instead,
+// then misreads the next response on the connection.
 func awaitsContinueForEmptyBody(r *http.Request) bool {
 	return r.ContentLength == 0 && r.ProtoMajor == 1 && r.ProtoMinor == 1 && len(r.Header["Expect"]) == 1 &&
 		strings.EqualFold(r.Header["Expect"][0], "100-continue")
 }
 
-// sendContinue sends a bare 100: net/http would put the final response's header there too.
+// sendContinue sends 100 Continue without headers. It clears the header map temporarily, because
+// net/http would otherwise include the headers of the final response.
 func (c *Call) sendContinue() {
 	h := c.Header()
 	final := maps.Clone(h)
@@ -104,7 +106,7 @@ func (c *Call) sendContinue() {
 	maps.Copy(h, final)
 }
 
-// writePieceMax is how much one write deadline covers, in bytes.
+// writePieceMax is the most bytes that one write deadline covers.
 const writePieceMax = 64 << 10
 
 // Write implements http.ResponseWriter.
@@ -116,8 +118,10 @@ func (c *Call) Write(p []byte) (n int, err error) {
 		return c.Call.Write(p)
 	}
 	control := http.NewResponseController(c.Unwrap())
-	for { // without a guard each piece has its own deadline, so that slow clients get all of it
-		_ = control.SetWriteDeadline(time.Now().Add(c.Port.IdleTimeout)) // not every writer has deadlines
+	// The connection has no guard to renew the deadline, so each piece gets its own. A slow client
+	// then still receives the whole response.
+	for {
+		_ = control.SetWriteDeadline(time.Now().Add(c.Port.IdleTimeout)) // not every ResponseWriter supports deadlines
 		m, err := c.Call.Write(p[n:min(len(p), n+writePieceMax)])
 		n += m
 		if err != nil || n == len(p) {
@@ -128,10 +132,10 @@ func (c *Call) Write(p []byte) (n int, err error) {
 
 // InterruptResponse makes a blocked write of the response time out.
 func (c *Call) InterruptResponse() {
-	_ = http.NewResponseController(c.Unwrap()).SetWriteDeadline(time.Unix(1, 0)) // not every writer has deadlines
+	_ = http.NewResponseController(c.Unwrap()).SetWriteDeadline(time.Unix(1, 0)) // not every ResponseWriter supports deadlines
 }
 
-// Unsent returns how many bytes of the response wait for the client.
+// Unsent returns the number of response bytes that are still in the kernel's send queue.
 func (c *Call) Unsent() int64 { return door.Unsent(c.HTTP.Context()) }
 
 // Values of Content-Type. They must not be modified.
@@ -140,7 +144,8 @@ var (
 	JSON = []string{"application/json"}
 )
 
-// SendAs writes a whole response.
+// SendAs writes a complete response with the given content type. It aborts the connection if the
+// write fails.
 func (c *Call) SendAs(contentType []string, status int, body []byte) {
 	c.Header()["Content-Type"] = contentType
 	c.Set("Content-Length", strconv.Itoa(len(body)))
@@ -153,7 +158,7 @@ func (c *Call) SendAs(contentType []string, status int, body []byte) {
 // Send writes a whole XML response.
 func (c *Call) Send(status int, body []byte) { c.SendAs(XML, status, body) }
 
-// SendXML responds with status 200 and what appendBody appends.
+// SendXML responds with status 200 and the XML body that appendBody appends to a pooled buffer.
 func (c *Call) SendXML(appendBody func(dst []byte) []byte) {
 	p := bufferPool.Get().(*[]byte)
 	body := appendBody((*p)[:0])
@@ -171,7 +176,7 @@ func (c *Call) SendEmpty(status int) {
 
 var bufferPool = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}
 
-// bufferKeptMax is the largest buffer that goes back to the pool, in bytes.
+// bufferKeptMax is the capacity, in bytes, of the largest buffer that is returned to the pool.
 const bufferKeptMax = 1 << 20
 
 func releaseBuffer(p *[]byte, b []byte) {

@@ -9,14 +9,15 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Request headers by which a browser says for which page it asks.
+// Request headers that browsers send with cross-origin (CORS) requests.
 const (
 	HeaderOrigin         = "Origin"
 	HeaderRequestMethod  = "Access-Control-Request-Method"
 	headerRequestHeaders = "Access-Control-Request-Headers"
 )
 
-// ApplyCORS sets the CORS headers that the rules give the request, if it has an Origin header.
+// ApplyCORS sets the CORS response headers of the rule that matches the request. It does nothing if
+// the request has no Origin header.
 func (c *Call) ApplyCORS(rules documents.CORS) {
 	origin := c.HTTP.Header[HeaderOrigin]
 	if len(origin) == 0 {
@@ -29,7 +30,8 @@ func (c *Call) ApplyCORS(rules documents.CORS) {
 	c.ApplyCORSRule(rules, origin[0], method)
 }
 
-// ApplyCORSRule sets the headers of the rule that matches, and reports whether one does.
+// ApplyCORSRule sets the CORS response headers of the rule that matches origin and method, and
+// reports whether a rule matched.
 func (c *Call) ApplyCORSRule(rules documents.CORS, origin, method string) bool {
 	names := requestedHeaders(c.HTTP.Header)
 	rule := rules.For(origin, method, names)
@@ -55,7 +57,7 @@ func (c *Call) ApplyCORSRule(rules documents.CORS, origin, method string) bool {
 	return true
 }
 
-// requestedHeaders are the headers that a page wants to send, in lower case.
+// requestedHeaders returns the names in Access-Control-Request-Headers, in lower case.
 func requestedHeaders(h http.Header) (names []string) {
 	for name := range strings.SplitSeq(strings.ToLower(strings.Join(h[headerRequestHeaders], ",")), ",") {
 		if name = strings.Trim(name, " \t"); name != "" {

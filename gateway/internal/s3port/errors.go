@@ -21,14 +21,15 @@ type ErrorFormat struct {
 	Append      func(dst []byte, e *s3.Error, resource, requestID, hostID string) []byte
 }
 
-// The XML formats of AWS: that of S3, and that of IAM, STS and S3 Control.
+// The XML error formats of AWS. S3Errors is for S3, and QueryErrors is for IAM, STS and S3 Control.
 var (
 	S3Errors    = ErrorFormat{XML, s3.AppendError}
 	QueryErrors = ErrorFormat{XML, s3.AppendErrorResponse}
 )
 
-// ErrorOf returns the error response for err. complete is true if err itself holds the response.
-// Otherwise the response follows from the kind of err, and the protocol may add details.
+// ErrorOf returns the error response for err. complete is true if err already describes a full
+// response. Otherwise the response is derived from the errs.Kind of err, and the protocol may add
+// details.
 func (c *Call) ErrorOf(err error) (e *s3.Error, complete bool) {
 	if e, ok := errors.AsType[*s3.Error](err); ok {
 		return e, true
@@ -46,8 +47,11 @@ func (c *Call) ErrorOf(err error) (e *s3.Error, complete bool) {
 	return e, false
 }
 
-// denialMessage says what kind of policy refuses something to a caller whose account the bucket is;
-// "": nothing is to be said. Source: "Access denied message examples" in
+// denialMessage returns an AccessDenied message that names the kind of policy that refused the
+// request. It returns "" if there are no details to give, or if the caller is anonymous or does not
+// belong to the account that owns the bucket.
+//
+// Source: "Access denied message examples" in
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/troubleshoot-403-errors.html
 func (c *Call) denialMessage(err error) string {
 	var d *objects.Denied
@@ -82,7 +86,8 @@ func signatureError(ve *sigv4.Error) *s3.Error {
 	return e
 }
 
-// FailAs is the Fail of a protocol whose requests address no bucket.
+// FailAs responds with err in the given format, using the port's default CORS rules. It implements
+// Handler.Fail for protocols whose requests address no bucket.
 func (c *Call) FailAs(err error, format ErrorFormat) {
 	e, _ := c.ErrorOf(err)
 	c.ApplyCORS(c.Port.CORS)
@@ -101,7 +106,8 @@ func (c *Call) WriteError(cause error, e *s3.Error, format ErrorFormat) {
 	switch {
 	case e.Status == http.StatusNotModified:
 		c.WriteHeader(e.Status)
-	case c.HTTP.Method == http.MethodHead: // there is no body, so MinIO's clients look for these
+	// A HEAD response has no body, so MinIO's clients read the error from these headers.
+	case c.HTTP.Method == http.MethodHead:
 		c.Set("x-minio-error-code", string(e.Code))
 		c.Set("x-minio-error-desc", strconv.QuoteToASCII(e.Message))
 		c.WriteHeader(e.Status)
@@ -115,12 +121,13 @@ func (c *Call) WriteError(cause error, e *s3.Error, format ErrorFormat) {
 	c.EndError()
 }
 
-// closingCodes are errors after which the rest of the body is not worth waiting for.
+// closingCodes are the error codes after which the connection is closed instead of waiting for the
+// rest of the request body.
 var closingCodes = map[s3.Code]bool{s3.CodeRequestTimeout: true, s3.CodeIncompleteBody: true, s3.CodeRequestHeaderSectionTooLarge: true}
 
-// BeginError records an error for the logs, and replaces the response headers by those of e and the
-// CORS headers. If the response has begun, it aborts the connection instead and does not return, so
-// that the client cannot take a part of the response for the whole.
+// BeginError records an error for the logs, and replaces the response headers with those of e and
+// the CORS headers. If the response has already begun, it aborts the connection by panicking
+// instead, so that the client cannot mistake a partial response for a complete one.
 func (c *Call) BeginError(cause error, e *s3.Error) {
 	c.Code, c.Cause = string(e.Code), cause
 	if c.Status != 0 {
@@ -137,7 +144,8 @@ func (c *Call) BeginError(cause error, e *s3.Error) {
 	}
 }
 
-// EndError records that the error was caused by the client going away, if it was.
+// EndError changes the logged error code to door.ClientClosed if the request failed because its
+// client disconnected.
 func (c *Call) EndError() {
 	if errs.Is(c.Cause, errs.Canceled) && c.Left() {
 		c.Code = door.ClientClosed

@@ -7,8 +7,9 @@ import (
 	"minikv/gateway/s3"
 )
 
-// Malformed takes the requests whose head is ambiguous or too large, and refuses them with an S3
-// error. It comes first in the table, since no protocol can be told from such a head.
+// Malformed is the Protocol for requests whose request line or headers are ambiguous or too large.
+// It refuses them with an S3 error. It must be first in the protocol table, because such a request
+// cannot be assigned to any real protocol.
 var Malformed = Protocol{
 	Matches: func(_ *Port, r *http.Request) bool { return door.Refused(r) != nil || door.HeadTooLarge(r) },
 	New:     func() Handler { return &malformedCall{} },
@@ -21,7 +22,7 @@ func (c *malformedCall) Handle() error {
 		c.unusable = true
 		return s3.NewError(s3.Code(r.Code), r.Message)
 	}
-	return s3.NewError(s3.CodeRequestHeaderSectionTooLarge, "") // HTTP/2, which has no guard
+	return s3.NewError(s3.CodeRequestHeaderSectionTooLarge, "") // an HTTP/2 request, which bypasses the guard
 }
 
 func (c *malformedCall) Fail(err error) { c.WriteError(err, s3.ErrorOf(err), S3Errors) }

@@ -1,6 +1,10 @@
 // Package s3port is the HTTP server of the S3 port, which several protocols share. It picks the
 // protocol of a request from an ordered table, and gives all protocols the same response headers,
-// timeouts, CORS headers and reading of signed bodies.
+// timeouts, CORS headers and handling of signed bodies.
+//
+// [Port] is the server, [Protocol] is an entry in its table, and [Call] is the per-request state
+// that each protocol's handler embeds. Start reading at [Port.ServeHTTP]. The table itself is in
+// gateway/protocols.go.
 package s3port
 
 import (
@@ -39,10 +43,11 @@ const (
 	keepAliveTimeout = 3 * time.Minute
 )
 
-// Protocol is a row of the table of protocols.
+// Protocol is an entry in a Port's table of protocols, such as S3, IAM or MinIO's admin API.
 type Protocol struct {
 	// Matches reports whether a request belongs to the protocol. It runs for every request that no
-	// earlier row takes, so it must reject S3 requests without allocating. nil matches all requests.
+	// earlier entry matches, so it must reject S3 requests without allocating. A nil Matches matches
+	// all requests.
 	Matches func(*Port, *http.Request) bool
 	// New returns the handler for one request.
 	New func() Handler
@@ -54,7 +59,8 @@ type Handler interface {
 	call() *Call
 }
 
-// Config is what the protocols of a Port share. Fields that may be left out say so.
+// Config holds the services and settings that the protocols of a Port share. Fields are required
+// unless they are marked optional.
 type Config struct {
 	Objects    *objects.Objects
 	Directory  *iam.Directory
@@ -64,15 +70,17 @@ type Config struct {
 
 	Replication *replication.Service // optional
 
-	Region         string         // of requests and buckets that name none
+	Region         string         // the default region of requests and buckets
 	Domains        []string       // for virtual-hosted-style requests, in lower case; optional
 	CORS           documents.CORS // applies where no bucket has CORS rules; optional
 	TrustedProxies []netip.Prefix // optional
 	// SharesConsoleOrigin reports whether a proxy serves a request in the web console's origin.
 	SharesConsoleOrigin func(*http.Request) bool // optional
 
-	IdleTimeout time.Duration // ends a body or response that makes no progress
-	ComesBack   func() string // returns the suffix of 507 messages; optional
+	IdleTimeout time.Duration // aborts a body or response that stalls for this long
+	// ComesBack, which is optional, returns a suffix for 507 messages that says when disk space will
+	// be reclaimed.
+	ComesBack func() string
 
 	Log       *zap.Logger
 	Audit     *audit.Log            // optional
@@ -82,7 +90,7 @@ type Config struct {
 	Metrics   prometheus.Registerer // optional
 
 	Requests   *monitor.Requests // optional
-	Operations ops.Caller        // of the admin API; optional
+	Operations ops.Caller        // runs the operations of the admin API; optional
 }
 
 // Port serves the S3 port. Safe for concurrent use.
@@ -92,10 +100,11 @@ type Port struct {
 
 	protocols []Protocol
 	pipeline  request.Pipeline
-	hostID    []string // the value of x-amz-id-2, which names this process
+	hostID    []string // the value of x-amz-id-2, which identifies this process
 }
 
-// New returns a Port. A request goes to the first protocol that matches; the last must match all.
+// New returns a Port that passes each request to the first protocol that matches it. The last
+// protocol must match all requests.
 func New(cfg Config, protocols []Protocol) *Port {
 	var id [48]byte
 	rand.Read(id[:]) // never fails
@@ -137,7 +146,8 @@ func (p *Port) ServeProtocol(protocol Protocol, w http.ResponseWriter, r *http.R
 // HostID returns the value of the x-amz-id-2 header.
 func (p *Port) HostID() string { return p.hostID[0] }
 
-// Audits reports whether there is an audit log, which needs the authorization decisions.
+// Audits reports whether the port has an audit log. If so, handlers must record their authorization
+// decisions for it.
 func (p *Port) Audits() bool { return p.Audit != nil }
 
 // Target returns the bucket and key that a request would address in S3.
@@ -145,7 +155,8 @@ func (p *Port) Target(r *http.Request) (s3.Target, error) {
 	return s3.ParseTarget(r.RequestURI, p.Host(r), p.Domains)
 }
 
-// Host returns the host that the client signed.
+// Host returns the host name that the client signed: X-Forwarded-Host if the request comes from a
+// trusted proxy, and the Host header otherwise.
 func (p *Port) Host(r *http.Request) string {
 	forwarded := r.Header["X-Forwarded-Host"]
 	if len(forwarded) != 1 || len(p.TrustedProxies) == 0 {

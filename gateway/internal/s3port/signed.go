@@ -11,10 +11,12 @@ import (
 	"minikv/sigv4"
 )
 
-// shortBodyMax bounds a body that is read before its sender is known, in bytes.
+// shortBodyMax is the size limit, in bytes, of a body that is read before the request is
+// authenticated.
 const shortBodyMax = 64 << 10
 
-// ReadShortBody reads a whole body, for protocols whose signature cannot be verified without it.
+// ReadShortBody reads a whole body of at most 64 KiB, for protocols whose signature cannot be
+// verified without the body.
 func (c *Call) ReadShortBody() ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(c.Wire(), shortBodyMax+1))
 	if err == nil && len(body) > shortBodyMax {
@@ -35,7 +37,8 @@ func (c *Call) RequireSignedBody(v *sigv4.Verifier, service string, body []byte)
 	return nil
 }
 
-// RequireSignature authenticates a request before its body is read, by the hash in its header.
+// RequireSignature authenticates a request before its body is read, using the payload hash in its
+// header. It refuses anonymous requests.
 func (c *Call) RequireSignature(v *sigv4.Verifier, service string) error {
 	return c.requireSignature(v, service, "")
 }
