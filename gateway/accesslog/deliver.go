@@ -16,7 +16,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Ask is the question whether lines about a bucket may be brought to a key.
+// Ask returns the authorization request with which the logging service writes the access log of
+// bucket to key in the target bucket. owner is the canonical ID of the logged bucket's owner.
 func Ask(to documents.Logging, key object.Key, bucket, owner string, accounts *iam.Directory) objects.Ask {
 	return objects.Ask{Who: iam.LogService, Action: iam.PutObject, Bucket: object.Bucket(to.Bucket), Key: key, Accounts: accounts,
 		Facts: func(name string) []string {
@@ -37,7 +38,7 @@ func Ask(to documents.Logging, key object.Key, bucket, owner string, accounts *i
 	}
 }
 
-// retryable says that another attempt may fare better.
+// retryable reports whether an operation that failed with err may succeed on a later attempt.
 func retryable(err error) bool {
 	switch errs.KindOf(err) {
 	case errs.AccessDenied, errs.NoSuchBucket, errs.Invalid, errs.InvalidRequest, errs.QuotaExceeded:
@@ -46,7 +47,7 @@ func retryable(err error) bool {
 	return true
 }
 
-// put stores a batch as an object.
+// put stores a batch of log lines as an object in its target bucket.
 func (l *Log) put(ctx context.Context, b *batch) error {
 	if b.key == "" {
 		b.key = l.newKey(&b.destination, time.Now())
@@ -55,7 +56,7 @@ func (l *Log) put(ctx context.Context, b *batch) error {
 	if err != nil {
 		return err
 	}
-	if permit.Bucket().Owner != b.owner { // it was made anew by somebody else
+	if permit.Bucket().Owner != b.owner { // another account has recreated the target bucket
 		return errs.E("accesslog", errs.AccessDenied, "the bucket %s has a different owner than %s", b.to.Bucket, b.bucket)
 	}
 	_, err = l.cfg.Objects.Put(ctx, objects.PutRequest{
@@ -65,7 +66,8 @@ func (l *Log) put(ctx context.Context, b *batch) error {
 	return err
 }
 
-// newKey is the key of a new object.
+// newKey returns a unique key for a new log object, in the format of AWS.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ServerLogs.html
 func (l *Log) newKey(d *destination, now time.Time) object.Key {
 	var unique [8]byte

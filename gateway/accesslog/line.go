@@ -5,34 +5,38 @@ import (
 	"time"
 )
 
-// Entry is one request, in the words of AWS's format. What is empty is "-".
+// Entry describes one request with the fields of AWS's server access log format. Empty fields are
+// written as "-".
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html
 type Entry struct {
-	Owner, Bucket, Region string // of the bucket
+	Owner, Bucket, Region string // the bucket's owner, name and region
 	At                    time.Time
 	Address               string
-	Requester             string // canonical id of an account, or the ARN of a user or session
+	Requester             string // an account's canonical ID, or the ARN of a user or session
 	RequestID             string
-	Operation             string // see Operation
+	Operation             string // such as REST.GET.OBJECT
 	Key                   string
-	Request               string // GET /bucket/key HTTP/1.1
+	Request               string // the request line, such as GET /bucket/key HTTP/1.1
 	Status                int
-	Code                  string // of the error
-	Sent                  int64  // bytes
-	Size                  int64  // of the object; -1: it is not known
-	Took, Thought         time.Duration
-	Referer, Agent        string
-	Version               string
-	HostID                string
-	Signature             string // SigV4
-	Cipher                string
-	Auth                  string // AuthHeader or QueryString
-	Host                  string
-	TLS                   string // TLSv1.3
-	ByACL                 bool   // an ACL allowed it
+	Code                  string // the error code, if any
+	Sent                  int64  // response body bytes
+	Size                  int64  // the object's size in bytes; -1 if unknown
+	// AWS's "total time" and "turn-around time"
+	Took, Thought  time.Duration
+	Referer, Agent string
+	Version        string
+	HostID         string
+	Signature      string // SigV2 or SigV4
+	Cipher         string
+	Auth           string // AuthHeader or QueryString
+	Host           string
+	TLS            string // the TLS version, such as TLSv1.3
+	ByACL          bool   // an ACL allowed the request
 }
 
-// Append appends the line of the request. Whatever a client sends stays in its field.
+// Append appends the entry's log line to b. It escapes all text, so that a client cannot inject
+// fields or lines.
 func (e *Entry) Append(b []byte) []byte {
 	field := func(s string) {
 		b = append(b, ' ')
@@ -81,7 +85,7 @@ func (e *Entry) Append(b []byte) []byte {
 	field(e.Auth)
 	field(e.Host)
 	field(e.TLS)
-	field("") // no access points
+	field("") // the access point ARN, which minikv does not have
 	if e.ByACL {
 		field("Yes")
 	} else {
@@ -98,10 +102,11 @@ func orDash(s string) string {
 	return s
 }
 
-// textMax bounds what one field takes of what a client sent.
+// textMax is the most bytes of client-supplied text that are written to one field, before escaping.
 const textMax = 8 << 10
 
-// appendText appends a text without what would end its field or its line.
+// appendText appends s, percent-encoding quotes, backslashes and all bytes that are not printable
+// ASCII. Spaces are kept only if spaces is true.
 func appendText(b []byte, s string, spaces bool) []byte {
 	for i := 0; i < len(s) && i < textMax; i++ {
 		if c := s[i]; c > ' ' && c < 0x7f && c != '"' && c != '\\' || c == ' ' && spaces {
@@ -113,7 +118,7 @@ func appendText(b []byte, s string, spaces bool) []byte {
 	return b
 }
 
-// appendKey appends a key, encoded twice.
+// appendKey appends an object key that is percent-encoded twice, so that a space becomes %2520.
 func appendKey(b []byte, key string) []byte {
 	if key == "" {
 		return append(b, '-')

@@ -1,5 +1,8 @@
 // Package accesslog implements S3 server access logging: it delivers the log lines of a bucket's
 // requests to its target bucket.
+//
+// An [Entry] describes one request. A [Log] buffers the lines in memory and periodically stores
+// them as objects. Start reading at [Log.Add].
 package accesslog
 
 import (
@@ -17,54 +20,62 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Bounds of what waits.
+// Limits on buffered log lines and their delivery.
 const (
-	batchBytesMax  = 1 << 20          // from which on a batch goes without waiting for its time
-	waitBytesMax   = 16 << 20         // of all lines; further ones are lost
-	fillBytesMax   = waitBytesMax / 4 // of all batches together; then all go without waiting
+	batchBytesMax  = 1 << 20          // a batch of this size is delivered early
+	waitBytesMax   = 16 << 20         // for all buffered lines; further lines are dropped
+	fillBytesMax   = waitBytesMax / 4 // when the open batches total this, all are delivered early
 	deliverTimeout = 30 * time.Second
 )
 
-// Config of a Log. All but Log is required.
+// Config configures a Log. All fields except Log are required.
 type Config struct {
 	Objects  *objects.Objects
 	Accounts *iam.Directory
-	Every    time.Duration // between deliveries
-	Log      *zap.Logger   // nil: none
+	Every    time.Duration // the interval between deliveries
+	Log      *zap.Logger   // may be nil
 }
 
-// Log gathers lines in memory and delivers them every so often. Safe for concurrent use.
+// Log buffers access log lines in memory and delivers them periodically. It is safe for concurrent
+// use.
 type Log struct {
-	cfg     Config
+	cfg Config
+	// rate-limits the warning about dropped lines
 	dropLog telemetry.Seldom
-	wake    chan struct{} // enough waits to act before the next interval
+	wake    chan struct{} // triggers a delivery before the next interval
 	stop    chan struct{}
 	ended   chan struct{}
 
-	mu         sync.Mutex
-	filling    map[destination]*batch
-	retries    []*batch // that could not be delivered yet
-	bytes      int      // of both
-	filled     int      // bytes in filling
+	mu sync.Mutex
+	// the open batches, which still accept lines
+	filling map[destination]*batch
+	retries []*batch // batches whose delivery failed and will be retried
+	bytes   int      // total size of filling, retries and batches being delivered
+	filled  int      // total size of the batches in filling
+	// entries whose bucket has yet to be looked up
 	unresolved []Entry
-	lost       uint64
-	refusals   map[string]refusal // by the bucket that the lines are about
+	// the number of lines that were dropped
+	lost     uint64
+	refusals map[string]refusal // by the name of the logged bucket
 }
 
-// destination is what the lines of one object have in common.
+// destination identifies the log lines that may be stored together in one object.
 type destination struct {
 	to                    documents.Logging
-	owner, bucket, region string // of the bucket they are about
-	day                   string // of the requests, if the name of the object tells it
+	owner, bucket, region string // describe the logged bucket, not the target
+	day                   string // the requests' date, if keys are partitioned by event time
 }
 
+// batch holds the log lines that are delivered as one object.
 type batch struct {
 	destination
-	key   object.Key // once it was tried: then it is no second object if that worked after all
+	// key is chosen at the first attempt and reused, so that a retry does not create a second object
+	// if the first attempt succeeded after all.
+	key   object.Key
 	lines []byte
 }
 
-// New makes a Log, which runs until Close.
+// New returns a Log that delivers lines in the background until Close.
 func New(cfg Config) *Log {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
@@ -75,13 +86,14 @@ func New(cfg Config) *Log {
 	return l
 }
 
-// Close delivers what there is, as far as that works within some seconds.
+// Close makes a last attempt, of at most 30 seconds, to deliver the buffered lines, and stops the
+// Log.
 func (l *Log) Close() {
 	close(l.stop)
 	<-l.ended
 }
 
-// Samples are for metrics.
+// Samples returns the metrics of the Log.
 func (l *Log) Samples() []telemetry.Sample {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +103,8 @@ func (l *Log) Samples() []telemetry.Sample {
 	}
 }
 
-// Add takes a line for where the request's bucket wants its lines.
+// Add buffers the log line of e for delivery to the target in to. It drops the line if the buffer
+// is full.
 func (l *Log) Add(to documents.Logging, e *Entry) {
 	line := e.Append(make([]byte, 0, 512))
 	d := destination{to: to, owner: e.Owner, bucket: e.Bucket, region: e.Region}
@@ -150,7 +163,8 @@ func (l *Log) run() {
 	}
 }
 
-// deliver brings all batches where they belong, or only the large ones.
+// deliver stores the buffered batches in their target buckets, and keeps those that failed with a
+// temporary error for a retry. See take for the meaning of onlyLarge.
 func (l *Log) deliver(ctx context.Context, onlyLarge bool) {
 	ctx, cancel := context.WithTimeout(ctx, deliverTimeout)
 	defer cancel()
@@ -171,6 +185,8 @@ func (l *Log) deliver(ctx context.Context, onlyLarge bool) {
 	}
 }
 
+// take removes and returns the batches to deliver. If onlyLarge is true, it leaves the retries, and
+// also the batches below batchBytesMax unless the open batches total fillBytesMax.
 func (l *Log) take(onlyLarge bool) (all []*batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,15 +10,16 @@ import (
 )
 
 const (
-	// unresolvedMax bounds the requests whose bucket is still to be looked up. The lookups start at
-	// half.
+	// unresolvedMax bounds the queue of entries whose bucket has yet to be looked up. When the queue
+	// is half full, the lookups start without waiting for the next delivery.
 	unresolvedMax = 1000
-	// lookupTimeout bounds the lookup that a request makes itself when that list is full.
+	// lookupTimeout bounds the bucket lookup that Find performs itself when the queue is full.
 	lookupTimeout = 2 * time.Second
 )
 
-// Find takes the entry of a request that ended before its bucket was looked at. If the lookups are
-// behind, it makes this one itself, so that requests to other buckets never displace a line.
+// Find logs the entry of a request that ended before its bucket's logging configuration was read.
+// It queues the entry for a background lookup of the bucket. If the queue is full, Find does the
+// lookup itself, so that a flood of requests to other buckets cannot push out a log line.
 func (l *Log) Find(e *Entry) {
 	l.mu.Lock()
 	queued := len(l.unresolved) < unresolvedMax
@@ -36,7 +37,7 @@ func (l *Log) Find(e *Entry) {
 	}
 }
 
-// resolveQueued looks up the buckets of all entries that wait for it.
+// resolveQueued looks up the buckets of all entries that Find has queued.
 func (l *Log) resolveQueued(ctx context.Context) {
 	l.mu.Lock()
 	entries := l.unresolved
@@ -45,8 +46,9 @@ func (l *Log) resolveQueued(ctx context.Context) {
 	l.resolve(ctx, entries)
 }
 
-// resolve adds the entries of buckets that have logs. When the metadata can't be read, the rest
-// waits for the next attempt.
+// resolve looks up the bucket of each entry, and adds the entry to the log if the bucket has
+// logging enabled. If the metadata cannot be read, it queues the remaining entries for the next
+// attempt.
 func (l *Log) resolve(ctx context.Context, entries []Entry) {
 	found := map[string]*objects.Terms{}
 	for i := range entries {
@@ -59,7 +61,7 @@ func (l *Log) resolve(ctx context.Context, entries []Entry) {
 				l.requeue(entries[i:])
 				return
 			}
-			if err != nil { // most often there is none
+			if err != nil { // usually the bucket does not exist
 				terms = new(objects.Terms)
 			}
 			found[e.Bucket] = terms

@@ -11,19 +11,21 @@ import (
 	"minikv/internal/errs"
 )
 
-// Bounds of the refusals that are kept for minikv status. The server's log has all of them.
+// Limits on the refused deliveries that are remembered for minikv status. The server's log has all
+// of them.
 const (
 	refusalsMax = 100
-	refusalAge  = time.Hour // after the last one, besides one interval
+	refusalAge  = time.Hour // a refusal is kept for this long plus one delivery interval
 )
 
-// refusal is the last delivery of a bucket's lines, which its target refused.
+// refusal records that the target bucket refused the latest delivery of a bucket's access log.
 type refusal struct {
 	text string
 	at   time.Time
 }
 
-// report logs a delivery that failed, and remembers whether the target refused it.
+// report records the outcome of a delivery. It logs a failure, and remembers a permanent one for
+// Refusals. A success clears the bucket's earlier refusal.
 func (l *Log) report(b *batch, err error) {
 	if err == nil {
 		l.mu.Lock()
@@ -56,7 +58,8 @@ func (l *Log) forgetOldRefusals() {
 	maps.DeleteFunc(l.refusals, func(_ string, r refusal) bool { return time.Since(r.at) > refusalAge+l.cfg.Every })
 }
 
-// Refusals describes each bucket whose target refused this gateway's latest delivery.
+// Refusals returns one message for each bucket whose latest access log delivery from this gateway
+// was refused by the target bucket.
 func (l *Log) Refusals() (lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

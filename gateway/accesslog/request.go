@@ -15,17 +15,18 @@ import (
 	"minikv/sigv4"
 )
 
-// Request is one that has ended, as its port knows it.
+// Request is a finished HTTP request, with the details that its log entry is built from.
 type Request struct {
 	*http.Request
 	Call    *door.Call
-	Who     *iam.Account  // nil: it was not verified
-	Auth    *sigv4.Result // nil: by HTTP Basic, or not verified
+	Who     *iam.Account  // the caller; nil if authentication did not succeed
+	Auth    *sigv4.Result // nil for HTTP Basic, or if authentication did not succeed
 	Terms   *objects.Terms
 	Proxies []netip.Prefix
 }
 
-// Entry has what all ports know alike. Names are still to be filled in.
+// Entry returns a log entry with the fields that all protocols fill in the same way. The caller
+// must add the bucket, the key, the region and the operation.
 func (r *Request) Entry() Entry {
 	asked := facts.Request{Request: r.Request, Proxies: r.Proxies}
 	e := Entry{
@@ -51,7 +52,8 @@ func (r *Request) Entry() Entry {
 	return e
 }
 
-// requester is who asks: an account by its canonical id, others by their ARN.
+// requester returns the log's Requester field: the canonical ID for an account's root, the ARN for
+// a user or session, and "" for an anonymous client.
 func requester(a *iam.Account) string {
 	switch x := a.Rights(); {
 	case a == nil || a == iam.Anonymous:
@@ -62,8 +64,10 @@ func requester(a *iam.Account) string {
 	return a.ARN()
 }
 
-// secretParams are those of presigned URLs that let others repeat the request, and keys that
-// clients bring for their objects. Pages that were opened by such a URL name it as their referer.
+// secretParams are the query parameters whose values must not be logged: the signature and session
+// token of a presigned URL, which would let others repeat the request, and SSE-C keys. They are
+// also removed from the Referer, because a page that was opened with a presigned URL sends that URL
+// there.
 var secretParams = map[string]bool{
 	"x-amz-signature": true, "x-amz-security-token": true, "signature": true,
 	"x-amz-server-side-encryption-customer-key":             true,

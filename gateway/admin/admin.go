@@ -12,39 +12,42 @@ import (
 	"minikv/internal/ops"
 )
 
-// Prefix of the paths.
+// Prefix is the path prefix of all admin operations.
 const Prefix = "/admin/v1/"
 
-// runningMax bounds the operations that run at once through one node.
+// runningMax bounds the number of admin operations that run concurrently through one node.
 const runningMax = 32
 
-// heartbeatInterval is how often a job without news writes an empty line, so that both ends know
-// that the other lives.
+// heartbeatInterval is how often an empty line is written to the response of a job, so that the
+// client and the server can each detect a dead connection.
 const heartbeatInterval = 10 * time.Second
 
-// Handler answers operations.
+// Handler serves admin operations over HTTP.
 type Handler struct {
-	caller  ops.Caller
+	caller ops.Caller
+	// a semaphore with one element per running operation
 	running chan struct{}
 }
 
-// New makes a Handler over whoever does the operations.
+// New returns a Handler that runs operations through c.
 func New(c ops.Caller) *Handler {
 	return &Handler{caller: c, running: make(chan struct{}, runningMax)}
 }
 
-// Error is what a request got wrong in HTTP's terms; other failures are errors of internal/errs.
+// Error is an HTTP-level error in a request, such as an unknown operation or a wrong method. Other
+// failures are errors from internal/errs.
 type Error struct {
 	Status  int
 	Code    string
 	Message string
-	Allow   string // methods, with status 405
+	Allow   string // the value of the Allow header, with status 405
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d): %s", e.Code, e.Status, e.Message) }
 
-// Serve answers an authorized request whose path below Prefix is name. An error has not been
-// answered unless the answer had begun, which the caller sees from w.
+// Serve runs the operation name, which is the request's path after Prefix. The request must already
+// be authorized. If Serve returns an error, the caller must send the error response, or abort the
+// connection if a response has already begun.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, body io.Reader) error {
 	spec, ok := ops.Find(name)
 	if !ok {
@@ -54,7 +57,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, bod
 	if err != nil {
 		return err
 	}
-	if spec.Stream { // streams have a limit of their own, and must not keep operations out
+	// Live streams have their own limit, and must not take the slots of other operations.
+	if spec.Stream {
 		return h.serveJob(w, r, spec, request)
 	}
 	select {
@@ -80,7 +84,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, bod
 	return err
 }
 
-// readRequest reads what is asked.
+// readRequest checks the request's method and query, and returns its JSON body. It returns nil for
+// a GET.
 func (h *Handler) readRequest(r *http.Request, spec ops.Spec, body io.Reader) ([]byte, error) {
 	if r.URL.RawQuery != "" && r.URL.Query().Get("X-Amz-Signature") == "" {
 		return nil, &Error{Status: http.StatusBadRequest, Code: "InvalidArgument", Message: "Operations take their parameters as JSON in the body."}
@@ -113,26 +118,29 @@ func setHeaders(w http.ResponseWriter, contentType string) {
 	w.Header()["Cache-Control"] = []string{"no-store"}
 }
 
+// discardSink is an ops.Sink that discards all output.
 type discardSink struct{}
 
 func (discardSink) Event([]byte) error { return nil }
 func (discardSink) Chunk([]byte) error { return nil }
 
-// line is one line of a job's answer.
+// line is one JSON line in the response of a job. Only one of its fields is set.
 type line struct {
 	Event  json.RawMessage `json:"event,omitempty"`
 	Result json.RawMessage `json:"result,omitempty"`
 	Error  *Failure        `json:"error,omitempty"`
 }
 
-// Failure is how a job ends that fails after it began.
+// Failure describes the error of an operation. It is the last line of the response of a job that
+// fails after its response has begun.
 type Failure struct {
 	Status  int    `json:"status"`
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-// serveJob writes lines. A failure before the first line is an ordinary error answer.
+// serveJob runs a job, and streams its events and its result as JSON lines. If the job fails before
+// the first line, serveJob returns the error so that the client gets an ordinary error response.
 func (h *Handler) serveJob(w http.ResponseWriter, r *http.Request, spec ops.Spec, request []byte) error {
 	type step struct {
 		line
@@ -185,7 +193,7 @@ type sinkFunc func(event []byte) error
 func (f sinkFunc) Event(b []byte) error { return f(b) }
 func (sinkFunc) Chunk([]byte) error     { return nil }
 
-// lineWriter writes and flushes lines of JSON.
+// lineWriter writes JSON lines to a response and flushes each one.
 type lineWriter struct {
 	w     http.ResponseWriter
 	begun bool
@@ -199,13 +207,14 @@ func (l *lineWriter) write(v line) error {
 	return l.writeRaw(append(b, '\n'))
 }
 
-// heartbeat writes nothing of meaning; a failure shows with the next line.
+// heartbeat writes an empty line. It ignores errors, because writing the next real line reports
+// them.
 func (l *lineWriter) heartbeat() { _ = l.writeRaw([]byte("\n")) }
 
 func (l *lineWriter) writeRaw(b []byte) error {
 	if !l.begun {
 		setHeaders(l.w, "application/x-ndjson")
-		l.w.Header()["X-Accel-Buffering"] = []string{"no"} // for nginx
+		l.w.Header()["X-Accel-Buffering"] = []string{"no"} // disables response buffering in nginx
 		l.w.WriteHeader(http.StatusOK)
 		l.begun = true
 	}
@@ -215,8 +224,9 @@ func (l *lineWriter) writeRaw(b []byte) error {
 	return http.NewResponseController(l.w).Flush()
 }
 
-// serveBytes writes what comes. Without an error before the end, the answer ends as HTTP's does;
-// else the connection breaks.
+// serveBytes runs an operation that produces a byte stream, and copies the stream to the response.
+// If the operation fails midway, the caller of Serve aborts the connection, so the client sees that
+// the response is incomplete (H2).
 func (h *Handler) serveBytes(w http.ResponseWriter, r *http.Request, spec ops.Spec, request []byte) error {
 	out := &byteSink{w: w}
 	if _, err := h.caller.Operate(r.Context(), spec, request, out); err != nil {
@@ -225,6 +235,7 @@ func (h *Handler) serveBytes(w http.ResponseWriter, r *http.Request, spec ops.Sp
 	return out.Chunk(nil)
 }
 
+// byteSink is an ops.Sink that writes chunks to an HTTP response.
 type byteSink struct {
 	w     http.ResponseWriter
 	begun bool

@@ -15,7 +15,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// caller does what its function says.
+// caller adapts a function to ops.Caller.
 type caller func(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error)
 
 func (c caller) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
@@ -61,8 +61,8 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	require.Equal(t, errs.LimitExceeded, errs.KindOf(err))
 }
 
-// TestJobStreamsJSONLines: events as they come, then the result; a failure after the first is a
-// line, and before it an answer of its own.
+// A job's response has one line for each event and then one for the result. A failure after the
+// first event becomes a final error line, and an earlier failure is returned as an ordinary error.
 func TestJobStreamsJSONLines(t *testing.T) {
 	spec := ops.Spec{Name: "some/job", Kind: ops.Job}
 	run := func(c caller) (*httptest.ResponseRecorder, error) {

@@ -1,7 +1,12 @@
-// Package admin serves the admin API: the operations of internal/ops, below /admin/v1/ on the REST
-// port. It knows none of them one by one. Whoever serves it has authenticated root.
+// Package admin serves the admin API: the operations of internal/ops, under /admin/v1/ on the REST
+// port. It treats all operations generically, by their ops.Spec. The caller must authenticate and
+// authorize each request. Start reading at [Handler.Serve].
 //
-//	H1 Requests and answers are bounded, and so is how many operations run at once.
-//	H2 An answer is complete or seen not to be: one JSON value, lines of which the last has "result" or "error", or bytes
-//	   that carry their own end over a connection that breaks.
+// The package maintains these invariants:
+//
+//   - H1: The sizes of requests and responses are bounded, and so is the number of concurrent
+//     operations.
+//   - H2: A client can always detect an incomplete response. A response is one JSON value, or JSON
+//     lines of which the last has "result" or "error", or a byte stream that marks its own end and
+//     whose connection is aborted on failure.
 package admin

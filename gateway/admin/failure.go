@@ -6,7 +6,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// responseByKind is the one table from kinds to what HTTP says. Kinds without a row are 500.
+// responseByKind maps error kinds to the HTTP status and error code of the admin API. All other
+// kinds get status 500.
 var responseByKind = map[errs.Kind]struct {
 	status int
 	code   string
@@ -32,7 +33,8 @@ var responseByKind = map[errs.Kind]struct {
 	errs.StorageFull:         {http.StatusInsufficientStorage, "InsufficientStorage"},
 }
 
-// FailureOf is the answer for an error. Only root sees it, so it says all there is to say.
+// FailureOf returns the admin API's error response for err. The message includes internal details,
+// because only authorized administrators see it.
 func FailureOf(err error) Failure {
 	a, ok := responseByKind[errs.KindOf(err)]
 	if !ok {
@@ -41,7 +43,8 @@ func FailureOf(err error) Failure {
 	return Failure{Status: a.status, Code: a.code, Message: failureMessage(err)}
 }
 
-// failureMessage is the innermost message, or, when there is none, the whole chain.
+// failureMessage returns the innermost message of err or, if there is none, the text of the whole
+// error chain.
 func failureMessage(err error) string {
 	if m := errs.Message(err); m != errs.KindOf(err).String() {
 		return m

@@ -10,31 +10,34 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Bounds of what waits for a bucket, in bytes.
+// Limits on delivering audit records to a bucket.
 const (
-	objectMax   = 4 << 20 // then it is stored at once
+	objectMax = 4 << 20 // with this many bytes buffered, an object is stored early
+	// in bytes; further lines are dropped
 	bufferedMax = 16 << 20
-	putTimeout  = time.Minute // for one object
+	putTimeout  = time.Minute // for storing one object
 )
 
-// bucketSink stores lines as objects, some at a time.
+// bucketSink buffers audit log lines and periodically stores them as an object in a bucket.
 type bucketSink struct {
 	put func(ctx context.Context, lines []byte) error
 	log *zap.Logger
 
-	mu       sync.Mutex
-	lines    []byte
+	mu    sync.Mutex
+	lines []byte
+	// the number of records in lines
 	n        int
-	full     chan struct{} // there is enough for an object
+	full     chan struct{} // signals that objectMax bytes are buffered
 	stop     chan struct{}
 	ended    chan struct{}
 	errorLog telemetry.Seldom
 
-	written, dropped uint64 // lines
+	written, dropped uint64 // counts of lines, for metrics
 }
 
-// Deliver stores lines in a bucket besides, every so often, until the function that it gives is
-// called; that stores what waits.
+// Deliver starts copying the audit log to a bucket, in addition to its other destinations. It calls
+// put with the buffered lines at the interval every, or earlier if many are buffered. The returned
+// function stores the remaining lines and stops the delivery.
 func (l *Log) Deliver(every time.Duration, log *zap.Logger, put func(ctx context.Context, lines []byte) error) (end func()) {
 	b := &bucketSink{put: put, log: log, full: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{})}
 	l.mu.Lock()
@@ -66,7 +69,7 @@ func (b *bucketSink) run(every time.Duration) {
 	}
 }
 
-// offer takes lines, or drops them if too many wait.
+// offer buffers the lines of e, or drops them if the buffer is full.
 func (b *bucketSink) offer(e entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -83,7 +86,8 @@ func (b *bucketSink) offer(e entry) {
 	}
 }
 
-// store makes an object of what waits. If that fails the lines wait for the next time.
+// store writes the buffered lines as one object. If that fails, the lines are kept for the next
+// attempt, provided that the buffer has room.
 func (b *bucketSink) store() {
 	b.mu.Lock()
 	lines, n := b.lines, b.n

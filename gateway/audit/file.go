@@ -7,13 +7,13 @@ import (
 	"minikv/internal/errs"
 )
 
-// file is appended to, in whole lines.
+// file is the audit log file, to which complete lines are appended.
 type file struct {
 	name string
 
 	mu   sync.Mutex
 	f    *os.File
-	torn bool // the last line has no end
+	torn bool // the file ends in a partial line
 }
 
 func openFile(name string) (*file, error) {
@@ -21,10 +21,11 @@ func openFile(name string) (*file, error) {
 	return f, f.reopen()
 }
 
-// reopen opens the file's name anew, after the file was moved away.
+// reopen opens the file by name and closes the previous descriptor, if any. Log rotation needs this
+// after it has renamed the file.
 func (f *file) reopen() error {
 	next, err := os.OpenFile(f.name, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
-	if err != nil { // a pipe or a terminal may not be for reading
+	if err != nil { // a pipe or a terminal may be write-only
 		next, err = os.OpenFile(f.name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	}
 	if err != nil {
@@ -33,14 +34,14 @@ func (f *file) reopen() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.f != nil {
-		_ = f.f.Close() // each line was written whole
+		_ = f.f.Close() // writes are unbuffered, so nothing is left to flush
 	}
 	f.f, f.torn = next, endsMidLine(next)
 	return nil
 }
 
-// endsMidLine says whether the file ends within a line, as a killed process or a full disk may
-// leave it.
+// endsMidLine reports whether f ends in a partial line, which a killed process or a full disk can
+// leave behind.
 func endsMidLine(f *os.File) bool {
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
@@ -51,6 +52,8 @@ func endsMidLine(f *os.File) bool {
 	return err == nil && last[0] != '\n'
 }
 
+// write appends lines and returns how many of them were not written completely. It first terminates
+// a partial line left by an earlier failure.
 func (f *file) write(lines []byte) (lost int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

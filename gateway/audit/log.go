@@ -1,9 +1,15 @@
-// Package audit writes the audit log: one line of JSON for each request, each key of a bulk request
-// and each action of the server itself.
+// Package audit writes the audit log: one line of JSON for each request, for each key of a bulk
+// request and for each action of the server itself.
 //
-//	A1 A change is answered after its line is in the file.
-//	A2 Nothing else waits: lines that find a queue full are dropped, and counted.
-//	A3 A line has the fields of Record and no others, so that no credential gets in.
+// A [Record] is one line. A [Log] sends records to a file, a webhook and a bucket, in any
+// combination. Start reading at [Log.Write].
+//
+// The package maintains these invariants:
+//
+//   - A1: The response to a request that may change data is sent after its record is in the file.
+//   - A2: No other request waits for the audit log. If a queue is full, records are dropped and
+//     counted.
+//   - A3: A line has only the fields of Record, so that no credential can end up in the log.
 package audit
 
 import (
@@ -16,27 +22,30 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Log is the audit log. A nil one takes nothing. Safe for concurrent use.
+// Log is the audit log. It is safe for concurrent use. Write, Reopen and Samples do nothing on a
+// nil Log.
 type Log struct {
-	file *file // nil: none
+	file *file // nil if no file is configured
+	// nil if no webhook is configured
 	hook *webhook
-	// The queues of the two; nil: there is none.
+	// toFile and toHook queue the lines for the file and the webhook. Each is nil if its destination
+	// is not configured.
 	toFile, toHook *queue
 
-	toBucket *bucketSink // nil: none
+	toBucket *bucketSink // nil unless Deliver is active
 
-	mu     sync.RWMutex // held by all who put something into a queue
+	mu     sync.RWMutex // read-locked to enqueue; guards closed and toBucket
 	closed bool
 }
 
-// Options of a Log.
+// Options configures a Log.
 type Options struct {
-	File string      // made if there is none; "": none
-	Hook HookOptions // without a URL: none
+	File string      // the log file, created if missing; empty for no file
+	Hook HookOptions // the webhook, which is off if its URL is empty
 	Log  *zap.Logger
 }
 
-// Open opens the log. Close it.
+// Open opens the audit log. The caller must call Close.
 func Open(o Options) (*Log, error) {
 	l := new(Log)
 	if o.File != "" {
@@ -53,8 +62,9 @@ func Open(o Options) (*Log, error) {
 	return l, nil
 }
 
-// Write takes the lines of one request. With wait they are in the file when it returns; a file that
-// can't be written stops nothing, or nobody could delete what fills the disk.
+// Write logs the records of one request. If wait is true, it returns only after they have been
+// written to the file (A1). A failed write is logged and counted but not returned, because
+// otherwise a full disk would block the deletes that free space.
 func (l *Log) Write(wait bool, records ...Record) {
 	if l == nil || len(records) == 0 {
 		return
@@ -69,7 +79,8 @@ func (l *Log) Write(wait bool, records ...Record) {
 	}
 }
 
-// put queues an entry. done, if it is not nil, is closed once the entry is in the file.
+// put queues an entry for every destination. If the returned channel is not nil, it is closed once
+// the entry has been written to the file.
 func (l *Log) put(e entry, wait bool) (done chan struct{}) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -91,7 +102,7 @@ func (l *Log) put(e entry, wait bool) (done chan struct{}) {
 	return e.done
 }
 
-// Reopen opens the file's name anew: rotation has moved the file away.
+// Reopen reopens the log file by name. Call it after log rotation has renamed the file.
 func (l *Log) Reopen() error {
 	if l == nil || l.file == nil {
 		return nil
@@ -99,7 +110,8 @@ func (l *Log) Reopen() error {
 	return l.file.reopen()
 }
 
-// Close writes what waits. What comes later, of requests that were broken off, is dropped.
+// Close writes the queued records and closes the destinations. Records that arrive later, from
+// aborted requests, are dropped.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -116,7 +128,7 @@ func (l *Log) Close() error {
 	return l.file.close()
 }
 
-// Samples are the log's metrics.
+// Samples returns the metrics of the audit log.
 func (l *Log) Samples() (all []telemetry.Sample) {
 	if l == nil {
 		return nil
@@ -134,5 +146,5 @@ func (l *Log) Samples() (all []telemetry.Sample) {
 	return all
 }
 
-// Since is how long ago something began, in seconds.
+// Since returns the seconds that have elapsed since begun, for Record.Seconds.
 func Since(begun time.Time) float64 { return float64(time.Since(begun).Microseconds()) / 1e6 }

@@ -10,8 +10,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// TestTornLineDoesNotCorruptNextRecord: what a killed process left of a line does not spoil the
-// next one.
+// A partial line that a killed process left in the file does not corrupt the next record.
 func TestTornLineDoesNotCorruptNextRecord(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
 	require.NoError(t, os.WriteFile(name, []byte("{\"time\":"), 0o600))
@@ -29,12 +28,13 @@ func TestTornLineDoesNotCorruptNextRecord(t *testing.T) {
 	require.EqualValues(t, 1, l.toFile.dropped.Load())
 }
 
-// TestReadsDoNotWaitForTheFile: lines that find no room are counted, and those of changes wait.
+// When the file blocks, the records of reads are dropped and counted, while the record of a write
+// waits until it is in the file.
 func TestReadsDoNotWaitForTheFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
 	l, err := Open(Options{File: name, Log: zap.NewNop()})
 	require.NoError(t, err)
-	l.file.mu.Lock() // a disk that hangs
+	l.file.mu.Lock() // simulate a disk that hangs
 	reads := 0
 	for ; l.toFile.dropped.Load() == 0; reads++ {
 		require.LessOrEqual(t, reads, queueMax+writeMax, "more than the queue and one write can hold")

@@ -9,20 +9,22 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Bounds of what waits.
+// Limits of a queue.
 const (
-	queueMax = 10000   // entries
-	writeMax = 1 << 20 // bytes that are written at once, about
+	queueMax = 10000   // the most entries in a queue
+	writeMax = 1 << 20 // the approximate maximum size of one write, in bytes
 )
 
-// entry is the lines of one request.
+// entry holds the encoded records of one request.
 type entry struct {
 	lines []byte
-	n     int
-	done  chan struct{} // closed once they are written; nil: nobody waits
+	// the number of records in lines
+	n    int
+	done chan struct{} // if not nil, closed once the lines have been written
 }
 
-// queue is what waits for one place that lines go to.
+// queue buffers entries for one destination, the file or the webhook, and writes them from its own
+// goroutine.
 type queue struct {
 	name     string
 	log      *zap.Logger
@@ -31,7 +33,7 @@ type queue struct {
 	ended    chan struct{}
 	errorLog telemetry.Seldom
 
-	written, dropped, failed atomic.Uint64 // lines
+	written, dropped, failed atomic.Uint64 // counts of lines, for metrics
 }
 
 func newQueue(name string, log *zap.Logger, write func([]byte) (int, error)) *queue {
@@ -40,7 +42,8 @@ func newQueue(name string, log *zap.Logger, write func([]byte) (int, error)) *qu
 	return q
 }
 
-// offer queues an entry, or drops it if there is no room.
+// offer queues an entry without blocking. It drops the entry if the queue is full or closed is
+// true.
 func (q *queue) offer(e entry, closed bool) {
 	if !closed {
 		select {
@@ -52,13 +55,14 @@ func (q *queue) offer(e entry, closed bool) {
 	q.dropped.Add(uint64(e.n))
 }
 
-// close writes what waits.
+// close stops the queue and waits until the queued entries have been written.
 func (q *queue) close() {
 	close(q.entries)
 	<-q.ended
 }
 
-// run writes what has come meanwhile at once.
+// run writes entries until the queue is closed. It combines the entries that arrived during one
+// write into the next write.
 func (q *queue) run() {
 	defer close(q.ended)
 	var lines []byte

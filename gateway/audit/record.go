@@ -7,38 +7,39 @@ import (
 	"unicode/utf8"
 )
 
-// Record is one line of the log. These fields are all that it ever has: no header, query string or
-// body is written as a whole, since each of them may hold a credential.
+// Record is one line of the audit log. A line has only these fields (A3). Headers, query strings
+// and bodies are never logged as a whole, because they may hold credentials.
 type Record struct {
 	Time      time.Time `json:"time"`
 	RequestID string    `json:"request_id,omitempty"`
-	Port      string    `json:"port"`      // s3, rest, console; service: the server itself
-	Operation string    `json:"operation"` // as in the access log
+	Port      string    `json:"port"`      // s3, rest, console, or service for the server's own actions
+	Operation string    `json:"operation"` // the operation's name, as in the server's log
 	Action    string    `json:"action,omitempty"`
 	Bucket    string    `json:"bucket,omitempty"`
 	Key       string    `json:"key,omitempty"`
 	Version   string    `json:"version,omitempty"`
-	Source    string    `json:"source,omitempty"`     // bucket/key of a copy
+	Source    string    `json:"source,omitempty"`     // the source of a copy, as bucket/key
 	Resource  string    `json:"resource,omitempty"`   // ARN of a user, group, role or policy
-	Caller    string    `json:"caller,omitempty"`     // ARN; "anonymous"; "": it could not be verified
-	AccessKey string    `json:"access_key,omitempty"` // its name, never its secret
-	Session   bool      `json:"session,omitempty"`    // by credentials for a while
-	Subject   string    `json:"subject,omitempty"`    // the sub claim, if an identity provider has vouched for the caller
-	Address   string    `json:"address,omitempty"`    // of the client, behind trusted proxies, too
+	Caller    string    `json:"caller,omitempty"`     // an ARN, "anonymous", or empty if authentication failed
+	AccessKey string    `json:"access_key,omitempty"` // the access key ID, never the secret
+	Session   bool      `json:"session,omitempty"`    // the caller used temporary credentials (STS)
+	Subject   string    `json:"subject,omitempty"`    // the sub claim, if an OIDC provider authenticated the caller
+	Address   string    `json:"address,omitempty"`    // the client's IP address, also behind trusted proxies
 	Agent     string    `json:"agent,omitempty"`
 	Status    int       `json:"status,omitempty"`
-	Code      string    `json:"code,omitempty"` // of the error
+	Code      string    `json:"code,omitempty"` // the error code, if any
 	Allowed   bool      `json:"allowed"`
-	By        string    `json:"by,omitempty"`     // the layer of rules that allowed or refused it
-	Policy    string    `json:"policy,omitempty"` // that said so, of a user, group or role
-	Sid       string    `json:"sid,omitempty"`    // of its statement
+	By        string    `json:"by,omitempty"`     // the iam.Layer that allowed or denied the request
+	Policy    string    `json:"policy,omitempty"` // the deciding policy of a user, group or role
+	Sid       string    `json:"sid,omitempty"`    // the ID of the deciding policy statement
 	BytesIn   int64     `json:"bytes_in"`
 	BytesOut  int64     `json:"bytes_out"`
 	Seconds   float64   `json:"seconds"`
 	TraceID   string    `json:"trace_id,omitempty"`
 }
 
-// textMax bounds a text, in bytes: names that are too long are refused, but recorded.
+// textMax is the length, in bytes, to which client-supplied fields are truncated. A request with an
+// overlong name is refused, but it is still audited.
 const textMax = 1024
 
 func (r *Record) clip() {
@@ -53,12 +54,13 @@ func (r *Record) clip() {
 	}
 }
 
-// appendLine appends the record and a line end. JSON writes line ends in texts as \n.
+// appendLine appends the record as JSON, followed by a newline. JSON escapes newlines in strings,
+// so a record is always one line.
 func (r *Record) appendLine(b *bytes.Buffer) {
 	r.clip()
 	e := json.NewEncoder(b)
 	e.SetEscapeHTML(false)
-	if err := e.Encode(r); err != nil { // it has no value that JSON has not
+	if err := e.Encode(r); err != nil { // not possible, since JSON can represent every field
 		panic(err)
 	}
 }

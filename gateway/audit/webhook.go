@@ -19,28 +19,29 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// HookOptions say where lines are sent, too.
+// HookOptions configures a webhook that receives the audit records.
 type HookOptions struct {
 	URL    string
-	Token  string        // for Authorization; "": none
-	Client *reach.Client // the log closes it
+	Token  string        // sent in the Authorization header unless it is empty
+	Client *reach.Client // closed by Log.Close
 }
 
 const (
 	hookBodyMax     = 1_000_000 // bytes; nginx and many other proxies accept 1 MiB by default
-	hookResponseMax = 64 << 10  // bytes, which nobody reads
+	hookResponseMax = 64 << 10  // bytes of a response that are read and discarded
 	hookPostTimeout = 10 * time.Second
-	hookGrace       = 5 * time.Second // for what waits when the server ends
+	hookGrace       = 5 * time.Second // how long Close keeps sending queued records
 )
 
 var hookBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Second}
 
-// webhook gets lines by POST, and the same ones again until it accepts or rejects them.
+// webhook sends audit lines to a URL by POST, and retries them until the receiver accepts or
+// rejects them.
 type webhook struct {
 	HookOptions
 	log      *zap.Logger
 	retryLog telemetry.Seldom
-	ctx      context.Context // of all that is sent
+	ctx      context.Context // canceled to abort all requests and retries
 	cancel   context.CancelFunc
 }
 
@@ -53,9 +54,9 @@ func newWebhook(o HookOptions, log *zap.Logger) *webhook {
 	return h
 }
 
-// write sends lines and returns how many are lost. It halves a body that is too large or that the
-// receiver rejects, so that only the lines that are rejected on their own are lost, and none of
-// them blocks later ones.
+// write sends lines and returns how many of them are lost. If a body is too large or the receiver
+// rejects it, write sends each half separately. So only the lines that are rejected individually
+// are lost, and they do not block later lines.
 func (h *webhook) write(lines []byte) (lost int, err error) {
 	first, second := halve(lines)
 	if len(lines) <= hookBodyMax || len(second) == 0 {
@@ -97,7 +98,7 @@ func (h *webhook) send(lines []byte) error {
 	}
 }
 
-// errRejected marks an answer that sending the same body again would not change.
+// errRejected marks a response from the webhook that a retry of the same body would not change.
 var errRejected = errors.New("the webhook rejects the request")
 
 func (h *webhook) post(lines []byte) error {
@@ -127,7 +128,7 @@ func (h *webhook) post(lines []byte) error {
 	return err
 }
 
-// redactURL is the error without the URL, which may have a secret in its path or query.
+// redactURL returns err without the webhook's URL, whose path or query may contain a secret.
 func (h *webhook) redactURL(u *url.URL, err error) error {
 	if e := (*url.Error)(nil); errors.As(err, &e) {
 		err = e.Err
@@ -135,7 +136,7 @@ func (h *webhook) redactURL(u *url.URL, err error) error {
 	return errors.New(strings.ReplaceAll(err.Error(), u.Redacted(), u.Host))
 }
 
-// beginClose gives what waits a while yet.
+// beginClose gives the queued records hookGrace to be sent, and then cancels all requests.
 func (h *webhook) beginClose() { time.AfterFunc(hookGrace, h.cancel) }
 
 func (h *webhook) close() {

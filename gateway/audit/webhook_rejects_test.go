@@ -17,10 +17,10 @@ import (
 	"minikv/internal/reach"
 )
 
-// TestRejectedLineDoesNotBlockWebhook: whatever a receiver answers to one body, the other lines
-// arrive, in order.
+// However the receiver responds to one request body, all lines that it does not reject arrive, in
+// order.
 func TestRejectedLineDoesNotBlockWebhook(t *testing.T) {
-	records := make([]Record, 1200) // of one request, and more than 1 MiB
+	records := make([]Record, 1200) // one request with more than 1 MiB of records
 	for i := range records {
 		records[i].Key = strings.Repeat("k", 900)
 	}
@@ -35,7 +35,7 @@ func TestRejectedLineDoesNotBlockWebhook(t *testing.T) {
 	}
 	throttled := false
 	for name, c := range map[string]struct {
-		status func(body []byte) int // 0: accepted
+		status func(body []byte) int // returns 0 to accept the body
 		lost   int
 	}{
 		"a long answer": {func([]byte) int { return 0 }, 0},

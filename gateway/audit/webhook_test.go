@@ -15,8 +15,8 @@ import (
 	"minikv/internal/reach"
 )
 
-// TestWebhookRetriesAndHidesItsURL: lines come again until they are taken, and the log does not
-// tell where they go.
+// The webhook resends lines until the receiver accepts them, and its errors do not reveal the
+// secret in its URL.
 func TestWebhookRetriesAndHidesItsURL(t *testing.T) {
 	got := make(chan string, 10)
 	refuse := true

@@ -1,8 +1,12 @@
 // Package rates enforces rate limits: the requests and bytes per second of a caller or a bucket at
-// this gateway, so that one client does not slow the others.
+// this gateway, so that one client does not slow down the others.
 //
-// A request past its rate is refused before its body is read. Bytes beyond theirs slow the transfer
-// that moves them; new requests are refused once a caller or bucket is more than a second behind.
+// A request over the request limit is refused before its body is read. A transfer over the byte
+// limit is slowed down, and new requests are refused once the caller or bucket has exceeded that
+// limit by more than one second's worth of bytes.
+//
+// [Limits] holds the configured [Rate] values and their token buckets. Start reading at
+// [Limits.Enter], which admits a request and returns its [Pass].
 package rates
 
 import (
@@ -21,42 +25,47 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Rate is a bound for each caller, for each bucket, or for one that is named.
+// Rate is a rate limit for one named caller or bucket, or the default limit for each caller or each
+// bucket.
 type Rate struct {
-	Bucket   bool   // else a caller
-	Name     string // of the bucket; ARN or access key of the caller. "": each that has no rate of its own
-	Requests int64  // in a second; 0: no bound
-	Bytes    int64  // in a second, both ways together; 0: no bound
+	Bucket bool // the limit is for buckets rather than callers
+	// Name is the name of a bucket, or the ARN or access key of a caller. If it is empty, the limit
+	// applies to each bucket or caller that has no limit of its own.
+	Name     string
+	Requests int64 // requests per second; 0 means no limit
+	Bytes    int64 // bytes per second, sent plus received; 0 means no limit
 }
 
-// RetryAfter is a wait as HTTP's header has it.
+// RetryAfter formats wait for the Retry-After header, in seconds rounded up.
 func RetryAfter(wait time.Duration) string {
 	return strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)
 }
 
-// PieceMax is how many bytes move at once of a transfer that has a rate. No rate of bytes is lower.
+// PieceMax is the most bytes that a rate-limited transfer moves in one step. The burst size of a
+// byte limit is never smaller.
 const PieceMax = 64 << 10
 
 const (
-	// waitMax is how long a piece waits at most: transfers that stand still longer are ended while
-	// others wait for memory.
+	// waitMax is the longest that a transfer is paused for one piece. A transfer that stalls for
+	// longer may be aborted when other requests are waiting for memory.
 	waitMax = 4 * time.Second
-	// metersMax bounds the callers and buckets that are remembered. One that has its whole rate left
-	// is forgotten before.
+	// metersMax bounds the number of callers and buckets whose usage is tracked. Meters with full
+	// token buckets are dropped first.
 	metersMax = 100000
 )
 
-// Limits are the rates of a gateway. A nil one has none. Safe for concurrent use.
+// Limits enforces the rate limits of a gateway. A nil *Limits has no limits. It is safe for
+// concurrent use.
 type Limits struct {
 	now     func() time.Time
 	sleep   func(context.Context, time.Duration) error
 	refused atomic.Uint64
-	on      atomic.Bool // there are rates
+	on      atomic.Bool // at least one rate is configured
 
 	mu      sync.Mutex
 	rates   map[subject]Rate
 	meters  map[subject]*meter
-	sweepAt int // size at which meters is looked through
+	sweepAt int // the size of meters at which idle ones are dropped
 }
 
 type subject struct {
@@ -64,17 +73,17 @@ type subject struct {
 	name   string
 }
 
-// meter is what one caller or bucket has used. A nil Limiter has no bound.
+// meter holds the token buckets of one caller or bucket. A nil Limiter means no limit.
 type meter struct{ requests, bytes *rate.Limiter }
 
-// New makes Limits; Set may replace the rates.
+// New returns Limits that enforce the given rates. Set can replace them later.
 func New(rates ...Rate) *Limits {
 	l := &Limits{now: time.Now, sleep: pace.Sleep}
 	l.Set(rates)
 	return l
 }
 
-// Set puts other rates in the place of all. Everybody begins anew.
+// Set replaces all rates, and resets the recorded usage of every caller and bucket.
 func (l *Limits) Set(rates []Rate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,17 +94,17 @@ func (l *Limits) Set(rates []Rate) {
 	l.on.Store(len(rates) > 0)
 }
 
-// On says that there are rates: else nobody has to ask.
+// On reports whether any rate is configured. If none is, callers can skip Enter.
 func (l *Limits) On() bool { return l != nil && l.on.Load() }
 
-// Pass is that of a request that was let in. The zero value is one without bounds.
+// Pass applies the rate limits to one admitted request. The zero value has no limits.
 type Pass struct {
 	l              *Limits
 	caller, bucket *meter
 }
 
-// Enter lets a request in, or says how long it should wait. Who has not signed is told from
-// others by the address.
+// Enter admits a request and returns its Pass, or refuses it by returning a positive wait, the time
+// after which the client should retry. Anonymous callers are distinguished by address.
 func (l *Limits) Enter(who *iam.Account, address, bucket string) (p Pass, wait time.Duration) {
 	if !l.On() {
 		return p, 0
@@ -122,7 +131,9 @@ func (l *Limits) Enter(who *iam.Account, address, bucket string) (p Pass, wait t
 	return p, 0
 }
 
-// meter finds that of a caller or bucket; nil: it has no bound. The caller holds mu.
+// meter returns the meter of a caller or bucket, and creates it if necessary with the rate of the
+// first of names that has one, or the default rate. It returns nil if no limit applies. The caller
+// must hold mu.
 func (l *Limits) meter(now time.Time, of subject, names ...string) *meter {
 	if m := l.meters[of]; m != nil {
 		return m
@@ -151,7 +162,8 @@ func (l *Limits) meter(now time.Time, of subject, names ...string) *meter {
 	return m
 }
 
-// dropIdleMeters drops who has its whole rate left, as a new one has. The caller holds mu.
+// dropIdleMeters removes the meters whose token buckets are full, since a new meter would be
+// identical. If too many remain, it removes all. The caller must hold mu.
 func (l *Limits) dropIdleMeters(now time.Time) {
 	for s, m := range l.meters {
 		if isFull(m.requests, now) && isFull(m.bytes, now) {
@@ -168,8 +180,8 @@ func isFull(l *rate.Limiter, now time.Time) bool {
 	return l == nil || l.TokensAt(now) >= float64(l.Burst())
 }
 
-// retryDelay is how long a request should wait: until one is free, and until the bytes that others
-// have taken in advance are no more than those of a second.
+// retryDelay returns how long a new request must wait until a request token is available, and until
+// running transfers have overdrawn the byte limit by at most one second's worth.
 func (m *meter) retryDelay(now time.Time) (wait time.Duration) {
 	if m == nil {
 		return 0
@@ -185,7 +197,7 @@ func (m *meter) retryDelay(now time.Time) (wait time.Duration) {
 
 func timeUntilTokens(l *rate.Limiter, tokens float64, now time.Time) time.Duration {
 	lacks := tokens - l.TokensAt(now)
-	if lacks <= 1e-6 { // of rounding
+	if lacks <= 1e-6 { // tolerate floating-point rounding
 		return 0
 	}
 	return time.Duration(math.Ceil(lacks / float64(l.Limit()) * float64(time.Second)))
@@ -204,31 +216,34 @@ func (m *meter) countBytes(now time.Time, n int) time.Duration {
 	return m.bytes.ReserveN(now, min(n, m.bytes.Burst())).DelayFrom(now)
 }
 
-// Paced says that bytes have a rate. They move in pieces of PieceMax then.
+// Paced reports whether a byte limit applies to the request. If so, its bodies must be transferred
+// in pieces of at most PieceMax bytes.
 func (p *Pass) Paced() bool {
 	return p.caller != nil && p.caller.bytes != nil || p.bucket != nil && p.bucket.bytes != nil
 }
 
-// Moved counts bytes, and waits until they were due.
+// Moved records that n bytes were transferred, and sleeps as long as the byte limit requires, up to
+// waitMax.
 func (p *Pass) Moved(ctx context.Context, n int) {
 	if !p.Paced() {
 		return
 	}
 	now := p.l.now()
 	if wait := max(p.caller.countBytes(now, n), p.bucket.countBytes(now, n)); wait > 0 {
-		_ = p.l.sleep(ctx, min(wait, waitMax)) // who left is found out by the next byte
+		// If the context is canceled, the next read or write reports the disconnect.
+		_ = p.l.sleep(ctx, min(wait, waitMax))
 	}
 }
 
-// Ended counts the request for its bucket, unless it was refused: who may do nothing there can't
-// use up what others may.
+// Ended counts a finished request against the request limit of its bucket. Requests that got 401 or
+// 403 are not counted, so that unauthorized clients cannot use up the limit of authorized ones.
 func (p *Pass) Ended(status int) {
 	if p.bucket != nil && status != http.StatusForbidden && status != http.StatusUnauthorized {
 		p.bucket.countRequest(p.l.now())
 	}
 }
 
-// Samples are the metrics.
+// Samples returns the metric of requests that were refused for exceeding a limit.
 func (l *Limits) Samples() []telemetry.Sample {
 	return []telemetry.Sample{telemetry.GatewayRateRefused.Sample(float64(l.refused.Load()))}
 }

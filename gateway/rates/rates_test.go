@@ -10,7 +10,7 @@ import (
 	"minikv/gateway/iam"
 )
 
-// fakeClock is a clock that only sleepers move.
+// fakeClock is a clock that advances only when the limiter sleeps or the test changes it.
 type fakeClock struct{ now time.Time }
 
 func (w *fakeClock) limits(rates ...Rate) *Limits {
@@ -22,12 +22,12 @@ func (w *fakeClock) limits(rates ...Rate) *Limits {
 
 var greedy, modest = &iam.Account{AccessKey: "greedy", CanonicalID: "g"}, &iam.Account{AccessKey: "modest", CanonicalID: "m"}
 
-// TestCallerOverItsRateDoesNotSlowOthers is refused past its rate, and slows nobody else.
+// A caller that exceeds its rate is refused, and other callers are unaffected.
 func TestCallerOverItsRateDoesNotSlowOthers(t *testing.T) {
 	w := &fakeClock{now: time.Unix(1e9, 0)}
 	l := w.limits(Rate{Requests: 10}, Rate{Name: "free"}, Rate{Bucket: true, Name: "b", Requests: 1000})
 	let := 0
-	for range 1000 { // within ten seconds
+	for range 1000 { // 100 requests per second for ten seconds
 		if _, wait := l.Enter(greedy, "", "b"); wait == 0 {
 			let++
 		} else {
@@ -56,7 +56,7 @@ func TestCallerOverItsRateDoesNotSlowOthers(t *testing.T) {
 	require.Zero(t, wait)
 }
 
-// TestBucketRateIgnoresDeniedRequests counts only who may do something there.
+// Requests that are denied with 403 do not count against a bucket's rate.
 func TestBucketRateIgnoresDeniedRequests(t *testing.T) {
 	w := &fakeClock{now: time.Unix(1e9, 0)}
 	l := w.limits(Rate{Bucket: true, Requests: 2})
@@ -74,7 +74,8 @@ func TestBucketRateIgnoresDeniedRequests(t *testing.T) {
 	require.Zero(t, wait)
 }
 
-// TestByteRatePacesTransfers: a transfer moves at its rate, and who is far behind begins no other.
+// A transfer is slowed to its byte rate, and a caller that has far exceeded that rate cannot start
+// another request.
 func TestByteRatePacesTransfers(t *testing.T) {
 	w := &fakeClock{now: time.Unix(1e9, 0)}
 	l := w.limits(Rate{Bytes: 1 << 20})
@@ -87,7 +88,7 @@ func TestByteRatePacesTransfers(t *testing.T) {
 	require.InDelta(t, 10, w.now.Sub(begun).Seconds(), 0.1, "the first second's are free")
 	_, wait = l.Enter(greedy, "", "")
 	require.Zero(t, wait)
-	l.sleep = func(context.Context, time.Duration) error { return nil } // many side by side
+	l.sleep = func(context.Context, time.Duration) error { return nil } // simulate concurrent transfers, which overdraw the limit
 	for range 3 << 20 / PieceMax {
 		p.Moved(t.Context(), PieceMax)
 	}

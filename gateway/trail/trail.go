@@ -1,5 +1,8 @@
 // Package trail records the authorization decisions of one request for the logs: which rule allowed
-// or denied it, and each key that it names.
+// or denied the request, and each key of a bulk request.
+//
+// A [Trail] collects the decisions while the request runs, and [Trail.Records] turns them into
+// audit records.
 package trail
 
 import (
@@ -14,18 +17,22 @@ import (
 	"minikv/internal/object"
 )
 
-// Trail is that of one request. The zero value is ready. Not for concurrent use.
+// Trail holds the authorization decisions of one request. The zero value is ready to use. It is not
+// safe for concurrent use.
 type Trail struct {
-	// Names: the request names keys of its own, each of which is decided.
+	// Names is true for a bulk request, such as DeleteObjects or a REST batch, which names several
+	// keys that are authorized separately.
 	Names bool
 
+	// the decision for the request as a whole
 	decision actionDecision
-	resource string // ARN
+	resource string // the ARN of the resource of an IAM or admin action
+	// the decisions for the keys of a bulk request
 	keys     map[keyVersion]actionDecision
 	outcomes []Key
 }
 
-// actionDecision is a decision and what it was about.
+// actionDecision is an authorization decision together with the action that it is about.
 type actionDecision struct {
 	action iam.Action
 	iam.Decision
@@ -36,15 +43,18 @@ type keyVersion struct {
 	version string
 }
 
-// Key is what became of a key that the request names.
+// Key is the outcome for one key of a bulk request.
 type Key struct {
 	Name    object.Key
-	Version string // as the client wrote it
-	Source  object.Key
-	Code    string // of the error; "": none
+	Version string // the version ID as the client sent it
+	// the source key of a move
+	Source object.Key
+	Code   string // the error code; empty on success
 }
 
-// Object is told of a decision about a bucket or an object; see objects.Ask.
+// Object records an authorization decision about a bucket or an object. It is meant for
+// objects.Ask.Heard. If a request needs several actions, the decision on the first action is the
+// one that is logged.
 func (t *Trail) Object(a objects.Ask, d iam.Decision) {
 	action := a.Action
 	if a.Version != "" {
@@ -53,7 +63,8 @@ func (t *Trail) Object(a objects.Ask, d iam.Decision) {
 	if t.Names && a.Key != "" {
 		n := keyVersion{a.Key, a.Version}
 		if was, asked := t.keys[n]; asked && was.action != action && d.Allowed {
-			return // what it takes besides
+			// An additional action that is allowed does not replace the key's main decision.
+			return
 		}
 		if t.keys == nil {
 			t.keys = make(map[keyVersion]actionDecision)
@@ -66,16 +77,18 @@ func (t *Trail) Object(a objects.Ask, d iam.Decision) {
 	}
 }
 
-// Identity is told of a decision about a user, group, role or policy, by its ARN.
+// Identity records an authorization decision about a user, group, role or policy. resource is its
+// ARN.
 func (t *Trail) Identity(action iam.Action, resource string, d iam.Decision) {
 	t.decision, t.resource = actionDecision{action, d}, resource
 }
 
-// Done says what became of the keys that the request names.
+// Done records the outcomes for keys of a bulk request. Each key gets its own audit record.
 func (t *Trail) Done(keys ...Key) { t.outcomes = append(t.outcomes, keys...) }
 
-// Refused is the rule that refused a request which failed with err. false: no rule
-// did, or none allows it.
+// Refused returns the decision that denied a request that failed with err. The second result is
+// false unless a specific rule denied the request, so it is false for a request that merely had no
+// rule to allow it.
 func (t *Trail) Refused(err error) (iam.Decision, bool) {
 	d := t.decision.Decision
 	if denied := (*objects.Denied)(nil); errors.As(err, &denied) {
@@ -84,8 +97,9 @@ func (t *Trail) Refused(err error) (iam.Decision, bool) {
 	return d, err != nil && !d.Allowed && d.By != iam.ByNobody
 }
 
-// Refusal returns a decision that refused one of the keys that the request names, or else, if the
-// request was forbidden, the one that refused it.
+// Refusal returns a denied action and its decision. It prefers a denial for one of the keys of a
+// bulk request. Otherwise, if forbidden is true, it returns the denial of the request as a whole.
+// ok is false if there is neither.
 func (t *Trail) Refusal(forbidden bool) (_ iam.Action, _ iam.Decision, ok bool) {
 	for _, s := range t.keys {
 		if !s.Allowed {
@@ -95,17 +109,20 @@ func (t *Trail) Refusal(forbidden bool) (_ iam.Action, _ iam.Decision, ok bool) 
 	return t.decision.action, t.decision.Decision, forbidden && t.decision.action != "" && !t.decision.Allowed
 }
 
-// RefusedKey is the rule that refused one of the keys that the request names.
+// RefusedKey returns the decision for one key of a bulk request, and reports whether a specific
+// rule denied the key.
 func (t *Trail) RefusedKey(key object.Key, version string) (iam.Decision, bool) {
 	d := t.keys[keyVersion{key, version}].Decision
 	return d, !d.Allowed && d.By != iam.ByNobody
 }
 
-// DeniedIn names the rules of a decision: policy (the bucket's), session, or identity with
-// the name of the policy.
+// DeniedIn names the source of a decision for the log: "policy" for the bucket policy, "session",
+// or "identity" followed by the name of the policy.
 func DeniedIn(d iam.Decision) string { return strings.TrimSpace(string(d.By) + " " + d.Policy) }
 
-// Records are the lines of a request that ended with err (nil: well). r has what its port knows.
+// Records returns the audit records of a request that ended with err, which is nil on success: one
+// for the request, and one for each key passed to Done. r holds the fields that the port has
+// already filled in.
 func (t *Trail) Records(r audit.Record, from *facts.Request, err error) []audit.Record {
 	r.Address, r.Agent = from.Address(), from.UserAgent()
 	switch who := from.Who; {
