@@ -8,7 +8,8 @@ import (
 	"minikv/gateway/accesslog"
 )
 
-// AccessLogs takes lines about requests, if the API's bucket wants some. Only before Start.
+// AccessLogs sets the log that receives the requests if the API's bucket has access logging
+// enabled. It must be called before Start.
 //
 // Deprecated: Pass Backend.AccessLog to Open.
 func (s *Server) AccessLogs(l *accesslog.Log, region string) *Server {

@@ -12,20 +12,21 @@ import (
 	"minikv/internal/ops"
 )
 
-// Admin sets who answers below /admin/v1/; nil: no one. Operations are answered from then
-// on, before Open too.
+// Admin sets the handler for admin operations under /admin/v1/, and returns s. A nil handler
+// disables them. The operations are served immediately, even before Open.
 func (s *Server) Admin(h *admin.Handler) *Server {
 	s.admin.Store(h)
 	return s
 }
 
-// operate authorizes an operation and hands it over.
+// operate authorizes an admin operation and passes it to the admin handler.
 func operate(c *call) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
 	name := strings.TrimPrefix(c.req.Path, admin.Prefix)
-	spec, _ := ops.Find(name) // an unknown one needs root, who gets 404
+	// An unknown operation has the zero Spec, which requires root. Only root therefore gets the 404.
+	spec, _ := ops.Find(name)
 	var ctx context.Context
 	var err error
 	end := func() {}
@@ -48,8 +49,8 @@ func operate(c *call) error {
 	return operateError(h.Serve(c.w, c.HTTP.WithContext(ctx), name, c.body))
 }
 
-// operateError makes a failure of an operation an answer: the message says all there is to say,
-// since only root and those whom root has allowed see it.
+// operateError converts the error of an admin operation to an error response. The message includes
+// internal details, because only root and the users that root has authorized see it.
 func operateError(err error) error {
 	var own *admin.Error
 	switch {
@@ -66,7 +67,7 @@ func operateError(err error) error {
 	return &opError{newError(f.Status, f.Code, f.Message), err}
 }
 
-// opError keeps what happened for the log.
+// opError pairs the error response of an admin operation with its cause, which is logged.
 type opError struct {
 	response *Error
 	cause    error

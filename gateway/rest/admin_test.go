@@ -18,8 +18,7 @@ func (o operateFunc) Operate(_ context.Context, op ops.Spec, request []byte, sin
 	return o(op, request, sink)
 }
 
-// TestAdminOperationsReportResultsAndErrors of root: the answer, and failures with all there is to
-// say.
+// An admin operation responds with its result, or with an error that includes the internal details.
 func TestAdminOperationsReportResultsAndErrors(t *testing.T) {
 	var fail error
 	f := newFixture(t)

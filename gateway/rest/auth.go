@@ -11,8 +11,8 @@ import (
 	"minikv/sigv4"
 )
 
-// authenticate finds out who asks, and sets body and size. Nothing of the body is read. Requests
-// for objects past a rate are refused.
+// authenticate calls identify, and then applies the rate limits if the request accesses objects. It
+// does not read the body.
 func (c *call) authenticate() error {
 	if err := c.identify(); err != nil || !c.onObjects() {
 		return err
@@ -20,7 +20,8 @@ func (c *call) authenticate() error {
 	return c.LimitRate()
 }
 
-// identify finds out who asks, by HTTP Basic or by SigV4 for the service s3.
+// identify authenticates the caller by HTTP Basic or by Signature Version 4 for the service s3. For
+// a signed request it also sets up c.body and c.size to verify and decode the payload.
 func (c *call) identify() (err error) {
 	if sigv4.Classify(c.req) == sigv4.AuthUnknown {
 		if user, pass, ok := c.HTTP.BasicAuth(); ok {
@@ -50,7 +51,7 @@ func (c *call) identify() (err error) {
 	return err
 }
 
-// basic checks an access key and its secret.
+// basic authenticates the caller by the access key and secret from HTTP Basic.
 func (c *call) basic(accessKey, secret string) error {
 	if !c.s.cfg.PlaintextBasic && c.HTTP.TLS == nil && !onLoopback(c.HTTP) {
 		return newError(http.StatusForbidden, "AccessDenied", "HTTP Basic authentication is refused without TLS, because it sends the secret key in plaintext. Use https, or sign the request.")
@@ -65,13 +66,14 @@ func (c *call) basic(accessKey, secret string) error {
 	return newError(http.StatusUnauthorized, "AccessDenied", "The access key or the secret key is wrong.")
 }
 
-// sessionPrefix begins the access keys of sessions.
+// sessionPrefix is the prefix of the access keys of temporary (STS) credentials.
 const sessionPrefix = "ASIA"
 
-// requireRoot authenticates and asks for root.
+// requireRoot authenticates the request, and refuses every caller but root.
 func (c *call) requireRoot() error { return c.requireRootOr("") }
 
-// requireRootOr authenticates and asks for root, or a user of root's account who may do an action.
+// requireRootOr authenticates the request. It allows root, and users of root's account whose
+// policies allow action.
 func (c *call) requireRootOr(action string) error {
 	if err := c.authenticate(); err != nil {
 		return err
@@ -80,7 +82,7 @@ func (c *call) requireRootOr(action string) error {
 	return err
 }
 
-// onLoopback says that both ends of the connection are on this machine.
+// onLoopback reports whether both ends of the request's connection have loopback addresses.
 func onLoopback(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	return ok && loopback(local.String()) && loopback(r.RemoteAddr)
@@ -91,7 +93,7 @@ func loopback(addr string) bool {
 	return err == nil && ap.Addr().Unmap().IsLoopback()
 }
 
-// checkOrigin refuses what a foreign web page makes a browser send (R6).
+// checkOrigin refuses requests that a page from another site makes a browser send (R6).
 func (c *call) checkOrigin() error {
 	if err := c.s.origin.Check(c.HTTP); err != nil {
 		return newError(http.StatusForbidden, "AccessDenied", "Cross-origin requests from browsers are refused.")
@@ -102,8 +104,8 @@ func (c *call) checkOrigin() error {
 	return nil
 }
 
-// loopbackName says that a Host header names this machine: else another name was made to point
-// here (DNS rebinding).
+// loopbackName reports whether a Host header is localhost or a loopback address. Any other name may
+// have been pointed at this machine by a DNS rebinding attack.
 func loopbackName(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h

@@ -13,7 +13,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// protected are requests of every kind that need credentials.
+// protected has a request for each kind of route that needs credentials.
 var protected = []struct{ method, path, body string }{
 	{"GET", "/k", ""}, {"HEAD", "/k", ""}, {"PUT", "/k", "x"}, {"DELETE", "/k", ""},
 	{"GET", "/kv/k", ""}, {"PUT", "/kv/k", "x"}, {"DELETE", "/kv/k", ""},
@@ -21,7 +21,7 @@ var protected = []struct{ method, path, body string }{
 	{"GET", "/debug/pprof/", ""}, {"GET", "/admin/v1/status", ""}, {"POST", "/admin/v1/raft/add", `{"address":"h:1"}`}, {"POST", "/admin/v1/no/such", ""},
 }
 
-// R1
+// Protected routes refuse missing credentials, wrong credentials and unauthorized users (R1).
 func TestProtectedRoutesRequireCredentials(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Pprof = http.NotFoundHandler() })
 	f.do("PUT", "/k", "kept")
@@ -79,7 +79,7 @@ func TestOpenServerRefusesInvalidCredentials(t *testing.T) {
 	require.Equal(t, 200, f.doAs("", "", "PUT", "/k", "x").StatusCode)
 }
 
-// TestPlaintextBasicOffLoopback (I16).
+// HTTP Basic without TLS is refused from other machines unless Config.PlaintextBasic is set (I16).
 func TestPlaintextBasicOffLoopback(t *testing.T) {
 	f := newFixture(t)
 	f.remote = "192.0.2.7:1234"
@@ -91,7 +91,7 @@ func TestPlaintextBasicOffLoopback(t *testing.T) {
 	require.Equal(t, 200, f.do("PUT", "/k", "x").StatusCode)
 }
 
-// R6
+// Requests from pages of other sites and requests with a rebound host name are refused (R6).
 func TestCrossOriginRequestsAreRefused(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Open = true })
 	for name, h := range map[string][]string{
@@ -145,7 +145,7 @@ func TestTwoLengthsAreRefused(t *testing.T) {
 	require.Zero(t, f.store.puts)
 }
 
-// What is reserved is documented.
+// Every reserved path segment is listed in the reference of the REST API.
 func TestReservedSegmentsAreDocumented(t *testing.T) {
 	doc, err := os.ReadFile("../../docs/reference/rest-api.md")
 	require.NoError(t, err)
@@ -154,7 +154,7 @@ func TestReservedSegmentsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestStartupDetailsAreHiddenFromRemoteClients is told to this machine and to root, not to all.
+// A loopback client sees what the startup is waiting for, and an anonymous remote client does not.
 func TestStartupDetailsAreHiddenFromRemoteClients(t *testing.T) {
 	f := newFixture(t, func(c *Config) {
 		c.Store = nil

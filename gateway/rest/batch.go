@@ -19,27 +19,28 @@ import (
 	"minikv/proto/metapb"
 )
 
-// batchOp is one operation as the client writes it.
+// batchOp is one operation in the JSON body of a batch request.
 type batchOp struct {
-	Op          string  `json:"op"` // put, get, delete, move
+	Op          string  `json:"op"` // put, get, delete or move
 	Key         string  `json:"key"`
-	From        string  `json:"from"` // of a move
+	From        string  `json:"from"` // the source key of a move
 	Value       *string `json:"value"`
 	ValueBase64 *string `json:"value_base64"`
 	ContentType string  `json:"content_type"`
 	IfMatch     string  `json:"if_match"`      // an ETag, or *
 	IfNoneMatch string  `json:"if_none_match"` // an ETag, or *
-	Version     string  `json:"version"`       // of a get or delete
+	Version     string  `json:"version"`       // the version ID for a get or delete
 }
 
-// batchResult answers one operation.
+// batchResult is the result of one operation in the JSON response to a batch.
 type batchResult struct {
 	Op    string `json:"op"`
 	Key   string `json:"key"`
-	Found *bool  `json:"found,omitempty"` // of get and delete: the key existed
-	*item        // of a put or move, and of a get that found something
+	Found *bool  `json:"found,omitempty"` // for get and delete, whether the key existed
+	*item        // set for a put, a move, and a get that found its key
 }
 
+// batch serves POST /batch, which applies a list of operations atomically (I5).
 func batch(c *call) error {
 	if err := c.noParams(); err != nil {
 		return err
@@ -78,7 +79,7 @@ func batch(c *call) error {
 		return err
 	}
 	defer releaseRows()
-	defer c.s.cfg.Store.Reading()() // of what it gets
+	defer c.s.cfg.Store.Reading()() // keeps the values of the gets readable until the response
 	c.Trail.Names = true
 	for i := range ops {
 		c.Trail.Done(trail.Key{Name: ops[i].Key, Version: ops[i].Version, Source: ops[i].From})
@@ -103,14 +104,16 @@ func batch(c *call) error {
 	return c.json(http.StatusOK, map[string]any{"results": out})
 }
 
-// batchMemory waits for the memory that a batch with a text of size bytes takes: its values, its
-// answer. The text is there already, so that nobody's client is waited for.
+// batchMemory reserves memory for the decoded values and the response of a batch whose body has
+// size bytes, and waits if none is free. It is called after the body has been read, so that a slow
+// client cannot hold the reservation.
 func (s *Server) batchMemory(ctx context.Context, size int64) (release func(), err error) {
 	return acquireMemory(ctx, "rest.batch", s.batches, 3*max(size, batchFreeBytes))
 }
 
-// rowMemory waits for the memory of the rows that a batch gets or moves: a short operation may find
-// an object with long headers.
+// rowMemory reserves memory for the object rows that a batch gets or moves, and waits if none is
+// free. The size of the body does not bound that memory, because a short operation can name an
+// object with long headers.
 func (s *Server) rowMemory(ctx context.Context, ops []objects.BatchOp) (release func(), err error) {
 	rows := int64(0)
 	for i := range ops {
@@ -121,7 +124,8 @@ func (s *Server) rowMemory(ctx context.Context, ops []objects.BatchOp) (release 
 	return acquireMemory(ctx, "rest.batch", s.rows, rows*rowBytesMax)
 }
 
-// acquireMemory waits until n bytes of a bound are free.
+// acquireMemory takes n bytes from sem. It returns errs.SlowDown if they do not become available
+// within memoryWait.
 func acquireMemory(ctx context.Context, op string, sem *semaphore.Weighted, n int64) (release func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryWait)
 	defer cancel()
@@ -131,13 +135,14 @@ func acquireMemory(ctx context.Context, op string, sem *semaphore.Weighted, n in
 	return func() { sem.Release(n) }, nil
 }
 
-// responseMemory waits for the memory of an answer with so many bytes of values, of which at
-// most most are answered.
+// responseMemory reserves memory for a response whose values total the given number of bytes, of
+// which at most limit are sent. It waits if none is free.
 func (s *Server) responseMemory(ctx context.Context, values, limit uint64) (release func(), err error) {
 	return acquireMemory(ctx, "rest.answer", s.responses, int64(responseCopies*min(values, limit)))
 }
 
-// batchOps checks the operations.
+// batchOps validates the operations of a batch and converts them for package objects. An error
+// carries the index of the invalid operation.
 func (c *call) batchOps(in []batchOp) ([]objects.BatchOp, error) {
 	out := make([]objects.BatchOp, len(in))
 	for i := range in {
@@ -238,9 +243,10 @@ func (in *batchOp) conditions() (*metapb.Conditions, error) {
 	return cond, nil
 }
 
-// batchResults reads the values of the gets; together they are bounded, and what does not fit is
-// left out, since the batch is done. So is what cannot be read, unless the batch changed nothing:
-// an error would say that it was not done.
+// batchResults builds the results of a batch that has been applied, and reads the values of its
+// gets. A value that would exceed batchGetBytesMax in total is omitted. A value that cannot be read
+// is omitted too if the batch changed data, because an error response would imply that the batch
+// had no effect.
 func (c *call) batchResults(in []batchOp, res *objects.BatchResult) ([]batchResult, error) {
 	if len(res.GetResults()) != len(in) {
 		return nil, fmt.Errorf("a batch of %d has %d results", len(in), len(res.GetResults()))

@@ -14,9 +14,9 @@ import (
 	"minikv/internal/saved"
 )
 
-// readBatchBody reads the whole body. Beyond batchFreeBytes it takes memory from the budget of
-// bodies, once its client has shown that it sends: clients that stand still hold what others need
-// no longer than uploads do. held may be there with an error too; nil: none.
+// readBatchBody reads the whole body of a batch. It reserves memory from the gateway's body budget
+// only after the first batchFreeBytes have arrived, and a client that stalls loses the reservation
+// just like a stalled upload. The caller must release held if it is not nil, even after an error.
 func (c *call) readBatchBody() (text []byte, held Held, err error) {
 	body := http.MaxBytesReader(nil, io.NopCloser(c.body), batchBodyMax)
 	var b bytes.Buffer
@@ -38,7 +38,8 @@ func (c *call) readBatchBody() (text []byte, held Held, err error) {
 	return b.Bytes(), held, err
 }
 
-// progressReader tells of the bytes that come.
+// progressReader reports the bytes that it reads to held, so that the client is not considered
+// stalled.
 type progressReader struct {
 	io.Reader
 	held Held
@@ -55,15 +56,16 @@ func checkJSONType(v string) error {
 		return nil
 	}
 	t, _, err := mime.ParseMediaType(v)
-	// curl -d without a header says that it sends a form.
+	// The form type is accepted because curl -d sends it by default.
 	if err != nil || t != "application/json" && !strings.HasSuffix(t, "+json") && t != "application/x-www-form-urlencoded" && t != "text/plain" {
 		return newError(http.StatusUnsupportedMediaType, "UnsupportedMediaType", "A batch must have the Content-Type application/json.")
 	}
 	return nil
 }
 
-// parseBatch reads a list of operations, or an object with the list as ops. It stops at the first
-// operation too many: text of two bytes may make an operation of a hundred.
+// parseBatch parses a JSON array of operations, or an object with that array in the field "ops". It
+// stops as soon as there are more than batchOpsMax operations, because two bytes of JSON can decode
+// to an operation of over a hundred bytes.
 func parseBatch(text []byte) ([]batchOp, error) {
 	text = saved.Text(text)
 	if err := checkText(text); err != nil {
@@ -93,7 +95,7 @@ func parseBatch(text []byte) ([]batchOp, error) {
 	return list, nil
 }
 
-// decodeObject reads what follows the brace of {"ops": [...]}.
+// decodeObject decodes the rest of {"ops": [...]} after the opening brace.
 func decodeObject(d *json.Decoder) (list []batchOp, err error) {
 	for seen := false; d.More(); seen = true {
 		name, err := d.Token()
@@ -110,11 +112,12 @@ func decodeObject(d *json.Decoder) (list []batchOp, err error) {
 			return nil, err
 		}
 	}
-	_, err = d.Token() // the brace
+	_, err = d.Token() // the closing brace
 	return list, err
 }
 
-// decodeOps reads what follows the bracket of a list, its end included.
+// decodeOps decodes the rest of an array of operations after the opening bracket, including the
+// closing bracket.
 func decodeOps(d *json.Decoder) (list []batchOp, err error) {
 	for d.More() {
 		if len(list) == batchOpsMax {
@@ -126,7 +129,7 @@ func decodeOps(d *json.Decoder) (list []batchOp, err error) {
 		}
 		list = append(list, op)
 	}
-	_, err = d.Token() // the bracket
+	_, err = d.Token() // the closing bracket
 	return list, err
 }
 
@@ -140,7 +143,7 @@ func batchError(err error) error {
 	}
 	var other *json.UnmarshalTypeError
 	if errors.As(err, &other) {
-		field, takes := other.Field, "a string" // as all fields
+		field, takes := other.Field, "a string" // every field of batchOp is a string
 		if field == "" {
 			field, takes = "an operation", "an object"
 		}
@@ -153,8 +156,8 @@ func malformed(format string, args ...any) *Error {
 	return newError(http.StatusBadRequest, "MalformedJSON", fmt.Sprintf(format, args...))
 }
 
-// checkText refuses what encoding/json would turn into U+FFFD, which makes different keys one:
-// bytes that are not UTF-8 and lone surrogates.
+// checkText refuses JSON text with invalid UTF-8 or lone surrogates. encoding/json would replace
+// both with U+FFFD, which would turn different keys into the same key.
 func checkText(text []byte) error {
 	if !utf8.Valid(text) {
 		return malformed("The body is not UTF-8.")
@@ -185,7 +188,7 @@ func checkText(text []byte) error {
 	return nil
 }
 
-// hex4 is the number of an escape \uXXXX at i, or -1.
+// hex4 returns the value of the escape \uXXXX that begins at b[i], or -1 if there is none.
 func hex4(b []byte, i int) int {
 	if i+6 > len(b) || b[i] != '\\' || b[i+1] != 'u' {
 		return -1

@@ -75,7 +75,8 @@ func TestBatchSavedOnWindows(t *testing.T) {
 	}
 }
 
-// The message names the field, what it takes and what it got, not what the program calls them.
+// An error message names the JSON field and the expected and actual types, without the names of Go
+// types.
 func TestBatchErrorsNameTheField(t *testing.T) {
 	f := newFixture(t)
 	for body, want := range map[string]string{
@@ -119,7 +120,7 @@ func TestBatchRefusals(t *testing.T) {
 	require.Zero(t, f.store.puts)
 }
 
-// R5
+// A batch body larger than batchBodyMax is refused (R5).
 func TestBatchBodyIsBounded(t *testing.T) {
 	f := newFixture(t)
 	big := `[{"op":"put","key":"k","value":"` + strings.Repeat("x", batchBodyMax) + `"}]`
@@ -128,8 +129,8 @@ func TestBatchBodyIsBounded(t *testing.T) {
 	require.Zero(t, f.store.puts)
 }
 
-// R5: operations take more memory than their text, so that they are bounded by number
-// while they are read.
+// Decoded operations take more memory than their JSON, so their number is limited while they are
+// parsed (R5).
 func TestBatchBombTakesLittleMemory(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty operations": "[" + strings.Repeat("{},", 1<<20) + "{}]",
@@ -147,8 +148,8 @@ func TestBatchBombTakesLittleMemory(t *testing.T) {
 	}
 }
 
-// R5: what many small requests are answered together is bounded: an answer waits until its
-// values' memory is free.
+// A small request can have a large response, so a response waits until memory for its values is
+// free (R5).
 func TestResponsesWaitForMemory(t *testing.T) {
 	f := newFixture(t)
 	f.store.set("k", []byte("value"), nil, "root-id")
@@ -172,7 +173,7 @@ func TestResponsesWaitForMemory(t *testing.T) {
 	}
 }
 
-// R5: so do the rows that a batch reads, which may have long headers.
+// A batch waits for memory for the object rows that it reads, which may have long headers (R5).
 func TestBatchesWaitForRowMemory(t *testing.T) {
 	f := newFixture(t)
 	f.store.set("k", []byte("value"), nil, "root-id")
@@ -185,8 +186,8 @@ func TestBatchesWaitForRowMemory(t *testing.T) {
 	require.True(t, f.server.rows.TryAcquire(rowBytesMax), "given back")
 }
 
-// R5: the text of a large batch takes memory that all bodies share; a small one needs none, and
-// clients that stand still in the middle of large ones keep nobody waiting.
+// A large batch reserves memory from the body budget, and a small batch does not. Clients that
+// stall in the middle of large batches therefore do not block small ones (R5).
 func TestStalledBatchesDoNotBlockSmallBatches(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.IdleTimeout = time.Hour })
 	auth := base64.StdEncoding.EncodeToString([]byte(rootKey + ":" + rootSecret))
@@ -235,7 +236,7 @@ func FuzzBatch(f *testing.F) {
 		if len(ops) == 0 || len(ops) > batchOpsMax {
 			t.Fatalf("%d operations", len(ops))
 		}
-		for _, op := range ops { // no key was mended into another
+		for _, op := range ops { // no invalid key was silently changed to U+FFFD
 			if strings.ContainsRune(op.Key, '\uFFFD') && !strings.Contains(string(text), "\uFFFD") && !strings.Contains(strings.ToLower(string(text)), `\ufffd`) {
 				t.Fatalf("%q became %q", text, op.Key)
 			}
@@ -282,7 +283,7 @@ func TestRange(t *testing.T) {
 	require.Equal(t, 200, f.do("GET", "/range?limit=1000000", "").StatusCode, "clamped")
 }
 
-// R5
+// A range omits oversized values, and ends a page early when its values reach rangeBytesMax (R5).
 func TestRangeValuesAreBounded(t *testing.T) {
 	f := newFixture(t)
 	for i := range 12 {
@@ -361,8 +362,8 @@ func TestRangePagesVisitEachKeyOnce(t *testing.T) {
 	})
 }
 
-// A batch that has taken effect is not told as a failure because a value of its gets cannot be
-// read; one of gets alone is.
+// A batch that has changed data succeeds even if the value of one of its gets cannot be read. A
+// batch that has only gets fails in that case.
 func TestBatchWhoseValueCannotBeRead(t *testing.T) {
 	f := newFixture(t)
 	f.do("PUT", "/a", "x")
@@ -374,7 +375,7 @@ func TestBatchWhoseValueCannotBeRead(t *testing.T) {
 	require.Equal(t, 503, f.do("POST", "/batch", `[{"op":"get","key":"a"}]`).StatusCode)
 }
 
-// An object whose key is disabled does not keep the others of a page or batch from being read.
+// If an object's KMS key is disabled, a range or batch omits its value instead of failing.
 func TestValuesWithDisabledKMSKeyAreOmitted(t *testing.T) {
 	f := newFixture(t)
 	f.do("PUT", "/a", "x")

@@ -18,25 +18,27 @@ import (
 	"minikv/sigv4"
 )
 
-// call is one request being answered.
+// call is the state of one request to the REST port. It implements request.Handler.
 type call struct {
 	request.Request
 	s      *Server
 	handle handlerFunc
 	w      *response
-	req    *sigv4.Request    // the wire form: Path and Query are read from here only
-	key    object.Key        // of the object routes
-	bucket object.Bucket     // that the request names; "": that of the API
-	query  map[string]string // query parameters
-	// body is the request's, checked against its signature, and size its length; -1: unknown.
-	// Set by authenticate.
+	req    *sigv4.Request    // the parsed request, and the only source of path and query
+	key    object.Key        // set by the object routes
+	bucket object.Bucket     // the bucket in the request; empty for the API's own bucket
+	query  map[string]string // the query parameters, set by params
+	// body is the request body. Once the request is authenticated, reading it also verifies the
+	// payload's signature or hash.
 	body *requestBody
+	// the length of body; -1 if unknown
 	size int64
 }
 
 func (c *call) ctx() context.Context { return c.HTTP.Context() }
 
-// bind makes an http.Handler that takes the requests of an operation through the pipeline.
+// bind returns an http.Handler that runs h through the request pipeline, under the given operation
+// name.
 func (s *Server) bind(operation string, h handlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := &call{s: s, handle: h, size: r.ContentLength}
@@ -44,14 +46,17 @@ func (s *Server) bind(operation string, h handlerFunc) http.Handler {
 		c.w = &response{Call: &c.Call, idle: s.cfg.IdleTimeout, control: control, terms: &c.Terms}
 		c.body = &requestBody{call: &c.Call, src: r.Body, idle: s.cfg.IdleTimeout, control: control}
 		c.Operation, c.Headers = operation, r.Header
-		c.Quiet = operation == "live" || operation == "ready" // asked every few seconds, while the store opens too
+		// Health checks arrive every few seconds, even while the store opens, and would flood the log.
+		c.Quiet = operation == "live" || operation == "ready"
 		c.Probe = operation == "metrics"
 		defer c.body.release()
 		s.pipeline.Serve(c, w, r)
 	})
 }
 
-// checkSpareConnection ends a spare connection after its request, and refuses what it is not for.
+// checkSpareConnection handles a request on a spare connection, one beyond the port's connection
+// limit. It closes the connection after the response, and refuses all operations except health
+// checks and metrics.
 func (c *call) checkSpareConnection(operation string) error {
 	if !door.Spare(c.ctx()) {
 		return nil
@@ -95,13 +100,13 @@ func (c *call) Handle() error {
 	return c.handle(c)
 }
 
-// servedBeforeOpen says that the request is answered before Open.
+// servedBeforeOpen reports whether the request can be served before the store is open.
 func (c *call) servedBeforeOpen() bool {
 	return c.req.Path == "/health/live" || c.req.Path == "/metrics" || c.s.admin.Load() != nil && strings.HasPrefix(c.req.Path, admin.Prefix)
 }
 
-// startingMessage tells that the server is not open yet: with what it waits for to root and to this
-// machine, as it names other nodes.
+// startingMessage returns the error message for a request that arrives before Open. Only root and
+// loopback clients see what the server is waiting for, because that text names other nodes.
 func (c *call) startingMessage() string {
 	if c.s.cfg.Waiting == nil || !onLoopback(c.HTTP) && c.requireRoot() != nil {
 		return "Starting."
@@ -137,8 +142,9 @@ func (c *call) Describe(r audit.Record) audit.Record {
 	return r
 }
 
-// withKey finds the key behind a prefix of the path (R2). Plain paths do not reach keys with a
-// reserved first segment, however they are escaped.
+// withKey returns a handler that sets c.key to the part of the path after prefix (R2), and then
+// calls h. With the prefix "/", it refuses keys whose first segment is reserved, even if the
+// segment is percent-encoded.
 func withKey(prefix string, h handlerFunc) handlerFunc {
 	return func(c *call) error {
 		name := strings.TrimPrefix(c.req.Path, prefix)
@@ -156,7 +162,8 @@ func withKey(prefix string, h handlerFunc) handlerFunc {
 	}
 }
 
-// ask is the question whether the caller may do something with a key ("": the bucket).
+// ask returns the authorization request for the caller to perform action on key, or on the bucket
+// if key is empty.
 func (c *call) ask(action iam.Action, key object.Key) objects.Ask {
 	c.Terms.Pays = c.HTTP.Header.Get("X-Amz-Request-Payer") == "requester"
 	return objects.Ask{Terms: &c.Terms, Who: c.Account, Action: action, Bucket: cmp.Or(c.bucket, c.s.cfg.Bucket), Key: key, Accounts: c.s.cfg.Directory, Heard: c.Trail.Object, Facts: func(name string) []string {
@@ -178,8 +185,8 @@ func (c *call) ask(action iam.Action, key object.Key) objects.Ask {
 	}}
 }
 
-// maxKeys is how many keys a range asks for, as a number that conditions can compare: without one
-// it has as many as the default.
+// maxKeys returns the value of the condition key s3:max-keys: the limit parameter of a range
+// request, or the default limit if the parameter is missing. It returns nil for other operations.
 func (c *call) maxKeys() []string {
 	if c.Operation != "range" {
 		return nil
@@ -191,7 +198,7 @@ func (c *call) maxKeys() []string {
 	return []string{strconv.Itoa(n)}
 }
 
-// allow authenticates, and asks for a write of the request's key.
+// allow authenticates the request, and authorizes the write action on the request's key.
 func (c *call) allow(action iam.Action) (objects.Permit, error) {
 	if err := c.authenticate(); err != nil {
 		return objects.Permit{}, err

@@ -10,13 +10,14 @@ import (
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }
 
-// withConsole gives Config.Console the paths below /console/, and sends browsers there.
+// withConsole wraps api so that Config.Console serves the paths under /console/. A browser that
+// opens / or /console is redirected there.
 func (s *Server) withConsole(api http.Handler) http.Handler {
 	if s.cfg.Console == nil {
 		return api
 	}
 	redirect := s.bind("index", func(c *call) error {
-		c.w.Header()["Location"] = []string{"console/"} // relative, for proxies that add a path
+		c.w.Header()["Location"] = []string{"console/"} // relative, in case a proxy adds a path prefix
 		c.w.Header()["Cache-Control"] = []string{"no-store"}
 		c.w.WriteHeader(http.StatusFound)
 		return nil

@@ -14,21 +14,23 @@ import (
 	"minikv/sigv4"
 )
 
-// Error is the JSON body of every error. Code is S3's where S3 has one.
+// Error is the JSON body of an error response. Code is the S3 error code if S3 has an equivalent
+// error.
 type Error struct {
 	Code      string `json:"code"`
 	Message   string `json:"message"`
 	RequestID string `json:"request_id"`
-	Op        *int   `json:"op,omitempty"` // of a batch: the index of the operation that was refused
+	Op        *int   `json:"op,omitempty"` // in a batch, the index of the refused operation
 
 	status int
 	header []s3.Field
-	xml    bool // for a client of S3
+	xml    bool // respond in S3's XML format, for an S3 client
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d): %s", e.Code, e.status, e.Message) }
 
-// newError makes an error; an empty message is the usual one of an S3 code.
+// newError returns an Error. If message is empty, it uses the standard message of the S3 error
+// code.
 func newError(status int, code, message string) *Error {
 	if message == "" {
 		message = s3.NewError(s3.Code(code), "").Message
@@ -41,7 +43,7 @@ func badRequest(format string, args ...any) *Error {
 }
 
 func refusedHead(r *door.Refusal) error {
-	message := "" // the usual one
+	message := "" // selects the standard message of the code
 	if r.Code == string(s3.CodeBadRequest) {
 		message = "The request head is malformed, or can be read in more than one way."
 	}
@@ -58,7 +60,8 @@ func keyError(name string, err error) error {
 	return newError(http.StatusBadRequest, "InvalidURI", "The key is not UTF-8.")
 }
 
-// errorOf finds the answer for err: by its type, else by its kind in S3's table.
+// errorOf returns the error response for err. It recognizes some error types, and maps all others
+// by their errs.Kind as the S3 API does.
 func errorOf(err error) *Error {
 	var (
 		own   *Error
@@ -87,9 +90,9 @@ func errorOf(err error) *Error {
 	return e
 }
 
-// Fail implements request.Handler (R3).
+// Fail implements request.Handler. It aborts the connection if the response has already begun (R3).
 func (c *call) Fail(err error) {
-	if c.Cause == nil { // a handler may know more than it answers
+	if c.Cause == nil { // a handler may have recorded a more detailed cause
 		c.Cause = err
 	}
 	if c.Status != 0 {

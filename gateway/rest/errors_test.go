@@ -17,8 +17,9 @@ import (
 	"minikv/sigv4"
 )
 
-// Each row of the error table that this API can answer: status and JSON code through the front
-// door. The heads that are refused below net/http are tested in internal/node.
+// TestErrorTable checks the HTTP status and the JSON error code of each error that the REST API can
+// return. Malformed requests that the guard refuses before net/http sees them are tested in
+// internal/node.
 func TestErrorTable(t *testing.T) {
 	f := newFixture(t)
 	require.Equal(t, 200, f.do("PUT", "/k", "hello").StatusCode)
@@ -86,7 +87,8 @@ func TestErrorTable(t *testing.T) {
 	require.Equal(t, 1, f.store.puts)
 }
 
-// sendSignedPut sends a request that was signed, and changed before or after that.
+// sendSignedPut sends a signed PUT. before and after, if not nil, modify the request before and
+// after it is signed.
 func (f *fixture) sendSignedPut(s sigv4.Signer, at time.Time, payload, body string, before, after func(*http.Request)) testResponse {
 	f.t.Helper()
 	req, err := http.NewRequest("PUT", f.url+"/signed", strings.NewReader(body))
@@ -102,7 +104,7 @@ func (f *fixture) sendSignedPut(s sigv4.Signer, at time.Time, payload, body stri
 	return f.send(req)
 }
 
-// The rows of the table about signatures and credentials.
+// TestErrorTableOfCredentials checks the errors for invalid signatures and credentials.
 func TestErrorTableOfCredentials(t *testing.T) {
 	f := newFixture(t)
 	good := sigv4.Signer{AccessKey: rootKey, SecretKey: rootSecret, Region: "us-east-1"}
@@ -148,14 +150,15 @@ func TestErrorTableOfCredentials(t *testing.T) {
 	require.Zero(t, f.store.puts)
 }
 
-// noBucket is a store whose bucket is gone.
+// noBucket is a store whose bucket does not exist.
 type noBucket struct{ *fakeStore }
 
 func (noBucket) Allow(context.Context, objects.Ask) (objects.Permit, error) {
 	return objects.Permit{}, errs.E("test", errs.NoSuchBucket, "")
 }
 
-// What the store refuses, by kind; the rest is in TestErrorKindsMapToStatuses.
+// TestErrorTableOfTheStore checks the responses for the kinds of store errors that
+// TestErrorKindsMapToStatuses does not cover.
 func TestErrorTableOfTheStore(t *testing.T) {
 	f := newFixture(t)
 	for kind, want := range map[errs.Kind]struct {

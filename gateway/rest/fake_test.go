@@ -25,17 +25,17 @@ import (
 
 // fakeStore is a Store in memory, with one bucket.
 type fakeStore struct {
-	unreadable error // bytes of rows
+	unreadable error // if not nil, returned by OpenRow
 	mu         sync.Mutex
 	bucket     *metapb.BucketRow
 	rows       map[string]*metapb.ObjectRow
 	bytes      map[string][]byte
-	err        error // of every call, when set
-	short      bool  // bodies break in the middle
+	err        error // if not nil, returned by the object operations
+	short      bool  // object bodies fail halfway through
 	puts       int
 
-	held     atomic.Int64 // bytes
-	holds    atomic.Int64 // calls of Hold
+	held     atomic.Int64 // bytes currently reserved with Hold
+	holds    atomic.Int64 // successful calls of Hold
 	noMemory bool
 }
 
@@ -53,7 +53,7 @@ func (f *fakeStore) Allow(_ context.Context, ask objects.Ask) (objects.Permit, e
 	return objects.Grant(f.bucket, ask)
 }
 
-// fakeHeld counts what is held.
+// fakeHeld is a memory reservation that is counted in fakeStore.held until it is released.
 type fakeHeld struct {
 	f    *fakeStore
 	n    int64
@@ -177,7 +177,8 @@ func (f *fakeStore) Delete(_ context.Context, _ objects.Permit, keys []*metapb.D
 	return res, f.err
 }
 
-// List is the naive oracle of a range: sort all, filter, cut.
+// List is a simple reference implementation of a range: it filters and sorts all keys, and applies
+// the limit.
 func (f *fakeStore) List(_ context.Context, ask objects.Ask, q *metapb.ListObjectsQuery) (*objects.ListPage, error) {
 	if err := ask.On(f.bucket); err != nil {
 		return nil, err
@@ -267,7 +268,7 @@ type fixture struct {
 	store  *fakeStore
 	server *Server
 	url    string
-	remote string // shown as the client's address, when set
+	remote string // if set, replaces the client's address in requests
 }
 
 func newFixture(t *testing.T, change ...func(*Config)) *fixture {
@@ -314,11 +315,11 @@ func (f *fixture) doAs(key, secret, method, path, body string, pairs ...string) 
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	req.URL.Opaque = path // as on the wire
+	req.URL.Opaque = path // send the path without escaping or cleaning it
 	if i := strings.IndexByte(path, '?'); i >= 0 {
 		req.URL.Opaque, req.URL.RawQuery = path[:i], path[i+1:]
 	}
-	if strings.HasPrefix(path, "//") { // else net/url takes it for an authority
+	if strings.HasPrefix(path, "//") { // otherwise net/url would take the path for a host
 		req.URL.Opaque = "//" + req.URL.Host + path
 	}
 	if key != "" {
@@ -350,7 +351,8 @@ func (f *fixture) send(req *http.Request) testResponse {
 	return testResponse{resp, string(b)}
 }
 
-// raw sends bytes on a connection and gives what comes back until it closes.
+// raw sends text on a new connection, and returns everything that the server sends until it closes
+// the connection.
 func (f *fixture) raw(text string) string {
 	f.t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(f.url, "http://"))
@@ -361,6 +363,6 @@ func (f *fixture) raw(text string) string {
 	if _, err := io.WriteString(conn, text); err != nil {
 		f.t.Fatal(err)
 	}
-	b, _ := io.ReadAll(conn) // a reset is an answer too
+	b, _ := io.ReadAll(conn) // a connection reset is acceptable here
 	return string(b)
 }

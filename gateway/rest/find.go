@@ -22,14 +22,16 @@ import (
 const (
 	// findStep is how long one request searches, so that clients can show progress and stop.
 	findStep = 500 * time.Millisecond
-	// listPage is the size of the listings behind find and zip, and their s3:max-keys.
+	// listPage is the page size of the listings that find and zip run, and the s3:max-keys value with
+	// which they are authorized.
 	listPage = 1000
-	// bulkBodyMax has room for a selection of several thousand long keys.
+	// bulkBodyMax is the size limit of a find or zip request body. It has room for several thousand
+	// long keys.
 	bulkBodyMax = 4 << 20
 )
 
-// bulkRequest authenticates a request that names its bucket in a JSON body, and decodes that into
-// q. bucket is a field of q.
+// bulkRequest authenticates a find or zip request, decodes its JSON body into q and applies the
+// rate limits. bucket must point to the field of q that names the bucket.
 func (c *call) bulkRequest(q any, bucket *string) (*objects.Objects, error) {
 	if err := c.identify(); err != nil {
 		return nil, err
@@ -56,7 +58,8 @@ func (c *call) bulkRequest(q any, bucket *string) (*objects.Objects, error) {
 	return store, c.LimitRate()
 }
 
-// askList is the question that ListObjectsV2 would ask for a page of the query.
+// askList returns the authorization request that ListObjectsV2 would make for one page of the
+// query.
 func (c *call) askList(q *metapb.ListObjectsQuery) objects.Ask {
 	ask := c.ask(iam.ListBucket, "")
 	others := ask.Facts
@@ -74,7 +77,8 @@ func (c *call) askList(q *metapb.ListObjectsQuery) objects.Ask {
 	return ask
 }
 
-// describeDenial names the action and the resource of a denied request, since it may have many.
+// describeDenial adds the action and the resource to an access denied error, because a find or zip
+// request may involve many. It returns other errors unchanged.
 func describeDenial(err error, action iam.Action, bucket object.Bucket, key string) error {
 	if !errs.Is(err, errs.AccessDenied) {
 		return err
@@ -83,7 +87,8 @@ func describeDenial(err error, action iam.Action, bucket object.Bucket, key stri
 	return errors.Join(newError(http.StatusForbidden, "AccessDenied", message), err)
 }
 
-// find does one step of a search.
+// find serves one step of a search for objects. It scans keys for about findStep, and responds with
+// the matches and the position to continue from.
 func find(c *call) error {
 	var q bulk.FindRequest
 	store, err := c.bulkRequest(&q, &q.Bucket)

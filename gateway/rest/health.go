@@ -13,7 +13,8 @@ func index(c *call) error {
 
 func live(c *call) error { return c.json(http.StatusOK, map[string]string{"status": "live"}) }
 
-// ready says whether requests can be answered now. It is open to all and tells no more than that.
+// ready serves the readiness check. It needs no credentials, so the reason for a failure is only
+// logged and not sent to the client.
 func ready(c *call) error {
 	if c.s.port.Draining() {
 		return newError(http.StatusServiceUnavailable, "ServiceUnavailable", "Shutting down.")

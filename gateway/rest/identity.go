@@ -10,10 +10,11 @@ import (
 	"minikv/gateway/internal/request"
 )
 
-// verbBodyMax is the size of a verb's request.
+// verbBodyMax is the size limit, in bytes, of the request body of an identity action.
 const verbBodyMax = 64 << 10
 
-// Identities sets who does the verbs below /admin/v1/; nil: nobody.
+// Identities sets the directory that executes the IAM, STS and KMS actions under /admin/v1/. If d
+// is nil, they fail with 503.
 //
 // Deprecated: Pass Backend.Identities to Open.
 func (s *Server) Identities(d *identity.Directory) *Server {
@@ -21,8 +22,9 @@ func (s *Server) Identities(d *identity.Directory) *Server {
 	return s
 }
 
-// identityVerb does a verb of a service, as its path names it, with a request and an answer in
-// JSON. The verb says who may.
+// identityVerb returns the handler for the actions of an identity service, such as IAM or STS. The
+// last path segment names the action, and the request and response bodies are JSON. Package
+// identity authorizes each action.
 func identityVerb(service string) handlerFunc {
 	return func(c *call) error {
 		if err := c.authenticate(); err != nil {

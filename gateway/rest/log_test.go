@@ -14,8 +14,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// The line of a request that failed says why: the code of its answer, and what the
-// answer may not tell.
+// The log line of a failed request has the error code of the response, and the internal cause that
+// the response does not reveal.
 func TestLogHasErrorCodeAndCause(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	f := newFixture(t, func(c *Config) { c.Log = zap.New(core) })
@@ -24,7 +24,7 @@ func TestLogHasErrorCodeAndCause(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, f.do("PUT", "/k", "x").StatusCode)
 	f.store.err = nil
 	require.Equal(t, http.StatusNotFound, f.do("GET", "/absent", "").StatusCode)
-	require.Eventually(t, func() bool { return logs.FilterMessage("request").Len() == 3 }, time.Minute, time.Millisecond) // after the answers
+	require.Eventually(t, func() bool { return logs.FilterMessage("request").Len() == 3 }, time.Minute, time.Millisecond) // a request is logged after its response is sent
 
 	lines := logs.FilterMessage("request").All()
 	require.NotContains(t, lines[0].ContextMap(), "code")
@@ -35,17 +35,17 @@ func TestLogHasErrorCodeAndCause(t *testing.T) {
 	require.Equal(t, "NoSuchKey", lines[2].ContextMap()["code"])
 }
 
-// A client that leaves in the middle of a download is no failure of the server.
+// A client that disconnects in the middle of a download is not logged as a server failure.
 func TestClientDisconnectIsLoggedAtInfoLevel(t *testing.T) {
 	core, logs := observer.New(zapcore.InfoLevel)
 	f := newFixture(t, func(c *Config) { c.Log = zap.New(core) })
-	f.do("PUT", "/film", strings.Repeat("0123456789abcdef", 2<<20)) // more than the sockets hold
+	f.do("PUT", "/film", strings.Repeat("0123456789abcdef", 2<<20)) // larger than the socket buffers
 	req, err := http.NewRequest("GET", f.url+"/film", nil)
 	require.NoError(t, err)
 	req.SetBasicAuth(rootKey, rootSecret)
 	resp, err := http.DefaultTransport.RoundTrip(req)
 	require.NoError(t, err)
-	require.NoError(t, resp.Body.Close()) // and the connection with it
+	require.NoError(t, resp.Body.Close()) // this also closes the connection
 	require.Eventually(t, func() bool { return logs.FilterMessage("request").Len() == 2 }, time.Minute, time.Millisecond)
 	line := logs.FilterMessage("request").All()[1]
 	require.Equal(t, zapcore.InfoLevel, line.Level)

@@ -17,7 +17,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// putResponse is the answer to a put.
+// putResponse is the JSON response to a PUT.
 type putResponse struct {
 	Key      string `json:"key"`
 	ETag     string `json:"etag"`
@@ -62,7 +62,8 @@ func putObject(c *call) error {
 	return c.json(http.StatusOK, answer)
 }
 
-// putRequest reads what the headers say of the object.
+// putRequest builds a write request from the conditions, metadata and checksums in the request's
+// headers.
 func (c *call) putRequest() (req objects.PutRequest, err error) {
 	h := c.HTTP.Header
 	if len(h["Content-Range"]) > 0 {
@@ -79,7 +80,7 @@ func (c *call) putRequest() (req objects.PutRequest, err error) {
 	if err != nil {
 		return req, err
 	}
-	meta.Redirect = "" // of websites, which are S3's
+	meta.Redirect = "" // website redirects exist only in the S3 API
 	sums, err := s3.ParseChecksums(putOperation, h)
 	if err != nil {
 		return req, err
@@ -94,7 +95,8 @@ func (c *call) putRequest() (req objects.PutRequest, err error) {
 	}, nil
 }
 
-// putBody checks Content-MD5 and a checksum header against the body.
+// putBody returns the body of a PUT, with a Check function that verifies Content-MD5 and the
+// checksum header.
 func (c *call) putBody(sums *s3.Checksums) (objects.Body, error) {
 	if sums.Trailer != digest.None {
 		return objects.Body{}, s3.NotImplementedHeader(s3.HeaderTrailer)
@@ -115,7 +117,8 @@ func (c *call) putBody(sums *s3.Checksums) (objects.Body, error) {
 	return body, nil
 }
 
-// putOperation tells s3.ParseChecksums what the headers are about.
+// putOperation is the S3 operation PutObject, whose checksum rules s3.ParseChecksums applies to a
+// REST PUT.
 var putOperation = func() *s3.Operation {
 	for i, op := range s3.Operations() {
 		if op.Name == "PutObject" {
@@ -161,10 +164,11 @@ func getObject(c *call) error {
 	defer body.Close()
 	c.w.WriteHeader(g.setHeaders(obj))
 	_, err = body.WriteTo(c.w)
-	return err // breaks the connection (R3)
+	return err // an error here aborts the connection (R3)
 }
 
-// getter is a read of an object: it looks at the object's row and then answers its headers.
+// getter holds the state of a GET or HEAD between evaluating its conditions and range (choose) and
+// setting its response headers.
 type getter struct {
 	c       *call
 	cond    *s3.ReadConditions
@@ -172,7 +176,8 @@ type getter struct {
 	partial bool
 }
 
-// choose evaluates conditions, then the range.
+// choose evaluates the request's conditions and then its Range header against obj, and returns the
+// byte range to read.
 func (g *getter) choose(obj *objects.Object) (off, n uint64, err error) {
 	c := g.c
 	switch named := c.query[versionParam] != ""; {
@@ -188,7 +193,7 @@ func (g *getter) choose(obj *objects.Object) (off, n uint64, err error) {
 	}
 	etag := objects.RowETag(obj.Row)
 	h := c.w.Header()
-	h["ETag"] = []string{etag.Quoted()} // 304 has these too
+	h["ETag"] = []string{etag.Quoted()} // a 304 response also needs ETag and Last-Modified
 	h["Last-Modified"] = []string{s3.FormatHTTPTime(obj.Row.ModifiedMs)}
 	if err := g.cond.Check(etag, obj.Row.ModifiedMs); err != nil {
 		return 0, 0, err
@@ -201,8 +206,8 @@ func (g *getter) choose(obj *objects.Object) (off, n uint64, err error) {
 	return g.rng.Offset, g.rng.Length, err
 }
 
-// ifRange says whether a Range header counts (RFC 9110, section 13.1.5): the tag or date must be
-// exactly the object's.
+// ifRange reports whether the If-Range values allow the Range header to apply (RFC 9110, section
+// 13.1.5). If there is a value, it must be exactly the object's ETag or modification date.
 func ifRange(values []string, etag digest.ETag, modified string) bool {
 	if len(values) == 0 {
 		return true
@@ -211,7 +216,7 @@ func ifRange(values []string, etag digest.ETag, modified string) bool {
 	return len(values) == 1 && (ok && e == etag || values[0] == modified)
 }
 
-// setHeaders sets the headers and gives the status.
+// setHeaders sets the response headers for obj and returns the HTTP status.
 func (g *getter) setHeaders(obj *objects.Object) int {
 	h := g.c.w.Header()
 	meta := obj.Metadata()
@@ -223,7 +228,7 @@ func (g *getter) setHeaders(obj *objects.Object) int {
 	g.c.setVersionHeader(obj.Bucket.GetVersioning(), obj.Row.Version, obj.Row.NullVersion)
 	h["Accept-Ranges"] = []string{"bytes"}
 	h["Content-Length"] = []string{strconv.FormatUint(g.rng.Length, 10)}
-	// What users store must not run as a page of this origin.
+	// The sandbox keeps stored HTML from running scripts in the origin of this server.
 	h["Content-Security-Policy"] = []string{"sandbox; default-src 'none'"}
 	if !g.partial {
 		return http.StatusOK
@@ -262,10 +267,11 @@ func deleteObject(c *call) error {
 	return nil
 }
 
-// versionParam names a version of a key, in buckets that keep them.
+// versionParam is the query parameter that selects an object version in a versioned bucket.
 const versionParam = "version"
 
-// version reads that parameter; "": the newest is meant.
+// version returns the request's version parameter, or "" if the request is for the latest version.
+// It refuses all other parameters.
 func (c *call) version() (string, error) {
 	params, err := c.params(versionParam)
 	if v, given := params[versionParam]; err == nil && given && v == "" {
@@ -274,8 +280,8 @@ func (c *call) version() (string, error) {
 	return params[versionParam], err
 }
 
-// setVersionHeader tells which version was read, written or removed; "" in a bucket without
-// versions.
+// setVersionHeader sets x-amz-version-id to the version that was read, written or deleted, and
+// returns that version ID. In an unversioned bucket it only returns "".
 func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) string {
 	if v == metapb.Versioning_UNVERSIONED {
 		return ""
@@ -285,11 +291,12 @@ func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) 
 	return text
 }
 
-// writeConditions reads If-Match and If-None-Match of a write. nil: none.
+// writeConditions parses the If-Match and If-None-Match headers of a write. It returns nil if there
+// are none.
 func (c *call) writeConditions() (*metapb.Conditions, error) {
 	h := c.HTTP.Header
 	for _, name := range []string{"If-Modified-Since", "If-Unmodified-Since", "If-Range"} {
-		if len(h[name]) > 0 { // R4
+		if len(h[name]) > 0 { // an unsupported condition must not be ignored (R4)
 			return nil, newError(http.StatusNotImplemented, "NotImplemented", name+" is not implemented for writes; use If-Match or If-None-Match.")
 		}
 	}

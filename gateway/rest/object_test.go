@@ -65,7 +65,7 @@ func TestPutGetHeadDelete(t *testing.T) {
 	require.Equal(t, "", f.do("HEAD", "/a/b", "").text)
 }
 
-// R2
+// A key is decoded once and never cleaned like a file path (R2).
 func TestKeysAreNamesNotPaths(t *testing.T) {
 	f := newFixture(t)
 	for path, key := range map[string]string{
@@ -202,7 +202,7 @@ func TestErrorKindsMapToStatuses(t *testing.T) {
 	}
 }
 
-// R3
+// If reading an object fails after the response has begun, the connection is aborted (R3).
 func TestBrokenBodyBreaksTheConnection(t *testing.T) {
 	f := newFixture(t)
 	f.do("PUT", "/k", strings.Repeat("x", 1<<20))
@@ -240,7 +240,7 @@ func TestSignedRequests(t *testing.T) {
 	require.Equal(t, 403, f.send(req).StatusCode)
 }
 
-// A client that sends nothing for the idle time is let go; one that is slow but moving is served.
+// An upload whose client sends nothing for the idle timeout fails with RequestTimeout.
 func TestStalledUploadEnds(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.IdleTimeout = 200 * time.Millisecond })
 	conn, err := net.Dial("tcp", strings.TrimPrefix(f.url, "http://"))
@@ -259,14 +259,14 @@ func TestStalledUploadEnds(t *testing.T) {
 func TestLargeBodyStreams(t *testing.T) {
 	f := newFixture(t)
 	body := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
-	req, err := http.NewRequest("PUT", f.url+"/big", io.MultiReader(bytes.NewReader(body))) // no length: chunked
+	req, err := http.NewRequest("PUT", f.url+"/big", io.MultiReader(bytes.NewReader(body))) // hides the length, so the request is chunked
 	require.NoError(t, err)
 	req.SetBasicAuth(rootKey, rootSecret)
 	require.Equal(t, 200, f.send(req).StatusCode)
 	require.Equal(t, string(body), f.do("GET", "/big", "").text)
 }
 
-// R4
+// Headers that request unsupported S3 features are refused instead of ignored (R4).
 func TestUnsupportedS3HeadersAreRefused(t *testing.T) {
 	f := newFixture(t)
 	for _, name := range []string{"X-Amz-Tagging", "X-Amz-Server-Side-Encryption", "X-Amz-Copy-Source", "X-Amz-Expected-Bucket-Owner"} {

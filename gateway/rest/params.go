@@ -8,8 +8,9 @@ import (
 	"minikv/sigv4"
 )
 
-// params reads the query parameters of a request: each of the names at most once, and no others but
-// those of a presigned URL (R4).
+// params returns the request's query parameters and stores them in c.query. Each of names may
+// appear at most once. Any other parameter is an error (R4), except for x-id and those of a
+// presigned URL.
 func (c *call) params(names ...string) (map[string]string, error) {
 	out, presigned := make(map[string]string, len(names)), sigv4.Classify(c.req) == sigv4.AuthPresignedV4
 	for _, p := range c.req.Query {
@@ -39,15 +40,16 @@ func (c *call) noParams() error {
 	return err
 }
 
-// amzHeaders are the x-amz-* headers that this API understands, or that say nothing
-// about what is to be done.
+// amzHeaders are the x-amz-* headers that the REST API supports, or that it can ignore because they
+// do not affect the operation.
 var amzHeaders = map[string]bool{
 	"x-amz-date": true, "x-amz-content-sha256": true, "x-amz-security-token": true, "x-amz-decoded-content-length": true,
 	"x-amz-trailer": true, "x-amz-request-payer": true, "x-amz-sdk-checksum-algorithm": true, "x-amz-user-agent": true, "x-amz-cf-id": true, "x-amzn-trace-id": true,
 }
 
-// checkAmzHeaders refuses the x-amz-* headers that ask for what S3 does and this API does not:
-// encryption, tags, locks, ... (R4). What belongs to a put is looked at there.
+// checkAmzHeaders refuses x-amz-* headers that request S3 features that the REST API lacks, such as
+// encryption, tags and object lock (R4). It allows the metadata, checksum and storage class headers
+// of a PUT, which putRequest validates.
 func checkAmzHeaders(method string, h http.Header) error {
 	for name := range h {
 		low := strings.ToLower(name)

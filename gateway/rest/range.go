@@ -17,8 +17,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// item is an object in a range or in a batch's results. Of Value and ValueBase64 at most one is
-// there: text as it is, other bytes in base64.
+// item describes an object in the response to a range or a batch. At most one of Value and
+// ValueBase64 is set: Value for valid UTF-8, and ValueBase64 for other bytes.
 type item struct {
 	Key         string  `json:"key"`
 	Size        uint64  `json:"size"`
@@ -27,15 +27,15 @@ type item struct {
 	ContentType string  `json:"content_type,omitempty"`
 	Value       *string `json:"value,omitempty"`
 	ValueBase64 *string `json:"value_base64,omitempty"`
-	Omitted     string  `json:"value_omitted,omitempty"` // why there is no value
+	Omitted     string  `json:"value_omitted,omitempty"` // the reason why the value is missing
 
-	// Of a version that was asked for or made.
+	// Version, Latest and Deleted describe an object version that was requested, listed or created.
 	Version string `json:"version,omitempty"`
 	Latest  bool   `json:"latest,omitempty"`
-	Deleted bool   `json:"deleted,omitempty"` // it is a delete marker
+	Deleted bool   `json:"deleted,omitempty"` // the version is a delete marker
 }
 
-// page is the answer to GET /range.
+// page is the JSON response to GET /range.
 type page struct {
 	Items      []item `json:"items"`
 	Count      int    `json:"count"`
@@ -43,7 +43,7 @@ type page struct {
 	NextCursor string `json:"next_cursor,omitempty"`
 }
 
-// rangeRequest is GET /range, parsed.
+// rangeRequest holds the parsed parameters of GET /range.
 type rangeRequest struct {
 	query  *metapb.ListObjectsQuery
 	values bool
@@ -67,7 +67,9 @@ func rangeKeys(c *call) error {
 		req, err = parseRange(p)
 	}
 	if err != nil {
-		if _, denied := c.s.cfg.Store.Allow(c.ctx(), ask); denied != nil { // strangers are told no more than that
+		// Authorize first, so that an unauthorized caller gets 403 instead of details about the
+		// parameters.
+		if _, denied := c.s.cfg.Store.Allow(c.ctx(), ask); denied != nil {
 			return denied
 		}
 		return err
@@ -142,8 +144,8 @@ func parseFlag(p map[string]string, name string) (bool, error) {
 	return false, badRequest("%s: %q is not allowed; allowed: true or false.", name, s)
 }
 
-// A cursor is base64url of a version byte, which says the direction, and the last key of the page.
-// The page after it begins beyond that key, whether it still exists or not.
+// A range cursor is the base64url encoding of one of these direction bytes, followed by the last
+// key of the page. The next page begins after that key, whether or not the key still exists.
 const (
 	cursorForward = 'f'
 	cursorReverse = 'r'
@@ -157,7 +159,7 @@ func cursorAfter(key string, reverse bool) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{kind}, key...))
 }
 
-// resume narrows the query to what lies beyond the cursor.
+// resume narrows the query to the keys that come after the cursor in the direction of the listing.
 func (r *rangeRequest) resume(cursor string) error {
 	b, err := base64.RawURLEncoding.DecodeString(cursor)
 	want := byte(cursorForward)
@@ -177,8 +179,8 @@ func (r *rangeRequest) resume(cursor string) error {
 	return nil
 }
 
-// buildPage makes the answer. With values, a page ends early before its bytes exceed the bound, and
-// never without one item.
+// buildPage builds the response to GET /range. If values are included, it ends the page early so
+// that they do not exceed rangeBytesMax, but it always includes the first item.
 func (c *call) buildPage(list *objects.ListPage, req *rangeRequest) (*page, error) {
 	out := &page{Items: make([]item, 0, len(list.Entries)), Truncated: list.Truncated}
 	bytes := uint64(0)
@@ -205,7 +207,7 @@ func (c *call) buildPage(list *objects.ListPage, req *rangeRequest) (*page, erro
 	return out, nil
 }
 
-// isoTime is a time as S3's XML has it: 2006-01-02T15:04:05.000Z.
+// isoTime formats Unix milliseconds as S3's XML does: 2006-01-02T15:04:05.000Z.
 func isoTime(ms int64) string { return string(s3.AppendTime(nil, ms)) }
 
 func itemOf(key string, row *metapb.ObjectRow) item {
@@ -215,7 +217,8 @@ func itemOf(key string, row *metapb.ObjectRow) item {
 	}
 }
 
-// readValue reads an object's bytes into it, if they are at most max.
+// readValue reads an object's data into the item it. If the object is larger than max bytes or the
+// caller cannot access it, readValue sets it.Omitted instead.
 func (c *call) readValue(ctx context.Context, it *item, bucket *metapb.BucketRow, e objects.ListEntry, max uint64) error {
 	if it.Size > max {
 		it.Omitted = "too large"
@@ -247,8 +250,9 @@ func (c *call) readValue(ctx context.Context, it *item, bucket *metapb.BucketRow
 	return nil
 }
 
-// omissionReason says why a caller can't have an object's bytes, though the store is well: others
-// of the page are given. "": that is not why.
+// omissionReason returns the text for item.Omitted if err means that the caller cannot read this
+// one object, for lack of permission or of its encryption key. The other objects of the response
+// are still returned. For all other errors it returns "".
 func omissionReason(err error) string {
 	var key *s3.Error
 	switch {

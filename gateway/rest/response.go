@@ -15,8 +15,8 @@ import (
 	"minikv/sigv4"
 )
 
-// response is the answer: it renews the deadline at every write, so that a slow client lives and
-// a dead one does not.
+// response is the http.ResponseWriter of a REST request. It renews the write deadline as the
+// response progresses, so that a slow client is served and a stalled one times out.
 type response struct {
 	*door.Call
 	control *http.ResponseController
@@ -25,10 +25,11 @@ type response struct {
 	terms   *objects.Terms
 }
 
-// writeMax is how much one deadline covers.
+// writeMax is the most bytes that are written in one call before the deadline can be renewed.
 const writeMax = 256 << 10
 
-// WriteHeader sends the header.
+// WriteHeader implements http.ResponseWriter. It adds the Requester Pays header if the caller is
+// charged.
 func (w *response) WriteHeader(status int) {
 	if w.terms.Charged && status < http.StatusBadRequest {
 		w.Header()["x-amz-request-charged"] = []string{"requester"}
@@ -39,7 +40,7 @@ func (w *response) WriteHeader(status int) {
 func (w *response) Write(p []byte) (n int, err error) {
 	for {
 		if now := time.Now(); now.Sub(w.renewed) > w.idle/8 {
-			_ = w.control.SetWriteDeadline(now.Add(w.idle)) // unsupported only in tests
+			_ = w.control.SetWriteDeadline(now.Add(w.idle)) // only test writers lack deadlines
 			w.renewed = now
 		}
 		m, err := w.Call.Write(p[n:min(len(p), n+writeMax)])
@@ -50,12 +51,13 @@ func (w *response) Write(p []byte) (n int, err error) {
 	}
 }
 
-// interrupt makes a write that waits time out.
+// interrupt makes a blocked write of the response time out.
 func (w *response) interrupt() {
-	_ = w.control.SetWriteDeadline(time.Unix(1, 0)) // unsupported only in tests
+	_ = w.control.SetWriteDeadline(time.Unix(1, 0)) // only test writers lack deadlines
 }
 
-// requestBody reads a request's body with a deadline on progress.
+// requestBody reads a request's body. It renews the read deadline as bytes arrive, and converts
+// read errors to error responses.
 type requestBody struct {
 	call        *door.Call
 	src         io.Reader
@@ -68,33 +70,36 @@ type requestBody struct {
 
 func (b *requestBody) Read(p []byte) (int, error) {
 	if now := time.Now(); now.Sub(b.renewed) > b.idle/8 {
-		_ = b.control.SetReadDeadline(now.Add(b.idle)) // unsupported only in tests
+		_ = b.control.SetReadDeadline(now.Add(b.idle)) // only test writers lack deadlines
 		b.renewed, b.deadlineSet = now, true
 	}
 	n, err := b.call.Read(b.src, p)
 	switch {
 	case err == io.EOF:
 		b.ended = true
-		if b.deadlineSet { // the deadline would end the request while it is being decided
+		// Clear the deadline, which would otherwise cancel the request while its write is being
+		// committed.
+		if b.deadlineSet {
 			_ = b.control.SetReadDeadline(time.Time{})
 		}
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		// The deadline stays, so that net/http does not wait for the rest.
+		// The expired deadline stays in place, so that net/http does not wait for the rest of the body.
 		return n, newError(http.StatusBadRequest, "RequestTimeout", "Timed out waiting for the request body.")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return n, newError(http.StatusBadRequest, "IncompleteBody", "The connection closed before the whole body was received.")
-	case err != nil && !isKnownError(err): // the transfer coding, or the connection
+	case err != nil && !isKnownError(err): // malformed chunks or a failed connection
 		return n, &Error{Code: "IncompleteBody", Message: "The body could not be read: " + err.Error() + ".", status: http.StatusBadRequest}
 	}
 	return n, err
 }
 
-// interrupt makes a read that waits time out.
+// interrupt makes a blocked read of the body time out.
 func (b *requestBody) interrupt() {
-	_ = b.control.SetReadDeadline(time.Unix(1, 0)) // unsupported only in tests
+	_ = b.control.SetReadDeadline(time.Unix(1, 0)) // only test writers lack deadlines
 }
 
-// isKnownError says that errorOf knows what to answer.
+// isKnownError reports whether errorOf has a specific response for err, as opposed to a generic
+// internal error.
 func isKnownError(err error) bool {
 	var (
 		own   *Error
@@ -104,14 +109,15 @@ func isKnownError(err error) bool {
 	return errors.As(err, &own) || errors.As(err, &sig) || errors.As(err, &large) || errs.KindOf(err) != errs.Other
 }
 
-// release bounds the time that net/http spends on what was not read.
+// release sets a short read deadline if the handler never read the body, to bound the time that
+// net/http spends discarding it.
 func (b *requestBody) release() {
 	if !b.ended && !b.deadlineSet {
 		_ = b.control.SetReadDeadline(time.Now().Add(min(b.idle, 5*time.Second)))
 	}
 }
 
-// json answers a value.
+// json writes a response with the given status and v as its JSON body.
 func (c *call) json(status int, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -126,7 +132,7 @@ func (c *call) json(status int, v any) error {
 	}
 	c.w.WriteHeader(status)
 	if c.HTTP.Method != http.MethodHead {
-		if _, err := c.w.Write(b); err != nil && c.Cause == nil { // of an error's answer the error is the cause
+		if _, err := c.w.Write(b); err != nil && c.Cause == nil { // keep an earlier cause, such as the error being sent
 			c.Cause = err
 		}
 	}

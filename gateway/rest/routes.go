@@ -11,13 +11,15 @@ import (
 	"minikv/gateway/identity"
 )
 
-// Route is a line of the table of the API.
+// Route is an entry in the routing table of the REST API.
 type Route struct {
-	Path      string     // a name in braces at its end stands for any text
-	Methods   []string   // nil: all
-	Operation string     // its name in logs and metrics
-	Action    iam.Action // on the bucket or the key; "": none, or a batch, whose operations have theirs
-	handle    handlerFunc
+	Path      string   // a final {name} matches any text
+	Methods   []string // nil matches all methods
+	Operation string   // the route's name in logs and metrics
+	// Action is the IAM action on the bucket or key. It is empty for routes that access no objects,
+	// and for a batch, whose operations are authorized separately.
+	Action iam.Action
+	handle handlerFunc
 }
 
 const keyPath, kvPath = "/{key}", "/kv/{key}"
@@ -59,12 +61,13 @@ var routes = []Route{
 	{keyPath, remove, "delete", iam.DeleteObject, rejectS3Clients(withKey("/", deleteObject))},
 }
 
-// Routes is the table of the API. The caller must not change it.
+// Routes returns the routing table of the REST API. The caller must not modify it.
 func Routes() []Route { return routes }
 
 const profilesPath = "/debug/pprof/{profile}"
 
-// router makes the table a handler. mux sees the escaped path, never cleaned.
+// router builds the handler for the routing table. It matches the escaped path and never cleans it
+// (R2).
 func (s *Server) router() http.Handler {
 	m := mux.NewRouter().SkipClean(true).UseEncodedPath()
 	at := func(path string) *mux.Route {
@@ -73,7 +76,7 @@ func (s *Server) router() http.Handler {
 		}
 		return m.Path(path)
 	}
-	var taken []string // methods of the path so far
+	var taken []string // the methods registered so far for the current path
 	for i, r := range routes {
 		if r.Action != "" || r.Operation == "batch" {
 			s.actions[r.Operation] = r.Action
@@ -83,7 +86,7 @@ func (s *Server) router() http.Handler {
 		}
 		route := at(r.Path)
 		if r.Methods != nil {
-			route.Methods(slices.Clone(r.Methods)...) // mux writes to its argument
+			route.Methods(slices.Clone(r.Methods)...) // mux modifies its argument
 		}
 		route.Handler(s.bind(r.Operation, r.handle))
 		taken = append(taken, r.Methods...)
@@ -93,7 +96,8 @@ func (s *Server) router() http.Handler {
 		switch r.Path {
 		case keyPath, kvPath:
 			at(r.Path).Handler(s.bind("other", rejectS3Clients(methodNotAllowed(slices.Clone(taken)))))
-		case profilesPath: // goes on to the keys, where it is reserved
+		// Other methods fall through to the key routes, which refuse the reserved path.
+		case profilesPath:
 		default:
 			at(r.Path).Handler(s.bind(r.Operation, methodNotAllowed(slices.Clone(taken))))
 		}

@@ -32,7 +32,8 @@ import (
 	"minikv/sigv4"
 )
 
-// Store is what the API does with objects; see the methods of objects.Objects, and Over.
+// Store is the part of objects.Objects that the REST API uses; see that type for the methods. Over
+// returns the real implementation.
 type Store interface {
 	Allow(ctx context.Context, ask objects.Ask) (objects.Permit, error)
 	Put(ctx context.Context, req objects.PutRequest) (*metapb.PutResult, error)
@@ -43,90 +44,101 @@ type Store interface {
 	List(ctx context.Context, ask objects.Ask, q *metapb.ListObjectsQuery) (*objects.ListPage, error)
 	ListVersions(ctx context.Context, ask objects.Ask, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error)
 	Batch(ctx context.Context, ask objects.Ask, ops []objects.BatchOp) (*objects.BatchResult, error)
-	// Reading keeps the bytes of rows that are read from now on, until leave is called;
-	// see objects.Objects.
+	// Reading keeps the data of objects that are looked up after this call readable until leave is
+	// called, even if they are deleted.
 	Reading() (leave func())
-	// Hold takes memory for a document that is read as a whole; see objects.Objects.
+	// Hold reserves n bytes of the body memory budget for a request body that is read into memory as a
+	// whole.
 	Hold(ctx context.Context, account string, interrupt func(), n int64) (Held, error)
 }
 
-// Held is memory for a document; see payload.Held.
+// Held is a reservation of memory for a request body; see payload.Held.
 type Held interface {
 	Got(n int)
 	Whole()
 	Release()
 }
 
-// Body is verified bytes of an object; see payload.Reader.
+// Body reads an object's data and verifies its checksums; see payload.Reader.
 type Body interface {
 	io.ReadCloser
 	io.WriterTo
 }
 
-// Config of a Server. Bucket, Directory and Verifier are required.
+// Config configures a Server. Bucket, Directory and Verifier are required.
 type Config struct {
-	Store     Store         // nil: until Open, only health answers
-	Bucket    object.Bucket // that the API shows
-	S3Port    string        // where S3 is served, for clients that were given this port. "": not told
-	Region    string        // of requests that are not signed for one, for policies. "": us-east-1
+	// Store may be nil. Until Open provides one, the server then serves only liveness checks, metrics
+	// and admin operations.
+	Store  Store
+	Bucket object.Bucket // the bucket that the API serves
+	// S3Port, if not empty, is named in the error for S3 clients that connect to the REST port by
+	// mistake.
+	S3Port string
+	// Region is the region that policies see for requests that are not signed for one. The default is
+	// us-east-1.
+	Region    string
 	Directory *iam.Directory
-	Callers   *callers.Callers // nil: those of Directory
+	Callers   *callers.Callers // if nil, only the accounts of Directory can authenticate
 	Verifier  *sigv4.Verifier
 
-	// Open lets requests without credentials act as Root. Only for loopback.
+	// Open lets requests without credentials act as Root. It must be set only for a server that
+	// listens on loopback.
 	Open bool
 	Root *iam.Account
 	// PlaintextBasic accepts HTTP Basic without TLS from other machines.
 	PlaintextBasic bool
-	// TrustedProxies say for which address they speak, and whether by TLS, to policies.
+	// TrustedProxies are the proxies whose forwarded client address and protocol are used in policy
+	// conditions.
 	TrustedProxies []netip.Prefix
 	// PublicMetrics serves /metrics to other machines without authentication.
 	PublicMetrics bool
 
-	// Waiting is what the start waits for, told to root and to this machine before Open.
-	// nil: nothing is told.
+	// Waiting, if not nil, returns what the startup is waiting for. Before Open, root and loopback
+	// clients see that in the 503 message.
 	Waiting func() []string
-	// ComesBack is a sentence, after a space, on which room comes back and when, for clients that are
-	// refused for want of it. nil, "": none.
+	// ComesBack, if not nil, returns a suffix for 507 messages that says when disk space will be
+	// reclaimed. The suffix is empty or begins with a space.
 	ComesBack func() string
 
-	Ready   func(ctx context.Context) error        // nil: always ready
-	Status  func(ctx context.Context) (any, error) // JSON of /admin/status; nil: none
-	Metrics http.Handler                           // nil: none
-	Console http.Handler                           // serves the paths below /console/; nil: none
-	Pprof   http.Handler                           // nil: none
+	Ready   func(ctx context.Context) error        // the readiness check; nil means always ready
+	Status  func(ctx context.Context) (any, error) // returns the "store" field of /admin/status; may be nil
+	Metrics http.Handler                           // serves /metrics; may be nil
+	Console http.Handler                           // serves the paths under /console/; may be nil
+	Pprof   http.Handler                           // serves /debug/pprof/; may be nil
 
-	accessLog *accesslog.Log // nil: nobody wants lines; see Backend
-	region    string         // in access logs, if it is not Region
-	watches   *watch.Port    // nil: none; see Backend
+	accessLog *accesslog.Log // set from Backend; nil disables access logs
+	region    string         // overrides Region in access logs, if not empty
+	watches   *watch.Port    // set from Backend; nil disables /watch
 
-	Log         *zap.Logger       // nil: silent
-	Audit       *audit.Log        // nil: none
-	Rates       *rates.Limits     // nil: none
-	Requests    *door.Meter       // nil: nobody sees the counts
-	Monitor     *monitor.Requests // nil: no live streams
-	IdleTimeout time.Duration     // no byte for this long ends a request; 0: 60 s
+	Log      *zap.Logger       // may be nil
+	Audit    *audit.Log        // may be nil
+	Rates    *rates.Limits     // may be nil
+	Requests *door.Meter       // the request metrics; if nil, they are not exported
+	Monitor  *monitor.Requests // nil disables live streams
+	// IdleTimeout aborts a request body or response that stalls for this long. The default is one
+	// minute.
+	IdleTimeout time.Duration
 }
 
-// Server answers the native API.
+// Server is the HTTP server of the REST API.
 type Server struct {
 	cfg        Config
-	actions    map[string]iam.Action // of the operations on objects, by name
+	actions    map[string]iam.Action // the IAM action of each operation that accesses objects
 	admin      atomic.Pointer[admin.Handler]
 	identities atomic.Pointer[identity.Directory]
 	objects    atomic.Pointer[objects.Objects]
-	archives   *semaphore.Weighted // bytes
+	archives   *semaphore.Weighted // bytes of memory for the directories of zip archives
 	port       *door.Port
 	handler    http.Handler
 	pipeline   *request.Pipeline
 	origin     *http.CrossOriginProtection
-	started    atomic.Bool         // cfg does not change any more
-	batches    *semaphore.Weighted // bytes
-	rows       *semaphore.Weighted // bytes; taken after batches
-	responses  *semaphore.Weighted // bytes; taken after rows
+	started    atomic.Bool         // the store is open, and cfg no longer changes
+	batches    *semaphore.Weighted // bytes of memory for decoded batches
+	rows       *semaphore.Weighted // bytes of memory for batch rows; acquired after batches
+	responses  *semaphore.Weighted // bytes of memory for response values; acquired after rows
 }
 
-// New makes a server. Serve it, then Shutdown.
+// New returns a Server. Call Serve to start it and Shutdown to stop it.
 func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
@@ -163,20 +175,20 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Backend is what a Server needs from a store that has finished opening.
+// Backend holds the dependencies of a Server that are available only once the store is open.
 type Backend struct {
 	Store      Store
 	Bucket     object.Bucket
-	Ready      func(ctx context.Context) error        // nil: always ready
-	Status     func(ctx context.Context) (any, error) // JSON of /admin/status; may be nil
+	Ready      func(ctx context.Context) error        // the readiness check; nil means always ready
+	Status     func(ctx context.Context) (any, error) // returns the "store" field of /admin/status; may be nil
 	Identities *identity.Directory                    // for the IAM, STS and KMS routes; may be nil
-	Objects    *objects.Objects                       // for find and zip, which name their bucket; may be nil
+	Objects    *objects.Objects                       // for find and zip, which work on any bucket; may be nil
 	AccessLog  *accesslog.Log                         // may be nil
-	Watches    *watch.Port                            // for /watch; only gateway.Open can make one
+	Watches    *watch.Port                            // for /watch; only gateway.Open can create one
 }
 
-// Open makes a server that was created without a Store answer all requests. It may be serving
-// already. Call it once.
+// Open gives a server that was created without a Store its backend, so that it serves all requests.
+// The server may already be running. Open must be called at most once.
 func (s *Server) Open(b Backend) {
 	s.cfg.Store, s.cfg.Bucket, s.cfg.Ready, s.cfg.Status = b.Store, b.Bucket, b.Ready, b.Status
 	s.cfg.accessLog, s.cfg.watches = b.AccessLog, b.Watches
@@ -185,7 +197,8 @@ func (s *Server) Open(b Backend) {
 	s.started.Store(true)
 }
 
-// Start opens a server that was made without a Store to all requests. It may be serving already.
+// Start gives a server that was created without a Store its store, so that it serves all requests.
+// The server may already be running.
 //
 // Deprecated: Use Open.
 func (s *Server) Start(store Store, ready func(context.Context) error, status func(context.Context) (any, error)) {
@@ -193,15 +206,16 @@ func (s *Server) Start(store Store, ready func(context.Context) error, status fu
 	s.started.Store(true)
 }
 
-// Bind sets the bucket that the API shows. Only before Start.
+// Bind sets the bucket that the API serves. It must be called before Start.
 //
 // Deprecated: Pass Backend.Bucket to Open.
 func (s *Server) Bind(b object.Bucket) { s.cfg.Bucket = b }
 
-// spareOperations are the operations that are answered on spare connections.
+// spareOperations are the operations that are served on spare connections, beyond the port's
+// connection limit.
 var spareOperations = map[string]bool{"live": true, "ready": true, "metrics": true}
 
-// Root sets the account that requests without credentials act as, on an open server.
+// Root sets the account that requests without credentials act as if Config.Open is true.
 //
 // Deprecated: Set Config.Root.
 func (s *Server) Root(a *iam.Account) *Server {
@@ -209,7 +223,7 @@ func (s *Server) Root(a *iam.Account) *Server {
 	return s
 }
 
-// Serve answers on l, which is one of door.Guard, until Shutdown; it then returns nil.
+// Serve serves requests on l, a listener from door.Guard. After Shutdown it returns nil.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.port.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return errs.Wrap("rest.Serve", err)
@@ -217,15 +231,16 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Drain makes /health/ready answer 503 and ends connections with their next answer, so that
-// balancers and clients look elsewhere.
+// Drain makes /health/ready respond with 503 and closes each connection after its next response, so
+// that load balancers and clients move to other gateways.
 func (s *Server) Drain() { s.port.Drain() }
 
-// Shutdown stops accepting and waits for running requests, until ctx ends; then it breaks them.
+// Shutdown stops accepting connections and waits for the running requests. If ctx ends first, it
+// aborts them.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.Drain()
 	return errs.Wrap("rest.Shutdown", s.port.Shutdown(ctx))
 }
 
-// handlerFunc answers a request, or gives the error to answer.
+// handlerFunc responds to a request, or returns the error to respond with.
 type handlerFunc func(c *call) error

@@ -7,9 +7,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Over is the Store of an Objects.
+// Over returns a Store that is backed by o.
 func Over(o *objects.Objects) Store { return objectsStore{o} }
 
+// objectsStore adapts objects.Objects to Store, whose methods return interfaces instead of concrete
+// types.
 type objectsStore struct{ *objects.Objects }
 
 func (o objectsStore) Open(ctx context.Context, ask objects.Ask, req objects.GetRequest, choose func(*objects.Object) (off, n uint64, err error)) (*objects.Object, Body, error) {

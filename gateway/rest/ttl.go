@@ -6,10 +6,11 @@ import (
 	"minikv/internal/units"
 )
 
-// ttlMax is a hundred years, in days.
+// ttlMax is the longest time to live of an object, in days (100 years).
 const ttlMax = 36500
 
-// parseTTL reads how long an object is to stay, such as 90m or 30d.
+// parseTTL parses the ttl parameter, an object's time to live such as 90m or 30d. It returns 0 if
+// the parameter is missing.
 func parseTTL(params map[string]string) (time.Duration, error) {
 	s, given := params["ttl"]
 	if !given {

@@ -10,12 +10,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// rangeVersions is GET /range?versions=true: by key, and then the newest first, delete markers too.
+// rangeVersions serves GET /range?versions=true. It lists object versions and delete markers,
+// ordered by key and then from newest to oldest.
 func (c *call) rangeVersions(p map[string]string) error {
 	ask := c.ask(iam.ListBucketVersions, "")
 	q, err := parseVersions(p)
 	if err != nil {
-		if _, denied := c.s.cfg.Store.Allow(c.ctx(), ask); denied != nil { // strangers are told no more than that
+		// Authorize first, so that an unauthorized caller gets 403 instead of details about the
+		// parameters.
+		if _, denied := c.s.cfg.Store.Allow(c.ctx(), ask); denied != nil {
 			return denied
 		}
 		return err
@@ -57,7 +60,8 @@ func parseVersions(p map[string]string) (*metapb.ListVersionsQuery, error) {
 	return q, err
 }
 
-// cursorVersion begins the cursor of a list of versions, before the last version and its key.
+// cursorVersion is the first byte of the cursor of a version listing. The last version and the last
+// key of the page follow it.
 const cursorVersion = 'v'
 
 func cursorAfterVersion(key string, version []byte) string {

@@ -35,7 +35,9 @@ func watchChanges(c *call) error {
 	}
 	var after *changestream.ID
 	text, given := q["after"]
-	if last := c.HTTP.Header.Get("Last-Event-Id"); last != "" || given { // a browser repeats the URL when it reconnects
+	// Last-Event-Id takes precedence over the after parameter, because a browser repeats the original
+	// URL when it reconnects.
+	if last := c.HTTP.Header.Get("Last-Event-Id"); last != "" || given {
 		id, err := changestream.ParseID(cmp.Or(last, text))
 		if err != nil {
 			return badRequest("%s.", err)
@@ -61,8 +63,8 @@ func watchChanges(c *call) error {
 	return nil
 }
 
-// streamChanges writes events until the client leaves or the stream ends. Unless it follows, it
-// ends with the change that was the newest when it began.
+// streamChanges writes events until the client disconnects or the stream ends. If follow is false,
+// it stops after the change that was the newest when it began.
 func (c *call) streamChanges(s *watch.Stream, follow bool) {
 	send := func(text []byte) bool {
 		_, err := c.w.Write(text)

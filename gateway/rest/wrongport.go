@@ -8,25 +8,25 @@ import (
 	"minikv/sigv4"
 )
 
-// sdkAgents are parts of the User-Agent, in lower case, of who speaks S3 and nothing else.
+// sdkAgents are lower-case substrings of the User-Agent of clients that speak only S3.
 var sdkAgents = []string{
 	"aws-sdk-", "aws-cli/", "boto/", "boto3/", "botocore/", "crts3nativeclient/", "minio (",
 }
 
-// toolAgents begin the User-Agent, in lower case, of programs that read plain URLs too, but sign
-// only for S3.
+// toolAgents are lower-case prefixes of the User-Agent of tools that can also fetch plain URLs, but
+// sign requests only for S3.
 var toolAgents = []string{
 	"rclone/", "s3fs/", "pgbackrest/", "object_store/", "duckdb/", "cyberduck/", "juicefs", "jets3t/", "goofys/", "s5cmd/",
 }
 
-// sdkHeaders are sent by SDKs only: an id with each attempt of a call, and their name where a
-// browser has its own.
+// sdkHeaders are headers that only AWS SDKs send: the IDs that accompany each attempt of a call,
+// and the SDK's name when a browser controls User-Agent.
 var sdkHeaders = []string{"Amz-Sdk-Invocation-Id", "Aws-Sdk-Invocation-Id", "Amz-Sdk-Request", "X-Amz-User-Agent"}
 
-// meantForS3 says that a request was meant for the S3 port: it comes from a client of S3, or is
-// signed and asks for what this API does not have.
+// meantForS3 reports whether a request was meant for the S3 port: it comes from an S3 client, or it
+// is signed and uses a feature that only S3 has.
 func (c *call) meantForS3() bool {
-	if p := c.req.Path; strings.HasPrefix(p, "/kv/") || p == "/range" || p == "/batch" { // no buckets
+	if p := c.req.Path; strings.HasPrefix(p, "/kv/") || p == "/range" || p == "/batch" { // these paths cannot be S3 buckets
 		return false
 	}
 	h := c.HTTP.Header
@@ -61,9 +61,9 @@ func (c *call) meantForS3() bool {
 	return c.req.Path == "/"
 }
 
-// rejectS3Clients refuses clients of S3 that were given this port, in S3's words. Else their
-// objects would be stored as keys "bucket/key" of the bound bucket, and an answer that is no XML
-// looks to some like an empty store.
+// rejectS3Clients wraps h so that S3 clients that connect to the REST port by mistake get an S3
+// error in XML. Otherwise their objects would be stored under "bucket/key" in the REST API's
+// bucket, and some clients would take a JSON response for an empty listing.
 func rejectS3Clients(h handlerFunc) handlerFunc {
 	return func(c *call) error {
 		if c.meantForS3() {
@@ -83,11 +83,11 @@ func (s *Server) wrongPort() error {
 	return e
 }
 
-// failXML answers an error as S3 does.
+// failXML writes an error response in S3's XML format.
 func (c *call) failXML(e *Error) {
 	c.w.Header()["Content-Type"] = []string{"application/xml"}
 	c.w.WriteHeader(e.status)
 	if c.HTTP.Method != http.MethodHead {
-		_, _ = c.w.Write(s3.AppendError(nil, s3.NewError(s3.Code(e.Code), e.Message), "", e.RequestID, "")) // who hangs up needs no error
+		_, _ = c.w.Write(s3.AppendError(nil, s3.NewError(s3.Code(e.Code), e.Message), "", e.RequestID, "")) // fails only if the client has disconnected
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"minikv/sigv4"
 )
 
-// signed is a request as old SDKs and curl sign it.
+// signed sends a request with a Signature Version 4 but without SDK headers, as curl and old SDKs
+// do.
 func (f *fixture) signed(method, target, body string, pairs ...string) testResponse {
 	f.t.Helper()
 	req, err := http.NewRequest(method, f.url+target, strings.NewReader(body))
@@ -33,8 +34,8 @@ func requireWrongPortError(t *testing.T, resp testResponse, what any) {
 	}
 }
 
-// Clients of S3 that were given this port store nothing and are told, in words that they
-// understand.
+// An S3 client that connects to the REST port stores nothing, and gets an S3 error that names the
+// right port.
 func TestS3ClientsGetWrongPortError(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.S3Port = "9100" })
 	for _, header := range [][]string{
@@ -56,8 +57,9 @@ func TestS3ClientsGetWrongPortError(t *testing.T) {
 	require.Len(t, f.store.rows, 1)
 }
 
-// What is signed and only S3 has comes from such a client, whatever it is called. An answer that is
-// no XML looks like an empty list to some of them, and a sync from it empties a folder.
+// A signed request that uses an S3-only feature is treated as coming from an S3 client, whatever
+// its User-Agent. Some clients take a response that is not XML for an empty listing, and a sync
+// would then empty their target directory.
 func TestSignedS3RequestsGetWrongPortError(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.S3Port = "9100" })
 	for _, c := range [][2]string{
@@ -70,7 +72,7 @@ func TestSignedS3RequestsGetWrongPortError(t *testing.T) {
 	requireWrongPortError(t, f.doAs("", "", "GET", "/bucket/key?AWSAccessKeyId=a&Signature=b&Expires=1", ""), "SigV2")
 	require.Empty(t, f.store.rows)
 
-	// Signed requests of this API stay what they are.
+	// Signed requests that are meant for the REST API still work.
 	require.Equal(t, 200, f.signed("PUT", "/bucket/key", "x").StatusCode)
 	require.Equal(t, "x", f.signed("GET", "/bucket/key?x-id=GetObject", "").text)
 	require.Equal(t, 200, f.signed("GET", "/range?prefix=bucket/", "").StatusCode)

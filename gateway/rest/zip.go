@@ -25,24 +25,26 @@ import (
 	"minikv/proto/metapb"
 )
 
-// An archive's directory stays in memory until its end. An entry is charged zipEntryBytes and twice
-// its key, so one archive holds about 200,000 objects. All archives together have twice as much.
+// The central directory of a zip archive stays in memory until the archive ends. Each entry is
+// charged zipEntryBytes plus twice the length of its key, so zipMemoryMax allows about 200,000
+// objects in one archive. All archives together may use twice zipMemoryMax.
 const (
 	zipMemoryMax  = 128 << 20
 	zipEntryBytes = 512
 )
 
-// archive is a zip download.
+// archive is the state of one zip download.
 type archive struct {
 	*call
 	store   *objects.Objects
 	entries []bulk.Entry
-	memory  int64           // taken from Server.archives
-	named   map[string]bool // keys that the request names
+	memory  int64           // bytes acquired from Server.archives
+	named   map[string]bool // the keys that the request lists explicitly
 }
 
-// zipObjects streams an archive. It selects and authorizes all objects before the first byte, so
-// that the usual failures get an error response. A later failure breaks the connection.
+// zipObjects streams the selected objects as a zip archive. It selects and authorizes all objects
+// before it sends the first byte, so that the usual failures get an error response. A later failure
+// aborts the connection.
 func zipObjects(c *call) error {
 	var q bulk.ZipRequest
 	store, err := c.bulkRequest(&q, &q.Bucket)
@@ -89,7 +91,7 @@ func (a *archive) add(key string, size uint64) error {
 	return nil
 }
 
-// check refuses an object that the caller cannot read, and names it.
+// check returns an error that names the object if the caller cannot read it.
 func (a *archive) check(bucket *metapb.BucketRow, e objects.ListEntry) error {
 	err := a.store.MayRead(a.ctx(), a.ask(iam.GetObject, ""), bucket, e)
 	if why := omissionReason(err); why != "" && !errs.Is(err, errs.AccessDenied) {
@@ -136,7 +138,9 @@ func (a *archive) addPrefixes(prefixes []string) error {
 		query := &metapb.ListObjectsQuery{Prefix: prefix, Limit: listPage}
 		for more := true; more; {
 			ask := a.askList(query)
-			ask.Heard = nil // a listing tries other actions on each key
+			// A listing also checks other actions on each key, and those decisions do not belong in the
+			// audit log.
+			ask.Heard = nil
 			page, err := a.store.List(a.ctx(), ask, query)
 			if err != nil {
 				return describeDenial(err, iam.ListBucket, a.bucket, prefix)
@@ -173,7 +177,8 @@ func (a *archive) write() error {
 		if e.Name == "" {
 			continue
 		}
-		// A key of a prefix that was deleted meanwhile is left out, as a later listing would.
+		// An object that was selected by a prefix and has since been deleted is skipped, as a later
+		// listing would skip it.
 		if err := a.writeEntry(out, e); err != nil && (a.named[e.Key] || !errs.Is(err, errs.NoSuchKey)) {
 			return err
 		}
