@@ -17,7 +17,8 @@ import (
 	"minikv/internal/object"
 )
 
-// logLine waits for the line of the log that a request ends with.
+// logLine waits until a request with the given operation has been logged, and returns its log
+// entry.
 func (f *testGateway) logLine(operation string) (line observer.LoggedEntry) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
@@ -32,11 +33,12 @@ func (f *testGateway) logLine(operation string) (line observer.LoggedEntry) {
 	return line
 }
 
-// Players of videos ask for the rest of a file and leave at the next seek: no error of the server.
+// Video players request the rest of a file and disconnect at the next seek. That is not logged as a
+// server error.
 func TestClientDisconnectIsLoggedAtInfoLevel(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
-	f.expect(200, "", "PUT", "/bkt/film", bytes.Repeat([]byte("0123456789abcdef"), 2<<20)) // more than the sockets hold
+	f.expect(200, "", "PUT", "/bkt/film", bytes.Repeat([]byte("0123456789abcdef"), 2<<20)) // larger than the socket buffers
 	c, _ := f.dial()
 	_, err := io.WriteString(c, headOf(t, sign(t, f.request("GET", "/bkt/film", nil, "Range", "bytes=5-"), aliceKey, aliceSecret, nil)))
 	require.NoError(t, err)
@@ -70,7 +72,7 @@ func TestDeletedKeysAreLogged(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-// What the server breaks off at its end is not the client's doing.
+// A download that Shutdown aborts is not logged as a client disconnect.
 func TestDownloadAbortedByShutdownIsLoggedAsWarning(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -88,8 +90,9 @@ func TestDownloadAbortedByShutdownIsLoggedAsWarning(t *testing.T) {
 	require.NotEqual(t, "ClientClosed", line.ContextMap()["code"])
 }
 
-// A body that cannot be read to its end is visibly short: a client must not take it for whole. If
-// nothing was sent, it gets an error.
+// If a blob is missing in the middle of a download, the response is shorter than its
+// Content-Length, so the client cannot mistake it for the whole object. If nothing has been sent
+// yet, the client gets an error response.
 func TestMissingBlobTruncatesOrFailsDownload(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

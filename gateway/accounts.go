@@ -7,25 +7,27 @@ import (
 	"minikv/gateway/iam"
 )
 
-// Accounts are root and the other users of the configuration, as opposed to the IAM users in the
-// metadata. They may be replaced at any time, also while Open runs. Safe for concurrent use.
+// Accounts holds root and the other users from the configuration, as opposed to the IAM users in
+// the metadata. The users may be replaced at any time, even while Open runs. Accounts is safe for
+// concurrent use.
 type Accounts struct {
 	directory *iam.Directory
 	formerIDs map[string]string
 
 	mu              sync.Mutex
 	users           []iam.User        // as configured, root first
-	activeFormerIDs map[string]string // the formerIDs that own buckets
+	activeFormerIDs map[string]string // the entries of formerIDs whose former ID owns buckets
 }
 
-// NewAccounts returns the accounts of users, of which the first is root. formerIDs, which may be
-// nil, maps configured canonical IDs to those that earlier versions read from the same
-// configuration file. A user keeps its former ID if that owns buckets.
+// NewAccounts returns the Accounts for users, of which the first is root. formerIDs, which may be
+// nil, maps configured canonical IDs to the IDs that earlier releases read from the same
+// configuration file, where they parsed unquoted text as a number (0123 became 83). A user keeps
+// its former ID if that ID owns buckets.
 func NewAccounts(users []iam.User, formerIDs map[string]string) *Accounts {
 	return &Accounts{directory: iam.NewDirectory(users), formerIDs: formerIDs, users: users}
 }
 
-// Directory finds the accounts by access key or ID.
+// Directory returns the directory that looks up the accounts by access key or canonical ID.
 func (a *Accounts) Directory() *iam.Directory { return a.directory }
 
 // Root returns the root account.
@@ -49,7 +51,8 @@ func (a *Accounts) configured() []iam.User {
 	return a.users
 }
 
-// useFormerIDs makes users go on with their former canonical IDs.
+// useFormerIDs replaces the users' configured canonical IDs with the former IDs that formerIDs maps
+// them to.
 func (a *Accounts) useFormerIDs(formerIDs map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"minikv/sigv4"
 )
 
-// raw sends bytes and reads one answer.
+// raw sends the bytes in on a new connection and reads one response.
 func (f *testGateway) raw(in string) *testResponse {
 	f.t.Helper()
 	c, err := net.Dial("tcp", f.addr)
@@ -35,7 +35,8 @@ func (f *testGateway) raw(in string) *testResponse {
 	return &testResponse{resp, body}
 }
 
-// Attack 1.
+// A request is refused if its signature is altered, its access key is unknown, or its path, query
+// or method differs from what was signed.
 func TestAttackSignature(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -67,7 +68,8 @@ func signedAt(t *testing.T, req *http.Request, at time.Time, s sigv4.Signer) *ht
 	return req
 }
 
-// Attack 2.
+// Signatures are refused outside the allowed clock skew, and presigned URLs outside their period of
+// validity.
 func TestAttackTime(t *testing.T) {
 	f := newTestGateway(t)
 	usual := sigv4.Signer{Region: "us-east-1"}
@@ -92,7 +94,8 @@ func TestAttackTime(t *testing.T) {
 	}
 }
 
-// Attack 3.
+// A signature for the wrong region or service is refused, and so is a request with an unsigned
+// x-amz-* header.
 func TestAttackScopeAndUnsignedHeaders(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.RequiredRegion = "us-east-1" })
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -107,7 +110,7 @@ func TestAttackScopeAndUnsignedHeaders(t *testing.T) {
 	require.Equal(t, "us-east-1", a.err(t).Region)
 
 	req := sign(t, f.request("PUT", "/bkt/stolen", nil), aliceKey, aliceSecret, nil)
-	req.Header.Set("X-Amz-Copy-Source", "/bkt/secret") // added by someone on the way
+	req.Header.Set("X-Amz-Copy-Source", "/bkt/secret") // as if added by an attacker in transit
 	a = f.want(f.send(req), 403, "AccessDenied")
 	require.Contains(t, string(a.body), "<HeadersNotSigned>x-amz-copy-source</HeadersNotSigned>")
 	f.expect(404, "NoSuchKey", "GET", "/bkt/stolen", nil)
@@ -115,10 +118,10 @@ func TestAttackScopeAndUnsignedHeaders(t *testing.T) {
 	req = sign(t, f.request("PUT", "/bkt/unsigned-body", nil, "x-amz-meta-a", "b"), aliceKey, aliceSecret, nil)
 	req.Header.Del("X-Amz-Content-Sha256")
 	req.Body, req.ContentLength = io.NopCloser(strings.NewReader("body")), 4
-	f.want(f.send(req), 400, "InvalidRequest") // without the header there can be no body
+	f.want(f.send(req), 400, "InvalidRequest") // a body requires the X-Amz-Content-Sha256 header
 }
 
-// Attack 4.
+// A request with duplicate or conflicting credentials is refused.
 func TestAttackTwoMechanisms(t *testing.T) {
 	f := newTestGateway(t)
 	req := sign(t, f.request("GET", "/", nil), aliceKey, aliceSecret, nil)
@@ -130,8 +133,8 @@ func TestAttackTwoMechanisms(t *testing.T) {
 	target := strings.TrimPrefix(u, "http://"+f.addr)
 	require.Equal(t, 400, f.send(f.request("GET", target+"&X-Amz-Date=20200101T000000Z", nil)).StatusCode)
 	require.Equal(t, 400, f.send(sign(t, f.request("GET", target, nil), aliceKey, aliceSecret, nil)).StatusCode)
-	// The same name in header and query, with the same value (as the AWS SDK for JavaScript v2 has it)
-	// and with another one.
+	// A presigned request may repeat a query parameter as a header with the same value, as the AWS SDK
+	// for JavaScript v2 does, but not with a different value.
 	u, err = sigv4.Signer{AccessKey: aliceKey, SecretKey: aliceSecret, Region: "us-east-1"}.
 		Presign("PUT", "http://"+f.addr+"/bkt/k?x-amz-acl=private", http.Header{"X-Amz-Acl": {"private"}}, time.Minute, time.Now())
 	require.NoError(t, err)
@@ -165,7 +168,7 @@ func (f *testGateway) streamed(target string, mode sigv4.PayloadMode, body []byt
 	if change != nil {
 		raw = change(raw)
 	}
-	if int64(len(raw)) < length { // the length is signed, the rest never comes
+	if int64(len(raw)) < length { // pad the body to the signed Content-Length
 		req.Body = io.NopCloser(bytes.NewReader(append(raw, bytes.Repeat([]byte("\r"), int(length)-len(raw))...)))
 	} else {
 		req.Body = io.NopCloser(bytes.NewReader(raw[:length]))
@@ -173,7 +176,7 @@ func (f *testGateway) streamed(target string, mode sigv4.PayloadMode, body []byt
 	return req
 }
 
-// Attack 6: what is not what was signed or declared stores nothing.
+// An aws-chunked body that differs from its signatures or its declared checksum stores nothing.
 func TestAttackChunks(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -192,7 +195,7 @@ func TestAttackChunks(t *testing.T) {
 			require.Equal(t, crc32Of(body), a.Header.Get("x-amz-checksum-crc32"))
 		}
 	}
-	chunk := func(raw []byte, n int) (from, to int) { // the n-th chunk with its header
+	chunk := func(raw []byte, n int) (from, to int) { // the offsets of chunk n, including its header
 		size := len("10000;chunk-signature=") + 64 + 2 + 64<<10 + 2
 		return n * size, (n + 1) * size
 	}
@@ -226,7 +229,8 @@ func TestAttackChunks(t *testing.T) {
 	f.expect(404, "NoSuchKey", "GET", "/bkt/bad", nil)
 }
 
-// Attack 8, over a real connection.
+// Malformed and ambiguous request heads, as used for request smuggling, get a 400 over a real
+// connection.
 func TestAttackHeads(t *testing.T) {
 	f := newTestGateway(t)
 	for name, c := range map[string]struct{ in, code string }{
@@ -254,7 +258,7 @@ func TestAttackHeads(t *testing.T) {
 	require.Equal(t, "AccessDenied", forged.err(t).Code, "a client's own internal header means nothing")
 }
 
-// Attack 9.
+// Neither response-* parameters nor user metadata can inject response headers.
 func TestAttackHeaderInjection(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

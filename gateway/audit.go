@@ -15,8 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// AuditOwnAction writes an audit record for a change that the gateway made without a request: to a
-// bucket, or to the user, group or policy with the given ARN.
+// AuditOwnAction writes an audit record for a change that the gateway made on its own, without a
+// request. The change is to bucket, or to the user, group or policy with the given ARN.
 func (g *Gateway) AuditOwnAction(action iam.Action, bucket, arn string) {
 	_, operation, _ := strings.Cut(string(action), ":")
 	g.opt.Audit.Write(true, audit.Record{Time: time.Now(), Port: "service", Operation: operation, Action: string(action),

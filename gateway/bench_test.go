@@ -28,7 +28,8 @@ func (d *discard) Header() http.Header         { return d.h }
 func (d *discard) Write(p []byte) (int, error) { return len(p), nil }
 func (d *discard) WriteHeader(status int)      { d.status = status }
 
-// benchServer is the S3 port over the fake store with a bucket and an object of 1 KiB.
+// benchServer returns the S3 handler of a gateway on the fake store, which holds one bucket with an
+// object of 1 KiB.
 func benchServer(b *testing.B) http.Handler {
 	b.Helper()
 	store := newFakeStore()
@@ -55,7 +56,7 @@ func benchServer(b *testing.B) http.Handler {
 	return g.S3()
 }
 
-// guardedContext is the context of requests that came through a guard.
+// guardedContext returns a context like that of a request on a connection from door.Guard.
 func guardedContext(b *testing.B) context.Context {
 	b.Helper()
 	l := newPipeListener()

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Many clients send large documents at once, and stand still before their end: their memory
-// is bounded as that of all bodies, those that come then are told to slow down or get in, and
-// all of it comes back.
+// Many clients send large XML bodies concurrently and stall just before the end. Their memory stays
+// within the body budget, whether each request is admitted or gets SlowDown, and all of it is
+// released afterward.
 func TestLargeXMLBodiesStayWithinMemoryBudget(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.BodyBudgetBytes, c.BodyBudgetWait, c.IdleTimeout = 8<<20, time.Second, time.Hour })
 	objs := f.server.Objects
@@ -45,7 +45,7 @@ func TestLargeXMLBodiesStayWithinMemoryBudget(t *testing.T) {
 			sent <- err
 		}()
 	}
-	for range conns { // those that were refused have a broken pipe
+	for range conns { // a refused client gets a broken pipe, which is ignored
 		<-sent
 	}
 	require.Eventually(t, func() bool { return objs.Memory().Writes > 2<<20 }, time.Minute, 10*time.Millisecond)

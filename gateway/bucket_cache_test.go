@@ -8,7 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// changeBucket replaces the row behind the gateway's back, as another gateway would. nil: deleted.
+// changeBucket replaces a bucket's row without this gateway noticing, as another gateway would. A
+// nil row deletes the bucket.
 func (f *fakeStore) changeBucket(name string, row *metapb.BucketRow) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -18,8 +19,8 @@ func (f *fakeStore) changeBucket(name string, row *metapb.BucketRow) {
 	}
 }
 
-// TestPutDetectsStaleCachedBucket only as far as its decision confirms it: a bucket that another
-// gateway deleted, made anew or gave to someone else is treated as it is now.
+// A PUT may use a cached bucket row, but the commit verifies it. So the PUT sees the current state
+// of a bucket that another gateway has deleted, recreated or given to another owner.
 func TestPutDetectsStaleCachedBucket(t *testing.T) {
 	f := newTestGateway(t)
 	put := func(status int, code string) { t.Helper(); f.expect(status, code, "PUT", "/bkt/k", []byte("x")) }
@@ -35,17 +36,17 @@ func TestPutDetectsStaleCachedBucket(t *testing.T) {
 
 	f.store.changeBucket("bkt", &metapb.BucketRow{Id: []byte("bobs"), Name: "bkt", Owner: "bob-id"})
 	put(403, "AccessDenied")
-	f.want(f.doBob("PUT", "/bkt/k", []byte("x")), 200, "") // the row as alice knew it denies bob
+	f.want(f.doBob("PUT", "/bkt/k", []byte("x")), 200, "") // a stale row with alice as the owner must not deny bob
 	f.store.changeBucket("bkt", &metapb.BucketRow{Id: []byte("alices"), Name: "bkt", Owner: "alice-id"})
 	f.want(f.doBob("PUT", "/bkt/k", []byte("x")), 403, "AccessDenied")
 	put(200, "")
 }
 
-// TestPutUsesCachedBucket by a PUT.
+// A PUT does not read the bucket's row again if the row was read recently.
 func TestPutUsesCachedBucket(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
-	for range 100 { // a second may pass between two on a busy machine
+	for range 100 { // retry, since the cache can expire on a busy machine
 		before := f.store.reads.Load()
 		f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
 		if f.store.reads.Load() == before {

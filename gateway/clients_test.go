@@ -12,8 +12,8 @@ import (
 	"minikv/sigv4"
 )
 
-// SDKs learn a bucket's region from the answer to HEAD, which they may send without credentials or
-// with those of another.
+// SDKs learn a bucket's region from the response to a HEAD request, which they may send anonymously
+// or with the credentials of another account.
 func TestAccessDeniedIncludesBucketRegion(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -39,7 +39,8 @@ func TestHeadersThatAreNotUTF8AreLatin1(t *testing.T) {
 	require.Equal(t, "=?UTF-8?B?TcO8bGxlcg==?=", a.Header.Get("x-amz-meta-name"))
 }
 
-// Clients show code and message only.
+// The message must name the unsupported header, because clients show only the error code and the
+// message.
 func TestNotImplementedNamesTheHeader(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -56,7 +57,7 @@ func TestUploadIDMarkers(t *testing.T) {
 	}
 }
 
-// Two kilobytes of metadata may be many short entries, each with a signed header.
+// The 2 KiB of user metadata may consist of many short entries, each in its own signed header.
 func TestManyMetadataEntries(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -69,8 +70,9 @@ func TestManyMetadataEntries(t *testing.T) {
 	require.Equal(t, "v", a.Header.Get("x-amz-meta-149"))
 }
 
-// The AWS SDK for JavaScript, version 2, leaves in a presigned URL what its user asked for, signs
-// it as headers too (but for the content type), and its user sends the headers.
+// The AWS SDK for JavaScript v2 puts the request's options into the query of a presigned URL, and
+// also signs them as headers, except for the content type. The client then sends them as headers
+// too.
 func TestURLsOfJavaScriptV2(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -87,7 +89,7 @@ func TestURLsOfJavaScriptV2(t *testing.T) {
 	require.Equal(t, "image/jpeg", a.Header.Get("Content-Type"))
 	require.Equal(t, "no-cache", a.Header.Get("Cache-Control"))
 
-	// Those in the query that begin with x-amz- need not be sent again.
+	// Query parameters that begin with x-amz- do not have to be repeated as headers.
 	u, err = signer.Presign("PUT", "http://"+f.addr+"/bkt/k?x-amz-meta-a=c++d&x-amz-tagging=a%3Db",
 		http.Header{"X-Amz-Meta-A": {"c  d"}, "X-Amz-Tagging": {"a=b"}}, time.Minute, time.Now())
 	require.NoError(t, err)

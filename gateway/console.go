@@ -12,15 +12,15 @@ import (
 
 // ConsoleOptions configure the web console. The zero value serves it at /console/ on the REST port.
 type ConsoleOptions struct {
-	// Listener, if set, is a further port that serves only the console.
+	// Listener, if set, is an additional port that serves only the console.
 	Listener net.Listener
-	// URL is the public URL of the console, with a final slash, and S3URL that of the S3 API. By
-	// default, both follow from the host that the browser uses.
+	// URL is the public URL of the console, with a final slash, and S3URL is the public URL of the S3
+	// API. By default, both are derived from the host name that the browser uses.
 	URL   *url.URL
 	S3URL string
 	// Plaintext allows sign-in by access key without TLS from other machines.
 	Plaintext bool
-	// NoRedirect keeps the S3 port from sending browsers to Listener.
+	// NoRedirect stops the S3 port from redirecting browsers to the console on Listener.
 	NoRedirect bool
 	// SessionDuration is how long a sign-in lasts. The default is 12 hours.
 	SessionDuration time.Duration
@@ -32,7 +32,9 @@ type ConsoleOIDC struct {
 	Issuer, ClientID, ClientSecret string
 	Label                          string   // the provider's name on the sign-in page
 	Scopes                         []string // requested in addition to openid
-	Roles                          []string // names or ARNs to try in order; empty: all roles of root's account
+	// Roles are the names or ARNs of the roles to try, in order. If it is empty, all roles of root's
+	// account are tried.
+	Roles []string
 }
 
 // newConsole builds the console, which shares the metrics of the REST port.
@@ -56,7 +58,7 @@ func (g *Gateway) newConsole(meter *door.Meter) *console.Server {
 	})
 }
 
-// openConsole gives the console the parts that need the store.
+// openConsole connects the console to the services that are available only once the store is open.
 func (g *Gateway) openConsole() {
 	provider := &g.opt.Console.OIDC
 	g.console.Open(console.Backend{
@@ -65,8 +67,9 @@ func (g *Gateway) openConsole() {
 	})
 }
 
-// consoleURL returns where the S3 port sends a browser, or nil if the console has no port of its
-// own: the REST port is often not reachable by the clients of S3.
+// consoleURL returns the function that gives the URL to which the S3 port redirects browsers. It
+// returns nil if the console has no port of its own, because S3 clients often cannot reach the REST
+// port.
 func (g *Gateway) consoleURL() func(host string) string {
 	if g.console == nil || g.opt.Console.Listener == nil || g.opt.Console.NoRedirect {
 		return nil
@@ -74,7 +77,8 @@ func (g *Gateway) consoleURL() func(host string) string {
 	return func(host string) string { return g.console.URLFor(g.opt.Console.Listener.Addr(), host) }
 }
 
-// sharesConsoleOrigin returns nil unless the console's public URL is known.
+// sharesConsoleOrigin returns a function that reports whether a request is for the console's public
+// host. It returns nil unless the console's public URL is configured.
 func (g *Gateway) sharesConsoleOrigin() func(*http.Request) bool {
 	if g.console == nil || g.opt.Console.URL == nil {
 		return nil

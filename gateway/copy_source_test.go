@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A '+' in the name of a source is a space, as S3 has it. Where there is only the key with
-// a plus, it was meant.
+// A '+' in x-amz-copy-source stands for a space, as on S3. If only the key with a literal '+'
+// exists, that key is copied.
 func TestPlusInCopySource(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

@@ -22,7 +22,8 @@ func Guard(l net.Listener, config *tls.Config, idle time.Duration) net.Listener 
 	return door.Guard(l, config, idle)
 }
 
-// RefusedHead reports whether a request stands in for a head that Guard has refused, and why.
+// RefusedHead reports whether r is the placeholder for a malformed request that Guard has refused,
+// and returns the S3 error code and message.
 //
 // Deprecated: use door.Refused.
 func RefusedHead(r *http.Request) (code, message string, refused bool) {

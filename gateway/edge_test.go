@@ -33,7 +33,8 @@ func TestConditionsAreNeverIgnored(t *testing.T) {
 	f.expect(200, "", "GET", "/bkt/k", nil)
 }
 
-// The answers for a delete marker, which this store cannot make yet.
+// TestDeleteMarkerResponses checks the responses to reading a delete marker. The fake store has no
+// versioning, so the test marks the row directly.
 func TestDeleteMarkerResponses(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -87,7 +88,7 @@ func TestStreamingInChunkedTransferCoding(t *testing.T) {
 	f.want(f.send(req), 411, "MissingContentLength")
 }
 
-// Attack 10.
+// XML bodies with too many elements, entity declarations, deep nesting or no content are refused.
 func TestAttackXML(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -109,7 +110,7 @@ func TestAttackXML(t *testing.T) {
 	require.Equal(t, 400, a.StatusCode, "%s", a.body)
 }
 
-// HTTP/2 comes without the guard; its header section has the same bound.
+// HTTP/2 requests bypass the guard, but their headers have the same size limit.
 func TestLargeHeadersOverHTTP2(t *testing.T) {
 	conf, pool := testCertificate(t)
 	f := newTestGateway(t, func(c *Options) { c.TLS = conf })
@@ -126,7 +127,7 @@ func TestLargeHeadersOverHTTP2(t *testing.T) {
 	require.Equal(t, "RequestHeaderSectionTooLarge", (&testResponse{resp, body}).err(t).Code)
 }
 
-// Requests sent ahead on one connection are answered in order.
+// Pipelined requests on one connection get their responses in order.
 func TestPipelining(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// One row for each error of S3: code and status through the real front door.
+// TestErrorTable checks the HTTP status and the error code of each S3 error, through a real HTTP
+// server.
 func TestErrorTable(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -103,7 +104,7 @@ func TestErrorTable(t *testing.T) {
 		{204, "", "DELETE", "/bkt/none", nil, []string{"x-amz-bypass-governance-retention", "true"}},
 		{403, "AccessDenied", "GET", "/bkt/k", nil, []string{"x-amz-expected-bucket-owner", "222222222222"}},
 		{200, "", "GET", "/bkt/k", nil, []string{"x-amz-expected-bucket-owner", "111111111111"}},
-		{200, "", "PUT", "/bkt", nil, []string{"x-amz-expected-bucket-owner", "222222222222"}}, // nobody's until then
+		{200, "", "PUT", "/bkt", nil, []string{"x-amz-expected-bucket-owner", "222222222222"}}, // CreateBucket ignores the expected owner
 		{400, "InvalidBucketOwnerAWSAccountID", "GET", "/bkt/k", nil, []string{"x-amz-expected-bucket-owner", "alice-id"}},
 		{400, "InvalidBucketOwnerAWSAccountID", "GET", "/bkt", nil, []string{"x-amz-expected-bucket-owner", ""}},
 		{400, "InvalidBucketOwnerAWSAccountID", "PUT", "/bkt/c", nil, []string{"x-amz-copy-source", "/bkt/k", "x-amz-source-expected-bucket-owner", "1111111111112"}},
@@ -140,13 +141,13 @@ func TestErrorTable(t *testing.T) {
 		{405, "MethodNotAllowed", "HEAD", "/bkt?versioning", nil, nil},
 		{405, "MethodNotAllowed", "HEAD", "/none/k?tagging", nil, nil},
 		{409, "BucketNotEmpty", "DELETE", "/bkt", nil, nil},
-		{200, "", "PUT", "/bkt", nil, nil}, // one's own again, in us-east-1
+		{200, "", "PUT", "/bkt", nil, nil}, // recreating your own bucket succeeds in us-east-1
 		{412, "PreconditionFailed", "POST", "/bkt", hello, nil},
 		{416, "InvalidRange", "GET", "/bkt/k", nil, []string{"range", "bytes=5-"}},
 		{416, "InvalidRange", "GET", "/bkt/k", nil, []string{"range", "bytes=-0"}},
 		{416, "InvalidPartNumber", "GET", "/bkt/k?partNumber=2", nil, nil},
 		{416, "InvalidPartNumber", "HEAD", "/bkt/k?partNumber=10000", nil, nil},
-		{200, "", "GET", "/bkt/empty?partNumber=1", nil, nil}, // no range has no bytes
+		{200, "", "GET", "/bkt/empty?partNumber=1", nil, nil}, // 200, since a range cannot be empty
 		{200, "", "HEAD", "/bkt/empty?partNumber=1", nil, nil},
 		{416, "InvalidPartNumber", "GET", "/bkt/empty?partNumber=2", nil, nil},
 		{206, "", "HEAD", "/bkt/k?partNumber=1", nil, nil},
@@ -198,7 +199,8 @@ func TestRangeResponses(t *testing.T) {
 	require.NotEmpty(t, a.Header.Get("Last-Modified"))
 }
 
-// What the state machine and the volumes refuse, by kind.
+// Each kind of error from the coordinators and volumes maps to an S3 error, and internal details
+// appear only in the log.
 func TestErrorsOfTheStore(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.CORS = []string{"*"} })
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -244,7 +246,7 @@ func TestOtherAccountsBucketIsDenied(t *testing.T) {
 		{"POST", "/bkt/k?uploads", nil},
 		{"PUT", "/bobs/k", []string{"x-amz-copy-source", "/bkt/k"}}, {"PUT", "/bkt/c", []string{"x-amz-copy-source", "/bkt/k"}},
 		{"PUT", "/bkt/k?partNumber=1&uploadId=0", nil}, {"DELETE", "/bkt/k?uploadId=0", nil}, {"POST", "/bkt/k?uploadId=0", nil},
-		{"GET", "/bkt/k", []string{"if-match", `"x"`}}, // not 412: authorization comes first
+		{"GET", "/bkt/k", []string{"if-match", `"x"`}}, // 403 and not 412, because authorization comes first
 	} {
 		f.want(f.doBob(c.method, c.target, nil, c.header...), 403, "AccessDenied")
 	}
@@ -267,5 +269,7 @@ func TestAnonymous(t *testing.T) {
 	f.want(f.send(f.request("GET", "/no-such-bucket/k", nil)), 404, "NoSuchBucket")
 	f.want(f.send(f.request("OPTIONS", "/bkt/k", nil, "Origin", "http://x", "Access-Control-Request-Method", "GET")), 403, "AccessForbidden")
 	f.want(f.send(f.request("OPTIONS", "/bkt/k", nil)), 400, "BadRequest")
-	f.want(f.send(f.request("GET", "/bkt/k", nil, "Authorization", "")), 403, "AccessDenied") // a field, so not anonymous; but it names no type
+	// An empty Authorization header does not make the request anonymous, but it names no
+	// authentication type either.
+	f.want(f.send(f.request("GET", "/bkt/k", nil, "Authorization", "")), 403, "AccessDenied")
 }

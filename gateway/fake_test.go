@@ -19,16 +19,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeStore is a coordinator and a volume that know just enough for the front door to stand on:
-// buckets and plain objects in maps. Whole-stack behaviour is tested in e2e, against the real ones.
+// fakeStore is a minimal coordinator and volume that keeps buckets and plain objects in maps, which
+// is enough to test the HTTP layer. The tests in e2e cover the whole stack with the real roles.
 type fakeStore struct {
 	mu      sync.Mutex
 	index   uint64
 	buckets map[string]*metapb.BucketRow
-	rows    map[string]*metapb.ObjectRow // bucket id + "/" + key
+	rows    map[string]*metapb.ObjectRow // by bucket ID + "/" + key
 	blobs   map[object.BlobID][]byte
-	doErr   error // given by every Do, if set
-	writes  int   // blobs prepared
+	doErr   error // if not nil, returned by every call of Do
+	writes  int   // the number of blobs prepared
 	reads   atomic.Int64
 }
 

@@ -10,14 +10,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// adoptFormerIDs goes on with the canonical ids that the store has by the names that earlier
-// versions read in the configuration file: see NewAccounts.
+// adoptFormerIDs makes each configured user keep the canonical ID that earlier releases read from
+// the configuration file, if that ID owns buckets. See NewAccounts.
 func (g *Gateway) adoptFormerIDs(ctx context.Context) error {
 	accounts := g.opt.Accounts
 	kept := map[string]string{}
 	for _, u := range accounts.configured() {
 		id := accounts.formerIDs[u.CanonicalID]
-		if id == "" || accounts.directory.ByID(id) != nil { // that may be another's
+		if id == "" || accounts.directory.ByID(id) != nil { // the former ID may belong to another account
 			continue
 		}
 		has, err := g.Objects.ListBuckets(ctx, iam.Service, &metapb.ListBucketsQuery{Owner: id, Limit: 1})
@@ -36,8 +36,8 @@ func (g *Gateway) adoptFormerIDs(ctx context.Context) error {
 	return nil
 }
 
-// storedBucketNames are the REST API's bucket and the default ones, by the names that the store
-// has.
+// storedBucketNames returns the names in the store of the REST API's bucket and then of the default
+// buckets. They differ from the configured names only for Options.FormerBuckets.
 func (g *Gateway) storedBucketNames(ctx context.Context) (names []string, err error) {
 	names = append([]string{g.opt.RESTBucket}, g.opt.DefaultBuckets...)
 	for i := range names {
@@ -48,7 +48,9 @@ func (g *Gateway) storedBucketNames(ctx context.Context) (names []string, err er
 	return names, nil
 }
 
-// storedBucketName is the name of a configured bucket in the store.
+// storedBucketName returns the name in the store of a configured bucket. That is its name from
+// Options.FormerBuckets if the bucket exists only under that name, and the configured name
+// otherwise.
 func (g *Gateway) storedBucketName(ctx context.Context, name string) (string, error) {
 	former := g.opt.FormerBuckets[name]
 	if former == "" {

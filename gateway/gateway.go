@@ -32,11 +32,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// Gateway is a running gateway: the S3 and REST servers, the parts behind them and the background
-// workers. Safe for concurrent use.
+// Gateway is a running gateway: the S3 and REST servers, the components behind them and the
+// background workers. It is safe for concurrent use.
 type Gateway struct {
-	// The parts, for the operations of the admin API and for tests. The Gateway closes them. All
-	// but Callers are nil on a node without the gateway role.
+	// The components are exported for the operations of the admin API and for tests. The Gateway
+	// closes them. All except Callers are nil on a node without the gateway role.
 	Objects    *objects.Objects
 	Origins    *origin.Store
 	Ring       *keyring.Ring
@@ -49,7 +49,7 @@ type Gateway struct {
 	log     *zap.Logger
 	s3      *Server // nil without the gateway role
 	rest    *rest.Server
-	console *console.Server // nil if it is off
+	console *console.Server // nil if the console is disabled
 	issuers *oidc.Verifier
 	notify  *notify.Service
 	feed    *feed.Hub
@@ -57,19 +57,20 @@ type Gateway struct {
 	s3Watches, restWatches *watch.Port // nil without the gateway role
 
 	replication *replication.Service
-	operations  ops.Caller // of the admin API; may be nil
+	operations  ops.Caller // runs the operations of the admin API; may be nil
 
-	serving sync.WaitGroup // the accept loops
+	serving sync.WaitGroup // counts the accept loops
 	failed  chan error
 
-	closers   []func() // in the order of opening
+	closers   []func() // in the order of opening; Close runs them in reverse
 	closeOnce sync.Once
 
+	// a full disk has prevented creating the REST bucket
 	restBucketLacksSpace atomic.Bool
 }
 
-// Open starts a gateway and returns once it serves requests. The REST port answers health checks
-// from the beginning. ctx limits only the start; the gateway runs until Close.
+// Open starts a gateway and returns once it serves requests. The REST port serves health checks
+// while Open is still running. ctx limits only the startup; the gateway runs until Close.
 func Open(ctx context.Context, opt Options) (*Gateway, error) {
 	if opt.Accounts == nil || opt.Connect == nil {
 		return nil, errors.New("gateway.Open: Options.Accounts and Options.Connect are required")
@@ -112,7 +113,8 @@ func (g *Gateway) open(ctx context.Context) error {
 		backend.Attach(g)
 	}
 
-	// The workers. Close stops them in the reverse order, before the parts.
+	// Start the background workers. Close stops them in reverse order, before it closes the
+	// components.
 	g.startWorker(g.maintainKeyRing)
 	g.startWorker(g.feed.Run)
 	g.startWorker(g.runWorkers)
@@ -148,7 +150,8 @@ func (g *Gateway) S3() http.Handler {
 	return g.s3
 }
 
-// Failed delivers the error of a listener that stops accepting connections before Shutdown.
+// Failed returns a channel that receives the error of any listener that stops accepting connections
+// before Shutdown.
 func (g *Gateway) Failed() <-chan error { return g.failed }
 
 // Drain fails readiness checks and closes each connection after its next response, so that load
@@ -192,7 +195,7 @@ func (g *Gateway) Close() {
 	g.closeOnce.Do(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = g.Shutdown(ctx) // it reports only that requests were aborted
+		_ = g.Shutdown(ctx) // its only error is that requests were aborted
 		for _, f := range slices.Backward(g.closers) {
 			f()
 		}

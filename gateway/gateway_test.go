@@ -47,7 +47,8 @@ func TestHealthIsServedBeforeTheStoreIsOpen(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, status("/health/ready"))
 }
 
-// synctest fails these two tests if a goroutine outlives them.
+// synctest fails this test and TestFailedOpenStopsWhatItStarted if a goroutine of the gateway is
+// left running.
 func TestCloseWaitsForWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opt := testOptions(newFakeStore())

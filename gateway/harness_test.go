@@ -20,7 +20,7 @@ import (
 	"minikv/sigv4"
 )
 
-// testGateway is a Gateway on a loopback port, over a fake store.
+// testGateway is a Gateway on a loopback port, backed by a fake store.
 type testGateway struct {
 	t      *testing.T
 	store  *fakeStore
@@ -52,7 +52,8 @@ func newTestGateway(t *testing.T, change ...func(*Options)) *testGateway {
 	return f
 }
 
-// serveTestGateway is newTestGateway on a listener; how to get there is left to the caller.
+// serveTestGateway is like newTestGateway, but serves on l. The caller must set the connect and
+// transport fields.
 func serveTestGateway(t *testing.T, l net.Listener, change ...func(*Options)) *testGateway {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
@@ -75,7 +76,7 @@ func serveTestGateway(t *testing.T, l net.Listener, change ...func(*Options)) *t
 	return f
 }
 
-// testResponse is a response, read to its end.
+// testResponse is an HTTP response with its body read into memory.
 type testResponse struct {
 	*http.Response
 	body []byte
@@ -109,7 +110,7 @@ func (f *testGateway) request(method, target string, body []byte, header ...stri
 	return req
 }
 
-// transport adds nothing of its own.
+// transport is an HTTP transport that neither requests nor decodes gzip compression.
 var transport = &http.Transport{DisableCompression: true}
 
 func (f *testGateway) send(req *http.Request) *testResponse {
@@ -130,19 +131,20 @@ func sign(t *testing.T, req *http.Request, key, secret string, body []byte) *htt
 	return req
 }
 
-// do signs as alice and sends.
+// do sends a request that is signed as alice.
 func (f *testGateway) do(method, target string, body []byte, header ...string) *testResponse {
 	f.t.Helper()
 	return f.send(sign(f.t, f.request(method, target, body, header...), aliceKey, aliceSecret, body))
 }
 
-// as signs as bob and sends.
+// doBob sends a request that is signed as bob.
 func (f *testGateway) doBob(method, target string, body []byte, header ...string) *testResponse {
 	f.t.Helper()
 	return f.send(sign(f.t, f.request(method, target, body, header...), bobKey, bobSecret, body))
 }
 
-// expect does a request as alice and wants an S3 error (or, with code "", success).
+// expect sends a request as alice, and requires the given status and, unless code is empty, the
+// given S3 error code.
 func (f *testGateway) expect(status int, code, method, target string, body []byte, header ...string) *testResponse {
 	f.t.Helper()
 	return f.want(f.do(method, target, body, header...), status, code)

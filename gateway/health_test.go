@@ -13,8 +13,8 @@ import (
 	"minikv/sigv4"
 )
 
-// TestLegacyHealth: probes made for MinIO find what they ask for on the S3 port; a signed request
-// for the same path means an object.
+// MinIO's health check paths work on the S3 port. A signed request for the same path addresses an
+// object instead.
 func TestLegacyHealth(t *testing.T) {
 	var down atomic.Bool
 	f := newTestGateway(t, func(c *Options) {
@@ -65,8 +65,8 @@ func TestLegacyHealth(t *testing.T) {
 	require.Equal(t, 403, status("GET", "/minio/health/lively", f.addr))
 }
 
-// TestMinIOClients: `mc alias set` looks for the code of a HEAD that fails, `mc admin` is told what
-// to use instead.
+// A failed HEAD has the error code header that `mc alias set` reads, and an unsupported `mc admin`
+// call gets a message that names the minikv command to use instead.
 func TestMinIOClients(t *testing.T) {
 	f := newTestGateway(t)
 	a := f.send(sign(t, f.request("HEAD", "/probe-bucket", nil), aliceKey, "not her secret", nil))
@@ -79,7 +79,7 @@ func TestMinIOClients(t *testing.T) {
 	require.Contains(t, a.err(t).Message, "empty region")
 	f.expect(200, "", "PUT", "/minio", nil)
 	f.expect(501, "NotImplemented", "GET", "/?events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&ping=10&prefix=&suffix=", nil)
-	f.expect(200, "", "PUT", "/minio/admin/v3/info", nil) // a key like any other, unless it is signed for no region
+	f.expect(200, "", "PUT", "/minio/admin/v3/info", nil) // an ordinary key, unless signed for an empty region
 
 	r := f.request("GET", "/minio/admin/v3/top/locks", nil)
 	_, err := sigv4.Signer{AccessKey: aliceKey, SecretKey: aliceSecret, Service: "s3"}.Sign(r, sigv4.EmptySHA256, time.Now())

@@ -9,8 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// noGateway is behind the REST port of a node without the role: health, metrics and status
-// answer, data does not.
+// noGateway is the rest.Store of a node without the gateway role. All object operations fail with
+// errs.Unavailable, so the REST port serves only health checks, metrics and the admin API.
 type noGateway struct{}
 
 var (

@@ -18,8 +18,8 @@ func (g *Gateway) openNotify(meta metadata.Store) {
 	g.onClose(g.notify.Close)
 }
 
-// SetNotifyTargets replaces Options.NotifyTargets. Like the two methods below, it needs the gateway
-// role.
+// SetNotifyTargets replaces Options.NotifyTargets. Like NotifyTargets and TestNotifyTarget, it must
+// be called only on a node with the gateway role.
 func (g *Gateway) SetNotifyTargets(targets []notifyconfig.Target) { g.notify.SetTargets(targets) }
 
 // NotifyTargets describes the notification targets, without their secrets.
@@ -27,7 +27,7 @@ func (g *Gateway) NotifyTargets() []ops.NotifyTarget {
 	return g.notify.Targets(g.opt.Accounts.Root().AccountID)
 }
 
-// TestNotifyTarget sends a test event to the target NAME:TYPE.
+// TestNotifyTarget sends a test event to the notification target whose id has the form NAME:TYPE.
 func (g *Gateway) TestNotifyTarget(ctx context.Context, id string) error {
 	return g.notify.Test(ctx, id)
 }

@@ -24,8 +24,8 @@ func (g *Gateway) Operations() []ops.Handler {
 	return append(g.objectOperations().Handlers(), g.replication.Operations()...)
 }
 
-// AddStatusNotes adds what the features of the gateway have to report to the answer of the status
-// operation.
+// AddStatusNotes adds the gateway's notes, such as refused access log deliveries, to the response
+// of the status operation.
 func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	st.Notes = append(st.Notes, g.AccessLogs.Refusals()...)
 	g.objectOperations().AddNotes(ctx, st)

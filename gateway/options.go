@@ -27,8 +27,8 @@ import (
 type Options struct {
 	// Accounts are root and the other users of the configuration.
 	Accounts *Accounts
-	// Connect opens the store. That may take long, so Open calls it once the REST port answers
-	// health checks. The caller closes the store, after the Gateway.
+	// Connect opens the store. That may take a long time, so Open calls it only once the REST port
+	// serves health checks. The caller closes the store, after the Gateway.
 	Connect func(context.Context) (Backend, error)
 
 	// S3 and REST are the listeners of the two ports. A port without a listener is not served.
@@ -40,14 +40,14 @@ type Options struct {
 	// TrustedProxies may set the X-Forwarded-For, -Host and -Proto headers.
 	TrustedProxies []netip.Prefix
 
-	Region         string   // of new buckets and of key ARNs; the default is us-east-1
-	RequiredRegion string   // the only region that requests may be signed for; empty: any
+	Region         string   // for new buckets and KMS key ARNs; default us-east-1
+	RequiredRegion string   // if set, the only region that requests may be signed for
 	Domains        []string // for virtual-hosted-style requests: BUCKET.DOMAIN
-	Websites       []string // domains below which buckets are static websites
+	Websites       []string // domains whose subdomains serve buckets as static websites
 	CORS           []string // allowed origins where no bucket has CORS rules
 
-	// RESTBucket is the bucket that the REST API serves. Open creates it, or, with
-	// RESTBucketOnDemand, the first authenticated request for it does.
+	// RESTBucket is the bucket that the REST API serves. Open creates it, unless RESTBucketOnDemand is
+	// set. Then the first authenticated request for the bucket creates it.
 	RESTBucket         string
 	RESTBucketOnDemand bool
 	RESTAnonymousRoot  bool         // REST requests without credentials act as root
@@ -60,20 +60,23 @@ type Options struct {
 
 	// DefaultBuckets are created for root if they are missing.
 	DefaultBuckets []string
-	// FormerBuckets maps configured bucket names to the names that earlier versions read from the
-	// same configuration file. A bucket that exists under its former name keeps it.
+	// FormerBuckets maps configured bucket names to the names that earlier releases read from the same
+	// configuration file, where they parsed unquoted text as a number. A bucket that exists only under
+	// its former name keeps that name.
 	FormerBuckets map[string]string
-	// Provision, if set, returns a function that creates whatever else the configuration declares.
-	// Open calls that function before it serves, and repeats it in the background until it succeeds.
+	// Provision, if set, returns a function that creates the other resources that the configuration
+	// declares, such as IAM users. Open calls that function before it serves, and retries it in the
+	// background until it succeeds.
 	Provision func(*Gateway) func(context.Context) error
 
-	RingSlots         []keyring.Slot // open the key ring, which encrypts the secrets in the metadata
-	RingKeyPath       string         // where ring.key is, for messages
+	RingSlots         []keyring.Slot // unlock the key ring, which encrypts stored secrets
+	RingKeyPath       string         // the path of ring.key, for log messages
 	Vault             *kms.Vault     // holds master keys; may be nil
 	Encrypt           bool           // apply SSE-S3 unless the request or bucket sets encryption
 	CustomerKeysPlain bool           // accept SSE-C keys without TLS
 
-	// These are described at objects.Options.
+	// The fields from BodyBudgetBytes to LifecycleDay are passed to objects.Options, which describes
+	// them.
 	BodyBudgetBytes int64
 	BodyBudgetWait  time.Duration
 	InlineMax       int
@@ -82,19 +85,22 @@ type Options struct {
 	WriteLimit      time.Duration
 	LifecycleDay    time.Duration
 
-	// Node names this gateway as the holder of workers, the background tasks that one gateway at a
-	// time runs for the whole store. Without a name it runs none: then another gateway must move
-	// the objects that this one stages.
+	// Node is the name under which this gateway claims workers, the background tasks that one gateway
+	// at a time runs for the whole store. If it is empty, the gateway runs no workers, and another
+	// gateway must move the objects that this one stages.
 	Node string
-	// WorkerInterval is how often the gateway looks for their work. The default is one second.
+	// WorkerInterval is how often the gateway checks whether the workers have anything to do. The
+	// default is one second.
 	WorkerInterval time.Duration
 
-	// ReachAllow are the private networks in which origins and OIDC issuers may be called.
+	// ReachAllow lists the private networks that the gateway may connect to, for example for origins
+	// and OIDC issuers.
 	ReachAllow []netip.Prefix
 	// Dial connects to origins, remotes, notification targets and OIDC issuers, once their address
 	// has been allowed. The default is the operating system's network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Now is the clock for signatures and for the moments of soft delete. The default is time.Now.
+	// Now is the clock for verifying signatures and for the points in time of soft delete. The default
+	// is time.Now.
 	Now func() time.Time
 
 	// NotifyTargets can receive bucket notifications.
@@ -103,7 +109,7 @@ type Options struct {
 	S3URL string
 
 	Log     *zap.Logger          // may be nil
-	Metrics *prometheus.Registry // takes the gateway's metrics and is served at /metrics; may be nil
+	Metrics *prometheus.Registry // receives the gateway's metrics; served at /metrics; may be nil
 	Rates   *rates.Limits        // may be nil
 	Audit   *audit.Log           // may be nil; the caller closes it, after the Gateway
 	// Requests observes all requests, for the metrics history and live streams. It may be nil.
@@ -114,14 +120,16 @@ type Options struct {
 	// default is five minutes.
 	LogInterval time.Duration
 
-	// Waiting returns what the start is waiting for, for health checks. It may be nil.
+	// Waiting returns what the startup is waiting for, for the responses to health checks. It may be
+	// nil.
 	Waiting func() []string
-	// ComesBack returns the suffix of 507 messages: when space will be reclaimed. It may be nil.
+	// ComesBack returns a suffix for 507 messages that says when disk space will be reclaimed. It may
+	// be nil.
 	ComesBack func() string
 }
 
-// Backend is the coordinators and volumes as a gateway uses them. Only Metadata is required, and
-// Volumes if there is metadata.
+// Backend connects a gateway to the coordinators and volumes. Metadata is required. Volumes is
+// required too, unless Metadata returns nil.
 type Backend struct {
 	// Metadata waits until the coordinators serve. It returns nil on a node without the gateway
 	// role, which then serves only health checks, metrics and the admin API.
@@ -130,11 +138,12 @@ type Backend struct {
 	// Operations implements the admin API. It is served while Metadata waits, since an operator may
 	// have to repair the cluster first.
 	Operations ops.Caller
-	// Attach is called as soon as the parts of the gateway exist, before they read any object.
+	// Attach, if not nil, is called as soon as the gateway's components exist, before they read any
+	// object.
 	Attach func(*Gateway)
 
 	Ready        func(context.Context) error        // for readiness checks
-	Status       func(context.Context) (any, error) // the "store" of /admin/status
+	Status       func(context.Context) (any, error) // returns the "store" field of /admin/status
 	Distance     func(*metapb.VolumeRow) int        // see objects.Options
 	Slow         func(volume uint32) bool           // see objects.Options
 	Away, Full   func(volume uint32) bool           // see objects.Options
@@ -149,6 +158,6 @@ func Connected(meta objects.Metadata, volumes objects.Volumes) func(context.Cont
 	return func(context.Context) (Backend, error) { return Backend{Metadata: metadata, Volumes: volumes}, nil }
 }
 
-// OptionError reports an option whose value cannot be used with this store, so that trying again
-// does not help.
+// OptionError reports an option whose value cannot be used with this store. Retrying Open does not
+// help.
 type OptionError struct{ error }

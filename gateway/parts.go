@@ -28,12 +28,13 @@ import (
 // originIdle is how many idle connections to the origins of buckets are kept.
 const originIdle = 64
 
-// outbound returns the options of a client for outside servers that keeps idle connections open.
+// outbound returns the options for a client that connects to external servers. idle is how many
+// idle connections the client keeps open.
 func (o *Options) outbound(idle int) reach.Options {
 	return reach.Options{Allowed: o.ReachAllow, Dial: o.Dial, Idle: idle}
 }
 
-// openParts builds the parts that all protocols share.
+// openParts builds the components that all protocols share.
 func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	opt, directory := &g.opt, g.opt.Accounts.directory
 	g.Ring = keyring.New(meta, opt.RingSlots...)
@@ -71,7 +72,8 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	return opt.Metrics.Register(&telemetry.Gauges{Samples: g.samples})
 }
 
-// openObjects opens the object layer over the metadata as it appears with the origins of buckets.
+// openObjects opens the object layer. It reads the metadata through origin.Store, which adds the
+// objects of a bucket's origin that have not been copied yet.
 func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	opt := &g.opt
 	var encrypt objects.Encryption
@@ -94,7 +96,8 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	g.onClose(g.Origins.Close)
 }
 
-// runWorkers takes this gateway's share of the tasks that run once in the whole store.
+// runWorkers runs this gateway's share of the background tasks that only one gateway at a time runs
+// for the whole store.
 func (g *Gateway) runWorkers(ctx context.Context) {
 	if g.opt.Node == "" {
 		return
@@ -105,7 +108,8 @@ func (g *Gateway) runWorkers(ctx context.Context) {
 	})
 }
 
-// maintainKeyRing re-encrypts secrets after a rotation, and logs when the ring does not open.
+// maintainKeyRing re-encrypts stored secrets after a key rotation, and logs an error when the key
+// ring cannot be unlocked.
 func (g *Gateway) maintainKeyRing(ctx context.Context) {
 	g.Ring.Tend(ctx, func(err error) {
 		switch {
@@ -119,7 +123,8 @@ func (g *Gateway) maintainKeyRing(ctx context.Context) {
 	})
 }
 
-// warnAboutKeys is called once in the life of a store, for its first encrypted object.
+// warnAboutKeys logs a reminder to back up the encryption keys. It is called once in the life of a
+// store, for its first encrypted object.
 func (g *Gateway) warnAboutKeys() {
 	places := g.Ring.SlotNames()
 	if i := slices.Index(places, "ring.key"); i >= 0 && g.opt.RingKeyPath != "" {

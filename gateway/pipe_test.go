@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// pipeListener gives connections within the process, for tests whose time is made up
-// (testing/synctest).
+// pipeListener is a listener for in-memory connections, for tests that run on the fake clock of
+// testing/synctest.
 type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -51,8 +51,8 @@ func (l *pipeListener) dial() (net.Conn, error) {
 	}
 }
 
-// newPipeGateway is newTestGateway without a port. Connections have no buffers: who writes
-// waits for who reads.
+// newPipeGateway is like newTestGateway, but uses in-memory connections. They are unbuffered, so a
+// write blocks until the other end reads.
 func newPipeGateway(t *testing.T, change ...func(*Options)) *testGateway {
 	t.Helper()
 	l := newPipeListener()

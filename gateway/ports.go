@@ -16,7 +16,8 @@ import (
 	"minikv/sigv4"
 )
 
-// serveREST starts the REST port, which answers only health checks and metrics until it is opened.
+// serveREST starts the REST port. Until the store is open, the port serves only health checks,
+// metrics and admin operations.
 func (g *Gateway) serveREST() {
 	opt, directory := &g.opt, g.opt.Accounts.directory
 	cfg := rest.Config{
@@ -32,7 +33,8 @@ func (g *Gateway) serveREST() {
 		cfg.Metrics = telemetry.MetricsHandler(opt.Metrics)
 	}
 	if opt.S3 != nil {
-		_, cfg.S3Port, _ = net.SplitHostPort(opt.S3.Addr().String()) // without a port, none is named
+		// If the address has no port number, S3Port stays empty and error messages omit it.
+		_, cfg.S3Port, _ = net.SplitHostPort(opt.S3.Addr().String())
 	}
 	guard := door.Guard
 	if opt.Console != nil {
@@ -71,16 +73,18 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 	return err
 }
 
-// accept runs the accept loop of a port until Shutdown, and reports if it ends earlier.
+// accept runs the accept loop of a port in the background until Shutdown. If the loop fails
+// earlier, its error is sent to the Failed channel.
 func (g *Gateway) accept(serve func(net.Listener) error, l net.Listener) {
 	g.serving.Go(func() {
 		if err := serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			g.failed <- err // it has room for all ports
+			g.failed <- err // never blocks, since the buffer has room for all ports
 		}
 	})
 }
 
-// registerer returns Options.Metrics as an interface that is nil if the registry is.
+// registerer returns Options.Metrics as a prometheus.Registerer. For a nil registry it returns a
+// nil interface, not one that holds a nil pointer.
 func (g *Gateway) registerer() prometheus.Registerer {
 	if g.opt.Metrics == nil {
 		return nil

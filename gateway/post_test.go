@@ -21,23 +21,25 @@ import (
 	"minikv/sigv4"
 )
 
-// upload is a form upload. Its policy has a condition for each field, unless it has conditions.
+// upload describes a form upload (PostObject). If conditions is nil, its policy gets one condition
+// for each field.
 type upload struct {
-	fields          []string // names and values
+	fields          []string // alternating names and values
 	conditions      []any
-	extraConditions []any // conditions besides
+	extraConditions []any // appended to the policy's conditions
 	expires         time.Duration
 	unsigned        bool
 	v2              bool
-	secret          string
-	filename        string // as sent between quotes; "-": the file is text
-	file            string
-	tail            string // what follows the file
+	// appended to alice's secret, to make it wrong
+	secret   string
+	filename string // as sent between quotes; "-" sends no file name
+	file     string
+	tail     string // form data that follows the file
 }
 
 const day = 24 * time.Hour
 
-// body writes the form as browsers do.
+// body encodes the form as multipart/form-data, as browsers do.
 func (u upload) body() []byte {
 	fields, signature := u.fields, ""
 	if !u.unsigned {
@@ -70,7 +72,7 @@ func (u upload) sign(fields []string) (signed []string, signature string) {
 		conditions = []any{map[string]string{"bucket": "bkt"}}
 		for i := 0; i < len(fields); i += 2 {
 			if i > 1 && strings.EqualFold(fields[i], fields[i-2]) {
-				continue // one value with the field before it
+				continue // a repeated field is joined with the previous one
 			}
 			value, _, _ := strings.Cut(fields[i+1], "${")
 			conditions = append(conditions, []string{"starts-with", "$" + fields[i], value})
@@ -148,7 +150,7 @@ func TestPostObject(t *testing.T) {
 	}
 }
 
-// What browsers and curl send as names of files.
+// TestPostObjectFileNames covers the kinds of file names that browsers and curl send.
 func TestPostObjectFileNames(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -172,8 +174,9 @@ func TestPostObjectFileNames(t *testing.T) {
 	}
 }
 
-// TestPostObjectRefusals has the checks in their order: each upload has the faults of the rows
-// below it, too, as far as they go together. Nothing is stored.
+// TestPostObjectRefusals lists the checks of a form upload in the order in which they run. Where
+// possible, each upload also has the errors of later rows, to prove that order. None of the uploads
+// stores anything.
 func TestPostObjectRefusals(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -249,7 +252,8 @@ func TestPostObjectRefusals(t *testing.T) {
 	require.Equal(t, before, f.store.index)
 }
 
-// What follows the file does not count, and the connection serves on.
+// A form upload works in both addressing styles. Fields after the file are ignored, and the
+// connection stays usable.
 func TestPostObjectVirtualHost(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

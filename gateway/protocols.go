@@ -36,8 +36,8 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 	}
 }
 
-// Extensions returns the names of the operations that are in no table of an exported package, for
-// the access control test. Each name begins with its API: minio-s3, minio-admin, standby or
+// Extensions returns the names of the operations that no exported package lists, so that the access
+// control test can cover them. Each name begins with its API: minio-s3, minio-admin, standby or
 // console.
 func Extensions() (names []string) {
 	for _, op := range s3api.MinIOOperations() {

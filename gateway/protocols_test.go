@@ -15,8 +15,8 @@ func TestEachProtocolWritesItsOwnErrors(t *testing.T) {
 	for _, c := range []struct {
 		name, method, host, target string
 		header                     []string
-		service, region            string // of the signature; no service: unsigned
-		operation                  string // in the log
+		service, region            string // the signature's scope; an empty service means unsigned
+		operation                  string // the operation name in the log
 		contentType, body          string
 	}{
 		{"S3", "GET", "", "/none/k", nil, "s3", "us-east-1", "GetObject", "application/xml", "?>\n<Error><Code>NoSuchBucket"},
@@ -42,7 +42,8 @@ func TestEachProtocolWritesItsOwnErrors(t *testing.T) {
 			require.Equal(t, c.contentType, a.Header.Get("Content-Type"))
 			require.Contains(t, string(a.body), c.body)
 			require.Equal(t, f.logLine(c.operation).ContextMap()["request_id"], a.Header.Get("x-amz-request-id"))
-			if c.name != "KMS" { // browsers refuse a response that repeats this header
+			// The header must appear exactly once, because browsers refuse a response that repeats it.
+			if c.name != "KMS" {
 				require.Equal(t, []string{"*"}, a.Header.Values("Access-Control-Allow-Origin"))
 			}
 		})

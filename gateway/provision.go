@@ -18,9 +18,9 @@ import (
 
 const leaderRetryInterval = 500 * time.Millisecond
 
-// retryUntilLeader does what a start needs of the coordinators, and again as long as only a leader
-// lacks: an election may last longer than one request waits, and a process that ended then would
-// not come back by itself.
+// retryUntilLeader runs a startup step that needs the coordinators, and retries it as long as it
+// fails for lack of a leader. An election can outlast the timeout of one request, and a process
+// that exited for that reason would not restart on its own.
 func (g *Gateway) retryUntilLeader(ctx context.Context, do func() error) error {
 	for {
 		err := do()
@@ -61,14 +61,17 @@ func (g *Gateway) openBuckets(ctx context.Context) (restBucket string, err error
 	return names[0], nil
 }
 
-// createBuckets creates buckets owned by root, and returns those for which there is no room. A
-// bucket may exist already, but the REST bucket must be root's.
+// createBuckets creates buckets owned by root, and returns the names of those that could not be
+// created for lack of disk space. A bucket may already exist, but the REST bucket must then belong
+// to root.
 func (g *Gateway) createBuckets(ctx context.Context, names []string) (lacking []string, err error) {
 	owner := g.opt.Accounts.Root().CanonicalID
 	for _, name := range names {
 		system := name == g.opt.RESTBucket
 		_, err := g.Objects.CreateBucket(ctx, serviceAsk(iam.CreateBucket, name), &metapb.CreateBucket{Owner: owner, Region: g.opt.Region, System: system}, nil)
-		if errs.Is(err, errs.StorageFull) { // which is found out before what is there
+		// A full disk is reported before the bucket's existence is checked, so the bucket may already
+		// exist.
+		if errs.Is(err, errs.StorageFull) {
 			if row, _ := g.Objects.Bucket(ctx, serviceAsk(iam.ListBucket, name)); row.GetOwner() == owner {
 				continue
 			}
@@ -91,14 +94,14 @@ func (g *Gateway) createBuckets(ctx context.Context, names []string) (lacking []
 	return lacking, nil
 }
 
-// serviceAsk is a question of this process about a bucket.
+// serviceAsk returns an authorization request by the server itself for an action on a bucket.
 func serviceAsk(action iam.Action, bucket string) objects.Ask {
 	return objects.Ask{Who: iam.Service, Action: action, Bucket: object.Bucket(bucket)}
 }
 
 const createRetryInterval = 2 * time.Second
 
-// createBucketsLater makes buckets once there is room for them.
+// createBucketsLater starts a worker that creates the named buckets once disk space is available.
 func (g *Gateway) createBucketsLater(names []string) {
 	if len(names) == 0 {
 		return
@@ -117,7 +120,7 @@ func (g *Gateway) createBucketsLater(names []string) {
 				return
 			}
 			left, err := g.createBuckets(ctx, names)
-			if err != nil { // a leader is missing, or somebody made the bucket
+			if err != nil { // there is no leader, or another account took the name
 				g.log.Debug("cannot create the buckets", zap.Error(err))
 				continue
 			}

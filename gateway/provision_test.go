@@ -13,8 +13,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestStartOutlastsAnElection: what a start needs of the coordinators is asked for until one leads;
-// another error ends it.
+// A startup step is retried until the coordinators have a leader. Any other error ends the retries.
 func TestStartOutlastsAnElection(t *testing.T) {
 	g := &Gateway{log: zap.NewNop()}
 	synctest.Test(t, func(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"minikv/sigv4"
 )
 
-// TestLocationConstraints: a region's own name everywhere, us-east-1 included, and EU for eu-west-1
-// only.
+// CreateBucket accepts the server's own region as the location constraint, even if that is
+// us-east-1. It accepts the alias EU only in eu-west-1.
 func TestLocationConstraints(t *testing.T) {
 	body := func(location string) []byte {
 		return []byte("<CreateBucketConfiguration><LocationConstraint>" + location + "</LocationConstraint></CreateBucketConfiguration>")
@@ -34,8 +34,8 @@ func TestLocationConstraints(t *testing.T) {
 	}
 }
 
-// Unless a region was set, requests may be signed for any, and a bucket is where its owner wants
-// it.
+// Unless a region is required, requests may be signed for any region, and a bucket reports the
+// region that it was created for.
 func TestAnyRegion(t *testing.T) {
 	f := newTestGateway(t)
 	for location, told := range map[string]string{
@@ -52,7 +52,7 @@ func TestAnyRegion(t *testing.T) {
 
 func TestOtherRegion(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.RequiredRegion = "eu-test-1" })
-	a := f.expect(200, "", "PUT", "/bkt", nil) // signed for us-east-1, which works everywhere
+	a := f.expect(200, "", "PUT", "/bkt", nil) // a signature for us-east-1 is accepted in any region
 	require.Equal(t, "/bkt", a.Header.Get("Location"))
 	f.expect(409, "BucketAlreadyOwnedByYou", "PUT", "/bkt", nil)
 	f.expect(200, "", "PUT", "/bkt2", []byte("<CreateBucketConfiguration><LocationConstraint>eu-test-1</LocationConstraint></CreateBucketConfiguration>"))

@@ -12,7 +12,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// restStore is the store as the REST API sees it.
+// restStore returns the rest.Store for the REST API.
 func (g *Gateway) restStore() rest.Store {
 	store := diskFullStore{rest.Over(g.Objects), g}
 	if !g.opt.RESTBucketOnDemand {
@@ -21,12 +21,14 @@ func (g *Gateway) restStore() rest.Store {
 	return &onDemandStore{Store: store, g: g}
 }
 
-// onDemandStore creates the bucket of the REST API at the first request for it that has
-// credentials.
+// onDemandStore is a rest.Store that creates the REST API's bucket on the first authenticated
+// request for it.
 type onDemandStore struct {
 	rest.Store
-	g      *Gateway
-	exists atomic.Bool // and belongs to root; it cannot be deleted
+	g *Gateway
+	// exists is set once the bucket is known to exist and belong to root. It is never reset, because
+	// the REST bucket cannot be deleted.
+	exists atomic.Bool
 }
 
 func (d *onDemandStore) create(ctx context.Context, ask objects.Ask) error {
@@ -98,8 +100,8 @@ func (d *onDemandStore) Batch(ctx context.Context, ask objects.Ask, ops []object
 	return d.Store.Batch(ctx, ask, ops)
 }
 
-// diskFullStore says of the bucket of the REST API that there is no room for it, as long as that is
-// why it is not there.
+// diskFullStore is a rest.Store that reports errs.StorageFull instead of errs.NoSuchBucket while a
+// full disk prevents creating the REST API's bucket.
 type diskFullStore struct {
 	rest.Store
 	g *Gateway

@@ -33,69 +33,78 @@ import (
 	"minikv/sigv4"
 )
 
-// Config of a Server. Objects and Directory are required.
+// Config configures a Server. Objects and Directory are required.
 type Config struct {
 	Objects   *objects.Objects
 	Directory *iam.Directory
-	Callers   *callers.Callers    // nil: those of Directory
-	Identity  *identity.Directory // nil: IAM is not implemented
-	Region    string              // that requests must be signed for; if empty, any, and buckets are in us-east-1 unless made for another
-	Domains   []string            // for virtual-host style: bucket.<domain>
-	Websites  []string            // domains below which buckets are websites
-	CORS      []string            // origins whose pages may use what has no CORS rules of its own, with one '*' each; nil: none
-	Log       *zap.Logger
-	Audit     *audit.Log            // nil: none
-	Rates     *rates.Limits         // nil: none
-	Metrics   prometheus.Registerer // nil: none
-	Now       func() time.Time      // for signatures; time.Now if nil
+	Callers   *callers.Callers    // if nil, only the accounts of Directory can authenticate
+	Identity  *identity.Directory // if nil, IAM actions are not implemented
+	// Region is the region that requests must be signed for. If it is empty, any region is accepted,
+	// and buckets are in us-east-1 unless they are created for another region.
+	Region   string
+	Domains  []string // for virtual-hosted-style requests: BUCKET.DOMAIN
+	Websites []string // domains whose subdomains serve buckets as static websites
+	// CORS lists the origins that are allowed where no bucket has CORS rules of its own. Each may
+	// contain one '*' as a wildcard.
+	CORS    []string
+	Log     *zap.Logger
+	Audit   *audit.Log            // may be nil
+	Rates   *rates.Limits         // may be nil
+	Metrics prometheus.Registerer // may be nil
+	Now     func() time.Time      // for signatures; time.Now if nil
 
-	// IdleTimeout ends a body or an answer of which not one byte has moved for so long. 60 s if zero.
+	// IdleTimeout aborts a request body or response that stalls for this long. The default is one
+	// minute.
 	IdleTimeout time.Duration
-	// TrustedProxies may say in X-Forwarded-Host which Host the client signed.
+	// TrustedProxies are the proxies whose X-Forwarded-Host header is accepted as the host that the
+	// client signed.
 	TrustedProxies []netip.Prefix
-	// AccessLog takes lines about requests for buckets that want some. nil: none do.
+	// AccessLog receives the requests to buckets that have access logging enabled. If it is nil, no
+	// access logs are written.
 	AccessLog *accesslog.Log
-	// Bound names a bucket that can't be deleted, since the native API shows it. "": none.
+	// Bound, if not empty, names the bucket of the REST API, which S3 clients cannot delete.
 	Bound string
-	// Ready says whether requests are served, for who asks after health. nil: as long as the server
-	// runs.
+	// Ready is the readiness check, and returns an error if requests cannot be served. If it is nil,
+	// the server is ready until Drain.
 	Ready func(context.Context) error
-	// ComesBack is a sentence, after a space, on which room comes back and when, for clients that are
-	// refused for want of it. nil, "": none.
+	// ComesBack, if not nil, returns a suffix for 507 messages that says when disk space will be
+	// reclaimed. The suffix is empty or begins with a space.
 	ComesBack func() string
-	// Encrypts: the store seals objects of buckets that say nothing about it.
+	// Encrypts indicates that the store encrypts objects by default, in buckets that have no
+	// encryption configuration.
 	Encrypts bool
-	// CustomerKeysPlain: clients may send keys of their own without TLS.
+	// CustomerKeysPlain allows clients to send SSE-C keys without TLS.
 	CustomerKeysPlain bool
-	// DefaultMaster is the ARN that clients are told of the store's own key.
+	// DefaultMaster is the ARN that responses report for the store's default KMS key.
 	DefaultMaster string
-	// TLS, if set, is what Serve speaks. Its NextProtos are replaced.
+	// TLS, if set, makes Serve use TLS. Its NextProtos field is ignored.
 	TLS *tls.Config
 
-	consoleURL          func(host string) string // where browsers are sent; may be nil
+	consoleURL          func(host string) string // the redirect target for browsers; may be nil
 	sharesConsoleOrigin func(*http.Request) bool // may be nil
 
-	replication *replication.Service // set by Open; nil: buckets cannot be replicated
+	replication *replication.Service // set by Open; nil disables bucket replication
 
-	// Set by Open, for live streams.
+	// Open sets requests, operations and watches, which serve live streams and admin operations.
 	requests   *monitor.Requests
 	operations ops.Caller
 	watches    *watch.Port
 
-	notify *notify.Service // set by Open; nil: there are no notification targets
-	meta   metadata.Store  // for the requests of primaries; nil: they are not served
+	notify *notify.Service // set by Open; nil if there are no notification targets
+	// meta serves the requests that a primary sends to its standby. If it is nil, they are not served.
+	meta metadata.Store
 }
 
-// Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which
-// builds them. Safe for concurrent use.
+// Server serves only the S3 port, using components that the caller has built. Most programs should
+// use Open, which builds them. A Server is safe for concurrent use.
 type Server struct {
 	port  *s3port.Port
-	api   s3port.Protocol // S3 itself
+	api   s3port.Protocol // the S3 API, as opposed to the port's other protocols
 	tls   *tls.Config
 	ready func(context.Context) error // may be nil
 }
 
-// New makes a Server; call Serve, or use it as an http.Handler.
+// New returns a Server. Call Serve, or use the Server as an http.Handler.
 func New(cfg Config) (*Server, error) {
 	if cfg.Objects == nil || cfg.Directory == nil {
 		return nil, errors.New("gateway: Objects and Directory are required")
@@ -129,7 +138,7 @@ func normalizeDomains(domains []string) (out []string) {
 	return out
 }
 
-// Serve answers on the listener until Shutdown, and then returns http.ErrServerClosed.
+// Serve serves requests on l until Shutdown, and then returns http.ErrServerClosed.
 func (s *Server) Serve(l net.Listener) error {
 	return s.port.Door.Serve(door.Guard(l, s.tls, s.port.IdleTimeout))
 }
@@ -137,7 +146,8 @@ func (s *Server) Serve(l net.Listener) error {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.port.ServeHTTP(w, r) }
 
-// serveAPI serves a request as one of S3, whatever other protocol its host or path would select.
+// serveAPI serves a request with the S3 API, even if its host or path would select another
+// protocol.
 func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) { s.port.ServeProtocol(s.api, w, r) }
 
 // Drain fails readiness checks and closes each connection after its next response, so that load

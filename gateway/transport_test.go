@@ -30,7 +30,7 @@ import (
 	"minikv/sigv4"
 )
 
-// head gives the bytes of a request's head as they go on the wire.
+// headOf returns the request line and headers of req as they are sent on the connection.
 func headOf(t *testing.T, req *http.Request) string {
 	t.Helper()
 	b, err := httputil.DumpRequest(req, false)
@@ -47,7 +47,8 @@ func (f *testGateway) dial() (net.Conn, *bufio.Reader) {
 	return c, bufio.NewReader(c)
 }
 
-// signedHead is the head of a PUT by alice of so many bytes of unsigned payload.
+// signedHead returns the request line and headers of a PUT that is signed as alice, with an
+// unsigned payload of length bytes. A negative length omits Content-Length.
 func (f *testGateway) signedHead(target string, length int64, header ...string) string {
 	f.t.Helper()
 	req := f.request("PUT", target, nil, header...)
@@ -124,8 +125,9 @@ func TestExpectContinue(t *testing.T) {
 	}
 }
 
-// Another expectation than 100-continue is not met, nor does it matter: net/http would answer 417
-// without a request id.
+// An Expect value other than 100-continue is ignored. net/http alone would respond with a 417 that
+// has no request ID.
+//
 // Source: RFC 9110, section 10.1.1.
 func TestUnknownExpectationsAreIgnored(t *testing.T) {
 	f := newTestGateway(t)
@@ -146,8 +148,8 @@ func TestUnknownExpectationsAreIgnored(t *testing.T) {
 	}
 }
 
-// net/http sends no 100 when the body is empty; botocore, having waited for it in vain, misreads
-// the next answer on the connection.
+// The gateway sends 100 Continue even for an empty body. net/http alone does not, and botocore then
+// misreads the next response on the connection.
 func TestExpectContinueOfAnEmptyBody(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -166,11 +168,12 @@ func TestExpectContinueOfAnEmptyBody(t *testing.T) {
 	}
 }
 
-// lingerTime is how long a connection is read from after an early answer; see package door.
+// lingerTime is how long the server drains a connection after an early error response; see package
+// door.
 const lingerTime = 2 * time.Second
 
-// A client that says it waits for 100 but sends the body at once, or one that reads only when it
-// has sent all, reads the error, not a reset.
+// A client can read an early error response instead of getting a TCP reset. That holds if it sends
+// its whole body before reading, and if it sends Expect: 100-continue but does not wait.
 func TestEarlyErrorIsNotReset(t *testing.T) {
 	f := newTestGateway(t)
 	for good := false; !good; {
@@ -189,21 +192,21 @@ func TestEarlyErrorIsNotReset(t *testing.T) {
 		began := time.Now()
 		c, r := f.dial()
 		head := f.signedHead("/no-such-bucket/k", 4<<20, "Expect", "100-continue")
-		go func() { // the answer may end this early
+		go func() { // the writes may fail once the server has responded
 			_, _ = io.WriteString(c, head)
 			_, _ = c.Write(make([]byte, 4<<20))
 		}()
 		f.want(readResponse(t, r), 404, "NoSuchBucket")
 		_, err := r.ReadByte()
 		if time.Since(began) >= lingerTime {
-			continue // the machine stood still for longer than a server waits
+			continue // the test stalled for longer than the server lingers
 		}
 		require.ErrorIs(t, err, io.EOF, "an end, not a reset")
 		good++
 	}
 }
 
-// Up to 256 KiB of unread body are drained, so that the next request on the connection is answered.
+// Up to 256 KiB of an unread body are drained, so that the connection can serve the next request.
 func TestKeepAliveAfterEarlyError(t *testing.T) {
 	f := newTestGateway(t)
 	c, r := f.dial()
@@ -237,7 +240,7 @@ func TestBodyLengthRules(t *testing.T) {
 	require.Equal(t, "hello", string(got.body))
 	require.Equal(t, "gzip", got.Header.Get("Content-Encoding"))
 
-	c, r := f.dial() // the connection ends before the body does
+	c, r := f.dial() // close the connection in the middle of the body
 	_, err := io.WriteString(c, f.signedHead("/bkt/short", 10)+"hello")
 	require.NoError(t, err)
 	require.NoError(t, c.(*net.TCPConn).CloseWrite())
@@ -245,7 +248,8 @@ func TestBodyLengthRules(t *testing.T) {
 	f.expect(404, "NoSuchKey", "GET", "/bkt/short", nil)
 }
 
-// A body in chunked transfer coding tells its length by its end, and counts only with it.
+// A body in chunked transfer coding needs no Content-Length, and is stored only if its final chunk
+// arrives.
 func TestBodyOfUnknownLength(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -270,7 +274,8 @@ func TestBodyOfUnknownLength(t *testing.T) {
 	f.want(send("/bkt/wrong", "hello", hex.EncodeToString(wrong[:])), 400, "XAmzContentSHA256Mismatch")
 	f.want(send("/bkt/wrong", "hello", sigv4.UnsignedPayload, "Content-MD5", "rL0Y20zC+Fzt72VPzMSk2A=="), 400, "BadDigest")
 	f.want(send("/bkt?tagging", "<Tagging><TagSet/></Tagging>", sigv4.UnsignedPayload), 204, "")
-	stream := func(target, sent string) *testResponse { // as the Go SDK over TLS, from a reader that can't seek
+	// The Go SDK sends this form over TLS when its reader cannot seek.
+	stream := func(target, sent string) *testResponse {
 		body := fmt.Sprintf("%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n", len(sent), sent, crc32Of([]byte(large)))
 		return send(target, body, sigv4.StreamingUnsignedTrailer, "x-amz-trailer", "x-amz-checksum-crc32", "content-encoding", "aws-chunked")
 	}
@@ -278,7 +283,7 @@ func TestBodyOfUnknownLength(t *testing.T) {
 	require.Equal(t, large, string(f.expect(200, "", "GET", "/bkt/k", nil).body))
 	f.want(stream("/bkt/wrong", large[1:]), 400, "BadDigest")
 
-	c, r := f.dial() // the last chunk never comes
+	c, r := f.dial() // the final chunk is never sent
 	_, err := io.WriteString(c, strings.TrimSuffix(f.signedHead("/bkt/wrong", -1), "\r\n")+"Transfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
 	require.NoError(t, err)
 	require.NoError(t, c.(*net.TCPConn).CloseWrite())
@@ -297,7 +302,7 @@ func TestIdleBodyTimesOut(t *testing.T) {
 		require.True(t, a.Close)
 		f.expect(404, "NoSuchKey", "GET", "/bkt/k", nil)
 
-		c, r = f.dial() // slow in all, but never idle for long
+		c, r = f.dial() // a body that is slow overall but never idle for long
 		_, err = io.WriteString(c, f.signedHead("/bkt/slow", 10))
 		require.NoError(t, err)
 		tick := time.NewTicker(250 * time.Millisecond)
@@ -308,7 +313,7 @@ func TestIdleBodyTimesOut(t *testing.T) {
 			require.NoError(t, err)
 		}
 		f.want(readResponse(t, r), 200, "")
-		// The deadline of the last body does not end what comes after it on the same connection.
+		// The read deadline of the previous body must not affect the next request on the same connection.
 		for range 5 {
 			<-tick.C
 		}
@@ -322,12 +327,12 @@ func TestIdleBodyTimesOut(t *testing.T) {
 	})
 }
 
-// A client that stops reading does not hold a connection for ever, and one that reads
-// slowly gets everything.
+// A download whose client stops reading is aborted after the idle timeout, and the client can see
+// that it is incomplete.
 func TestIdleReader(t *testing.T) {
 	patient := newTestGateway(t)
 	patient.expect(200, "", "PUT", "/bkt", nil)
-	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<20) // 16 MiB: more than the sockets hold
+	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<20) // 16 MiB, larger than the socket buffers
 	patient.expect(200, "", "PUT", "/bkt/big", big)
 	f := newTestGateway(t, func(c *Options) { c.IdleTimeout, c.Connect = time.Second, Connected(patient.store, patient.store) })
 	get := headOf(t, sign(t, f.request("GET", "/bkt/big", nil), aliceKey, aliceSecret, nil))

@@ -2,8 +2,8 @@ package gateway
 
 import "testing"
 
-// Configuration that this store does not have is none: deleting it is done, listing it shows
-// nothing, and a write that asks for what holds anyway succeeds.
+// Deleting a bucket configuration that is not set succeeds, listing one returns nothing, and
+// setting one to its default value succeeds. None of these requests writes to the metadata.
 func TestUnsetConfigurationRequestsWriteNothing(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

@@ -18,7 +18,7 @@ import (
 	"minikv/sigv4"
 )
 
-// operationTarget is the path, query and headers that select an operation.
+// operationTarget returns the path with query, and the headers, that select the S3 operation op.
 func operationTarget(op *s3.Operation) (target string, header []string) {
 	switch op.Level {
 	case s3.LevelService:
@@ -54,8 +54,8 @@ func operationTarget(op *s3.Operation) (target string, header []string) {
 	return target, header
 }
 
-// forge gives a request credentials of a type, all of them wrong. ok is false for
-// types that have none.
+// forge adds invalid credentials of the given type to req, and returns the error codes that the
+// server may respond with. It returns nil if the type does not apply to the request's method.
 func forge(t *testing.T, req *http.Request, kind sigv4.AuthType) (codes []string) {
 	t.Helper()
 	addQuery := func(q string) {
@@ -86,7 +86,7 @@ func forge(t *testing.T, req *http.Request, kind sigv4.AuthType) (codes []string
 		addQuery("AWSAccessKeyId=" + aliceKey + "&Signature=x&Expires=9999999999")
 		return []string{"SignatureDoesNotMatch"}
 	case sigv4.AuthConflict:
-		sign(t, req, aliceKey, aliceSecret, nil) // even a right one, together with another
+		sign(t, req, aliceKey, aliceSecret, nil) // a valid signature is refused if there is a second one
 		addQuery("X-Amz-Signature=x")
 		return []string{"InvalidArgument"}
 	case sigv4.AuthUnknown:
@@ -99,14 +99,13 @@ func forge(t *testing.T, req *http.Request, kind sigv4.AuthType) (codes []string
 		u := upload{fields: []string{"key", "key"}, secret: "x"}
 		req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(u.body())), int64(len(u.body()))
 		req.Header.Set("Content-Type", "multipart/form-data; boundary=XX")
-		return []string{"SignatureDoesNotMatch", "AccessDenied", "MethodNotAllowed"} // others than PostObject have no credentials in forms
+		return []string{"SignatureDoesNotMatch", "AccessDenied", "MethodNotAllowed"} // only PostObject reads credentials from a form
 	}
 	t.Fatalf("no forgery for the new type %v", kind)
 	return nil
 }
 
-// Attack 5: every operation, with every type of authentication, refuses what is not rightly signed,
-// and changes nothing.
+// Every S3 operation refuses invalid credentials of every authentication type, and changes nothing.
 func TestEveryOperationVerifiesEveryType(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -136,16 +135,16 @@ func TestEveryOperationVerifiesEveryType(t *testing.T) {
 	require.Equal(t, "precious", string(f.expect(200, "", "GET", "/bkt/key", nil).body))
 }
 
-// signV2 appends alice's signature of version 2 to a path-style target. signed is what it covers of
-// the query.
+// signV2 returns a path-style URL that is presigned for alice with Signature Version 2. signed is
+// the part of the query that the signature covers.
 func signV2(method, path, signed, query string) string {
 	m := hmac.New(sha1.New, []byte(aliceSecret))
 	m.Write([]byte(method + "\n\n\n9999999999\n" + path + signed))
 	return path + "?" + query + "&Expires=9999999999&AWSAccessKeyId=" + aliceKey + "&Signature=" + url.QueryEscape(base64.StdEncoding.EncodeToString(m.Sum(nil)))
 }
 
-// Version 2 signs a fixed list of parameters: a URL must not become another operation by one that
-// is not on it.
+// Signature Version 2 covers only a fixed list of query parameters. Adding a parameter that is not
+// on the list must not turn a presigned URL into another operation.
 func TestPresignedV2(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
@@ -171,8 +170,8 @@ func TestPresignedV2(t *testing.T) {
 	}
 }
 
-// Version 2 does not sign the host: below localhost, where it may name a bucket, the signature
-// tells which one is meant.
+// Signature Version 2 does not cover the host. Under localhost, where the host may name a bucket,
+// the signed path decides which bucket is meant.
 func TestPresignedV2BelowLocalhost(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.Domains = nil })
 	for target, body := range map[string]string{"/photos/secret/k": "other", "/secret/k": "this"} {
@@ -196,8 +195,8 @@ func queryOfTarget(t *testing.T, target string) s3.Query {
 	return q
 }
 
-// Every operation that is not supported is recognised: 501, or the answer for what was never
-// set; nothing is stored.
+// Every unsupported operation is recognized. It gets a 501 or the response for a configuration that
+// was never set, and stores nothing.
 func TestUnsupportedOperations(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)

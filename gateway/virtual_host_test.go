@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// SDKs put the bucket into the host name, also of a server that does not know its domain. What they
-// ask for must not become something else: an empty listing, another bucket's object, a bucket
-// called like an object.
+// SDKs put the bucket into the host name even if the server has no domain configured. Such a
+// request must not be misread as a path-style request, which could return an empty listing, access
+// another bucket's object, or create a bucket named after the key.
 func TestBucketInTheHostWithoutDomain(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.Domains, c.RESTBucket, c.RESTBucketOnDemand = nil, "minikv", true })
 	as := func(host, method, target, body string, header ...string) *testResponse {
@@ -22,7 +22,7 @@ func TestBucketInTheHostWithoutDomain(t *testing.T) {
 		f.expect(200, "", "PUT", "/"+b+"/1.jpg", []byte(b))
 	}
 
-	// Below localhost a bucket is found, and one can be made.
+	// Under localhost, the host name selects a bucket, and can also name a new bucket.
 	f.want(as("new.localhost:9000", "PUT", "/", ""), 200, "")
 	f.expect(200, "", "HEAD", "/new", nil)
 	require.Contains(t, string(f.want(as("Photos.localhost", "GET", "/?list-type=2", ""), 200, "").body), "<Key>1.jpg</Key>")
@@ -35,14 +35,16 @@ func TestBucketInTheHostWithoutDomain(t *testing.T) {
 	require.Equal(t, "photos", string(f.want(as("photos.s3.localhost", "GET", "/1.jpg", ""), 200, "").body))
 	f.want(as("none.localhost", "HEAD", "/", ""), 404, "NoSuchBucket")
 
-	// The server itself may be called minikv.localhost, or anything.
+	// Path-style requests still work if the server's own host name is minikv.localhost or any other
+	// name.
 	require.Equal(t, "photos", string(f.want(as("minikv.localhost", "GET", "/photos/1.jpg", ""), 200, "").body))
 	require.Contains(t, string(f.want(as("minikv.localhost", "GET", "/?list-type=2", ""), 200, "").body), "<Key>1.jpg</Key>")
 	require.Equal(t, "photos", string(f.want(as("s3.localhost", "GET", "/photos/1.jpg", ""), 200, "").body))
 	require.Equal(t, "photos", string(f.want(as("other.test", "GET", "/photos/1.jpg", ""), 200, "").body))
 	f.want(as("photos.test", "GET", "/?x-id=ListBuckets&prefix=ph", ""), 200, "")
 
-	// Elsewhere what path style cannot mean is refused, with the cause.
+	// Under other domains, a request that makes no sense in path style is refused, with a message that
+	// explains why.
 	for _, c := range []struct {
 		host, method, target string
 		status               int
@@ -68,8 +70,9 @@ func TestBucketInTheHostWithoutDomain(t *testing.T) {
 	f.expect(200, "", "HEAD", "/new", nil)
 }
 
-// Somebody makes a bucket that is called like the server: all that went to other buckets becomes
-// keys of it, which the log explains.
+// If a new bucket has the same name as the first label of the server's host name, path-style
+// requests for other buckets become requests for keys of the new bucket. The log explains that,
+// once.
 func TestBucketNamedLikeTheHostIsLoggedOnce(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.Domains = nil })
 	get := func(status int) {
@@ -89,7 +92,8 @@ func TestBucketNamedLikeTheHostIsLoggedOnce(t *testing.T) {
 	require.Equal(t, "files.localhost", told[0].ContextMap()["host"])
 }
 
-// A server that was told its domain is called like that, though there be a bucket of the name.
+// A host name that equals a configured domain selects path style, even if a bucket is named like
+// its first label.
 func TestConfiguredDomainIsNotTakenForBucket(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.Domains = []string{"photos.localhost"} })
 	f.expect(200, "", "PUT", "/photos", nil)

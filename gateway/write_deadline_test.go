@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// timedWriter sees how many bytes one write deadline covers.
+// timedWriter records the largest number of bytes that are written under one write deadline.
 type timedWriter struct {
 	*httptest.ResponseRecorder
 	covered, most int
@@ -24,7 +24,8 @@ func (w *timedWriter) Write(p []byte) (int, error) {
 	return w.ResponseRecorder.Write(p)
 }
 
-// HTTP/2 comes without the guard: a client that takes a large answer slowly is not cut off.
+// Without the guard, as with HTTP/2, the write deadline is renewed for every 64 KiB, so that a slow
+// client can finish a large download.
 func TestUnguardedResponseRenewsWriteDeadline(t *testing.T) {
 	f := newTestGateway(t)
 	f.expect(200, "", "PUT", "/bkt", nil)
