@@ -11,22 +11,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// allowanceBytes is how much metered commands may add to the metadata while space is short. That is
-// 200 bucket policies of the largest size, and a small part of the default ballast.
+// allowanceBytes is how much changes of policies, ACLs and identities may add to the metadata while
+// space is short. That is 200 bucket policies of the largest size, and a small part of the default
+// ballast.
 const allowanceBytes = 4 << 20
 
-// admission says what happens to a command while the disk is full (I11).
+// admission classifies how a command is treated while the coordinator's disk is full (I11).
 type admission int
 
 const (
-	unclassified admission = iota // refused; a test makes sure that there is none
-	// refused commands store new data.
+	unclassified admission = iota // treated as refused; a test ensures that no command has this class
+	// refused commands store new data, so they fail on a full disk.
 	refused
-	// admitted commands remove data, set fields of a fixed size in rows that exist, or keep the
-	// cluster running.
+	// admitted commands remove data, set fixed-size fields in existing rows, or keep the cluster
+	// running.
 	admitted
-	// metered commands can take rights away or make objects expire, but they can also add data. The
-	// coordinator does not interpret policies, so it bounds their growth instead.
+	// metered commands can revoke access or make objects expire, but they can also add data. The
+	// coordinator does not interpret policies, so it limits their total growth instead.
 	metered
 )
 
@@ -41,9 +42,9 @@ func admissionOf(c *metapb.Command) admission {
 		*metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_ReleaseParts, *metapb.Command_CollectRuns,
 		*metapb.Command_PruneCompleted, *metapb.Command_DropUnnamed:
 		return admitted
-	case *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker, *metapb.Command_MoveStaged: // a move shrinks the metadata
+	case *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker, *metapb.Command_MoveStaged: // moving staged objects shrinks the metadata
 		return admitted
-	case *metapb.Command_ParkChange, *metapb.Command_UpdateReplication: // they let the feed be trimmed, and have a limit
+	case *metapb.Command_ParkChange, *metapb.Command_UpdateReplication: // bounded in size, and needed to trim change feeds
 		return admitted
 	case *metapb.Command_OpenFeed, *metapb.Command_TrimFeed, *metapb.Command_UpdateWorker:
 		return admitted
@@ -100,7 +101,7 @@ var (
 			"remove some of them, or free disk space", allowanceBytes>>20)
 )
 
-// proposeIfRoom is proposeAllowed, unless the disk has no room for the command.
+// proposeIfRoom calls proposeAllowed, unless the disk is too full for the command.
 func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	class := admissionOf(cmd)
 	if class == admitted {
@@ -110,7 +111,7 @@ func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*
 		return c.proposeAllowed(ctx, cmd)
 	}
 	if _, err := c.node.Ready(); errs.Is(err, errs.NotLeader) {
-		return nil, err // the leader may have room
+		return nil, err // the real leader may have free space
 	}
 	if class == metered {
 		return c.proposeMetered(ctx, cmd)
@@ -118,8 +119,9 @@ func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*
 	return nil, c.noRoomError(errDiskFull)
 }
 
-// proposeMetered charges what a command adds to the allowance, and credits what it removes. Such
-// commands run one at a time, so that each is measured against the rows that it replaces.
+// proposeMetered proposes a metered command on a full disk. It charges the bytes that the command
+// adds to the allowance, and credits those that it removes. Such commands run one at a time, so
+// that each is measured against the rows that it replaces.
 func (c *Coordinator) proposeMetered(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	select {
 	case c.meteredLock <- struct{}{}:
@@ -137,7 +139,7 @@ func (c *Coordinator) proposeMetered(ctx context.Context, cmd *metapb.Command) (
 	}
 	r, err := c.proposeAllowed(ctx, cmd)
 	switch {
-	case errs.Is(err, errs.IndeterminateResult): // it may take effect, so the charge stays
+	case errs.Is(err, errs.IndeterminateResult): // the command may take effect, so the charge stays
 	case err != nil || r.Failed:
 		c.space.chargeAllowance(-charge)
 	default:
@@ -146,8 +148,9 @@ func (c *Coordinator) proposeMetered(ctx context.Context, cmd *metapb.Command) (
 	return r, err
 }
 
-// growthOf is how many bytes a metered command adds to the metadata; negative if it removes some.
-// creates says that it only makes something new, which takes no rights away.
+// growthOf returns how many bytes a metered command adds to the metadata, which is negative if it
+// removes some. creates reports whether the command creates something new, such as a user, which
+// cannot be a way to revoke access.
 func (c *Coordinator) growthOf(cmd *metapb.Command) (bytes int, creates bool) {
 	switch op := cmd.Op.(type) {
 	case *metapb.Command_ChangeIdentity:
@@ -173,8 +176,8 @@ func (c *Coordinator) growthOf(cmd *metapb.Command) (bytes int, creates bool) {
 	return proto.Size(cmd), false
 }
 
-// identityGrowth is growthOf for identities and access keys. A new managed policy does not count as
-// creating, because it may hold a Deny.
+// identityGrowth is growthOf for identities and access keys. A new managed policy does not set
+// creates, because it may contain a Deny.
 func (c *Coordinator) identityGrowth(op *metapb.ChangeIdentity) (bytes int, creates bool) {
 	q := &metapb.IdentitiesQuery{Account: op.GetAccount(), MembersMax: new(uint32)}
 	q.Ids, q.AccessKeys = append(q.Ids, op.GetDelete()...), append(q.AccessKeys, op.GetDeleteKeys()...)
@@ -205,23 +208,24 @@ func (c *Coordinator) identityGrowth(op *metapb.ChangeIdentity) (bytes int, crea
 	return bytes, creates
 }
 
-// identitySize leaves out the flags and numbers, so that disabling never needs the allowance, and
-// the members, which the rows of the members count.
+// identitySize returns the size of an identity's row for the allowance. It ignores flags and
+// numbers, so that disabling an identity never needs any allowance. It also ignores the member
+// list, because memberships are counted in the members' own rows.
 func identitySize(row *metapb.IdentityRow) int {
 	row = proto.CloneOf(row)
 	row.Disabled, row.SessionsFrom, row.SessionMaxS, row.DefaultVersion, row.CreatedMs, row.Members = false, 0, 0, 0, 0, nil
 	return proto.Size(row)
 }
 
-// keySize is identitySize for an access key.
+// keySize is like identitySize, but for an access key.
 func keySize(key *metapb.AccessKeyRow) int {
 	key = proto.CloneOf(key)
 	key.Disabled, key.ExpiresMs, key.Since, key.CreatedMs = false, 0, 0, 0
 	return proto.Size(key)
 }
 
-// peekAnswer answers a query from the rows of this leader; nil if there is no answer, as for a
-// bucket that does not exist.
+// peekAnswer answers a query from this coordinator's rows, without confirming leadership. It
+// returns nil if the query fails, for example because the bucket does not exist.
 func (c *Coordinator) peekAnswer(q *metapb.Query) *metapb.Answer {
 	q.Asker = &metapb.Asker{Level: meta.Level}
 	a, _ := c.node.Peek(q)

@@ -15,14 +15,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestFullDiskLimitsGrowthOfPolicies (I11): policies can't use up the reserve, and who has used
-// up their allowance can still be disabled and removed.
+// TestFullDiskLimitsGrowthOfPolicies checks that policies cannot use up the reserve of a full disk,
+// and that a user can still be disabled and deleted once the allowance is used up (I11).
 func TestFullDiskLimitsGrowthOfPolicies(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	var free atomic.Uint64
 	setFree := func(n uint64) { free.Store(n); ck.move(2 * time.Second) }
-	cfg.Clock, cfg.FoundLevel = ck, 1 // so the first policy must raise the level
+	cfg.Clock, cfg.FoundLevel = ck, 1 // at level 1, the first policy must also raise the format level
 	cfg.Space = func() (uint64, uint64, error) { return free.Load(), 1 << 40, nil }
 	setFree(1 << 40)
 	m := connect(t, open(t, cfg))
@@ -60,7 +60,7 @@ func TestFullDiskLimitsGrowthOfPolicies(t *testing.T) {
 	require.NoError(t, change(bob(false)))
 	setFree(1)
 
-	for range 20 { // replacing one adds nothing, and neither does a command that is refused
+	for range 20 { // neither replaced policies nor refused commands use up the allowance
 		require.NoError(t, policy(0, object.DocumentBytesMax))
 		require.Equal(t, errs.LimitExceeded, errs.KindOf(policy(1, object.DocumentBytesMax+1)))
 	}
@@ -68,7 +68,7 @@ func TestFullDiskLimitsGrowthOfPolicies(t *testing.T) {
 	for ; policy(full, object.DocumentBytesMax) == nil; full++ {
 	}
 	require.Equal(t, 15, full, "4 MiB")
-	for size, step := 0, object.DocumentBytesMax/2; step > 0; step /= 2 { // to the last byte
+	for size, step := 0, object.DocumentBytesMax/2; step > 0; step /= 2 { // use up the allowance to the last byte
 		if policy(full, size+step) == nil {
 			size += step
 		}

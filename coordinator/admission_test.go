@@ -6,7 +6,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestEveryCommandIsClassified (I11): whoever adds a command decides whether a full disk takes it.
+// TestEveryCommandIsClassified checks that admissionOf decides for every command whether it is
+// accepted on a full disk (I11).
 func TestEveryCommandIsClassified(t *testing.T) {
 	ops := new(metapb.Command).ProtoReflect().Descriptor().Oneofs().ByName("op").Fields()
 	for i := range ops.Len() {

@@ -19,8 +19,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Backup writes a backup of the metadata that holds everything acknowledged before the call.
-// Only the leader can.
+// Backup writes a backup of the metadata to w. It includes every write that was acknowledged before
+// the call. Only the leader can make a backup.
 func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
 	const op = "coordinator.Backup"
 	return c.node.Backup(ctx, func(at consensus.Checkpointed, tar io.Reader) error {
@@ -35,14 +35,14 @@ func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
 	})
 }
 
-// Salvage writes what the folder of a stopped coordinator holds as a backup, with all of its log:
-// see consensus.Export.
+// Salvage writes the contents of a stopped coordinator's directory, including its whole log, to w
+// as a backup. See consensus.Export.
 func Salvage(fs vfs.FS, dir string, w io.Writer) (backup.Header, error) {
 	h, _, err := SalvageDamaged(fs, dir, w)
 	return h, err
 }
 
-// SalvageDamaged is Salvage, and also returns what could not be read.
+// SalvageDamaged is like Salvage, but also describes the data that could not be read.
 func SalvageDamaged(fs vfs.FS, dir string, w io.Writer) (h backup.Header, loss *consensus.Loss, err error) {
 	const op = "coordinator.Salvage"
 	err = consensus.Export(fs, dir, func(at consensus.Checkpointed, written time.Time, tar io.Reader) error {
@@ -59,7 +59,7 @@ func SalvageDamaged(fs vfs.FS, dir string, w io.Writer) (h backup.Header, loss *
 	return h, loss, err
 }
 
-// ctxReader ends with its context.
+// ctxReader is a reader that fails once its context has ended.
 type ctxReader struct {
 	ctx context.Context
 	r   io.Reader
@@ -93,17 +93,18 @@ func backupHeader(at consensus.Checkpointed, now time.Time) backup.Header {
 	return h
 }
 
-// Restored says what a restored coordinator holds.
+// Restored describes the cluster that Restore has created from a backup.
 type Restored struct {
 	backup.Header
-	NewCluster string // its id
+	NewCluster string // ID of the new cluster, in hex
 	NewEpoch   uint64
 	Revived    meta.Revived
 }
 
-// Restore makes dir, which must not exist, the folder of a coordinator that is alone and stands
-// where the backup does, as a cluster of its own, without lost volumes; see meta.Rebase. All of it
-// is there at the end, or nothing: errs.Corrupt for a backup that was cut short or damaged.
+// Restore creates a coordinator's directory at dir, which must not exist, from the backup in r. The
+// coordinator is the only member of a new cluster, in which the volumes in lost are removed; see
+// meta.Rebase. The directory is created completely or not at all. Restore returns errs.Corrupt if
+// the backup is truncated or damaged.
 func Restore(fs vfs.FS, dir string, r io.Reader, lost ...uint32) (*Restored, error) {
 	const op = "coordinator.Restore"
 	in, err := backup.NewReader(r)
@@ -142,7 +143,7 @@ func (c *Coordinator) ResumeExpiry(ctx context.Context) error {
 // ResumeCollection lets volumes delete unreferenced blobs again after a restore.
 func (c *Coordinator) ResumeCollection(ctx context.Context) error {
 	const op = "coordinator.ResumeCollection"
-	if err := c.awaitSearch(ctx); err != nil { // the next leader searches only while the store is paused
+	if err := c.awaitSearch(ctx); err != nil { // a later leader would not search for data once collection has resumed
 		return errs.Wrap(op, err)
 	}
 	l, err := c.layout(ctx)

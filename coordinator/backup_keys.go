@@ -9,11 +9,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// headerKeysBytesMax bounds each list of keys in the header of a backup, in bytes: a header has up
-// to 1 MiB. What is beyond is not looked at before a restore.
+// headerKeysBytesMax limits each list of keys in the header of a backup, because a header has at
+// most 1 MiB. Keys beyond the limit are not checked before a restore.
 const headerKeysBytesMax = 256 << 10
 
-// outerHeader has the header of a backup say which outer keys it needs; nil: none.
+// outerHeader returns the part of a backup's header that shows which external keys the backup
+// needs, or nil if it needs none.
 func outerHeader(o meta.Outer) *backup.Outer {
 	if len(o.Ring)+len(o.Vault) == 0 {
 		return nil
@@ -21,7 +22,8 @@ func outerHeader(o meta.Outer) *backup.Outer {
 	return &backup.Outer{Ring: marshalKeyRows(o.Ring), Vault: marshalKeyRows(o.Vault)}
 }
 
-// OuterKeys is what keys open that a backup does not have.
+// OuterKeys returns the encrypted keys in a backup's header: those of the key ring, and data keys
+// that Vault has encrypted. Decrypting them needs secrets that are not in the backup.
 func OuterKeys(h backup.Header) (ring []*metapb.RingRow, vault []*metapb.DataKeyRow, err error) {
 	const op = "coordinator.OuterKeys"
 	if h.Outer == nil {
@@ -44,10 +46,11 @@ func OuterKeys(h backup.Header) (ring []*metapb.RingRow, vault []*metapb.DataKey
 	return ring, vault, nil
 }
 
+// marshalKeyRows encodes as many rows as fit into headerKeysBytesMax.
 func marshalKeyRows[M proto.Message](rows []M) (all [][]byte) {
 	left := headerKeysBytesMax
 	for _, row := range rows {
-		b, _ := proto.Marshal(row) // never fails for a row that was read
+		b, _ := proto.Marshal(row) // cannot fail for a row that was decoded from the database
 		if left -= len(b); left < 0 {
 			break
 		}

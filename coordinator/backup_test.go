@@ -23,9 +23,9 @@ func layoutOf(t *testing.T, c *coordinator.Coordinator) *metapb.Layout {
 	return a.GetLayout()
 }
 
-// TestBackupRestoresAsNewCluster: what was there is, as another cluster with higher epochs and no
-// sessions; a crash of the machine right after the restore, and one after the first start, lose
-// nothing.
+// TestBackupRestoresAsNewCluster checks that a restore has all objects of the backup, in a cluster
+// with a new ID and higher epochs. A power failure right after the restore, or after the first
+// start, loses nothing.
 func TestBackupRestoresAsNewCluster(t *testing.T) {
 	fs := vfs.NewMem()
 	c := open(t, testConfig(t, fs, "/c"))
@@ -70,8 +70,9 @@ func TestBackupRestoresAsNewCluster(t *testing.T) {
 	must(t, third.TickOnce(t.Context()))
 }
 
-// TestRestoredClusterDoesNotReuseIDs, though its log goes on from a backup after which the old
-// cluster made buckets, too; also when it is a restored cluster that was backed up.
+// TestRestoredClusterDoesNotReuseIDs checks that a restored cluster does not reuse the bucket IDs
+// and epochs that the old cluster used after the backup. That must also hold for a backup of a
+// restored cluster.
 func TestRestoredClusterDoesNotReuseIDs(t *testing.T) {
 	fs := vfs.NewMem()
 	c := open(t, testConfig(t, fs, "/c0"))
@@ -93,8 +94,8 @@ func TestRestoredClusterDoesNotReuseIDs(t *testing.T) {
 	}
 }
 
-// TestRestoreRefusesExistingDirAndDamagedBackup what is there, and what is cut short or damaged;
-// then nothing is left.
+// TestRestoreRefusesExistingDirAndDamagedBackup checks that Restore refuses an existing directory
+// and a truncated or damaged backup, and leaves no files behind.
 func TestRestoreRefusesExistingDirAndDamagedBackup(t *testing.T) {
 	fs := vfs.NewMem()
 	c := open(t, testConfig(t, fs, "/c"))
@@ -122,8 +123,8 @@ func TestRestoreRefusesExistingDirAndDamagedBackup(t *testing.T) {
 	}
 }
 
-// TestGoldenBackup: a backup that commit 1df4e69 made is restored and goes on; one of a newer
-// minikv is refused with its version.
+// TestGoldenBackup checks that a backup made by release 1df4e69 can be restored and used, and that
+// a backup of a newer release is refused with an error that names its version.
 func TestGoldenBackup(t *testing.T) {
 	file, err := os.ReadFile("testdata/1df4e69.backup")
 	must(t, err)

@@ -16,7 +16,7 @@ func benchCoordinator(b *testing.B) *coordinator.Coordinator {
 	return open(b, cfg)
 }
 
-// BenchmarkRaftApply is one durable metadata write on one node, by concurrent proposers.
+// BenchmarkRaftApply measures a durable metadata write on a single node, with concurrent proposers.
 func BenchmarkRaftApply(b *testing.B) {
 	for _, n := range []int{1, 16, 64, 256} {
 		b.Run(fmt.Sprintf("proposers=%d", n), func(b *testing.B) {
@@ -24,7 +24,7 @@ func BenchmarkRaftApply(b *testing.B) {
 			m := connect(b, c)
 			bucket := createBucket(b, m, "bucket")
 			var next atomic.Int64
-			b.SetParallelism((n + 1) / 2) // times GOMAXPROCS, 2 where it is measured
+			b.SetParallelism((n + 1) / 2) // gives n proposers if GOMAXPROCS is 2
 			b.ReportAllocs()
 			b.ResetTimer()
 			b.RunParallel(func(pb *testing.PB) {
@@ -39,7 +39,7 @@ func BenchmarkRaftApply(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndex is one linearizable read of a row on one node.
+// BenchmarkReadIndex measures a linearizable read of one row on a single node.
 func BenchmarkReadIndex(b *testing.B) {
 	c := benchCoordinator(b)
 	m := connect(b, c)

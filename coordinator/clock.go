@@ -16,40 +16,44 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The leader compares its wall clock with the cluster's trusted time (meta/clock.go), with its own
-// monotonic clock, and with the clocks of the other nodes. docs/guides/versioning.md states
-// the resulting bounds.
+// The leader compares its wall clock with the cluster's trusted time (see meta/clock.go), with its
+// own monotonic clock, and with the clocks of the other nodes. docs/guides/versioning.md states the
+// resulting bounds.
 const (
 	clockSlack  = meta.ClockSlackMs * time.Millisecond
 	downtimeMax = meta.DowntimeMaxMs * time.Millisecond
 	clockJump   = time.Minute // a smaller step of the wall clock is a correction, not a jump
 	clockEvery  = time.Second
-	// A leader hands over after so many checks in a row in which most nodes disagree with its clock,
-	// and tries again after clockRetryChecks. While a clock is being set, reports are briefly stale.
+	// A leader transfers leadership after clockOutlierChecks consecutive checks in which most nodes
+	// disagree with its clock, and tries again every clockRetryChecks. One check is not enough,
+	// because the nodes' reports are briefly stale while a clock is being set.
 	clockOutlierChecks = 3
 	clockRetryChecks   = 15
 )
 
-// clockState is what a coordinator remembers of time.
+// clockState holds the earlier clock readings with which a coordinator detects a wrong wall clock.
 type clockState struct {
-	started   time.Time     // by the wall clock
-	startedAt time.Duration // by the monotonic clock
+	started   time.Time     // wall clock time when the coordinator was opened
+	startedAt time.Duration // monotonic time when the coordinator was opened
 
-	mu            sync.Mutex    // guards what follows
+	mu            sync.Mutex    // guards the following fields
 	trustedMs     int64         // the trusted time when it was last read
-	trustedSeenAt time.Duration // by the monotonic clock, when it was first seen to have that value
+	trustedSeenAt time.Duration // monotonic time when trustedMs was first seen to have its value
 }
 
-// clockReading holds the clocks at one moment.
+// clockReading holds the readings of all clocks at one instant.
 type clockReading struct {
-	cluster        *metapb.ClusterRow
-	wall           time.Time
-	monotonic      time.Time // what wall would be if nobody had set it since this coordinator started
-	trusted        time.Time // the cluster's trusted time plus the time since it moved; zero: there is none
-	majorityAgrees bool      // most nodes have the same wall clock
+	cluster   *metapb.ClusterRow
+	wall      time.Time
+	monotonic time.Time // the wall time, had nobody set the clock since the coordinator started
+	// trusted is the cluster's trusted time plus the time since it last advanced. It is zero if the
+	// cluster has no trusted time yet.
+	trusted        time.Time
+	majorityAgrees bool // the wall clocks of most nodes agree with this coordinator's
 }
 
-// localClock is readClock without the other nodes.
+// localClock is like readClock, but does not compare with the clocks of other nodes, so
+// majorityAgrees is false.
 func (c *Coordinator) localClock() clockReading {
 	g := &c.clock
 	g.mu.Lock()
@@ -72,7 +76,8 @@ func (c *Coordinator) readClock() clockReading {
 	return r
 }
 
-// ahead is how far the wall clock is ahead of the trusted time; negative: behind.
+// ahead returns how far the wall clock is ahead of the trusted time. It is negative if the wall
+// clock is behind.
 func (r clockReading) ahead() time.Duration {
 	if r.trusted.IsZero() {
 		return 0
@@ -88,13 +93,14 @@ func (r clockReading) beyondDowntime() bool {
 	return sure != 0 && r.wall.Sub(time.UnixMilli(sure)) > downtimeMax
 }
 
-// credible reports whether the wall clock is near the trusted time, or ahead of it in a way that a
-// downtime explains.
+// credible reports whether the wall clock can be relied on. Most nodes must agree with it, and it
+// must be near the trusted time, or ahead of it by an amount that a downtime explains.
 func (r clockReading) credible() bool {
 	return r.majorityAgrees && (r.nearTrusted() || r.ahead() > 0 && !r.jumped() && !r.beyondDowntime())
 }
 
-// warning says why the leader does not go by its wall clock, and what to do; empty: it does.
+// warning explains to the operator why the leader does not follow its wall clock, and what to do.
+// It returns "" if the leader does follow it.
 func (r clockReading) warning() string {
 	accept := "minikv clock accept"
 	if r.cluster.GetLevel() < object.LevelLimits {
@@ -118,9 +124,9 @@ func (r clockReading) warning() string {
 		"correct the clock or, if it is right, run %s", by, accept)
 }
 
-// entryTime is the time of new entries. A clock that is behind must not make new objects old. Nor
-// must it date a change before the last one, which would make histories take that one's time for
-// wrong.
+// entryTime returns the time for new log entries. It corrects a wall clock that is behind, which
+// would make new objects look old. Such a clock must not date a change before the previous one
+// either, because the soft delete history would conclude that the previous time was wrong.
 func (c *Coordinator) entryTime() time.Time {
 	r := c.localClock()
 	at := later(r.wall, time.UnixMilli(r.cluster.GetSureMs()))
@@ -135,8 +141,8 @@ func (c *Coordinator) entryTime() time.Time {
 	return at
 }
 
-// expiryTime is the time by which objects expire. It is never after the wall clock, and it does not
-// follow a wall clock that jumps ahead.
+// expiryTime returns the current time for the purpose of expiring objects. It is never later than
+// the wall clock, and does not follow a wall clock that jumps ahead.
 func (c *Coordinator) expiryTime() time.Time {
 	r := c.readClock()
 	limit := r.trusted
@@ -149,9 +155,9 @@ func (c *Coordinator) expiryTime() time.Time {
 	return r.wall
 }
 
-// historyTime is the time by which soft delete periods end. A start with a clock that is ahead
-// looks like a downtime, and would end them all at once. So a long downtime counts only as the
-// trusted time catches up.
+// historyTime returns the current time for the purpose of ending soft delete periods. A start with
+// a clock that is ahead looks like a downtime, and would end all periods immediately. A long
+// downtime therefore counts only as the trusted time catches up.
 func (c *Coordinator) historyTime() time.Time {
 	if r := c.localClock(); r.ahead() > clockSlack {
 		return r.trusted
@@ -166,8 +172,8 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// watchTrustedTime notes when the trusted time moves, so that a follower that becomes the leader
-// knows how much time has passed since.
+// watchTrustedTime records when the trusted time advances, so that a follower that becomes the
+// leader knows how much time has passed since. It runs until ctx ends.
 func (c *Coordinator) watchTrustedTime(ctx context.Context) {
 	for {
 		select {
@@ -185,8 +191,8 @@ func (c *Coordinator) Times() (wall, trusted time.Time) {
 	return r.wall, r.trusted
 }
 
-// AcceptClock sets the trusted time to the leader's wall clock. errs.Conflict: most nodes have
-// another time, or the store is below object.LevelLimits.
+// AcceptClock sets the trusted time to the leader's wall clock. It returns errs.Conflict if the
+// clocks of most nodes differ from the leader's, or if the store is below object.LevelLimits.
 func (c *Coordinator) AcceptClock(ctx context.Context) error {
 	const op = "coordinator.AcceptClock"
 	if c.cfg.Raft.Transport != nil {
@@ -206,7 +212,9 @@ func (c *Coordinator) AcceptClock(ctx context.Context) error {
 	return err
 }
 
-// clockDuty has a leader with a wrong clock hand over, and logs a clock that it does not go by.
+// clockDuty returns the duty that checks the leader's clock. It transfers leadership if most nodes
+// disagree with that clock, and logs a warning if the leader does not follow it. A store that is
+// still unused accepts the clock instead.
 func (c *Coordinator) clockDuty() upkeep.Duty {
 	astray, warned := 0, false
 	return upkeep.Duty{Name: "check the clock", Next: upkeep.Every(clockEvery), Step: func(ctx context.Context, now time.Time) error {
@@ -228,7 +236,8 @@ func (c *Coordinator) clockDuty() upkeep.Duty {
 	}}
 }
 
-// handOverForClock transfers leadership to a voter that has the time of most nodes, if any.
+// handOverForClock transfers leadership to a voter whose clock agrees with most nodes, if there is
+// one.
 func (c *Coordinator) handOverForClock(ctx context.Context) error {
 	to := c.successor(ctx)
 	if to == nil {
@@ -238,8 +247,8 @@ func (c *Coordinator) handOverForClock(ctx context.Context) error {
 	return c.node.TransferTo(to.Incarnation)
 }
 
-// isUnused reports whether the store has no data that time could affect: no objects, uploads or
-// history, and no bucket but that of the REST API.
+// isUnused reports whether the store has no data that time could affect. It must have no objects,
+// uploads or history, and no bucket except that of the REST API.
 func (c *Coordinator) isUnused(ctx context.Context) bool {
 	if s := c.Counts(); s == nil || s.Objects+s.Uploads+s.KeptRows > 0 || s.Buckets > 1 {
 		return false

@@ -19,12 +19,14 @@ import (
 
 const day = 24 * time.Hour
 
-// clockFixture is a store whose clock a test sets. Its bucket has a default retention of one day.
+// clockFixture is a store whose clock the test controls. Its bucket has a default retention of one
+// day.
 type clockFixture struct {
 	*coordinator.Coordinator
-	t      *testing.T
-	cfg    coordinator.Config
-	clock  *clock
+	t     *testing.T
+	cfg   coordinator.Config
+	clock *clock
+	// the true time, which ignores jumps of the wall clock
 	real   time.Time
 	bucket *metapb.BucketRef
 }
@@ -40,7 +42,7 @@ func openClockFixture(t *testing.T, level uint32) *clockFixture {
 	s.bucket.Revision = s.do(&metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{
 		Bucket: s.bucket, Default: &metapb.LockDefault{Mode: object.Compliance, Days: 1},
 	}}}).GetBucket().Revision
-	s.Times() // as the coordinator does every second
+	s.Times() // notice the trusted time, as the coordinator does every second
 	must(t, s.TickIfDue(t.Context()))
 	return s
 }
@@ -66,7 +68,7 @@ func (s *clockFixture) putCommand() *metapb.Command {
 
 func (s *clockFixture) put() *metapb.PutResult { return s.do(s.putCommand()).GetPut() }
 
-// pass lets hours pass, with a tick after each.
+// pass advances the time by the given number of hours, and ticks the epoch after each.
 func (s *clockFixture) pass(hours int) {
 	for range hours {
 		s.clock.move(time.Hour)
@@ -76,7 +78,7 @@ func (s *clockFixture) pass(hours int) {
 	}
 }
 
-// restart sets the wall clock while the coordinator is off.
+// restart closes the coordinator, shifts the wall clock by jump, and opens the coordinator again.
 func (s *clockFixture) restart(jump time.Duration) {
 	must(s.t, s.Close())
 	s.clock.jump(jump)
@@ -84,7 +86,8 @@ func (s *clockFixture) restart(jump time.Duration) {
 	must(s.t, s.TickIfDue(s.t.Context()))
 }
 
-// lockedHours counts the hours until the version can be deleted.
+// lockedHours advances the time until the version can be deleted, and returns how many hours that
+// took.
 func (s *clockFixture) lockedHours(p *metapb.PutResult) (hours int) {
 	for ; hours < 100; hours++ {
 		r := s.do(&metapb.Command{Op: &metapb.Command_DeleteObjects{DeleteObjects: &metapb.DeleteObjects{
@@ -98,7 +101,8 @@ func (s *clockFixture) lockedHours(p *metapb.PutResult) (hours int) {
 	return hours
 }
 
-// TestWrongClockDoesNotChangeRetention (I15) by more than two hours, and lets nothing expire early.
+// TestWrongClockDoesNotChangeRetention checks that a wrong clock shifts the end of a retention
+// period by at most two hours, and makes nothing expire early (I15).
 func TestWrongClockDoesNotChangeRetention(t *testing.T) {
 	for name, wrong := range map[string]func(s *clockFixture){
 		"jumps ahead":      func(s *clockFixture) { s.clock.jump(365 * day) },
@@ -119,7 +123,8 @@ func TestWrongClockDoesNotChangeRetention(t *testing.T) {
 	}
 }
 
-// TestClockBehindDoesNotBackdateObjects, however long it stays behind.
+// TestClockBehindDoesNotBackdateObjects checks that new objects get the true time even if the wall
+// clock stays behind for hours.
 func TestClockBehindDoesNotBackdateObjects(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		s.restart(-40 * day)
@@ -133,8 +138,8 @@ func TestClockBehindDoesNotBackdateObjects(t *testing.T) {
 	})
 }
 
-// TestClockBrieflyAheadHasNoLastingEffect leaves no trace in later ones, and locks nothing for
-// years.
+// TestClockBrieflyAheadHasNoLastingEffect checks that a clock that is years ahead for a moment
+// affects neither the times of later writes nor the length of a default retention.
 func TestClockBrieflyAheadHasNoLastingEffect(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		s.clock.jump(3650 * day)
@@ -152,8 +157,8 @@ func TestClockBrieflyAheadHasNoLastingEffect(t *testing.T) {
 	})
 }
 
-// TestTrustedTimeCatchesUpAfterDowntime without the operator if it is short, and by AcceptClock if
-// it is long.
+// TestTrustedTimeCatchesUpAfterDowntime checks that the trusted time catches up automatically after
+// a short downtime, and through AcceptClock after a long one.
 func TestTrustedTimeCatchesUpAfterDowntime(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		s.restart(3 * day)
@@ -177,8 +182,8 @@ func TestTrustedTimeCatchesUpAfterDowntime(t *testing.T) {
 	})
 }
 
-// TestUnusedStoreAcceptsClockAutomatically: new machines often get the time after their first
-// start.
+// TestUnusedStoreAcceptsClockAutomatically covers new machines, whose clock is often set only after
+// the first start.
 func TestUnusedStoreAcceptsClockAutomatically(t *testing.T) {
 	cfg, ck := testConfig(t, vfs.NewMem(), "/c"), &clock{now: time.UnixMilli(1_800_000_000_000)}
 	cfg.Clock = ck
@@ -191,7 +196,8 @@ func TestUnusedStoreAcceptsClockAutomatically(t *testing.T) {
 	}
 }
 
-// TestLeaderDistrustsClockThatDiffersFromMajority, even if a downtime could explain it.
+// TestLeaderDistrustsClockThatDiffersFromMajority checks that the leader does not follow its wall
+// clock if most nodes have another time, even if a downtime could explain that clock.
 func TestLeaderDistrustsClockThatDiffersFromMajority(t *testing.T) {
 	s := openClockFixture(t, object.LevelLimits)
 	s.restart(day)
@@ -203,8 +209,8 @@ func TestLeaderDistrustsClockThatDiffersFromMajority(t *testing.T) {
 	require.ErrorContains(t, s.AcceptClock(t.Context()), "most nodes")
 }
 
-// TestLeaderEnforcesLimitsAtOldFormatLevel below the level at which Apply does, and does not raise
-// the store.
+// TestLeaderEnforcesLimitsAtOldFormatLevel checks that the leader enforces the limits of commands
+// below the format level at which Apply does, without raising the level.
 func TestLeaderEnforcesLimitsAtOldFormatLevel(t *testing.T) {
 	s := openClockFixture(t, object.LevelSealed)
 	put := s.putCommand()
@@ -222,7 +228,8 @@ func TestLeaderEnforcesLimitsAtOldFormatLevel(t *testing.T) {
 	require.EqualValues(t, object.LevelSealed, s.LastLayout().Cluster.Level)
 }
 
-// TestRestorePausesTTLExpiry until expiry is resumed, at both levels.
+// TestRestorePausesTTLExpiry checks that times to live do not expire after a restore from a backup
+// until ResumeExpiry is called.
 func TestRestorePausesTTLExpiry(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, s *clockFixture) {
 		put := s.putCommand()

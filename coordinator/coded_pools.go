@@ -20,16 +20,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// CodeAuto stands for the erasure code that placement.Suggest gives.
+// CodeAuto is the name for the erasure code that placement.Suggest chooses for the volumes.
 const CodeAuto = "auto"
 
-// Volumes raise their format after one heartbeat, and report it with the next.
+// These are the timeout and the polling interval of awaitFormats. A volume raises its format after
+// one heartbeat, and reports it with the next.
 const (
 	formatWait  = 15 * time.Second
 	formatEvery = 100 * time.Millisecond
 )
 
-// CheckCode refuses a Config.Code that is malformed, or that needs more than so many volumes.
+// CheckCode returns an error if a value for Config.Code is malformed, or needs more than the given
+// number of volumes.
 func CheckCode(code string, volumes int) error {
 	rows := make([]*metapb.VolumeRow, volumes)
 	for i := range rows {
@@ -39,7 +41,8 @@ func CheckCode(code string, volumes int) error {
 	return err
 }
 
-// codeFor reads a Config.Code for volumes that accept shards. 0 means replicas.
+// codeFor returns the erasure code that a value of Config.Code selects for the given volumes, which
+// must all accept shards. The code 0 means replicas.
 func codeFor(text string, rows []*metapb.VolumeRow) (object.Code, error) {
 	switch text {
 	case "", "off":
@@ -73,7 +76,8 @@ func volumesTakingShards(rows []*metapb.VolumeRow) []*metapb.VolumeRow {
 	return slices.DeleteFunc(slices.Clone(rows), func(row *metapb.VolumeRow) bool { return !meta.TakesShards(row) })
 }
 
-// foundingPool adds the pool of Config.Code to a new cluster.
+// foundingPool adds the erasure-coded pool of Config.Code, if any, to the command that founds a
+// cluster.
 func (c *Coordinator) foundingPool(op *metapb.CreateCluster) error {
 	code, err := codeFor(c.cfg.Code, volumesTakingShards(op.Volumes))
 	if err != nil || code == 0 {
@@ -91,9 +95,10 @@ func (c *Coordinator) foundingPool(op *metapb.CreateCluster) error {
 	return nil
 }
 
-// NarrowPool prepares a new store for weight 0 on the volumes of a node, or on one by its number.
-// If the pool that Config.Code chose automatically holds no data, it makes way for the code that
-// suits the other volumes. NarrowPool returns a sentence about that, or "" if nothing has changed.
+// NarrowPool prepares a new store for setting the weight of some volumes to 0. name is a node's
+// name or a volume's number. If the pool that CodeAuto chose holds no data, NarrowPool replaces it
+// with the code that suits the remaining volumes. It returns a message that describes the change,
+// or "" if nothing has changed.
 func (c *Coordinator) NarrowPool(ctx context.Context, name string) (string, error) {
 	const op = "coordinator.NarrowPool"
 	l, without, err := c.volumesNamed(ctx, name)
@@ -128,7 +133,8 @@ func (c *Coordinator) NarrowPool(ctx context.Context, name string) (string, erro
 	return fmt.Sprintf("the empty pool %v was replaced by %v, which suits the other %d disks", old, code, len(rest)), nil
 }
 
-// formatOf is the format that a volume's row is to have. Recording it must not raise the level.
+// formatOf returns the format to record in a volume's row. It returns 0 below object.LevelPools,
+// because recording a format must not raise the cluster's format level.
 func formatOf(l *metapb.Layout, v *coordpb.NodeVolume) uint32 {
 	if l.GetCluster().GetLevel() < object.LevelPools || v.Format < object.VolumeFormatPieces {
 		return 0
@@ -136,16 +142,18 @@ func formatOf(l *metapb.Layout, v *coordpb.NodeVolume) uint32 {
 	return v.Format
 }
 
-// PoolRequest asks for an erasure-coded pool.
+// PoolRequest is a request to create an erasure-coded pool.
 type PoolRequest struct {
-	Code      string // "K+M" or CodeAuto
-	Default   bool   // it takes the large blobs of buckets that name no pool
-	Confirmed bool   // it may survive only one disk, or not even one of several nodes or zones
+	Code    string // "K+M" or CodeAuto
+	Default bool   // use the pool for the large blobs of buckets that choose no pool
+	// Confirmed accepts a risky pool: one that survives the loss of only one disk, or that does not
+	// survive the loss of a node or zone.
+	Confirmed bool
 }
 
-// AddPool creates an erasure-coded pool on the volumes that are up, and raises the format level for
-// it. For a pool that exists, only Default has an effect. errs.Invalid: the code is malformed;
-// errs.Conflict: the volumes do not suit it.
+// AddPool creates an erasure-coded pool on the volumes that are up, and raises the format level if
+// necessary. If the pool exists already, only q.Default has an effect. It returns errs.Invalid if
+// the code is malformed, and errs.Conflict if the volumes do not suit it.
 func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.Code, warnings []string, err error) {
 	const op = "coordinator.AddPool"
 	l, err := c.layout(ctx)
@@ -210,8 +218,8 @@ func inBrackets(reasons []string) string {
 	return " (" + strings.Join(reasons[:min(len(reasons), 8)], ", ") + ")"
 }
 
-// slotVolumes returns the volumes that can take slots, as they will be once they have raised their
-// format, and why others cannot.
+// slotVolumes returns the volumes that can take slots, with the rows that they will have once they
+// have raised their format. excluded explains why each of the other volumes cannot.
 func (t *Topology) slotVolumes(l *metapb.Layout) (rows []*metapb.VolumeRow, excluded []string) {
 	for _, v := range t.volumeStatuses(l, nil) {
 		why := whyNoShards(v)
@@ -231,7 +239,8 @@ func (t *Topology) slotVolumes(l *metapb.Layout) (rows []*metapb.VolumeRow, excl
 	return rows, excluded
 }
 
-// riskOf says why a pool with these members needs a confirmation, or returns "".
+// riskOf explains why a pool with the given members needs the operator's confirmation. It returns
+// "" if the pool needs none.
 func riskOf(rows []*metapb.VolumeRow, code object.Code, members []uint32) string {
 	l := &metapb.Layout{Volumes: rows}
 	for i, v := range members {
@@ -249,7 +258,7 @@ func riskOf(rows []*metapb.VolumeRow, code object.Code, members []uint32) string
 	return ""
 }
 
-// awaitFormats waits until the rows of the volumes say that they accept pieces.
+// awaitFormats waits until the rows of the given volumes show a format that can store pieces.
 func (t *Topology) awaitFormats(ctx context.Context, rows []*metapb.VolumeRow) error {
 	for began := t.cfg.Clock.Elapsed(); ; {
 		l, err := t.meta.layout(ctx)
@@ -272,8 +281,8 @@ func (t *Topology) awaitFormats(ctx context.Context, rows []*metapb.VolumeRow) e
 	}
 }
 
-// RemovePool removes an erasure-coded pool that holds no data. errs.Invalid: there is no such pool;
-// errs.Conflict: it holds data.
+// RemovePool removes an erasure-coded pool that holds no data. It returns errs.Invalid if there is
+// no such pool, and errs.Conflict if the pool holds data.
 func (c *Coordinator) RemovePool(ctx context.Context, text string) error {
 	const op = "coordinator.RemovePool"
 	code, err := object.ParseCode(text)
@@ -299,7 +308,8 @@ func (c *Coordinator) RemovePool(ctx context.Context, text string) error {
 	return err
 }
 
-// checkSlotsCanLeave refuses with errs.Conflict if the slots of the volumes have nowhere to go.
+// checkSlotsCanLeave returns errs.Conflict if no other volumes can take over the slots of the given
+// volumes.
 func checkSlotsCanLeave(op string, l *metapb.Layout, rows []*metapb.VolumeRow) error {
 	switch code, zones := rebalance.Stranded(l, rows); {
 	case zones:
@@ -311,8 +321,8 @@ func checkSlotsCanLeave(op string, l *metapb.Layout, rows []*metapb.VolumeRow) e
 	return nil
 }
 
-// checkPiecesRemain refuses if a group of the volumes that go would have fewer than k slots that
-// are up.
+// checkPiecesRemain returns errs.Conflict if removing the selected volumes would leave one of their
+// groups with fewer than k slots on usable volumes.
 func (t *Topology) checkPiecesRemain(l *metapb.Layout, removing func(uint32) bool) error {
 	for _, p := range layout.Coded(l) {
 		code := object.Code(p.Pool)
@@ -333,7 +343,8 @@ func (t *Topology) checkPiecesRemain(l *metapb.Layout, removing func(uint32) boo
 	return nil
 }
 
-// unfitForStripes returns the volumes that stripes should avoid, because they are silent or full.
+// unfitForStripes returns the volumes that new stripes should avoid: those that are silent or out,
+// and those that are full.
 func (t *Topology) unfitForStripes(l *metapb.Layout) (away, full []uint32) {
 	if len(l.GetSlots()) == 0 {
 		return nil, nil

@@ -20,13 +20,13 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// Defaults.
+// The default values of Config, and the intervals of garbage collection.
 const (
 	shardsDefault        = 256
 	replicationDefault   = 1
 	blobSizeDefault      = 4 << 20
 	epochIntervalDefault = time.Hour
-	horizonLagDefault    = 48 // epochs; one request ends after 24 h
+	horizonLagDefault    = 48 // in epochs; longer than a request, which ends after 24 h at most
 	queueDelayDefault    = 15 * time.Minute
 	completedKeepDefault = 7 * 24 * time.Hour
 	downAfterDefault     = 30 * time.Second
@@ -37,114 +37,133 @@ const (
 	pruneEvery           = time.Hour
 )
 
-// Pool is how the cluster stores blobs, settled when it is founded.
+// Pool configures how a new cluster stores blobs. It is used only when the cluster is founded.
 type Pool struct {
-	Shards      uint32 // 0: 256
-	Replication uint32 // 0: 1
-	BlobSize    uint32 // bytes; 0: 4 MiB
+	Shards      uint32 // the default is 256
+	Replication uint32 // the default is 1
+	BlobSize    uint32 // in bytes; the default is 4 MiB
 }
 
-// Config of a coordinator. FS, Dir and Fatal must be set; zero values of the rest are the defaults.
+// Config configures a coordinator. FS, Dir and Fatal are required. In all other fields, the zero
+// value selects the default.
 type Config struct {
 	FS  vfs.FS
 	Dir string
 	Log *zap.Logger
-	// Fatal is told what makes going on unsafe, and ends the process. Where it returns,
-	// all work is refused.
+	// Fatal is called with an error after which it is unsafe to continue. It should end the process.
+	// If it returns, the coordinator refuses all work.
 	Fatal func(error)
 
-	// What a new cluster is founded with. Without volumes none is founded.
+	// Fsync, Pool and Volumes are used to found a new cluster. If neither Volumes nor FoundWith is
+	// set, no cluster is founded.
 	Fsync   string // "always" (default), "interval", "never"
 	Pool    Pool
 	Volumes []*metapb.VolumeRow
 
-	// Code is the erasure code of a new cluster's default pool: "K+M" or CodeAuto. Its volumes must
-	// have raised their format. "" and "off" mean replicas.
+	// Code is the erasure code of a new cluster's default pool, as "K+M" or CodeAuto. The volumes must
+	// have raised their format to store pieces. The values "" and "off" select replicas.
 	Code string
 
-	// FoundLevel is the format level of a new cluster. 0: the newest that all its nodes know.
+	// FoundLevel is the format level of a new cluster. If it is 0, the newest level is used, unless
+	// one of the nodes runs an older release.
 	FoundLevel uint32
 
-	// FoundWith, if not 0, is how many volumes must have joined before a new cluster is founded with
-	// them; Volumes is not used.
+	// FoundWith, if not 0, is the number of volumes that must have joined before a new cluster is
+	// founded with them. Volumes is then ignored.
 	FoundWith int
-	// FoundWithNodes is how many different nodes those volumes must be on.
+	// FoundWithNodes is the number of different nodes that the volumes of FoundWith must be on.
 	FoundWithNodes int
 
-	EpochInterval time.Duration // 0: 1 h
-	HorizonLag    uint64        // epochs; 0: 48
-	QueueDelay    time.Duration // bytes of the deleted wait so long; 0: 15 min, negative: none
-	CompletedKeep time.Duration // 0: 7 days
+	EpochInterval time.Duration // length of an epoch; the default is 1 h
+	HorizonLag    uint64        // epochs by which the horizon lags; the default is 48
+	// QueueDelay is how long deleted data stays in the deletion queue before it is freed. The default
+	// is 15 minutes, and a negative value means no delay.
+	QueueDelay time.Duration
+	// CompletedKeep is how long the results of completed uploads are kept for retries. The default is
+	// 7 days.
+	CompletedKeep time.Duration
 
-	// SoftDelete is the default soft delete period of a new cluster. 0: off.
+	// SoftDelete is the default soft delete period of a new cluster. If it is 0, soft delete is off.
 	SoftDelete time.Duration
-	// SoftDeleteLimit is the size of the kept objects above which writes push out the oldest of
-	// them. 0: a tenth of what the volumes can hold.
+	// SoftDeleteLimit is the total size of the soft-deleted objects above which new writes push out
+	// the oldest of them. The default is a tenth of the volumes' capacity.
 	SoftDeleteLimit uint64
 
-	// ChangesKeep is how long a change feed keeps a change. 0: 1 h.
+	// ChangesKeep is how long a change feed keeps a change. The default is 1 hour.
 	ChangesKeep time.Duration
-	// ChangesUnsent is how long it keeps one that a worker has not sent. 0: 7 days.
+	// ChangesUnsent is how long a change feed keeps a change that a worker has not sent yet. The
+	// default is 7 days.
 	ChangesUnsent time.Duration
-	// ChangesLimit bounds the bytes of all feeds. 0: a tenth of the coordinator's disk.
+	// ChangesLimit limits the total size of all change feeds, in bytes. The default is a tenth of the
+	// coordinator's disk.
 	ChangesLimit uint64
 
-	// Day is how long one is for the rules by which objects expire. 0: 24 h; less is for tests.
+	// Day is the length of a day in lifecycle rules. The default is 24 hours, and tests shorten it.
 	Day time.Duration
 
-	DownAfter time.Duration // a volume that was silent for so long is down; 0: 30 s
-	OutAfter  time.Duration // and after so long its shards move to others; 0: 10 min
+	// DownAfter is how long a volume may send no heartbeat before it counts as down. The default is 30
+	// seconds.
+	DownAfter time.Duration
+	// OutAfter is how long a volume may send no heartbeat before its shards move to other volumes. The
+	// default is 10 minutes.
+	OutAfter time.Duration
 
-	// Blobs deletes on volumes; nil: nothing is collected.
+	// Blobs deletes blobs on volumes. If it is nil, the deletion queue is not collected.
 	Blobs upkeep.Volumes
-	// VolumeFull says that the volume of a process alone refuses writes; Unread is objects.Unread of
-	// its gateway. nil: nodes tell of both as they join.
+	// VolumeFull reports whether the volume of a single process refuses writes. If it is nil, the
+	// leader learns that from the heartbeats of nodes.
 	VolumeFull func() bool
-	Unread     func(decided uint64) uint64
-	// Moves moves blobs between volumes; nil: shards stay where they are.
+	// Unread is Objects.Unread of the gateway of a single process, which returns the log index up to
+	// which no read needs deleted data. If it is nil, the leader learns that from heartbeats.
+	Unread func(decided uint64) uint64
+	// Moves copies blobs between volumes. If it is nil, shards never move.
 	Moves rebalance.Volumes
-	// Spread rebalances the shards whenever the volumes are unevenly full, by the policy Balance.
+	// Spread turns on automatic rebalancing, by the policy in Balance, whenever the volumes are
+	// unevenly full.
 	Spread  bool
 	Balance rebalance.Policy
-	// Probe asks a volume for its load; nil: no volume counts as slow.
+	// Probe requests the load statistics of a volume. If it is nil, no volume counts as slow.
 	Probe func(ctx context.Context, volume uint32) (*volumepb.StatsReply, error)
-	// Care asks volumes to fetch and check blobs; nil: nothing is repaired.
+	// Care sends repair requests, to fetch or check blobs, to volumes. If it is nil, nothing is
+	// repaired.
 	Care repair.Volumes
-	// RepairRate bounds what is copied, in bytes per second. 0: 64 MiB, negative: no bound.
+	// RepairRate limits the copying of repairs, in bytes per second. The default is 64 MiB, and a
+	// negative value means no limit.
 	RepairRate int64
-	// CompareEvery is the time between two comparisons of all replicas. 0: 1 h
+	// CompareEvery is the time between two comparisons of all replicas. The default is 1 hour.
 	CompareEvery time.Duration
 
-	// LevelOf asks another coordinator for the highest command level that it knows; nil: all know
-	// as much as this one.
+	// LevelOf requests the highest format level that another coordinator supports. If it is nil, all
+	// coordinators are assumed to support the same level as this one.
 	LevelOf func(ctx context.Context, m consensus.Member) (uint32, error)
-	// StatusOf asks another coordinator for its status; nil: a leader with a full disk stays leader.
+	// StatusOf requests the status of another coordinator. If it is nil, a leader with a full disk or
+	// a wrong clock does not transfer leadership.
 	StatusOf func(ctx context.Context, m consensus.Member) (*coordpb.StatusReply, error)
 
-	// ScrubRegularly has the coordinator verify and repair its files in the background.
+	// ScrubRegularly makes the coordinator verify and repair its files in the background.
 	ScrubRegularly bool
-	// Copies is FS, if that keeps several copies; nil: there is one.
+	// Copies is the same file system as FS if that keeps copies on several disks. It is nil otherwise.
 	Copies Copies
-	// ScrubFiles verifies the node's files beside Dir; nil: it has none.
+	// ScrubFiles, if not nil, verifies the node's files outside Dir during a scrub.
 	ScrubFiles func(repair bool) []integrity.Finding
-	// BackupOfLeader has the leader write a backup, from which a damaged database is rebuilt; nil:
-	// there are no other coordinators.
+	// BackupOfLeader fetches a backup from the leader, from which a damaged database is rebuilt. It is
+	// nil if there are no other coordinators.
 	BackupOfLeader func(ctx context.Context, w io.Writer) error
 
-	// BallastBytes are preallocated in Dir and released when space is short. 0: 256 MiB, negative:
-	// none.
+	// BallastBytes is the size of the ballast file in Dir, which is deleted when space is short. The
+	// default is 256 MiB, and a negative value means no ballast.
 	BallastBytes int64
-	// Space tells the free and total bytes of Dir's file system; nil: asks FS.
+	// Space returns the free and total bytes of Dir's file system. If it is nil, FS is queried.
 	Space func() (free, total uint64, err error)
-	// MinFree is the free space in bytes below which writes are refused; nil: max(1 GiB, 3 % of
-	// total).
+	// MinFree returns the free space in bytes below which writes are refused. The default is 3 % of
+	// total, but at least 1 GiB.
 	MinFree func(total uint64) uint64
 
-	Clock upkeep.Clock // nil: the machine's
-	KV    kv.Options   // of the metadata store
+	Clock upkeep.Clock // if nil, the system's clock is used
+	KV    kv.Options   // options of the metadata database
 
-	// Raft holds rarely used settings of the Raft member; its FS, Dir, Log, KV, Fatal, Bootstrap
-	// and Now are set here.
+	// Raft holds rarely used settings of the Raft member. Open overwrites its fields FS, Dir, Log, KV,
+	// Fatal, Bootstrap and Now.
 	Raft consensus.Options
 }
 

@@ -20,7 +20,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Coordinator is one coordinator, leading or not.
+// Coordinator is a running coordinator. It may be the leader or a follower.
 type Coordinator struct {
 	*Topology
 
@@ -29,17 +29,22 @@ type Coordinator struct {
 	space    *spaceMonitor
 	registry register.Register
 
-	foundingProblem atomic.Pointer[string]    // why there is no cluster yet, while this coordinator leads; nil: nothing is known to be wrong
-	lostEntries     atomic.Pointer[entryLoss] // nil: nothing that this coordinator knows of
+	// foundingProblem explains why this leader cannot found or read the cluster yet. It is nil if no
+	// problem is known.
+	foundingProblem atomic.Pointer[string]
+	lostEntries     atomic.Pointer[entryLoss] // nil unless this coordinator has detected lost log entries
 	founded         atomic.Bool
-	// levelUsed is a command level that the cluster was seen to use; it never falls.
+	// levelUsed caches a format level that the cluster was seen to use. The cluster's level never
+	// decreases.
 	levelUsed atomic.Uint32
-	levelLock chan struct{}    // 1: full while a higher level is asked about and proposed, and while an older coordinator becomes a member
-	repair    *repair.Queue    // nil: nothing is repaired
-	comparer  *repair.Comparer // as repair
-	locator   *repair.Locator  // as repair
+	// levelLock is a lock with capacity 1. It is held while a higher format level is checked and
+	// proposed, and while a coordinator of an older release is admitted.
+	levelLock chan struct{}
+	repair    *repair.Queue    // nil if Config.Care is nil
+	comparer  *repair.Comparer // nil if Config.Care is nil
+	locator   *repair.Locator  // nil if Config.Care is nil
 
-	meteredLock chan struct{} // 1: full while a metered command is proposed on a full disk
+	meteredLock chan struct{} // lock held while a metered command is proposed on a full disk
 	handover    handover
 	scrubber    scrubber
 
@@ -47,24 +52,28 @@ type Coordinator struct {
 	entryAges      entryAges
 	epochAge       epochAge
 	clock          clockState
-	limitCheckLock chan struct{} // 1: full while a command is checked against the limits
+	limitCheckLock chan struct{} // lock held while enforceLimits does a trial run of a command
 
-	ctx       context.Context // ends with Close
+	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 	closeOnce sync.Once
 	closeErr  error
 
-	collectMu      pace.Mutex // held while the deletion queue is gone through; guards what follows
-	queuePlace     upkeep.Place
-	backlog        atomic.Bool            // the last step left rows that are due and can be collected
-	clusterID      atomic.Pointer[[]byte] // nil until it is known; reading it decodes the whole layout
-	skipDelayUntil atomic.Int64           // of the steady clock: see hurried
-	bucketsCounted atomic.Bool            // all buckets were, or are from their beginning
-	collectAt      time.Duration          // when the next step is due
+	// collectMu is held while the deletion queue is processed. It guards queuePlace and collectAt.
+	collectMu  pace.Mutex
+	queuePlace upkeep.Place
+	backlog    atomic.Bool // the last collection step left due rows that can be collected
+	// clusterID caches the cluster's ID, because reading it decodes the whole layout. It is nil until
+	// the ID is known.
+	clusterID      atomic.Pointer[[]byte]
+	skipDelayUntil atomic.Int64  // monotonic time until which the deletion queue has no delay
+	bucketsCounted atomic.Bool   // the usage totals of all buckets are exact
+	collectAt      time.Duration // monotonic time at which the next collection step is due
 }
 
-// Open opens the folder and starts. It does not wait for a leader: see WaitReady.
+// Open opens the coordinator's directory and starts the coordinator. It does not wait for a leader;
+// see WaitReady.
 func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	const op = "coordinator.Open"
 	if err := ctx.Err(); err != nil {
@@ -102,7 +111,7 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 		return nil, errs.Wrap(op, err)
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.readClock() // notes the trusted time
+	c.readClock() // records the initial trusted time
 	c.wg.Go(c.leaderLoop)
 	c.wg.Go(func() { c.watchTrustedTime(c.ctx) })
 	c.wg.Go(func() { c.watchEntryAges(c.ctx) })
@@ -113,15 +122,18 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	return c, nil
 }
 
-// Propose has c applied and gives its recorded result; refusals are results. errs.NotLeader,
-// errs.NotProposed and errs.StorageFull, errs.Outdated: it surely never was and will be proposed.
-// errs.IndeterminateResult: it may take effect, now or later.
+// Propose replicates and applies cmd, and returns its result. A refusal by the state machine is a
+// result, not an error.
+//
+// After errs.NotLeader, errs.NotProposed, errs.StorageFull or errs.Outdated, the command has
+// certainly not been proposed and never will be. After errs.IndeterminateResult, it may have taken
+// effect, or may still do so later.
 func (c *Coordinator) Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	return c.proposeIfRoom(ctx, cmd)
 }
 
-// ProposeTogether has the commands applied by one log entry, and gives their recorded results. It
-// is only for commands that need no format level and are admitted on a full disk.
+// ProposeTogether applies the commands in one log entry, and returns their results. It accepts only
+// commands of format level 1 that are admitted on a full disk.
 func (c *Coordinator) ProposeTogether(ctx context.Context, commands ...*metapb.Command) ([]*metapb.Result, error) {
 	for _, cmd := range commands {
 		if meta.LevelOf(cmd) > 1 || admissionOf(cmd) != admitted {
@@ -147,13 +159,14 @@ func (c *Coordinator) proposeAllowed(ctx context.Context, cmd *metapb.Command) (
 	return c.node.Propose(ctx, cmd)
 }
 
-// Read answers q linearizably. errs.NotLeader, errs.Unavailable: ask again, perhaps elsewhere.
+// Read answers q linearizably. After errs.NotLeader or errs.Unavailable, the caller should retry,
+// possibly at another coordinator.
 func (c *Coordinator) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	return c.node.Read(ctx, q)
 }
 
-// RunStates tells whether the runs are alive, for volumes that want to drop prepared blobs. The
-// answer stands at or after the entry that moved the horizon to the value it names (L2).
+// RunStates returns the states of the given runs, for volumes that want to delete orphaned blobs.
+// The answer comes from a state at or after the log entry that set the horizon which it names (L2).
 func (c *Coordinator) RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error) {
 	const op = "coordinator.RunStates"
 	q := &metapb.RunStatesQuery{Bases: make([][]byte, len(bases))}
@@ -171,8 +184,8 @@ func (c *Coordinator) RunStates(ctx context.Context, bases []object.RunBase) (*m
 	return r, nil
 }
 
-// Ready is nil when this coordinator leads, has applied everything from before its term
-// and a cluster exists.
+// Ready returns nil if this coordinator is the leader, has applied all entries of earlier terms,
+// and the cluster has been founded.
 func (c *Coordinator) Ready() error {
 	if _, err := c.node.Ready(); err != nil {
 		return err
@@ -183,7 +196,7 @@ func (c *Coordinator) Ready() error {
 	return nil
 }
 
-// WaitReady waits until Ready is nil.
+// WaitReady waits until Ready returns nil.
 func (c *Coordinator) WaitReady(ctx context.Context) error {
 	for {
 		changed := c.node.Changed()
@@ -201,19 +214,23 @@ func (c *Coordinator) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Status is what operators want to know.
+// Status is the state of a coordinator, as reported to operators.
 type Status struct {
 	consensus.Status
-	Ready        bool
-	StorageFull  bool
-	Lacking      uint64 // bytes that must become free before writes are taken again
-	LostEntries  uint64 // decided ones of which a node had heard and that this leader never had; 0: it knows of none
-	Searching    bool   // the leader does not know yet whether the shard table says where the data is
-	ClockWarning string // why the leader does not go by its wall clock; empty: it does
-	Waiting      string // why there is no cluster yet, on the leader; empty: nothing is known to be wrong
+	Ready       bool
+	StorageFull bool
+	Lacking     uint64 // bytes that must be freed before writes are accepted again
+	// LostEntries counts the committed log entries that some node has seen, but that this leader
+	// lacks. It is 0 if no such loss is known.
+	LostEntries uint64
+	// Searching is true while the leader has not yet checked the shard table against the data on the
+	// volumes.
+	Searching    bool
+	ClockWarning string // why the leader does not follow its wall clock, or "" if it does
+	Waiting      string // why the leader cannot found the cluster yet, or ""
 }
 
-// Status is taken without waiting.
+// Status returns the coordinator's current state without waiting for other nodes.
 func (c *Coordinator) Status() Status {
 	short, lacking := c.space.state()
 	st := Status{Status: c.node.Status(), Ready: c.Ready() == nil, StorageFull: short, Lacking: lacking}
@@ -230,14 +247,14 @@ func (c *Coordinator) Status() Status {
 	return st
 }
 
-// Hash is that of the replicated rows, for comparing replicas.
+// Hash returns a hash of the replicated rows, for comparing coordinators.
 func (c *Coordinator) Hash() ([32]byte, error) { return c.node.Hash() }
 
-// Snapshot takes one now, for tests and operators.
+// Snapshot takes a Raft snapshot immediately, for tests and operators.
 func (c *Coordinator) Snapshot() error { return c.node.Snapshot(c.ctx) }
 
-// Close ends the duties, lets proposals finish for some seconds and closes the files. It
-// is safe to call again.
+// Close stops the background work, gives running proposals a few seconds to finish, and closes the
+// files. It may be called more than once.
 func (c *Coordinator) Close() error {
 	c.closeOnce.Do(func() {
 		c.cancel()
@@ -253,7 +270,7 @@ func (c *Coordinator) layout(ctx context.Context) (*metapb.Layout, error) {
 	return a.GetLayout(), err
 }
 
-// leaderLoop founds the cluster and runs the duties of each term that this coordinator leads.
+// leaderLoop calls leadTerm for each term in which this coordinator is the leader, until Close.
 func (c *Coordinator) leaderLoop() {
 	for {
 		changed := c.node.Changed()
@@ -270,7 +287,8 @@ func (c *Coordinator) leaderLoop() {
 
 const foundRetry = 200 * time.Millisecond
 
-// leadTerm runs until this coordinator no longer leads the term.
+// leadTerm founds the cluster if necessary, and runs the leader's duties until this coordinator no
+// longer leads the given term.
 func (c *Coordinator) leadTerm(term uint64) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	var wg sync.WaitGroup
@@ -292,7 +310,7 @@ func (c *Coordinator) leadTerm(term uint64) {
 		if now := err.Error(); now != last {
 			last = now
 			logAt := c.cfg.Log.Warn
-			if errs.Is(err, errs.Unavailable) || errs.Is(err, errs.NotLeader) { // volumes have yet to join, or another one leads by now
+			if errs.Is(err, errs.Unavailable) || errs.Is(err, errs.NotLeader) { // expected until volumes join, or after losing leadership
 				logAt = c.cfg.Log.Info
 			}
 			logAt("cannot read or initialize the cluster yet", zap.Error(err))
@@ -308,7 +326,7 @@ func (c *Coordinator) leadTerm(term uint64) {
 	c.runDuties(ctx)
 }
 
-// awaitTermEnd returns when the term is no longer ours.
+// awaitTermEnd returns when this coordinator no longer leads the given term, or when ctx ends.
 func (c *Coordinator) awaitTermEnd(ctx context.Context, term uint64) {
 	for {
 		changed := c.node.Changed()

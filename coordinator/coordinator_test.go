@@ -29,7 +29,7 @@ func testConfig(t testing.TB, fs vfs.FS, dir string) coordinator.Config {
 		BallastBytes: -1,
 		KV:           kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10},
 	}
-	c.Raft.SegmentBytes, c.Raft.AppendHangMax = 256<<10, time.Minute // a busy disk is not the subject
+	c.Raft.SegmentBytes, c.Raft.AppendHangMax = 256<<10, time.Minute // a slow disk must not fail these tests
 	return c
 }
 
@@ -59,7 +59,7 @@ func createBucket(t testing.TB, m *metaclient.Client, name string) *metapb.Bucke
 	return &metapb.BucketRef{Name: name, Id: r.GetBucket().GetId()}
 }
 
-// put stores an object without bytes: metadata only.
+// put stores an empty object, which needs no volumes.
 func put(ctx context.Context, m *metaclient.Client, b *metapb.BucketRef, key string) error {
 	sum := md5.Sum(nil)
 	_, err := m.Do(ctx, &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
@@ -106,7 +106,7 @@ func TestAcknowledgedWritesSurviveReopening(t *testing.T) {
 	}
 }
 
-// createBucketOnce creates the bucket unless it is there.
+// createBucketOnce returns the bucket named "bucket", which it creates if necessary.
 func createBucketOnce(t testing.TB, m *metaclient.Client) *metapb.BucketRef {
 	t.Helper()
 	a, err := m.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}})

@@ -32,9 +32,10 @@ func openMirror(fs vfs.FS) (*disks.Set, *disks.Mirror, error) {
 	return set, m, nil
 }
 
-// TestPowerCutsOnAMirror (I26) is TestPowerCuts on four disks. One fails under load, so the spare
-// one gets a copy while the log, the snapshots and Pebble are written. After each cut, a start with
-// all disks has every acknowledged key, and one without any one disk has them too, or refuses.
+// TestPowerCutsOnAMirror is TestPowerCuts with the metadata mirrored on three of four disks (I26).
+// One disk fails under load, so the spare gets a copy while the log, the snapshots and Pebble are
+// being written. After each cut, a start with all disks must have every acknowledged key. A start
+// without one disk must have them too, or be refused.
 //
 //ci:part crashes
 func TestPowerCutsOnAMirror(t *testing.T) {

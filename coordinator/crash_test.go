@@ -18,17 +18,18 @@ import (
 
 var crashClones = flag.Int("crash.clones", 40, "power cuts per crash test")
 
-// powerCut is a disk as a power cut left it, and how many keys had been acknowledged before.
+// powerCut is a disk as a power cut left it, with the number of keys that had been acknowledged by
+// then.
 type powerCut struct {
 	fs    *vfs.Mem
 	acked int
 	seed  uint64
 }
 
-// powerCutter cuts the power of clones at random operations of a run.
+// powerCutter simulates power cuts by cloning the file system after randomly chosen operations.
 type powerCutter struct {
 	mem   *vfs.Mem
-	every int // mean operations between cuts
+	every int // mean number of file operations between two cuts
 
 	mu    sync.Mutex
 	acked int
@@ -62,8 +63,8 @@ func crashConfig(t testing.TB, fs vfs.FS) coordinator.Config {
 }
 
 // TestPowerCuts cuts the power under the Raft log, the snapshots and Pebble together, at many
-// moments: whatever was acknowledged before is there after reopening, new commands are taken, and a
-// second cut loses nothing either. Run more with -crash.clones.
+// moments. After reopening, every acknowledged write must exist, new commands must succeed, and a
+// second cut must lose nothing either. Use -crash.clones to test more cuts.
 //
 //ci:part crashes
 func TestPowerCuts(t *testing.T) {
@@ -98,7 +99,8 @@ func TestPowerCuts(t *testing.T) {
 	wg.Wait()
 }
 
-// writeUntilEnoughCuts stores keys until enough cuts were made, closing and reopening now and then.
+// writeUntilEnoughCuts stores keys until c has made enough power cuts, and reopens the coordinator
+// from time to time.
 func writeUntilEnoughCuts(t *testing.T, c *powerCutter, cfg coordinator.Config) {
 	total := 0
 	for round := 0; len(c.cuts) < *crashClones+*crashClones/4 && round < 200; round++ {
@@ -128,6 +130,8 @@ func checkCut(t *testing.T, x powerCut) error {
 	return nil
 }
 
+// checkAfterRestart opens a coordinator on fs, checks that it has the acknowledged keys and the key
+// of each earlier restart, and writes the key of this one. life counts the earlier restarts.
 func checkAfterRestart(t *testing.T, fs vfs.FS, acked, life int) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -164,7 +168,7 @@ func checkAfterRestart(t *testing.T, fs vfs.FS, acked, life int) error {
 	return put(ctx, m, createBucketOnce(t, m), fmt.Sprintf("life-%d", life))
 }
 
-// listKeys is every key of the bucket.
+// listKeys returns the set of all keys in the bucket.
 func listKeys(ctx context.Context, m *metaclient.Client) (map[string]bool, error) {
 	have, after := map[string]bool{}, ""
 	for {

@@ -15,23 +15,23 @@ import (
 
 const (
 	ballastName = "BALLAST"
-	// spaceEvery bounds how old the knowledge of free space may be.
+	// spaceEvery is the maximum age of the cached free space.
 	spaceEvery = time.Second
-	// reclaimEvery is the time between two snapshots while space is short.
+	// reclaimEvery is the time between two Raft snapshots while space is short.
 	reclaimEvery = 30 * time.Second
 )
 
-// spaceMonitor watches the coordinator's file system (I11): it refuses writes before they are
-// proposed, and holds a ballast that is given up when space is short, so that deletes and Raft go
-// on.
+// spaceMonitor watches the free space of the coordinator's file system, so that writes can be
+// refused before they are proposed (I11). It also maintains the ballast file, and deletes it when
+// space is short, so that deletes and Raft keep working.
 type spaceMonitor struct {
 	cfg *Config
 
-	mu            sync.Mutex // guards all below
+	mu            sync.Mutex // guards the following fields
 	checked       time.Time
 	short         bool
-	lacking       uint64 // bytes that must become free before writes are taken; 0: none
-	hasBallast    bool   // the file is there in full
+	lacking       uint64 // bytes that must be freed before writes are accepted again, or 0
+	hasBallast    bool   // the ballast file exists with its full size
 	allowanceUsed int    // bytes that metered commands have added since space became short
 }
 
@@ -43,8 +43,8 @@ func newSpaceMonitor(cfg *Config) *spaceMonitor {
 
 func (s *spaceMonitor) ballastPath() string { return s.cfg.FS.PathJoin(s.cfg.Dir, ballastName) }
 
-// state says whether space is short, and how many bytes must become free. It is at most spaceEvery
-// old.
+// state reports whether space is short, and how many bytes must be freed. The result is at most
+// spaceEvery old.
 func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,8 +54,8 @@ func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	return s.short, s.lacking
 }
 
-// chargeAllowance books a change in the size of the metadata while space is short. It refuses
-// growth beyond allowanceBytes.
+// chargeAllowance records a change in the size of the metadata while space is short. It returns
+// false, and records nothing, if the total growth would exceed allowanceBytes.
 func (s *spaceMonitor) chargeAllowance(bytes int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,8 +72,8 @@ func (s *spaceMonitor) check() {
 	s.checkLocked()
 }
 
-// checkLocked compares the free space with the bound. The ballast is rebuilt before writes resume,
-// so there must be room for it above the bound.
+// checkLocked compares the free space with Config.MinFree, and creates or deletes the ballast. The
+// ballast is recreated before writes resume, so they need room for it on top of that minimum.
 func (s *spaceMonitor) checkLocked() {
 	s.checked = s.cfg.Clock.Now()
 	free, total, err := s.cfg.Space()
@@ -100,7 +100,7 @@ func (s *spaceMonitor) checkLocked() {
 	s.releaseBallast()
 }
 
-// isShort looks now.
+// isShort reports whether space is short. Unlike state, it always queries the file system.
 func (s *spaceMonitor) isShort() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,9 +108,9 @@ func (s *spaceMonitor) isShort() bool {
 	return s.short
 }
 
-// ReclaimOnce takes a snapshot if space is short. Deletes alone give none back: they lie in
-// memtables, and snapshots link the tables that held what is gone. Too few bytes of log come while
-// writes are refused for snapshots to be taken as usual.
+// ReclaimOnce takes a Raft snapshot if space is short. Deletes alone free no space, because they
+// stay in Pebble's memtables, and older snapshots have hard links to the tables with the deleted
+// rows. While writes are refused, the log grows too slowly to trigger a snapshot.
 func (c *Coordinator) ReclaimOnce() error {
 	if !c.space.isShort() {
 		return nil
@@ -118,7 +118,7 @@ func (c *Coordinator) ReclaimOnce() error {
 	return errs.Wrap("coordinator.Reclaim", c.node.Snapshot(c.ctx))
 }
 
-// reclaim goes on until ctx ends.
+// reclaim calls ReclaimOnce periodically until ctx ends.
 func (c *Coordinator) reclaim(ctx context.Context) {
 	for {
 		select {
@@ -132,14 +132,14 @@ func (c *Coordinator) reclaim(ctx context.Context) {
 	}
 }
 
-// findBallast looks for the ballast of an earlier process.
+// findBallast reports whether a complete ballast file exists, for example from an earlier run.
 func (s *spaceMonitor) findBallast() bool {
 	st, err := s.cfg.FS.Stat(s.ballastPath())
 	s.hasBallast = err == nil && st.Size() == s.cfg.BallastBytes
 	return s.hasBallast
 }
 
-// createBallast makes the ballast.
+// createBallast preallocates the ballast file.
 func (s *spaceMonitor) createBallast() error {
 	fs, name := s.cfg.FS, s.ballastPath()
 	f, err := vfs.OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)

@@ -1,11 +1,18 @@
-// Package coordinator is the metadata service: it opens a member of the Raft group in a directory,
-// bootstraps the cluster in an empty one, serves commands and queries, and runs the leader's
-// background work.
+// Package coordinator implements the coordinator role, which stores the metadata. It runs a member
+// of the Raft group in a directory, founds the cluster if there is none, serves commands and
+// queries, and runs the leader's background work. Package meta is the state machine, and package
+// consensus replicates it.
 //
-// Invariants:
+// The main types are [Coordinator], which [Open] creates from a [Config], and [Topology], which
+// holds the leader's view of volumes and shards. Begin with Open and [Coordinator.Propose] in
+// coordinator.go. Then read duties.go, which lists the leader's background tasks, and
+// [Coordinator.Join] in members.go, which handles heartbeats.
 //
-//	L1  A command that is not a deletion, an abort or internal is refused before it is proposed while space is short (I11);
-//	    Apply never asks for space.
-//	L2  What a volume may drop is decided on a linearizable answer that stands at or after the horizon entry it names.
-//	L3  Every goroutine ends with Close.
+// # Invariants
+//
+//   - L1: While the disk is almost full, a command that stores new data is refused before it is
+//     proposed (I11). Apply never checks for space.
+//   - L2: A volume decides what to delete only from a linearizable read whose state is at or after
+//     the log entry that set the horizon which the answer names.
+//   - L3: Close ends every goroutine of the coordinator.
 package coordinator

@@ -11,10 +11,10 @@ import (
 	"minikv/coordinator/upkeep"
 )
 
-// runDuties runs the leader's loops until ctx ends, and waits for them.
+// runDuties runs the leader's background loops until ctx ends, and waits for them to return.
 func (c *Coordinator) runDuties(ctx context.Context) {
 	var wg sync.WaitGroup
-	if c.locator != nil { // first, because other duties wait for it
+	if c.locator != nil { // the locator starts first, because other duties wait for it
 		c.locator.Start(ctx, &wg)
 	}
 	for _, d := range c.duties() {
@@ -30,6 +30,7 @@ func (c *Coordinator) runDuties(ctx context.Context) {
 	wg.Wait()
 }
 
+// duties returns the leader's periodic tasks.
 func (c *Coordinator) duties() []upkeep.Duty {
 	duties := []upkeep.Duty{
 		{Name: "watch volumes", Next: upkeep.Every(watchEvery), Step: func(ctx context.Context, _ time.Time) error {
@@ -57,13 +58,14 @@ func (c *Coordinator) duties() []upkeep.Duty {
 	return append(duties, c.expiryDuties()...)
 }
 
-// untilTick looks at least every tenth of an interval, and often enough to remember most of it when
-// the process is killed.
+// untilTick returns the time until the next check of the epoch's age, which is at most a tenth of
+// the epoch interval. Each check also saves the age, so little of it is lost if the process is
+// killed.
 func (c *Coordinator) untilTick(time.Time) time.Duration {
 	return max(min(c.cfg.EpochInterval/10, time.Minute), time.Millisecond)
 }
 
-// TickIfDue ticks the epoch when it has lasted for the interval.
+// TickIfDue increments the epoch if it has lasted for Config.EpochInterval.
 func (c *Coordinator) TickIfDue(ctx context.Context) error {
 	l, err := c.layout(ctx)
 	if err != nil || len(l.GetCluster().GetId()) == 0 {
@@ -75,7 +77,7 @@ func (c *Coordinator) TickIfDue(ctx context.Context) error {
 	return c.TickOnce(ctx)
 }
 
-// TickOnce ticks the epoch now.
+// TickOnce increments the epoch immediately.
 func (c *Coordinator) TickOnce(ctx context.Context) error {
 	row, err := upkeep.Tick(ctx, c, c.cfg.HorizonLag, c.epochAge.current(c.cfg.Clock.Elapsed()), c.readClock().credible())
 	if err == nil {
@@ -85,9 +87,10 @@ func (c *Coordinator) TickOnce(ctx context.Context) error {
 	return err
 }
 
-// CollectOnce goes through the deletion queue once. What is due was queued by an entry that this
-// coordinator applied a delay ago by its own clock: what the wall clocks say, which leaders stamp
-// entries with, does not matter. While space is short, what no reader needs is due, too.
+// CollectOnce does one step of garbage collection on the deletion queue. A row is due once this
+// coordinator applied its log entry Config.QueueDelay ago, by the monotonic clock, so the wall
+// clock times in entries do not matter. While space is short, rows whose data no reader needs are
+// due too.
 func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error) {
 	v := c.cfg.Blobs
 	if v == nil {
@@ -111,16 +114,17 @@ func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error)
 	return did, err
 }
 
-// untilCollect looks often enough to notice that space is short.
+// untilCollect returns the time until the next call of CollectIfDue. It is short even if no step is
+// due, so that a full disk is noticed.
 func (c *Coordinator) untilCollect(time.Time) time.Duration {
 	c.collectMu.Lock()
 	defer c.collectMu.Unlock()
 	return min(collectSoon, max(c.collectAt-c.cfg.Clock.Elapsed(), time.Millisecond))
 }
 
-// collectPause is the time from a step to the next. One that ended at its bound is followed soon,
-// unless most of what it saw must wait for volumes: at a step a minute, a store that replaces more
-// than 273 objects a second would never catch up.
+// collectPause returns the pause between two collection steps. If a step stopped at its limit, the
+// next follows soon, unless most of its rows are waiting for volumes. With one step a minute,
+// collection could not keep up with more than 273 deleted objects per second.
 func collectPause(delay time.Duration, did upkeep.Collected, midway bool) time.Duration {
 	pause := min(collectEveryMax, max(delay/4, 100*time.Millisecond))
 	if midway && did.Runs+did.Parts > did.Waited {

@@ -25,7 +25,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeVolumes remembers what it was told to delete; it may be down.
+// fakeVolumes records the blobs that it is asked to delete. It fails while down is set.
 type fakeVolumes struct {
 	mu      sync.Mutex
 	down    bool
@@ -44,7 +44,8 @@ func (v *fakeVolumes) Delete(_ context.Context, _ uint32, ids ...object.BlobID) 
 	return nil
 }
 
-// clock is time that a test moves; loops that wait on it never wake by themselves.
+// clock is a fake clock that only the test advances. Background loops that wait on it never wake
+// up.
 type clock struct {
 	mu     sync.Mutex
 	now    time.Time
@@ -55,7 +56,8 @@ func (c *clock) Now() time.Time                       { c.mu.Lock(); defer c.mu.
 func (c *clock) After(time.Duration) <-chan time.Time { return nil }
 func (c *clock) Elapsed() time.Duration               { c.mu.Lock(); defer c.mu.Unlock(); return c.passed }
 
-// move lets time pass; jump sets the wall clock.
+// move advances both the wall clock and the monotonic clock. In contrast, jump changes only the
+// wall clock.
 func (c *clock) move(d time.Duration) {
 	c.mu.Lock()
 	c.now, c.passed = c.now.Add(d), c.passed+d
@@ -65,7 +67,7 @@ func (c *clock) jump(d time.Duration) { c.mu.Lock(); c.now = c.now.Add(d); c.mu.
 
 const testBlobSize = 4 << 20
 
-// writeRun is a run of n blobs that volume 1 confirmed.
+// writeRun returns a write of a run with n blobs, each confirmed by all members of its shard.
 func writeRun(t testing.TB, m *metaclient.Client, n uint32) (*metapb.Written, object.RunBase) {
 	t.Helper()
 	var random [12]byte
@@ -124,8 +126,8 @@ const (
 	none, dying, alive = 0, 1, 2
 )
 
-// TestDeletedRunsAreCollectedAfterDelay after its delay, once its volume confirmed, and never what
-// is alive (T2).
+// TestDeletedRunsAreCollectedAfterDelay checks that a deleted run is collected only after the queue
+// delay and once its volume has confirmed (T2), and that a live run is never collected.
 func TestDeletedRunsAreCollectedAfterDelay(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
@@ -155,7 +157,7 @@ func TestDeletedRunsAreCollectedAfterDelay(t *testing.T) {
 		}
 	}
 	check("deleted", alive, dying, dying)
-	ck.move(2 * time.Minute) // a coordinator looks every eighth of the delay what it has applied
+	ck.move(2 * time.Minute) // long enough for the coordinator to sample the applied index again
 	collect(0)
 	check("before the delay", alive, dying, dying)
 	for _, d := range []time.Duration{3 * 24 * time.Hour, -6 * 24 * time.Hour, 3 * 24 * time.Hour} {
@@ -163,7 +165,7 @@ func TestDeletedRunsAreCollectedAfterDelay(t *testing.T) {
 		collect(0)
 	}
 	check("while the wall clock jumps (I15)", alive, dying, dying)
-	ck.jump(-3 * 24 * time.Hour) // nor does it put off what is due
+	ck.jump(-3 * 24 * time.Hour) // a wall clock that is set back must not postpone the collection
 	ck.move(16 * time.Minute)
 	v.down = true
 	collect(0)
@@ -177,8 +179,9 @@ func TestDeletedRunsAreCollectedAfterDelay(t *testing.T) {
 	collect(0)
 }
 
-// TestEpochTicksByMonotonicTimeAcrossRestarts when it has lasted for the interval, restarts
-// notwithstanding; the horizon follows behind.
+// TestEpochTicksByMonotonicTimeAcrossRestarts checks that the epoch ticks once it has lasted for
+// the interval, regardless of restarts and jumps of the wall clock, and that the horizon follows
+// it.
 func TestEpochTicksByMonotonicTimeAcrossRestarts(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
@@ -191,7 +194,7 @@ func TestEpochTicksByMonotonicTimeAcrossRestarts(t *testing.T) {
 	c := open(t, cfg)
 	first := epoch(c).Epoch
 	must(t, c.TickIfDue(t.Context()))
-	for range 5 { // restarts, each within the interval
+	for range 5 { // restart several times, each before the epoch interval has passed
 		ck.move(20 * time.Minute)
 		must(t, c.Close())
 		c = open(t, cfg)
@@ -212,7 +215,8 @@ func TestEpochTicksByMonotonicTimeAcrossRestarts(t *testing.T) {
 	if a.Horizon != row.Horizon || a.HorizonIndex != row.HorizonIndex {
 		t.Fatalf("%v", a)
 	}
-	for range 4 * 3 { // a wall clock that is set neither ticks nor puts off (I15), in the present process and in the next
+	// Setting the wall clock must neither cause nor delay a tick (I15), before or after a restart.
+	for range 4 * 3 {
 		for _, d := range []time.Duration{3 * 24 * time.Hour, -6 * 24 * time.Hour, 3 * 24 * time.Hour} {
 			ck.jump(d)
 			must(t, c.TickIfDue(t.Context()))
@@ -232,8 +236,8 @@ func TestEpochTicksByMonotonicTimeAcrossRestarts(t *testing.T) {
 	}
 }
 
-// TestFullDisk (I11): writes are refused before they are proposed, deletes and sessions go on, the
-// ballast is given up, and comes back before writes do.
+// TestFullDisk checks that a full disk refuses writes before they are proposed, while deletes and
+// new sessions still work (I11). The ballast is released, and is recreated before writes resume.
 func TestFullDisk(t *testing.T) {
 	fs := vfs.NewMem()
 	cfg := testConfig(t, fs, "/c")
@@ -267,9 +271,9 @@ func TestFullDisk(t *testing.T) {
 	if exists(t, m, "bucket", "a") {
 		t.Fatal("the key was not deleted")
 	}
-	another := connect(t, c) // a gateway that starts now can delete
+	another := connect(t, c) // a gateway can still open a session, which it needs for deletes
 	must(t, another.Close())
-	set(12 << 20) // above the bound, but not with the ballast
+	set(12 << 20) // above MinFree, but without room for the ballast
 	if err := put(t.Context(), m, b, "b"); !errs.Is(err, errs.StorageFull) || hasBallast() {
 		t.Fatalf("without room for the ballast: %v", err)
 	}
@@ -280,14 +284,14 @@ func TestFullDisk(t *testing.T) {
 	}
 	must(t, m.Close())
 	must(t, c.Close())
-	set(12 << 20) // what a restart finds counts
+	set(12 << 20) // enough after a restart, because the existing ballast is found
 	c = open(t, cfg)
 	must(t, put(t.Context(), connect(t, c), b, "c"))
 }
 
-// TestFullDiskReclaimsDeletedInlineData (I11): bytes in the metadata that are deleted while nothing
-// else can be written leave the disk: memtables are flushed, and snapshots let go of the
-// tables that held them.
+// TestFullDiskReclaimsDeletedInlineData checks that deleting inline objects frees disk space while
+// nothing else can be written (I11). That requires flushing the memtables, and replacing the
+// snapshots that link to the old tables.
 func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 	fs, dir := vfs.OS(), t.TempDir()
 	cfg := testConfig(t, fs, dir)
@@ -318,7 +322,7 @@ func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 	}
 	must(t, c.Snapshot())
 	used := func() (n int64) {
-		seen := map[uint64]bool{} // tables of snapshots are links
+		seen := map[uint64]bool{} // inodes, because snapshots hard-link the tables
 		must(t, filepath.WalkDir(dir, func(_ string, e iofs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(e.Name()) != ".sst" {
 				if errors.Is(err, iofs.ErrNotExist) {
@@ -327,7 +331,7 @@ func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 				return err
 			}
 			info, err := e.Info()
-			if err != nil { // it is gone since
+			if err != nil { // the file was deleted in the meantime
 				return nil
 			}
 			if st := info.Sys().(*syscall.Stat_t); !seen[st.Ino] {
@@ -354,15 +358,15 @@ func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes before, %d now", before, now)
 		}
-		deleteKey(t, m, b, "none") // sessions are renewed and epochs ticked: there are always entries
+		deleteKey(t, m, b, "none") // add a log entry, as session renewals and epoch ticks would
 		_, err := c.CollectOnce(t.Context())
 		must(t, err)
 		must(t, c.ReclaimOnce())
 	}
 }
 
-// TestFullDiskDoesNotBlockClose: a snapshot waits for room, and a coordinator that is closed
-// does not wait for the snapshot.
+// TestFullDiskDoesNotBlockClose checks that Close does not wait for a snapshot that is itself
+// waiting for disk space.
 func TestFullDiskDoesNotBlockClose(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 	cfg := testConfig(t, fs, "/c")
@@ -407,7 +411,8 @@ func TestFullDiskDoesNotBlockClose(t *testing.T) {
 	}
 }
 
-// TestCloseWithWritesInFlight ends, and what was acknowledged is there.
+// TestCloseWithWritesInFlight checks that Close returns while writers are active, and that all
+// acknowledged writes exist after reopening.
 func TestCloseWithWritesInFlight(t *testing.T) {
 	fs := vfs.NewMem()
 	cfg := testConfig(t, fs, "/c")
@@ -453,8 +458,8 @@ func TestCloseWithWritesInFlight(t *testing.T) {
 	}
 }
 
-// TestRetryAfterLostResponseTakesEffectOnce: a command whose answers are lost at random takes
-// effect once in the real state machine too (I3).
+// TestRetryAfterLostResponseTakesEffectOnce checks with the real state machine that a command takes
+// effect once, although requests and responses are lost at random (I3).
 func TestRetryAfterLostResponseTakesEffectOnce(t *testing.T) {
 	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
 	m := connect(t, lossyCoordinator{c})
@@ -466,7 +471,7 @@ func TestRetryAfterLostResponseTakesEffectOnce(t *testing.T) {
 			for i := range 40 {
 				_, err := m.Do(t.Context(), &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
 					Bucket: b, Key: fmt.Sprintf("%d-%d", w, i), Object: &metapb.NewObject{Etag: sum[:], Owner: "o"},
-					Conditions: &metapb.Conditions{IfNoneMatchAny: true}, // a second effect would be refused
+					Conditions: &metapb.Conditions{IfNoneMatchAny: true}, // would refuse the write if it were applied twice
 				}}})
 				if err != nil {
 					t.Error(err)
@@ -477,7 +482,7 @@ func TestRetryAfterLostResponseTakesEffectOnce(t *testing.T) {
 	wg.Wait()
 }
 
-// lossyCoordinator loses a third of the answers, and a third of the questions.
+// lossyCoordinator loses about a third of the proposals, and a third of the responses.
 type lossyCoordinator struct{ *coordinator.Coordinator }
 
 func (l lossyCoordinator) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
@@ -494,8 +499,8 @@ func (l lossyCoordinator) Propose(ctx context.Context, c *metapb.Command) (*meta
 	return r, err
 }
 
-// TestFollowerWithFullDiskReturnsNotLeader is nobody's business: whoever asks it is told that it
-// does not lead, and finds the leader, which may have room.
+// TestFollowerWithFullDiskReturnsNotLeader checks that a follower does not report its own full
+// disk. The caller must find the leader, which may have free space.
 func TestFollowerWithFullDiskReturnsNotLeader(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.MinFree = func(uint64) uint64 { return 10 << 20 }

@@ -7,8 +7,8 @@ import (
 	"minikv/coordinator/upkeep"
 )
 
-// TestEntryAgesTrackDelayWithFewSamples: what was applied a delay ago is old, not much later and
-// never sooner, and little is remembered.
+// TestEntryAgesTrackDelayWithFewSamples checks that an entry counts as old soon after the delay has
+// passed, and never before, and that only a few samples are kept.
 func TestEntryAgesTrackDelayWithFewSamples(t *testing.T) {
 	const delay = 15 * time.Minute
 	a := &entryAges{delay: delay}
@@ -31,8 +31,8 @@ func TestEntryAgesTrackDelayWithFewSamples(t *testing.T) {
 	}
 }
 
-// A queue that grows by thousands a second is caught up with; one that waits for a volume is not
-// gone through all the time.
+// TestCollectPauseIsShortWithBacklog checks that collection steps follow each other quickly while
+// the deletion queue has a backlog, but not while its rows only wait for a volume.
 func TestCollectPauseIsShortWithBacklog(t *testing.T) {
 	for _, x := range []struct {
 		delay  time.Duration

@@ -8,27 +8,28 @@ import (
 	"minikv/internal/vfs"
 )
 
-// epochAge is how long the present epoch has lasted while this coordinator ran, by a clock that is
-// never set: a jump of the wall clock neither ticks the epoch nor puts a tick off. It is
-// remembered, so that restarts do not put off the next tick for ever. It is for liveness only: when
-// the file is lost or wrong, the next tick comes early or late.
+// epochAge measures how long the current epoch has lasted while this coordinator was running. It
+// uses the monotonic clock, so a jump of the wall clock neither causes nor delays a tick. The age
+// is saved in a file, so that frequent restarts do not postpone the next tick forever. The file
+// matters only for liveness: if it is lost or wrong, the next tick comes early or late. Its format
+// is:
 //
 //	| epoch, 8 bytes BE | milliseconds, 8 bytes BE |
 type epochAge struct {
 	fs   vfs.FS
 	name string
 
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the following fields
 	epoch       uint64
 	known       bool
-	carriedOver time.Duration // of the epoch, before since
-	since       time.Duration // of the clock
+	carriedOver time.Duration // the epoch's age at the time since, as read from the file
+	since       time.Duration // monotonic time at which this process first saw the epoch
 }
 
 const tickFileName = "TICK"
 
-// observe is the age of the epoch at a time of the clock; an epoch that was not seen before begins
-// now.
+// observe returns the age of the given epoch at the monotonic time now, and saves it. An epoch that
+// was not seen before begins at now.
 func (a *epochAge) observe(epoch uint64, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -41,7 +42,7 @@ func (a *epochAge) observe(epoch uint64, now time.Duration) time.Duration {
 	return age
 }
 
-// current is the age of the epoch that was last asked for.
+// current returns the age of the epoch that was last passed to observe, or 0 if there is none.
 func (a *epochAge) current(now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -51,7 +52,7 @@ func (a *epochAge) current(now time.Duration) time.Duration {
 	return a.carriedOver + now - a.since
 }
 
-// persist remembers the age before the process ends.
+// persist saves the epoch's age before the process exits.
 func (a *epochAge) persist(now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -68,11 +69,12 @@ func (a *epochAge) load(epoch uint64) time.Duration {
 	return time.Duration(min(binary.BigEndian.Uint64(b[8:]), uint64(epochAgeMax/time.Millisecond))) * time.Millisecond
 }
 
-// epochAgeMax keeps a damaged file from overflowing.
+// epochAgeMax caps the age that is read from the file, so that a damaged file cannot cause an
+// overflow.
 const epochAgeMax = 1000 * time.Hour
 
 func (a *epochAge) save(age time.Duration) {
 	b := binary.BigEndian.AppendUint64(nil, a.epoch)
 	b = binary.BigEndian.AppendUint64(b, uint64(age.Milliseconds()))
-	_ = vfs.AtomicWriteFile(a.fs, a.name, b, 0o600) // a lost one only delays
+	_ = vfs.AtomicWriteFile(a.fs, a.name, b, 0o600) // a failed write only delays the next tick
 }

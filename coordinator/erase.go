@@ -15,22 +15,24 @@ import (
 	"minikv/proto/metapb"
 )
 
-// An erasure has two parts. The leader removes the rows and blobs that purged objects have left
-// (Forget). Then each coordinator replaces the files that had those rows (EraseFiles).
+// An erasure removes all traces of purged objects, in two phases. First, the leader removes the
+// remaining rows and blobs of those objects (Forget). Then each coordinator replaces the files that
+// contained those rows (EraseFiles).
 
 const (
 	eraseEvery = 100 * time.Millisecond
-	// readersWaitMax bounds the wait for reads that are in flight. It covers the time for which a new
-	// leader knows of no readers.
+	// readersWaitMax limits the wait for reads in flight. It is longer than the time during which a
+	// new leader does not yet know the readers.
 	readersWaitMax = 20 * time.Second
-	// deliveryWaitMax bounds the wait for the targets of a change feed.
+	// deliveryWaitMax limits the wait for the workers of a change feed to deliver its changes.
 	deliveryWaitMax = 10 * time.Second
-	// queuePasses is how often data can enter the deletion queue: as the uploads of a deleted bucket,
-	// as a body, and as a run.
+	// queuePasses is how many times the same data can enter the deletion queue: as the uploads of a
+	// deleted bucket, as a body, and as a run.
 	queuePasses = 3
 )
 
-// Sharers is that of meta.Machine, at the leader.
+// Sharers describes the objects that share data with the objects of a purge; see
+// meta.Machine.Sharers. It must be called on the leader.
 func (c *Coordinator) Sharers(ctx context.Context, scope meta.Scope, owner string) (found []string, err error) {
 	err = c.node.Search(ctx, func(m *meta.Machine) (err error) {
 		found, err = m.Sharers(ctx, scope, owner)
@@ -41,13 +43,14 @@ func (c *Coordinator) Sharers(ctx context.Context, scope meta.Scope, owner strin
 
 // Forgotten is the result of Forget.
 type Forgotten struct {
-	Index            uint64   // of an entry after which the rows are gone
+	Index            uint64   // a log index from which on the rows are gone
 	Left             []string // what could not be removed, and why
 	Existing, Hidden uint64   // see meta.Traces
 }
 
-// Forget removes the rows that name the removed objects of a scope, and works off the whole
-// deletion queue as soon as no read needs it. The store must not be paused after a restore.
+// Forget removes the rows that still name the purged objects of a scope. It also empties the
+// deletion queue as soon as no read needs that data. The store must not be paused after a restore
+// from a backup.
 func (c *Coordinator) Forget(ctx context.Context, scope meta.Scope) (f Forgotten, err error) {
 	const op = "coordinator.Forget"
 	var t *meta.Traces
@@ -62,7 +65,7 @@ func (c *Coordinator) Forget(ctx context.Context, scope meta.Scope) (f Forgotten
 		if meta.Named(t.Prune) == 0 {
 			break
 		}
-		if c.node.Cluster().GetLevel() < object.LevelSettings { // the command would raise it
+		if c.node.Cluster().GetLevel() < object.LevelSettings { // the prune command would raise the format level
 			t.Left = append(t.Left, fmt.Sprintf("below format level %d, the metadata keeps the names of some purged keys: "+
 				"run minikv format raise", object.LevelSettings))
 			break
@@ -91,7 +94,8 @@ func (c *Coordinator) prune(ctx context.Context, op *metapb.PruneCompleted) erro
 	return err
 }
 
-// drainQueue collects what is in the deletion queue, without waiting for Config.QueueDelay.
+// drainQueue collects all rows of the deletion queue, without waiting for Config.QueueDelay. left
+// explains why any data remains.
 func (c *Coordinator) drainQueue(ctx context.Context, _ *meta.Traces) (left []string, err error) {
 	for pass := 0; pass < queuePasses && len(left) == 0; pass++ {
 		upTo := c.node.Applied()
@@ -123,9 +127,11 @@ func (c *Coordinator) drainQueue(ctx context.Context, _ *meta.Traces) (left []st
 	return left, nil
 }
 
-// collectAll goes once through the deletion queue up to an entry, also past volumes that fail.
+// collectAll makes one pass over the rows that entries up to the index upTo have added to the
+// deletion queue. It continues if volumes fail.
 func (c *Coordinator) collectAll(job context.Context, upTo uint64) (all upkeep.Collected, err error) {
-	// The job's deadline would replace that of each call, and a volume that hangs would keep the lock.
+	// Drop the job's deadline. It would replace the timeout of each call to a volume, so a hanging
+	// volume would keep collectMu locked.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(job))
 	defer cancel()
 	defer context.AfterFunc(job, cancel)()
@@ -142,8 +148,8 @@ func (c *Coordinator) collectAll(job context.Context, upTo uint64) (all upkeep.C
 	return all, nil
 }
 
-// dropChanges trims each feed up to the last change of a purged object, but not beyond what its
-// targets have got.
+// dropChanges trims each change feed up to the last change of a purged object. If the feed's
+// workers do not deliver that change in time, the feed stays as it is and is reported in left.
 func (c *Coordinator) dropChanges(ctx context.Context, t *meta.Traces) (left []string, err error) {
 	for deadline := time.Now().Add(deliveryWaitMax); len(t.Changes) > 0; {
 		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Feeds{Feeds: &metapb.FeedsQuery{ForTrimming: true}}})
@@ -176,9 +182,9 @@ func (c *Coordinator) dropChanges(ctx context.Context, t *meta.Traces) (left []s
 	return left, nil
 }
 
-// dropResults does for idle and dead gateways what their next command would: it forgets the
-// results that they have got. A gateway that still lacks one sees that its session has ended, and
-// does not repeat the command (I3).
+// dropResults deletes the stored command results that may contain purged keys. An idle or dead
+// gateway sends no further command that would delete them. A gateway that still needs such a result
+// is told that its session has ended, and does not repeat the command (I3).
 func (c *Coordinator) dropResults(ctx context.Context, t *meta.Traces) ([]string, error) {
 	for session, sequence := range t.Results {
 		renew := &metapb.Command_RenewSession{RenewSession: new(metapb.RenewSession)}
@@ -189,25 +195,25 @@ func (c *Coordinator) dropResults(ctx context.Context, t *meta.Traces) ([]string
 	return nil, nil
 }
 
-// KeepAppending proposes entries that change nothing until ctx ends. EraseFiles needs them, on any
-// coordinator.
+// KeepAppending proposes log entries that change nothing until ctx ends. The leader runs it during
+// an erasure, because EraseFiles needs new entries on every coordinator.
 func (c *Coordinator) KeepAppending(ctx context.Context) {
 	for pace.Sleep(ctx, eraseEvery) == nil {
-		_ = c.prune(ctx, new(metapb.PruneCompleted)) // EraseFiles reports that entries are lacking
+		_ = c.prune(ctx, new(metapb.PruneCompleted)) // EraseFiles reports the error if entries do not arrive
 	}
 }
 
-// AwaitApplied waits for a limited time until this coordinator has applied an entry.
+// AwaitApplied waits for a limited time until this coordinator has applied the log up to index.
 func (c *Coordinator) AwaitApplied(ctx context.Context, index uint64) error {
 	return c.node.AwaitApplied(ctx, index)
 }
 
-// eraseSpace is the room that EraseFiles needs besides a copy of the database: for a segment of the
-// log, and for rows that are only in memory.
+// eraseSpace is the free space that EraseFiles needs in addition to a copy of the database. It is
+// for a segment of the log, and for rows that are only in memory.
 const eraseSpace = 128 << 20
 
-// EraseFiles replaces this coordinator's files that may have rows which were deleted up to an
-// entry.
+// EraseFiles replaces all files of this coordinator that may contain rows which were deleted up to
+// the given log index.
 func (c *Coordinator) EraseFiles(ctx context.Context, index uint64) error {
 	const op = "coordinator.EraseFiles"
 	ctx, cancel := context.WithCancel(ctx)
@@ -229,8 +235,8 @@ func (c *Coordinator) EraseFiles(ctx context.Context, index uint64) error {
 	if need := c.node.StateBytes() + max(eraseSpace, c.cfg.MinFree(total)); total > 0 && free < need {
 		return errs.E(op, errs.StorageFull, "a new copy of the metadata needs %d MiB of free space, and there are %d MiB", need>>20, free>>20)
 	}
-	// Damage is repaired first: reading a damaged table ends the process, and the files that are
-	// about to be removed may be needed for the repair.
+	// Repair any damage first. Reading a damaged table would end the process, and a repair may need
+	// the files that are about to be removed.
 	found, err := c.scrubCopies(ctx, integrity.Reading{}, true)
 	if err != nil {
 		return errs.Wrap(op, err)

@@ -12,18 +12,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Times of the duties by which objects expire.
+// These constants set the timing of the duties that expire objects.
 const (
-	walkPause         = 100 * time.Millisecond // between two pages of 1,000 rows: 100 million take 3 hours, and 1 % of a core
-	walkBacklogFactor = 10                     // times walkPause while the deletion queue has a backlog
-	walkIdle          = time.Minute            // until the leader looks again whether a day has begun
-	dueEvery          = time.Second            // for objects with a time of their own
-	// ClockAhead is how far the clock may be ahead of the trusted time: past that, objects expire by
-	// the trusted time.
+	// walkPause is the pause between two pages of 1,000 rows in the lifecycle scan. It keeps the CPU
+	// cost low, and 100 million rows take about 3 hours.
+	walkPause         = 100 * time.Millisecond
+	walkBacklogFactor = 10          // multiplies walkPause while the deletion queue has a backlog
+	walkIdle          = time.Minute // pause between checks for the start of a new day
+	dueEvery          = time.Second // interval of the check for objects whose time to live has ended
+	// ClockAhead is how far the wall clock may be ahead of the trusted time. Beyond that, objects
+	// expire by the trusted time instead.
 	ClockAhead = 48 * time.Hour
 )
 
-// expiryDuties is what has objects go by themselves.
+// expiryDuties returns the duties that apply lifecycle rules and times to live.
 func (c *Coordinator) expiryDuties() []upkeep.Duty {
 	w := &expiry.Walker{Metadata: c, Day: lifecycle.Day(c.cfg.Day)}
 	idle, pause := min(walkIdle, c.cfg.Day/10), min(walkPause, c.cfg.Day/100)
@@ -49,8 +51,8 @@ func (c *Coordinator) expiryDuties() []upkeep.Duty {
 	}
 }
 
-// Unsure is how far a clock is ahead of the trusted time, if that is too far for objects to expire
-// by that clock; else 0.
+// Unsure returns how far now is ahead of the cluster's trusted time if that exceeds ClockAhead, so
+// that objects must not expire by that clock. Otherwise it returns 0.
 func Unsure(c *metapb.ClusterRow, now time.Time) time.Duration {
 	if ahead := now.Sub(time.UnixMilli(c.GetSureMs())); c.GetSureMs() > 0 && ahead > ClockAhead {
 		return ahead
@@ -58,7 +60,7 @@ func Unsure(c *metapb.ClusterRow, now time.Time) time.Duration {
 	return 0
 }
 
-// expireDue has those removed whose own time has come.
+// expireDue deletes the objects whose time to live has ended by now, which is in Unix milliseconds.
 func (c *Coordinator) expireDue(ctx context.Context, now int64) error {
 	for {
 		if s := c.Counts(); s.GetNextDueMs() == 0 || s.NextDueMs > now || meta.ExpiryPaused(s) {

@@ -16,12 +16,12 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestExpirySkipsObjectsChangedSinceScan: clients overwrite, tag and delete while walks of several
-// leaders, one after the other and with pages that were read long ago, remove what is due. What was
-// written or tagged anew stays, and all else goes.
+// TestExpirySkipsObjectsChangedSinceScan overwrites and untags objects after a lifecycle scan has
+// read them, but before its commands are applied. Those objects must stay, and all others must
+// expire, although several successive leaders share the scan.
 func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/meta")
-	cfg.Clock = &clock{now: time.Now()} // no duty runs by itself
+	cfg.Clock = &clock{now: time.Now()} // with a fake clock, no background duty runs
 	c := open(t, cfg)
 	m := connect(t, c)
 	b := createBucket(t, m, "b")
@@ -33,7 +33,7 @@ func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 		}
 		return r
 	}
-	const keys = 2500 // three pages
+	const keys = 2500 // enough for three pages of the lifecycle scan
 	key := func(i int) string { return fmt.Sprintf("%05d", i) }
 	each := func(f func(i int)) {
 		var wg sync.WaitGroup
@@ -58,7 +58,7 @@ func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 		tag(i, &metapb.Pair{Name: "old"})
 	})
 
-	// A slow leader reads all pages before it acts on one.
+	// Simulate a slow leader, which reads all pages before its commands are applied.
 	late := make(chan *metapb.Command, 100)
 	soon := time.Now().Add(72 * time.Hour)
 	walk := func(steps int) (more bool) {
@@ -92,7 +92,7 @@ func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 		_, err := c.Propose(t.Context(), <-late)
 		must(t, err)
 	}
-	late = nil // and the next leaders are quick, but stop after each page
+	late = nil // later leaders have no delay, but each scans only one page
 	for walk(1) {
 	}
 	for i := range keys {
@@ -100,7 +100,7 @@ func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 			t.Errorf("%s is there: %v", key(i), !spared[i])
 		}
 	}
-	for _, again := range []struct { // days may get shorter, for tests, and longer again
+	for _, again := range []struct { // scans must stay daily when the length of a day changes
 		day, after time.Duration
 		more       bool
 	}{{24 * time.Hour, 0, false}, {time.Minute, time.Minute, true}, {24 * time.Hour, 48 * time.Hour, true}} {
@@ -119,8 +119,8 @@ func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 	}
 }
 
-// TestUnsureReportsClockFarAheadOfTrustedTime: objects wait while a clock is far ahead of the time
-// that has surely come.
+// TestUnsureReportsClockFarAheadOfTrustedTime checks that Unsure is positive only for a clock that
+// is more than ClockAhead ahead.
 func TestUnsureReportsClockFarAheadOfTrustedTime(t *testing.T) {
 	now := time.Now()
 	for ahead, unsure := range map[time.Duration]bool{-time.Hour: false, 47 * time.Hour: false, 49 * time.Hour: true, 87600 * time.Hour: true} {
@@ -131,7 +131,8 @@ func TestUnsureReportsClockFarAheadOfTrustedTime(t *testing.T) {
 	}
 }
 
-// delayingMetadata is a coordinator whose leader's commands wait.
+// delayingMetadata sends commands to the channel late instead of proposing them, unless late is
+// nil.
 type delayingMetadata struct {
 	upkeepMetadata
 	late chan *metapb.Command

@@ -7,7 +7,7 @@ import (
 
 func (c *Coordinator) ExpiryTime() time.Time { return c.expiryTime() }
 
-// CheckClock is one step of the leader's duty.
+// CheckClock runs one step of the leader's clockDuty.
 func (c *Coordinator) CheckClock(ctx context.Context) error {
 	return c.clockDuty().Step(ctx, c.cfg.Clock.Now())
 }
@@ -16,5 +16,5 @@ func (c *Coordinator) ExpireDue(ctx context.Context) error {
 	return c.expireDue(ctx, c.expiryTime().UnixMilli())
 }
 
-// Trimmer returns the step of a new trimmer.
+// Trimmer returns the step function of a new trimmer.
 func (c *Coordinator) Trimmer() func(context.Context, time.Time) error { return c.trimDuty().Step }

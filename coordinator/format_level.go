@@ -13,12 +13,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// allowLevel refuses a command of a level that the cluster does not use yet, unless every
-// coordinator has said that it knows it: one that does not would stop for good when it applies it.
-// The caller calls done once it has proposed: until then no older coordinator becomes a member.
-// errs.Unavailable: one did not say; errs.Unsupported: one is too old. From documents of buckets
-// on, which gateways must heed, they are asked, too, and each such refusal is errs.Outdated. In one
-// process there is nobody to ask, but others may join later.
+// allowLevel checks that a command may be proposed. A command above the cluster's format level
+// needs every coordinator to confirm that it supports the level, because one that does not would
+// stop permanently when it applies the command. The caller must call done after proposing. Until
+// then, no coordinator of an older release can become a member.
+//
+// allowLevel returns errs.Unavailable if a coordinator does not respond, and errs.Unsupported if
+// one is too old. From object.LevelDocuments on, gateways must support the level too, both errors
+// become errs.Outdated, and allowLevel raises the cluster's level first. A single process has
+// nobody to check, but still raises the level, because other nodes may join later.
 func (c *Coordinator) allowLevel(ctx context.Context, op string, cmd *metapb.Command) (done func(), err error) {
 	if c.levelUsed.Load() >= meta.Level {
 		return func() {}, nil
@@ -35,13 +38,15 @@ func (c *Coordinator) allowLevel(ctx context.Context, op string, cmd *metapb.Com
 		c.levelUsed.Store(used)
 		return func() {}, nil
 	}
-	if meta.Stages(cmd) { // from a gateway that has outlived a restore; only a person raises the level
+	// The command comes from a gateway that has outlived a restore from a backup. It must not raise
+	// the level, which is the operator's decision.
+	if meta.Stages(cmd) {
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no staged objects")
 	}
-	if cmd.By != "" { // likewise
+	if cmd.By != "" { // a gateway that has outlived a restore must not raise the level
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no soft delete")
 	}
-	if cmd.Client != nil { // likewise
+	if cmd.Client != nil { // a gateway that has outlived a restore must not raise the level
 		return nil, errs.E(op, errs.StaleIAM, "the store's format level has no change feeds")
 	}
 	if done, err = c.lockLevel(ctx, op); err != nil {
@@ -66,7 +71,8 @@ func (c *Coordinator) allowLevel(ctx context.Context, op string, cmd *metapb.Com
 	return done, nil
 }
 
-// lockLevel keeps older coordinators from becoming members until the caller calls unlock.
+// lockLevel prevents coordinators of older releases from becoming members until the caller calls
+// unlock.
 func (c *Coordinator) lockLevel(ctx context.Context, op string) (unlock func(), err error) {
 	select {
 	case c.levelLock <- struct{}{}:
@@ -76,8 +82,9 @@ func (c *Coordinator) lockLevel(ctx context.Context, op string) (unlock func(), 
 	}
 }
 
-// foundingLevel returns the format level of a new cluster: the newest, unless one of its nodes runs
-// an older program. Then it is need, the level of the founding command itself.
+// foundingLevel returns the format level of a new cluster. That is Config.FoundLevel or the newest
+// level, unless a node runs a release that does not support it. In that case it is need, the level
+// of the founding command itself.
 func (c *Coordinator) foundingLevel(ctx context.Context, op string, need uint32) (uint32, error) {
 	level := max(need, cmp.Or(c.cfg.FoundLevel, meta.Level))
 	if c.cfg.LevelOf == nil {
@@ -93,8 +100,8 @@ func (c *Coordinator) foundingLevel(ctx context.Context, op string, need uint32)
 	return need, c.checkCoordinatorsSupport(ctx, op, need)
 }
 
-// RaiseFormat raises the cluster to the newest format level, and returns the level that it had.
-// errs.Outdated names a node that runs an older program or does not answer.
+// RaiseFormat raises the cluster to the newest format level, and returns its previous level. It
+// returns errs.Outdated, naming the node, if a node runs an older release or does not respond.
 func (c *Coordinator) RaiseFormat(ctx context.Context) (from uint32, err error) {
 	const op = "coordinator.RaiseFormat"
 	l, err := c.layout(ctx)
@@ -113,8 +120,9 @@ func raiseTo(level uint32) *metapb.Command {
 	return &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: level}}}
 }
 
-// raiseLevel comes before the first command of a level: the log has that one even if it is refused,
-// and a coordinator that does not know it must not become a member any more.
+// raiseLevel raises the cluster's format level. It must precede the first command of that level.
+// Such a command stays in the log even if it is refused, so coordinators that do not support it
+// must no longer be admitted.
 func (c *Coordinator) raiseLevel(ctx context.Context, to uint32) error {
 	r, err := c.node.Propose(ctx, raiseTo(to))
 	if err == nil && r.Failed {
@@ -123,8 +131,9 @@ func (c *Coordinator) raiseLevel(ctx context.Context, to uint32) error {
 	return err
 }
 
-// checkGatewaysSupport is checkCoordinatorsSupport for the gateways that live. One that comes back
-// later is refused where it would do harm: see meta.Read.
+// checkGatewaysSupport returns errs.Unsupported if a live gateway does not support the format level
+// need. An older gateway that returns later is refused wherever it could do harm; see
+// meta.Machine.Read.
 func (c *Coordinator) checkGatewaysSupport(ctx context.Context, op string, need uint32) error {
 	c.awaitHeartbeats(ctx)
 	if old := c.registry.Nodes.OlderGateway(need, c.cfg.Clock.Now()); old != "" {
@@ -133,6 +142,8 @@ func (c *Coordinator) checkGatewaysSupport(ctx context.Context, op string, need 
 	return nil
 }
 
+// checkCoordinatorsSupport returns an error unless every other coordinator confirms that it
+// supports the format level need.
 func (c *Coordinator) checkCoordinatorsSupport(ctx context.Context, op string, need uint32) error {
 	members, err := c.node.Members()
 	if err != nil {
@@ -153,8 +164,9 @@ func (c *Coordinator) checkCoordinatorsSupport(ctx context.Context, op string, n
 	return nil
 }
 
-// admitCoordinator makes a coordinator a member. errs.Conflict: its program is too old;
-// errs.Unavailable: perhaps it is about to be.
+// admitCoordinator makes the coordinator of a joining node a member of the Raft group. It returns
+// errs.Conflict if the node's release is too old for the cluster, and errs.Unavailable if the
+// format level is being raised, which may make it too old.
 func (c *Coordinator) admitCoordinator(ctx context.Context, r *coordpb.JoinRequest) error {
 	const op = "coordinator.Join"
 	members, err := c.node.Members()
@@ -176,8 +188,8 @@ func (c *Coordinator) admitCoordinator(ctx context.Context, r *coordpb.JoinReque
 	return errs.Wrap(op, c.node.Admit(r.Incarnation, r.RaftAddress))
 }
 
-// checkJoinerLevel refuses a coordinator whose program does not know the level that the cluster
-// uses: it would stop at the first such entry.
+// checkJoinerLevel refuses a joining coordinator whose release does not support the cluster's
+// format level, because it would stop at the first entry of that level.
 func (c *Coordinator) checkJoinerLevel(ctx context.Context, r *coordpb.JoinRequest) error {
 	const op = "coordinator.Join"
 	l, err := c.layout(ctx)

@@ -14,8 +14,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestDocumentsWaitForEveryNode: until coordinators and gateways all know documents, none is taken,
-// and the refusal names who must be updated. What needs no documents goes on.
+// TestDocumentsWaitForEveryNode checks that bucket documents are refused until all coordinators and
+// gateways support them, and that the error names the node to upgrade. Other commands keep working.
 func TestDocumentsWaitForEveryNode(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1", "n2", "n3")
 	cfg.FoundLevel = 1
@@ -51,7 +51,8 @@ func TestDocumentsWaitForEveryNode(t *testing.T) {
 	createBucket(t, client, "another")
 	join(object.LevelDocuments)
 
-	// The log has a refused command, too: no older coordinator may join from then on.
+	// A refused command stays in the log, so it must raise the level too, to keep older coordinators
+	// from joining.
 	_, err := client.Do(t.Context(), &metapb.Command{Op: &metapb.Command_CreateBucket{CreateBucket: &metapb.CreateBucket{
 		Name: b.Name, Documents: []*metapb.Document{{Name: "tags", Document: []byte("1")}},
 	}}})
@@ -66,8 +67,8 @@ func TestDocumentsWaitForEveryNode(t *testing.T) {
 	must(t, set())
 }
 
-// TestLoneCoordinatorRaisesTheLevel: its log, too, has refused commands, and goes to the
-// coordinators that join it later.
+// TestLoneCoordinatorRaisesTheLevel checks that a single coordinator raises the format level even
+// for a refused command, because coordinators that join later receive its log.
 func TestLoneCoordinatorRaisesTheLevel(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1")
 	cfg.FoundLevel = 1
@@ -81,12 +82,13 @@ func TestLoneCoordinatorRaisesTheLevel(t *testing.T) {
 	}
 	l, err := c.Layout(t.Context())
 	must(t, err)
-	if l.Cluster.Level != 6 { // that of moves
+	if l.Cluster.Level != 6 { // the format level of RenameObject
 		t.Errorf("the cluster is of level %d, and its log has a command of level 6", l.Cluster.Level)
 	}
 }
 
-// TestNewStoresStartAtTheNewestLevel, so raising them changes nothing.
+// TestNewStoresStartAtTheNewestLevel checks that RaiseFormat finds a new store already at the
+// newest format level.
 func TestNewStoresStartAtTheNewestLevel(t *testing.T) {
 	from, err := open(t, poolConfig(t, 1, "n1")).RaiseFormat(t.Context())
 	if err != nil || from != meta.Level {
@@ -94,7 +96,8 @@ func TestNewStoresStartAtTheNewestLevel(t *testing.T) {
 	}
 }
 
-// TestRaiseFormatWaitsForEveryCoordinator: the refusal names the old one, and the level stays.
+// TestRaiseFormatWaitsForEveryCoordinator checks that RaiseFormat leaves the level unchanged while
+// a coordinator runs an older release, and that the error names that coordinator.
 func TestRaiseFormatWaitsForEveryCoordinator(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1")
 	cfg.FoundLevel = object.LevelSealed

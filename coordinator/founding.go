@@ -18,8 +18,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// foundIfEmpty proposes the cluster when there is none. Two leaders may both try; the first one's
-// stands.
+// foundIfEmpty founds the cluster unless one exists. If two successive leaders both try, the first
+// command takes effect.
 func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 	const op = "coordinator.found"
 	l, err := c.layout(ctx)
@@ -69,12 +69,13 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 	if r.Failed && errs.Kind(r.Kind) != errs.Conflict {
 		return errs.E(op, errs.Kind(r.Kind), "%s", r.Message)
 	}
-	c.node.FlushSoon() // without this entry, nothing of a damaged log could be recovered
+	c.node.FlushSoon() // without this entry, nothing could be recovered from a damaged log
 	c.founded.Store(true)
 	return nil
 }
 
-// foundingVolumes are what a new cluster is founded with, and where its shards go.
+// foundingVolumes returns the volumes and the shard table of a new cluster. It returns
+// errs.Unavailable while too few suitable volumes have joined.
 func (c *Coordinator) foundingVolumes() ([]*metapb.VolumeRow, []*metapb.ShardRow, error) {
 	if c.cfg.FoundWith == 0 {
 		if len(c.cfg.Volumes) == 0 {
@@ -105,7 +106,7 @@ func (c *Coordinator) foundingVolumes() ([]*metapb.VolumeRow, []*metapb.ShardRow
 	return rows, placedShards(c.cfg.Pool, rows), nil
 }
 
-// nodeListText names the nodes of volumes.
+// nodeListText lists the nodes of the given volumes, as the end of an error message.
 func nodeListText(rows []*metapb.VolumeRow) string {
 	if len(rows) == 0 {
 		return ""
@@ -119,8 +120,8 @@ func nodeListText(rows []*metapb.VolumeRow) string {
 	return ": on nodes " + strings.Join(names, ", ")
 }
 
-// checkVolumesEmpty refuses volumes with blobs: there was a cluster, and a new one without its
-// metadata would have them collected.
+// checkVolumesEmpty refuses to found a cluster if a volume holds blobs. They belong to an earlier
+// cluster, and a new one without that metadata would delete them as orphans.
 func (c *Coordinator) checkVolumesEmpty() error {
 	var nodes []string
 	blobs := uint64(0)
@@ -137,8 +138,9 @@ func (c *Coordinator) checkVolumesEmpty() error {
 		"a backup (minikv restore); for an empty cluster, move those volumes away", blobs, strings.Join(slices.Compact(nodes), ", "))
 }
 
-// checkNoOtherGroup refuses to found a cluster while a node has a coordinator of another group:
-// this one was wiped, and alone it can't tell that there is a cluster.
+// checkNoOtherGroup refuses to found a cluster while some node has a coordinator of another Raft
+// group. This coordinator's directory may then have been wiped, so that its own state does not show
+// that a cluster exists.
 func (c *Coordinator) checkNoOtherGroup() error {
 	const op = "coordinator.found"
 	if c.cfg.FoundWith > 0 && c.registry.Volumes.Age(c.cfg.Clock.Now()) < heartbeatSettleTime {
@@ -162,7 +164,8 @@ func (c *Coordinator) checkNoOtherGroup() error {
 		"(minikv restore --from-coordinator); for an empty cluster, move their directories away", strings.Join(nodes, ", "))
 }
 
-// joinedVolumes are numbered in the order of their nodes' names.
+// joinedVolumes returns rows for the volumes that have sent heartbeats, numbered in the order of
+// their nodes' names.
 func (c *Coordinator) joinedVolumes() []*metapb.VolumeRow {
 	var rows []*metapb.VolumeRow
 	for _, h := range c.registry.Volumes.All() {

@@ -12,13 +12,14 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// noWaitClock is a clock whose waits end at once.
+// noWaitClock is a fake clock whose waits end after a millisecond, whatever their duration.
 type noWaitClock struct{ *clock }
 
 func (noWaitClock) After(time.Duration) <-chan time.Time { return time.After(time.Millisecond) }
 
-// A coordinator that was wiped, and is the only one that founds the cluster, founds no other one
-// while a coordinator of the first is there, nor before that one could tell of itself.
+// TestFoundingWaitsWhileAnotherRaftGroupExists checks that a wiped coordinator founds no second
+// cluster while a coordinator of the first one is running, nor before such a coordinator has had
+// time to send a heartbeat.
 func TestFoundingWaitsWhileAnotherRaftGroupExists(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "coordinator")
 	cfg.FoundWith, cfg.Pool.Replication = 1, 1

@@ -10,8 +10,8 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// Volumes that hold blobs are of an earlier cluster, whose metadata is elsewhere or lost: a new one
-// would have them collected as nobody's.
+// TestFoundingRefusesVolumesWithBlobs checks that no cluster is founded with volumes that hold
+// blobs. They belong to an earlier cluster, and a new one would delete them as orphans.
 func TestFoundingRefusesVolumesWithBlobs(t *testing.T) {
 	c := &Coordinator{cfg: Config{FoundWith: 2, Pool: Pool{Shards: 4, Replication: 2}}}
 	join := func(node string, blobs uint64) {

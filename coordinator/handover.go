@@ -13,20 +13,23 @@ import (
 )
 
 const (
-	// handoverPause follows an attempt that failed: each one stops all requests for a moment.
+	// handoverPause is the pause after a failed leadership transfer, because each attempt briefly
+	// stops all requests.
 	handoverPause = 10 * time.Second
-	// successorLagMax is how many entries a successor may still have to apply.
+	// successorLagMax is the most log entries by which a successor may lag behind the leader.
 	successorLagMax = 8192
 )
 
-// handover is the state of a leader that looks for a voter with free disk space.
+// handover is the state of a leader with a full disk that looks for a voter with free space.
 type handover struct {
-	stuckIn atomic.Uint64 // the term in which it last found none, while its own disk was full
-	next    time.Duration // by the monotonic clock: no attempt before; only the duty uses it
+	stuckIn atomic.Uint64 // the term in which no successor was found for the full disk, or 0
+	// next is the monotonic time before which no transfer is attempted. Only handOverIfFull uses it.
+	next time.Duration
 }
 
-// noRoomError is the answer to a command for which this leader's disk has no room. Clients do not
-// retry a 507, so while another voter may take over, the gateway is asked to try again instead.
+// noRoomError returns the error for a command that this leader's disk has no room for. That is
+// normally full. Clients do not retry a 507, however, so while another voter may still take over,
+// it returns errs.NotProposed to make the gateway retry.
 func (c *Coordinator) noRoomError(full error) error {
 	if term, err := c.node.Ready(); err == nil && c.cfg.StatusOf != nil && c.founded.Load() && c.handover.stuckIn.Load() != term {
 		return errs.E("coordinator.Propose", errs.NotProposed, "the leader's disk is almost full, and it is handing over leadership")
@@ -34,8 +37,8 @@ func (c *Coordinator) noRoomError(full error) error {
 	return full
 }
 
-// handOverIfFull transfers leadership to a voter with room if this leader's disk is full. If no
-// voter has room, the leader stays.
+// handOverIfFull transfers leadership to a voter with free space if this leader's disk is full. If
+// there is no such voter, this coordinator remains the leader.
 func (c *Coordinator) handOverIfFull(ctx context.Context, _ time.Time) error {
 	term, err := c.node.Ready()
 	if err != nil || c.cfg.StatusOf == nil {
@@ -61,7 +64,9 @@ func (c *Coordinator) handOverIfFull(ctx context.Context, _ time.Time) error {
 	return err
 }
 
-// successor is the voter that has room and has applied most of the log; nil: there is none.
+// successor returns the status of the best voter to take over leadership, or nil if none is
+// suitable. Among the voters that have free space, a correct clock and a nearly current log, it
+// picks the one that has applied the most.
 func (c *Coordinator) successor(ctx context.Context) (best *coordpb.StatusReply) {
 	members, err := c.node.Members()
 	if err != nil {
@@ -84,7 +89,7 @@ func (c *Coordinator) successor(ctx context.Context) (best *coordpb.StatusReply)
 		if s == nil {
 			continue
 		}
-		_, wrongClock := c.registry.Nodes.ClockOf(s.Node, c.cfg.Clock.Now()) // it would hand leadership back
+		_, wrongClock := c.registry.Nodes.ClockOf(s.Node, c.cfg.Clock.Now()) // a voter with a wrong clock would hand leadership back
 		fit := !s.StorageFull && !wrongClock && s.Leader == own.ID && s.KeptFrom == 0 && s.AppliedIndex+successorLagMax >= own.AppliedIndex
 		if fit && (best == nil || s.AppliedIndex > best.AppliedIndex) {
 			best = s

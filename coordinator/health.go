@@ -17,18 +17,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Health of a volume, by when the leader last heard of it. It is soft state: a new leader
-// begins to count anew.
+// Health is the state of a volume according to its last heartbeat. It is not stored, so a new
+// leader measures silence from the start of its term.
 type Health string
 
-// Healths, from good to bad.
+// The values of Health, from best to worst.
 const (
 	Up      Health = "up"
 	Suspect Health = "suspect" // silent for suspectAfter
 	Down    Health = "down"    // silent for Config.DownAfter, or its node reports that its disk is out of use
 )
 
-// Times of watching volumes.
+// These constants set the timing of the leader's watch over volumes.
 const (
 	suspectAfter = 5 * time.Second
 	watchEvery   = time.Second
@@ -38,13 +38,14 @@ const (
 type VolumeStatus struct {
 	Row    *metapb.VolumeRow
 	Health Health
-	Heard  time.Time           // zero: not since this coordinator leads
-	Last   *coordpb.NodeVolume // what it last said of itself; nil: nothing
+	Heard  time.Time           // time of the last heartbeat; zero if this coordinator received none
+	Last   *coordpb.NodeVolume // the volume's last heartbeat, or nil if there was none
 	Silent time.Duration
-	Shards int // of which it is a member
-	// Joining are the shards on their way to it, Kept those that have left it and that it still keeps.
+	Shards int // number of shards of which the volume is a member
+	// Joining counts the shards that are moving to the volume. Kept counts those that have moved away,
+	// but whose blobs it still stores.
 	Joining, Kept int
-	Missing       uint64 // blobs that it lacks
+	Missing       uint64 // number of blobs that the volume lacks
 }
 
 func (t *Topology) healthOf(silent time.Duration, v register.HeardVolume) Health {
@@ -57,7 +58,8 @@ func (t *Topology) healthOf(silent time.Duration, v register.HeardVolume) Health
 	return Up
 }
 
-// Volumes tells how each volume is, by number. Only the leader knows: errs.NotLeader.
+// Volumes returns the status of each volume, sorted by number. It returns errs.NotLeader unless
+// this coordinator is the leader.
 func (t *Topology) Volumes(ctx context.Context) ([]VolumeStatus, error) {
 	l, err := t.meta.layout(ctx)
 	if err != nil {
@@ -94,7 +96,7 @@ func (t *Topology) volumeStatuses(l *metapb.Layout, missing map[uint32]uint64) [
 	for _, row := range l.GetVolumes() {
 		silent, v := t.heartbeats.Silent(row.Id, now)
 		if row.Address == "" {
-			silent = 0 // it lives in this process
+			silent = 0 // the volume is in this process, and sends no heartbeats
 		}
 		n := row.Number
 		out = append(out, VolumeStatus{
@@ -106,8 +108,8 @@ func (t *Topology) volumeStatuses(l *metapb.Layout, missing map[uint32]uint64) [
 	return out
 }
 
-// WatchOnce looks who is silent, and takes volumes out that were silent for Config.OutAfter, as
-// long as enough others are in to take their shards.
+// WatchOnce takes out the volumes that have sent no heartbeat for Config.OutAfter, provided that
+// enough other volumes remain to take their shards.
 func (t *Topology) WatchOnce(ctx context.Context) error {
 	const op = "coordinator.Watch"
 	l, err := t.meta.layout(ctx)
@@ -131,8 +133,8 @@ func (t *Topology) WatchOnce(ctx context.Context) error {
 	return nil
 }
 
-// volumesToTakeOut are the volumes to be taken out. None is unless those that are in and live can
-// hold every replica: moving what has nowhere to go helps nobody.
+// volumesToTakeOut returns the volumes that have been silent for too long. It returns none if too
+// few live volumes remain to hold all replicas, because the shards would have nowhere to move.
 func (t *Topology) volumesToTakeOut(l *metapb.Layout) []*metapb.VolumeRow {
 	now := t.cfg.Clock.Now()
 	living := 0
@@ -141,7 +143,7 @@ func (t *Topology) volumesToTakeOut(l *metapb.Layout) []*metapb.VolumeRow {
 		age, v := t.heartbeats.Silent(row.Id, now)
 		switch {
 		case row.State != meta.VolumeIn:
-		case !meta.TakesShards(row) && age < t.cfg.OutAfter: // it takes none of the others' shards
+		case !meta.TakesShards(row) && age < t.cfg.OutAfter: // a volume with weight 0 cannot take over shards
 		case row.Address == "" || t.healthOf(age, v) != Down:
 			living++
 		case age >= t.cfg.OutAfter:

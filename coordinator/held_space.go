@@ -9,24 +9,28 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// While space is short, what was deleted is freed as soon as no reader can need it, instead of
-// after Config.QueueDelay. Gateways say up to which entry that is: see objects.Unread.
+// While space is short, deleted data is freed as soon as no reader can need it, instead of after
+// Config.QueueDelay. Each gateway reports the log index up to which that is so; see Objects.Unread
+// in gateway/objects.
 
-// Bounds of counting what takes room and is in no object.
+// These constants limit the cost of Held.
 const (
-	heldRowsMax     = 200000      // looked at
-	heldCacheFactor = 50          // a count is made again after so many times what the last one took,
-	heldAgeMax      = time.Minute // but no later: the process may have stood still
+	heldRowsMax     = 200000 // the most rows that one count reads
+	heldCacheFactor = 50     // a count is cached for this multiple of the time that it took
+	// heldAgeMax caps the time for which a count is cached, since a paused process can make a count
+	// seem very slow.
+	heldAgeMax = time.Minute
 )
 
-// heldCache is the last count.
+// heldCache caches the last result of Held.
 type heldCache struct {
 	mu   sync.Mutex
 	last *coordpb.Held
 	next time.Time
 }
 
-// anyDiskFull reports whether this coordinator's disk or any volume is full. Writes may still work.
+// anyDiskFull reports whether this coordinator's disk or any volume is full. Writes may still
+// succeed on other volumes.
 func (c *Coordinator) anyDiskFull() bool {
 	if c.space.isShort() || c.cfg.VolumeFull != nil && c.cfg.VolumeFull() {
 		return true
@@ -40,7 +44,8 @@ func (c *Coordinator) anyDiskFull() bool {
 	return false
 }
 
-// safeDeleteIndex is an entry up to which no reader needs what was deleted. 0: none is known.
+// safeDeleteIndex returns a log index such that no reader needs the data that entries up to it have
+// deleted, or 0 if none is known.
 func (c *Coordinator) safeDeleteIndex() uint64 {
 	if c.cfg.Unread != nil {
 		return c.cfg.Unread(c.node.Applied())
@@ -49,8 +54,7 @@ func (c *Coordinator) safeDeleteIndex() uint64 {
 	return c.registry.Readers.Unread(now, c.registry.Volumes.Age(now))
 }
 
-// CollectIfDue goes through the deletion queue when it is time for that, and at once
-// while space is short.
+// CollectIfDue calls CollectOnce if the next collection step is due, or if space is short.
 func (c *Coordinator) CollectIfDue(ctx context.Context) error {
 	c.collectMu.Lock()
 	due := c.cfg.Clock.Elapsed() >= c.collectAt
@@ -62,8 +66,8 @@ func (c *Coordinator) CollectIfDue(ctx context.Context) error {
 	return err
 }
 
-// Held is what takes room and is in no object, as counted a moment ago. Only the leader counts;
-// nil: it is another one.
+// Held returns the space that deleted data and open uploads occupy, from a recent count. It returns
+// nil if this coordinator is not the leader.
 func (c *Coordinator) Held() *coordpb.Held {
 	if _, err := c.node.Ready(); err != nil {
 		return nil
@@ -92,7 +96,7 @@ func (c *Coordinator) Held() *coordpb.Held {
 	return c.held.last
 }
 
-// HeldIfShort is Held while a disk is full; else nil.
+// HeldIfShort returns Held while any disk is full, and nil otherwise.
 func (c *Coordinator) HeldIfShort() *coordpb.Held {
 	if !c.anyDiskFull() {
 		return nil

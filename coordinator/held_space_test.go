@@ -11,14 +11,14 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestFullDiskFreesDeletedDataUnlessItIsBeingRead: what was deleted is gone at once where no reader
-// can need it, and after its delay where one does.
+// TestFullDiskFreesDeletedDataUnlessItIsBeingRead checks that a full disk frees deleted data
+// without the queue delay, except for data that a running read may need.
 func TestFullDiskFreesDeletedDataUnlessItIsBeingRead(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	v := &fakeVolumes{deleted: map[object.BlobID]int{}}
 	var full atomic.Bool
-	var reading atomic.Uint64 // since this entry; 0: nobody reads
+	var reading atomic.Uint64 // log index at which a running read began, or 0 if there is none
 	cfg.Clock, cfg.Blobs, cfg.VolumeFull = ck, v, full.Load
 	cfg.Unread = func(decided uint64) uint64 {
 		if r := reading.Load(); r > 0 {
@@ -50,8 +50,9 @@ func TestFullDiskFreesDeletedDataUnlessItIsBeingRead(t *testing.T) {
 	check("full, and he has ended", none, none)
 }
 
-// TestEarlyCollectionWaitsForAllGateways, before anything is freed early: one that was not heard of
-// of late may still read, and a program of before does not say.
+// TestEarlyCollectionWaitsForAllGateways checks that deleted data is freed early only once every
+// gateway has reported that it does not need it. A new leader may not know all gateways yet, and a
+// gateway of an older release reports nothing.
 func TestEarlyCollectionWaitsForAllGateways(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}

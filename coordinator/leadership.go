@@ -7,9 +7,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// WhileLeading gives a context that ends with ctx, and when this coordinator no longer
-// leads the present term or closes. Call cancel when done. errs.NotLeader,
-// errs.Unavailable: it does not lead now.
+// WhileLeading returns a context that ends when ctx does, when this coordinator stops leading its
+// current term, or when it is closed. The caller must call cancel when done. It returns
+// errs.NotLeader or errs.Unavailable if this coordinator is not a ready leader.
 func (c *Coordinator) WhileLeading(ctx context.Context) (leading context.Context, cancel context.CancelFunc, err error) {
 	term, err := c.node.Ready()
 	if err != nil {
@@ -26,19 +26,19 @@ func (c *Coordinator) WhileLeading(ctx context.Context) (leading context.Context
 	return leading, func() { unhook(); stop(); <-done }, nil
 }
 
-// Remove takes a member out of the Raft group; see consensus.Node.
+// Remove removes a member from the Raft group; see consensus.Node.Remove.
 func (c *Coordinator) Remove(id string, answers func(consensus.Member) bool) error {
 	return c.node.Remove(id, answers)
 }
 
-// Admit adds a coordinator that does not vote yet; see consensus.Node.
+// Admit adds a coordinator to the Raft group as a non-voter; see consensus.Node.Admit.
 func (c *Coordinator) Admit(id, addr string) error { return c.node.Admit(id, addr) }
 
-// TransferTo hands leadership to a voter; see consensus.Node.
+// TransferTo transfers leadership to a voter; see consensus.Node.TransferTo.
 func (c *Coordinator) TransferTo(id string) error { return c.node.TransferTo(id) }
 
-// ClusterID is that of the cluster as far as this coordinator has heard, perhaps a while ago; nil:
-// of none yet. It never changes.
+// ClusterID returns the cluster's ID, which never changes. It returns nil if this coordinator has
+// not applied the founding of the cluster yet.
 func (c *Coordinator) ClusterID() []byte {
 	if id := c.clusterID.Load(); id != nil {
 		return *id
@@ -50,8 +50,8 @@ func (c *Coordinator) ClusterID() []byte {
 	return id
 }
 
-// LastLayout is the layout as far as this coordinator has heard, perhaps a while ago;
-// nil: it can't be read.
+// LastLayout returns the layout from this coordinator's own rows, which may be stale. It returns
+// nil if the layout cannot be read.
 func (c *Coordinator) LastLayout() *metapb.Layout {
 	a, err := c.node.Peek(&metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
 	if err != nil {
@@ -60,8 +60,9 @@ func (c *Coordinator) LastLayout() *metapb.Layout {
 	return a.GetLayout()
 }
 
-// Counts are those of the metadata as far as this coordinator has applied it, for metrics and the
-// watchdog; nil: none yet, or a snapshot is being restored.
+// Counts returns the store's counters from this coordinator's own rows, which may be stale, for
+// metrics and the watchdog. It returns nil if they cannot be read, for example while a snapshot is
+// being restored.
 func (c *Coordinator) Counts() *metapb.StatsAnswer {
 	a, err := c.node.Glance(&metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
 	if err != nil {

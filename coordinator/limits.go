@@ -10,8 +10,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// enforceLimits refuses, in a store below object.LevelLimits, what Apply refuses or corrects from
-// that level on. The rows can change between this check and Apply, so only that level is exact.
+// enforceLimits makes the leader of a store below object.LevelLimits refuse the commands that Apply
+// refuses or corrects from that level on. The check is not exact, because rows can change before
+// the command is applied.
 func (c *Coordinator) enforceLimits(ctx context.Context, cmd *metapb.Command) error {
 	const op = "coordinator.Propose"
 	if row := c.node.Cluster(); row == nil || row.Level >= object.LevelLimits || !c.node.Leads() {
@@ -21,7 +22,7 @@ func (c *Coordinator) enforceLimits(ctx context.Context, cmd *metapb.Command) er
 		return err
 	}
 	select {
-	case c.limitCheckLock <- struct{}{}: // a check takes as much memory as Apply does
+	case c.limitCheckLock <- struct{}{}: // one check at a time, since each needs as much memory as Apply
 		defer func() { <-c.limitCheckLock }()
 	case <-ctx.Done():
 		return errs.WrapKind(op, errs.NotProposed, ctx.Err())
@@ -34,7 +35,8 @@ func (c *Coordinator) enforceLimits(ctx context.Context, cmd *metapb.Command) er
 }
 
 // checkRetentionStart refuses a write to a bucket with a default retention while the leader's clock
-// has jumped far ahead: Apply would begin the retention at that time, and nobody could shorten it.
+// has jumped far ahead. Apply would begin the retention at that wrong time, and nobody could
+// shorten it.
 func (c *Coordinator) checkRetentionStart(cmd *metapb.Command) error {
 	ref := cmp.Or(cmd.GetPutObject().GetBucket(), cmd.GetCopyObject().GetBucket(), cmd.GetBatch().GetBucket(),
 		cmd.GetCompleteUpload().GetUpload().GetBucket())
@@ -43,7 +45,7 @@ func (c *Coordinator) checkRetentionStart(cmd *metapb.Command) error {
 	}
 	r := c.readClock()
 	if r.majorityAgrees && !r.jumped() {
-		return nil // the store may have been off for so long
+		return nil // the store may simply have been switched off that long
 	}
 	a, err := c.node.Peek(&metapb.Query{
 		Asker: &metapb.Asker{Level: meta.Level}, Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: ref.Name}},

@@ -13,7 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// newLocator makes the search for the data of a restored store; nil without volumes to ask.
+// newLocator returns the Locator that searches the volumes for the data of a restored store, or nil
+// if Config.Care is nil.
 func (c *Coordinator) newLocator() *repair.Locator {
 	if c.cfg.Care == nil {
 		return nil
@@ -21,10 +22,12 @@ func (c *Coordinator) newLocator() *repair.Locator {
 	return &repair.Locator{Metadata: c, Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Presences: c.presences}
 }
 
-// metadataAfterSearch is the metadata for moves, repairs and verifications. Its calls wait for the
-// search: by an outdated shard table, they would copy data that is already where it belongs.
+// metadataAfterSearch returns the metadata interface for shard moves, repairs and verifications.
+// Its calls wait until the search for a restored store's data has ended, because with an outdated
+// shard table they would copy data that is already in place.
 func (c *Coordinator) metadataAfterSearch() rebalance.Metadata { return afterSearch{c} }
 
+// afterSearch passes calls on to a Coordinator after awaitSearch has returned.
 type afterSearch struct{ c *Coordinator }
 
 func (a afterSearch) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
@@ -56,8 +59,8 @@ func (c *Coordinator) awaitSearch(ctx context.Context) error {
 	return c.locator.Wait(ctx)
 }
 
-// Search looks for the data of a restored store again, if its shard table may still be outdated,
-// and waits for the result.
+// Search repeats the search for the data of a restored store if its shard table may still be
+// outdated, and waits for the search to end.
 func (c *Coordinator) Search(ctx context.Context) error {
 	l, err := c.layout(ctx)
 	if err != nil || c.locator == nil || meta.RestoredAt(l.GetCluster()) == 0 {
@@ -70,7 +73,8 @@ func (c *Coordinator) Search(ctx context.Context) error {
 	return c.locator.Wait(ctx)
 }
 
-// presences says what this leader has heard of each volume, for the locator.
+// presences tells the locator which volumes are present, according to their heartbeats. complete is
+// false while some live nodes may not have reported to this leader yet.
 func (c *Coordinator) presences(l *metapb.Layout) (all map[uint32]repair.Presence, complete bool) {
 	now := c.cfg.Clock.Now()
 	nodes := c.registry.Nodes.All(now)
@@ -93,9 +97,10 @@ func (c *Coordinator) presences(l *metapb.Layout) (all map[uint32]repair.Presenc
 	return all, c.cfg.Moves == nil || c.registry.Volumes.Age(now) >= heartbeatSettleTime
 }
 
-// hasRetired reports whether a volume was on a node that no longer lists its disk. A node with
-// several disks lists also the failed and missing ones, until an operator replaces or removes them.
-// A node of a cluster that holds no blobs may be a new one under the same name, and proves nothing.
+// hasRetired reports whether the volume v was on the node n, which no longer lists its disk. A node
+// with several disks also lists the failed and missing ones, until an operator replaces or removes
+// them. A cluster node without any blobs proves nothing, because it may be a new node with the same
+// name.
 func (c *Coordinator) hasRetired(n *coordpb.KnownNode, v *metapb.VolumeRow) bool {
 	disks := n.Info.GetDisks()
 	alone := c.cfg.FoundWith == 0

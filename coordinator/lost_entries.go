@@ -9,23 +9,24 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// entryLoss is what a leader of the term noticed.
+// entryLoss records how many committed log entries the leader of a term has found to be lost.
 type entryLoss struct {
 	term, entries uint64
 }
 
-// detectLostEntries compares what a node has heard of with the log. Coordinators that have
-// forgotten what they acknowledged, as their folders were put back from copies, can't tell by
-// themselves.
+// detectLostEntries checks whether a node has seen committed entries that this leader's log lacks.
+// That happens if the coordinators' directories were replaced with older copies, which the
+// coordinators cannot detect themselves.
 func (c *Coordinator) detectLostEntries(ctx context.Context, r *coordpb.JoinRequest) {
 	heard := r.Info.GetDecided()
 	if heard <= c.node.Applied() {
 		return
 	}
-	// One that was replaced as the leader lacks what was decided since. After a read it was not.
+	// A deposed leader also lacks the entries that were committed since. A linearizable read proves
+	// that this coordinator still leads.
 	l, err := c.layout(ctx)
 	if err != nil || hex.EncodeToString(l.GetCluster().GetId()) != r.Info.GetDecidedIn() {
-		return // or the entry is of a cluster that was here before
+		return // not the leader, or the node's index is from an earlier cluster
 	}
 	st := c.node.Status()
 	if was := c.lostEntries.Load(); heard <= st.LastIndex || was != nil && was.term == st.Term {

@@ -7,8 +7,9 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestLeaderDetectsLostEntriesFromHeartbeat than the leader has: acknowledged writes are lost,
-// though no coordinator that still has them is there.
+// TestLeaderDetectsLostEntriesFromHeartbeat checks that the leader reports lost writes if a node
+// has seen a higher committed index than its log has, even without another coordinator that has
+// those entries.
 func TestLeaderDetectsLostEntriesFromHeartbeat(t *testing.T) {
 	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
 	connect(t, c)

@@ -6,5 +6,5 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain: no goroutine outlives the coordinator that began it.
+// TestMain fails the tests if any goroutine outlives its coordinator.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -16,10 +16,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Join hears of a node: before the cluster is founded its volumes are what it may be founded with;
-// afterwards they are registered, or their rows follow where they are now. Its coordinator becomes
-// a member that does not vote yet. Nodes call it every second, so it is also how the leader knows
-// that they live. errs.NotLeader; errs.Conflict: its settings are not the cluster's.
+// Join handles the heartbeat that each node sends every second. Before the cluster is founded, the
+// node's volumes become candidates for founding it. Afterward, Join registers new volumes and
+// updates the rows of those that have changed. It adds the node's coordinator to the Raft group as
+// a non-voter.
+//
+// Join returns errs.NotLeader unless this coordinator is the leader. It returns errs.Conflict if
+// the node's fsync policy differs from the cluster's, or if its release is too old.
 func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
 	const op = "coordinator.Join"
 	if _, err := c.node.Ready(); err != nil {
@@ -73,11 +76,11 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	return reply, nil
 }
 
-// nodeVolumesMax bounds the volumes of a node.
+// nodeVolumesMax is the maximum number of volumes of one node.
 const nodeVolumesMax = 256
 
-// layoutForJoin is the layout as this leader last read it, if it agrees with what the node says of
-// itself; else as it is.
+// layoutForJoin returns the cached layout if it matches the volumes in the heartbeat r. Otherwise
+// it reads the current layout.
 func (c *Coordinator) layoutForJoin(ctx context.Context, r *coordpb.JoinRequest) (*metapb.Layout, error) {
 	if l := c.registry.Volumes.Layout(); l != nil && !slices.ContainsFunc(r.Volumes, func(v *coordpb.NodeVolume) bool {
 		return !isRegistered(l, r, v)
@@ -87,14 +90,14 @@ func (c *Coordinator) layoutForJoin(ctx context.Context, r *coordpb.JoinRequest)
 	return c.layout(ctx)
 }
 
-// registerVolume makes a volume of the node known when it is not, or follows a change. It gives the
-// volume's number; 0: there is no cluster yet, or it was refused.
+// registerVolume registers a new volume of a node, or updates its row if something has changed. It
+// returns the volume's number, or 0 if there is no cluster yet or the volume is refused.
 func (c *Coordinator) registerVolume(ctx context.Context, l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) (uint32, error) {
 	row := rowOf(l, v.Incarnation)
 	if len(l.GetCluster().GetId()) == 0 || isRegistered(l, r, v) {
 		return row.GetNumber(), nil
 	}
-	if row.GetState() == meta.VolumeRemoved { // as Apply would say, each second
+	if row.GetState() == meta.VolumeRemoved { // saves proposing a command each second that Apply would refuse
 		return 0, errs.E("coordinator.Join", errs.Conflict, "volume %d was removed; run minikv node add to bring it back", row.Number)
 	}
 	res, err := c.propose(ctx, "coordinator.Join", &metapb.Command{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{
@@ -104,14 +107,15 @@ func (c *Coordinator) registerVolume(ctx context.Context, l *metapb.Layout, r *c
 	if err != nil {
 		return 0, err
 	}
-	if row == nil && v.Blobs > 0 && c.locator != nil { // it joined the store after the backup
+	if row == nil && v.Blobs > 0 && c.locator != nil { // a new volume with blobs may have joined after a restored backup was made
 		c.locator.Request()
 	}
 	c.cfg.Log.Info("volume registered", zap.Uint32("volume", res.GetVolume().GetNumber()), zap.String("node", r.Node), zap.String("address", v.Address))
 	return res.GetVolume().GetNumber(), nil
 }
 
-// weightOf is what a volume that is not known yet asks for; later an operator decides.
+// weightOf returns the weight that a new volume requests. It returns nil for a known volume, whose
+// weight only an operator changes.
 func weightOf(row *metapb.VolumeRow, v *coordpb.NodeVolume) *uint64 {
 	if row != nil {
 		return nil
@@ -119,19 +123,20 @@ func weightOf(row *metapb.VolumeRow, v *coordpb.NodeVolume) *uint64 {
 	return v.Weight
 }
 
-// isRegistered says that a volume's row says what the node says.
+// isRegistered reports whether a volume has a row that matches its heartbeat, so that no
+// RegisterVolume command is needed.
 func isRegistered(l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) bool {
 	row := rowOf(l, v.Incarnation)
 	return row != nil && !row.Silent && row.State != meta.VolumeRemoved && row.Format >= formatOf(l, v) &&
 		row.Node == r.Node && row.Zone == r.Zone && row.Address == v.Address && sameSize(row.Capacity, v.DiskTotal)
 }
 
-// sameSize says that two sizes of a disk differ by less than a sixty-fourth. Where a pool of disks
-// is shared (ZFS, btrfs), a file system's size moves with whatever is written beside it; to follow
-// every step would be an entry and a new layout for all gateways each second.
+// sameSize reports whether two sizes of a disk differ by at most 1/64. In a shared storage pool
+// (ZFS, btrfs), the size of a file system changes whenever others write to the pool. Recording
+// every change would cost a log entry and a new layout for all gateways each second.
 func sameSize(a, b uint64) bool { return max(a, b)-min(a, b) <= max(a, b)/64 }
 
-// rowOf is the row of the volume with that id; nil: it is not known.
+// rowOf returns the row of the volume with the given ID, or nil if there is none.
 func rowOf(l *metapb.Layout, id []byte) *metapb.VolumeRow {
 	for _, row := range l.GetVolumes() {
 		if bytes.Equal(row.Id, id) {
@@ -141,7 +146,8 @@ func rowOf(l *metapb.Layout, id []byte) *metapb.VolumeRow {
 	return nil
 }
 
-// propose makes a recorded refusal an error.
+// propose proposes an internal command, and returns a refusal by the state machine as an error. It
+// checks the format level, but not the free disk space.
 func (c *Coordinator) propose(ctx context.Context, op string, cmd *metapb.Command) (*metapb.Result, error) {
 	done, err := c.allowLevel(ctx, op, cmd)
 	if err != nil {
@@ -158,7 +164,8 @@ func (c *Coordinator) propose(ctx context.Context, op string, cmd *metapb.Comman
 	return r, nil
 }
 
-// Heartbeat tells a node where the cluster stands.
+// Heartbeat returns the cluster's epoch, horizon and layout index. It ignores the request, because
+// Join handles the heartbeats of nodes.
 func (c *Coordinator) Heartbeat(ctx context.Context, _ *coordpb.HeartbeatRequest) (*coordpb.HeartbeatReply, error) {
 	l, err := c.layout(ctx)
 	if err != nil {
@@ -170,20 +177,20 @@ func (c *Coordinator) Heartbeat(ctx context.Context, _ *coordpb.HeartbeatRequest
 	}, nil
 }
 
-// Leads is nil when this coordinator leads and has applied everything of earlier terms, whether or
-// not a cluster exists.
+// Leads returns nil if this coordinator is the leader and has applied all entries of earlier terms.
+// Unlike Ready, it does not require a cluster to exist.
 func (c *Coordinator) Leads() error {
 	_, err := c.node.Ready()
 	return err
 }
 
-// ID is this coordinator's incarnation, 32 hexadecimal digits.
+// ID returns this coordinator's incarnation, which is its Raft server ID, as 32 hexadecimal digits.
 func (c *Coordinator) ID() string { return string(c.node.ID()) }
 
-// Formed says whether this coordinator has ever been part of a Raft group.
+// Formed reports whether this coordinator has ever been part of a Raft group.
 func (c *Coordinator) Formed() bool { return c.node.Formed() }
 
-// Form begins a Raft group with these voters; see consensus.Node.
+// Form bootstraps a Raft group with the given voters; see consensus.Node.Form.
 func (c *Coordinator) Form(voters []consensus.Member) error {
 	err := c.node.Form(voters)
 	if err == nil {
@@ -193,29 +200,30 @@ func (c *Coordinator) Form(voters []consensus.Member) error {
 	return err
 }
 
-// Members are those of the Raft group.
+// Members returns the members of the Raft group.
 func (c *Coordinator) Members() ([]consensus.Member, error) { return c.node.Members() }
 
 // Promote makes a member a voter.
 func (c *Coordinator) Promote(m consensus.Member) error { return c.node.Promote(m) }
 
-// Readdress gives a member another address.
+// Readdress changes the address of a member of the Raft group.
 func (c *Coordinator) Readdress(id, addr string) error { return c.node.Readdress(id, addr) }
 
-// Confirm returns nil when this coordinator is of the incarnation and its current term is the given
-// one.
+// Confirm returns nil if this coordinator has the given incarnation and is in the given Raft term.
 func (c *Coordinator) Confirm(incarnation string, term uint64) error {
 	return c.node.Confirm(incarnation, term)
 }
 
-// CurrentTerm returns this coordinator's incarnation and term, for the reads that it forwards.
+// CurrentTerm returns this coordinator's incarnation and Raft term. They accompany the reads that
+// this node forwards to the leader; see ConfirmedBy.
 func (c *Coordinator) CurrentTerm() (incarnation string, term uint64) { return c.node.CurrentTerm() }
 
-// ConfirmedBy counts the term of the coordinator that forwarded some reads as its confirmation. If
-// that makes a majority, it returns true and the context for exactly those reads.
+// ConfirmedBy counts the term of a coordinator that has forwarded some reads as its confirmation of
+// this leader. If that completes a majority, it returns true and a context to use for exactly those
+// reads.
 func (c *Coordinator) ConfirmedBy(ctx context.Context, incarnation string, term uint64) (context.Context, bool) {
 	return c.node.ConfirmedBy(ctx, incarnation, term)
 }
 
-// StepDown hands leadership to another coordinator, if there is one.
+// StepDown transfers leadership to another coordinator, if there is one.
 func (c *Coordinator) StepDown() error { return c.node.StepDown() }

@@ -11,8 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestIsRegisteredIgnoresSmallCapacityChanges: a row is written anew for what has changed, not for
-// each byte by which a shared pool of disks moves.
+// TestIsRegisteredIgnoresSmallCapacityChanges checks that a volume's row is updated for real
+// changes, but not for the small changes in size of a file system in a shared storage pool.
 func TestIsRegisteredIgnoresSmallCapacityChanges(t *testing.T) {
 	node := &coordpb.JoinRequest{Node: "n", Zone: "z"}
 	row := func(change func(*metapb.VolumeRow)) *metapb.Layout {
@@ -34,7 +34,8 @@ func TestIsRegisteredIgnoresSmallCapacityChanges(t *testing.T) {
 	}
 }
 
-// TestPredecessors are the volumes of the name that the node does not have.
+// TestPredecessors checks that predecessors returns the volumes that are registered under a node's
+// name, but that the node does not have.
 func TestPredecessors(t *testing.T) {
 	l := &metapb.Layout{Volumes: []*metapb.VolumeRow{
 		{Number: 1, Id: []byte("a"), Node: "n1"}, {Number: 2, Id: []byte("b"), Node: "n2"}, {Number: 3, Id: []byte("c"), Node: "n1"},

@@ -17,9 +17,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// runMover carries out moves of shards until ctx ends, and waits for what runs.
+// runMover carries out shard moves until ctx ends, and waits for the running ones to stop.
 func (t *Topology) runMover(ctx context.Context) {
-	// Without a layout every volume counts as down: moves would be canceled, and shards measure 0.
+	// Wait for a layout first. Without one, every volume would count as down, so moves would be
+	// canceled and shards would seem empty.
 	for t.refreshLayout(ctx); t.heartbeats.Layout() == nil; t.refreshLayout(ctx) {
 		select {
 		case <-t.cfg.Clock.After(watchEvery):
@@ -40,8 +41,8 @@ func (t *Topology) runMover(ctx context.Context) {
 	m.Run(ctx)
 }
 
-// isUsable reports whether moves may count on a volume: it is not down. One that was declared lost
-// must not be suspected either.
+// isUsable reports whether shard moves may rely on a volume. It must not be down, and if it was
+// declared lost, it must not be suspect either.
 func (t *Topology) isUsable(number uint32) bool {
 	for _, row := range t.heartbeats.Layout().GetVolumes() {
 		if row.Number == number {
@@ -52,14 +53,15 @@ func (t *Topology) isUsable(number uint32) bool {
 	return false
 }
 
-// lastHeartbeat returns the last heartbeat of a volume. One in this process sends none.
+// lastHeartbeat returns the last heartbeat of a volume and its time. The heartbeat is nil if it is
+// too old, and empty for a volume in this process, which sends none.
 func (t *Topology) lastHeartbeat(row *metapb.VolumeRow) (*coordpb.NodeVolume, time.Time) {
 	if row.Address == "" {
 		return &coordpb.NodeVolume{}, time.Time{}
 	}
 	now := t.cfg.Clock.Now()
 	_, v := t.heartbeats.Silent(row.Id, now)
-	if now.Sub(v.At) > t.cfg.DownAfter { // of an earlier term
+	if now.Sub(v.At) > t.cfg.DownAfter { // too old, for example from an earlier term
 		return nil, v.At
 	}
 	return v.Last, v.At
@@ -81,7 +83,8 @@ func (t *Topology) claimedVolumes() []uint32 {
 	return nil
 }
 
-// RebalancePlan returns the moves that a rebalancing would make. A single process has none.
+// RebalancePlan returns the moves that a rebalancing would make. The plan is empty for a single
+// process with one volume.
 func (t *Topology) RebalancePlan(ctx context.Context) (rebalance.Preview, error) {
 	const op = "coordinator.RebalancePlan"
 	l, err := t.meta.layout(ctx)
@@ -95,7 +98,8 @@ func (t *Topology) RebalancePlan(ctx context.Context) (rebalance.Preview, error)
 	return m.Preview(ctx, l)
 }
 
-// Moves tells how far moves are; false: this coordinator does not lead, or moves nothing.
+// Moves returns the progress of shard moves. The result is false if this coordinator is not the
+// leader, or if the store never moves shards.
 func (t *Topology) Moves() (rebalance.Progress, bool) {
 	m := t.mover.Load()
 	if m == nil {
@@ -104,8 +108,8 @@ func (t *Topology) Moves() (rebalance.Progress, bool) {
 	return m.Progress(), true
 }
 
-// VolumeCounts counts the volumes by state and health, as this leader last looked; nil: it does not
-// lead, or has not looked yet.
+// VolumeCounts counts the volumes by state and health, using the cached layout. It returns nil if
+// this coordinator is not the leader, or has not read the layout yet.
 func (t *Topology) VolumeCounts() map[string]map[Health]int {
 	l := t.heartbeats.Layout()
 	if l == nil || t.mover.Load() == nil {
@@ -122,8 +126,8 @@ func (t *Topology) VolumeCounts() map[string]map[Health]int {
 	return out
 }
 
-// Rebalance changes what is asked of moves, and gives what is asked now and how far moves are; an
-// empty change only asks.
+// Rebalance changes the rebalancing settings, and returns the resulting settings and the progress
+// of moves. An empty change only queries them.
 func (t *Topology) Rebalance(ctx context.Context, change *metapb.SetRebalance) (*metapb.RebalanceRow, rebalance.Progress, error) {
 	const op = "coordinator.Rebalance"
 	if t.cfg.Moves == nil {
@@ -145,8 +149,8 @@ func (t *Topology) Rebalance(ctx context.Context, change *metapb.SetRebalance) (
 	return l.GetRebalance(), m.ProgressOf(l), nil
 }
 
-// volumesOf finds volumes by the name of their node, or one by its number. "#" before a number
-// rules out a node of that name.
+// volumesOf returns the volumes of the node with the given name, or else the volume with that
+// number. A "#" before a number keeps it from matching a node that is named like the number.
 func volumesOf(l *metapb.Layout, name string) ([]*metapb.VolumeRow, error) {
 	var out []*metapb.VolumeRow
 	for _, row := range l.GetVolumes() {
@@ -170,8 +174,8 @@ func volumesOf(l *metapb.Layout, name string) ([]*metapb.VolumeRow, error) {
 	return out, nil
 }
 
-// checkEnoughVolumesRemain refuses with errs.Conflict when, without the rows, fewer volumes than
-// replicas would take shards, or their slots could not move.
+// checkEnoughVolumesRemain returns errs.Conflict if the volumes other than those in without are too
+// few to hold all replicas, or cannot take over the slots of those volumes.
 func checkEnoughVolumesRemain(op string, l *metapb.Layout, without []*metapb.VolumeRow) error {
 	left := 0
 	for _, row := range l.Volumes {
@@ -185,14 +189,14 @@ func checkEnoughVolumesRemain(op string, l *metapb.Layout, without []*metapb.Vol
 	return checkSlotsCanLeave(op, l, without)
 }
 
-// AddNode takes the volumes of a node, or one by its number, in again: drained, lost or removed
-// ones. New nodes need no such thing: they register themselves.
+// AddNode returns drained, lost or removed volumes to the state "in". name is a node's name or a
+// volume's number. New nodes do not need it, because they register themselves.
 func (t *Topology) AddNode(ctx context.Context, name string) error {
 	return t.setStates(ctx, "coordinator.AddNode", name, meta.VolumeIn, func(*metapb.Layout, []*metapb.VolumeRow) error { return nil })
 }
 
-// DrainNode has all shards of the volumes of a node move to others; the volumes go on serving until
-// they have. errs.Conflict: those that would be left in can't hold every replica.
+// DrainNode starts moving all shards off the volumes of a node, which keep serving until that is
+// done. It returns errs.Conflict if the remaining volumes cannot hold every replica.
 func (t *Topology) DrainNode(ctx context.Context, name string) error {
 	const op = "coordinator.DrainNode"
 	return t.setStates(ctx, op, name, meta.VolumeDraining, func(l *metapb.Layout, rows []*metapb.VolumeRow) error {
@@ -208,9 +212,10 @@ func (t *Topology) DrainNode(ctx context.Context, name string) error {
 	})
 }
 
-// RemoveNode forgets the volumes of a node for good, and tells of the blobs that only they are
-// known to have good. errs.Conflict: they still hold shards, or such blobs; with force, no replica
-// of a shard would be left, or too few pieces.
+// RemoveNode permanently removes the volumes of a node, and returns the blobs of which they have
+// the only known good copies. It returns errs.Conflict if the volumes still hold shards or such
+// blobs. With force, it does so only if a shard would have no replica left, or a stripe too few
+// pieces.
 //
 // If force leaves a shard without a quorum, the volumes must be down. They are then declared lost,
 // and are removed once their shards have been rebuilt from the last replicas.
@@ -253,12 +258,13 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 	return lost, nil
 }
 
-// leavesQuorum reports whether every shard of the volumes that go keeps a quorum of live members.
-// It refuses if a shard would have no live replica, or a stripe fewer than k pieces, and if a
-// volume that works would cost a shard its quorum.
+// leavesQuorum reports whether every shard keeps a quorum of live members if the selected volumes
+// are removed. It returns errs.Conflict if a shard would have no live replica, if a stripe would
+// have fewer than k pieces, or if a shard would lose its quorum through the removal of a working
+// volume.
 func (t *Topology) leavesQuorum(l *metapb.Layout, removing func(uint32) bool) (bool, error) {
 	volumes := map[uint32]VolumeStatus{}
-	heard := map[string]time.Time{} // the last heartbeat of each node
+	heard := map[string]time.Time{} // time of each node's last heartbeat
 	for _, v := range t.volumeStatuses(l, nil) {
 		volumes[v.Row.Number] = v
 		if v.Heard.After(heard[v.Row.Node]) {
@@ -293,8 +299,8 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, removing func(uint32) bool) (b
 	return all, t.checkPiecesRemain(l, removing)
 }
 
-// volumesNamed returns the layout and the volumes that a name stands for. Volumes that were removed
-// before are left out unless it stands only for such.
+// volumesNamed returns the layout, and the volumes that a node's name or a volume's number selects.
+// It omits removed volumes, unless all selected volumes are removed.
 func (t *Topology) volumesNamed(ctx context.Context, name string) (*metapb.Layout, []*metapb.VolumeRow, error) {
 	l, err := t.meta.layout(ctx)
 	if err != nil {
@@ -307,8 +313,8 @@ func (t *Topology) volumesNamed(ctx context.Context, name string) (*metapb.Layou
 	return l, rows, err
 }
 
-// setStates moves the volumes of a node to a state, one entry each, once check has nothing against
-// it.
+// setStates changes the state of the volumes that name selects, with one command for each, unless
+// check returns an error.
 func (t *Topology) setStates(ctx context.Context, op, name string, to uint32, check func(*metapb.Layout, []*metapb.VolumeRow) error) error {
 	l, rows, err := t.volumesNamed(ctx, name)
 	if err != nil {
@@ -328,7 +334,7 @@ func (t *Topology) setStates(ctx context.Context, op, name string, to uint32, ch
 	return nil
 }
 
-// setState changes the state of a volume for an operator.
+// setState changes the state of a volume on behalf of an operator.
 func (t *Topology) setState(ctx context.Context, op string, row *metapb.VolumeRow, to uint32, force bool) error {
 	_, err := t.meta.propose(ctx, op, &metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{
 		Number: row.Number, From: row.State, To: to, Force: force,

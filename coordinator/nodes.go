@@ -16,15 +16,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Times of asking for nodes.
+// These constants set how long a new leader waits for heartbeats.
 const (
-	heartbeatSettleTime = 1500 * time.Millisecond // into its term a leader has heard of all that live
-	responseMargin      = 300 * time.Millisecond  // is left of a question's time, in any case, for the answer
+	heartbeatSettleTime = 1500 * time.Millisecond // by this time into its term, a leader has heard from all live nodes
+	responseMargin      = 300 * time.Millisecond  // time before a request's deadline that is kept for the response
 )
 
-// Nodes tells of the nodes that this leader has heard of, and in which settings they differ. A new
-// leader first lets nodes tell of themselves, as far as the context has time for it. Only the
-// leader knows: errs.NotLeader.
+// Nodes returns the nodes that have sent heartbeats to this leader, and the settings in which they
+// differ. A new leader first waits for heartbeats, as far as the deadline of ctx allows. It returns
+// errs.NotLeader unless this coordinator is the leader.
 func (c *Coordinator) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	c.awaitHeartbeats(ctx)
 	if _, err := c.node.Ready(); err != nil {
@@ -34,7 +34,8 @@ func (c *Coordinator) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	return &coordpb.NodesReply{Nodes: c.registry.Nodes.All(now), Differences: c.registry.Nodes.Differences(now), Copies: c.registry.Processes.Copies(now)}, nil
 }
 
-// awaitHeartbeats waits until this term is heartbeatSettleTime old.
+// awaitHeartbeats waits until the current term is heartbeatSettleTime old, or until the deadline of
+// ctx is near.
 func (c *Coordinator) awaitHeartbeats(ctx context.Context) {
 	left := min(heartbeatSettleTime, heartbeatSettleTime-c.registry.Volumes.Age(c.cfg.Clock.Now()))
 	if end, ok := ctx.Deadline(); ok {
@@ -50,8 +51,8 @@ func (c *Coordinator) awaitHeartbeats(ctx context.Context) {
 	}
 }
 
-// watchSettings logs settings in which nodes differ, when that begins or changes, and when it is
-// over.
+// watchSettings logs when a setting begins to differ between nodes, when the difference changes,
+// and when it ends.
 func (c *Coordinator) watchSettings() {
 	begun, over := c.registry.Nodes.Changes(c.registry.Nodes.Differences(c.cfg.Clock.Now()))
 	for _, d := range begun {
@@ -62,11 +63,12 @@ func (c *Coordinator) watchSettings() {
 	}
 }
 
-// admitName says whether the name is the node's, and notes whom it replaces.
+// admitName records a heartbeat under its node's name, and logs name conflicts. If another node has
+// that name, it returns the reason for refusing the sender.
 func (c *Coordinator) admitName(l *metapb.Layout, r *coordpb.JoinRequest) (taken string) {
 	taken, repeated, replacedID := c.registry.Nodes.Heard(r, c.isEstablished(l, r), c.cfg.Clock.Now())
 	switch {
-	case repeated: // it was told
+	case repeated: // the refusal was already logged
 	case taken != "":
 		c.cfg.Log.Warn("a node was refused: its name is taken", zap.String("node", r.Node), zap.String("address", r.Address), zap.String("cause", taken))
 	case replacedID != nil:
@@ -76,7 +78,7 @@ func (c *Coordinator) admitName(l *metapb.Layout, r *coordpb.JoinRequest) (taken
 	return taken
 }
 
-// isEstablished says that the metadata or the Raft group knows the node.
+// isEstablished reports whether the metadata or the Raft group already knows the node that sent r.
 func (c *Coordinator) isEstablished(l *metapb.Layout, r *coordpb.JoinRequest) bool {
 	for _, v := range r.Volumes {
 		if row := rowOf(l, v.Incarnation); row != nil && row.Node == r.Node {
@@ -90,7 +92,8 @@ func (c *Coordinator) isEstablished(l *metapb.Layout, r *coordpb.JoinRequest) bo
 	return err == nil && slices.ContainsFunc(members, func(m consensus.Member) bool { return m.ID == r.Info.Coordinator })
 }
 
-// predecessors are the volumes that the node's name had and the node has not.
+// predecessors returns the volumes that are registered under the name of the node that sent r, but
+// that this node does not have.
 func predecessors(l *metapb.Layout, r *coordpb.JoinRequest) (numbers []uint32) {
 	if len(r.Volumes) == 0 {
 		return nil
@@ -105,7 +108,8 @@ func predecessors(l *metapb.Layout, r *coordpb.JoinRequest) (numbers []uint32) {
 	return numbers
 }
 
-// admitProcess notes a process, and logs when two have the same coordinator or volume.
+// admitProcess records the process that sent a heartbeat, and logs if two processes have the same
+// coordinator or volume. See register.Processes.Heard for the results.
 func (c *Coordinator) admitProcess(r *coordpb.JoinRequest) (copied string, end bool) {
 	copied, end, begun := c.registry.Processes.Heard(r, c.cfg.Clock.Now())
 	if begun != nil {
@@ -115,9 +119,10 @@ func (c *Coordinator) admitProcess(r *coordpb.JoinRequest) (copied string, end b
 	return copied, end
 }
 
-// HeardOfReaders takes in what the leader's answer to a Join says of gateways.
+// HeardOfReaders records the list of reading gateways in the leader's response to a heartbeat, in
+// case this coordinator becomes the leader.
 func (c *Coordinator) HeardOfReaders(r *coordpb.JoinReply) {
-	if len(r.Readers) > 0 { // a program of before tells none
+	if len(r.Readers) > 0 { // a leader of an older release sends no list
 		c.registry.Readers.Listen(r.Readers, c.cfg.Clock.Now())
 	}
 }

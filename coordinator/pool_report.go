@@ -14,15 +14,18 @@ import (
 // PoolReport is the state of a pool as the leader sees it.
 type PoolReport struct {
 	Row   *metapb.PoolRow
-	Stats *metapb.PoolStats // nil for replicas and for an empty pool
-	// Whole and Present count the replicated pool too, which has the small blobs and the ends of
-	// large objects. Whole is with every volume up and complete, and Code the same of this pool alone.
+	Stats *metapb.PoolStats // nil for the replicated pool and for an empty pool
+	// Whole and Code are the losses that the data survives if every volume is up and complete. Code
+	// considers only this pool. Whole also considers the replicated pool, which has the small blobs
+	// and the ends of large objects.
 	Whole, Code layout.Survival
-	Present     layout.Health
-	Usable      uint64 // bytes of data that still fit; all pools share the free space
+	// Present is like Whole, but reflects the volumes that are currently down or lack blobs.
+	Present layout.Health
+	Usable  uint64 // bytes of data that still fit; all pools share the free space
 }
 
-// Pools reports on all pools of the returned layout, in its order. errs.NotLeader.
+// Pools returns the layout and a report for each of its pools, in the same order. It returns
+// errs.NotLeader unless this coordinator is the leader.
 func (c *Coordinator) Pools(ctx context.Context) (*metapb.Layout, []PoolReport, error) {
 	const op = "coordinator.Pools"
 	l, err := c.layout(ctx)
@@ -39,7 +42,7 @@ func (c *Coordinator) Pools(ctx context.Context) (*metapb.Layout, []PoolReport, 
 	return l, c.poolReports(l, a), nil
 }
 
-// onlyGarbageIsMissing reports whether all missing rows are known to be those of lost blobs that
+// onlyGarbageIsMissing reports whether all missing rows are known to belong to lost blobs that
 // nothing needs. Such rows stay until the deletion queue releases their runs.
 func (c *Coordinator) onlyGarbageIsMissing(ctx context.Context) bool {
 	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
@@ -47,8 +50,8 @@ func (c *Coordinator) onlyGarbageIsMissing(ctx context.Context) bool {
 	return err == nil && d != nil && !d.More && len(d.Pools) == 0 && d.Unreadable+d.UnreadableKept == 0
 }
 
-// CodedPools is Pools of the erasure-coded ones without waiting, for metrics. It returns nil unless
-// this coordinator leads.
+// CodedPools is like Pools, but reports only on erasure-coded pools and does not wait for other
+// nodes. It is for metrics, and returns nil unless this coordinator is the leader.
 func (c *Coordinator) CodedPools() []PoolReport {
 	l := c.registry.Volumes.Layout()
 	if len(l.GetSlots()) == 0 || c.mover.Load() == nil {
@@ -74,7 +77,7 @@ func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out
 			free[number] = 0
 		} else if d.Size > 0 && up[number] {
 			free[number] = d.Free - d.Reserve
-		} else if v.Row.Address == "" { // it shares the coordinator's disk
+		} else if v.Row.Address == "" { // the volume of a single process shares the coordinator's disk
 			if bytes, total, err := c.cfg.Space(); err == nil {
 				free[number] = int64(min(bytes-min(bytes, c.cfg.MinFree(total)), math.MaxInt64))
 			}

@@ -13,16 +13,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ReplicationChange is what is asked of a pool.
+// ReplicationChange is a request to change the replication factor of a pool.
 type ReplicationChange struct {
 	Pool, Replication uint32
-	Fewer             bool // fewer than before are meant: copies of everything are dropped
-	Crowded           bool // replicas may share a node
+	Fewer             bool // confirms a lower factor, which deletes copies of all data
+	Crowded           bool // allows replicas of a shard to share a node
 }
 
-// SetReplication changes how many replicas the blobs of a pool have, and tells what is to be known
-// of it. Shards follow one after the other, as moves do. errs.Invalid: no such pool or number;
-// errs.Conflict: not so many volumes are there to hold them, or it is not meant so.
+// SetReplication changes the replication factor of a pool, and returns any warnings for the
+// operator. Shard moves then bring the shards to the new factor one by one. It returns errs.Invalid
+// if there is no such pool or the factor is out of range. It returns errs.Conflict if there are too
+// few volumes or nodes, or if a lower factor is not confirmed.
 func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (warnings []string, err error) {
 	const op = "coordinator.SetReplication"
 	l, err := t.meta.layout(ctx)
@@ -63,8 +64,8 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 	return warnings, nil
 }
 
-// checkReplicationFits refuses a replication for which there are too few volumes that are up and
-// take shards, or too few nodes.
+// checkReplicationFits returns errs.Conflict if too few volumes are up and accept shards for the
+// requested replication factor, or if they are on too few nodes.
 func (t *Topology) checkReplicationFits(l *metapb.Layout, q ReplicationChange) (warnings []string, err error) {
 	nodes, zones, takes := map[string]bool{}, map[string]bool{}, 0
 	var others []string
@@ -89,7 +90,8 @@ func (t *Topology) checkReplicationFits(l *metapb.Layout, q ReplicationChange) (
 	case takes < n:
 		return nil, errs.E("", errs.Conflict, "%d volumes are up and accept shards%s, but %d replicas need as many volumes: add disks or nodes first", takes, inBrackets(others), n)
 	case !slices.ContainsFunc(l.Volumes, func(v *metapb.VolumeRow) bool { return v.State != meta.VolumeRemoved && !nodes[v.Node] }) && len(nodes) == 1:
-		// On a single machine, replicas are there to survive disks.
+		// On a single machine, replicas only protect against the loss of disks, so they may share the
+		// node.
 	case len(nodes) < n && !q.Crowded:
 		return nil, errs.E("", errs.Conflict, "%d replicas on %d nodes: replicas of a shard would share a node and be lost together; add nodes, or use --force", n, len(nodes))
 	case len(nodes) < n:
@@ -100,7 +102,7 @@ func (t *Topology) checkReplicationFits(l *metapb.Layout, q ReplicationChange) (
 	return warnings, nil
 }
 
-// whyNoShards says why a volume cannot get shards now, or returns "".
+// whyNoShards explains why a volume cannot get shards at present. It returns "" if it can.
 func whyNoShards(v VolumeStatus) string {
 	switch {
 	case v.Row.State != meta.VolumeIn:
@@ -113,9 +115,10 @@ func whyNoShards(v VolumeStatus) string {
 	return ""
 }
 
-// SetWeight changes what share of the shards the volumes of a node, or one by its number, are to
-// have: in the unit of capacities; nil: by their capacity; 0: they keep what they have until shards
-// are spread, and get nothing. errs.Conflict: too few others would take shards.
+// SetWeight sets the weight, which is the share of the shards, of the volumes that a node's name or
+// a volume's number selects. The weight has the same unit as a capacity, and nil means the volume's
+// capacity. A volume with weight 0 gets no new shards, but keeps its present ones until a
+// rebalancing. SetWeight returns errs.Conflict if too few other volumes would accept shards.
 func (t *Topology) SetWeight(ctx context.Context, name string, weight *uint64) error {
 	const op = "coordinator.SetWeight"
 	l, err := t.meta.layout(ctx)
@@ -144,7 +147,8 @@ func (t *Topology) SetWeight(ctx context.Context, name string, weight *uint64) e
 	return nil
 }
 
-// refreshLayout has those who ask for the health of volumes see what was just changed.
+// refreshLayout reads the layout into the leader's cache, so that health reports reflect a change
+// that was just made.
 func (t *Topology) refreshLayout(ctx context.Context) {
 	if now, err := t.meta.layout(ctx); err == nil {
 		t.heartbeats.Keep(now)

@@ -18,7 +18,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// unavailableVolumes move nothing.
+// unavailableVolumes fails every request of a shard move, so no shard moves.
 type unavailableVolumes struct{}
 
 var errVolumeUnavailable = errs.E("test", errs.Unavailable, "nothing moves here")
@@ -33,11 +33,12 @@ func (unavailableVolumes) Fetch(context.Context, uint32, []object.Want) ([]objec
 	return nil, errVolumeUnavailable
 }
 
-// poolConfig has volumes on nodes in zones, written as node/zone.
+// poolConfig returns a Config with one volume for each element of at, which has the form "node" or
+// "node/zone".
 func poolConfig(t *testing.T, replication uint32, at ...string) coordinator.Config {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.Pool.Replication, cfg.Moves, cfg.Volumes = replication, unavailableVolumes{}, nil
-	cfg.DownAfter = time.Hour // nobody tells of them
+	cfg.DownAfter = time.Hour // the volumes send no heartbeats in these tests
 	for i, s := range at {
 		node, zone, _ := strings.Cut(s, "/")
 		cfg.Volumes = append(cfg.Volumes, &metapb.VolumeRow{Number: uint32(i + 1), Id: append(make([]byte, 15), byte(i+1)), Node: node, Zone: zone, Capacity: 1 << 30})
@@ -52,8 +53,9 @@ func replicationOf(t *testing.T, c *coordinator.Coordinator) uint32 {
 	return l.Pools[0].Replication
 }
 
-// TestSetReplicationNeedsEnoughVolumesAndNodes: volumes, and nodes unless that is forced; zones are
-// told of. Fewer must be meant.
+// TestSetReplicationNeedsEnoughVolumesAndNodes checks that a replication factor needs as many
+// volumes and, unless it is forced, as many nodes. Too few zones only cause a warning, and a lower
+// factor must be confirmed.
 func TestSetReplicationNeedsEnoughVolumesAndNodes(t *testing.T) {
 	c := open(t, poolConfig(t, 2, "n1/a", "n2/a", "n3/b", "n3/b", "n4/c"))
 	refused := func(kind errs.Kind, text string, q coordinator.ReplicationChange) {
@@ -92,10 +94,11 @@ func TestSetReplicationNeedsEnoughVolumesAndNodes(t *testing.T) {
 	if err := c.DrainNode(t.Context(), "n2"); !errs.Is(err, errs.Conflict) {
 		t.Errorf("the last but two: %v", err)
 	}
-	set(coordinator.ReplicationChange{Replication: 3}, "[]") // as it is
+	set(coordinator.ReplicationChange{Replication: 3}, "[]") // setting the current factor succeeds
 }
 
-// TestSingleProcessRefusesMoreReplicas, and the refusal says why.
+// TestSingleProcessRefusesMoreReplicas checks that a store with one volume refuses a second
+// replica, with an error that explains why.
 func TestSingleProcessRefusesMoreReplicas(t *testing.T) {
 	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
 	if _, err := c.SetReplication(t.Context(), coordinator.ReplicationChange{Replication: 1}); err != nil {
@@ -106,8 +109,9 @@ func TestSingleProcessRefusesMoreReplicas(t *testing.T) {
 	}
 }
 
-// TestNewLevelNeedsSupportOfAllCoordinators: a command of a newer level is proposed when every
-// coordinator has said that it knows it, and then on.
+// TestNewLevelNeedsSupportOfAllCoordinators checks that a command of a higher format level is
+// proposed only after every coordinator has confirmed its support, and that they are not asked
+// again afterward.
 func TestNewLevelNeedsSupportOfAllCoordinators(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1", "n2", "n3")
 	cfg.FoundLevel = 1
@@ -138,7 +142,7 @@ func TestNewLevelNeedsSupportOfAllCoordinators(t *testing.T) {
 	if _, err := c.Propose(t.Context(), &metapb.Command{Op: &metapb.Command_SetVolumeWeight{SetVolumeWeight: &metapb.SetVolumeWeight{Number: 1}}}); !errs.Is(err, errs.NotProposed) {
 		t.Errorf("by another way: %v", err)
 	}
-	createBucket(t, connect(t, c), "bucket") // what is of level 1 goes on
+	createBucket(t, connect(t, c), "bucket") // commands of level 1 still work
 	if n := levelNow(); n != 1 || replicationOf(t, c) != 1 {
 		t.Fatalf("level %d", n)
 	}
@@ -161,8 +165,9 @@ func TestNewLevelNeedsSupportOfAllCoordinators(t *testing.T) {
 	}
 }
 
-// TestOldCoordinatorCannotJoinWhileLevelIsRaised while the others are asked whether they know a
-// level: it would stop at the first entry of it.
+// TestOldCoordinatorCannotJoinWhileLevelIsRaised checks that a coordinator of an older release
+// cannot join while the members are being asked about a new format level. It would stop at the
+// first entry of that level.
 func TestOldCoordinatorCannotJoinWhileLevelIsRaised(t *testing.T) {
 	cfg := poolConfig(t, 1, "n1", "n2", "n3")
 	cfg.FoundLevel = 1

@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// newRepair makes the queue of missing replicas; nil without volumes that could be asked.
+// newRepair returns the repair queue for missing replicas, or nil if Config.Care is nil.
 func (c *Coordinator) newRepair() *repair.Queue {
 	if c.cfg.Care == nil {
 		return nil
@@ -25,8 +25,8 @@ func (c *Coordinator) newRepair() *repair.Queue {
 	})
 }
 
-// newComparer makes what finds replicas that lack blobs unnoticed; nil without volumes
-// that could be asked.
+// newComparer returns the Comparer, which finds replicas that lack blobs without having a missing
+// row. It returns nil if Config.Care is nil.
 func (c *Coordinator) newComparer() *repair.Comparer {
 	if c.cfg.Care == nil {
 		return nil
@@ -37,7 +37,8 @@ func (c *Coordinator) newComparer() *repair.Comparer {
 	}
 }
 
-// CompareStats is what this coordinator has compared while it led.
+// CompareStats returns the statistics of the replica comparisons that this coordinator has run as
+// the leader.
 func (c *Coordinator) CompareStats() repair.CompareStats {
 	if c.comparer == nil {
 		return repair.CompareStats{}
@@ -45,7 +46,8 @@ func (c *Coordinator) CompareStats() repair.CompareStats {
 	return c.comparer.Stats()
 }
 
-// RepairStats is what this coordinator has repaired while it led, and how that stands.
+// RepairStats returns the statistics of the repairs that this coordinator has made as the leader,
+// and the state of its repair queue.
 func (c *Coordinator) RepairStats() repair.Stats {
 	if c.repair == nil {
 		return repair.Stats{}
@@ -53,16 +55,17 @@ func (c *Coordinator) RepairStats() repair.Stats {
 	return c.repair.Stats()
 }
 
-// RepairNow has this coordinator, if it leads, look at missing replicas at once, also at those that
-// failed a moment ago.
+// RepairNow makes this coordinator, if it is the leader, process the missing replicas immediately,
+// including those whose repair has just failed.
 func (c *Coordinator) RepairNow() {
 	if c.repair != nil {
 		c.repair.Nudge(true)
 	}
 }
 
-// Report hears of replicas that others found bad, and has those repaired that hold, or should hold,
-// a living blob. errs.NotLeader.
+// Report handles replicas that other nodes have found missing or damaged. It schedules a repair for
+// each that belongs to a live blob. It returns errs.NotLeader unless this coordinator is the
+// leader.
 func (c *Coordinator) Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
 	const op = "coordinator.Report"
 	if _, err := c.node.Ready(); err != nil {
@@ -94,8 +97,8 @@ func (c *Coordinator) Report(ctx context.Context, r *coordpb.ReportRequest) (*co
 	return &coordpb.ReportReply{Taken: uint32(n)}, nil
 }
 
-// Verify compares metadata with itself and with all volumes; see repair.Verifier. Only a leader
-// with volumes to ask can.
+// Verify checks the metadata for consistency and compares it with all volumes; see repair.Verifier.
+// It must be called on the leader, and returns errs.Unsupported if Config.Care is nil.
 func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, problem func(repair.Problem) error, progress func(repair.Verified) error) (repair.Verified, error) {
 	if c.cfg.Care == nil {
 		return repair.Verified{}, errs.E("coordinator.Verify", errs.Unsupported, "there are no volumes to query")
@@ -108,10 +111,11 @@ func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, proble
 	return did, err
 }
 
-// Layout reads the cluster's layout. errs.NotLeader, errs.Unavailable.
+// Layout reads the cluster's layout linearizably. Like Read, it can return errs.NotLeader or
+// errs.Unavailable.
 func (c *Coordinator) Layout(ctx context.Context) (*metapb.Layout, error) { return c.layout(ctx) }
 
-// Unreachable returns the volumes that have shards and do not answer now.
+// Unreachable probes all volumes, and returns those that have shards and do not respond.
 func (c *Coordinator) Unreachable(ctx context.Context, l *metapb.Layout) map[uint32]bool {
 	if c.cfg.Care == nil {
 		return nil

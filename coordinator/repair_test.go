@@ -15,9 +15,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// noCopyVolumes fails a test that copies.
+// noCopyVolumes fails the test if a volume is asked to fetch a blob.
 type noCopyVolumes struct {
-	repair.Volumes // nothing else is called
+	repair.Volumes // nil, because no other method is called
 	t              *testing.T
 }
 
@@ -26,8 +26,8 @@ func (c noCopyVolumes) Fetch(context.Context, *metapb.VolumeRow, []object.Want, 
 	return nil, errs.E("test", errs.Unavailable, "no")
 }
 
-// TestRepairClearsMissingRowsOfDeletedObjects: what was overwritten or deleted needs no further
-// replica, and is no longer counted as lacking one.
+// TestRepairClearsMissingRowsOfDeletedObjects checks that repair does not copy the blobs of a
+// deleted object, and no longer counts them as missing.
 func TestRepairClearsMissingRowsOfDeletedObjects(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.Pool.Replication = 3
@@ -53,20 +53,20 @@ func TestRepairClearsMissingRowsOfDeletedObjects(t *testing.T) {
 		t.Fatalf("%d are missing", n)
 	}
 	deleteKey(t, m, b, "key")
-	// Repair begins only now: its first look could otherwise find the object alive.
+	// Turn repair on only now, because its first round could otherwise find the object still alive.
 	must(t, c.Close())
 	cfg.Care = noCopyVolumes{t: t}
 	c = open(t, cfg)
 	c.RepairNow()
-	// It is counted once it was answered.
+	// The statistics are updated only after the command has returned, so wait for both.
 	require.Eventually(t, func() bool { return missing() == 0 && c.RepairStats().Cleared > 0 }, time.Minute, 10*time.Millisecond)
 	if did := c.RepairStats(); did.Copied != 0 || did.Cleared != 3 {
 		t.Fatalf("%+v", did)
 	}
 }
 
-// TestRemoveNodeReportsLastCopies: the refusal counts and names the blobs, and
-// force says what it lost.
+// TestRemoveNodeReportsLastCopies checks that RemoveNode refuses to remove the only good copy of a
+// blob, and counts and names such blobs. With force, it returns the blobs that are lost.
 func TestRemoveNodeReportsLastCopies(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.Pool.Replication = 3
@@ -77,7 +77,7 @@ func TestRemoveNodeReportsLastCopies(t *testing.T) {
 	b := createBucket(t, m, "bucket")
 	w, base := writeRun(t, m, 2)
 	for _, s := range w.Shards {
-		s.Confirmations[0].Volumes = []uint32{1, 2} // 3 lacks both
+		s.Confirmations[0].Volumes = []uint32{1, 2} // volume 3 lacks both blobs
 	}
 	_, err := m.Do(t.Context(), &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
 		Bucket: b, Key: "key", Written: w, Object: &metapb.NewObject{Etag: make([]byte, 16), Owner: "o", Size: w.Run.Length},

@@ -15,10 +15,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replacementFresh is the age up to which a node's heartbeat says which of its disks work.
+// replacementFresh is the maximum age of a heartbeat whose list of working disks is still trusted.
 const replacementFresh = 3 * time.Second
 
-// replacedVolumes returns the volumes whose running node reports a replacement that is in.
+// replacedVolumes returns the volumes for which a running node reports a replacement disk whose own
+// volume is in the state "in".
 func (c *Coordinator) replacedVolumes() (numbers []uint32) {
 	l := c.registry.Volumes.Layout()
 	for _, node := range c.registry.Nodes.All(c.cfg.Clock.Now()) {
@@ -36,9 +37,9 @@ func (c *Coordinator) replacedVolumes() (numbers []uint32) {
 	return numbers
 }
 
-// retireVolumes takes the volumes that an operator has replaced or declared lost out of the store.
-// A replaced volume is drained if it works, and is declared lost if it is down although its node
-// runs. Either is removed once no data depends on it.
+// retireVolumes removes the volumes that an operator has replaced or declared lost from the store,
+// step by step. A replaced volume is drained if it works, and is declared lost if it is down
+// although its node is running. In both cases it is removed once no data depends on it.
 func (c *Coordinator) retireVolumes(ctx context.Context, _ time.Time) error {
 	const op = "coordinator.Replace"
 	l, replacedOnes := c.registry.Volumes.Layout(), c.replacedVolumes()
@@ -64,7 +65,7 @@ func (c *Coordinator) retireVolumes(ctx context.Context, _ time.Time) error {
 			last, err = c.RemoveNode(ctx, fmt.Sprintf("#%d", v.Row.Number), false)
 			lastCopies[v.Row.Number] = last.Count
 		}
-		if !errs.Is(err, errs.Conflict) { // else it is too early, or the row has changed
+		if !errs.Is(err, errs.Conflict) { // a conflict means that it is too early, or that the row has changed
 			all = append(all, err)
 		}
 	}
@@ -80,8 +81,8 @@ func (t *Topology) LastCopies(volume uint32) int64 {
 	return 0
 }
 
-// declareLost records an operator's word that a volume will not return: rebuilds no longer wait for
-// it. It stays a source for repair until it is removed.
+// declareLost records an operator's decision that a volume will not return, so that rebuilds no
+// longer wait for it. The volume remains a source for repairs until it is removed.
 func (t *Topology) declareLost(ctx context.Context, op string, row *metapb.VolumeRow) error {
 	if meta.DeclaredLost(row) {
 		return nil

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	restoreEvery    = 250 * time.Millisecond // the leader looks for restore jobs
-	restoreSteps    = 16                     // of one job before the next has its turn
-	restoreRetry    = 3 * time.Second        // of a job that a quota or a full disk holds up
-	restoreErrorMax = 1024                   // bytes
+	restoreEvery    = 250 * time.Millisecond // interval at which the leader checks for restore jobs
+	restoreSteps    = 16                     // steps of one job before the next job gets its turn
+	restoreRetry    = 3 * time.Second        // retry interval of a job that a quota or a full disk blocks
+	restoreErrorMax = 1024                   // maximum length of a job's error text, in bytes
 )
 
-// restoreDuty carries out the point-in-time restore jobs. All that they need is in the metadata, so
-// the next leader continues them.
+// restoreDuty returns the duty that runs the point-in-time restore jobs. Their whole state is in
+// the metadata, so the next leader continues them.
 func (c *Coordinator) restoreDuty() upkeep.Duty {
 	pause, retryAt := restoreEvery, time.Duration(0)
 	step := func(ctx context.Context, _ time.Time) error {
@@ -51,7 +51,8 @@ func (c *Coordinator) restoreDuty() upkeep.Duty {
 	return upkeep.Duty{Name: "run restore jobs", Next: func(time.Time) time.Duration { return pause }, Step: step}
 }
 
-// restoreStep plans and proposes one step of a job, and reports whether the next can follow.
+// restoreStep plans and proposes one step of a restore job, and reports whether the next step can
+// follow immediately.
 func (c *Coordinator) restoreStep(ctx context.Context, job *metapb.RestoreRow) (more bool, err error) {
 	const op = "coordinator.Restore"
 	interrupt := func(why string, end bool) error {
@@ -72,7 +73,7 @@ func (c *Coordinator) restoreStep(ctx context.Context, job *metapb.RestoreRow) (
 		_, err = upkeep.Propose(ctx, c, op, &metapb.Command{Op: &metapb.Command_PutBack{PutBack: plan.Step}})
 	}
 	switch errs.KindOf(err) {
-	case errs.Conflict: // it was canceled, or the step is planned again
+	case errs.Conflict: // the job was canceled, or the step must be planned again
 		return false, nil
 	case errs.QuotaExceeded, errs.StorageFull, errs.LimitExceeded, errs.AccessDenied, errs.Invalid:
 		return false, interrupt(errs.Message(err), false)

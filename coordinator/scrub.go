@@ -19,38 +19,40 @@ import (
 )
 
 const (
-	// scrubFirst is the time from a start to the first scrub, and the shortest one between two
-	// attempts to repair the same damage.
+	// scrubFirst is the time from a start to the first scrub. It is also the shortest pause between
+	// two attempts to repair the same damage.
 	scrubFirst = time.Minute
 	scrubEvery = 24 * time.Hour
-	scrubRate  = 32 << 20 // bytes per second and copy
-	// repairRounds bounds the attempts of one scrub. New entries can keep a damaged segment in use.
+	scrubRate  = 32 << 20 // in bytes per second, for each copy of the metadata
+	// repairRounds limits the repair attempts of one scrub. Several may be needed, because new entries
+	// can keep a damaged log segment in use.
 	repairRounds = 3
 )
 
 // Copies is a file system that keeps the coordinator's directory on several disks.
 type Copies interface {
-	// Scrub verifies every copy. With repair, it takes damaged files from other copies.
+	// Scrub verifies every copy. If repair is set, it replaces damaged files with those of other
+	// copies.
 	Scrub(ctx context.Context, reading integrity.Reading, repair bool) ([]integrity.Finding, error)
-	// Suspect receives when damage was found that no copy can repair.
+	// Suspect returns a channel that receives a value when damage is found that no copy can repair.
 	Suspect() <-chan struct{}
 }
 
-// Damage is what the last scrub has found and not repaired.
+// Damage describes the damage that the last scrub has found and not repaired.
 type Damage struct {
 	Findings     []integrity.Finding
 	RepairFailed bool
 }
 
 type scrubber struct {
-	lock chan struct{} // 1: full during a scrub
+	lock chan struct{} // has capacity 1; held during a scrub or EraseFiles
 	last atomic.Pointer[Damage]
 }
 
 // Scrub verifies every copy of the metadata on this node, and returns the damaged files. rate
-// limits the reads, in bytes per second; 0 means no limit. With repair, it replaces them from other
-// disks, from intact files or from the leader. A leader may have to step down for that, so a repair
-// goes on when ctx ends.
+// limits the reads, in bytes per second, and 0 means no limit. If repair is set, Scrub restores
+// those files from other disks, from intact files or from the leader. A leader may have to step
+// down for that, so a repair continues even if ctx ends.
 func (c *Coordinator) Scrub(ctx context.Context, rate int64, repair bool) ([]integrity.Finding, error) {
 	const op = "coordinator.Scrub"
 	select {
@@ -89,7 +91,7 @@ func unrepaired(found []integrity.Finding) []integrity.Finding {
 	return slices.DeleteFunc(slices.Clone(found), func(f integrity.Finding) bool { return f.Repaired })
 }
 
-// Damage returns what the last scrub has left.
+// Damage returns the damage that remained after the last scrub.
 func (c *Coordinator) Damage() Damage { return *cmp.Or(c.scrubber.last.Load(), &Damage{}) }
 
 func (c *Coordinator) scrubCopies(ctx context.Context, reading integrity.Reading, repair bool) ([]integrity.Finding, error) {
@@ -103,7 +105,8 @@ func (c *Coordinator) scrubCopies(ctx context.Context, reading integrity.Reading
 	return r.Findings(c.cfg.FS, c.cfg.Dir), nil
 }
 
-// fetchState gets the leader's database by way of a backup.
+// fetchState returns a function that fetches the leader's database as a backup, or nil if there are
+// no other coordinators.
 func (c *Coordinator) fetchState() consensus.Fetch {
 	if c.cfg.BackupOfLeader == nil {
 		return nil
@@ -125,8 +128,8 @@ func (c *Coordinator) fetchState() consensus.Fetch {
 	}
 }
 
-// scrubRegularly scrubs soon after the start, once a day, and when damage is suspected. It repeats
-// a repair that has failed at growing intervals.
+// scrubRegularly scrubs the metadata soon after the start, once a day, and whenever damage is
+// suspected. It retries a failed repair with exponential backoff.
 func (c *Coordinator) scrubRegularly(ctx context.Context) {
 	var ofCopies <-chan struct{}
 	if c.cfg.Copies != nil {
@@ -150,7 +153,7 @@ func (c *Coordinator) scrubRegularly(ctx context.Context) {
 			c.cfg.Log.Warn("cannot scrub the metadata", zap.Error(err))
 		}
 		wait, failures = 0, failures+1
-		select { // the same damage is suspected again and again
+		select { // ignore Suspect for now, since it keeps reporting the same damage
 		case <-c.cfg.Clock.After(backoff.After(failures)):
 		case <-ctx.Done():
 			return

@@ -10,21 +10,23 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Topology is the volumes and shards of the cluster, as the leader watches them and operators
-// change them. What it changes are rows; moves then follow.
+// Topology is the leader's view of the cluster's volumes and shards, with the operations by which
+// operators change them. Those operations only change rows of the metadata, and shard moves follow
+// in the background.
 type Topology struct {
 	cfg        *Config
 	meta       topologyMeta
 	heartbeats *register.Volumes
-	startedAt  func(volume uint32) (time.Time, bool) // tells when a volume's process started; nil: nobody does
-	// checkUpgraded returns nil if all coordinators know the format level of automatic rebalancing.
+	// startedAt returns when a volume's process started. It is nil if Config.Care is nil.
+	startedAt func(volume uint32) (time.Time, bool)
+	// checkUpgraded returns nil if all coordinators support the format level of automatic rebalancing.
 	checkUpgraded func(context.Context) error
 	replaced      func() []uint32                  // see rebalance.Config.Replaced
 	lastCopies    atomic.Pointer[map[uint32]int64] // see LastCopies
-	mover         atomic.Pointer[rebalance.Mover]  // while this coordinator leads
+	mover         atomic.Pointer[rebalance.Mover]  // set only while this coordinator is the leader
 }
 
-// topologyMeta is the coordinator, as far as it is needed.
+// topologyMeta is the part of Coordinator that Topology uses.
 type topologyMeta interface {
 	rebalance.Metadata
 	metadataAfterSearch() rebalance.Metadata

@@ -13,19 +13,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Defaults of the change feeds.
+// The default values of Config.ChangesKeep and Config.ChangesUnsent.
 const (
 	changesKeepDefault   = time.Hour
 	changesUnsentDefault = 7 * 24 * time.Hour
 )
 
 const (
-	// watchedKeep is how long a feed stays on after its last watcher. Gateways renew it hourly.
+	// watchedKeep is how long a feed stays on after its last watcher has left. Gateways renew a
+	// watched feed every hour.
 	watchedKeep = 24 * time.Hour
-	// shortKeep leaves connected watchers their changes while space is short.
+	// shortKeep is how long delivered changes are kept while space is short, so that connected
+	// watchers still get them.
 	shortKeep = time.Minute
-	// trimSlack is the part of its period by which a feed may be overdue, so that each trim drops
-	// many changes.
+	// trimSlack lets the oldest change of a feed be overdue by 1/16 of the time that changes are kept,
+	// so that each trim drops many changes.
 	trimSlack = 16
 )
 
@@ -35,9 +37,9 @@ func (c *Coordinator) feedDuty() upkeep.Duty {
 	}}
 }
 
-// trimFeeds drops the changes that are too old, and ends the feeds that nobody uses. If space is
-// short, delivered changes go after shortKeep. Above the limit, the largest feeds then lose their
-// oldest changes, delivered or not.
+// trimFeeds drops the changes that are too old, and turns off unused feeds. If space is short,
+// delivered changes are dropped after shortKeep. If the feeds still exceed their size limit, the
+// largest then lose their oldest changes, even undelivered ones.
 func (c *Coordinator) trimFeeds(ctx context.Context) error {
 	if c.node.Cluster().GetLevel() < object.LevelChanges {
 		return nil

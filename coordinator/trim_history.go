@@ -16,57 +16,73 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Timing of trimming.
+// These constants set the timing of the trimming of soft delete histories.
 const (
-	trimEvery         = time.Second
-	trimPauseFactor   = 50               // a pass is repeated after so many times what reading the buckets took
-	trimFullWait      = 3 * time.Second  // on a full disk, for deleted data to be freed before more is dropped
-	skipDelayPeriod   = 10 * time.Second // for which the deletion queue has no delay after a trim for a disk's sake
-	timesTrimInterval = time.Hour        // between two trims of the table of times, which is kept that much longer
-	trimCommands      = 64               // for one bucket in one pass, so that the others get their turn
-	trimSlices        = 64               // for space, all buckets give up their oldest 1/64 of the time before any gives more
+	trimEvery = time.Second
+	// trimPauseFactor sets the pause after trimming by age, as a multiple of the time that reading the
+	// buckets took.
+	trimPauseFactor = 50
+	// trimFullWait is how long to wait on a full disk for dropped data to be freed, before dropping
+	// more.
+	trimFullWait = 3 * time.Second
+	// skipDelayPeriod is how long the deletion queue has no delay after a trim for an almost full
+	// disk.
+	skipDelayPeriod = 10 * time.Second
+	// timesTrimInterval is the time between two trims of the table that maps times to stamps. Its rows
+	// are kept this much longer than the longest soft delete period.
+	timesTrimInterval = time.Hour
+	trimCommands      = 64 // commands per bucket in one pass, so that other buckets get their turn
+	// trimSlices makes trimming for space fair. All buckets lose the oldest 1/64 of the kept time span
+	// before any loses more.
+	trimSlices = 64
 )
 
-// Writes are about to lack space if there is no room for those of so many more steps. So that one
-// large upload does not count as such a rate, the room must also be below almostFullBytes or a
-// hundredth of the store, and in any case below a tenth of it.
+// The store counts as almost full if it has no room for almostFullSteps more trimmer steps at the
+// current write rate. So that one large upload does not trigger this, the room must also be below
+// the larger of almostFullBytes and a hundredth of the store, and below a tenth of the store.
 const (
 	almostFullSteps = 10
 	almostFullBytes = 512 << 20
 )
 
-// fullStepMin is the least that a full disk takes: volumes free whole segments.
+// fullStepMin is the least data that is dropped for a full disk, because volumes free only whole
+// segments.
 const fullStepMin = 32 << 20
 
-// Bounds of finding the shared bytes in the histories of a store below object.LevelRecovery.
+// These constants limit the search for shared data in the histories of a store below
+// object.LevelRecovery.
 const (
 	overcountRowsMax     = 1_000_000
-	overcountPauseFactor = 10 // it is repeated after so many times what it took
+	overcountPauseFactor = 10 // the pause after a search, as a multiple of the time that it took
 )
 
-// trimmer ends what soft delete keeps: by age, above the space limit, and while writes lack space.
-// It lives for one term of the leader. Its times are those of the steady clock.
+// trimmer drops rows from the soft delete histories: when their period has ended, above the soft
+// delete limit, and while writes lack space. It exists for one term of the leader. Its times are
+// monotonic.
 type trimmer struct {
 	c       *Coordinator
 	pause   time.Duration
-	ageAt   time.Duration // when the periods are looked at next
-	timesAt time.Duration // when the table of times is trimmed next
+	ageAt   time.Duration // when the next trim by age is due
+	timesAt time.Duration // when the table that maps times to stamps is trimmed next
 
-	pendingWrites meta.Writes   // writes that have not been compared with the limit yet
-	limitAt       time.Duration // when they are
+	pendingWrites meta.Writes   // writes that enforceLimit has not handled yet
+	limitAt       time.Duration // earliest time of the next enforceLimit
 
-	fullAt      time.Duration // when a full disk may take more
-	fullFree    int64         // the room for writes at the last look
-	fullPercent uint64        // of the disk that a full disk took last; 0: it is not full
+	fullAt   time.Duration // earliest time of the next trim for a full disk
+	fullFree int64         // the room for writes at the last check of the full disk
+	// fullPercent is the percentage of the capacity that the last trim for a full disk has dropped.
+	// It is 0 while the disk is not full.
+	fullPercent uint64
 }
 
-// skipsQueueDelay reports whether deleted data is freed without the queue's delay.
+// skipsQueueDelay reports whether deleted data is freed without waiting for Config.QueueDelay,
+// because space is short.
 func (c *Coordinator) skipsQueueDelay() bool {
 	return c.cfg.Clock.Elapsed() < time.Duration(c.skipDelayUntil.Load()) || c.anyDiskFull()
 }
 
 func (c *Coordinator) trimDuty() upkeep.Duty {
-	c.node.TakeWrites() // the previous leader has dealt with them
+	c.node.TakeWrites() // discard the writes that the previous leader has handled
 	t := &trimmer{c: c, pause: trimEvery, pendingWrites: meta.Writes{}}
 	return upkeep.Duty{Name: "trim soft-deleted objects", Next: func(time.Time) time.Duration { return t.pause }, Step: t.step}
 }
@@ -82,7 +98,8 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	if err != nil {
 		return err
 	}
-	// Until a restored store is resumed, another backup may need the data that its history holds.
+	// A restored store trims only for lack of space until it is resumed, because another backup may
+	// need the data that its history holds.
 	paused := cluster.Keep
 	if !paused && c.cfg.Clock.Elapsed() >= t.ageAt {
 		if err := t.trimByAge(ctx); err != nil {
@@ -114,9 +131,9 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	return t.enforceLimit(ctx, meta.Space{Volumes: cmp.Or(c.cfg.SoftDeleteLimit, size.Volumes/10), Metadata: size.Metadata / 10})
 }
 
-// finishCounts has the state machine finish the sums that were too much work for one command, and
-// reports whether it has. The same command corrects the times of changes after a clock that was
-// ahead.
+// finishCounts makes the state machine finish the soft delete totals that were too much work for
+// one command, and reports whether they are complete. The same command corrects the times of
+// changes that were recorded while a clock was ahead.
 func (t *trimmer) finishCounts(ctx context.Context) (done bool, err error) {
 	c := t.c
 	more := c.Counts().GetUncounted() > 0 ||
@@ -134,7 +151,8 @@ func (t *trimmer) finishCounts(ctx context.Context) (done bool, err error) {
 	return !more, nil
 }
 
-// trimByAge drops what is older than its bucket's period, or was purged.
+// trimByAge drops the history rows that are older than their bucket's soft delete period, or were
+// purged.
 func (t *trimmer) trimByAge(ctx context.Context) error {
 	c := t.c
 	began, now := time.Now(), c.historyTime().UnixMilli()
@@ -188,14 +206,14 @@ func (t *trimmer) trim(ctx context.Context, op *metapb.TrimHistory) (*metapb.Tri
 	return r.GetTrimmed(), err
 }
 
-// keptTotals returns the sums of all histories.
+// keptTotals returns the total size of all histories.
 func (t *trimmer) keptTotals() meta.Space {
 	s := t.c.Counts()
 	return meta.Space{Volumes: s.GetKeptBytes(), Metadata: s.GetKeptMetadataBytes()}
 }
 
-// enforceLimit lets the writes since its last call push out as much as they have added, as far as
-// the histories are above the limit. Deletes take no new room, and so push out nothing.
+// enforceLimit trims as much history as was written since its last call, but no more than the
+// amount by which the histories exceed limit. Deletes need no new space, so they cause no trimming.
 func (t *trimmer) enforceLimit(ctx context.Context, limit meta.Space) error {
 	c, writes := t.c, t.pendingWrites
 	t.pendingWrites = meta.Writes{}
@@ -219,9 +237,10 @@ func totalWrites(writes meta.Writes) (sum meta.Space) {
 	return sum
 }
 
-// pushOut drops as much as was written, but no more than most. Each bucket that was written to pays
-// with its own history first, then with those of its account, and then with all. The largest writer
-// comes first, so that a flood does not cost the others anything while it has a history of its own.
+// pushOut drops as much history as was written, but no more than most. The writes to a bucket are
+// charged to that bucket's history first, then to the histories of its account, and then to all.
+// The largest writer is handled first, so that a flood of writes does not cost other buckets
+// anything while it has a history of its own.
 func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Space) error {
 	if totalWrites(writes).Min(most) == (meta.Space{}) {
 		return nil
@@ -257,8 +276,9 @@ func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Spa
 	return nil
 }
 
-// makeRoom drops history, also below the limit, while writes lack space or are about to. In the
-// second case, it takes the bytes on volumes out of writes, because they have had their effect.
+// makeRoom drops history, even below the soft delete limit, while writes are refused for lack of
+// space or are about to be. In the latter case it clears the volume bytes in writes, so that
+// enforceLimit does not trim for them again.
 func (t *trimmer) makeRoom(ctx context.Context, l *metapb.Layout, size meta.Space, writes meta.Writes) error {
 	c, written := t.c, totalWrites(writes).Volumes
 	margin := int64(min(almostFullSteps*written, max(almostFullBytes, size.Volumes/100), size.Volumes/10))
@@ -286,8 +306,9 @@ func (t *trimmer) makeRoom(ctx context.Context, l *metapb.Layout, size meta.Spac
 	return err
 }
 
-// forFullDisk returns what to drop while writes are refused: a hundredth of the disks, and twice as
-// much each time that this has been freed and was not enough.
+// forFullDisk returns how much history to drop while writes are refused. It starts with a hundredth
+// of the capacity, and doubles that each time the dropped data has been freed without making enough
+// room.
 func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (drop meta.Space) {
 	c, now, kept := t.c, t.c.cfg.Clock.Elapsed(), t.keptTotals()
 	if free >= 0 && !metadataFull {
@@ -305,7 +326,8 @@ func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (d
 	t.fullPercent = min(max(1, 2*t.fullPercent), 100)
 	drop.Volumes = min(kept.Volumes, max(fullStepMin, size.Volumes/100)*t.fullPercent)
 	if metadataFull {
-		// The same share of the rows. A hundredth of the disk in rows could be the whole history.
+		// Drop the same fraction of the history's metadata as of its total size, because a hundredth of
+		// the disk in rows could be the whole history.
 		share := float64(size.Metadata/100*t.fullPercent) / float64(max(1, kept.Volumes+kept.Metadata))
 		drop.Metadata = kept.Metadata
 		if share < 1 && t.fullPercent < 100 {
@@ -327,12 +349,12 @@ func (t *trimmer) capacity(l *metapb.Layout) (size meta.Space, err error) {
 		}
 	}
 	size.Volumes = uint64(float64(size.Volumes) / layout.Overhead(layout.Pool(l, l.GetCluster().GetDefaultPool())))
-	size.Volumes = cmp.Or(size.Volumes, size.Metadata) // the volume of a single process states none
+	size.Volumes = cmp.Or(size.Volumes, size.Metadata) // the volume of a single process reports no capacity
 	return size, nil
 }
 
-// dropOldest drops an amount from some histories, the oldest rows first, and returns what that has
-// freed. It keeps the descriptions of the histories current.
+// dropOldest drops the amount want from the given histories, oldest rows first, and returns how
+// much it has freed. It updates the elements of histories.
 func (t *trimmer) dropOldest(ctx context.Context, histories []*metapb.BucketHistory, want meta.Space) (freed meta.Space, err error) {
 	for left := want; left != (meta.Space{}); {
 		now := t.c.cfg.Clock.Now().UnixMilli()
@@ -367,7 +389,8 @@ func (t *trimmer) dropOldest(ctx context.Context, histories []*metapb.BucketHist
 	return freed, nil
 }
 
-// refresh reads again what a bucket keeps. One that is gone keeps nothing.
+// refresh updates the oldest time and the totals of a bucket's history in b. They become zero if
+// the bucket no longer exists.
 func (t *trimmer) refresh(b *metapb.BucketHistory) {
 	b.OldestMs, b.Kept = 0, nil
 	a := t.c.peekAnswer(&metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{Bucket: b.Bucket.Name}}})

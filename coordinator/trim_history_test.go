@@ -18,7 +18,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// trimFixture is a store with soft delete whose trimmer the test runs.
+// trimFixture is a store with soft delete whose trimmer the test runs step by step.
 type trimFixture struct {
 	*coordinator.Coordinator
 	t     *testing.T
@@ -29,8 +29,8 @@ type trimFixture struct {
 	trim  func(context.Context, time.Time) error
 }
 
-// atHistoryLevels runs a test in an upgraded store and in a new one. Their disk has a size, and
-// their limit is so many blobs.
+// atHistoryLevels runs f in a store at an older format level and in a new store. disk is the size
+// of the disk in bytes, and limit is the soft delete limit in blobs.
 func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *trimFixture)) {
 	for _, level := range []uint32{object.LevelPools, meta.Level} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
@@ -62,7 +62,8 @@ func (s *trimFixture) do(cmd *metapb.Command) *metapb.Result {
 	return r
 }
 
-// bucket creates a bucket whose history has so many objects of a size in blobs, which may be 0.
+// bucket creates a bucket, and fills its history with the given number of deleted objects. Each
+// object has the given number of blobs, which may be 0.
 func (s *trimFixture) bucket(name, owner string, objects int, blobs uint32) *metapb.BucketRef {
 	row := s.do(&metapb.Command{Op: &metapb.Command_CreateBucket{CreateBucket: &metapb.CreateBucket{Name: name, Owner: owner}}}).GetBucket()
 	b := &metapb.BucketRef{Name: name, Id: row.Id}
@@ -81,7 +82,7 @@ func (s *trimFixture) bucket(name, owner string, objects int, blobs uint32) *met
 	return b
 }
 
-// rows returns how many rows the history of each bucket has, by name.
+// rows returns the number of rows in each bucket's history, in the order of the buckets' names.
 func (s *trimFixture) rows() (rows []uint64) {
 	a, err := s.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{}}})
 	must(s.t, err)
@@ -122,7 +123,8 @@ func TestWriteTrimsHistoryOfBucketThenAccountThenStore(t *testing.T) {
 	})
 }
 
-// Copies store no bytes, so they take no store above its limit, also before its level is raised.
+// TestCopiesDoNotTrimHistory checks that copies, which store no new data, do not push a store over
+// its soft delete limit, even at an older format level.
 func TestCopiesDoNotTrimHistory(t *testing.T) {
 	atHistoryLevels(t, 1<<40, 8, func(s *trimFixture) {
 		victim, b := s.bucket("a", "victim", 2, 1), s.bucket("b", "writer", 0, 0)
@@ -167,7 +169,8 @@ func TestFloodOfRowsTrimsOnlyItsOwnHistory(t *testing.T) {
 	}
 }
 
-// I11: below the limit, the history gives way only while writes are refused.
+// TestHistoryIsTrimmedWhileWritesLackSpace checks that a history below the soft delete limit is
+// trimmed only while writes are refused (I11).
 func TestHistoryIsTrimmedWhileWritesLackSpace(t *testing.T) {
 	atHistoryLevels(t, 1<<30, 1000, func(s *trimFixture) {
 		s.bucket("a", "o", 4, 8)
@@ -179,7 +182,8 @@ func TestHistoryIsTrimmedWhileWritesLackSpace(t *testing.T) {
 	})
 }
 
-// I15: a change under a clock that has jumped back does not redate the changes before it.
+// TestClockJumpingBackKeepsTimesOfChanges checks that a change that is made after the clock has
+// jumped back does not alter the times of earlier changes (I15).
 func TestClockJumpingBackKeepsTimesOfChanges(t *testing.T) {
 	atHistoryLevels(t, 1<<40, 1000, func(s *trimFixture) {
 		b := s.bucket("bucket", "o", 0, 0)
@@ -203,7 +207,8 @@ func TestClockJumpingBackKeepsTimesOfChanges(t *testing.T) {
 	})
 }
 
-// I15: a start with a clock that is ahead ends no period, also if only a deleted bucket is left.
+// TestClockAheadDoesNotEraseHistory checks that a start with a clock that is ahead ends no soft
+// delete period, even if the store has only a deleted bucket (I15).
 func TestClockAheadDoesNotEraseHistory(t *testing.T) {
 	for _, ahead := range []time.Duration{30 * time.Hour, 400 * 24 * time.Hour} {
 		atHistoryLevels(t, 1<<40, 1000, func(s *trimFixture) {

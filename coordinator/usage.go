@@ -9,15 +9,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Buckets from before there were counts are counted once, step by step, while writes go on.
+// Buckets that were created before the store kept usage totals are counted once, in steps, while
+// writes continue.
 const (
-	countKeys  = 1000 // in one entry
-	countSteps = 20   // entries of one turn
+	countKeys  = 1000 // keys that one command counts
+	countSteps = 20   // commands in one call of countBuckets
 	countEvery = time.Second
 )
 
-// countBuckets goes on with the first bucket whose count is not exact yet. New ones are exact from
-// their beginning, so there is an end.
+// countBuckets continues counting the first bucket whose usage totals are not exact yet. New
+// buckets have exact totals from the start, so the work ends.
 func (c *Coordinator) countBuckets(ctx context.Context, _ time.Time) error {
 	if c.bucketsCounted.Load() {
 		return nil

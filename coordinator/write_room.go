@@ -12,14 +12,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A full volume does not refuse writes by itself: gateways choose the shards and groups that have
-// room. These functions tell how far the store as a whole is from refusing them.
+// One full volume does not make the store refuse writes, because gateways choose shards and groups
+// that have room. The functions in this file compute how close the store as a whole is to refusing
+// writes. A room is a number of bytes that can still be written.
 
-// roomUnlimited is the room of what space does not limit. It can be added to.
+// roomUnlimited is the room where disk space is not the limit. It is small enough that adding to it
+// does not overflow.
 const roomUnlimited = math.MaxInt64 / 2
 
-// writeRoom returns how many more bytes the volumes that limit writes take. It is negative while
-// writes are refused for lack of space. Pools with more room than enough do not matter.
+// writeRoom returns how many more bytes the volumes that limit writes can accept. The result is
+// negative while writes are refused for lack of space. Erasure-coded pools with at least enough
+// bytes of room are ignored.
 func (c *Coordinator) writeRoom(ctx context.Context, l *metapb.Layout, enough int64) (int64, error) {
 	if c.cfg.VolumeFull != nil { // the volume of a single process shares the coordinator's disk
 		free, total, err := c.cfg.Space()
@@ -31,7 +34,7 @@ func (c *Coordinator) writeRoom(ctx context.Context, l *metapb.Layout, enough in
 		case v.Health == Down || v.Row.State == meta.VolumeRemoved:
 		case v.Health == Up && (d.Full || d.Size > 0):
 			room[v.Row.Number] = roomOf(d.Free-d.Reserve, d.Full)
-		default: // it may be restarting, or may not have reported to this leader yet
+		default: // the volume may be restarting, or has not reported to this leader yet
 			room[v.Row.Number] = roomUnlimited
 		}
 	}
@@ -48,7 +51,8 @@ func (c *Coordinator) writeRoom(ctx context.Context, l *metapb.Layout, enough in
 	return least, nil
 }
 
-// roomOf makes the room of a volume negative exactly if it refuses writes.
+// roomOf returns the room of a volume with the given writable bytes. It is negative exactly if the
+// volume is full.
 func roomOf(bytes int64, full bool) int64 {
 	if full {
 		return min(bytes, -1)
@@ -56,8 +60,8 @@ func roomOf(bytes int64, full bool) int64 {
 	return max(bytes, 0)
 }
 
-// nthLargest returns the nth largest room, from 1. If there are too few, space is not what is
-// missing.
+// nthLargest returns the nth largest room, counting from 1. With fewer than n rooms, it returns
+// roomUnlimited, because volumes are lacking rather than space.
 func nthLargest(rooms []int64, n int) int64 {
 	if len(rooms) < n {
 		return roomUnlimited
@@ -66,7 +70,7 @@ func nthLargest(rooms []int64, n int) int64 {
 	return rooms[len(rooms)-n]
 }
 
-// roomsOf returns the room of those members of some shards that are not down.
+// roomsOf returns the room of each member of the given shards that is not down.
 func roomsOf(room map[uint32]int64, shards ...*metapb.ShardRow) (rooms []int64) {
 	for _, s := range shards {
 		for _, v := range s.Members {
@@ -78,7 +82,8 @@ func roomsOf(room map[uint32]int64, shards ...*metapb.ShardRow) (rooms []int64) 
 	return rooms
 }
 
-// replicaRoom returns the room of the write quorum of the shard that has the most.
+// replicaRoom returns the room for replicated blobs, which is the most that a write quorum of any
+// one shard has.
 func replicaRoom(l *metapb.Layout, room map[uint32]int64) int64 {
 	var shards []int64
 	for _, s := range l.GetShards() {
@@ -89,8 +94,9 @@ func replicaRoom(l *metapb.Layout, room map[uint32]int64) int64 {
 	return nthLargest(shards, 1)
 }
 
-// stripeRoom returns the room that enough groups of a pool have on each of their volumes. If too
-// many groups lack a volume, gateways write replicas instead.
+// stripeRoom returns the room that at least object.GroupsWritableMin groups of a pool have on each
+// of their volumes. If too many groups lack a volume, it returns roomUnlimited, because gateways
+// then write replicas instead.
 func stripeRoom(l *metapb.Layout, pool uint32, room map[uint32]int64) int64 {
 	var groups []int64
 	for group := range layout.GroupsOf(l, pool) {

@@ -9,16 +9,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// page is what is due of some rows of a bucket.
+// page collects the lifecycle actions that are due for one page of a bucket's versions or uploads.
 type page struct {
 	*Walker
 	rules *lifecycle.Rules
 	now   time.Time
 	items []*metapb.ExpireItem
-	next  *metapb.Walk // behind the page
+	next  *metapb.Walk // the scan's position after this page
 }
 
-// read looks at the next rows, and says whether there are more.
+// read examines the next page of versions or uploads, and reports whether more follow.
 func (p *page) read(ctx context.Context) (more bool, err error) {
 	if p.walk.Uploads {
 		return p.readUploads(ctx)
@@ -31,13 +31,17 @@ func (p *page) read(ctx context.Context) (more bool, err error) {
 	}
 	entries := a.GetListVersions().GetEntries()
 	for i, e := range entries {
-		lastOfKey := i+1 == len(entries) || entries[i+1].Key != e.Key // if the next page says otherwise, Apply does
+		// This can be wrong for the last entry of a page. Apply checks again that a delete marker has no
+		// older versions.
+		lastOfKey := i+1 == len(entries) || entries[i+1].Key != e.Key
 		p.checkVersion(e, lastOfKey)
 		p.next.After, p.next.AfterId = e.Key, e.Row.Version
 	}
 	return a.GetListVersions().GetTruncated(), nil
 }
 
+// checkVersion adds an item to the page if a lifecycle action is due for the version. lastOfKey is
+// true if no older version of the key follows on the page.
 func (p *page) checkVersion(e *metapb.VersionEntry, lastOfKey bool) {
 	row, item := e.Row, &metapb.ExpireItem{Key: e.Key, Id: e.Row.Version, Seen: meta.ExpirySeen(e.Row)}
 	o := lifecycle.Object{Key: e.Key, Size: row.Size, Marker: row.DeleteMarker, Tags: func(yield func(k, v string) bool) {

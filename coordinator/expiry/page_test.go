@@ -21,13 +21,13 @@ var today = time.Date(2030, 6, 1, 12, 0, 0, 0, time.UTC)
 
 func daysAgo(n int) int64 { return today.Add(-time.Duration(n) * day).UnixMilli() }
 
-// oneBucket is metadata with one bucket that has rules. It lists one version on each page, and
-// records what the walker proposes without removing anything.
+// oneBucket is fake metadata with one bucket that has lifecycle rules. It lists one version per
+// page, and records the walker's proposals without removing anything.
 type oneBucket struct {
 	rules    string
 	versions []*metapb.VersionEntry
 	uploads  []*metapb.UploadEntry
-	refuse   int // so many proposals fail because the bucket has changed
+	refuse   int // number of proposals to refuse as if the bucket had changed
 
 	walk     *metapb.Walk
 	proposed []string
@@ -76,7 +76,8 @@ func (b *oneBucket) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, er
 
 func (b *oneBucket) walker() *Walker { return &Walker{Metadata: b, Day: lifecycle.Day(day)} }
 
-// finish steps until nothing is left to do at a time, and returns what was proposed meanwhile.
+// finish calls Step until no work is left at the time now, and returns the actions that were
+// proposed.
 func (b *oneBucket) finish(t *testing.T, w *Walker, now time.Time) []string {
 	t.Helper()
 	b.proposed = nil

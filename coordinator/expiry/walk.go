@@ -1,7 +1,9 @@
-// Package expiry is the leader's lifecycle scanner: once a day it scans the buckets that have
-// lifecycle rules, a page at a time, and expires what is due. Each removal names what was seen, so
-// what changes between a page and its entry stays. An entry keeps how far the walk is, and the next
-// leader goes on there.
+// Package expiry is the leader's lifecycle scanner. Once a day, it scans the buckets that have
+// lifecycle rules, one page at a time, and proposes the actions that are due. Each action names the
+// state that the scan saw, so an object that changes before the command is applied is left alone.
+// The scan's position is stored in the metadata, where the next leader continues.
+//
+// The main type is [Walker]. Begin with [Walker.Step].
 package expiry
 
 import (
@@ -20,27 +22,28 @@ import (
 
 const (
 	pageRows  = 1000
-	savePages = 100 // of which no row was due: then the place is kept, too
+	savePages = 100 // the position is stored after this many pages without a due action
 )
 
-// Walker looks for what is due. For one goroutine, and one term.
+// Walker scans buckets for lifecycle actions that are due. It is not safe for concurrent use, and
+// each term of a leader needs a new one.
 type Walker struct {
 	Metadata upkeep.Metadata
 	Day      lifecycle.Day
-	By       string // the actor of its commands; empty below object.LevelSoftDelete
+	By       string // the actor that its commands record; empty below object.LevelSoftDelete
 
-	walk       *metapb.Walk // nil: not read yet
-	unsaved    int          // pages
+	walk       *metapb.Walk // the scan's position; nil until it is read from the metadata
+	unsaved    int          // pages scanned since the position was last stored
 	noncurrent noncurrentCount
 }
 
-// noncurrentCount counts the older versions of a key, across pages.
+// noncurrentCount counts the noncurrent versions of a key that the scan has passed, across pages.
 type noncurrentCount struct {
 	key string
 	n   int
 }
 
-// Step looks at one page. It says whether there is more to do now.
+// Step scans one page, and reports whether more work is waiting.
 func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error) {
 	const op = "expiry.Step"
 	if w.walk == nil {
@@ -62,10 +65,13 @@ func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error)
 	return true, errs.Wrap(op, err)
 }
 
-// begin starts the walk of a day, if it has not been and a bucket has rules.
+// begin starts today's scan, unless it has already started or no bucket has lifecycle rules. It
+// reports whether it has started one.
 func (w *Walker) begin(ctx context.Context, now time.Time) (bool, error) {
 	today := w.Day.Number(now)
-	if w.walk != nil && w.Day.Number(time.UnixMilli(w.walk.StartedMs)) == today { // by this length of a day
+	// Compute the day from the start time instead of using Walk.Day, because the length of a day may
+	// have changed.
+	if w.walk != nil && w.Day.Number(time.UnixMilli(w.walk.StartedMs)) == today {
 		return false, nil
 	}
 	first, err := w.nextBucket(ctx, "")
@@ -76,7 +82,8 @@ func (w *Walker) begin(ctx context.Context, now time.Time) (bool, error) {
 	return true, nil
 }
 
-// nextBucket is the first bucket with rules after another one; "": there is none.
+// nextBucket returns the name of the first bucket with lifecycle rules that sorts after the given
+// name, or "" if there is none.
 func (w *Walker) nextBucket(ctx context.Context, after string) (string, error) {
 	for {
 		a, err := w.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: &metapb.ListBucketsQuery{After: after, Limit: pageRows}}})
@@ -97,7 +104,7 @@ func (w *Walker) nextBucket(ctx context.Context, after string) (string, error) {
 
 var asker = &metapb.Asker{Level: meta.Level}
 
-// scanPage looks at the next rows of the walk's bucket and has removed what is due.
+// scanPage examines the next page of the current bucket, and proposes the actions that are due.
 func (w *Walker) scanPage(ctx context.Context, now time.Time) error {
 	a, err := w.Metadata.Read(ctx, &metapb.Query{Asker: asker, Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
 		Bucket: w.walk.Bucket, Names: []string{meta.ExpiresName},
@@ -110,7 +117,7 @@ func (w *Walker) scanPage(ctx context.Context, now time.Time) error {
 		return err
 	}
 	rules, err := lifecycle.Parse(docs[0].Document)
-	if err != nil { // it keeps no other bucket from its turn
+	if err != nil { // skip the bucket, so that its bad rules do not block the others
 		return cmp.Or(w.skipBucket(ctx, now), err)
 	}
 	p := page{Walker: w, rules: rules, now: now, next: &metapb.Walk{
@@ -135,7 +142,7 @@ func (w *Walker) scanPage(ctx context.Context, now time.Time) error {
 	})
 }
 
-// skipBucket goes on with the next bucket.
+// skipBucket moves the scan on to the next bucket.
 func (w *Walker) skipBucket(ctx context.Context, now time.Time) error {
 	next, err := w.positionAfterBucket(ctx, now)
 	if err != nil {
@@ -144,7 +151,8 @@ func (w *Walker) skipBucket(ctx context.Context, now time.Time) error {
 	return w.save(ctx, &metapb.Expire{Walk: next})
 }
 
-// positionAfterBucket is the place behind the walk's bucket.
+// positionAfterBucket returns the position at the start of the next bucket with lifecycle rules, or
+// the end of the scan if there is none.
 func (w *Walker) positionAfterBucket(ctx context.Context, now time.Time) (*metapb.Walk, error) {
 	bucket, err := w.nextBucket(ctx, w.walk.Bucket)
 	walk := &metapb.Walk{Day: w.walk.Day, Bucket: bucket, StartedMs: w.walk.StartedMs}
@@ -154,8 +162,9 @@ func (w *Walker) positionAfterBucket(ctx context.Context, now time.Time) (*metap
 	return walk, err
 }
 
-// save proposes what a page has found. If the bucket's rules have changed, the page is looked at
-// again.
+// save proposes the actions of a page together with the new position. A page without actions is
+// proposed only every savePages pages, or at the end of a bucket. If the bucket or its
+// configuration has changed, the position stays, so the page is scanned again.
 func (w *Walker) save(ctx context.Context, e *metapb.Expire) error {
 	if w.unsaved++; len(e.Items) > 0 || w.unsaved >= savePages || e.Walk.Bucket != w.walk.Bucket {
 		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", &metapb.Command{By: w.By, Op: &metapb.Command_Expire{Expire: e}})

@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// busyStore has a long deletion queue, and one bucket with rules.
+// busyStore is fake metadata with a long deletion queue and one bucket that has lifecycle rules.
 type busyStore struct{ proposed int }
 
 func (s *busyStore) Propose(context.Context, *metapb.Command) (*metapb.Result, error) {

@@ -1,10 +1,13 @@
-// Package lists merges the blob listings of a shard's replicas, in bounded memory.
+// Package lists merges the blob listings of a shard's replicas, in bounded memory. Create a [Merge]
+// with [New], add one [Read] function for each volume, and call [Merge.Next].
 //
-// Invariants:
+// # Invariants
 //
-//	L1  Each blob comes once, in the order of the lists (hash, then id), with all the volumes that list it.
-//	L2  A page that can't be read, is too long or is not in order is an error, and never the end of a list.
-//	L3  At most one page of each volume is at hand, however long the lists are.
+//   - L1: Each blob is returned once, with all volumes that list it. The order is that of the
+//     listings, by hash and then by ID.
+//   - L2: A page that cannot be read, is too long or is out of order is an error. It is never taken
+//     for the end of a listing.
+//   - L3: At most one page of each volume is in memory, however long the listings are.
 package lists
 
 import (
@@ -16,14 +19,17 @@ import (
 	"minikv/internal/object"
 )
 
-// SourcesMax is how many lists are read side by side: the bits of Blob.From.
+// SourcesMax is the maximum number of listings in one Merge, which is the number of bits in
+// Blob.From.
 const SourcesMax = 64
 
-// Read gives up to limit blobs of a volume's list after the given one; fewer mean the end.
+// Read returns up to limit blobs of a volume's listing that follow the given blob. A shorter page
+// marks the end of the listing.
 type Read func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error)
 
-// AsSlot makes the list of one slot of a group look like that of another slot. The order stays, as
-// all pieces of a stripe have the same hash. A list of replicated blobs is not changed.
+// AsSlot translates the listing of the given slot of a group, so that its pieces have the IDs of
+// their siblings in the slot as. The order does not change, because all pieces of a stripe have the
+// same hash. A listing of replicated blobs is left as it is.
 func AsSlot(as, slot int, read Read) Read {
 	return func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 		page, err := read(ctx, after.Sibling(slot), limit)
@@ -34,18 +40,18 @@ func AsSlot(as, slot int, read Read) Read {
 	}
 }
 
-// Blob is one that is listed.
+// Blob is one element of the merged listing.
 type Blob struct {
 	ID     object.BlobID
 	Length int64
-	Epoch  uint64 // of the cluster, that it was prepared under; the highest that is told
-	From   uint64 // bit i: the i-th list has it
+	Epoch  uint64 // the highest cluster epoch in which a replica prepared the blob
+	From   uint64 // bit i is set if the listing that was added as number i has the blob
 }
 
-// Merge goes through lists. Not for concurrent use.
+// Merge iterates over several listings in order. It is not safe for concurrent use.
 type Merge struct {
 	limit int
-	after object.BlobID // where the lists begin
+	after object.BlobID // the listings begin after this blob
 	all   []*list
 }
 
@@ -56,11 +62,11 @@ type list struct {
 	end  bool
 }
 
-// New makes a Merge of lists after the given blob, which are read in pages of limit
-// blobs. Add lists to it.
+// New returns a Merge without any listings. Each listing that is added begins after the given blob,
+// and is read in pages of limit blobs.
 func New(after object.BlobID, limit int) *Merge { return &Merge{limit: limit, after: after} }
 
-// Add takes a list in and reads its first page. A list that fails is not taken in.
+// Add adds a listing and reads its first page. If that fails, the listing is not added.
 func (m *Merge) Add(ctx context.Context, read Read) error {
 	if len(m.all) == SourcesMax {
 		return errs.E("lists.Add", errs.LimitExceeded, "more than %d lists", SourcesMax)
@@ -73,10 +79,10 @@ func (m *Merge) Add(ctx context.Context, read Read) error {
 	return nil
 }
 
-// Len is how many lists were taken in.
+// Len returns the number of listings that were added.
 func (m *Merge) Len() int { return len(m.all) }
 
-// Next is the next blob of all lists; false: there is none.
+// Next returns the next blob of the merged listing. ok is false at the end.
 func (m *Merge) Next(ctx context.Context) (b Blob, ok bool, err error) {
 	for _, l := range m.all {
 		if len(l.page) == 0 {
@@ -101,7 +107,7 @@ func (m *Merge) Next(ctx context.Context) (b Blob, ok bool, err error) {
 	return b, true, nil
 }
 
-// compare orders ids as lists do.
+// compare orders blob IDs as listings do, by hash and then by ID.
 func compare(a, b object.BlobID) int {
 	return cmp.Or(cmp.Compare(a.Hash(), b.Hash()), bytes.Compare(a[:], b[:]))
 }

@@ -19,7 +19,7 @@ func idOf(n int) (id object.BlobID) {
 	return id
 }
 
-// readerOf lists what it has, as a volume does.
+// readerOf returns a Read that pages through the given blobs, as a volume would.
 func readerOf(has []object.BlobInfo) Read {
 	slices.SortFunc(has, func(a, b object.BlobInfo) int { return compare(a.ID, b.ID) })
 	return func(_ context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
@@ -33,8 +33,8 @@ func readerOf(has []object.BlobInfo) Read {
 	}
 }
 
-// TestMergeReturnsEachBlobOnceInOrder have each blob once, in order, with all who list it, from
-// wherever one begins (L1).
+// TestMergeReturnsEachBlobOnceInOrder checks that a Merge returns each blob once, in order and with
+// all volumes that list it, from any starting position (L1).
 func TestMergeReturnsEachBlobOnceInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		blobs := rapid.IntRange(0, 60).Draw(t, "blobs")
@@ -80,8 +80,8 @@ func TestMergeReturnsEachBlobOnceInOrder(t *testing.T) {
 	})
 }
 
-// TestBadPageIsAnErrorNotTheEnd are errors and no ends (L2): also a volume that gives the same page
-// for ever, which would not end otherwise.
+// TestBadPageIsAnErrorNotTheEnd checks that a failed, repeated, unordered or overlong page makes
+// Next fail (L2). A volume that always repeats a page would otherwise cause an endless loop.
 func TestBadPageIsAnErrorNotTheEnd(t *testing.T) {
 	ids := []object.BlobInfo{{ID: idOf(1)}, {ID: idOf(2)}, {ID: idOf(3)}, {ID: idOf(4)}}
 	slices.SortFunc(ids, func(a, b object.BlobInfo) int { return compare(a.ID, b.ID) })

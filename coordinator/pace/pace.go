@@ -1,6 +1,7 @@
 // Package pace limits background work to a rate of bytes per second.
 //
-// Deprecated: Use golang.org/x/time/rate. This package remains for programs written for 1df4e69.
+// Deprecated: Use golang.org/x/time/rate. This package remains for programs that were written for
+// release 1df4e69.
 package pace
 
 import "minikv/internal/pace"

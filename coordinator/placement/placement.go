@@ -1,14 +1,22 @@
-// Package placement computes replica placement: pure functions from a topology to a shard table.
+// Package placement computes which volumes hold the replicas of each shard. Its functions are pure.
+// Begin with [Table], which maps a list of [Volume] values to a shard table. [Suggest] chooses an
+// erasure code for a set of volumes.
 //
-// Every (shard, volume) pair has a fixed pseudo-random score, weighted by the volume's capacity; a
-// shard goes to the volumes of highest score, one per failure domain as far as there are enough
-// (weighted highest random weight, or rendezvous hashing).
+// The method is weighted rendezvous hashing, also called highest random weight. Every pair of a
+// shard and a volume has a fixed pseudo-random score, scaled by the volume's weight. A shard is
+// placed on the volumes with the highest scores, in different failure domains as far as there are
+// enough.
 //
-//	P1  The table depends on nothing but its arguments: not on the order of volumes, not on earlier tables.
-//	P2  A new volume only takes replicas, a lost one only gives its own away (but for what failure domains force).
-//	P3  A volume's share of the replicas follows its weight.
-//	P4  No shard has a volume twice; no two replicas share a zone while an unused zone is left, nor a node while an unused node
-//	    is left (Fill: no replica that it adds shares one with a kept or added one).
+// # Invariants
+//
+//   - P1: The table depends only on the arguments. It depends neither on the order of the volumes
+//     nor on earlier tables.
+//   - P2: Adding a volume moves replicas only to that volume, and removing one moves only its own
+//     replicas, unless failure domains force other moves.
+//   - P3: A volume's share of the replicas is proportional to its weight.
+//   - P4: No shard has the same volume twice. Two replicas share a zone only if no unused zone is
+//     left, and a node only if no unused node is left. For Fill, this applies to the replicas that
+//     it adds.
 //
 // Source: Thaler and Ravishankar, "A name-based mapping scheme for rendezvous", 1996; the weighted
 // form is from Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005.
@@ -21,16 +29,18 @@ import (
 	"slices"
 )
 
-// Volume is a disk as placement sees it.
+// Volume describes a volume for placement.
 type Volume struct {
 	Number uint32
-	Weight float64 // any unit, for instance bytes of capacity; not above 0: takes nothing, and may be kept
-	Node   string  // failure domain; empty: a node of its own
-	Zone   string  // failure domain above nodes; empty: a zone of its own node
+	// Weight is the volume's relative share, in any unit, such as bytes of capacity. A volume without
+	// a positive weight gets no new replicas, but Fill can keep it.
+	Weight float64
+	Node   string // failure domain; if empty, the volume counts as a node of its own
+	Zone   string // failure domain above nodes; if empty, the node is a zone of its own
 }
 
-// Table places shards 0 to shards-1 with replication replicas each, fewer when there are fewer
-// volumes. Replicas are in order of preference.
+// Table returns the volumes of the shards 0 to shards-1, each in order of preference. A shard gets
+// replication volumes, or fewer if there are not that many.
 func Table(shards, replication uint32, volumes []Volume) [][]uint32 {
 	table := make([][]uint32, shards)
 	p := newPlacer(volumes)
@@ -40,28 +50,28 @@ func Table(shards, replication uint32, volumes []Volume) [][]uint32 {
 	return table
 }
 
-// Shard is one row of Table.
+// Shard returns the volumes of one shard, as Table would.
 func Shard(shard, replication uint32, volumes []Volume) []uint32 {
 	return newPlacer(volumes).shard(shard, int(replication))
 }
 
-// Fill completes the volumes that a shard keeps to replication replicas, kept ones first: the
-// others are those of highest score, in failure domains of their own as far as there are enough.
-// Kept volumes that are not among the volumes are left out.
+// Fill returns the volumes in keep, followed by enough others to give the shard replication
+// replicas. It adds the volumes with the highest scores, in unused failure domains as far as there
+// are enough. Volumes in keep that are not in volumes are left out.
 func Fill(shard, replication uint32, volumes []Volume, keep []uint32) []uint32 {
 	return newPlacer(volumes).fill(shard, int(replication), keep)
 }
 
 type candidate struct {
 	Volume
-	ineligible bool // takes nothing
+	ineligible bool // the volume gets no new replicas
 	score      float64
 	taken      bool
 }
 
 type placer struct {
 	all   []candidate
-	nodes map[string]bool // used by the shard at hand
+	nodes map[string]bool // the nodes that the current shard already uses
 	zones map[string]bool
 }
 
@@ -74,7 +84,7 @@ func newPlacer(volumes []Volume) *placer {
 	return p
 }
 
-// withDefaultDomains gives a volume without a node or zone one of its own.
+// withDefaultDomains gives a volume without a node or zone a unique one.
 func withDefaultDomains(v Volume) Volume {
 	if v.Node == "" {
 		v.Node = fmt.Sprintf("%d\x00volume", v.Number)
@@ -126,9 +136,10 @@ func (p *placer) fill(shard uint32, replication int, keep []uint32) []uint32 {
 	return out
 }
 
-// score is the weighted random weight of a pair: -weight / ln(u) with u in (0, 1) drawn from a hash
-// of the pair. The highest of several is each one's with a probability in proportion to its weight.
-// Its bits are part of nothing stored: only new tables and moves are computed by it.
+// score returns the rendezvous score of a shard and a volume. It is -weight / ln(u), where u in (0,
+// 1) comes from a hash of the pair. A volume thus has the highest score with a probability that is
+// proportional to its weight. Scores are never stored. They are used only to compute new tables and
+// moves.
 func score(shard, volume uint32, weight float64) float64 {
 	u := (float64(mix(uint64(shard)<<32|uint64(volume))>>11) + 0.5) / (1 << 53)
 	return -weight / math.Log(u)

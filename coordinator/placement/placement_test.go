@@ -11,7 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// topology has nodes in zones with disks each, numbered from 1.
+// topology returns volumes, numbered from 1, for the given numbers of zones, nodes per zone and
+// disks per node.
 func topology(zones, nodes, disks int) (out []Volume) {
 	for z := range zones {
 		for n := range nodes {
@@ -31,7 +32,7 @@ func domains(vs []Volume, numbers []uint32, of func(Volume) string) int {
 	return len(seen)
 }
 
-func TestFailureDomains(t *testing.T) { // P4
+func TestFailureDomains(t *testing.T) { // checks invariant P4
 	for _, c := range []struct{ zones, nodes, disks, wantZones, wantNodes, wantDisks int }{
 		{3, 1, 1, 3, 3, 3}, {5, 2, 2, 3, 3, 3}, {2, 2, 2, 2, 3, 3}, {1, 5, 1, 1, 3, 3}, {1, 2, 4, 1, 2, 3}, {1, 1, 4, 1, 1, 3}, {1, 1, 2, 1, 1, 2},
 	} {
@@ -54,7 +55,7 @@ func TestUnnamedVolumesAreSeparateFailureDomains(t *testing.T) {
 	}
 }
 
-func TestBalanceFollowsWeight(t *testing.T) { // P3
+func TestBalanceFollowsWeight(t *testing.T) { // checks invariant P3
 	vs := topology(1, 12, 1)
 	for i := range vs {
 		vs[i].Zone = vs[i].Node
@@ -83,13 +84,13 @@ func TestDefaultTableIsBalanced(t *testing.T) {
 		}
 	}
 	for v, n := range count {
-		if n < 100 || n > 156 { // 128 on average
+		if n < 100 || n > 156 { // the mean is 128 replicas per volume
 			t.Errorf("volume %d has %d of 768 replicas", v, n)
 		}
 	}
 }
 
-func TestMovementIsMinimal(t *testing.T) { // P2
+func TestMovementIsMinimal(t *testing.T) { // checks invariant P2
 	vs := topology(8, 1, 1)
 	before := Table(1024, 3, vs)
 	grown := append(slices.Clone(vs), Volume{Number: 99, Weight: 1, Node: "new", Zone: "new"})
@@ -116,7 +117,7 @@ func TestMovementIsMinimal(t *testing.T) { // P2
 	}
 }
 
-func TestTableIgnoresVolumeOrder(t *testing.T) { // P1
+func TestTableIgnoresVolumeOrder(t *testing.T) { // checks invariant P1
 	rapid.Check(t, func(t *rapid.T) {
 		vs := topology(rapid.IntRange(1, 4).Draw(t, "zones"), rapid.IntRange(1, 3).Draw(t, "nodes"), rapid.IntRange(1, 3).Draw(t, "disks"))
 		for i := range vs {
@@ -142,8 +143,8 @@ func TestTableIgnoresVolumeOrder(t *testing.T) { // P1
 	})
 }
 
-// TestVolumeWithZeroWeightGetsNoReplicas get nothing, and count for failure domains where they are
-// kept.
+// TestVolumeWithZeroWeightGetsNoReplicas also checks that the failure domain of such a volume
+// counts as used if Fill keeps the volume.
 func TestVolumeWithZeroWeightGetsNoReplicas(t *testing.T) {
 	vs := []Volume{{Number: 1, Weight: 0, Zone: "a"}, {Number: 2, Weight: 1, Zone: "a"}, {Number: 3, Weight: 1, Zone: "b"}, {Number: 4, Weight: 1, Zone: "a"}}
 	for s := range uint32(64) {

@@ -2,10 +2,11 @@ package placement
 
 import "slices"
 
-// Suggest returns the erasure code that suits the volumes, or 0 and 0 if replicas do. It survives
-// two volumes, or one of several zones. From five volumes on it leaves a spare, so that a lost
-// volume can be rebuilt. Every piece of a blob needs another volume, so small volumes limit a wide
-// code: a narrower one is chosen if more data fits with it.
+// Suggest returns the erasure code that suits the volumes, or 0 and 0 if replicas suit them better.
+// The code survives the loss of two volumes, or of one zone if there are several. With five or more
+// volumes it leaves one spare, so that a lost volume can be rebuilt. Each piece of a blob needs a
+// different volume, so small volumes limit a wide code, and Suggest chooses a narrower one if more
+// data fits with it.
 func Suggest(volumes []Volume) (data, parity int) {
 	const m, kMin, kMax = 2, 2, 6
 	zones, count := map[string]int{}, 0
@@ -28,7 +29,7 @@ func Suggest(volumes []Volume) (data, parity int) {
 		return 0, 0
 	}
 	slices.Sort(weights)
-	data, rest := kMin, weights[:count-1] // without the largest, so that the spare is of use
+	data, rest := kMin, weights[:count-1] // the largest volume counts as the spare, since it can replace any other
 	for k := kMin + 1; k <= min(count-m-1, kMax, width-m); k++ {
 		if capacity(rest, k, m) >= capacity(rest, data, m) {
 			data = k
@@ -40,8 +41,9 @@ func Suggest(volumes []Volume) (data, parity int) {
 	return data, m
 }
 
-// capacity is how much data fits on volumes of the sorted sizes with the code k+m. A volume holds
-// at most one piece of each blob, so the largest may stay partly empty.
+// capacity returns how much data fits with the code k+m on volumes of the given sizes, which must
+// be in ascending order. A volume holds at most one piece of each blob, so the largest may stay
+// partly empty.
 func capacity(sizes []float64, k, m int) float64 {
 	total := 0.0
 	for _, size := range sizes {

@@ -11,7 +11,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The types of package upkeep.
+// These are aliases for the types of package upkeep.
 type (
 	Clock     = upkeep.Clock
 	Collected = upkeep.Collected
@@ -35,7 +35,8 @@ func PruneCompleted(ctx context.Context, m Metadata, before time.Time) (int, err
 	return upkeep.PruneCompleted(ctx, m, before)
 }
 
-// TickEpoch calls [upkeep.TickEpoch] without the length of the epoch.
+// TickEpoch calls [upkeep.TickEpoch] with an epoch duration of 0, so the trusted time does not
+// advance.
 func TickEpoch(ctx context.Context, m Metadata, lag uint64) (*metapb.ClusterRow, error) {
 	return upkeep.TickEpoch(ctx, m, lag, 0)
 }

@@ -13,40 +13,42 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of one collection.
+// These constants limit the work of one call of Collect.
 const (
-	queuePage      = 256  // queue rows read at once
-	releaseMax     = 1000 // part rows released by one entry
-	stepEntriesMax = 64   // entries and pages of one step
+	queuePage      = 256  // rows of the deletion queue that one query reads
+	releaseMax     = 1000 // the limit of one ReleaseParts command
+	stepEntriesMax = 64   // the most pages or commands in one loop of a step
 	deleteMax      = 4096 // blobs in one request to a volume
 )
 
-// Collected is what one step did.
+// Collected counts what one call of Collect has done.
 type Collected struct {
-	Runs   int // whose bytes are gone and whose rows are forgotten; small bytes in the metadata count as one
-	Blobs  int // confirmed as gone, counted once per blob
-	Parts  int // part rows let go of
-	Waited int // runs that stay because a volume did not confirm
+	Runs   int // runs that were deleted completely; inline data counts as one run
+	Blobs  int // blobs whose deletion all replicas have confirmed, each counted once
+	Parts  int // part rows that were released
+	Waited int // runs that stay queued because a volume has not confirmed their deletion
 }
 
-// Place is where in the deletion queue a step ended at its bound; the zero value is the head. If
-// each step began at the head, runs that wait there for a volume that is away could keep all others
-// from their turn.
+// Place is a cursor in the deletion queue, at which the next call of Collect continues. The zero
+// value is the head of the queue. If every call began at the head, runs that wait there for an
+// unreachable volume could starve all others.
 type Place struct {
-	// Full says that a disk is full. Otherwise, a store that is paused after a restore keeps the
-	// runs that were already queued in its backup, because an older backup may need them.
+	// Full is set by the caller if a disk is full. Otherwise, a store that is paused after a restore
+	// keeps the runs that were already queued in its backup, because an older backup may need them.
 	Full bool
 
 	after []byte
 }
 
-// Midway says that the last step ended at its bound: there may be more that is due.
+// Midway reports whether the last call of Collect stopped at its limit, so that more rows may be
+// due.
 func (p *Place) Midway() bool { return p.after != nil }
 
-// Collect goes through the deletion queue from a place, and leaves there where the next step
-// begins. Of the rows that entries up to an index have queued, it releases the parts or deletes the
-// bytes. It ends at the first younger row, or after a bounded number of pages. A volume that fails
-// keeps only its own runs in the queue; its error is returned once the rest is done.
+// Collect processes the deletion queue, beginning at from, and updates from for the next call. It
+// releases the parts or deletes the blobs of the rows that were queued at or before the log index
+// upTo. It stops at the first newer row, or after a limited number of pages. If a volume fails,
+// only the runs with blobs on it stay queued, and its error is returned after the other rows are
+// done.
 func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Place) (Collected, error) {
 	const op = "upkeep.Collect"
 	c := collector{m: m, v: v, down: map[uint32]bool{}}
@@ -79,14 +81,16 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	return c.result, errs.Wrap(op, c.firstErr)
 }
 
-// Queued reports whether the deletion queue has a row of an entry up to an index.
+// Queued reports whether the deletion queue has a row that was queued at or before the log index
+// upTo.
 func Queued(ctx context.Context, m Metadata, upTo uint64) (bool, error) {
 	a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_Queue{Queue: &metapb.QueueQuery{Limit: 1}}})
 	first := a.GetQueue().GetEntries()
 	return len(first) > 0 && queuedBy(first[0].Key) <= upTo, err
 }
 
-// queuedBy is the index of the entry that queued a row: positions in the queue begin with it.
+// queuedBy returns the index of the log entry that queued a row, which is the start of the row's
+// key.
 func queuedBy(key []byte) uint64 {
 	if len(key) < 8 {
 		return math.MaxUint64
@@ -94,13 +98,14 @@ func queuedBy(key []byte) uint64 {
 	return binary.BigEndian.Uint64(key)
 }
 
+// collector holds the state of one call of Collect.
 type collector struct {
 	m        Metadata
 	v        Volumes
 	layout   *metapb.Layout
 	result   Collected
-	down     map[uint32]bool // volumes that failed in this step
-	firstErr error           // the first of them
+	down     map[uint32]bool // volumes that have failed during this call
+	firstErr error           // the first error of a volume
 }
 
 func (c *collector) page(ctx context.Context, after []byte) ([]*metapb.QueueEntry, error) {
@@ -111,7 +116,7 @@ func (c *collector) page(ctx context.Context, after []byte) ([]*metapb.QueueEntr
 	return a.GetQueue().GetEntries(), nil
 }
 
-// collect works through due rows.
+// collect processes rows of the deletion queue that are due.
 func (c *collector) collect(ctx context.Context, rows []*metapb.QueueEntry) error {
 	var runs []*metapb.QueueEntry
 	for _, e := range rows {
@@ -126,7 +131,8 @@ func (c *collector) collect(ctx context.Context, rows []*metapb.QueueEntry) erro
 	return c.deleteRuns(ctx, runs)
 }
 
-// release lets go of the parts of a dead body, a bounded number by each entry.
+// release releases the parts of an unreferenced body, or aborts the uploads of a deleted bucket,
+// with a series of bounded commands.
 func (c *collector) release(ctx context.Context, e *metapb.QueueEntry) error {
 	for range stepEntriesMax {
 		r, err := Propose(ctx, c.m, "upkeep.Collect", &metapb.Command{Op: &metapb.Command_ReleaseParts{ReleaseParts: &metapb.ReleaseParts{
@@ -143,11 +149,12 @@ func (c *collector) release(ctx context.Context, e *metapb.QueueEntry) error {
 	return nil
 }
 
-// deleteRuns deletes the blobs of the runs everywhere, then forgets the runs of which all are gone.
+// deleteRuns deletes the blobs of the runs from all replicas. It then removes the rows of those
+// runs whose blobs are all gone.
 func (c *collector) deleteRuns(ctx context.Context, runs []*metapb.QueueEntry) error {
 	byVolume := map[uint32][]object.BlobID{}
-	replicas := make([][]uint32, len(runs)) // volumes that hold something of a run
-	unknown := make([]bool, len(runs))      // it uses a pool that is newer than the layout
+	replicas := make([][]uint32, len(runs)) // for each run, the volumes that hold its blobs
+	unknown := make([]bool, len(runs))      // for each run, whether it uses a pool that c.layout lacks
 	for i, e := range runs {
 		for id := range layout.Stored(e.Row.Run) {
 			s := layout.Of(c.layout, id)
@@ -195,8 +202,8 @@ func (c *collector) batchFull(byVolume map[uint32][]object.BlobID) bool {
 	return false
 }
 
-// flush asks the volumes and empties byVolume. A volume that failed is not asked again in this
-// step.
+// flush sends the delete requests in byVolume, and empties it. It skips volumes that have already
+// failed during this call of Collect.
 func (c *collector) flush(ctx context.Context, byVolume map[uint32][]object.BlobID) {
 	for volume, ids := range byVolume {
 		delete(byVolume, volume)

@@ -1,26 +1,37 @@
-// Package upkeep is the leader's garbage collection and housekeeping: it advances the epoch,
-// deletes the blobs of dead runs and prunes old results. Each duty is a step that reads, decides
-// and proposes; a loop with an injected clock calls it.
+// Package upkeep implements the leader's garbage collection and housekeeping. It advances the epoch
+// ([Tick]), deletes the blobs of unreferenced runs ([Collect]), and prunes old results
+// ([PruneCompleted]). Each task is a step that reads, decides and proposes. A [Duty] repeats such a
+// step, timed by a [Clock] that tests can replace. Begin with Collect in collect.go.
 //
-// Invariants:
+// # Invariants
 //
-//	T1  Time decides only when something is done, never whether it is right: a step run early, late, twice or by two leaders
-//	    harms nothing (a tick names the epoch it saw; queue rows are immutable and leave once).
-//	T2  A run leaves the deletion queue only after every member, joining and leaving replica of every blob's shard confirmed
-//	    that the blob is gone.
-//	T3  Every step is bounded; what remains is the next step's, which goes on there: what waits keeps nothing from its turn.
+//   - T1: Time decides only when a step runs, never whether it is correct. A step may run early,
+//     late, twice or on two leaders, because a tick names the epoch that it saw, and rows of the
+//     deletion queue are immutable and are removed only once.
+//   - T2: A run leaves the deletion queue only after every member, joining and leaving replica of
+//     the shard of each of its blobs has confirmed that the blob is deleted.
+//   - T3: The work of a step is bounded. The next step continues where the last one stopped, so
+//     rows that have to wait do not block the others.
 //
-// An epoch lasts epoch.interval by the monotonic clocks of the leaders. Time in which nothing runs
-// does not count. The entry that raises the epoch names the old one, so two leaders raise it once.
+// # Epochs
 //
-// Bytes of runs without references are deleted on every replica after queue.delay (15 minutes, for
-// readers on their way). When all confirmed, an entry removes the run. A volume that is away delays
-// only the runs it shares. On a full disk the delay ends when no reader needs the bytes: every
-// second each gateway tells the leader up to which entry none of its reads can need deleted bytes,
-// and the leader frees what is older than the lowest answer. A silent gateway counts for 10
-// minutes, also for the next leader. Only space depends on the delay: a reader whose blob is gone
-// reads the row again and starts over, or breaks the connection in the middle of the body.
+// An epoch lasts for epoch.interval, by the monotonic clocks of the leaders. Time during which no
+// coordinator runs does not count. The command that increments the epoch names the old epoch, so
+// two leaders cannot increment it twice.
 //
-// While a restored store is paused, the rows that were queued before its backup stay, except on a
-// full disk: the restore of an older backup would make their runs alive again.
+// # The deletion queue
+//
+// The blobs of an unreferenced run are deleted from every replica after queue.delay, which is 15
+// minutes so that reads in flight can finish. When all replicas have confirmed, a command removes
+// the run's row. An unreachable volume delays only the runs of which it has blobs.
+//
+// On a full disk, the delay ends as soon as no reader needs the data. Every second, each gateway
+// reports the log index up to which none of its reads can need deleted data, and the leader frees
+// everything up to the lowest such index. The last report of a silent gateway counts for 10
+// minutes, also under the next leader. Correctness does not depend on the delay. A reader whose
+// blob is gone reads the object's row again and starts over, or breaks the connection if it is in
+// the middle of the body.
+//
+// While a restored store is paused, the rows that were queued before its backup stay, unless a disk
+// is full. The restore of an older backup would make their runs alive again.
 package upkeep

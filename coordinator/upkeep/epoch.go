@@ -9,19 +9,19 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Metadata is the coordinator's state machine, as its leader sees it.
+// Metadata is the leader's access to the metadata state machine.
 type Metadata interface {
 	Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error)
 	Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
 }
 
-// Volumes deletes blobs. Implemented over volume servers in this process and over gRPC.
+// Volumes deletes blobs on volumes, which may be in this process or reached over gRPC.
 type Volumes interface {
-	// Delete returns nil when the volume durably lacks all the blobs, whether or not it ever had them.
+	// Delete returns nil once the blobs are durably absent from the volume, even if it never had them.
 	Delete(ctx context.Context, volume uint32, ids ...object.BlobID) error
 }
 
-// Propose makes a recorded refusal an error.
+// Propose proposes a command, and returns a refusal by the state machine as an error.
 func Propose(ctx context.Context, m Metadata, op string, c *metapb.Command) (*metapb.Result, error) {
 	r, err := m.Propose(ctx, c)
 	if err != nil {
@@ -45,14 +45,14 @@ func readLayout(ctx context.Context, m Metadata) (*metapb.Layout, error) {
 	return l, nil
 }
 
-// TickEpoch moves the epoch one on from what it is now; lag is how many epochs the fencing horizon
-// stays behind. It returns the cluster as it is then.
+// TickEpoch increments the cluster's epoch, and returns the cluster's new row. lag is the number of
+// epochs by which the horizon stays behind, and lasted is the duration of the ending epoch.
 func TickEpoch(ctx context.Context, m Metadata, lag uint64, lasted time.Duration) (*metapb.ClusterRow, error) {
 	return Tick(ctx, m, lag, lasted, true)
 }
 
-// Tick is TickEpoch for a leader that may doubt its wall clock. Unless the clock is believed, the
-// trusted time moves by lasted and does not catch up with the clock.
+// Tick is like TickEpoch, but for a leader that may distrust its wall clock. If believed is false,
+// the trusted time advances by at most lasted, and does not catch up with the wall clock.
 func Tick(ctx context.Context, m Metadata, lag uint64, lasted time.Duration, believed bool) (*metapb.ClusterRow, error) {
 	const op = "upkeep.TickEpoch"
 	l, err := readLayout(ctx, m)
@@ -62,22 +62,22 @@ func Tick(ctx context.Context, m Metadata, lag uint64, lasted time.Duration, bel
 	tick := &metapb.TickEpoch{From: l.Cluster.Epoch, HorizonLag: lag}
 	switch ms := uint64(lasted.Milliseconds()); {
 	case l.Cluster.Level < object.LevelIdentity:
-	case l.Cluster.SureMs == 0 && !believed: // its stamp must not become the first trusted time
+	case l.Cluster.SureMs == 0 && !believed: // a doubtful clock must not initialize the trusted time
 	case l.Cluster.Level >= object.LevelLimits:
 		tick.LastedMs, tick.ClockTrusted = ms, believed
 	case believed:
 		tick.LastedMs = ms
 	default:
-		tick.LastedMs = ms / 2 // at these levels Apply always doubles it
+		tick.LastedMs = ms / 2 // below object.LevelLimits, Apply always doubles the duration
 	}
 	r, err := Propose(ctx, m, op, &metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: tick}})
 	return r.GetCluster(), err
 }
 
-const pruneMax = 1000 // results forgotten by one entry
+const pruneMax = 1000 // the most results that one PruneCompleted command removes
 
-// PruneCompleted forgets what completed uploads answered before the time, one bounded entry after
-// the other, and returns how many.
+// PruneCompleted removes the stored results of the uploads that completed before the given time,
+// with a series of bounded commands. It returns how many it has removed.
 func PruneCompleted(ctx context.Context, m Metadata, before time.Time) (int, error) {
 	const op = "upkeep.PruneCompleted"
 	total := 0

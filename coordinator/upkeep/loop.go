@@ -9,40 +9,40 @@ import (
 	"minikv/internal/errs"
 )
 
-// Clock is time as loops see it.
+// Clock is the source of time for background loops. Tests replace it.
 type Clock interface {
-	// Now is the wall clock's, which somebody may set.
+	// Now returns the wall clock time, which can jump if the clock is set.
 	Now() time.Time
-	// Elapsed is the time since some moment, by a clock that is never set. Whatever is done when time
-	// has passed goes by it.
+	// Elapsed returns the monotonic time since an arbitrary start. Use it to measure delays and
+	// intervals.
 	Elapsed() time.Duration
-	// After is time.After.
+	// After is like time.After.
 	After(d time.Duration) <-chan time.Time
 }
 
-// RealClock is the machine's.
+// RealClock is the Clock of the operating system.
 type RealClock struct{}
 
-// Now is time.Now.
+// Now returns time.Now().
 func (RealClock) Now() time.Time { return time.Now() }
 
-// Elapsed is the time since the process started.
+// Elapsed returns the time since the process started.
 func (RealClock) Elapsed() time.Duration { return time.Since(processStart) }
 
 var processStart = time.Now()
 
-// After is time.After.
+// After returns time.After(d).
 func (RealClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
-// Duty is something to be done again and again.
+// Duty is a periodic background task of the leader.
 type Duty struct {
 	Name string
-	// Next is how long to wait from now until the next step; asked before each.
+	// Next returns how long to wait before the next step. It is called before each step.
 	Next func(now time.Time) time.Duration
 	Step func(ctx context.Context, now time.Time) error
 }
 
-// Run does the duty until ctx ends.
+// Run repeats the duty's step until ctx ends. It logs errors and continues.
 func (d Duty) Run(ctx context.Context, clock Clock, log *zap.Logger) {
 	for {
 		select {
@@ -61,7 +61,7 @@ func (d Duty) Run(ctx context.Context, clock Clock, log *zap.Logger) {
 	}
 }
 
-// Every waits the same time before each step.
+// Every returns a function for Duty.Next that always waits for d.
 func Every(d time.Duration) func(time.Time) time.Duration {
 	return func(time.Time) time.Duration { return d }
 }

@@ -17,14 +17,14 @@ import (
 	"minikv/proto/metapb"
 )
 
-// fakeMetadata is metadata with a deletion queue and a layout of two shards, each on a volume of
-// its own.
+// fakeMetadata has a deletion queue and a layout of two shards. Volume 1 holds shard 0. Volume 2
+// holds shard 1, which volume 3 has left.
 type fakeMetadata struct {
 	rows     []*metapb.QueueEntry
-	parts    map[string]uint32 // left of a body, by queue key
-	largest  int               // rows asked for, parts released by one entry
+	parts    map[string]uint32 // number of unreleased parts of each body, by queue key
+	largest  int               // the most parts that one command has released
 	released int
-	restored uint64 // index of the restore after which the store is paused; 0: none
+	restored uint64 // index of the restore after which the store is paused, or 0
 }
 
 func (q *fakeMetadata) Read(_ context.Context, query *metapb.Query) (*metapb.Answer, error) {
@@ -79,14 +79,15 @@ func (q *fakeMetadata) drop(key []byte) {
 	}
 }
 
-// add queues by the entry of an index.
+// add queues a row as if the log entry with the given index had, and returns its key.
 func (q *fakeMetadata) add(index uint64, row *metapb.QueueRow) []byte {
 	key := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, index), uint32(len(q.rows)+1))
 	q.rows = append(q.rows, &metapb.QueueEntry{Key: key, Row: row})
 	return key
 }
 
-// runInShard is a run of one blob in the shard.
+// runInShard returns a run of one blob that belongs to the given shard. Different values of n give
+// different runs.
 func runInShard(shard uint32, n int) *metapb.Run {
 	for i := uint32(0); ; i++ {
 		var random [12]byte
@@ -98,7 +99,7 @@ func runInShard(shard uint32, n int) *metapb.Run {
 	}
 }
 
-// fakeVolumes counts deletions; some are down.
+// fakeVolumes counts the deleted blobs of each volume. The volumes in down fail.
 type fakeVolumes struct {
 	down    map[uint32]bool
 	deleted map[uint32]int
@@ -112,8 +113,8 @@ func (v *fakeVolumes) Delete(_ context.Context, volume uint32, ids ...object.Blo
 	return nil
 }
 
-// TestCollectProcessesDueRowsInPages: pages, bounds, the first young row, and a leaving volume
-// that is down (T2, T3).
+// TestCollectProcessesDueRowsInPages checks that Collect respects its limits, stops at the first
+// row that is not due, and keeps the runs of a leaving volume that is down (T2, T3).
 func TestCollectProcessesDueRowsInPages(t *testing.T) {
 	q := &fakeMetadata{parts: map[string]uint32{}}
 	q.parts[string(q.add(1, &metapb.QueueRow{BodyId: []byte{1}}))] = 2500
@@ -121,10 +122,10 @@ func TestCollectProcessesDueRowsInPages(t *testing.T) {
 		q.add(2, &metapb.QueueRow{Run: runInShard(uint32(i%2), i)})
 	}
 	for i := range 5 {
-		q.add(3, &metapb.QueueRow{Inline: []byte{byte(i)}}) // no volume is asked
+		q.add(3, &metapb.QueueRow{Inline: []byte{byte(i)}}) // inline data needs no request to a volume
 	}
-	q.add(100, &metapb.QueueRow{Run: runInShard(0, 1000)}) // too young
-	q.add(101, &metapb.QueueRow{Run: runInShard(0, 1001)}) // behind it: its turn comes later
+	q.add(100, &metapb.QueueRow{Run: runInShard(0, 1000)}) // not due yet
+	q.add(101, &metapb.QueueRow{Run: runInShard(0, 1001)}) // not due yet either
 	v := &fakeVolumes{down: map[uint32]bool{3: true}, deleted: map[uint32]int{}}
 	var at Place
 	did, err := Collect(t.Context(), q, v, 50, &at)
@@ -144,7 +145,8 @@ func TestCollectProcessesDueRowsInPages(t *testing.T) {
 	}
 }
 
-// TestPausedStoreKeepsQueueRowsFromBackup, unless a disk is full.
+// TestPausedStoreKeepsQueueRowsFromBackup checks that a restored store does not collect the rows
+// that were queued before its backup, unless a disk is full.
 func TestPausedStoreKeepsQueueRowsFromBackup(t *testing.T) {
 	q, v := &fakeMetadata{restored: 10}, &fakeVolumes{deleted: map[uint32]int{}}
 	q.add(9, &metapb.QueueRow{Run: runInShard(0, 1)})
@@ -157,8 +159,8 @@ func TestPausedStoreKeepsQueueRowsFromBackup(t *testing.T) {
 	}
 }
 
-// TestWaitingRunsDoNotStarveOthers: whatever waits at the head for a volume that is away, the
-// others' bytes go (T3).
+// TestWaitingRunsDoNotStarveOthers checks that later runs are collected, however many runs at the
+// head of the queue wait for an unreachable volume (T3).
 func TestWaitingRunsDoNotStarveOthers(t *testing.T) {
 	q := &fakeMetadata{}
 	const waiting = stepEntriesMax*queuePage + 100
@@ -183,7 +185,7 @@ func TestWaitingRunsDoNotStarveOthers(t *testing.T) {
 	}
 	v.down = nil
 	steps := 0
-	for more := true; more; more = at.Midway() { // from the head again
+	for more := true; more; more = at.Midway() { // this pass starts at the head of the queue again
 		if _, err := Collect(t.Context(), q, v, 50, &at); err != nil {
 			t.Fatal(err)
 		}
@@ -209,7 +211,8 @@ func TestTickEpochPruneCompletedAndPropose(t *testing.T) {
 	}
 }
 
-// TestDutyContinuesAfterFailure, at its pace, until its context ends.
+// TestDutyContinuesAfterFailure checks that a duty keeps its interval after failed steps, until its
+// context ends.
 func TestDutyContinuesAfterFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
