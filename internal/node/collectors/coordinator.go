@@ -15,8 +15,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Coordinator are the numbers of this process's coordinator. The counts are of the state
-// that it has applied.
+// Coordinator returns the metrics of this process's coordinator. The counts of objects and other
+// metadata reflect the log entries that it has applied.
 func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 	st := c.Status()
 	out := []telemetry.Sample{
@@ -54,7 +54,8 @@ func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 	return append(append(out, repairSamples(c)...), usageSamples(c)...)
 }
 
-// Cluster are the numbers of nodes, volumes and moves; empty where another coordinator leads.
+// Cluster returns the metrics of the cluster's nodes, volumes, pools and moves. It returns none
+// unless c is the leader.
 func Cluster(c *coordinator.Coordinator) []telemetry.Sample {
 	return slices.Concat(moveSamples(c), nodeSamples(c), poolSamples(c))
 }
@@ -72,8 +73,8 @@ func poolSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
 	return out
 }
 
-// nodeSamples count the nodes that the leader hears, by role, and tell of settings in which nodes
-// differ; empty where another one leads.
+// nodeSamples returns the number of nodes by role and state, and the settings that differ between
+// nodes. It returns nil unless c is the leader.
 func nodeSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
 	known, err := c.Nodes(context.Background())
 	if err != nil {
@@ -146,7 +147,8 @@ func countSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 	return append(out, expiredSamples(n.Walk)...)
 }
 
-// expiredSamples are what went by itself; zeros before anything did.
+// expiredSamples returns the metrics of lifecycle expiration. They are zero until the first pass
+// has run.
 func expiredSamples(w *metapb.WalkRow) []telemetry.Sample {
 	e, walking := w.GetAll(), 0.0
 	if w.GetWalk().GetBucket() != "" {
@@ -164,7 +166,8 @@ func expiredSamples(w *metapb.WalkRow) []telemetry.Sample {
 	}
 }
 
-// moveSamples are numbers of volumes and moves; only the leader has them.
+// moveSamples returns the metrics of shard moves and of the volumes' states. It returns nil unless
+// coord is the leader.
 func moveSamples(coord *coordinator.Coordinator) []telemetry.Sample {
 	p, ok := coord.Moves()
 	if !ok {

@@ -9,8 +9,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// feedSamples describe the change feeds and their workers. A deleted bucket whose workers are not
-// done counts together with a new bucket of its name, since labels must be unique.
+// feedSamples returns the metrics of the change feeds and their workers. If a deleted bucket still
+// has workers and a new bucket has the same name, their values are combined, because label sets
+// must be unique.
 func feedSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 	type name struct{ bucket, worker string }
 	type state struct{ changes, seconds, failing, lost float64 }

@@ -10,7 +10,8 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// repairSamples are the numbers of the leader's repair; gauges only while it leads.
+// repairSamples returns the metrics of blob repair. The counters are always included, and the
+// gauges only while c is the leader.
 func repairSamples(c *coordinator.Coordinator) []telemetry.Sample {
 	st := c.RepairStats()
 	out := []telemetry.Sample{

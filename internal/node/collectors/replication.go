@@ -6,8 +6,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replicationSamples describe the workers that replicate. Of a deleted bucket and a new one with
-// its name, the newer one counts, since labels must be unique.
+// replicationSamples returns the metrics of the bucket replication workers. If a deleted bucket and
+// a new one have the same name, only the new one is reported, because label sets must be unique.
 func replicationSamples(n *metapb.StatsAnswer) (out []telemetry.Sample) {
 	newest := map[[2]string]*metapb.WorkerRow{}
 	for _, w := range n.BucketWorkers {

@@ -11,14 +11,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the metrics of buckets: each is a series of its own for whoever collects them.
+// The limits of the per-bucket metrics. They are needed because each bucket adds time series to the
+// monitoring system.
 const (
 	bucketsShownMax = 500
 	bucketsReadMax  = 10000
 	usageReadMax    = 2 * time.Second
 )
 
-// usageSamples are what the largest buckets hold; empty where another coordinator leads.
+// usageSamples returns the usage and quotas of the largest buckets. It returns nil unless c is the
+// leader.
 func usageSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
 	if c.Leads() != nil {
 		return nil

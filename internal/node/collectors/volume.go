@@ -7,7 +7,7 @@ import (
 	"minikv/volume"
 )
 
-// Volume are the numbers of a volume; number is the cluster's for it.
+// Volume returns the metrics of a volume, labeled with its number in the cluster.
 func Volume(v *volume.Server, number uint32) []telemetry.Sample {
 	st, done, doubt := v.Stats(), v.Collected(), v.InDoubt()
 	label := strconv.Itoa(int(number))

@@ -7,7 +7,7 @@ import (
 	"minikv/volume/store"
 )
 
-// maintenanceSamples are the numbers of the volume's scrub and compaction for metrics.
+// maintenanceSamples returns the metrics of a volume's scrub, compaction and checkpoints.
 func maintenanceSamples(st *store.Stats, label string) []telemetry.Sample {
 	s, c := &st.Scrub, &st.Compaction
 	last := 0.0
