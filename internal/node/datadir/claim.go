@@ -8,7 +8,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Claim makes a data directory of a folder that holds nothing but these names, which stay.
+// Claim turns an existing directory into a data directory. The directory may only contain the
+// entries in allowedNames, which are left in place.
 func Claim(fs vfs.FS, path string, allowedNames []string) error {
 	opt := withLayout(disks.Options{FS: fs, Mounts: disks.ReadMounts})
 	if _, err := fs.Stat(filepath.Join(path, markerName)); vfs.IsNotExist(err) {
@@ -23,7 +24,8 @@ func Claim(fs vfs.FS, path string, allowedNames []string) error {
 	return d.Close()
 }
 
-// Own says whether minikv gives something in a data directory such a name.
+// Own reports whether name is reserved for a subdirectory of a data directory, such as that of the
+// coordinator or of a volume.
 func Own(name string) bool {
 	return name == "coordinator" || strings.HasPrefix(name, "coordinator.") || isVolume(name) || name == "lost+found"
 }

@@ -11,7 +11,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Credentials are an access key and its secret. They print without the secret.
+// Credentials are an access key and its secret. Printing them with package fmt omits the secret.
 type Credentials struct {
 	AccessKey string `json:"access_key"`
 	SecretKey string `json:"secret_key"`
@@ -22,17 +22,18 @@ func (c Credentials) String() string { return c.AccessKey }
 // GoString keeps the secret out of %#v.
 func (c Credentials) GoString() string { return c.AccessKey }
 
-// CredentialsFile is where stored root credentials are.
+// CredentialsFile returns the path of the file with the stored root credentials.
 func (d *Dir) CredentialsFile() string { return filepath.Join(d.Path, credentialsName) }
 
-// Credentials reads the stored root credentials, or makes and stores random ones; made says which.
+// Credentials returns the stored root credentials. If there are none, it generates and stores
+// random ones, and made is true.
 func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	if d.Disks == nil {
 		c, err = readCredentials(d.fs, d.CredentialsFile())
 	} else if b, readErr := d.read(credentialsName); readErr != nil {
 		err = readErr
 	} else {
-		err = json.Unmarshal(saved.Text(b), &c) // the set has checked it
+		err = json.Unmarshal(saved.Text(b), &c) // the disk set has already validated the file
 	}
 	if err == nil || !vfs.IsNotExist(err) {
 		return c, false, errs.Wrap("datadir.Credentials", err)
@@ -45,8 +46,8 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	return c, true, errs.Wrap("datadir.Credentials", err)
 }
 
-// StoredCredentials reads the root credentials of a directory that another process may be serving;
-// for commands on the same machine, run by the user who may read them.
+// StoredCredentials reads the root credentials of a data directory without locking it, so a server
+// may be running there. It is for commands on the same machine whose user may read the file.
 func StoredCredentials(path string) (Credentials, error) {
 	return readCredentials(vfs.OS(), filepath.Join(path, credentialsName))
 }
@@ -65,7 +66,7 @@ func readCredentials(fs vfs.FS, name string) (c Credentials, err error) {
 	return c, nil
 }
 
-const keyAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 letters: every byte maps evenly
+const keyAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 symbols, so a random byte selects one without bias
 
 func randomString(n int, alphabet string) string {
 	b := make([]byte, n)
@@ -76,13 +77,13 @@ func randomString(n int, alphabet string) string {
 	return string(b)
 }
 
-// randomSecret has 40 characters, as AWS's have, from 240 random bits; without '/' and '+', which
-// shells and URLs dislike.
+// randomSecret returns a secret key of 240 random bits. It has 40 characters, like an AWS secret
+// key, but avoids '/' and '+', which cause trouble in shells and URLs.
 func randomSecret() string {
 	for {
 		b := make([]byte, 30)
 		rand.Read(b)                                                   // never fails
-		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // would look like a flag
+		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // a leading hyphen would look like a command-line flag
 			return s
 		}
 	}

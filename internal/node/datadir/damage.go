@@ -13,22 +13,26 @@ import (
 	"minikv/internal/vfs"
 )
 
-// damagedSuffix is added to the name of a small file that was replaced.
+// damagedSuffix is appended to the name under which a damaged file is kept when it is replaced.
 const damagedSuffix = ".damaged"
 
-// replaceDamaged keeps a small file under another name, and has write make a new one.
+// replaceDamaged keeps a damaged file under its name plus damagedSuffix, and calls write to create
+// a new one.
 func (d *Dir) replaceDamaged(name string, write func() error) error {
 	path := filepath.Join(d.Path, name)
 	err := d.fs.RemoveAll(path + damagedSuffix)
 	if err == nil {
-		_ = d.fs.Link(path, path+damagedSuffix) // it may be missing, and some file systems have no links
+		// Keeping the old file is optional: it may be missing, and some file systems have no hard links.
+		_ = d.fs.Link(path, path+damagedSuffix)
 		err = write()
 	}
 	return err
 }
 
-// repairMarker replaces a damaged marker of a store with one disk. The files of the coordinator and
-// of the volume have versions of their own, so none of a newer format is changed by mistake.
+// repairMarker replaces the damaged format marker of a store with one disk. This cannot lead to
+// changes in a directory of a newer format, because the files of the coordinator and of the volume
+// have their own version numbers. It returns cause if the directory has neither a coordinator nor a
+// volume.
 func (d *Dir) repairMarker(cause error) error {
 	names, err := d.fs.List(d.Path)
 	if err != nil || !slices.Contains(names, disks.MetadataDir) && !slices.ContainsFunc(names, isVolume) {
@@ -41,8 +45,9 @@ func (d *Dir) repairMarker(cause error) error {
 	return nil
 }
 
-// ScrubFiles verifies the small files beside the coordinator's directory, on every disk. With
-// repair, it writes damaged ones again from what this process has read.
+// ScrubFiles verifies the small files next to the coordinator's directory, such as the marker and
+// ring.key, on every disk. If repair is set, it rewrites damaged files with the content that this
+// process read earlier.
 func (d *Dir) ScrubFiles(repair bool) (found []integrity.Finding) {
 	if d.Disks != nil {
 		return d.Disks.ScrubFiles(repair)
@@ -55,12 +60,12 @@ func (d *Dir) ScrubFiles(repair bool) (found []integrity.Finding) {
 			})
 		}
 	}
-	if !OneOfSeveral(fs, d.Path) { // minikv disk add may have made it one
+	if !OneOfSeveral(fs, d.Path) { // minikv disk add may have converted the directory since it was opened
 		check(markerName, disks.CheckMarker(readMarker(fs, d.Path)), func() error { return writeMarker(d.fs, d.Path, Format) })
 	}
 	for name, parse := range d.diskOptions.Files {
 		if content, ok := d.contents.Load(name); ok {
-			if err := parse(fs, d.Path); !vfs.IsNotExist(err) { // an operator may remove or replace it
+			if err := parse(fs, d.Path); !vfs.IsNotExist(err) { // a missing file is not damage, because an operator may remove it
 				check(name, err, func() error { return d.write(name, content.([]byte)) })
 			}
 		}
@@ -68,8 +73,8 @@ func (d *Dir) ScrubFiles(repair bool) (found []integrity.Finding) {
 	return found
 }
 
-// GiveUpCoordinator moves the coordinator's directory aside, so that a new one takes its place. It
-// returns where the old one is kept.
+// GiveUpCoordinator moves the coordinator's directory aside, so that a new coordinator can take its
+// place. It returns the location of the old directory, for messages.
 func (d *Dir) GiveUpCoordinator() (kept string, err error) {
 	if d.Disks != nil {
 		return disks.MetadataDir + ".old-N on its disks", d.Disks.GiveUpCopies()
@@ -80,11 +85,11 @@ func (d *Dir) GiveUpCoordinator() (kept string, err error) {
 	if err != nil {
 		return "", err
 	}
-	_ = d.fs.Remove(filepath.Join(kept, coordinatorBallast)) // it only takes space
+	_ = d.fs.Remove(filepath.Join(kept, coordinatorBallast)) // the ballast only takes up space
 	return kept, vfs.SyncDir(d.fs, d.Path)
 }
 
-// nextOldCoordinatorPath returns a free name for a coordinator's directory that is kept.
+// nextOldCoordinatorPath returns the first unused path of the form coordinator.old-N.
 func (d *Dir) nextOldCoordinatorPath() (string, error) {
 	for i := 1; ; i++ {
 		old := fmt.Sprintf("%s.old-%d", d.Coordinator(), i)
@@ -96,8 +101,8 @@ func (d *Dir) nextOldCoordinatorPath() (string, error) {
 	}
 }
 
-// RestoreFlags returns the flags with which minikv restore opens the same disks, with first as its
-// target.
+// RestoreFlags returns the flags with which minikv restore opens the same disks as this process,
+// and restores into the directory first.
 func (d *Dir) RestoreFlags(first string) []string {
 	flags := []string{"--data", errs.ShellWord(first)}
 	if d.Disks == nil {

@@ -1,26 +1,32 @@
 // Package datadir manages the data directory of a node: its format marker, its lock, the stored
-// root credentials, and the directories of the roles.
+// root credentials, and the directories of the roles. Begin reading at Open, which returns a Dir.
+// OpenDisks does the same for a node with several disks.
 //
 //	DATA/minikv.json        format marker, written first
 //	DATA/LOCK               held by the running process
-//	DATA/node-id            id of a node of a cluster, drawn at its first start
-//	DATA/FOUNDED            a process alone has had metadata and a volume here
-//	DATA/RESTORING          a restore began and has not succeeded: why, as text
-//	DATA/credentials.json   root credentials made at the first start, mode 0600
-//	DATA/ring.key           opens the key ring of the metadata, mode 0600
+//	DATA/node-id            random ID of a cluster node, created at its first start
+//	DATA/FOUNDED            marks that a single process has created a store here
+//	DATA/RESTORING          marks an unfinished restore, and holds the reason as text
+//	DATA/credentials.json   root credentials generated at the first start, mode 0600
+//	DATA/ring.key           unlocks the key ring in the metadata, mode 0600
 //	DATA/history.bin        samples of the node's metrics
-//	DATA/jobs.json          records of its background jobs
+//	DATA/jobs.json          records of the node's background jobs
 //	DATA/coordinator/       Raft log, snapshots, metadata
 //	DATA/volume-1/          blobs
-//	DATA/DISKS, DISK-ID     with several disks: see package disks
+//	DATA/DISKS, DISK-ID     only with several disks; see package disks
 //
-//	D1 Nothing below DATA is touched before the lock is held and the format is known.
-//	D2 A directory of a newer format is refused, with both versions; it is never changed.
-//	D3 A directory that is not empty and has no marker is refused: it is not ours, and is not changed. A restore takes one that has only volumes
-//	   and ring.key, and Claim one with names that its caller knows.
-//	D4 A directory into which a restore began is refused until one succeeds: an empty store would take the place of the one that was to be
-//	   restored. RESTORING is durable before anything else of a restore is, and means nothing beside a coordinator's folder, which appears
-//	   whole, in one step.
+// The package maintains these invariants:
+//
+//   - D1: Nothing in DATA is modified before the lock is held and the format is known.
+//   - D2: A directory of a newer format is refused with an error that names both versions, and is
+//     never changed.
+//   - D3: A directory that is not empty and has no marker does not belong to minikv. It is refused
+//     and not changed. As exceptions, a restore accepts a directory that has only volumes and
+//     ring.key, and Claim accepts the names that its caller lists.
+//   - D4: Once a restore into a directory has begun, the directory is refused until a restore
+//     succeeds. Otherwise an empty store would take the place of the one being restored. RESTORING
+//     is made durable before anything else is restored. It is ignored if the coordinator's
+//     directory exists, because a restore creates that atomically.
 package datadir
 
 import (
@@ -41,7 +47,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Format is the version of the layout above with one disk. With several, it is disks.Format.
+// Format is the version of the layout of a data directory with one disk. With several disks, the
+// version is disks.Format.
 const Format = 1
 
 const (
@@ -63,28 +70,34 @@ type Marker struct {
 // Dir is an open data directory.
 type Dir struct {
 	Path  string // absolute
-	Fresh bool   // this process made it
+	Fresh bool   // this process created the directory
 	fs    vfs.FS
 	lock  io.Closer
 
-	allowedNames []string // names that Claim found harmless
+	allowedNames []string // existing entries that the caller of Claim allows
 
-	Disks  *disks.Set     // nil: the store has one disk. Otherwise Path is that of one of them
-	Unused []disks.Status // with one disk, the further directories of the settings
+	// Disks is nil if the node has one disk. Otherwise, Path is the path of one of the disks.
+	Disks *disks.Set
+	// Unused lists the other directories that the settings name, if the store has only one disk.
+	Unused []disks.Status
 
-	disk        *disks.Disk // at Path
+	disk        *disks.Disk // with several disks, the disk at Path
 	diskOptions disks.Options
-	contents    sync.Map // of the small files of a store with one disk, as first read or last written
+	// contents maps the names of the small files of a store with one disk to their content, as first
+	// read or last written. ScrubFiles repairs the files from it.
+	contents sync.Map
 }
 
-// Open makes the directory if need be, takes its lock and checks its format. A second process is
-// refused with errs.Conflict and told who holds it; a newer format with errs.Unsupported.
+// Open creates the data directory if necessary, locks it and checks its format. It returns
+// errs.Conflict, naming the holder, if another process has the lock, and errs.Unsupported if the
+// format is too new.
 func Open(fs vfs.FS, path string) (*Dir, error) {
 	return OpenDisks([]string{path}, disks.Options{FS: fs})
 }
 
-// OpenToRestore is Open for a directory that a coordinator is to be restored into. errs.Conflict:
-// there is one. The directory is refused by Open from then on, until Restored.
+// OpenToRestore is like Open, for a directory into which a coordinator will be restored. It returns
+// errs.Conflict if the directory already has a coordinator. Open then refuses the directory until
+// Restored reports success.
 func OpenToRestore(fs vfs.FS, path string) (*Dir, error) {
 	return OpenDisksToRestore([]string{path}, disks.Options{FS: fs})
 }
@@ -100,7 +113,7 @@ func openDir(opt disks.Options, path string, restore bool, allowedNames []string
 		return nil, errs.WrapKind(op, errs.Unavailable, err)
 	}
 	d := &Dir{Path: abs, fs: fs, allowedNames: allowedNames, diskOptions: opt}
-	if err := d.checkForeignFiles(restore); err != nil { // and gets no LOCK
+	if err := d.checkForeignFiles(restore); err != nil { // checked first, so that a foreign directory gets no LOCK file
 		return nil, errs.Wrap(op, err)
 	}
 	lock, err := vfs.LockDir(fs, abs)
@@ -118,19 +131,20 @@ func openDir(opt disks.Options, path string, restore bool, allowedNames []string
 	return d, nil
 }
 
-// Close gives the lock back.
+// Close releases the lock.
 func (d *Dir) Close() error { return d.lock.Close() }
 
-// Coordinator is the folder of the coordinator.
+// Coordinator returns the path of the coordinator's directory.
 func (d *Dir) Coordinator() string { return filepath.Join(d.Path, "coordinator") }
 
-// HistoryFile is where the samples of the node's metrics are kept.
+// HistoryFile returns the path of the file with the samples of the node's metrics.
 func (d *Dir) HistoryFile() string { return filepath.Join(d.Path, "history.bin") }
 
-// JobsFile is where the records of the node's background jobs are kept.
+// JobsFile returns the path of the file with the records of the node's background jobs.
 func (d *Dir) JobsFile() string { return filepath.Join(d.Path, "jobs.json") }
 
-// HasCoordinator says whether there is anything in the folder of the coordinator.
+// HasCoordinator reports whether the coordinator's directory exists and is not empty. With several
+// disks, it reports whether they hold a current copy of it.
 func (d *Dir) HasCoordinator() (bool, error) {
 	if d.Disks != nil {
 		return len(d.Disks.Copies()) > 0 && d.Disks.Record().Metadata, nil
@@ -138,7 +152,7 @@ func (d *Dir) HasCoordinator() (bool, error) {
 	return d.has(d.Coordinator())
 }
 
-// HasVolume says whether there is anything in the folder of a volume.
+// HasVolume reports whether a volume's directory exists and is not empty.
 func (d *Dir) HasVolume(number uint32) (bool, error) { return d.has(d.Volume(number)) }
 
 func (d *Dir) has(folder string) (bool, error) {
@@ -149,7 +163,7 @@ func (d *Dir) has(folder string) (bool, error) {
 	return len(entries) > 0, errs.Wrap("datadir.has", err)
 }
 
-// Founded says whether Found was called, by this process or an earlier one.
+// Founded reports whether Found was called, by this process or an earlier one.
 func (d *Dir) Founded() (bool, error) {
 	_, err := d.fs.Stat(filepath.Join(d.Path, foundedName))
 	if vfs.IsNotExist(err) {
@@ -158,8 +172,8 @@ func (d *Dir) Founded() (bool, error) {
 	return err == nil, errs.Wrap("datadir.Founded", err)
 }
 
-// Found notes, durably, that there is a store here: should its metadata be gone later, that is a
-// loss and no beginning.
+// Found durably records that a store has been created in the directory. If the metadata is missing
+// at a later start, that is then known to be a loss and not a first start.
 func (d *Dir) Found() error {
 	there, err := d.Founded()
 	if there || err != nil {
@@ -168,13 +182,13 @@ func (d *Dir) Found() error {
 	return errs.Wrap("datadir.Found", vfs.AtomicWriteFile(d.fs, filepath.Join(d.Path, foundedName), nil, 0o600))
 }
 
-// Volume is the folder of a volume.
+// Volume returns the path of a volume's directory.
 func (d *Dir) Volume(number uint32) string {
 	return filepath.Join(d.Path, fmt.Sprintf("volume-%d", number))
 }
 
-// Restored ends what OpenToRestore began. With the cause of a failure the directory stays refused,
-// and tells the cause.
+// Restored finishes the restore that OpenToRestore began. If failed is not nil, Open continues to
+// refuse the directory, and names failed as the reason.
 func (d *Dir) Restored(failed error) error {
 	const op = "datadir.Restored"
 	name := filepath.Join(d.Path, restoringName)
@@ -187,9 +201,9 @@ func (d *Dir) Restored(failed error) error {
 	return errs.Wrap(op, d.remove(name))
 }
 
-// ReplaceCoordinator puts a restored folder, which lies in the directory, in the place of the
-// coordinator's. That one, if any, stays under the name that it gives. A crash in between leaves a
-// directory that is refused until a restore succeeds.
+// ReplaceCoordinator replaces the coordinator's directory with restored, which must be inside the
+// data directory. The previous directory is kept, and old is its new path, or "" if there was none.
+// After a crash between the two renames, the data directory is refused until a restore succeeds.
 func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	const op = "datadir.ReplaceCoordinator"
 	if old, err = d.nextOldCoordinatorPath(); err != nil {
@@ -202,7 +216,7 @@ func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	if err := d.useRestored(); err != nil {
 		return "", errs.Wrap(op, err)
 	}
-	if err := d.fs.Rename(d.Coordinator(), old); vfs.IsNotExist(err) { // the source is on another disk
+	if err := d.fs.Rename(d.Coordinator(), old); vfs.IsNotExist(err) { // this disk has no coordinator directory to keep
 		old = ""
 	} else if err != nil {
 		return "", errs.Wrap(op, err)
@@ -223,7 +237,8 @@ func (d *Dir) remove(name string) error {
 	return vfs.SyncDir(d.fs, d.Path)
 }
 
-// checkRestore keeps D4: it begins a restore, or refuses what an earlier one left.
+// checkRestore enforces D4. If begin is set, it marks the start of a restore. Otherwise, it refuses
+// a directory in which a restore has not finished.
 func (d *Dir) checkRestore(begin bool) error {
 	name := filepath.Join(d.Path, restoringName)
 	_, err := d.fs.Stat(d.Coordinator())
@@ -293,13 +308,13 @@ func writeMarker(fs vfs.FS, dir string, format int) error {
 	return vfs.AtomicWriteFile(fs, filepath.Join(dir, markerName), append(b, '\n'), 0o600)
 }
 
-// namesBeforeMarker are names that may be there before the marker is: LOCK.held is a lock where
-// files have none.
+// namesBeforeMarker are the entries that a data directory may have before its marker is written.
+// LOCK.held is the lock file on file systems that cannot lock an open file.
 var namesBeforeMarker = []string{vfs.LockName, vfs.LockName + ".held", "lost+found", markerName + ".tmp", restoringName, restoringName + ".tmp"}
 
-// checkForeignFiles refuses a directory that holds something and no marker (D3). A restore is for
-// volumes, too, that were moved to a place of their own, and for the key that opens what is
-// restored.
+// checkForeignFiles refuses a directory that has unknown entries and no marker (D3). For a restore,
+// it also accepts volumes that were moved into a new directory, and ring.key, which unlocks the
+// restored key ring.
 func (d *Dir) checkForeignFiles(restore bool) error {
 	entries, err := d.fs.List(d.Path)
 	if err != nil || slices.Contains(entries, markerName) {
@@ -318,7 +333,7 @@ func (d *Dir) checkForeignFiles(restore bool) error {
 	return nil
 }
 
-// isVolume says whether Volume gives folders such a name.
+// isVolume reports whether name has the form of a volume's directory, volume-N.
 func isVolume(name string) bool {
 	number, ok := strings.CutPrefix(name, "volume-")
 	_, err := strconv.ParseUint(number, 10, 32)

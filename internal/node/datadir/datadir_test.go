@@ -57,7 +57,7 @@ func TestLockErrorNamesTheHolder(t *testing.T) {
 	require.Contains(t, err.Error(), "pid")
 }
 
-// D2
+// A directory of a newer format is refused with both version numbers, and is not changed (D2).
 func TestNewerFormatIsRefusedAndUnchanged(t *testing.T) {
 	path := t.TempDir()
 	require.NoError(t, open(t, path).Close())
@@ -77,7 +77,7 @@ func TestInvalidDirectoriesAreRefused(t *testing.T) {
 		file, content string
 		kind          errs.Kind
 	}{
-		"foreign":        {"holiday.jpg", "x", errs.Invalid}, // D3
+		"foreign":        {"holiday.jpg", "x", errs.Invalid}, // invariant D3
 		"damaged marker": {"minikv.json", "{", errs.Corrupt},
 		"no format":      {"minikv.json", "{}", errs.Corrupt},
 	} {
@@ -102,7 +102,7 @@ func TestReadableCredentialsAreRefused(t *testing.T) {
 	require.True(t, errs.Is(err, errs.AccessDenied), "%v", err)
 }
 
-// TestNodeIDIsStablePerDirectory is drawn once, and goes with the directory.
+// The node ID is generated once for each directory, and again if its file is damaged.
 func TestNodeIDIsStablePerDirectory(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
@@ -122,8 +122,7 @@ func TestNodeIDIsStablePerDirectory(t *testing.T) {
 	require.NotEqual(t, id, renewed)
 }
 
-// TestClaim: a folder that holds only what its caller knows becomes a data directory;
-// what is there stays.
+// Claim turns a directory into a data directory only if its caller lists all existing entries.
 func TestClaim(t *testing.T) {
 	data := t.TempDir()
 	for _, name := range []string{"photos", "other"} {

@@ -15,11 +15,13 @@ import (
 	"minikv/internal/vfs"
 )
 
-// OpenDisks is Open for a process that may have several disks. opt needs only FS and what the
-// settings say. If the store has one disk, Disks of the result is nil.
+// OpenDisks is like Open, for a process that may have several disks. The caller sets FS and the
+// configured values in opt, and OpenDisks fills in the fields that describe the directory layout.
+// If the store has one disk, the result's Disks is nil.
 func OpenDisks(paths []string, opt disks.Options) (*Dir, error) { return openDisks(paths, opt, false) }
 
-// OpenDisksToRestore is OpenToRestore for the disks of a store. The restore goes to the first one.
+// OpenDisksToRestore is like OpenToRestore, for all disks of a store. The metadata is restored to
+// the first one.
 func OpenDisksToRestore(paths []string, opt disks.Options) (*Dir, error) {
 	return openDisks(paths, opt, true)
 }
@@ -50,7 +52,7 @@ func withLayout(opt disks.Options) disks.Options {
 		opt.Logf = func(string, ...any) {}
 	}
 	if opt.Fatal == nil {
-		opt.Fatal = func(error) {} // the call that found it fails
+		opt.Fatal = func(error) {} // the call that hit the failure still returns an error
 	}
 	return opt
 }
@@ -60,7 +62,7 @@ func OneOfSeveral(fs vfs.FS, path string) bool {
 	if format, _ := readMarker(fs, path); format == disks.Format {
 		return true
 	}
-	names, _ := fs.List(path) // opening it reports the error
+	names, _ := fs.List(path) // an error is reported later, when the directory is opened
 	return slices.Contains(names, disks.RecordName) && slices.Contains(names, markerName)
 }
 
@@ -113,7 +115,7 @@ func openSingle(path string, opt disks.Options, restore bool, unused []disks.Sta
 	return d, err
 }
 
-// checkNew may refuse a new store with one disk.
+// checkNew returns an error if a new store with one disk must not be created at path.
 func checkNew(path string, opt disks.Options) error {
 	abs, err := filepath.Abs(path)
 	if err == nil {
@@ -125,18 +127,20 @@ func checkNew(path string, opt disks.Options) error {
 	return err
 }
 
-// selectDisk makes Path that of one of the disks: the given one, or else the first.
+// selectDisk sets Path to the disk at path, or to the first disk in among if none is at path.
 func (d *Dir) selectDisk(among []*disks.Disk, path string) {
 	d.disk = among[max(0, slices.IndexFunc(among, func(x *disks.Disk) bool { return x.Path == path }))]
 	d.Path, d.fs = d.disk.Path, d.disk.FS
 }
 
-// UseCurrentCopy makes Coordinator the best current copy of the metadata, if the disks have one.
+// UseCurrentCopy changes Path so that Coordinator returns the best current copy of the metadata, if
+// the disks have one.
 func (d *Dir) UseCurrentCopy() { d.BestCoordinator(d.Path) }
 
-// BestCoordinator returns the coordinator's directory to recover from, if an operator has named the
-// data directory at path. With several disks, that is the best current copy, and Path becomes its
-// disk. It is the named one if no current copy is left, or if its disk was declared lost.
+// BestCoordinator returns the coordinator directory to recover from when an operator names the data
+// directory at path. With several disks, it returns the best current copy and sets Path to that
+// copy's disk. It returns the directory under path if no current copy is left, or if the disk at
+// path was declared lost and has one.
 func (d *Dir) BestCoordinator(path string) string {
 	named := (&Dir{Path: path}).Coordinator()
 	if d.Disks == nil {
@@ -154,12 +158,12 @@ func (d *Dir) BestCoordinator(path string) string {
 	return d.Coordinator()
 }
 
-// Includes reports whether an absolute path is the directory, or one of its disks.
+// Includes reports whether an absolute path is the data directory or one of its disks.
 func (d *Dir) Includes(path string) bool {
 	return path == d.Path || d.Disks != nil && slices.ContainsFunc(d.Disks.Status(), func(st disks.Status) bool { return st.ID != "" && st.Path == path })
 }
 
-// checkRestoreOnDisks is checkRestore for all disks.
+// checkRestoreOnDisks is checkRestore for a node with several disks.
 func (d *Dir) checkRestoreOnDisks(begin bool) error {
 	var there []string
 	for _, disk := range d.Disks.InUse() {
@@ -190,8 +194,8 @@ func (d *Dir) useRestored() error {
 	return d.Disks.UseOnly(d.disk)
 }
 
-// Grow returns a set whose first disk is this directory, to which others can be added for the next
-// start. volume is the id of its volume. The caller closes the set.
+// Grow returns a disk set whose first disk is this directory. Disks that are added to it are used
+// from the next start. volume is the ID of the directory's volume. The caller must close the set.
 func (d *Dir) Grow(volume string) (*disks.Set, error) {
 	metadata, err := d.HasCoordinator()
 	if err != nil {
@@ -200,7 +204,7 @@ func (d *Dir) Grow(volume string) (*disks.Set, error) {
 	return disks.Adopt(d.Path, volume, metadata, d.diskOptions)
 }
 
-// VolumeOn is the directory of the volume on one of several disks.
+// VolumeOn returns the path of the volume's directory on one of several disks.
 func VolumeOn(disk *disks.Disk) string { return (&Dir{Path: disk.Path}).Volume(1) }
 
 // Records returns the file system and the names of the node's metrics history and job records.
@@ -211,23 +215,23 @@ func (d *Dir) Records() (fs vfs.FS, history, jobs string) {
 	return d.Disks.AnyDisk(), filepath.Base(d.HistoryFile()), filepath.Base(d.JobsFile())
 }
 
-// read reads a file that every disk has.
+// read reads one of the small files that every disk has a copy of.
 func (d *Dir) read(name string) ([]byte, error) {
 	if d.Disks == nil {
 		b, err := vfs.ReadFile(d.fs, filepath.Join(d.Path, name), smallFileMax)
 		if err == nil {
-			d.contents.LoadOrStore(name, b) // a start that cannot parse it fails
+			d.contents.LoadOrStore(name, b) // the content is valid, or else the start fails
 		}
 		return b, err
 	}
 	b, err := d.Disks.ReadFile(name)
 	if b != nil {
-		return b, nil // even if a disk lacks it: it may be in use
+		return b, nil // ignore an error from copying the file to a disk that lacks it
 	}
 	return nil, cmp.Or(err, os.ErrNotExist)
 }
 
-// write writes a secret file to every disk.
+// write writes a small file with mode 0600 to every disk.
 func (d *Dir) write(name string, content []byte) error {
 	if d.Disks == nil {
 		d.contents.Store(name, content)

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// readHex reads a file that holds so many bytes in hexadecimal; nil: there is none. remedy is what
-// helps if it is damaged.
+// readHex reads a file that holds size bytes in hexadecimal. It returns nil if the file does not
+// exist. If the file is damaged, the error's message includes remedy.
 func (d *Dir) readHex(op, name string, size int, remedy string) ([]byte, error) {
 	path := filepath.Join(d.Path, name)
 	text, err := d.read(name)

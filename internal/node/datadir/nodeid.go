@@ -13,17 +13,18 @@ const (
 	nodeIDBytes = 16
 )
 
-// NodeID is 16 random bytes that name the directory; they are drawn at the first call. A node of a
-// cluster tells them with its name, so that one that comes back with another directory, and two of
-// one name, are noticed.
+// NodeID returns the 16 random bytes that identify the data directory, and generates them on the
+// first call. A cluster node sends the ID with its name, so that the leader notices a node that
+// restarts with a different directory, and two nodes with the same name.
 func (d *Dir) NodeID() ([]byte, error) {
 	const op = "datadir.NodeID"
 	id, err := d.storedNodeID()
-	// The file has no checksum, so damage can also show as copies without a majority.
+	// The file has no checksum, so damage can also appear as errs.Conflict: the copies on several
+	// disks disagree and none has a majority.
 	if id != nil || err != nil && !integrity.IsDamage(err) && !errs.Is(err, errs.Conflict) {
 		return id, err
 	}
-	if err != nil { // the id only tells this directory from others
+	if err != nil { // a new ID is harmless, because it only distinguishes directories
 		d.diskOptions.Logf("%s is damaged: this node gets a new id", filepath.Join(d.Path, nodeIDName))
 	}
 	id = make([]byte, nodeIDBytes)

@@ -12,12 +12,13 @@ import (
 	"minikv/internal/vfs"
 )
 
-// D4: what a restore that failed, or that was killed, leaves is refused, and can be restored into.
+// After a restore has failed or was killed, Open refuses the directory, but another restore can use
+// it (D4).
 func TestAnUnfinishedRestoreIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	d, err := OpenToRestore(vfs.OS(), path)
 	require.NoError(t, err)
-	require.NoError(t, d.Close()) // killed
+	require.NoError(t, d.Close()) // simulates a killed restore
 	_, err = Open(vfs.OS(), path)
 	require.True(t, errs.Is(err, errs.Invalid), "%v", err)
 	require.ErrorContains(t, err, "it was interrupted")
@@ -41,8 +42,8 @@ func TestAnUnfinishedRestoreIsRefused(t *testing.T) {
 	require.NoError(t, open(t, path).Close(), "a refused restore changes nothing")
 }
 
-// TestRestoreBesideVolumes: a folder into which only volumes and ring.key were moved is no data
-// directory yet, and can become one by a restore.
+// A directory that holds only volumes and ring.key is not a data directory yet, but a restore can
+// turn it into one.
 func TestRestoreBesideVolumes(t *testing.T) {
 	path := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(path, "volume-1"), 0o700))
@@ -64,8 +65,9 @@ func TestRestoreBesideVolumes(t *testing.T) {
 	}
 }
 
-// TestCoordinatorDirectoryClearsRestoreMarker ends the refusal: the operator moved the old one in
-// again, or the restore ended between its last two steps.
+// Open accepts a directory with an unfinished restore once it has a coordinator directory. The
+// operator may have moved the old one back, or the restore may have stopped just before it removed
+// RESTORING.
 func TestCoordinatorDirectoryClearsRestoreMarker(t *testing.T) {
 	path := t.TempDir()
 	d, err := OpenToRestore(vfs.OS(), path)
@@ -76,8 +78,8 @@ func TestCoordinatorDirectoryClearsRestoreMarker(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(path, "RESTORING"))
 }
 
-// TestCrashDuringRestoreNeverYieldsEmptyStore: after each operation of its beginning, the power
-// goes.
+// The test simulates a power failure after each file operation of OpenToRestore. Once the marker
+// exists, Open must refuse the directory instead of starting an empty store.
 func TestCrashDuringRestoreNeverYieldsEmptyStore(t *testing.T) {
 	mem := vfs.NewMem()
 	refused := 0

@@ -13,23 +13,23 @@ const (
 	ringKeyBytes = 32
 )
 
-// RingKeyPath is where that file is.
+// RingKeyPath returns the path of ring.key.
 func (d *Dir) RingKeyPath() string { return filepath.Join(d.Path, ringKeyName) }
 
-// ReadRingKey is RingKey for a data directory that nobody serves.
+// ReadRingKey is like Dir.RingKey, but does not open or lock the data directory.
 func ReadRingKey(fs vfs.FS, path string) ([]byte, error) {
 	return (&Dir{Path: path, fs: fs}).RingKey()
 }
 
-// RingKey is the key in DATA/ring.key that opens the key ring of the metadata; nil:
-// there is no such file.
+// RingKey returns the key in DATA/ring.key, which unlocks the key ring in the metadata. It returns
+// nil if the file does not exist.
 func (d *Dir) RingKey() ([]byte, error) {
 	return d.readHex("datadir.RingKey", ringKeyName, ringKeyBytes, "restore it from a copy")
 }
 
-// RepairRingKey gives all disks the first copy of the file whose key is right. The file has no
-// checksum, so the disks cannot choose among copies that have no majority. The others are kept
-// under another name.
+// RepairRingKey finds the first copy of ring.key for which isCorrect returns true, and writes it to
+// all disks. It is needed because the file has no checksum, so the disk set cannot choose among
+// copies that have no majority. The replaced copies are kept under another name.
 func (d *Dir) RepairRingKey(isCorrect func(key []byte) bool) {
 	if d.Disks == nil {
 		return
@@ -44,7 +44,8 @@ func (d *Dir) RepairRingKey(isCorrect func(key []byte) bool) {
 	}
 }
 
-// MakeRingKey makes the file, if there is none.
+// MakeRingKey returns the key in ring.key, and creates the file with a random key if it does not
+// exist.
 func (d *Dir) MakeRingKey() ([]byte, error) {
 	if key, err := d.RingKey(); key != nil || err != nil {
 		return key, err
