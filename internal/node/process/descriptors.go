@@ -7,15 +7,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// metadataFiles is how many files the metadata store may have open at once.
+// metadataFiles is the number of files that the metadata database may have open at the same time.
 const metadataFiles = 1000
 
-// WarnDescriptors tells when a volume comes near the limit of open files: each of its segments
-// stays open. Beyond it the store cannot start.
+// WarnDescriptors logs a warning if the open file limit is too low for the volume in the given
+// directory, whose segment files all stay open. A store with more segments than the limit allows
+// cannot start.
 func WarnDescriptors(volume string, limit uint64, log *zap.Logger) {
 	entries, err := os.ReadDir(volume)
 	if err != nil {
-		return // a new one
+		return // a new volume has no directory yet
 	}
 	segments := 0
 	for _, e := range entries {
@@ -30,16 +31,17 @@ func WarnDescriptors(volume string, limit uint64, log *zap.Logger) {
 	}
 }
 
-// connectionsMax bounds what waiting connections may hold in memory, whatever the
-// limit of descriptors.
+// connectionsMax caps the S3 connections however high the open file limit is, to bound the memory
+// that idle connections use.
 const connectionsMax = 16 << 10
 
-// SpareConnections are beyond the share of the REST port, for health and metrics only.
+// SpareConnections is the number of connections that the REST port accepts beyond its limit. They
+// serve only health checks and metrics.
 const SpareConnections = 16
 
-// ConnectionShares are how many connections each port may have, of a number of descriptors: half
-// for S3, an eighth for REST. The rest is the store's, which fails writes when it cannot open a
-// file; connections cost nothing to those who open them.
+// ConnectionShares returns the connection limits of the ports for a given open file limit: half of
+// it for S3, and an eighth for REST. The remainder is reserved for the store, whose writes fail if
+// it cannot open a file. Without the limits, clients could cheaply use up all descriptors.
 func ConnectionShares(descriptors uint64) (s3, rest int) {
 	n := int(min(descriptors, 2*connectionsMax))
 	return max(n/2, 1), max(n/8, 1)

@@ -4,12 +4,12 @@ package process
 
 import "syscall"
 
-// descriptors is how many files and connections the process may have open; the Go runtime has
-// raised it as far as allowed.
+// Descriptors returns the number of files and connections that the process may have open. The Go
+// runtime has already raised this limit as far as allowed.
 func Descriptors() uint64 {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
-		return 1024 // the usual least
+		return 1024 // the usual default limit
 	}
 	return uint64(r.Cur)
 }

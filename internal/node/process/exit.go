@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Exit prints a fatal error and ends the process with status 1, also if standard error is blocked.
+// Exit prints a fatal error and ends the process with status 1, even if writing to standard error
+// blocks.
 func Exit(err error) {
 	time.AfterFunc(2*time.Second, func() { os.Exit(1) })
 	fmt.Fprintln(os.Stderr, "minikv: fatal:", err)

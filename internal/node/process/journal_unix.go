@@ -9,9 +9,10 @@ import (
 	"syscall"
 )
 
-// IntoJournal says that w is systemd's journal, which keeps what it gets and shows it to others.
-// JOURNAL_STREAM is device and inode of standard error when that goes there, else of standard
-// output (systemd.exec(5)); a shell or a pipe in between leaves the variable and has other ones.
+// IntoJournal reports whether w writes to the systemd journal, which stores its input and shows it
+// to other users. stream is the value of JOURNAL_STREAM: the device and inode of standard error if
+// that goes to the journal, or else of standard output (systemd.exec(5)). The variable alone proves
+// nothing, because it is inherited when a shell or a pipe redirects the output.
 func IntoJournal(w io.Writer, stderr *os.File, stream string) bool {
 	f, ok := w.(*os.File)
 	if !ok || stream == "" {
@@ -20,11 +21,11 @@ func IntoJournal(w io.Writer, stderr *os.File, stream string) bool {
 	if fileID(f) == stream {
 		return true
 	}
-	st, err := f.Stat() // both may go there by sockets of their own
+	st, err := f.Stat() // stdout and stderr may each have their own socket to the journal
 	return err == nil && st.Mode()&os.ModeSocket != 0 && fileID(stderr) == stream
 }
 
-// fileID is DEVICE:INODE; empty: not known.
+// fileID returns "DEVICE:INODE" for a file, or "" if they are unknown.
 func fileID(f *os.File) string {
 	st, err := f.Stat()
 	if err != nil {

@@ -11,19 +11,20 @@ import (
 	"go.uber.org/zap"
 )
 
-// Manager is the service manager that started this process and wants to hear how it does
-// (sd_notify(3)): systemd, or one that speaks as it does. Without one every call does nothing.
+// Manager sends status notifications (sd_notify(3)) to the service manager that started this
+// process: systemd, or another one with the same protocol. If there is none, its methods do
+// nothing.
 type Manager struct {
 	log     *zap.Logger
 	enabled bool
 }
 
-// ServiceManager finds it in the environment.
+// ServiceManager returns the Manager for the socket that NOTIFY_SOCKET names.
 func ServiceManager(log *zap.Logger) *Manager {
 	return &Manager{log: log, enabled: os.Getenv("NOTIFY_SOCKET") != ""}
 }
 
-// Listens says whether there is one.
+// Listens reports whether a service manager receives the notifications.
 func (m *Manager) Listens() bool { return m.enabled }
 
 func (m *Manager) notify(lines ...string) {
@@ -35,29 +36,30 @@ func (m *Manager) notify(lines ...string) {
 	}
 }
 
-// Status is one line for people: `systemctl status` shows it.
+// Status sets the line of text that `systemctl status` shows.
 func (m *Manager) Status(line string) { m.notify(status(line)) }
 
 func status(line string) string { return "STATUS=" + strings.Join(strings.Fields(line), " ") }
 
-// Ready says that the start, or the reading of new settings, is over.
+// Ready notifies the service manager that the start or a reload has finished, and sets the status
+// line.
 func (m *Manager) Ready(line string) { m.notify(daemon.SdNotifyReady, status(line)) }
 
-// Reloading says that settings are read again, until Ready. The time tells systemd that this
-// answers its latest wish.
+// Reloading notifies the service manager that a reload has begun. Ready ends it. The notification
+// includes the time, from which systemd knows that it follows its latest reload request.
 func (m *Manager) Reloading() {
 	m.notify(daemon.SdNotifyReloading, fmt.Sprintf("MONOTONIC_USEC=%d", monotonic().Microseconds()))
 }
 
-// Stopping says that the process ends by itself, within a time that settings may have made
-// longer than the manager's.
+// Stopping notifies the service manager that the process is shutting down. It extends the manager's
+// stop timeout to within, because the settings may allow a longer shutdown than the unit does.
 func (m *Manager) Stopping(line string, within time.Duration) {
 	m.notify(daemon.SdNotifyStopping, status(line), fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", within.Microseconds()))
 }
 
-// Watch tells the watchdog, where there is one, that the process is alive, each time that alive has
-// returned, until ctx ends. One that does not return is what the watchdog is for: it ends the
-// process, and Go's runtime writes down where every goroutine stood.
+// Watch periodically calls alive and then notifies the watchdog, until ctx is canceled. It returns
+// immediately if no watchdog is configured. If alive hangs, the watchdog aborts the process, and
+// the Go runtime prints the stacks of all goroutines.
 func (m *Manager) Watch(ctx context.Context, alive func()) {
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// fakeManager is a service manager that hears what a process tells it.
+// fakeManager returns a Manager that is connected to a test socket, and a function that reads the
+// next notification from it.
 func fakeManager(t *testing.T) (*Manager, func() string) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
@@ -44,7 +45,7 @@ func TestManagerSendsNotifications(t *testing.T) {
 	nobody.Ready("")
 }
 
-// A process that stands still is not said to be alive.
+// The watchdog is not notified while the liveness check hangs.
 func TestWatchdogIsNotifiedOnlyAfterAliveReturns(t *testing.T) {
 	m, heard := fakeManager(t)
 	t.Setenv("WATCHDOG_USEC", "40000")
@@ -56,7 +57,7 @@ func TestWatchdogIsNotifiedOnlyAfterAliveReturns(t *testing.T) {
 	}()
 	for range 3 {
 		<-asked
-		m.Status("nothing before it") // would come second, had the watchdog been fed
+		m.Status("nothing before it") // this would arrive second if the watchdog had been notified
 		require.Equal(t, "STATUS=nothing before it", heard())
 		answer <- struct{}{}
 		require.Equal(t, "WATCHDOG=1", heard())

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// LimitMemory sets the runtime's soft limit: GOMEMLIMIT, which the runtime has read by itself, else
-// the setting, else 90 % of the cgroup's limit.
+// LimitMemory sets the runtime's soft memory limit to bytes or, if bytes is 0, to 90 % of the
+// cgroup's limit. It does nothing if GOMEMLIMIT is set, which the runtime has already applied.
 func LimitMemory(bytes int64, log *zap.Logger) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -29,9 +29,10 @@ func LimitMemory(bytes int64, log *zap.Logger) {
 	log.Info("memory limit", zap.Int64("bytes", bytes))
 }
 
-// cgroupLimit is the lowest limit of memory of the process's cgroups and those above them, of
-// version 2 and 1. In a container the paths are often the host's; what is mounted is the
-// container's own group, which is the last to be looked at.
+// cgroupLimit returns the lowest memory limit of the process's cgroups and their ancestors, for
+// cgroup v1 and v2. In a container, the listed paths are often those of the host, while the
+// container's own cgroup is mounted at the root. The walk up the path ends there, and so still
+// finds the limit.
 func cgroupLimit(self, root string) (bytes int64, ok bool) {
 	b, err := os.ReadFile(self)
 	if err != nil {
@@ -61,7 +62,8 @@ func cgroupLimit(self, root string) (bytes int64, ok bool) {
 	return bytes, ok
 }
 
-// unlimited is at most what version 1 says without a limit: the largest number of whole pages.
+// unlimited is the threshold from which a value means "no limit". For that, cgroup v1 reports the
+// largest int64 that is a multiple of the page size.
 const unlimited = math.MaxInt64 &^ (1<<20 - 1)
 
 func readLimit(name string) (int64, bool) {
@@ -69,23 +71,23 @@ func readLimit(name string) (int64, bool) {
 	if err != nil {
 		return 0, false
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64) // "max" is no number
+	n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64) // "max", which means no limit, fails to parse
 	return n, err == nil && n > 0 && n < unlimited
 }
 
 // Caches are the sizes of a coordinator's caches, in bytes. Zero means the default.
 type Caches struct {
-	MemTable int64 // one of the three memtables of the metadata
+	MemTable int64 // each of the metadata's three memtables
 	Blocks   int64 // the block cache of the metadata
-	Log      int64 // the newest entries of the Raft log
+	Log      int64 // the cache of the newest entries of the Raft log
 }
 
-// CachesForLimit sizes the caches by the limit that LimitMemory has set.
+// CachesForLimit returns the cache sizes for the memory limit that LimitMemory has set.
 func CachesForLimit() Caches { return cachesFor(debug.SetMemoryLimit(-1)) }
 
-// cachesFor gives the caches about a quarter of a limit of up to 1 GiB, where they reach their
-// defaults. The rest is for requests, the volume's index, and garbage. Of a higher limit, the block
-// cache gets an eighth of the excess.
+// cachesFor returns the cache sizes for a memory limit. Up to a limit of 1 GiB, at which they reach
+// their default sizes, the caches get about a quarter of it. The remainder is for requests, the
+// volume's index and garbage. The block cache also gets an eighth of any memory above 1 GiB.
 func cachesFor(limit int64) Caches {
 	const full, least = 1 << 30, 64 << 20
 	if limit == math.MaxInt64 {

@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// monotonic is CLOCK_MONOTONIC, which systemd reads as well.
+// monotonic returns the time of CLOCK_MONOTONIC, the clock that systemd also uses.
 func monotonic() time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // which every Linux has
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // every Linux kernel has this clock
 	return time.Duration(t.Nano())
 }

@@ -4,4 +4,4 @@ package process
 
 import "time"
 
-func monotonic() time.Duration { return 0 } // nobody there asks for it
+func monotonic() time.Duration { return 0 } // only systemd on Linux uses this time

@@ -6,13 +6,12 @@ import (
 	"sync"
 )
 
-// SpareProcessor lets one more goroutine run than there are processors, for nodes that write logs.
-// A goroutine that syncs a file stands in the kernel for some hundred microseconds, and the runtime
-// notices only after a while that it may give its place to another one. On two cores the logs of
-// volume and coordinator, syncing at the same time, left nobody to serve requests: PUT of 1 KiB
-// with 16 clients made 5,400 per second, and 6,980 with the spare. More than one gained nothing,
-// nor did fewer processors than there are, a GOGC of 400, or a profile for the compiler. GOMAXPROCS
-// in the environment is left as it is. Once a process.
+// SpareProcessor raises GOMAXPROCS by one, for nodes that sync log files. A goroutine in fsync
+// blocks in the kernel for a few hundred microseconds, and the runtime is slow to hand its
+// processor to another goroutine. On two cores, a volume and a coordinator that sync at the same
+// time would leave no processor for requests. Adding more than one gains nothing.
+//
+// Only the first call has an effect, and none does if GOMAXPROCS is set in the environment.
 var SpareProcessor = sync.OnceFunc(addProcessor)
 
 func addProcessor() {

@@ -20,15 +20,15 @@ func filePages(t *testing.T) int {
 	return n
 }
 
-// TestForgetStart: fewer pages of the program are resident, and it runs on.
+// After ForgetStart, fewer pages of the executable are resident, and the process keeps running.
 func TestForgetStart(t *testing.T) {
 	before := filePages(t)
 	ForgetStart()
 	require.Less(t, filePages(t), before)
 }
 
-// TestForgetStartKeepsWhatWasWritten: a dynamic linker writes into pages of the program and then
-// makes them read-only, and a debugger writes into its text.
+// ForgetStart must keep modified pages of the executable. A dynamic linker writes to such pages and
+// then makes them read-only, and a debugger writes to the code.
 func TestForgetStartKeepsWhatWasWritten(t *testing.T) {
 	f, err := os.Open("/proc/self/exe")
 	require.NoError(t, err)

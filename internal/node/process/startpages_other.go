@@ -2,5 +2,5 @@
 
 package process
 
-// ForgetStart does nothing here.
+// ForgetStart does nothing on this platform.
 func ForgetStart() {}
