@@ -12,8 +12,8 @@ type statement struct {
 	Resource  string
 }
 
-// AnonymousPolicy is the policy of a bucket that lets everybody download, upload, or both (public),
-// as `mc anonymous set` has these words.
+// AnonymousPolicy returns a bucket policy that allows anonymous access. word is "download",
+// "upload" or "public" (both), as for `mc anonymous set`.
 func AnonymousPolicy(bucket, word string) string {
 	var onBucket, onObjects []string
 	if word != "upload" {
@@ -32,7 +32,7 @@ func AnonymousPolicy(bucket, word string) string {
 		{"Allow", "*", onObjects, "arn:aws:s3:::" + bucket + "/*"},
 	}})
 	if err != nil {
-		panic(err) // of texts alone
+		panic(err) // marshaling only strings cannot fail
 	}
 	return string(text)
 }

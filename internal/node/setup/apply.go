@@ -15,32 +15,33 @@ import (
 	"minikv/internal/errs"
 )
 
-// Store is where a plan is carried out, as root.
+// Store holds the gateway's services through which a Worker applies a plan, acting as root.
 type Store struct {
 	Objects    *objects.Objects
 	Identities *identity.Directory
 	Callers    *callers.Callers
 	Root       *iam.Account
-	Region     string // of new buckets
+	Region     string // the region of new buckets
 	Log        *zap.Logger
-	// Did is told of each change, for the audit log: of a bucket, or of the ARN of a
-	// user, group or policy.
+	// Did is called with each change, for the audit log. It receives either the name of a bucket, or
+	// the ARN of a user, group or policy.
 	Did func(action iam.Action, bucket, arn string)
 }
 
-// Worker carries a plan out.
+// Worker applies a Plan to a Store.
 type Worker struct {
 	Store
 	plan     *Plan
-	logged   map[string]bool // lines of the log
-	retryErr error           // why something could not be made yet
+	logged   map[string]bool // the warnings that have already been logged
+	retryErr error           // the last transient error of the current Apply
 }
 
-// New makes a Worker.
+// New returns a Worker that applies p to s.
 func New(p *Plan, s Store) *Worker { return &Worker{Store: s, plan: p, logged: make(map[string]bool)} }
 
-// Apply adds what is missing. An error says why something could not be made yet, such as for want
-// of room or of a leader: apply it again. What can't be made at all is told by the log.
+// Apply creates the parts of the plan that are missing. It returns an error after a transient
+// failure, such as a full disk or a missing leader, and should then be called again. Permanent
+// failures are only logged.
 func (w *Worker) Apply(ctx context.Context) error {
 	w.retryErr = nil
 	for i := range w.plan.Policies {
@@ -66,14 +67,16 @@ func (w *Worker) applyOne(ctx context.Context, kind, name string, make func() er
 	err := make()
 	switch {
 	case err == nil:
-	case isTransient(err) || w.retryErr != nil && errs.KindOf(err) == errs.Other: // what it needs may lack only for now
+	// After a transient failure, an unclassified error is also retried, because this item may depend
+	// on the one that has not been created yet.
+	case isTransient(err) || w.retryErr != nil && errs.KindOf(err) == errs.Other:
 		w.retryErr = errs.Wrap("creating the "+kind+" "+name, err)
 	default:
 		w.warnOnce(kind, name, "cannot be created: "+errs.Plain(err))
 	}
 }
 
-// isTransient says that an error may be another the next time.
+// isTransient reports whether a retry may succeed after err.
 func isTransient(err error) bool {
 	var e *identity.Error
 	if errors.As(err, &e) {
@@ -87,7 +90,7 @@ func isTransient(err error) bool {
 	return false
 }
 
-// warnOnce writes a line once, however often the plan is carried out.
+// warnOnce logs a warning only once, however often the plan is applied.
 func (w *Worker) warnOnce(kind, name, line string) {
 	if key := strings.Join([]string{kind, name, line}, "\n"); !w.logged[key] {
 		w.logged[key] = true
@@ -95,12 +98,12 @@ func (w *Worker) warnOnce(kind, name, line string) {
 	}
 }
 
-// warnDiffers tells what stays as it is, though the plan has it otherwise.
+// warnDiffers logs that an existing item differs from the plan and is left unchanged.
 func (w *Worker) warnDiffers(kind, name, line string) {
 	w.warnOnce(kind, name, line+"; left unchanged")
 }
 
-// recordChange tells of a change.
+// recordChange logs a change and passes it to the audit log.
 func (w *Worker) recordChange(kind, name, line string, action iam.Action) {
 	w.Log.Info("setup: "+line, zap.String(kind, name))
 	if kind == "bucket" {
@@ -112,7 +115,8 @@ func (w *Worker) recordChange(kind, name, line string, action iam.Action) {
 
 type request map[string]any
 
-// callIdentity does a verb as root.
+// callIdentity runs an action of the identity directory, such as IAM's CreateUser, as root, and
+// decodes the result as an A.
 func callIdentity[A any](ctx context.Context, w *Worker, service, verb string, q request) (A, error) {
 	var a A
 	text, err := json.Marshal(q)
@@ -131,7 +135,8 @@ func callIdentity[A any](ctx context.Context, w *Worker, service, verb string, q
 
 type none struct{}
 
-// create does a verb that makes something, and says whether it did: it may be there.
+// create runs an action that creates an entity. made is false, with no error, if the entity already
+// exists.
 func (w *Worker) create(ctx context.Context, service, verb string, q request) (made bool, err error) {
 	_, err = callIdentity[none](ctx, w, service, verb, q)
 	var e *identity.Error

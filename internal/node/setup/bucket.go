@@ -21,7 +21,8 @@ func (w *Worker) rootAsk(action iam.Action, bucket string) objects.Ask {
 	return objects.Ask{Who: w.Root, Action: action, Bucket: object.Bucket(bucket)}
 }
 
-// serviceAsk is the server's own question, which no policy denies.
+// serviceAsk returns an authorization request for the server itself to read a bucket, which no
+// policy can deny.
 func serviceAsk(bucket string) objects.Ask {
 	return objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(bucket)}
 }
@@ -52,7 +53,7 @@ func (w *Worker) bucket(ctx context.Context, b *Bucket) error {
 
 func (w *Worker) newBucket(ctx context.Context, b *Bucket) (*metapb.BucketRow, error) {
 	row, err := w.Objects.CreateBucket(ctx, w.rootAsk(iam.CreateBucket, b.Name), &metapb.CreateBucket{Owner: w.Root.CanonicalID, Region: w.Region, ObjectLock: b.Locked}, nil)
-	if errs.Is(err, errs.BucketOwned) { // another gateway was faster
+	if errs.Is(err, errs.BucketOwned) { // another gateway has just created the bucket
 		return w.Objects.Bucket(ctx, serviceAsk(b.Name))
 	}
 	if err == nil {
@@ -61,7 +62,7 @@ func (w *Worker) newBucket(ctx context.Context, b *Bucket) (*metapb.BucketRow, e
 	return row, err
 }
 
-// permit asks for a change of a bucket.
+// permit authorizes root to change a bucket with the given action.
 func (w *Worker) permit(ctx context.Context, b *Bucket, action iam.Action) (objects.Permit, error) {
 	return w.Objects.Allow(ctx, w.rootAsk(action, b.Name))
 }
@@ -104,7 +105,7 @@ func (w *Worker) lock(ctx context.Context, b *Bucket, row *metapb.BucketRow) err
 	return err
 }
 
-// documents stores those that the bucket has not.
+// documents stores the planned configuration documents that the bucket does not have yet.
 func (w *Worker) documents(ctx context.Context, b *Bucket) error {
 	if len(b.Documents) == 0 {
 		return nil
@@ -152,7 +153,7 @@ func (w *Worker) quota(ctx context.Context, b *Bucket) error {
 		return nil
 	}
 	type answer struct{ Buckets []identity.BucketUsage }
-	a, err := callIdentity[answer](ctx, w, identity.Usage, "ListUsage", request{"Prefix": b.Name, "MaxItems": 1}) // the first is the bucket itself
+	a, err := callIdentity[answer](ctx, w, identity.Usage, "ListUsage", request{"Prefix": b.Name, "MaxItems": 1}) // the bucket sorts first among the names with its prefix
 	if err != nil {
 		return err
 	}

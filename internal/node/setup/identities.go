@@ -34,7 +34,8 @@ func (w *Worker) policy(ctx context.Context, p *Policy) error {
 	return err
 }
 
-// sameJSON says that two texts mean the same to a policy, in which numbers may be texts.
+// sameJSON reports whether two JSON policies are equal, ignoring formatting. Numbers and booleans
+// equal their string forms, as they do in a policy.
 func sameJSON(a, b []byte) bool {
 	var x, y any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
@@ -70,7 +71,8 @@ func (w *Worker) group(ctx context.Context, g *Group) error {
 	return w.attach(ctx, "Group", g.Name, g.Policies)
 }
 
-// attach gives a user or group the policies that it has not.
+// attach attaches the given policies to a user or group, and logs those that are new. noun is
+// "User" or "Group".
 func (w *Worker) attach(ctx context.Context, noun, name string, policies []string) error {
 	if len(policies) == 0 {
 		return nil
@@ -93,7 +95,8 @@ func (w *Worker) attach(ctx context.Context, noun, name string, policies []strin
 	return err
 }
 
-// attached are the names of the managed policies of a user or group: it has 20 at most.
+// attached returns the names of the managed policies of a user or group. There are at most 20, so
+// one page has them all.
 func (w *Worker) attached(ctx context.Context, noun, name string) (all []string, err error) {
 	type answer struct{ AttachedPolicies []struct{ PolicyName string } }
 	a, err := callIdentity[answer](ctx, w, identity.IAM, "ListAttached"+noun+"Policies", request{noun + "Name": name})
@@ -103,7 +106,8 @@ func (w *Worker) attached(ctx context.Context, noun, name string) (all []string,
 	return all, err
 }
 
-// user gets its key last, so that nobody uses it before all its policies count.
+// user creates a user. Its access key is created last, so that the key cannot be used before all
+// the user's policies apply.
 func (w *Worker) user(ctx context.Context, u *User) error {
 	made, err := w.create(ctx, identity.IAM, "CreateUser", request{"UserName": u.Name})
 	if err != nil {

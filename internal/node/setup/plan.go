@@ -1,10 +1,10 @@
 // Package setup provisions the buckets, users, groups and policies that the settings declare, at
-// each start of a gateway.
+// each start of a gateway. Of parses the settings into a Plan, and Worker.Apply applies it.
 //
-// What is missing is added: a bucket, a user, and also what one that is there has not, such as
-// versions or a policy. What is there otherwise than the settings say stays, and a line of the log
-// tells so. Nothing is removed. So any number of gateways may do it at once, and one that was ended
-// on the way goes on at its next start.
+// Applying a plan only adds what is missing: a whole bucket or user, or a property that an existing
+// one lacks, such as versioning or a policy. An existing value that differs from the plan is logged
+// and left unchanged, and nothing is removed. Any number of gateways may therefore apply a plan
+// concurrently, and a gateway that is interrupted continues at its next start.
 package setup
 
 import (
@@ -13,7 +13,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Plan says what there should be, in the order in which it is made.
+// Plan lists the resources that should exist. They are created in the order of the fields.
 type Plan struct {
 	Policies []Policy
 	Groups   []Group
@@ -21,32 +21,33 @@ type Plan struct {
 	Buckets  []Bucket
 }
 
-// Policy is a managed one.
+// Policy is a managed IAM policy.
 type Policy struct{ Name, Document string }
 
-// Group of users.
+// Group is an IAM group with the names of its managed policies.
 type Group struct {
 	Name     string
 	Policies []string
 }
 
-// User of root's account, with one key.
+// User is an IAM user in root's account, with one access key.
 type User struct {
 	Name                 string
 	AccessKey, SecretKey string
 	Policies, Groups     []string
 }
 
-// Bucket of root.
+// Bucket is a bucket that root owns, with its configuration.
 type Bucket struct {
 	config.Bucket
-	Retention    *metapb.LockDefault // of new objects; nil: none
+	Retention    *metapb.LockDefault // the default retention of new objects, or nil
 	Documents    documents.Set
 	QuotaBytes   uint64
 	QuotaObjects uint64
 }
 
-// Of reads what the settings ask for. An error names the file and the line.
+// Of returns the plan that the settings declare: the setup setting, and the default buckets that
+// have options. Errors in the setup file name the file and the line.
 func Of(c *config.Config) (*Plan, error) {
 	p, err := Read(c.Setup)
 	if err != nil {
@@ -60,7 +61,7 @@ func Of(c *config.Config) (*Plan, error) {
 	return p, nil
 }
 
-// Empty says that there is nothing to make.
+// Empty reports whether the plan has nothing to create.
 func (p *Plan) Empty() bool {
 	return len(p.Policies)+len(p.Groups)+len(p.Users)+len(p.Buckets) == 0
 }

@@ -15,7 +15,8 @@ import (
 	"minikv/internal/units"
 )
 
-// Read reads the file of a name, or a text that is YAML itself. "": an empty plan.
+// Read parses the setup setting, which is either a file name or inline YAML. An empty setting gives
+// an empty plan.
 func Read(setting string) (*Plan, error) {
 	text, name := []byte(setting), "setup"
 	if !strings.Contains(setting, "\n") && !strings.Contains(setting, ": ") {
@@ -108,7 +109,8 @@ func (p *Plan) readUser(f *file) func(*yaml.Node) {
 	}
 }
 
-// loadSecret takes the secret from where it is: the file itself, another one, or a variable.
+// loadSecret sets the user's secret key from the file secretFile or the environment variable env,
+// unless it is given inline. Exactly one of the three must be set.
 func (u *User) loadSecret(secretFile, env string) error {
 	given := 0
 	for _, s := range []string{u.SecretKey, secretFile, env} {
@@ -133,7 +135,7 @@ func (u *User) loadSecret(secretFile, env string) error {
 	return nil
 }
 
-// refuseDuplicate refuses a second one of a name; names have no case.
+// refuseDuplicate records an error if the names a and b are equal, ignoring case.
 func (f *file) refuseDuplicate(at *yaml.Node, what, a, b string) {
 	if strings.EqualFold(a, b) {
 		f.fail(at, "%s %q appears twice", what, b)

@@ -10,7 +10,7 @@ import (
 	"minikv/internal/config"
 )
 
-// What is wrong is told with its line and its cause, all at once.
+// Read reports all errors of a file together, each with its line and its cause.
 func TestErrorsNameTheirLine(t *testing.T) {
 	t.Setenv("EMPTY", "")
 	for _, c := range []struct{ text, told string }{
@@ -47,7 +47,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 	require.ErrorContains(t, err, "setup:2: users: not a list")
 }
 
-// Texts are taken as they are written, and JSON is YAML.
+// Scalars are read exactly as they are written, and a JSON file is accepted as YAML.
 func TestPlansAreTakenAsWritten(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "setup.json")
 	require.NoError(t, os.WriteFile(name, []byte(`{"users": [{"name": "0123", "secret_key": "0123456789"}], "buckets": ["2024-01-01"]}`), 0o600))

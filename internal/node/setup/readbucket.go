@@ -13,7 +13,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// What a bucket's lists look like, for who has not met them.
+// Examples of the expected form of a bucket's configuration, for error messages.
 const (
 	lifecycleForm = "rules such as {Expiration: {Days: 30}, Filter: {Prefix: tmp/}}, as `aws s3api put-bucket-lifecycle-configuration` takes them"
 	corsForm      = "rules such as {AllowedOrigins: ['*'], AllowedMethods: [GET]}, as `aws s3api put-bucket-cors` takes them"
@@ -65,7 +65,8 @@ func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 	}
 }
 
-// add puts a bucket into the plan. One that is there already was in the file.
+// add adds a bucket to the plan, and converts its anonymous access to a policy. It returns an error
+// if the plan already has a bucket with that name.
 func (p *Plan) add(b Bucket) error {
 	if slices.ContainsFunc(p.Buckets, func(o Bucket) bool { return o.Name == b.Name }) {
 		return fmt.Errorf("bucket %q appears twice; allowed: each bucket once, in setup or, with options, in default-buckets", b.Name)
@@ -94,7 +95,8 @@ func (p *Plan) add(b Bucket) error {
 	return nil
 }
 
-// document parses one as if a client had sent it.
+// document parses a bucket configuration as if an S3 client had sent it, and adds it to b. A nil
+// text means that the YAML had the wrong form.
 func (f *file) document(at *yaml.Node, b *Bucket, name string, text []byte, form string) {
 	if text == nil {
 		f.refuse(at, name, form, nil)
@@ -123,9 +125,9 @@ func (f *file) tags(at *yaml.Node) []byte {
 	return s3.AppendTagging(nil, tags)
 }
 
-// rules makes the XML of a list of rules, or of a mapping that has it under its name. A rule of a
-// lifecycle without Status is in force, and one without Filter is for all objects. nil: it is no
-// list.
+// rules converts a list of lifecycle or CORS rules to XML. The list may also be wrapped in a
+// mapping with the single key list. A lifecycle rule without Status is enabled, and one without
+// Filter or Prefix applies to all objects. rules returns nil if the node is not a list of rules.
 func (f *file) rules(at *yaml.Node, root, list string) []byte {
 	v := f.value(at)
 	if m, ok := v.(map[string]any); ok && len(m) == 1 {

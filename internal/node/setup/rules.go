@@ -27,15 +27,17 @@ func (f *file) entries(at *yaml.Node, visit func(key, value *yaml.Node)) {
 	}
 }
 
-// mayBeEmpty says which keys of a lifecycle rule may have an empty value of which kind. Any other
-// empty value would vanish from the rule, which would then expire more objects than were meant.
+// mayBeEmpty lists the keys of a lifecycle rule that may have an empty value, by the kind of the
+// value. Any other empty value would be dropped from the rule, which would then expire more objects
+// than intended.
 var mayBeEmpty = map[yaml.Kind][]string{
 	yaml.ScalarNode:   {"ID", "Prefix", "Value"},
 	yaml.MappingNode:  {"Filter"},
 	yaml.SequenceNode: {"Rules", "Transitions", "NoncurrentVersionTransitions"},
 }
 
-// refuseEmpty refuses the empty values of lifecycle rules. file.value refuses missing ones.
+// refuseEmpty records an error for each empty value in lifecycle rules that mayBeEmpty does not
+// allow. Null values are refused by file.value.
 func (f *file) refuseEmpty(at *yaml.Node) {
 	f.entries(at, func(key, value *yaml.Node) {
 		if value.Tag != null && value.Value == "" && len(value.Content) == 0 && !slices.Contains(mayBeEmpty[value.Kind], key.Value) {
@@ -44,8 +46,8 @@ func (f *file) refuseEmpty(at *yaml.Node) {
 	})
 }
 
-// inBytes converts the value of a key that is a size, such as 1.5MB, to the number that S3 takes.
-// It returns other values as they are.
+// inBytes converts the value of a size key, such as 1.5MB, to the number of bytes that S3 expects.
+// It returns the values of other keys unchanged.
 func (f *file) inBytes(key *yaml.Node, value any) any {
 	text, _ := value.(string)
 	if text == "" || key.Value != "ObjectSizeGreaterThan" && key.Value != "ObjectSizeLessThan" {
@@ -59,8 +61,8 @@ func (f *file) inBytes(key *yaml.Node, value any) any {
 	return strconv.FormatInt(n, 10)
 }
 
-// ruleKeys are the keys of documents as the AWS CLI spells them. They only serve to explain why a
-// document was refused.
+// ruleKeys lists the valid keys of each kind of document, as the AWS CLI spells them. They are only
+// used to explain why a document was refused.
 var ruleKeys = map[string]string{
 	"lifecycle": "Rules ID Status Prefix Filter And Tag Tags Key Value ObjectSizeGreaterThan ObjectSizeLessThan Expiration Date Days " +
 		"ExpiredObjectDeleteMarker Transition Transitions StorageClass NoncurrentVersionTransition NoncurrentVersionTransitions " +
@@ -70,8 +72,8 @@ var ruleKeys = map[string]string{
 	"retention": "Mode Days Years",
 }
 
-// refuse reports a document that has not the right form. It names the unknown keys, or else the
-// place at which the parser stopped. err may be nil.
+// refuse records an error for a malformed document. The message names the unknown keys, or else the
+// element at which the parser stopped. err is the parser's error, and may be nil.
 func (f *file) refuse(at *yaml.Node, name, form string, err error) {
 	before := len(f.errs)
 	if known := strings.Fields(ruleKeys[name]); len(known) > 0 {

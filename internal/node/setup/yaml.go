@@ -12,21 +12,23 @@ import (
 	"minikv/gateway/s3"
 )
 
-// file is one that is being read. What is wrong is collected with its line.
+// file holds the state of parsing one setup file. It collects all errors, each with its line
+// number.
 type file struct {
 	name    string
 	errs    []error
-	aliases int // aliases, which may stand in one another
+	aliases int // the number of YAML aliases followed so far, including nested ones
 }
 
-// aliasesMax keeps a small file from growing into a large one.
+// aliasesMax limits the YAML aliases that are followed, so that a small file cannot expand into a
+// huge one.
 const aliasesMax = 10000
 
 func (f *file) fail(n *yaml.Node, format string, args ...any) {
 	f.errs = append(f.errs, fmt.Errorf("%s:%d: %s", f.name, n.Line, fmt.Sprintf(format, args...)))
 }
 
-// resolve is what an alias stands for.
+// resolve returns the node that a YAML alias refers to, or n if it is not an alias.
 func (f *file) resolve(n *yaml.Node) *yaml.Node {
 	for n.Kind == yaml.AliasNode {
 		if f.aliases++; f.aliases > aliasesMax {
@@ -40,14 +42,14 @@ func (f *file) resolve(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// fields are those of a mapping, by who reads them.
+// fields maps the allowed keys of a YAML mapping to the functions that read their values.
 type fields map[string]func(at *yaml.Node)
 
-// null is the tag of a key without a value, as a template leaves it whose variable is not set.
+// null is the YAML tag of a missing value, such as a template produces from an unset variable.
 const null = "!!null"
 
-// protections are the keys that must not be left without a value: the bucket would silently lack a
-// protection or a limit. Other keys without a value count as absent.
+// protections are the keys that must not be left without a value, because the bucket would silently
+// lack a protection or a limit. Other keys without a value count as absent.
 var protections = []string{"versioned", "locked", "retention", "policy", "quota", "quota_objects"}
 
 // labels are the keys in policies and rules that have no effect, and so may lack a value.
@@ -89,7 +91,8 @@ func (f *file) list(n *yaml.Node, what string, each func(*yaml.Node)) {
 	}
 }
 
-// text reads a value as it is written: 0123 keeps its zero.
+// text returns a function that reads a scalar exactly as it is written, so 0123 keeps its leading
+// zero.
 func (f *file) text(into *string, what string) func(*yaml.Node) {
 	return func(at *yaml.Node) {
 		n := f.resolve(at)
@@ -123,8 +126,9 @@ func (f *file) boolean(into *bool, what string) func(*yaml.Node) {
 	}
 }
 
-// value is what a node says, with all scalars as texts: YAML would make a date of a policy's
-// version. It refuses missing values and repeated keys, since either can widen a rule.
+// value converts a node to maps, slices and strings. All scalars stay strings, because YAML would
+// turn a policy's version into a date. Missing values and repeated keys are errors, since either
+// can widen a rule.
 func (f *file) value(at *yaml.Node) any {
 	n := f.resolve(at)
 	switch n.Kind {
@@ -154,7 +158,8 @@ func (f *file) value(at *yaml.Node) any {
 	return n.Value
 }
 
-// json reads a document that is JSON elsewhere: as YAML, or as a text that has the JSON.
+// json returns the JSON text of a document, such as a policy, that is written either as YAML or as
+// a string containing JSON.
 func (f *file) json(at *yaml.Node) string {
 	v := f.value(at)
 	if s, ok := v.(string); ok {
@@ -167,7 +172,8 @@ func (f *file) json(at *yaml.Node) string {
 	return string(text)
 }
 
-// appendXML writes a value that the AWS CLI takes as S3 takes it: a list Rules has elements Rule.
+// appendXML converts a value in the AWS CLI's form to S3's XML. The elements of a list get its name
+// in the singular, so a list Rules becomes Rule elements.
 func appendXML(dst []byte, name string, v any) []byte {
 	switch v := v.(type) {
 	case map[string]any:
@@ -185,7 +191,8 @@ func appendXML(dst []byte, name string, v any) []byte {
 	return s3.AppendElement(dst, name, fmt.Sprint(v))
 }
 
-// validXMLNames are names that XML can have: keys of the file become some.
+// validXMLNames reports whether all keys in v consist only of ASCII letters. appendXML uses the
+// keys as element names.
 func validXMLNames(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
