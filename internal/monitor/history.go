@@ -13,9 +13,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The history has two resolutions.
+// The history has two resolutions: fine samples for the last six hours, and coarse ones for longer.
 const (
-	fineStep    = 10 // seconds
+	fineStep    = 10 // in seconds, like the other two
 	fineSeconds = 6 * 3600
 	coarseStep  = 300
 )
@@ -48,7 +48,8 @@ func (t *tier) add(s sample) {
 	t.samples = t.samples[max(0, len(t.samples)-t.capacity):]
 }
 
-// History holds the samples of one node. Safe for concurrent use.
+// History holds the metric samples of one node, for the graphs of recent activity. It is safe for
+// concurrent use.
 type History struct {
 	mu           sync.Mutex
 	fine, coarse tier
@@ -56,7 +57,8 @@ type History struct {
 	file historyFile // used only by Record
 }
 
-// OpenHistory loads the history from a file. A damaged file costs samples, never the start.
+// OpenHistory loads the history from a file. If the file is damaged, samples are lost, but the node
+// still starts.
 func OpenHistory(fs vfs.FS, path string, log *zap.Logger) *History {
 	h := &History{
 		fine:   tier{step: fineStep, capacity: fineSeconds / fineStep},
@@ -74,8 +76,8 @@ func (h *History) add(s *sample) {
 	h.coarse.add(*s)
 }
 
-// Record takes a sample at each multiple of ten seconds, and a last one when ctx ends. measure
-// reports the gauges of the node's roles and must not block.
+// Record takes a sample at each multiple of ten seconds, and a last one when ctx is canceled.
+// measure reports the gauges of the node's roles and must not block.
 func (h *History) Record(ctx context.Context, requests *Requests, measure func(set func(Gauge, uint64))) {
 	since := time.Now()
 	cpuBefore, _, _ := processUsage()
@@ -83,7 +85,7 @@ func (h *History) Record(ctx context.Context, requests *Requests, measure func(s
 		end := roundUp(time.Now().Unix()+1, fineStep)
 		_ = pace.Sleep(ctx, time.Until(time.Unix(end, 0)))
 		now := time.Now()
-		if late := now.Unix() - end; late >= fineStep || late < -fineStep { // frozen, or the clock was set
+		if late := now.Unix() - end; late >= fineStep || late < -fineStep { // the process was suspended, or the clock was changed
 			end = now.Unix() / fineStep * fineStep
 		}
 		s := &sample{end: end, millis: uint64(max(1, now.Sub(since).Milliseconds()))}
@@ -110,11 +112,12 @@ func processUsage() (cpu, memory uint64, ok bool) {
 	return uint64(stat.CPUTime() * 1000), uint64(stat.ResidentMemory()), err == nil
 }
 
-// historyQuery asks for the intervals of a length that end at multiples of it.
+// historyQuery requests a node's samples, merged into intervals of Step seconds that end at
+// multiples of Step. Times are in Unix seconds.
 type historyQuery struct {
 	Step   int64 `json:"step"`
 	First  int64 `json:"first"` // end of the first interval
-	Last   int64 `json:"last"`  // no later sample counts
+	Last   int64 `json:"last"`  // later samples are left out
 	Coarse bool  `json:"coarse"`
 }
 

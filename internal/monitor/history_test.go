@@ -12,9 +12,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-const epoch = 1_800_000_000 // a multiple of both steps
+const epoch = 1_800_000_000 // a multiple of fineStep and coarseStep
 
-// getSample is ten seconds with some GET requests of one duration.
+// getSample returns a sample of ten seconds with n GET requests that each took the same time.
 func getSample(end int64, n uint64, took time.Duration) *sample {
 	s := &sample{end: end, millis: 10_000}
 	s.set(Gateway, 1)

@@ -11,15 +11,16 @@ import (
 	"minikv/internal/vfs"
 )
 
-// The history file is a list of records: CRC32C of the rest (4 bytes), length of the sample (2),
-// kind (1) and a packed sample. New samples are appended without fsync. When the file has grown
-// enough, it is replaced by one that has only the samples in memory.
+// The history file is a sequence of records. Each has a CRC32C of the rest of the record (4 bytes),
+// the length of the sample (2 bytes), the record's kind (1 byte) and a packed sample. New samples
+// are appended without fsync. When the file has grown by historySlack, it is rewritten with only
+// the samples that are still in memory.
 const (
 	recordHead = 7
 
 	recordCoarse = 'c'
-	recordFine   = 'f' // already included in the coarse samples
-	recordNew    = 'n' // belongs to both tiers
+	recordFine   = 'f' // a fine sample that the coarse records already include
+	recordNew    = 'n' // a sample that is added to both tiers
 
 	historyFileMax = 4 << 20
 	historySlack   = 256 << 10 // bytes that are appended before the file is replaced
@@ -30,8 +31,10 @@ type historyFile struct {
 	path string
 	log  *zap.Logger
 
-	size    int64 // of the valid records
-	limit   int64 // the size at which the file is replaced; 0: with the next sample
+	size int64 // total size of the valid records
+	// limit is the size above which the file is rewritten. If it is 0, the next save rewrites the
+	// file.
+	limit   int64
 	failing bool
 }
 

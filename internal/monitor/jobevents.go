@@ -12,7 +12,7 @@ import (
 func applyEvent(job *ops.JobInfo, event []byte) (finding json.RawMessage) {
 	event = slices.Clone(event)
 	switch job.Operation {
-	case ops.Compact.Name: // the event is a volume that is done
+	case ops.Compact.Name: // each event describes one finished volume
 		var done ops.CompactVolume
 		var all ops.CompactAnswer
 		_, _ = json.Unmarshal(event, &done), json.Unmarshal(job.Progress, &all)

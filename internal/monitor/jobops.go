@@ -11,7 +11,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// cancelWait is how long a node waits for a canceled job to end. It is below askTimeout.
+// cancelWait is how long a node waits for a canceled job to end. It must be less than askTimeout.
 const cancelWait = 3 * time.Second
 
 var callJobs = newNodeCall("job/list", func(m *Monitor, _ context.Context, q *ops.JobListRequest) (*[]ops.JobInfo, error) {

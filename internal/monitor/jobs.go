@@ -18,17 +18,18 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Bounds of the jobs of one node. They keep its file below 4 MiB.
+// The limits on the jobs of one node. They keep the file with the job records below 4 MiB.
 const (
 	jobsRunningMax   = 8
-	jobsKept         = 20 // that have ended
+	jobsKept         = 20 // records of finished jobs
 	findingsMax      = 200
 	findingsBytesMax = 128 << 10
 )
 
 const (
-	jobSaveEvery = 30 * time.Second // while it reports progress
-	// jobStartWait lets job/start report a job that fails at once, such as for a missing bucket.
+	jobSaveEvery = 30 * time.Second // between saves of a job that reports progress
+	// jobStartWait is how long Start waits before it returns, so that it can report a job that fails
+	// immediately, such as for a missing bucket.
 	jobStartWait = 200 * time.Millisecond
 )
 
@@ -37,8 +38,8 @@ var (
 	errShutdown = errors.New("the node was shut down")
 )
 
-// Jobs runs the background jobs of one node, and keeps their records in a file. Safe for concurrent
-// use.
+// Jobs runs the background jobs of one node, and keeps their records in a file. It is safe for
+// concurrent use.
 type Jobs struct {
 	node string
 	fs   vfs.FS
@@ -55,12 +56,13 @@ type job struct {
 	ops.JobInfo // guarded by Jobs.mu
 	owner       *Jobs
 	cancel      context.CancelCauseFunc
-	done        chan struct{} // closed once its end is recorded
+	done        chan struct{} // closed once the job's outcome is recorded
 	saved       time.Time
-	bytes       int // of the findings
+	bytes       int // total size of the findings
 }
 
-// OpenJobs loads the records. A job that was running when its process died becomes interrupted.
+// OpenJobs loads the job records from a file. A job that was running when its process died is
+// marked as interrupted.
 func OpenJobs(node string, fs vfs.FS, path string, log *zap.Logger) *Jobs {
 	j := &Jobs{node: node, fs: fs, path: path, log: log}
 	var records []ops.JobInfo
@@ -84,9 +86,9 @@ func OpenJobs(node string, fs vfs.FS, path string, log *zap.Logger) *Jobs {
 	return j
 }
 
-// Start has caller run an operation in the background, and returns the job's record.
+// Start runs an operation through caller in the background, and returns the job's record.
 func (j *Jobs) Start(q *ops.JobStartRequest, caller ops.Caller) (*ops.JobInfo, error) {
-	spec, _ := ops.Find(q.Operation) // the request was checked
+	spec, _ := ops.Find(q.Operation) // the request has already been validated
 	ctx, cancel := context.WithCancelCause(context.Background())
 	newJob := &job{owner: j, cancel: cancel, done: make(chan struct{}), saved: time.Now(), JobInfo: ops.JobInfo{
 		ID: strings.ToLower(rand.Text()[:12]), Operation: q.Operation, Request: q.Request, Node: j.node,
@@ -111,7 +113,9 @@ func (j *Jobs) Start(q *ops.JobStartRequest, caller ops.Caller) (*ops.JobInfo, e
 	select {
 	case <-newJob.done:
 	case <-wait.C:
-		j.save() // waits for the first write, so that a crash cannot forget a job that was reported
+		// The record must be on disk before the job is reported to the client, so that a crash cannot
+		// lose it.
+		j.save()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -166,7 +170,8 @@ func (one *job) Event(event []byte) error {
 // Chunk implements ops.Sink.
 func (*job) Chunk([]byte) error { return nil }
 
-// end records the outcome. stopped is why the job's context ended, if it has.
+// end records the job's outcome. stopped is the cause of the cancellation of the job's context, or
+// nil.
 func (one *job) end(result []byte, err, stopped error) (state string) {
 	one.owner.mu.Lock()
 	defer one.owner.mu.Unlock()
@@ -186,7 +191,8 @@ func (one *job) end(result []byte, err, stopped error) (state string) {
 	return one.State
 }
 
-// save writes all records. A failure does not stop a job: compaction must work on a full disk.
+// save writes all records to the file. A failure is only logged, because jobs such as compaction
+// must work on a full disk.
 func (j *Jobs) save() {
 	j.saving.Lock()
 	defer j.saving.Unlock()
@@ -205,7 +211,8 @@ func (j *Jobs) save() {
 	}
 }
 
-// list returns all records without their findings, or the one with an ID with them.
+// list returns the record with the given ID, including its findings. If id is empty, it returns all
+// records without their findings.
 func (j *Jobs) list(id string) (records []ops.JobInfo) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -221,7 +228,8 @@ func (j *Jobs) list(id string) (records []ops.JobInfo) {
 	return records
 }
 
-// stop ends the job with an ID, or all jobs, and waits until ctx ends.
+// stop cancels the job with the given ID, or all jobs if id is empty. It waits until they have
+// ended or ctx is canceled.
 func (j *Jobs) stop(ctx context.Context, id string, why error) {
 	j.mu.Lock()
 	jobs := slices.DeleteFunc(slices.Clone(j.jobs), func(one *job) bool { return id != "" && one.ID != id })

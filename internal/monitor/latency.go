@@ -7,7 +7,7 @@ import (
 )
 
 // The upper bounds of the latency buckets grow by a factor of √2, from 50 µs to about 10 minutes.
-// They are part of the history file and of the calls between nodes.
+// They must not change, because the history file and the calls between nodes depend on them.
 const (
 	latencyBuckets = 48
 	latencyFirst   = 50 * time.Microsecond

@@ -13,9 +13,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// Level is the log level of a node: the configured one, or a temporary one that ends by itself.
+// Level is the log level of a node: the configured level, or a temporary one that expires.
 type Level struct {
-	// Logger reports changes of the level. Set it before the first one.
+	// Logger logs the changes of the level. It must be set before the first change.
 	Logger *zap.Logger
 
 	effective zap.AtomicLevel
@@ -23,16 +23,17 @@ type Level struct {
 	mu         sync.Mutex
 	configured zapcore.Level
 	temporary  zapcore.Level
-	until      time.Time // zero: there is no temporary level
+	until      time.Time // when the temporary level expires; zero if there is none
 	timer      *time.Timer
 }
 
-// NewLevel controls effective, whose present value is the configured level.
+// NewLevel returns a Level that controls effective, whose current value becomes the configured
+// level.
 func NewLevel(effective zap.AtomicLevel) *Level {
 	return &Level{Logger: zap.NewNop(), effective: effective, configured: effective.Level()}
 }
 
-// Configure changes the configured level. A temporary level stays until its end.
+// Configure changes the configured level. A temporary level stays in effect until it expires.
 func (l *Level) Configure(level zapcore.Level) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,8 +48,8 @@ func (l *Level) current() zapcore.Level {
 	return l.temporary
 }
 
-// set makes a level temporary for d, or returns to the configured level if d is 0. The caller holds
-// the lock.
+// set applies a temporary level for the duration d, or returns to the configured level if d is 0.
+// The caller must hold l.mu.
 func (l *Level) set(level zapcore.Level, d time.Duration) {
 	if l.timer != nil {
 		l.timer.Stop()
@@ -60,12 +61,13 @@ func (l *Level) set(level zapcore.Level, d time.Duration) {
 		l.timer = time.AfterFunc(d, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if l.until.Equal(until) { // else a later change won the lock first
+			if l.until.Equal(until) { // otherwise a later change has replaced this timer
 				l.set(l.configured, 0)
 			}
 		})
 	}
-	l.effective.SetLevel(min(l.effective.Level(), l.current())) // the line is logged if either level allows it
+	// The message below is logged if either the old or the new level allows it.
+	l.effective.SetLevel(min(l.effective.Level(), l.current()))
 	if d > 0 {
 		l.Logger.Info("the log level was changed temporarily", zap.Stringer("to", level), zap.Duration("for", d))
 	} else {
@@ -74,7 +76,7 @@ func (l *Level) set(level zapcore.Level, d time.Duration) {
 	l.effective.SetLevel(l.current())
 }
 
-// callLevel changes a node's level, unless the request names none, and returns it.
+// callLevel returns a node's log level, after changing it if the request names a new one.
 var callLevel = newNodeCall("log/level", func(m *Monitor, _ context.Context, q *ops.LogLevelRequest) (*ops.NodeLogLevel, error) {
 	l := m.Log.Level
 	l.mu.Lock()

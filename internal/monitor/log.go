@@ -16,19 +16,20 @@ import (
 )
 
 const (
-	logLineMax = 16 << 10 // bytes kept of one line; a panic's stack fits
-	// Request lines have a ring of their own, so that they do not push out the rare lines. It holds
-	// what a busy gateway writes between two reads of a stream.
+	logLineMax = 16 << 10 // bytes kept of one entry; enough for a panic's stack trace
+	// Request lines have their own ring buffer, so that they do not push out the rarer lines. It is
+	// large enough for what a busy gateway logs between two polls of a stream.
 	requestLinesKept = 2048
-	requestLineBytes = 384 // reserved for each, so that keeping one allocates nothing
+	requestLineBytes = 384 // preallocated per line, so that storing one does not allocate
 )
 
-// Log keeps the latest lines of a node's log, and controls its level. It copies the lines as they
-// are written, and parses them only when somebody reads them. Safe for concurrent use.
+// Log keeps the latest lines of a node's log in memory, and controls the log level. It copies the
+// lines as they are written, and parses them only when they are read. It is safe for concurrent
+// use.
 type Log struct {
 	*Level
 	out     io.Writer
-	process string // tells this process from the node's earlier ones
+	process string // random ID that distinguishes this process from earlier ones
 
 	mu    sync.Mutex
 	rings [2]ring // indexed by ringOther and ringRequests
@@ -46,11 +47,11 @@ type ring struct {
 }
 
 type slot struct {
-	number uint64 // among the lines of both rings
+	number uint64 // the line's sequence number across both rings
 	text   []byte
 }
 
-// NewLog returns a Log that passes everything on to out.
+// NewLog returns a Log that also writes all lines to out.
 func NewLog(out io.Writer, level *Level) *Log {
 	l := &Log{Level: level, out: out, process: rand.Text()}
 	l.rings[ringOther].slots = make([]slot, ops.LogLinesKept)
@@ -83,20 +84,21 @@ func (l *Log) Write(p []byte) (int, error) {
 	return l.out.Write(p)
 }
 
-// cursor is a position in the log of a process.
+// cursor is a read position in the log of one process.
 type cursor struct {
 	Process string    `json:"process,omitempty"`
-	Next    [2]uint64 `json:"next"` // for each ring
+	Next    [2]uint64 `json:"next"` // index of the next line to read in each ring
 }
 
-// logQuery reads the lines after a cursor. Without a cursor, it reads the last ones.
+// logQuery requests the log lines after a cursor. Without a cursor, it requests the most recent
+// lines.
 type logQuery struct {
 	Cursor cursor `json:"cursor"`
 	ops.LogRequest
 }
 
-// linesAfter copies the lines after the cursor, in order, and returns a batch with the next cursor
-// and the number of lines that were overwritten unread.
+// linesAfter returns copies of the lines after the query's cursor, in order. The batch that it
+// returns has the next cursor and the number of lines that were overwritten before they were read.
 func (l *Log) linesAfter(q *logQuery) ([]slot, *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,7 +147,7 @@ var callLog = newNodeCall("log", func(m *Monitor, _ context.Context, q *logQuery
 		}
 		lines = lines[max(0, len(lines)-max(last, 0)):]
 	}
-	for _, l := range slices.Backward(lines) { // if not all fit, the oldest are dropped
+	for _, l := range slices.Backward(lines) { // newest first, so that the oldest are dropped if not all fit
 		b.add(newLine(l.Time, ops.LogEvent{Line: l}))
 	}
 	slices.Reverse(b.Lines)
@@ -158,7 +160,7 @@ func (o *operations) log(ctx context.Context, q *ops.LogRequest, send ops.Progre
 	if err != nil {
 		return nil, err
 	}
-	q.NoRequests = q.NoRequests || ops.Viewer(ctx) != "" // they show the keys of all accounts
+	q.NoRequests = q.NoRequests || ops.Viewer(ctx) != "" // request lines show the object keys of all accounts
 	s := &stream{o: o, selection: which, follow: q.Follow, keep: -1}
 	s.read = func(ctx context.Context, node string, before *batch) (*batch, error) {
 		query := logQuery{LogRequest: *q}

@@ -14,17 +14,19 @@ import (
 //	TIME <tab> LEVEL [<tab> LOGGER] <tab> MESSAGE [<tab> {FIELDS}]
 //	{"level":...,"time":...,"logger":...,"message":...,FIELDS}
 
-// headMax is how far into a request line the name of its first field ends at most.
+// headMax is the number of bytes that isRequestLine examines. The name of a request line's first
+// field ends within them.
 const headMax = 128
 
-// beginsEntry tells the first line of an entry from the rest of a message with line breaks.
+// beginsEntry reports whether a line starts a log entry, as opposed to continuing a message that
+// contains line breaks.
 func beginsEntry(text []byte) bool {
 	return bytes.HasPrefix(text, []byte(`{"level":`)) || len(text) > 24 && text[4] == '-' && text[10] == 'T' && text[19] == '.'
 }
 
-// isRequestLine recognizes the line that each request writes, and further lines whose first field
-// is a request ID, such as the keys of a DeleteObjects. Only root may read them. A panic is kept
-// with the rare lines.
+// isRequestLine reports whether text is the line that each request logs, or another line whose
+// first field is a request ID, such as the keys of a DeleteObjects. Only root may read those lines.
+// A panic does not count, so that it is kept with the rarer lines.
 func isRequestLine(text []byte) bool {
 	head := text[:min(len(text), headMax)]
 	has := func(s string) bool { return bytes.Contains(head, []byte(s)) }
@@ -32,8 +34,8 @@ func isRequestLine(text []byte) bool {
 		has(`"request_id":`) && !has("\tpanic\t{") && !has(`"message":"panic",`)
 }
 
-// parseLogLine parses an entry. What it cannot parse, such as the fields of an entry that was cut
-// short, becomes part of the message.
+// parseLogLine parses a log entry. Text that it cannot parse, such as the fields of a truncated
+// entry, becomes part of the message.
 func parseLogLine(text []byte) *ops.LogLine {
 	text = bytes.TrimSuffix(text, []byte("\n"))
 	l := &ops.LogLine{Level: "info"}
@@ -65,7 +67,7 @@ func parseConsoleLine(l *ops.LogLine, text string) {
 
 func parseJSONLine(l *ops.LogLine, text []byte) {
 	d := json.NewDecoder(bytes.NewReader(text))
-	_, _ = d.Token() // the brace
+	_, _ = d.Token() // skip the opening brace
 	for _, want := range []string{"level", "time", "logger", "message"} {
 		if want == "logger" && !bytes.HasPrefix(text[d.InputOffset():], []byte(`,"logger"`)) {
 			continue

@@ -1,14 +1,17 @@
-// Package monitor records what happens on a node, and answers the admin operations that collect
+// Package monitor records what happens on a node, and serves the admin operations that collect
 // those records from all nodes: jobs, metrics history, settings, notification targets, trace, top
 // and log.
 //
-// The node that receives an operation asks every node, itself included, with short calls. Streams
-// repeat their call several times a second, so no node waits for a slow client.
+// A Monitor holds one node's Requests, Log, History and Jobs. Begin reading at Monitor.Operations.
+// The node that receives an operation sends a short call (a nodeCall) to every node, itself
+// included. Streams repeat their call several times a second, so no node waits for a slow client.
 //
-//	M1 A node that does not answer is named in the response.
-//	M2 Lines that a stream loses are counted, and reported to the client.
-//	M3 While nobody watches, a request costs no allocation here.
-//	M4 Nothing here needs a leader or writes to the metadata.
+// The package maintains these invariants:
+//
+//   - M1: A node that does not respond is named in the response.
+//   - M2: Lines that a stream drops are counted and reported to the client.
+//   - M3: While no trace or top is running, recording a request allocates no memory.
+//   - M4: Nothing in this package needs a leader or writes to the metadata.
 package monitor
 
 import (
@@ -28,13 +31,14 @@ type Monitor struct {
 	Log      *Log
 	History  *History
 	Jobs     *Jobs
-	Settings func() []ops.SettingInfo // with this node's values
+	Settings func() []ops.SettingInfo // returns the settings with this node's values
 
 	notifier atomic.Pointer[Notifier]
 }
 
-// nodeCall is a call that one node answers from its own records. Its name and the JSON of its types
-// travel between nodes of different versions, so they may only grow.
+// nodeCall is a call with request type Q and response type A, which a node serves from its own
+// records. Calls are sent between nodes of different releases, so the name must not change, and
+// JSON fields may only be added.
 type nodeCall[Q, A any] struct{ name string }
 
 var nodeCalls = map[string]func(*Monitor, context.Context, []byte) ([]byte, error){}
@@ -54,7 +58,7 @@ func newNodeCall[Q, A any](name string, f func(*Monitor, context.Context, *Q) (*
 	return nodeCall[Q, A]{name}
 }
 
-// Answer answers the call of a node.
+// Answer serves the node-to-node call with the given name. The request and the response are JSON.
 func (m *Monitor) Answer(ctx context.Context, name string, request []byte) ([]byte, error) {
 	f, ok := nodeCalls[name]
 	if !ok {
@@ -63,10 +67,10 @@ func (m *Monitor) Answer(ctx context.Context, name string, request []byte) ([]by
 	return f(m, ctx, request)
 }
 
-// operations answers the operations of this package.
+// operations implements the admin operations of this package.
 type operations struct {
 	*Monitor
-	cluster Cluster // nil: this process is alone
+	cluster Cluster // nil for a single process
 }
 
 // Operations returns the handlers of this package. cluster is nil for a single process.

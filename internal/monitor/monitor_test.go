@@ -179,7 +179,7 @@ func FuzzLogLine(f *testing.F) {
 	})
 }
 
-// scripted is an operation that reports events and then ends.
+// scripted is a fake ops.Caller whose operations send the given events and then return result.
 type scripted struct {
 	events []string
 	result string

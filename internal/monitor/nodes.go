@@ -17,22 +17,22 @@ type Cluster interface {
 	// Peers returns all nodes, sorted by name, including this one and those that are down. A cached
 	// list may be returned if it is not older than maxAge.
 	Peers(ctx context.Context, maxAge time.Duration) []Peer
-	// Ask has Monitor.Answer called on another node.
+	// Ask calls Monitor.Answer on another node.
 	Ask(ctx context.Context, node, name string, request []byte) ([]byte, error)
 }
 
 // Peer is a node of the cluster.
 type Peer struct {
 	Name    string
-	Gateway bool // also if its roles are unknown
+	Gateway bool // the node has the gateway role, or its roles are unknown
 }
 
-// askTimeout is how long a node may take before it counts as missing.
+// askTimeout is how long a node may take to respond before it is reported as missing.
 const askTimeout = 5 * time.Second
 
-// selection says which nodes an operation is for. The zero value selects all.
+// selection specifies the nodes that an operation applies to. The zero value selects all.
 type selection struct {
-	node     string // only this one
+	node     string // if not empty, only the node with this name
 	gateways bool   // only gateways
 }
 
@@ -95,13 +95,14 @@ func (c nodeCall[Q, A]) ask(ctx context.Context, o *operations, node string, q *
 	return a, json.Unmarshal(answer, a)
 }
 
-// reply is the answer of a node.
+// reply is the response of one node to a nodeCall.
 type reply[A any] struct {
 	node   string
 	answer *A
 }
 
-// askEach calls nodes in parallel. Both results keep the order of nodes; missing is never nil.
+// askEach calls the nodes in parallel. Both results keep the order of nodes, and missing is never
+// nil.
 func (c nodeCall[Q, A]) askEach(ctx context.Context, o *operations, nodes []string, q *Q) (replies []reply[A], missing []ops.MissingNode) {
 	replies, failures := make([]reply[A], len(nodes)), make([]error, len(nodes))
 	var wg sync.WaitGroup
@@ -124,7 +125,7 @@ func (c nodeCall[Q, A]) askEach(ctx context.Context, o *operations, nodes []stri
 	return slices.DeleteFunc(replies, func(r reply[A]) bool { return r.answer == nil }), missing
 }
 
-// failureReason says why a node did not answer.
+// failureReason returns a message that explains why a call failed.
 func failureReason(err error) string {
 	if errs.Is(err, errs.Timeout) {
 		return "it did not answer in time"

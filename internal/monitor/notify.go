@@ -12,13 +12,13 @@ import (
 	"minikv/internal/ops"
 )
 
-// Notifier is the gateway of a node, as far as it has notification targets.
+// Notifier is the part of a node's gateway that lists and tests notification targets.
 type Notifier interface {
 	NotifyTargets() []ops.NotifyTarget
 	TestNotifyTarget(ctx context.Context, id string) error
 }
 
-// SetNotifier names the node's gateway, once that is open.
+// SetNotifier sets the node's gateway, once it is open.
 func (m *Monitor) SetNotifier(n Notifier) { m.notifier.Store(&n) }
 
 func (m *Monitor) gateway(op string) (Notifier, error) {
@@ -41,7 +41,8 @@ var callNotifyTest = newNodeCall("notify/test", func(m *Monitor, ctx context.Con
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout-time.Second) // so that the reason arrives
+	// The test times out before the call does, so that the caller receives its error.
+	ctx, cancel := context.WithTimeout(ctx, askTimeout-time.Second)
 	defer cancel()
 	r, start := &ops.NotifyTestResult{Gateway: m.Node}, time.Now()
 	if err := g.TestNotifyTarget(ctx, q.Target); err != nil {
@@ -72,7 +73,7 @@ func (o *operations) notifyTargets(ctx context.Context, q *ops.None, _ ops.Progr
 }
 
 func (o *operations) notifyTest(ctx context.Context, q *ops.NotifyTestRequest, _ ops.Progress) (*ops.NotifyTestAnswer, error) {
-	all, _ := o.notifyTargets(ctx, new(ops.None), nil) // it has no errors
+	all, _ := o.notifyTargets(ctx, new(ops.None), nil) // notifyTargets never fails
 	var known, found []string
 	for _, t := range all.Targets {
 		known = append(known, t.ID)

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// Origin is what is known of a request when it begins.
+// Origin holds the properties of a request that are known when it begins.
 type Origin struct {
 	Start     time.Time
 	ID        string
@@ -25,8 +25,9 @@ type Proxies interface {
 	ClientAddress(remote string, forwarded []string) string
 }
 
-// Subject says who does what. Like Origin, it holds only values that the request has anyway, and
-// none of them is a secret. Texts are built from them when somebody watches.
+// Subject describes a request's caller, operation and resource. Like Origin, it holds only values
+// that the request already has, and none of them is a secret. They are formatted only when a trace
+// or top needs them.
 type Subject struct {
 	Operation   string
 	Path        string // empty if it could contain a secret
@@ -35,12 +36,14 @@ type Subject struct {
 	Anonymous   bool
 	AccessKey   string
 	Account     string // canonical ID of the caller's account, or else of the bucket's owner
-	Storage     bool   // to the S3 port, or for objects: the history counts it
-	Probe       bool   // a health check or a metrics scrape
-	Stream      bool   // a live stream, whose duration means nothing
+	// Storage is set for requests to the S3 port or for a bucket. Only those are counted in the
+	// history.
+	Storage bool
+	Probe   bool // a health check or a metrics scrape
+	Stream  bool // a live stream, whose duration is not a latency
 }
 
-// Ended is a request that has ended.
+// Ended describes a finished request.
 type Ended struct {
 	Origin
 	Subject
@@ -57,28 +60,30 @@ type Ended struct {
 // Denial is the authorization decision that refused a request, or the zero value.
 type Denial struct {
 	Refused  bool
-	Explicit bool // by a Deny statement
+	Explicit bool // a Deny statement matched
 	Action   string
 	By       string // an iam.Layer
 	Policy   string
 	Sid      string
-	Position int // of the denying statement, from 1
+	Position int // the position of the denying statement, counted from 1
 }
 
-// slowThreshold is the duration from which a request is kept among the recent ones.
+// slowThreshold is the duration from which a successful request is kept in the list of recent
+// failed and slow requests.
 const slowThreshold = time.Second
 
 func (e *Ended) failed() bool {
 	return e.Status >= http.StatusBadRequest || e.Aborted || e.Denial.Refused
 }
 
-// textMax bounds texts that a client chooses. It is the length of the longest object key.
+// textMax limits the length of client-supplied strings in a trace. It is the length of the longest
+// object key.
 const textMax = 1024
 
 func clip(s string) string { return s[:min(len(s), textMax)] }
 
-// traced describes the request to a caller of this account, or to root if that is empty. It returns
-// nil if the caller may not see the request.
+// traced returns the trace record of the request as the account viewer may see it, or as root sees
+// it if viewer is empty. It returns nil if the viewer may not see the request.
 func (e *Ended) traced(node, viewer string) *ops.TracedRequest {
 	if viewer != "" && e.Account != viewer {
 		return nil
@@ -98,7 +103,7 @@ func (e *Ended) traced(node, viewer string) *ops.TracedRequest {
 		t.Caller = e.Caller.ARN()
 	}
 	if viewer != "" && strings.HasSuffix(t.Caller, ":root") {
-		t.AccessKey = "" // root-user is a secret setting
+		t.AccessKey = "" // root's access key is a secret setting (root-user)
 	}
 	if d := e.Denial; d.Refused {
 		t.Denied = &ops.TraceDenial{Action: d.Action, By: d.By, Policy: d.Policy, Statement: d.statement(), Text: d.text()}
@@ -140,7 +145,8 @@ func (d Denial) text() string {
 	return action + " is denied by statement " + d.statement() + " of " + rule
 }
 
-// matches applies all of a filter but its node.
+// matches reports whether a request, which may be nil, passes a filter. The filter's node is
+// ignored.
 func matches(f *ops.RequestFilter, t *ops.TracedRequest) bool {
 	return t != nil && (f.Bucket == "" || t.Bucket == f.Bucket) && strings.HasPrefix(t.Key, f.Prefix) &&
 		(f.Operation == "" || strings.EqualFold(t.Operation, f.Operation)) && (f.Caller == "" || isCaller(t, f.Caller))

@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	recentMax   = 200 // failed or slow requests that are kept
-	streamsMax  = 16  // live streams that clients may have open at one node
-	watchersMax = 64  // traces and tops, from all nodes, that one gateway feeds
+	recentMax   = 200 // failed or slow requests kept in memory
+	streamsMax  = 16  // live streams that clients may have open on one node
+	watchersMax = 64  // traces and tops, from all nodes, for which one gateway collects
 )
 
-// Requests observes the requests of one node. Safe for concurrent use.
+// Requests observes the requests of one node. It counts them for the history, remembers recent
+// failed and slow ones, and passes them to running traces and tops. It is safe for concurrent use.
 type Requests struct {
 	node string
 
@@ -26,11 +27,11 @@ type Requests struct {
 	latency  [classCount][latencyBuckets]atomic.Uint64
 
 	runningMu sync.Mutex
-	running   Running // the head of a ring, oldest first
+	running   Running // sentinel of the circular list of running requests, oldest first
 
 	mu          sync.Mutex // guards recent, and changes of watchers
 	recent      [recentMax]Ended
-	recentCount int // how many were ever added
+	recentCount int // total number of requests ever added to recent
 	watchers    atomic.Pointer[[]*watcher]
 
 	streams  atomic.Int32
@@ -47,7 +48,8 @@ func NewRequests(node string) *Requests {
 	return r
 }
 
-// Running is a request in progress. It is part of the request's own memory.
+// Running is a request in progress. The caller embeds it in its own request state, so tracking a
+// request allocates nothing.
 type Running struct {
 	Origin     // must not change after Begin
 	prev, next *Running
@@ -55,7 +57,8 @@ type Running struct {
 	described  atomic.Bool // subject is set and no longer changes
 }
 
-// Describe publishes who does what. Only the first call counts.
+// Describe sets the request's subject, and makes it visible to other goroutines. Only the first
+// call has an effect.
 func (r *Running) Describe(s Subject) {
 	if !r.described.Load() {
 		r.subject = s
@@ -63,7 +66,7 @@ func (r *Running) Describe(s Subject) {
 	}
 }
 
-// Begin registers a request. End must follow.
+// Begin registers a running request. The caller must call End when it finishes.
 func (r *Requests) Begin(request *Running) {
 	r.runningMu.Lock()
 	request.prev, request.next = r.running.prev, &r.running
@@ -71,7 +74,7 @@ func (r *Requests) Begin(request *Running) {
 	r.runningMu.Unlock()
 }
 
-// End records how a request ended. It does not keep e.
+// End unregisters a request and records its outcome. It does not retain e.
 func (r *Requests) End(request *Running, e *Ended) {
 	r.runningMu.Lock()
 	request.prev.next, request.next.prev = request.next, request.prev
@@ -82,7 +85,9 @@ func (r *Requests) End(request *Running, e *Ended) {
 	}
 	var watchers []*watcher
 	if !e.Probe && (e.failed() || e.Took >= slowThreshold && !e.Stream) {
-		r.mu.Lock() // a trace that begins now gets the request exactly once
+		// The watchers are loaded under the lock, so that a trace that begins concurrently sees the
+		// request exactly once: either among the recent requests or live.
+		r.mu.Lock()
 		r.recent[r.recentCount%recentMax] = *e
 		r.recentCount++
 		watchers = *r.watchers.Load()
@@ -136,7 +141,7 @@ func (r *Requests) count(e *Ended) {
 	}
 }
 
-// moveCounts moves the counts since the last call into a sample.
+// moveCounts stores the counts since the last call in a sample, and resets them.
 func (r *Requests) moveCounts(s *sample) {
 	for i := range r.counters {
 		s.counters[i] = r.counters[i].Swap(0)
@@ -164,17 +169,17 @@ func (r *Requests) runningNow() (all []Ended) {
 	return all
 }
 
-// watcher collects requests for one trace or top. It ends unless it is read within its lease, so a
-// node that crashes leaves nothing behind.
+// watcher collects requests for one trace or top. It is removed unless it is read again before its
+// lease expires, so that it does not outlive a reading node that crashes.
 type watcher struct {
 	id    string
 	lease *time.Timer
-	trace *traceWatcher // exactly one of these is set
+	trace *traceWatcher // exactly one of trace and top is set
 	top   *topWatcher
 }
 
-// watch renews the watcher with the ID of w, or else adds w. In that case it also returns the
-// recent requests, oldest first.
+// watch renews the lease of the watcher with w's ID and returns that watcher. If there is none, it
+// adds w, and also returns the recent failed and slow requests, oldest first.
 func (r *Requests) watch(w *watcher, lease time.Duration) (_ *watcher, recent []Ended, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -206,8 +211,9 @@ func (r *Requests) unwatch(id string) {
 	}
 }
 
-// OpenStream admits a live stream of a client. The context ends with ctx or at EndStreams. The
-// caller must call end, with the reason if it ends the stream early.
+// OpenStream admits a client's live stream, or returns errs.SlowDown if too many are open. The
+// returned context is canceled with ctx or by EndStreams. The caller must call end, and pass the
+// reason if it ends the stream early.
 func (r *Requests) OpenStream(ctx context.Context) (stream context.Context, end context.CancelCauseFunc, err error) {
 	if r.streams.Add(1) > streamsMax {
 		r.streams.Add(-1)
@@ -219,5 +225,5 @@ func (r *Requests) OpenStream(ctx context.Context) (stream context.Context, end 
 	return stream, cancel, nil
 }
 
-// EndStreams ends all live streams, now and from now on, so that they do not delay a shutdown.
+// EndStreams cancels all current and future live streams, so that they do not delay a shutdown.
 func (r *Requests) EndStreams() { r.shutdown() }

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// The counters and gauges of a sample. Their numbers are part of the history file and of the calls
-// between nodes.
+// The counters of a sample. The numbers of the counters and gauges must not change, because the
+// history file and the calls between nodes depend on them.
 const (
 	clientErrors = iota
 	serverErrors
@@ -18,9 +18,9 @@ const (
 // Gauge names a value that a node measures at the end of each interval.
 type Gauge int
 
-// The gauges. A node reports those of its roles.
+// The gauges of a sample. Each node reports only the gauges of its roles.
 const (
-	Gateway Gauge = iota // 1: the node serves requests
+	Gateway Gauge = iota // 1 if the node has the gateway role
 	UsedBytes
 	FreeBytes
 	Objects
@@ -32,10 +32,10 @@ const (
 	gaugeCount
 )
 
-// sample is what one node measured in one interval.
+// sample holds the measurements of one node in one interval.
 type sample struct {
-	end      int64  // of the interval, in Unix seconds
-	millis   uint64 // how much of the interval the node was running
+	end      int64  // the end of the interval, in Unix seconds
+	millis   uint64 // milliseconds of the interval in which the node was running
 	has      uint64 // bit set of the gauges that were measured
 	gauges   [gaugeCount]uint64
 	counters [counterCount]uint64
@@ -46,7 +46,7 @@ func (s *sample) set(g Gauge, v uint64) { s.has, s.gauges[g] = s.has|1<<g, v }
 
 func (s *sample) measured(g Gauge) bool { return s.has&(1<<g) != 0 }
 
-// extend adds a later sample of the same node.
+// extend merges a later sample of the same node into s.
 func (s *sample) extend(later *sample) {
 	s.millis += later.millis
 	for g := range gaugeCount {
@@ -54,7 +54,7 @@ func (s *sample) extend(later *sample) {
 		case !later.measured(g):
 		case g == cpuMillis:
 			s.set(g, s.gauges[g]+v)
-		case g == RaftLag || g == MissingReplicas: // a short peak matters
+		case g == RaftLag || g == MissingReplicas: // keep the maximum, so that a short peak stays visible
 			s.set(g, max(s.gauges[g], v))
 		default:
 			s.set(g, v)
@@ -68,7 +68,8 @@ func (s *sample) extend(later *sample) {
 	}
 }
 
-// values lists everything but the end, in the order of the encoding. New values go at the end.
+// values calls visit with each field except end, in the order of the encoding. New values must be
+// added at the end.
 func (s *sample) values(visit func(*uint64)) {
 	visit(&s.millis)
 	visit(&s.has)
@@ -85,9 +86,9 @@ func (s *sample) values(visit func(*uint64)) {
 	}
 }
 
-// packed is an encoded sample: its end, and then for each value that is not zero the number of
-// zeros before it and the value, all as varints. Most latency buckets are empty, so a sample takes
-// about 40 bytes on an idle node and 200 on a busy one.
+// packed is an encoded sample, a sequence of varints. The first is the sample's end. Each nonzero
+// value follows as a pair: the number of zero values before it, and the value itself. Most latency
+// buckets are empty, so a sample takes about 40 bytes on an idle node and 200 on a busy one.
 type packed []byte
 
 func (s *sample) pack() packed {
@@ -108,7 +109,7 @@ func (p packed) end() int64 {
 	return int64(end & math.MaxInt64)
 }
 
-// unpack decodes as much as is well formed, and ignores values that a later version has added.
+// unpack decodes the well-formed prefix of p, and ignores values that a later release has added.
 func (p packed) unpack() *sample {
 	next := func() (v uint64) {
 		v, n := binary.Uvarint(p)

@@ -14,12 +14,12 @@ func (o *operations) history(ctx context.Context, q *ops.HistoryRequest, _ ops.P
 	return combineHistory(query, count, q.PerNode, replies, missing), nil
 }
 
-// planHistory chooses the intervals. They end at multiples of their length, so that a graph does
-// not change its shape when it is refreshed.
+// planHistory chooses the intervals for a history request. They end at multiples of their length,
+// so that a graph does not change its shape when it is refreshed.
 func planHistory(q *ops.HistoryRequest, now time.Time) (query *historyQuery, count int) {
 	seconds, points := cmp.Or(q.Seconds, 3600), int64(cmp.Or(q.Points, 360))
 	query = &historyQuery{Coarse: seconds > fineSeconds}
-	query.Last = (now.Unix() - 1) / fineStep * fineStep // all nodes have had a second to take it
+	query.Last = (now.Unix() - 1) / fineStep * fineStep // all nodes have had a second to record this sample
 	unit := int64(fineStep)
 	if query.Coarse {
 		unit = coarseStep
@@ -61,7 +61,8 @@ func combineHistory(q *historyQuery, count int, perNode bool, replies []reply[hi
 
 // appendPoint appends the values of one interval, given the samples of the nodes that have one.
 func appendPoint(to *ops.HistorySeries, samples []*sample) {
-	// combine reduces a value over the samples that have a gauge. It is nil if none has.
+	// combine reduces a value over the samples in which the gauge g was measured. It returns nil if
+	// there are none.
 	combine := func(g Gauge, reduce func(a, b float64) float64, value func(*sample) float64) (result *float64) {
 		for _, s := range samples {
 			switch {

@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	// A node is asked again after one of these pauses.
-	pollBusy   = 50 * time.Millisecond // it had lines
+	// The pauses before a node is polled again, depending on the result of the last poll.
+	pollBusy   = 50 * time.Millisecond // the last poll returned lines
 	pollIdle   = 250 * time.Millisecond
 	pollFailed = time.Second
 
-	peersMaxAge = 2 * time.Second // of the list of nodes, while a stream runs
+	peersMaxAge = 2 * time.Second // maximum age of the list of nodes while a stream runs
 
-	// Bounds of the lines that wait for a reader. The bytes stay well below the size of an RPC.
+	// The limits on the lines that are queued for a reader. queueBytesMax is well below the maximum
+	// size of an RPC message.
 	queueLinesMax = 8192
 	queueBytesMax = 2 << 20
 )
 
-// batch is lines of a stream.
+// batch holds lines of a stream. It is both the response to a poll and a bounded queue.
 type batch struct {
 	Lines   []line `json:"lines,omitempty"`
-	Dropped uint64 `json:"dropped,omitempty"` // lines that were lost
-	Cursor  cursor `json:"cursor"`            // of a log: where the next batch begins
+	Dropped uint64 `json:"dropped,omitempty"` // the number of lines that were lost
+	Cursor  cursor `json:"cursor"`            // for a log stream, where the next batch begins
 
 	bytes int
 }
@@ -52,11 +53,11 @@ func (b *batch) add(l line) {
 }
 
 func newLine(at time.Time, event any) line {
-	b, _ := json.Marshal(event) // events hold only texts, finite numbers and valid JSON
+	b, _ := json.Marshal(event) // events hold only strings, finite numbers and valid JSON
 	return line{at.UnixNano(), b}
 }
 
-// streamEvent is what ops.TraceEvent and ops.LogEvent have in common.
+// streamEvent has the fields that ops.TraceEvent and ops.LogEvent have in common.
 type streamEvent struct {
 	Nodes   *ops.StreamNodes   `json:"nodes,omitempty"`
 	Dropped *ops.StreamDropped `json:"dropped,omitempty"`
@@ -68,8 +69,9 @@ type stream struct {
 	o         *operations
 	selection selection
 	follow    bool
-	keep      int // the most earlier lines to begin with
-	// read returns a node's next lines. before is the node's previous batch, or nil.
+	keep      int // maximum number of past lines to send first; negative for all
+	// read returns a node's next lines. before is the node's previous batch, or nil for the first
+	// poll.
 	read func(ctx context.Context, node string, before *batch) (*batch, error)
 
 	mu    sync.Mutex
@@ -80,11 +82,12 @@ type stream struct {
 type feed struct {
 	stop    context.CancelFunc
 	polled  bool
-	failure string // why the last read failed; empty if it did not
+	failure string // why the last poll failed, or empty if it succeeded
 	queue   batch
 }
 
-// run sends events until ctx ends, or until the earlier lines are sent if it does not follow.
+// run sends the nodes' past lines. If s.follow is set, it then sends new lines until ctx is
+// canceled.
 func (s *stream) run(ctx context.Context, nodes []string, send ops.Progress) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var readers, first sync.WaitGroup
@@ -126,8 +129,8 @@ func (s *stream) run(ctx context.Context, nodes []string, send ops.Progress) err
 	return ctx.Err()
 }
 
-// sendLines sends the last keep lines of some nodes, or all if keep is negative, in the order of
-// time, and then reports the lost ones.
+// sendLines merges the nodes' batches by time and sends the last keep lines, or all if keep is
+// negative. It then reports how many lines each node has dropped.
 func sendLines(nodes []string, batches []*batch, keep int, send ops.Progress) error {
 	var lines []line
 	for _, b := range batches {
@@ -153,7 +156,8 @@ func sendLines(nodes []string, batches []*batch, keep int, send ops.Progress) er
 	return nil
 }
 
-// startFeed starts reading a node. If first is set, it gets the first batch instead of the queue.
+// startFeed starts a goroutine that polls a node. If first is not nil, the first batch is passed to
+// it instead of being queued.
 func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node string, first func(*batch)) {
 	ctx, stop := context.WithCancel(ctx)
 	f := &feed{stop: stop}
@@ -194,7 +198,8 @@ func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node st
 	})
 }
 
-// updateFeeds follows nodes that have joined, and forgets those that are gone.
+// updateFeeds starts polling nodes that have joined the cluster, and stops polling unreachable
+// nodes that have left it.
 func (s *stream) updateFeeds(ctx context.Context, readers *sync.WaitGroup) {
 	added := s.selection.filter(s.o.peers(ctx, peersMaxAge))
 	s.mu.Lock()
@@ -226,7 +231,7 @@ func (s *stream) nodes() *ops.StreamNodes {
 	return n
 }
 
-// take empties the queues.
+// take returns the queued lines of all nodes, and empties the queues.
 func (s *stream) take() (nodes []string, batches []*batch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,27 +16,27 @@ import (
 	"minikv/internal/pace"
 )
 
-// topNamesMax bounds the rows of a table at one gateway, since clients choose the names of buckets.
-// Requests with further names are counted under topOthers.
+// topNamesMax limits the rows of each table that a gateway collects for a top, because clients
+// choose the bucket names. Requests with further names are counted under topOthers.
 const (
 	topNamesMax = 500
 	topOthers   = "(others)"
 )
 
-// topTimeout is how long a frozen gateway can delay an update.
+// topTimeout is the longest that an unresponsive gateway can delay an update.
 const topTimeout = 3 * time.Second
 
-// topQuery reads and resets the counts that a gateway has collected for a top. The first read of an
-// ID starts counting.
+// topQuery reads and resets the counts that a gateway has collected for a top. The first query with
+// a new ID starts the counting.
 type topQuery struct {
 	ID     string `json:"id"`
 	Viewer string `json:"viewer,omitempty"`
 	ops.TopRequest
 }
 
-// topCounts are the requests of one gateway in one interval.
+// topCounts holds the request counts of one gateway for one interval.
 type topCounts struct {
-	Seconds      float64             `json:"seconds"` // 0: counting has just begun
+	Seconds      float64             `json:"seconds"` // length of the interval; 0 if counting has just begun
 	Total        group               `json:"total"`
 	Operations   groups              `json:"operations"`
 	Buckets      groups              `json:"buckets"`
@@ -151,7 +151,9 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 	var listing sync.WaitGroup
 	defer listing.Wait()
 	defer cancel()
-	listing.Go(func() { // without a leader, listing the nodes takes longer than an interval
+	// The list of nodes is refreshed in the background, because without a leader that takes longer
+	// than an interval.
+	listing.Go(func() {
 		for q.Node == "" && pace.Sleep(ctx, peersMaxAge) == nil {
 			names := which.filter(o.peers(ctx, peersMaxAge))
 			if ctx.Err() == nil {
@@ -166,7 +168,7 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 		return topEvent(replies, missing, query.Rows)
 	}
 
-	read() // starts counting; a failure shows in the first event
+	read() // starts the counting; a failure is reported in the first event
 	tick := time.NewTicker(time.Duration(query.IntervalSeconds) * time.Second)
 	defer tick.Stop()
 	for sent := 0; q.Count == 0 && q.Follow || sent < max(q.Count, 1); sent++ {
@@ -211,7 +213,8 @@ func topEvent(replies []reply[topCounts], missing []ops.MissingNode, rows int) *
 	return ev
 }
 
-// topSum adds up a group across gateways, whose intervals differ slightly.
+// topSum adds up one row of a top across gateways. It sums rates instead of counts, because the
+// gateways' intervals differ slightly.
 type topSum struct {
 	latency histogram
 	rate    float64
@@ -246,7 +249,7 @@ func (t topTable) add(all groups, seconds float64) {
 	}
 }
 
-// rows returns the busiest rows.
+// rows returns the rows with the most requests, limited to the given number.
 func (t topTable) rows(most int) []ops.TopRow {
 	rows := []ops.TopRow{}
 	for name, sum := range t {

@@ -12,18 +12,18 @@ import (
 	"minikv/internal/ops"
 )
 
-// watchLease is how long a gateway keeps collecting for a stream that does not read.
+// watchLease is how long a gateway keeps collecting requests for a stream that has stopped polling.
 const watchLease = 15 * time.Second
 
-// traceQuery reads the requests that a gateway has collected for a trace. The first read of an ID
-// starts collecting.
+// traceQuery reads the requests that a gateway has collected for a trace. The first query with a
+// new ID starts the collection.
 type traceQuery struct {
 	ID     string `json:"id"`
 	Viewer string `json:"viewer,omitempty"`
 	ops.TraceRequest
 }
 
-// line returns the line of a request, if the trace shows it.
+// line returns the trace record of a request, or nil if the query's filters exclude it.
 func (q *traceQuery) line(node string, e *Ended) *ops.TracedRequest {
 	if e.Probe && !q.Probes || q.Errors && !e.failed() || milliseconds(e.Took) < q.SlowerMs || q.SlowerMs > 0 && e.Stream {
 		return nil
@@ -79,7 +79,8 @@ var callUnwatch = newNodeCall("unwatch", func(m *Monitor, _ context.Context, id 
 	return new(ops.None), nil
 })
 
-// unwatch ends the collection for a stream. A gateway that misses it stops when the lease ends.
+// unwatch tells the gateways to stop collecting for a stream. A gateway that misses the call stops
+// when the lease expires.
 func (o *operations) unwatch(ctx context.Context, nodes []string, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 500*time.Millisecond)
 	defer cancel()
@@ -96,7 +97,9 @@ func (o *operations) trace(ctx context.Context, q *ops.TraceRequest, send ops.Pr
 	s := &stream{o: o, selection: which, follow: q.Follow, keep: recentMax}
 	s.read = func(ctx context.Context, node string, before *batch) (*batch, error) {
 		next := query
-		next.NoRecent = next.NoRecent || before != nil // also if the gateway has restarted
+		// Only the first poll gets the recent requests, even if the gateway has restarted since and
+		// treats the trace as new.
+		next.NoRecent = next.NoRecent || before != nil
 		return callTrace.ask(ctx, o, node, &next)
 	}
 	err = s.run(ctx, nodes, send)
