@@ -33,8 +33,8 @@ type row struct {
 	byRate bool
 }
 
-// allRows is in the order of measurement. Batches of puts come last, because they leave the most
-// work for compaction.
+// allRows lists the workloads in the order of measurement. Among those for three nodes, batches of
+// puts come last, because they leave the most work for compaction.
 var allRows = []row{
 	{name: "get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 3, versus: oldStore},
 	{name: "head", title: "HEAD", op: bench.Stat, size: "1KiB", clients: 16, nodes: 3, versus: oldStore},

@@ -84,7 +84,7 @@ type setting struct {
 	admin bool
 }
 
-// Names of the properties that other files refer to.
+// These are the names of the properties that the code outside the table refers to.
 const (
 	propertyVersions          = "versions"
 	propertyMetadata          = "metadata"

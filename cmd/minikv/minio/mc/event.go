@@ -224,8 +224,8 @@ func (s *session) eventList() *cobra.Command {
 }
 
 // adminConfig returns the "admin config" command, which forwards settings to the server. minikv
-// does not apply them, but its error names the environment variables that configure a notification
-// target.
+// changes no settings that way. It accepts a notification target that it already has, and for any
+// other returns an error that names the environment variables to set.
 func (s *session) adminConfig() *cobra.Command {
 	const instead = "settings of minikv are variables, flags or a file (docs/guides/configuration.md)"
 	c := group("config", "Settings of the server",
