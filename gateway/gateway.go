@@ -65,8 +65,7 @@ type Gateway struct {
 	closers   []func() // in the order of opening; Close runs them in reverse
 	closeOnce sync.Once
 
-	// a full disk has prevented creating the REST bucket
-	restBucketLacksSpace atomic.Bool
+	restBucketLacksSpace atomic.Bool // a full disk has prevented creating the REST bucket
 }
 
 // Open starts a gateway and returns once it serves requests. The REST port serves health checks

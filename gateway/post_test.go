@@ -30,11 +30,10 @@ type upload struct {
 	expires         time.Duration
 	unsigned        bool
 	v2              bool
-	// appended to alice's secret, to make it wrong
-	secret   string
-	filename string // as sent between quotes; "-" sends no file name
-	file     string
-	tail     string // form data that follows the file
+	secret          string // appended to alice's secret, to make it wrong
+	filename        string // as sent between quotes; "-" sends no file name
+	file            string
+	tail            string // form data that follows the file
 }
 
 const day = 24 * time.Hour

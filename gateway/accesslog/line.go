@@ -19,20 +19,19 @@ type Entry struct {
 	Key                   string
 	Request               string // the request line, such as GET /bucket/key HTTP/1.1
 	Status                int
-	Code                  string // the error code, if any
-	Sent                  int64  // response body bytes
-	Size                  int64  // the object's size in bytes; -1 if unknown
-	// AWS's "total time" and "turn-around time"
-	Took, Thought  time.Duration
-	Referer, Agent string
-	Version        string
-	HostID         string
-	Signature      string // SigV2 or SigV4
-	Cipher         string
-	Auth           string // AuthHeader or QueryString
-	Host           string
-	TLS            string // the TLS version, such as TLSv1.3
-	ByACL          bool   // an ACL allowed the request
+	Code                  string        // the error code, if any
+	Sent                  int64         // response body bytes
+	Size                  int64         // the object's size in bytes; -1 if unknown
+	Took, Thought         time.Duration // AWS's "total time" and "turn-around time"
+	Referer, Agent        string
+	Version               string
+	HostID                string
+	Signature             string // SigV2 or SigV4
+	Cipher                string
+	Auth                  string // AuthHeader or QueryString
+	Host                  string
+	TLS                   string // the TLS version, such as TLSv1.3
+	ByACL                 bool   // an ACL allowed the request
 }
 
 // Append appends the entry's log line to b. It escapes all text, so that a client cannot inject

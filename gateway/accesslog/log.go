@@ -39,24 +39,20 @@ type Config struct {
 // Log buffers access log lines in memory and delivers them periodically. It is safe for concurrent
 // use.
 type Log struct {
-	cfg Config
-	// rate-limits the warning about dropped lines
-	dropLog telemetry.Seldom
-	wake    chan struct{} // triggers a delivery before the next interval
+	cfg     Config
+	dropLog telemetry.Seldom // rate-limits the warning about dropped lines
+	wake    chan struct{}    // triggers a delivery before the next interval
 	stop    chan struct{}
 	ended   chan struct{}
 
-	mu sync.Mutex
-	// the open batches, which still accept lines
-	filling map[destination]*batch
-	retries []*batch // batches whose delivery failed and will be retried
-	bytes   int      // total size of filling, retries and batches being delivered
-	filled  int      // total size of the batches in filling
-	// entries whose bucket has yet to be looked up
-	unresolved []Entry
-	// the number of lines that were dropped
-	lost     uint64
-	refusals map[string]refusal // by the name of the logged bucket
+	mu         sync.Mutex
+	filling    map[destination]*batch // the open batches, which still accept lines
+	retries    []*batch               // batches whose delivery failed and will be retried
+	bytes      int                    // total size of filling, retries and batches being delivered
+	filled     int                    // total size of the batches in filling
+	unresolved []Entry                // entries whose bucket has yet to be looked up
+	lost       uint64                 // the number of lines that were dropped
+	refusals   map[string]refusal     // by the name of the logged bucket
 }
 
 // destination identifies the log lines that may be stored together in one object.

@@ -24,9 +24,8 @@ const heartbeatInterval = 10 * time.Second
 
 // Handler serves admin operations over HTTP.
 type Handler struct {
-	caller ops.Caller
-	// a semaphore with one element per running operation
-	running chan struct{}
+	caller  ops.Caller
+	running chan struct{} // a semaphore with one element per running operation
 }
 
 // New returns a Handler that runs operations through c.

@@ -12,9 +12,8 @@ import (
 
 // Limits on delivering audit records to a bucket.
 const (
-	objectMax = 4 << 20 // with this many bytes buffered, an object is stored early
-	// in bytes; further lines are dropped
-	bufferedMax = 16 << 20
+	objectMax   = 4 << 20     // with this many bytes buffered, an object is stored early
+	bufferedMax = 16 << 20    // in bytes; further lines are dropped
 	putTimeout  = time.Minute // for storing one object
 )
 
@@ -23,10 +22,9 @@ type bucketSink struct {
 	put func(ctx context.Context, lines []byte) error
 	log *zap.Logger
 
-	mu    sync.Mutex
-	lines []byte
-	// the number of records in lines
-	n        int
+	mu       sync.Mutex
+	lines    []byte
+	n        int           // the number of records in lines
 	full     chan struct{} // signals that objectMax bytes are buffered
 	stop     chan struct{}
 	ended    chan struct{}

@@ -25,9 +25,8 @@ import (
 // Log is the audit log. It is safe for concurrent use. Write, Reopen and Samples do nothing on a
 // nil Log.
 type Log struct {
-	file *file // nil if no file is configured
-	// nil if no webhook is configured
-	hook *webhook
+	file *file    // nil if no file is configured
+	hook *webhook // nil if no webhook is configured
 	// toFile and toHook queue the lines for the file and the webhook. Each is nil if its destination
 	// is not configured.
 	toFile, toHook *queue

@@ -18,9 +18,8 @@ const (
 // entry holds the encoded records of one request.
 type entry struct {
 	lines []byte
-	// the number of records in lines
-	n    int
-	done chan struct{} // if not nil, closed once the lines have been written
+	n     int           // the number of records in lines
+	done  chan struct{} // if not nil, closed once the lines have been written
 }
 
 // queue buffers entries for one destination, the file or the webhook, and writes them from its own

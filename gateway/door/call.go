@@ -34,12 +34,11 @@ type Call struct {
 	// TraceID comes from the request's span or its traceparent header. It is empty if there is
 	// neither, or if tracing is off.
 	TraceID string
-	Status  int    // the HTTP status; 0 until the response header is sent
-	In, Out int64  // body bytes received and sent
-	Code    string // the error code of the response; empty on success
-	Cause   error  // the error behind Code, for the log
-	// the rate limits that apply to the request
-	Pass rates.Pass
+	Status  int        // the HTTP status; 0 until the response header is sent
+	In, Out int64      // body bytes received and sent
+	Code    string     // the error code of the response; empty on success
+	Cause   error      // the error behind Code, for the log
+	Pass    rates.Pass // the rate limits that apply to the request
 
 	// End sets Took, Broken and Alike before it calls Visitor.Line.
 	Took   time.Duration

@@ -13,9 +13,8 @@ const (
 type chunkScanner struct {
 	state  chunkState
 	remain uint64 // bytes of data left in the chunk
-	// hex digits read of the current chunk size
-	digits int
-	line   int // bytes of the current size line, or of all trailers
+	digits int    // hex digits read of the current chunk size
+	line   int    // bytes of the current size line, or of all trailers
 }
 
 type chunkState uint8

@@ -58,9 +58,8 @@ var ErrChunkFraming = errors.New("malformed chunked transfer coding")
 // but fails if no byte moves for the duration idle.
 type guard struct {
 	net.Conn
-	// 0 leaves the deadlines to the handler
-	idle       time.Duration
-	cookiesMax int // cookie bytes allowed in addition to headerSectionMax
+	idle       time.Duration // 0 leaves the deadlines to the handler
+	cookiesMax int           // cookie bytes allowed in addition to headerSectionMax
 
 	// The fields from buf to refusal are used only by reads, which never run concurrently.
 	buf         []byte // read from the connection, not yet passed to net/http
@@ -85,14 +84,10 @@ type guard struct {
 type guardState uint8
 
 const (
-	// a request head
-	guardHead guardState = iota
-	// a body with a Content-Length
-	guardLength
-	// a body in chunked transfer coding
-	guardChunks
-	// nothing, because a head was refused
-	guardEnd
+	guardHead   guardState = iota // a request head
+	guardLength                   // a body with a Content-Length
+	guardChunks                   // a body in chunked transfer coding
+	guardEnd                      // nothing, because a head was refused
 )
 
 type guardKey struct{}

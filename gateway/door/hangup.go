@@ -32,12 +32,11 @@ type watch struct {
 	mu sync.Mutex
 	// hangUp cancels the connection's context. It is nil if the server does not use ConnContext, and
 	// net/http then detects disconnects itself.
-	hangUp context.CancelFunc
-	timer  *time.Timer
-	state  watchState
-	done   chan struct{} // closed when the read in detectHangUp has returned
-	// the first byte of the next request, if hasEarly
-	early    [1]byte
+	hangUp   context.CancelFunc
+	timer    *time.Timer
+	state    watchState
+	done     chan struct{} // closed when the read in detectHangUp has returned
+	early    [1]byte       // the first byte of the next request, if hasEarly
 	hasEarly bool
 	deadline time.Time // the last read deadline from net/http or the handler
 }

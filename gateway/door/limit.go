@@ -20,8 +20,7 @@ const refusalLogInterval = 10 * time.Second
 
 // Limits bounds the number of connections of a port.
 type Limits struct {
-	// the most regular connections that may be open
-	Total int
+	Total int // the most regular connections that may be open
 	// Spare is the number of extra connections that are accepted beyond Total, each for one request
 	// and a short time. They keep health checks and metrics reachable while clients hold all regular
 	// connections. See the function Spare.
@@ -62,11 +61,9 @@ type limitListener struct {
 	closed chan struct{}
 	once   sync.Once
 
-	mu sync.Mutex // guards the fields below
-	// open connections per client address
-	open map[netip.Addr]int
-	// when a refused connection was last logged
-	lastLogged time.Time
+	mu         sync.Mutex         // guards the fields below
+	open       map[netip.Addr]int // open connections per client address
+	lastLogged time.Time          // when a refused connection was last logged
 }
 
 func newLimitListener(l net.Listener, limits Limits) *limitListener {

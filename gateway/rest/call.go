@@ -31,8 +31,7 @@ type call struct {
 	// body is the request body. Once the request is authenticated, reading it also verifies the
 	// payload's signature or hash.
 	body *requestBody
-	// the length of body; -1 if unknown
-	size int64
+	size int64 // the length of body; -1 if unknown
 }
 
 func (c *call) ctx() context.Context { return c.HTTP.Context() }

@@ -96,7 +96,7 @@ func (s *Server) router() http.Handler {
 		switch r.Path {
 		case keyPath, kvPath:
 			at(r.Path).Handler(s.bind("other", rejectS3Clients(methodNotAllowed(slices.Clone(taken)))))
-		// Other methods fall through to the key routes, which refuse the reserved path.
+		// Other methods fall through to the key routes, where "debug" is a reserved segment.
 		case profilesPath:
 		default:
 			at(r.Path).Handler(s.bind(r.Operation, methodNotAllowed(slices.Clone(taken))))

@@ -24,11 +24,9 @@ type Trail struct {
 	// keys that are authorized separately.
 	Names bool
 
-	// the decision for the request as a whole
-	decision actionDecision
-	resource string // the ARN of the resource of an IAM or admin action
-	// the decisions for the keys of a bulk request
-	keys     map[keyVersion]actionDecision
+	decision actionDecision                // the decision for the request as a whole
+	resource string                        // the ARN of the resource of an IAM or admin action
+	keys     map[keyVersion]actionDecision // the decisions for the keys of a bulk request
 	outcomes []Key
 }
 
@@ -46,10 +44,9 @@ type keyVersion struct {
 // Key is the outcome for one key of a bulk request.
 type Key struct {
 	Name    object.Key
-	Version string // the version ID as the client sent it
-	// the source key of a move
-	Source object.Key
-	Code   string // the error code; empty on success
+	Version string     // the version ID as the client sent it
+	Source  object.Key // the source key of a move
+	Code    string     // the error code; empty on success
 }
 
 // Object records an authorization decision about a bucket or an object. It is meant for
