@@ -48,8 +48,7 @@ func (r *Request) subject() monitor.Subject {
 	s.Bucket, s.Key = r.handler.Names()
 	s.Storage = r.pipeline.Name == S3 || s.Bucket != ""
 	if path := r.HTTP.URL.Path; strings.HasPrefix(path, "/admin/") || strings.HasPrefix(path, "/minio/") || s.Probe && r.pipeline.Name == REST {
-		// Only these paths are reported, because others may contain a signed download
-		// ticket.
+		// Only these paths are reported, because others may contain a signed download ticket.
 		s.Path = path
 	}
 	if who := r.Account; who == iam.Anonymous {
