@@ -28,10 +28,11 @@ type certificates struct {
 	cfg *config.Config
 	log *zap.Logger
 
-	mu       sync.Mutex // guards the fields below
-	readAt   time.Time
-	all      []certs.Expiry
-	loggedAt map[string]time.Time // time of the last log message, by file name
+	mu     sync.Mutex // guards readAt and all
+	readAt time.Time
+	all    []certs.Expiry
+	// loggedAt is the time of the last log message about each file. Only watch uses it.
+	loggedAt map[string]time.Time
 }
 
 func newCertificates(cfg *config.Config, log *zap.Logger) *certificates {

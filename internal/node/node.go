@@ -10,8 +10,8 @@
 //
 //   - N1: Only /health is served until the store is ready.
 //   - N2: On shutdown, the parts stop in the reverse order of their start. The listeners close
-//     first and running requests get shutdown-timeout to finish, so acknowledged writes are safe
-//     and no new ones are acknowledged.
+//     first, so that no new requests are accepted. Running requests get shutdown-timeout to finish
+//     before the store closes, and all acknowledged writes stay safe.
 //   - N3: A failure that makes it unsafe to continue is passed to Options.Fatal immediately.
 //   - N4: A shutdown that hangs is logged and reported to Options.Fatal.
 package node

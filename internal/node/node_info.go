@@ -38,7 +38,7 @@ type nodeInfo struct {
 func newNodeInfo(id []byte, s3, rest string, users []iam.User, own *certificates) *nodeInfo {
 	a := &nodeInfo{id: id, startID: make([]byte, 16), started: time.Now(), now: time.Now, s3: s3, rest: rest, certs: own}
 	a.setUsers(users)
-	rand.Read(a.startID) // never fails
+	rand.Read(a.startID) // crypto/rand.Read never fails
 	a.version, _ = buildinfo.Get()
 	return a
 }

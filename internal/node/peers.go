@@ -43,8 +43,8 @@ type peerList struct {
 
 type peer struct {
 	address string   // host:port of the node's RPC server
-	roles   []string // nil if unknown
-	version string   // empty if unknown
+	roles   []string // nil if the node's roles are unknown
+	version string   // empty if the node's release is unknown
 	heard   bool     // the leader has received a heartbeat within the last 2 s
 	relays  []relay  // the coordinators that the node polls for calls
 }

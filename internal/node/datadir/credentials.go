@@ -70,7 +70,7 @@ const keyAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 symbols, so a rando
 
 func randomString(n int, alphabet string) string {
 	b := make([]byte, n)
-	rand.Read(b) // never fails
+	rand.Read(b) // crypto/rand.Read never fails
 	for i := range b {
 		b[i] = alphabet[int(b[i])%len(alphabet)]
 	}
@@ -82,7 +82,7 @@ func randomString(n int, alphabet string) string {
 func randomSecret() string {
 	for {
 		b := make([]byte, 30)
-		rand.Read(b)                                                   // never fails
+		rand.Read(b)                                                   // crypto/rand.Read never fails
 		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // a leading hyphen would look like a command-line flag
 			return s
 		}

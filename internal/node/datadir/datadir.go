@@ -69,7 +69,7 @@ type Marker struct {
 
 // Dir is an open data directory.
 type Dir struct {
-	Path  string // absolute
+	Path  string // absolute path of the directory
 	Fresh bool   // this process created the directory
 	fs    vfs.FS
 	lock  io.Closer

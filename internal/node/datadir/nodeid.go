@@ -28,7 +28,7 @@ func (d *Dir) NodeID() ([]byte, error) {
 		d.diskOptions.Logf("%s is damaged: this node gets a new id", filepath.Join(d.Path, nodeIDName))
 	}
 	id = make([]byte, nodeIDBytes)
-	rand.Read(id) // never fails
+	rand.Read(id) // crypto/rand.Read never fails
 	return id, errs.Wrap(op, d.writeHex(nodeIDName, id))
 }
 

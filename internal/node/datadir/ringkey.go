@@ -51,6 +51,6 @@ func (d *Dir) MakeRingKey() ([]byte, error) {
 		return key, err
 	}
 	key := make([]byte, ringKeyBytes)
-	rand.Read(key) // never fails
+	rand.Read(key) // crypto/rand.Read never fails
 	return key, errs.Wrap("datadir.MakeRingKey", d.writeHex(ringKeyName, key))
 }
