@@ -33,7 +33,7 @@ const askTimeout = 5 * time.Second
 // selection specifies the nodes that an operation applies to. The zero value selects all.
 type selection struct {
 	node     string // if not empty, only the node with this name
-	gateways bool   // only gateways
+	gateways bool   // if set, only nodes with the gateway role
 }
 
 func (o *operations) peers(ctx context.Context, maxAge time.Duration) []Peer {

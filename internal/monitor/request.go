@@ -30,7 +30,7 @@ type Proxies interface {
 // or top needs them.
 type Subject struct {
 	Operation   string
-	Path        string // empty if it could contain a secret
+	Path        string // the URL path; empty if it could contain a secret
 	Bucket, Key string
 	Caller      interface{ ARN() string } // nil if anonymous or not authenticated
 	Anonymous   bool
@@ -51,7 +51,7 @@ type Ended struct {
 	Code      string
 	Aborted   bool
 	Took      time.Duration
-	FirstByte time.Duration // 0 if it was not measured
+	FirstByte time.Duration // time to the first response byte; 0 if it was not measured
 	In, Out   int64
 	TraceID   string // empty without tracing
 	Denial    Denial
@@ -62,7 +62,7 @@ type Denial struct {
 	Refused  bool
 	Explicit bool // a Deny statement matched
 	Action   string
-	By       string // an iam.Layer
+	By       string // the kind of policy that refused the request, as an iam.Layer
 	Policy   string
 	Sid      string
 	Position int // the position of the denying statement, counted from 1
