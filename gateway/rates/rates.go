@@ -41,8 +41,8 @@ func RetryAfter(wait time.Duration) string {
 	return strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)
 }
 
-// PieceMax is the most bytes that a rate-limited transfer moves in one step. The burst size of a
-// byte limit is never smaller.
+// PieceMax is the most bytes that a rate-limited transfer moves in one step. The configuration
+// allows no byte limit below PieceMax per second.
 const PieceMax = 64 << 10
 
 const (
