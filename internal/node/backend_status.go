@@ -165,7 +165,8 @@ func (b *backend) samples() []telemetry.Sample {
 	if b.coord != nil {
 		out = append(out, collectors.Coordinator(b.coord)...)
 	}
-	if !b.oneDisk() { // these metrics need heartbeats, which one disk does not send
+	// These metrics come from heartbeats, which a single process with one disk does not send.
+	if !b.oneDisk() {
 		out = append(append(out, b.member.Samples()...), b.volumeInfo()...)
 		if b.coord != nil {
 			out = append(out, collectors.Cluster(b.coord)...)

@@ -15,10 +15,11 @@ import (
 
 // The intervals of the certificate expiry checks.
 const (
-	certReadInterval    = 5 * time.Second // minimum time between reads of the files
-	certCheckInterval   = time.Minute
-	expiringLogInterval = 24 * time.Hour // between warnings about a certificate that expires soon
-	// between errors about an expired certificate
+	certReadInterval  = 5 * time.Second // minimum time between reads of the files
+	certCheckInterval = time.Minute
+	// expiringLogInterval is the time between the warnings for a certificate that expires soon.
+	expiringLogInterval = 24 * time.Hour
+	// expiredLogInterval is the time between the errors that are logged for an expired certificate.
 	expiredLogInterval = 10 * time.Minute
 )
 

@@ -181,7 +181,7 @@ const diskCall = "disk/change"
 // may only be added.
 type diskChange struct {
 	Add string `json:"add,omitempty"` // path of the disk to add
-	// number of the volume that the added disk replaces
+	// Replaces is the number of the volume that the added disk replaces, or 0.
 	Replaces uint32 `json:"replaces,omitempty"`
 	Remove   string `json:"remove,omitempty"` // ID of the disk to remove
 }
