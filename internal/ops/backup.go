@@ -2,7 +2,7 @@ package ops
 
 import "time"
 
-// Backup answers a backup of the metadata, in the form of coordinator/backup.
+// Backup streams a backup of the metadata, in the format of package coordinator/backup.
 var Backup = newOp[None, None](Spec{
 	Name: "backup", Kind: Bytes, Timeout: 24 * time.Hour,
 	Description: "Streams a backup of the metadata, which `minikv restore` reads.",
@@ -19,7 +19,7 @@ type ResumeRequest struct {
 	KeepUnreferenced bool `json:"keep_unreferenced,omitempty"` // resume only expiration, and keep unreferenced blobs
 }
 
-// ResumeAnswer says what is still paused.
+// ResumeAnswer reports what is still paused.
 type ResumeAnswer struct {
 	CollectionPaused bool `json:"collection_paused"` // whether unreferenced blobs are still kept
 }

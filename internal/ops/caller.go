@@ -7,13 +7,15 @@ import (
 	"minikv/internal/errs"
 )
 
-// Caller has operations done somewhere: in this process, at the leader, over HTTP.
+// Caller runs admin operations, whether in this process, at the leader or over HTTP.
 type Caller interface {
-	// Operate does an operation and gives its answer, JSON; what comes before goes to sink.
+	// Operate runs an operation and returns its response as JSON. The events or data that precede the
+	// response are passed to sink.
 	Operate(ctx context.Context, op Spec, request []byte, sink Sink) ([]byte, error)
 }
 
-// Call does an operation at c. progress takes the events of a Job; nil: they are not looked at.
+// Call runs an operation through c and decodes the response. If progress is not nil, it is called
+// with each event of a Job.
 func Call[Q, A any](ctx context.Context, c Caller, op Op[Q, A], q *Q, progress func(event json.RawMessage) error) (*A, error) {
 	request, err := json.Marshal(q)
 	if err != nil {
@@ -30,6 +32,7 @@ func Call[Q, A any](ctx context.Context, c Caller, op Op[Q, A], q *Q, progress f
 	return a, nil
 }
 
+// eventSink is a Sink that passes events to a function, which may be nil, and discards data.
 type eventSink struct {
 	progress func(json.RawMessage) error
 }

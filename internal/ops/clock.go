@@ -2,7 +2,7 @@ package ops
 
 import "time"
 
-// The trusted time, by which objects expire and locks end.
+// Operations on the trusted time, which decides when objects expire and object locks end.
 var (
 	ClockShow = newOp[None, ClockAnswer](Spec{
 		Name: "clock/show", Kind: Ask, Right: RightServerInfo,
@@ -19,7 +19,7 @@ type ClockAcceptRequest struct {
 	Yes bool `json:"yes,omitempty"` // required to move the time forward, which can end retention periods
 }
 
-// ClockAnswer has the times after the operation.
+// ClockAnswer has the leader's clock and the trusted time after the operation.
 type ClockAnswer struct {
 	Leader  time.Time `json:"leader"`            // the leader's wall clock
 	Trusted time.Time `json:"trusted,omitzero"`  // the trusted time; absent if there is none yet

@@ -7,10 +7,11 @@ import (
 	"minikv/internal/errs"
 )
 
-// diskTimeout leaves room for a disk that hangs until disks.timeout.
+// diskTimeout is the deadline for adding or removing a disk. It is long enough for a hung disk to
+// exceed the setting disks.timeout first.
 const diskTimeout = 3 * time.Minute
 
-// The disks of all nodes.
+// Operations on the disks of all nodes.
 var (
 	DiskList = newOp[None, DiskListAnswer](Spec{
 		Name: "disk/list", Kind: Ask, Place: Here, Right: RightServerInfo,
@@ -33,7 +34,7 @@ var (
 // DiskAddRequest names a directory on a node.
 type DiskAddRequest struct {
 	Path    string `json:"path"`              // absolute path of an empty directory, or of a disk to use again
-	Node    string `json:"node,omitempty"`    // node that has it; by default that of the replaced disk, or else the node that is asked
+	Node    string `json:"node,omitempty"`    // node that has the directory; defaults to the node of the replaced disk, or else the node that receives the request
 	Replace uint32 `json:"replace,omitempty"` // number of a disk that is removed once its data has been rebuilt or moved
 }
 
@@ -47,8 +48,8 @@ func (r *DiskAddRequest) Check() error {
 
 // DiskRequest names a disk.
 type DiskRequest struct {
-	Disk  string `json:"disk"`            // its number, or its ID
-	Force bool   `json:"force,omitempty"` // for disk/remove: remove it even if it holds shards
+	Disk  string `json:"disk"`            // number or ID of the disk
+	Force bool   `json:"force,omitempty"` // for disk/remove: remove the disk even if it holds shards
 }
 
 // Check refuses a request without a disk.
@@ -59,43 +60,43 @@ func (r *DiskRequest) Check() error {
 	return nil
 }
 
-// DiskListAnswer is every disk of every node.
+// DiskListAnswer lists every disk of every node.
 type DiskListAnswer struct {
-	Disks    []Disk     `json:"disks"`              // sorted by node and number
+	Disks    []Disk     `json:"disks"`              // all disks, sorted by node and number
 	Lost     *LostBlobs `json:"lost,omitempty"`     // after a forced removal, the blobs that only that disk had
-	Warnings []string   `json:"warnings,omitempty"` // after a replacement, if the new disk is too small
+	Warnings []string   `json:"warnings,omitempty"` // after a replacement, a warning if the new disk is too small
 }
 
-// Health of a disk.
+// The values of Disk.Health.
 const (
 	DiskUp          = "up"
-	DiskFailed      = "failed"      // it returned errors, or hung
-	DiskMissing     = "missing"     // it is not mounted
-	DiskUnreachable = "unreachable" // its node does not answer
-	DiskPending     = "pending"     // it is used from the next start
+	DiskFailed      = "failed"      // the disk returned errors, or hung
+	DiskMissing     = "missing"     // the disk is not mounted
+	DiskUnreachable = "unreachable" // the disk's node does not respond
+	DiskPending     = "pending"     // the disk is used from the node's next start
 	DiskUnused      = "unused"      // a directory in the settings that is not a disk of the store
 )
 
 // Disk is a data directory of a node.
 type Disk struct {
-	Number     uint32 `json:"number"`                // number of its volume; 0 if it has none yet
-	ID         string `json:"id,omitempty"`          // ID for disks.lost; absent on a node with one disk
+	Number     uint32 `json:"number"`                // number of the disk's volume; 0 if it has none yet
+	ID         string `json:"id,omitempty"`          // disk ID, as used in the setting disks.lost; absent on a node with one disk
 	Node       string `json:"node"`                  // node name
 	Path       string `json:"path"`                  // directory on the node; empty if the node has not reported it
 	Health     string `json:"health"`                // up, failed, missing, unreachable, pending (used from the next start) or unused
-	Cause      string `json:"cause,omitempty"`       // why it is not up
-	State      string `json:"state,omitempty"`       // of its volume: in, draining, out or removed
-	Full       bool   `json:"full"`                  // whether it rejects new objects for lack of space
-	Metadata   bool   `json:"metadata"`              // whether it has a current copy of the metadata
-	Shards     uint32 `json:"shards"`                // shards and slots of coded pools that it holds
+	Cause      string `json:"cause,omitempty"`       // why the disk is not up
+	State      string `json:"state,omitempty"`       // state of the disk's volume: in, draining, out or removed
+	Full       bool   `json:"full"`                  // whether the disk rejects new objects for lack of space
+	Metadata   bool   `json:"metadata"`              // whether the disk has a current copy of the metadata
+	Shards     uint32 `json:"shards"`                // number of shards on the disk, including slots of erasure-coded pools
 	Capacity   uint64 `json:"capacity"`              // size of the file system in bytes
 	Used       uint64 `json:"used"`                  // bytes of segment files
 	Free       uint64 `json:"free"`                  // free bytes of the file system
-	ReplacedBy uint32 `json:"replaced_by,omitempty"` // number of the disk that is taking its place
-	Unlisted   bool   `json:"unlisted,omitempty"`    // whether the node's settings lack its path
-	Advice     string `json:"advice,omitempty"`      // what is going on and what to do, as a sentence
+	ReplacedBy uint32 `json:"replaced_by,omitempty"` // number of the disk that is replacing this one
+	Unlisted   bool   `json:"unlisted,omitempty"`    // whether the disk's path is missing from the node's settings
+	Advice     string `json:"advice,omitempty"`      // a sentence that describes the disk's condition and what to do about it
 
-	DeclaredLost bool   `json:"declared_lost,omitempty"` // whether it is there, but a start with disks.lost has given it up
-	ReadOnly     bool   `json:"read_only,omitempty"`     // whether it has failed because its file system is read-only
-	Warning      string `json:"warning,omitempty"`       // why it may not be a disk of its own
+	DeclaredLost bool   `json:"declared_lost,omitempty"` // whether the disk is present, although an earlier start with disks.lost declared it lost
+	ReadOnly     bool   `json:"read_only,omitempty"`     // whether the disk has failed because its file system is read-only
+	Warning      string `json:"warning,omitempty"`       // why the directory may not be on a separate disk
 }

@@ -10,23 +10,25 @@ import (
 	"minikv/internal/pace"
 )
 
-// Coordinator is the coordinator of a node, as far as operations depend on its leadership.
+// Coordinator is the part of a node's coordinator that the Dispatcher needs to check leadership.
 type Coordinator interface {
-	// Leads returns nil while it is the leader.
+	// Leads returns nil if this coordinator is the leader.
 	Leads() error
-	// WhileLeading returns a context that ends with the leadership.
+	// WhileLeading returns a context that is canceled when this coordinator loses leadership. It
+	// returns an error if the coordinator is not the leader.
 	WhileLeading(context.Context) (context.Context, context.CancelFunc, error)
 }
 
-// Dispatcher has the handlers of one node, and runs each operation at its Place. The zero value
-// belongs to a node without a coordinator or a cluster. Safe for concurrent use.
+// Dispatcher holds the handlers of one node, and runs each operation at its Place, forwarding it to
+// the leader if necessary. The zero value suits a node without a coordinator or a cluster. A
+// Dispatcher is safe for concurrent use.
 type Dispatcher struct {
-	Coordinator Coordinator // nil: the node has none
-	Remote      Caller      // reaches the leader on another node; nil: there are no other nodes
-	// RefreshLayout is called after an operation with ChangesLayout. It may be nil.
+	Coordinator Coordinator // nil if the node has no coordinator
+	Remote      Caller      // reaches a leader on another node; nil outside a cluster
+	// RefreshLayout, if not nil, is called after an operation with ChangesLayout has succeeded.
 	RefreshLayout func(context.Context) error
 
-	handlers sync.Map // Handler by name
+	handlers sync.Map // maps an operation's name to its Handler
 }
 
 var _ Caller = (*Dispatcher)(nil)
@@ -39,13 +41,14 @@ func (d *Dispatcher) Add(handlers ...Handler) *Dispatcher {
 	return d
 }
 
-// How long and how often Operate looks for a leader.
+// While there is no leader, Operate retries every leaderRetryInterval for up to leaderWait.
 const (
 	leaderWait          = 5 * time.Second
 	leaderRetryInterval = 100 * time.Millisecond
 )
 
-// Operate implements Caller. An operation that finds no leader waits some seconds for an election.
+// Operate implements Caller. An operation that needs the leader and finds none waits up to
+// leaderWait for an election.
 func (d *Dispatcher) Operate(ctx context.Context, op Spec, request []byte, sink Sink) ([]byte, error) {
 	for began := (time.Time{}); ; {
 		answer, err := d.operateOnce(ctx, op, request, sink)
@@ -66,6 +69,7 @@ func (d *Dispatcher) Once() Caller { return callerFunc(d.operateOnce) }
 // never forwards them.
 func (d *Dispatcher) Leading() Caller { return callerFunc(d.runAsLeader) }
 
+// operateOnce runs an operation on this node or forwards it to the leader, without retrying.
 func (d *Dispatcher) operateOnce(ctx context.Context, op Spec, request []byte, sink Sink) (answer []byte, err error) {
 	switch {
 	case op.placeOf(request) != Leader:
@@ -76,11 +80,15 @@ func (d *Dispatcher) operateOnce(ctx context.Context, op Spec, request []byte, s
 		answer, err = d.Remote.Operate(ctx, op, request, sink)
 	}
 	if err == nil && op.ChangesLayout && d.RefreshLayout != nil {
-		_ = d.RefreshLayout(ctx) // if it fails, the node learns of the change later, as the others do
+		// If the refresh fails, this node learns of the change later, as the other nodes do.
+		_ = d.RefreshLayout(ctx)
 	}
 	return answer, err
 }
 
+// runAsLeader runs an operation on this node, and cancels it if the node loses leadership. It
+// returns errs.NotProposed if the node is not the leader, and errs.IndeterminateResult if the loss
+// of leadership interrupts the operation (A1).
 func (d *Dispatcher) runAsLeader(ctx context.Context, op Spec, request []byte, sink Sink) ([]byte, error) {
 	if d.Coordinator == nil {
 		return nil, errs.E(op.Name, errs.Unsupported, "this node has no coordinator")
@@ -111,7 +119,7 @@ func (d *Dispatcher) run(ctx context.Context, op Spec, request []byte, sink Sink
 	defer cancel()
 	answer, err := h.run(limited, request, sink)
 	if err != nil && op.Stream && ctx.Err() != nil {
-		err = errs.Wrap(op.Name, context.Cause(ctx)) // says why the stream was ended
+		err = errs.Wrap(op.Name, context.Cause(ctx)) // the cause explains why the stream ended
 	}
 	return answer, err
 }

@@ -12,7 +12,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// fakeCoordinator is a Coordinator that leads until its context ends.
+// fakeCoordinator is a Coordinator that is the leader until its context ends.
 type fakeCoordinator struct{ context.Context }
 
 func (c fakeCoordinator) Leads() error { return c.Err() }

@@ -1,6 +1,6 @@
 package ops
 
-// FormatRaise raises the metadata to the newest format level that this program knows.
+// FormatRaise raises the metadata to the newest format level that this release supports.
 var FormatRaise = newOp[None, FormatAnswer](Spec{
 	Name: "format/raise", Kind: Do, ChangesLayout: true,
 	Description: "Raises the metadata to the newest format level. This cannot be undone.",

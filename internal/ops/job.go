@@ -8,8 +8,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// Background jobs are long-running operations that continue without a request. A job runs where its
-// operation does: at the leader, or on the gateway that was asked. That node keeps its record.
+// Background jobs are long-running operations that continue after the request has ended. A job runs
+// where its operation would: on the leader, or on the gateway that received the request. That node
+// keeps the job's record.
 var (
 	JobStart = newOp[JobStartRequest, JobInfo](Spec{
 		Name: "job/start", Kind: Do,
@@ -39,8 +40,8 @@ var backgroundOps = []struct {
 	{OriginCopy.Name, func() any { return new(OriginCopyRequest) }},
 }
 
-// placeOf returns where a request runs. A background job starts where its operation runs, and an
-// invalid one is refused by the node that was asked.
+// placeOf returns where a request runs. A background job starts where its operation runs. An
+// invalid job/start request is refused by the node that received it.
 func (s Spec) placeOf(request []byte) Place {
 	if s.Name != JobStart.Name {
 		return s.Place
@@ -55,15 +56,15 @@ func (s Spec) placeOf(request []byte) Place {
 // The states of a job.
 const (
 	JobRunning     = "running"
-	JobFinished    = "finished"    // it ran to its end; it may have found problems
-	JobFailed      = "failed"      // its operation returned an error
-	JobCanceled    = "canceled"    // by job/cancel
-	JobInterrupted = "interrupted" // by a change of leader, a shutdown or a crash
+	JobFinished    = "finished"    // the job ran to its end, but may have found problems
+	JobFailed      = "failed"      // the job's operation returned an error
+	JobCanceled    = "canceled"    // the job was stopped by job/cancel
+	JobInterrupted = "interrupted" // a change of leader, a shutdown or a crash ended the job
 )
 
 // JobStartRequest names an operation and its request.
 type JobStartRequest struct {
-	Operation string          `json:"operation"`         // verify, verify/contents, repair, compact or origin/copy
+	Operation string          `json:"operation"`         // name of the operation: verify, verify/contents, repair, compact or origin/copy
 	Request   json.RawMessage `json:"request,omitempty"` // the request of that operation
 }
 
@@ -76,7 +77,7 @@ func (r *JobStartRequest) Check() error {
 			q := op.request()
 			err := decode(op.name, r.Request, q)
 			if err == nil {
-				r.Request, err = json.Marshal(q) // so that equal requests have equal texts
+				r.Request, err = json.Marshal(q) // so that equal requests have identical JSON
 			}
 			return err
 		}
@@ -90,16 +91,16 @@ type JobInfo struct {
 	ID           string            `json:"id"`                 // unique ID of the job
 	Operation    string            `json:"operation"`          // name of the operation
 	Request      json.RawMessage   `json:"request"`            // the request of the operation
-	Node         string            `json:"node"`               // name of the node that runs or ran it
+	Node         string            `json:"node"`               // name of the node that runs or ran the job
 	State        string            `json:"state"`              // running, finished, failed, canceled or interrupted
-	Started      time.Time         `json:"started"`            // when it started
-	Ended        *time.Time        `json:"ended,omitempty"`    // when it ended; absent while it runs and after a crash
+	Started      time.Time         `json:"started"`            // when the job started
+	Ended        *time.Time        `json:"ended,omitempty"`    // when the job ended; absent while it runs and after a crash
 	Progress     json.RawMessage   `json:"progress,omitempty"` // the latest totals, in the form of the operation's response
 	Result       json.RawMessage   `json:"result,omitempty"`   // the operation's response; only if the state is finished
 	Problems     bool              `json:"problems,omitempty"` // whether the result reports damage or work that could not be done
-	Error        string            `json:"error,omitempty"`    // why it failed or was interrupted
-	FindingCount int64             `json:"finding_count"`      // number of problems that it reported
-	Findings     []json.RawMessage `json:"findings,omitempty"` // the first 200 of them; only for root, and if the request names the job
+	Error        string            `json:"error,omitempty"`    // why the job failed or was interrupted
+	FindingCount int64             `json:"finding_count"`      // number of problems that the job reported
+	Findings     []json.RawMessage `json:"findings,omitempty"` // the first 200 problems; only for root, and only if the request names the job
 }
 
 // JobListRequest selects jobs.

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// Live views of all nodes. A stream ends when its client leaves or its node shuts down.
+// Operations that show live requests and logs of all nodes. A stream ends when its client
+// disconnects or its node shuts down.
 var (
 	Trace = newOp[TraceRequest, None](Spec{
 		Name: "trace", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightServerTrace,
@@ -41,7 +42,7 @@ var (
 	})
 )
 
-// filterMax bounds the texts of filters; an object key has up to 1,024 bytes.
+// filterMax is the maximum length of a filter value in bytes, which is that of an object key.
 const filterMax = 1024
 
 func checkFilters(op string, texts ...string) error {
@@ -83,28 +84,28 @@ func (r *TraceRequest) Check() error {
 	return checkFilters(Trace.Name, r.Bucket, r.Prefix, r.Caller, r.Operation, r.Node)
 }
 
-// TraceEvent is one line of a trace: one of its fields is set.
+// TraceEvent is one line of a trace. Exactly one of its fields is set.
 type TraceEvent struct {
-	Nodes   *StreamNodes   `json:"nodes,omitempty"`   // the first event, and again whenever it changes
+	Nodes   *StreamNodes   `json:"nodes,omitempty"`   // the nodes that the trace covers; sent first, and again whenever they change
 	Request *TracedRequest `json:"request,omitempty"` // a request that has ended
 	Dropped *StreamDropped `json:"dropped,omitempty"` // requests that were lost because the client read too slowly
 }
 
-// StreamNodes says which nodes a stream covers.
+// StreamNodes lists the nodes that a stream covers.
 type StreamNodes struct {
-	Watching []string      `json:"watching"` // names of the nodes that answer
-	Missing  []MissingNode `json:"missing"`  // nodes that do not answer
+	Watching []string      `json:"watching"` // names of the nodes that respond
+	Missing  []MissingNode `json:"missing"`  // nodes that do not respond
 }
 
-// StreamDropped counts lines that a stream lacks.
+// StreamDropped counts the lines of one node that were dropped from a stream.
 type StreamDropped struct {
 	Node  string `json:"node"`  // node name
 	Count uint64 `json:"count"` // number of lines lost at this point
 }
 
-// TracedRequest describes a request. It has no header, query string or body.
+// TracedRequest describes a request. It omits the headers, the query string and the body.
 type TracedRequest struct {
-	Time        time.Time    `json:"time"`                    // when it began
+	Time        time.Time    `json:"time"`                    // when the request began
 	Node        string       `json:"node"`                    // name of the gateway
 	API         string       `json:"api"`                     // s3, rest or console
 	Operation   string       `json:"operation"`               // name of the operation
@@ -125,7 +126,7 @@ type TracedRequest struct {
 	RequestID   string       `json:"request_id"`              // request ID, as in the response and the log
 	TraceID     string       `json:"trace_id,omitempty"`      // OpenTelemetry trace ID
 	Denied      *TraceDenial `json:"denied,omitempty"`        // why authorization failed
-	Recent      bool         `json:"recent,omitempty"`        // whether it ended before the trace began
+	Recent      bool         `json:"recent,omitempty"`        // whether the request ended before the trace began
 }
 
 // TraceDenial is the authorization decision that refused a request.
@@ -163,10 +164,10 @@ func (r *TopRequest) Check() error {
 type TopEvent struct {
 	Time         time.Time       `json:"time"`          // end of the interval
 	Total        TopRow          `json:"total"`         // all requests
-	Operations   []TopRow        `json:"operations"`    // by operation
-	Buckets      []TopRow        `json:"buckets"`       // by bucket
-	Callers      []TopRow        `json:"callers"`       // by caller
-	Nodes        []TopRow        `json:"nodes"`         // by gateway
+	Operations   []TopRow        `json:"operations"`    // requests by operation
+	Buckets      []TopRow        `json:"buckets"`       // requests by bucket
+	Callers      []TopRow        `json:"callers"`       // requests by caller
+	Nodes        []TopRow        `json:"nodes"`         // requests by gateway
 	RunningCount int             `json:"running_count"` // number of running requests
 	Running      []TracedRequest `json:"running"`       // the oldest running requests
 	Missing      []MissingNode   `json:"missing"`       // gateways that did not answer
@@ -193,7 +194,7 @@ type LogRequest struct {
 	Node       string `json:"node,omitempty"`        // only this node
 	Level      string `json:"level,omitempty"`       // only this level and higher ones: debug, info, warn or error
 	Contains   string `json:"contains,omitempty"`    // only lines that contain this text, ignoring case
-	NoRequests bool   `json:"no_requests,omitempty"` // leave out the line of each request; always set for callers other than root
+	NoRequests bool   `json:"no_requests,omitempty"` // leave out the log line that each request writes; always set for callers other than root
 	Last       *int   `json:"last,omitempty"`        // begin with this many earlier lines of each node, up to 1000; null means 1000
 	Follow     bool   `json:"follow,omitempty"`      // continue with new lines until the client disconnects
 }
@@ -211,21 +212,21 @@ func (r *LogRequest) Check() error {
 	return checkFilters(Log.Name, r.Node, r.Contains)
 }
 
-// LogEvent is one line of a log stream: one of its fields is set.
+// LogEvent is one line of a log stream. Exactly one of its fields is set.
 type LogEvent struct {
-	Nodes   *StreamNodes   `json:"nodes,omitempty"`   // the first event, and again whenever it changes
+	Nodes   *StreamNodes   `json:"nodes,omitempty"`   // the nodes that the stream covers; sent first, and again whenever they change
 	Line    *LogLine       `json:"line,omitempty"`    // a log line
 	Dropped *StreamDropped `json:"dropped,omitempty"` // lines that were lost because the client read too slowly
 }
 
 // LogLine is an entry of a node's log.
 type LogLine struct {
-	Time    time.Time       `json:"time"`             // when it was written
+	Time    time.Time       `json:"time"`             // when the line was written
 	Node    string          `json:"node"`             // node name
 	Level   string          `json:"level"`            // debug, info, warn or error
-	Logger  string          `json:"logger,omitempty"` // the component that wrote it
+	Logger  string          `json:"logger,omitempty"` // the component that wrote the line
 	Message string          `json:"message"`          // the message
-	Fields  json.RawMessage `json:"fields,omitempty"` // its other fields
+	Fields  json.RawMessage `json:"fields,omitempty"` // the other fields of the log entry
 }
 
 // LogLevelSecondsMax bounds how long a temporary log level lasts.
@@ -275,7 +276,8 @@ func CallerName(arn string) string {
 	return resource[strings.LastIndexByte(resource, '/')+1:]
 }
 
-// Text returns the line without its node, for a terminal: control characters become escapes.
+// Text formats the log line for a terminal, without the node's name. Unprintable characters are
+// escaped.
 func (l *LogLine) Text() string {
 	var b strings.Builder
 	b.WriteString(l.Time.Format("2006-01-02T15:04:05.000Z07:00"))

@@ -6,7 +6,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// The node that receives one of these operations asks all others. They work without a leader.
+// Operations that collect metrics and settings. The node that receives one queries all other nodes,
+// so they work without a leader.
 var (
 	MetricsHistory = newOp[HistoryRequest, HistoryAnswer](Spec{
 		Name: "metrics/history", Kind: Ask, Place: Here, Right: RightPrometheus,
@@ -26,9 +27,11 @@ const (
 	RightPrometheus  = "admin:Prometheus"
 )
 
+// viewerKey is the context key of the account that WithViewer stores.
 type viewerKey struct{}
 
-// WithViewer marks an operation as called by a user of this account who is not root.
+// WithViewer returns a context that marks an operation as called by someone other than the store's
+// root. account is the caller's account.
 func WithViewer(ctx context.Context, account string) context.Context {
 	return context.WithValue(ctx, viewerKey{}, account)
 }
@@ -39,13 +42,13 @@ func Viewer(ctx context.Context) string {
 	return account
 }
 
-// MissingNode is a node that an answer lacks.
+// MissingNode is a node whose data is missing from a response.
 type MissingNode struct {
 	Node   string `json:"node"`   // node name, or its address if the name is unknown
-	Reason string `json:"reason"` // why it did not answer
+	Reason string `json:"reason"` // why the node did not respond
 }
 
-// HistorySecondsMax is how far back the history of metrics goes.
+// HistorySecondsMax is the longest period that the metrics history covers, in seconds.
 const HistorySecondsMax = 7 * 24 * 3600
 
 // HistoryRequest selects a period that ends now.
@@ -79,7 +82,7 @@ type HistoryAnswer struct {
 // HistoryNode is the history of one node.
 type HistoryNode struct {
 	Node   string        `json:"node"`   // node name
-	Series HistorySeries `json:"series"` // its values
+	Series HistorySeries `json:"series"` // the node's values over time
 }
 
 // HistorySeries are values over time. A value is null where nothing was measured.
@@ -98,7 +101,7 @@ type HistorySeries struct {
 	Objects         []*float64      `json:"objects"`          // number of objects
 	ObjectBytes     []*float64      `json:"object_bytes"`     // total size of the objects
 	MissingReplicas []*float64      `json:"missing_replicas"` // replicas waiting for repair
-	RaftLag         []*float64      `json:"raft_lag"`         // log entries that a coordinator has not applied yet; the largest
+	RaftLag         []*float64      `json:"raft_lag"`         // largest number of log entries that a coordinator has not applied yet
 	CPU             []*float64      `json:"cpu"`              // CPU cores in use
 	MemoryBytes     []*float64      `json:"memory_bytes"`     // resident memory
 }
@@ -124,9 +127,9 @@ type SettingInfo struct {
 	Group   string         `json:"group"`            // section of the settings reference
 	Usage   string         `json:"usage"`            // description
 	Default string         `json:"default"`          // default value
-	Secret  bool           `json:"secret,omitempty"` // whether its value is never shown
+	Secret  bool           `json:"secret,omitempty"` // whether the setting is a secret, whose value is never shown
 	Differs bool           `json:"differs"`          // whether the values shown differ between nodes
-	Values  []SettingValue `json:"values"`           // one for each node that knows the setting
+	Values  []SettingValue `json:"values"`           // one value for each node that knows the setting
 }
 
 // SettingValue is the value of a setting on one node.

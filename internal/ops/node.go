@@ -2,7 +2,7 @@ package ops
 
 import "minikv/internal/errs"
 
-// Nodes and what their volumes hold.
+// Operations on nodes and their volumes.
 var (
 	NodeList = newOp[None, NodeListAnswer](Spec{
 		Name: "node/list", Kind: Ask, Right: RightServerInfo,
@@ -30,7 +30,7 @@ var (
 // NodeRequest names a node, or one volume by its number.
 type NodeRequest struct {
 	Node  string `json:"node"`            // node name, or the number of one volume
-	Force bool   `json:"force,omitempty"` // for node/remove: remove it even if it holds shards
+	Force bool   `json:"force,omitempty"` // for node/remove: remove the node even if it holds shards
 }
 
 // Check refuses a request without a node.
@@ -41,11 +41,11 @@ func (r *NodeRequest) Check() error {
 	return nil
 }
 
-// NodeWeightRequest says what share of the shards the volumes of a node, or one by its
-// number, are to have.
+// NodeWeightRequest sets the weight of a node's volumes, or of one volume by its number. The weight
+// determines a volume's share of the shards.
 type NodeWeightRequest struct {
 	Node   string  `json:"node"`   // node name, or the number of one volume
-	Weight *uint64 `json:"weight"` // relative to other volumes' weights or capacities in bytes; null means its capacity, 0 no new shards
+	Weight *uint64 `json:"weight"` // weight relative to the weights of other volumes, which default to their capacity in bytes; null means the volume's capacity, and 0 means no new shards
 }
 
 // Check refuses a request without a node, or with a weight that is out of bounds.
@@ -59,18 +59,19 @@ func (r *NodeWeightRequest) Check() error {
 	return nil
 }
 
-// NodeListAnswer is every node, by name, and every volume, by number.
+// NodeListAnswer lists all nodes and all volumes.
 type NodeListAnswer struct {
 	Nodes    []StatusNode `json:"nodes"`              // all nodes, sorted by name
 	Volumes  []NodeVolume `json:"volumes"`            // all volumes, sorted by number
 	Lost     *LostBlobs   `json:"lost,omitempty"`     // after a forced removal, the blobs that only that node had
-	Warnings []string     `json:"warnings,omitempty"` // what else a change of the weight has changed
+	Warnings []string     `json:"warnings,omitempty"` // side effects of a weight change, such as a different erasure code
 }
 
-// LostBlobs are blobs of objects of which no volume that is left is known to have good bytes.
+// LostBlobs describes the blobs of objects for which no remaining volume is known to have an intact
+// replica.
 type LostBlobs struct {
 	Blobs int64    `json:"blobs"` // number of blobs without a known intact replica
-	Some  []string `json:"some"`  // IDs of the first of them
+	Some  []string `json:"some"`  // IDs of the first few of these blobs
 }
 
 // NodeVolume is a volume as the leader sees it.
@@ -82,17 +83,17 @@ type NodeVolume struct {
 	Address   string  `json:"address"`        // RPC address
 	State     string  `json:"state"`          // in, draining, out or removed
 	Health    string  `json:"health"`         // up, suspect or down
-	SilentMs  int64   `json:"silent_ms"`      // milliseconds since its last heartbeat
-	Shards    int     `json:"shards"`         // shards that it holds
-	Joining   int     `json:"joining"`        // shards that are being copied to it
-	Kept      int     `json:"kept"`           // shards that have moved away but are still kept
+	SilentMs  int64   `json:"silent_ms"`      // milliseconds since the volume's last heartbeat
+	Shards    int     `json:"shards"`         // number of shards that the volume holds
+	Joining   int     `json:"joining"`        // number of shards that are being copied to the volume
+	Kept      int     `json:"kept"`           // number of shards that have moved away, but whose data the volume still keeps
 	Capacity  uint64  `json:"capacity"`       // size of the file system
 	Free      uint64  `json:"free"`           // free bytes of the file system
 	Used      uint64  `json:"used"`           // bytes of segment files
 	Blobs     uint64  `json:"blobs"`          // number of blobs
-	Missing   uint64  `json:"missing"`        // replicas that it lacks
-	Full      bool    `json:"full"`           // whether it rejects writes because its disk is full
+	Missing   uint64  `json:"missing"`        // number of replicas that the volume lacks
+	Full      bool    `json:"full"`           // whether the volume rejects writes because its disk is full
 	Note      string  `json:"note,omitempty"` // information for the operator
-	Weight    float64 `json:"weight"`         // its share of all shards, from 0 to 1
-	WeightSet *uint64 `json:"weight_set"`     // the configured weight; null means its capacity
+	Weight    float64 `json:"weight"`         // the volume's share of all shards, from 0 to 1
+	WeightSet *uint64 `json:"weight_set"`     // the configured weight; null means the volume's capacity
 }

@@ -15,54 +15,58 @@ import (
 	"minikv/internal/saved"
 )
 
-// Bounds, in bytes.
+// Size limits of requests, responses and events, in bytes (A2).
 const (
 	RequestMax = 1 << 20
 	AnswerMax  = 16 << 20
 	EventMax   = 1 << 20
-	ChunkMax   = 256 << 10 // one piece of Bytes
+	ChunkMax   = 256 << 10 // one call of Sink.Chunk
 )
 
-// TimeoutDefault is the deadline of operations that name none.
+// TimeoutDefault is the deadline of an operation whose Spec has no Timeout.
 const TimeoutDefault = 30 * time.Second
 
-// JobMax is a deadline for jobs that go through everything there is.
+// JobMax is the deadline of streams, and of jobs that may have to process the whole store.
 const JobMax = 7 * 24 * time.Hour
 
-// Kind of an operation.
+// Kind determines whether an operation changes anything, and the form of its response.
 type Kind int
 
+// The kinds of operations.
 const (
-	Ask   Kind = iota // changes nothing and answers one value
-	Do                // changes something and answers one value
-	Job               // goes on for long: tells of its progress, then answers one value
-	Bytes             // answers bytes, and changes nothing
+	Ask   Kind = iota // a read-only query that returns one value
+	Do                // a change that returns one value
+	Job               // a long-running operation that streams events, then returns one value
+	Bytes             // a read-only operation that streams raw data
 )
 
 // Place is where an operation runs.
 type Place int
 
+// The places where an operation can run.
 const (
-	Leader  Place = iota // on the coordinator that leads
-	Here                 // on the node that was asked
-	Gateway              // on the node that was asked, which must have an open gateway
+	Leader  Place = iota // on the Raft leader
+	Here                 // on the node that received the request
+	Gateway              // on the node that received the request, whose gateway must be open
 )
 
-// Spec says what is known of an operation without its types.
+// Spec describes an operation, apart from its request and response types.
 type Spec struct {
 	Name    string // topic/verb; the path below /admin/v1/
 	Kind    Kind
 	Place   Place
-	Timeout time.Duration // 0: TimeoutDefault
-	Stream  bool          // a Job that reports live events until its client leaves
-	Right   string        // the policy action that lets users of root's account call it; "": root only
+	Timeout time.Duration // the deadline; 0 means TimeoutDefault
+	Stream  bool          // marks a Job that reports live events until its client disconnects
+	// Right is the policy action that lets users of root's account call the operation. If it is empty,
+	// only root may call it.
+	Right string
 
-	// ChangesLayout has the node that was asked read the layout afterwards, so that its next
-	// request sees the change.
+	// ChangesLayout makes the node that received the request reload the cluster's layout afterwards,
+	// so that its next request sees the change.
 	ChangesLayout bool
 
 	Description string       // for the reference manual
-	Event       reflect.Type // of the events of a Job
+	Event       reflect.Type // the type of a Job's events
 }
 
 // PerBucket reports whether Right is granted for single buckets. Then the users of every account
@@ -75,13 +79,13 @@ func (s Spec) PerBucket() bool {
 	return false
 }
 
-// Repeatable says that doing it twice is doing it once.
+// Repeatable reports whether the operation is safe to retry after an unknown outcome.
 func (s Spec) Repeatable() bool { return s.Kind == Ask }
 
-// specsByName has the operations that newOp has made, by name.
+// specsByName holds all operations that newOp has declared.
 var specsByName = map[string]Spec{}
 
-// Find finds an operation by its name.
+// Find returns the operation with the given name, and reports whether it exists.
 func Find(name string) (Spec, bool) {
 	s, ok := specsByName[name]
 	return s, ok
@@ -92,10 +96,10 @@ func All() []Spec {
 	return slices.SortedFunc(maps.Values(specsByName), func(a, b Spec) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// Op is an operation that takes a Q and answers an A, both JSON.
+// Op is an operation with the request type Q and the response type A. Both are encoded as JSON.
 type Op[Q, A any] struct{ Spec }
 
-// None is a request or an answer that says nothing.
+// None is an empty request or response.
 type None struct{}
 
 // newOp declares an operation.
@@ -108,22 +112,22 @@ func newOp[Q, A any](s Spec) Op[Q, A] {
 	return Op[Q, A]{s}
 }
 
-// Sink takes what an operation gives before its answer. Calls come one at a time, from one
-// goroutine.
+// Sink receives the output that an operation produces before its response. Its methods are called
+// one at a time, from one goroutine.
 type Sink interface {
-	Event(event []byte) error // of a Job: one line of JSON
-	Chunk(data []byte) error  // of Bytes; not kept
+	Event(event []byte) error // receives one event of a Job, as a line of JSON
+	Chunk(data []byte) error  // receives data of a Bytes operation; must not retain it
 }
 
-// Progress tells of a job; v is marshaled as JSON. Its error ends the job: no one listens any more.
-// It may be called by one goroutine at a time.
+// Progress sends v, encoded as JSON, as an event of a job. After an error, which usually means that
+// the client has disconnected, the job must end. A Progress must not be called concurrently.
 type Progress func(v any) error
 
 // ProgressEvery is the time between two reports of a job's totals.
 const ProgressEvery = time.Second
 
-// Throttled returns a Progress for totals. It drops what comes within ProgressEvery of the last
-// report.
+// Throttled returns a Progress for running totals, which drops any event within ProgressEvery of
+// the last one that it sent.
 func (p Progress) Throttled() Progress {
 	var last time.Time
 	return func(v any) error {
@@ -135,17 +139,17 @@ func (p Progress) Throttled() Progress {
 	}
 }
 
-// Handler does an operation.
+// Handler is the implementation of an operation. Op.Handle and Op.HandleBytes create Handlers.
 type Handler struct {
 	Spec Spec
 	run  func(ctx context.Context, request []byte, sink Sink) ([]byte, error)
 }
 
-// checker requests can say what is wrong with them.
+// checker is implemented by requests that can validate themselves.
 type checker interface{ Check() error }
 
-// Handle makes a Handler of a function. A request whose *Q has Check() error is
-// checked before f sees it.
+// Handle returns a Handler that decodes the request, calls f and encodes the response. If *Q has a
+// method Check() error, the request is validated with it before f is called.
 func (o Op[Q, A]) Handle(f func(ctx context.Context, q *Q, progress Progress) (*A, error)) Handler {
 	return Handler{Spec: o.Spec, run: func(ctx context.Context, request []byte, sink Sink) ([]byte, error) {
 		q := new(Q)
@@ -164,7 +168,7 @@ func (o Op[Q, A]) Handle(f func(ctx context.Context, q *Q, progress Progress) (*
 	}}
 }
 
-// HandleBytes makes a Handler of a function that writes.
+// HandleBytes is like Handle for an operation of kind Bytes, whose function writes its data to w.
 func (o Op[Q, A]) HandleBytes(f func(ctx context.Context, q *Q, w io.Writer) error) Handler {
 	return Handler{Spec: o.Spec, run: func(ctx context.Context, request []byte, sink Sink) ([]byte, error) {
 		q := new(Q)
@@ -175,6 +179,8 @@ func (o Op[Q, A]) HandleBytes(f func(ctx context.Context, q *Q, w io.Writer) err
 	}}
 }
 
+// decode parses a JSON request into q and validates it. An empty request leaves q unchanged, and an
+// unknown field is an error (A2).
 func decode(op string, request []byte, q any) error {
 	if len(request) > RequestMax {
 		return errs.E(op, errs.LimitExceeded, "a request of %d bytes; at most %d are allowed", len(request), RequestMax)
@@ -207,7 +213,7 @@ func sendEvent(op string, sink Sink, v any) error {
 	return sink.Event(b)
 }
 
-// chunkWriter cuts what is written.
+// chunkWriter passes the data written to it to a Sink, in chunks of at most ChunkMax bytes.
 type chunkWriter struct{ sink Sink }
 
 func (c chunkWriter) Write(p []byte) (n int, err error) {

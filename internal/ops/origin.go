@@ -6,8 +6,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// Origins: other stores whose objects buckets show until all of them are here. The node that is
-// asked needs a gateway: it calls the origin, and the bytes pass through it.
+// Operations on origins: buckets on other S3 servers whose objects a local bucket serves until they
+// are copied. The node that receives the request needs a gateway, which contacts the origin and
+// transfers the data.
 var (
 	OriginList = newOp[None, OriginListAnswer](Spec{
 		Name: "origin/list", Kind: Ask, Place: Gateway, Right: RightServerInfo,
@@ -35,7 +36,7 @@ var (
 	})
 )
 
-// Origin of a bucket.
+// Origin identifies the bucket on another S3 server that a local bucket reads through to.
 type Origin struct {
 	Bucket   string `json:"bucket"`             // name of the local bucket
 	Endpoint string `json:"endpoint"`           // URL of the origin's S3 API
@@ -44,19 +45,19 @@ type Origin struct {
 	SinceMs  int64  `json:"since_ms,omitempty"` // when the origin was set, in Unix milliseconds; ignored in requests
 }
 
-// OriginListAnswer is the buckets that have one.
+// OriginListAnswer lists the buckets that have an origin.
 type OriginListAnswer struct {
 	Origins []Origin `json:"origins"` // one entry for each bucket that has an origin
 }
 
-// OriginRequest gives a bucket an origin, and makes the bucket if there is none.
+// OriginRequest sets the origin of a bucket, and creates the bucket if it does not exist.
 type OriginRequest struct {
 	Origin
 	AccessKey string `json:"access_key,omitempty"` // access key at the origin; empty for anonymous access
 	SecretKey string `json:"secret_key,omitempty"` // secret key at the origin; stored encrypted
 }
 
-// Check refuses a request that names too little.
+// Check refuses a request without the bucket, the endpoint or the origin's bucket.
 func (r *OriginRequest) Check() error {
 	if r.Bucket == "" || r.Endpoint == "" || r.From == "" {
 		return errs.E(OriginSet.Name, errs.Invalid, "bucket, endpoint and from are required")
@@ -64,12 +65,12 @@ func (r *OriginRequest) Check() error {
 	return nil
 }
 
-// OriginCopyRequest copies what is still at the origin of a bucket.
+// OriginCopyRequest copies the objects that exist only at a bucket's origin.
 type OriginCopyRequest struct {
 	Bucket string `json:"bucket"` // bucket name
 }
 
-// OriginCopied counts what was copied; it is also the event of the job.
+// OriginCopied counts the objects that origin/copy has copied. It is also the job's progress event.
 type OriginCopied struct {
 	Objects    uint64       `json:"objects"`               // objects copied
 	Bytes      uint64       `json:"bytes"`                 // bytes copied
@@ -77,25 +78,26 @@ type OriginCopied struct {
 	Key        string       `json:"key,omitempty"`         // key of the last failure
 	Cause      string       `json:"cause,omitempty"`       // cause of the last failure
 	OtherETags uint64       `json:"other_etags,omitempty"` // copies whose ETag differs because the origin's was not an MD5
-	Losses     []OriginLoss `json:"losses,omitempty"`      // all of the bucket's lost properties; only in the final result
+	Losses     []OriginLoss `json:"losses,omitempty"`      // all properties of the origin that the bucket lacks; only in the final result
 }
 
-// OriginLoss is a property that the origin has, or may have, and that the bucket here lacks.
+// OriginLoss is a property that the origin has, or may have, and that the local bucket lacks.
 type OriginLoss struct {
 	Property string `json:"property"`           // name of a property that the origin has and the local bucket lacks
-	Reason   string `json:"reason"`             // why it was not copied
+	Reason   string `json:"reason"`             // why the property was not copied
 	Accepted bool   `json:"accepted,omitempty"` // whether the operator accepted the loss
 }
 
-// OriginRecordRequest changes the losses that a bucket keeps until its origin ends. minikv import
-// sends it, since it copies settings and compares objects by itself.
+// OriginRecordRequest updates the list of lost properties that a bucket keeps until origin/end. The
+// command minikv import sends it, because that command copies settings and compares objects on the
+// client.
 type OriginRecordRequest struct {
 	Bucket   string       `json:"bucket"`             // bucket name
 	Losses   []OriginLoss `json:"losses,omitempty"`   // losses to record
 	Repaired []string     `json:"repaired,omitempty"` // properties whose recorded losses are removed first
 }
 
-// OriginEndRequest takes the origin from a bucket.
+// OriginEndRequest removes the origin of a bucket.
 type OriginEndRequest struct {
 	Bucket     string   `json:"bucket"`                // bucket name
 	Force      bool     `json:"force,omitempty"`       // abandon objects that exist only at the origin, and accept every loss
@@ -107,6 +109,6 @@ type OriginEnded struct {
 	Losses []OriginLoss `json:"losses,omitempty"` // the losses that were accepted
 }
 
-// OriginLacks is part of the message with which OriginEnd refuses because of losses. The refusal is
-// an error and not an answer, so that no client takes it for success.
+// OriginLacks is part of the error message with which OriginEnd refuses to lose properties. The
+// refusal is an error instead of a response, so that no client mistakes it for success.
 const OriginLacks = "lacks properties that its origin has"

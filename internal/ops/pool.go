@@ -5,7 +5,7 @@ import (
 	"minikv/internal/object"
 )
 
-// Pools, and how their blobs are protected.
+// Operations on pools, which protect blobs with replicas or with an erasure code.
 var (
 	PoolList = newOp[None, PoolListAnswer](Spec{
 		Name: "pool/list", Kind: Ask, Right: RightServerInfo,
@@ -25,7 +25,7 @@ var (
 	})
 )
 
-// PoolReplicationRequest asks for another number of replicas.
+// PoolReplicationRequest changes the replication factor of a pool.
 type PoolReplicationRequest struct {
 	Pool        uint32 `json:"pool"`            // pool number; only pool 0 has replicas
 	Replication uint32 `json:"replication"`     // new replication factor, 1 to 7
@@ -33,7 +33,7 @@ type PoolReplicationRequest struct {
 	Force       bool   `json:"force,omitempty"` // allow more replicas than nodes
 }
 
-// Check refuses a request without a number.
+// Check refuses a request without a replication factor.
 func (r *PoolReplicationRequest) Check() error {
 	if r.Replication == 0 {
 		return errs.E(PoolSetReplication.Name, errs.Invalid, "replication is missing or 0; allowed: a number from 1 to 7")
@@ -41,11 +41,11 @@ func (r *PoolReplicationRequest) Check() error {
 	return nil
 }
 
-// PoolAddRequest asks for an erasure-coded pool.
+// PoolAddRequest creates an erasure-coded pool.
 type PoolAddRequest struct {
 	Code    string `json:"code"`              // K+M, such as 4+2; auto chooses the code that suits the disks
-	Default bool   `json:"default,omitempty"` // make it the pool of all buckets that name none
-	Yes     bool   `json:"yes,omitempty"`     // required if it survives only one disk, or not one of several nodes or zones
+	Default bool   `json:"default,omitempty"` // make the new pool the default for all buckets that name no pool
+	Yes     bool   `json:"yes,omitempty"`     // required if the pool survives the loss of only one disk, or does not survive the loss of one of several nodes or zones
 }
 
 // Check refuses a malformed code.
@@ -68,15 +68,15 @@ func (r *PoolRemoveRequest) Check() error {
 	return err
 }
 
-// PoolListAnswer is every pool, by number.
+// PoolListAnswer lists all pools.
 type PoolListAnswer struct {
 	Pools     []Pool   `json:"pools"`               // all pools, sorted by number
 	Warnings  []string `json:"warnings,omitempty"`  // warnings about the change
-	Notes     []string `json:"notes,omitempty"`     // what else limits the failures that the store survives
-	Suggested string   `json:"suggested,omitempty"` // the code that suits the present disks; absent if that is replicas
+	Notes     []string `json:"notes,omitempty"`     // other limits on the failures that the store survives
+	Suggested string   `json:"suggested,omitempty"` // the erasure code that suits the current disks; absent if replicas suit them better
 }
 
-// Pool is a pool and how far its shards are from what is asked of it.
+// Pool describes a pool, and how far its shards are from the configured redundancy.
 type Pool struct {
 	Pool        uint32 `json:"pool"`        // pool number
 	Replication uint32 `json:"replication"` // replication factor; 1 in an erasure-coded pool
@@ -94,25 +94,26 @@ type Pool struct {
 	Default     bool         `json:"default"`           // whether large blobs go here unless their bucket names a pool
 	Overhead    float64      `json:"overhead"`          // raw bytes for each byte of data
 	Stripes     uint64       `json:"stripes,omitempty"` // erasure-coded blobs, including deleted ones that are still kept
-	Bytes       uint64       `json:"bytes,omitempty"`   // their size without parity
+	Bytes       uint64       `json:"bytes,omitempty"`   // size of the erasure-coded blobs without parity
 	UsableBytes uint64       `json:"usable_bytes"`      // estimate of the data that fits until a disk is full; all pools share this space
 	Degraded    int          `json:"degraded"`          // shards or groups with a volume that is unavailable or lacks blobs
-	Whole       PoolSurvival `json:"whole"`             // what its objects survive when all volumes are up and complete
-	Present     PoolSurvival `json:"present"`           // what its objects survive now
+	Whole       PoolSurvival `json:"whole"`             // failures that the pool's objects survive when all volumes are up and complete
+	Present     PoolSurvival `json:"present"`           // failures that the pool's objects survive at present
 }
 
-// PoolSurvival is how many failures of one kind the objects of a pool survive, whichever they are.
+// PoolSurvival is the number of disks, nodes or zones that can fail, in the worst case, without
+// making a pool's objects unreadable.
 type PoolSurvival struct {
-	Disks int    `json:"disks"` // number of disks; negative if some data cannot be read
-	Nodes int    `json:"nodes"` // number of nodes
-	Zones int    `json:"zones"` // number of zones; a node without a zone counts as one
-	Text  string `json:"text"`  // the same in words
+	Disks int    `json:"disks"` // number of disks that may fail; negative if some data already cannot be read
+	Nodes int    `json:"nodes"` // number of nodes that may fail
+	Zones int    `json:"zones"` // number of zones that may fail; a node without a zone counts as a zone
+	Text  string `json:"text"`  // the tolerated failures in words
 }
 
-// StatusPool is an erasure-coded pool.
+// StatusPool summarizes an erasure-coded pool in the store's status.
 type StatusPool struct {
 	Code    string `json:"code"`    // erasure code, such as 4+2
 	Default bool   `json:"default"` // whether large blobs go here unless their bucket names a pool
 	Stripes uint64 `json:"stripes"` // erasure-coded blobs, including deleted ones that are still kept
-	Bytes   uint64 `json:"bytes"`   // their size without parity
+	Bytes   uint64 `json:"bytes"`   // size of the erasure-coded blobs without parity
 }

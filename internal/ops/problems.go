@@ -8,7 +8,8 @@ type Problem struct {
 	Remedy  string      `json:"remedy,omitempty"` // shell command that resolves the problem; absent if no command does
 }
 
-// ProblemCode names a kind of problem. Scripts depend on it: a released code keeps its meaning.
+// ProblemCode names a kind of problem. Scripts depend on the codes, so a released code never
+// changes its meaning.
 type ProblemCode string
 
 // ProblemKind describes the problems that have one code.
@@ -16,7 +17,9 @@ type ProblemKind struct {
 	Code    ProblemCode
 	Health  Health
 	Meaning string // in Markdown, for the reference page
-	Action  string // in Markdown: what an operator does, and when the problem has a remedy
+	// Action describes, in Markdown, what an operator should do, and when the problem has a remedy
+	// command.
+	Action string
 }
 
 var problemKinds []ProblemKind

@@ -2,7 +2,8 @@ package ops
 
 import "minikv/internal/errs"
 
-// The Raft group. Changes answer when the new configuration is committed.
+// Operations on the Raft group. A membership change responds once the new configuration is
+// committed.
 var (
 	RaftList = newOp[None, RaftMembers](Spec{
 		Name: "raft/list", Kind: Ask, Right: RightServerInfo,
@@ -22,25 +23,25 @@ var (
 	})
 )
 
-// RaftMembers are the members after an operation.
+// RaftMembers lists the members of the Raft group after an operation.
 type RaftMembers struct {
 	Members []RaftMember `json:"members"` // the members after the operation
 }
 
-// RaftMember is a coordinator.
+// RaftMember is a coordinator in the Raft group.
 type RaftMember struct {
-	Node        string `json:"node"`          // node name; empty if it is unreachable
+	Node        string `json:"node"`          // node name; empty if the coordinator is unreachable
 	Incarnation string `json:"incarnation"`   // ID of this coordinator's data directory
 	Address     string `json:"address"`       // RPC address
 	RaftAddress string `json:"raft_address"`  // Raft address
-	Voter       bool   `json:"voter"`         // whether it votes in Raft
-	Leader      bool   `json:"leader"`        // whether it is the leader
-	Up          bool   `json:"up"`            // whether it is reachable
+	Voter       bool   `json:"voter"`         // whether the coordinator votes in Raft
+	Leader      bool   `json:"leader"`        // whether the coordinator is the leader
+	Up          bool   `json:"up"`            // whether the coordinator is reachable
 	Applied     uint64 `json:"applied_index"` // index of the last applied log entry
-	Behind      uint64 `json:"behind"`        // log entries that it lags behind
+	Behind      uint64 `json:"behind"`        // number of log entries by which the coordinator lags behind
 }
 
-// RaftAddRequest names a running coordinator that is no member.
+// RaftAddRequest names a running coordinator to add to the Raft group.
 type RaftAddRequest struct {
 	Address string `json:"address"` // RPC address of a running coordinator that is not a member
 }
@@ -50,12 +51,12 @@ type RaftRemoveRequest struct {
 	Member string `json:"member"` // node name, incarnation or address
 }
 
-// RaftTransferRequest names the voter that is to lead; empty: the one that is furthest.
+// RaftTransferRequest names the voter that becomes the leader.
 type RaftTransferRequest struct {
-	Member string `json:"member"` // the voter that is to lead; empty selects the most up-to-date one
+	Member string `json:"member"` // the voter that becomes the leader; empty selects the most up-to-date one
 }
 
-// RaftTransferAnswer says who leads now.
+// RaftTransferAnswer names the leader after a transfer of leadership.
 type RaftTransferAnswer struct {
 	Leader string `json:"leader"` // node name of the new leader; empty if it is not known yet
 	Term   uint64 `json:"term"`   // Raft term

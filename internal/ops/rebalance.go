@@ -6,7 +6,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// Moves of shards.
+// Operations that control the moves of shards between volumes.
 var (
 	RebalanceStart = newOp[None, RebalanceAnswer](Spec{
 		Name: "rebalance/start", Kind: Do,
@@ -34,12 +34,12 @@ var (
 	})
 )
 
-// RebalanceLimitRequest bounds how fast moves copy.
+// RebalanceLimitRequest sets the bandwidth limit of shard moves.
 type RebalanceLimitRequest struct {
-	BytesPerSecond uint64 `json:"bytes_per_second"` // at least 1024, or 0 for the default
+	BytesPerSecond uint64 `json:"bytes_per_second"` // bandwidth limit; at least 1024, or 0 for the default
 }
 
-// Check refuses limits that would take for ever.
+// Check refuses a limit below 1 KiB per second, at which moves would practically never finish.
 func (r *RebalanceLimitRequest) Check() error {
 	if r.BytesPerSecond > 0 && r.BytesPerSecond < 1024 {
 		return errs.E(RebalanceLimit.Name, errs.Invalid, "%d bytes per second; allowed: 0 for the default, or at least 1,024", r.BytesPerSecond)
@@ -47,13 +47,13 @@ func (r *RebalanceLimitRequest) Check() error {
 	return nil
 }
 
-// RebalanceAnswer is what is asked of moves, and how far they are.
+// RebalanceAnswer reports the settings and the progress of shard moves.
 type RebalanceAnswer struct {
 	State          string           `json:"state"`                  // idle, planning, moving (off drained and lost volumes), rebalancing or paused
 	LimitBytes     uint64           `json:"limit_bytes_per_second"` // bandwidth limit
 	Moving         int              `json:"moving"`                 // moves in progress
 	Planned        int              `json:"planned"`                // moves that have not started
-	Blocked        int              `json:"blocked"`                // moves that cannot start or finish; blocks has the causes
+	Blocked        int              `json:"blocked"`                // moves that cannot start or finish; the field blocks lists the causes
 	Moved          int              `json:"moved"`                  // moves finished under the current leader
 	CopiedBytes    int64            `json:"copied_bytes"`           // bytes copied under the current leader
 	RemainingBytes int64            `json:"remaining_bytes"`        // estimate of the bytes left to copy
@@ -81,28 +81,28 @@ type RebalanceReason struct {
 // RebalanceBlock counts the moves that are blocked by the same kind of cause.
 type RebalanceBlock struct {
 	Cause    string `json:"cause"`    // volume-down, loss-unconfirmed, no-source, no-target, full, failure-domain, old-version, repair, measuring or error
-	Detail   string `json:"detail"`   // the cause in words, and what helps
+	Detail   string `json:"detail"`   // the cause and its remedy in words
 	Moves    int    `json:"moves"`    // number of moves
-	Rebuilds int    `json:"rebuilds"` // those of them that would restore redundancy, or empty a replaced disk
+	Rebuilds int    `json:"rebuilds"` // number of these moves that would restore redundancy, or empty a replaced disk
 }
 
 // RebalanceVolume is a volume as the planner sees it.
 type RebalanceVolume struct {
 	Volume        uint32  `json:"volume"`                // volume number
 	Node          string  `json:"node"`                  // node name
-	Shards        int     `json:"shards"`                // shards that it holds
-	PlannedShards int     `json:"planned_shards"`        // shards that it will hold after the running and planned moves
-	Bytes         int64   `json:"bytes"`                 // size of the shards that it holds, as last measured
-	PlannedBytes  int64   `json:"planned_bytes"`         // size of the shards that it will hold
-	DiskPercent   float64 `json:"disk_percent"`          // how full its file system is, including other files
-	BusyPercent   float64 `json:"busy_percent"`          // share of the time in which it was recently reading or writing
-	Slow          bool    `json:"slow"`                  // whether requests avoid it because it is much slower than the others
-	Overloaded    bool    `json:"overloaded"`            // whether it was slow or busy for most of rebalance.load-window
-	SharePercent  int     `json:"share_percent"`         // part of its normal share that it holds: 100, or down to 50 if it was overloaded
-	LastCopies    int64   `json:"last_copies,omitempty"` // of a replaced or lost volume without shards: blobs that only it has, which keep it from being removed
+	Shards        int     `json:"shards"`                // number of shards that the volume holds
+	PlannedShards int     `json:"planned_shards"`        // number of shards that the volume will hold after the running and planned moves
+	Bytes         int64   `json:"bytes"`                 // size of the shards that the volume holds, as last measured
+	PlannedBytes  int64   `json:"planned_bytes"`         // size of the shards that the volume will hold
+	DiskPercent   float64 `json:"disk_percent"`          // how full the volume's file system is, including other files
+	BusyPercent   float64 `json:"busy_percent"`          // share of recent time in which the volume was reading or writing
+	Slow          bool    `json:"slow"`                  // whether requests avoid the volume because it is much slower than the others
+	Overloaded    bool    `json:"overloaded"`            // whether the volume was slow or busy for most of rebalance.load-window
+	SharePercent  int     `json:"share_percent"`         // percentage of its normal share that the volume holds: 100, or down to 50 if it was overloaded
+	LastCopies    int64   `json:"last_copies,omitempty"` // for a replaced or lost volume without shards, the number of blobs that no other volume has; they prevent its removal
 }
 
-// RebalancePlanAnswer is what rebalance/start would do.
+// RebalancePlanAnswer lists the moves that rebalance/start would make.
 type RebalancePlanAnswer struct {
 	Moves      []RebalanceMove   `json:"moves"`           // the moves that have not started, in order
 	Blocked    int               `json:"blocked"`         // moves that cannot start because volumes are down, full or too few
@@ -122,7 +122,7 @@ type RebalanceMove struct {
 	Detail  string   `json:"detail"`  // the reason in words
 }
 
-// RebalanceShard is one move.
+// RebalanceShard is a shard move in progress.
 type RebalanceShard struct {
 	Shard      uint32   `json:"shard"`       // shard number
 	Joining    []uint32 `json:"joining"`     // volumes that receive the shard

@@ -6,15 +6,15 @@ import (
 	"minikv/internal/errs"
 )
 
-// Finding out what is wrong with the data, and mending it.
+// Operations that verify, repair and compact the stored data.
 var (
 	Verify = newOp[VerifyRequest, VerifyAnswer](Spec{
 		Name: "verify", Kind: Job, Timeout: JobMax,
 		Event:       reflect.TypeFor[VerifyEvent](),
 		Description: "Checks that the data of every object exists and that every volume holds the blobs that it should.",
 	})
-	// VerifyContents reads on the node that is asked, which needs a gateway: the bytes of a large
-	// cluster do not pass through the leader, and buckets can be shared out between gateways.
+	// VerifyContents runs on the gateway that receives the request. The data of a large cluster
+	// therefore does not pass through the leader, and the buckets can be divided among gateways.
 	VerifyContents = newOp[ContentsRequest, ContentsAnswer](Spec{
 		Name: "verify/contents", Kind: Job, Place: Gateway, Timeout: JobMax,
 		Event:       reflect.TypeFor[ContentsEvent](),
@@ -32,20 +32,20 @@ var (
 	})
 )
 
-// VerifyRequest says how far a verification goes.
+// VerifyRequest has the options of a verification.
 type VerifyRequest struct {
 	Deep           bool  `json:"deep"`             // also read and verify every replica
-	Repair         bool  `json:"repair"`           // also repair the metadata, retry failed repairs, and end the reports of damaged segments
+	Repair         bool  `json:"repair"`           // also repair the metadata, retry failed repairs, and clear the reports of damaged segments
 	BytesPerSecond int64 `json:"bytes_per_second"` // read rate limit of a deep check; 0 means no limit
 }
 
-// VerifyEvent is one line of a verification: one of its fields is set.
+// VerifyEvent is one event of a verification. Exactly one of its fields is set.
 type VerifyEvent struct {
 	Problem  *VerifyProblem `json:"problem,omitempty"`  // a problem that was found
 	Progress *VerifyAnswer  `json:"progress,omitempty"` // the totals so far
 }
 
-// VerifyProblem is one thing that is wrong.
+// VerifyProblem is a problem with a replica, an object or a volume that a verification found.
 type VerifyProblem struct {
 	Kind   string `json:"kind"`             // for a replica: missing, damaged or "of another length"; for an object: dangling, checksum, lost or refused; for a volume: unchecked
 	Blob   string `json:"blob,omitempty"`   // blob ID of the replica
@@ -53,15 +53,15 @@ type VerifyProblem struct {
 	Text   string `json:"text,omitempty"`   // description of the problem of an object or a volume
 }
 
-// VerifyAnswer is what a verification found.
+// VerifyAnswer has the totals of a verification.
 type VerifyAnswer struct {
 	Sound           bool            `json:"sound"`              // whether everything could be checked and no problem was found
-	Phase           string          `json:"phase,omitempty"`    // references, replicas or strays; absent at the end
+	Phase           string          `json:"phase,omitempty"`    // current phase: references, replicas or strays; absent at the end
 	Objects         int64           `json:"objects"`            // objects checked
 	Parts           int64           `json:"parts"`              // multipart upload parts checked
 	Dangling        int64           `json:"dangling"`           // objects and parts whose data no longer exists
 	Sums            int64           `json:"checksums"`          // objects whose checksum was compared with their data
-	SumsUnread      int64           `json:"checksums_unread"`   // objects whose data could not be read for that
+	SumsUnread      int64           `json:"checksums_unread"`   // objects whose data could not be read for the checksum comparison
 	WrongSums       int64           `json:"checksums_wrong"`    // objects whose checksum does not match
 	Runs            int64           `json:"runs"`               // runs checked
 	Blobs           int64           `json:"blobs"`              // blobs checked
@@ -80,7 +80,7 @@ type VerifyAnswer struct {
 	Metadata *VerifyMetadata `json:"metadata,omitempty"` // the files of the coordinators; absent unless the check is deep
 }
 
-// VerifyMetadata is what a deep verification found in all copies of the metadata.
+// VerifyMetadata is the result of a deep verification of all copies of the metadata.
 type VerifyMetadata struct {
 	Coordinators int  `json:"coordinators"` // coordinators whose copies were checked
 	Unchecked    int  `json:"unchecked"`    // coordinators that are unreachable or run an older version
@@ -89,28 +89,29 @@ type VerifyMetadata struct {
 	Stopped      bool `json:"stopped"`      // whether objects were not checked, because the leader's database is damaged
 }
 
-// ContentsRequest says what is read.
+// ContentsRequest selects the objects that verify/contents reads.
 type ContentsRequest struct {
 	Bucket         string `json:"bucket"`           // check only this bucket; empty means all
 	BytesPerSecond int64  `json:"bytes_per_second"` // read rate limit; 0 means no limit
 }
 
-// ContentsEvent is one line of a verification of contents: one of its fields is set.
+// ContentsEvent is one event of verify/contents. Exactly one of its fields is set.
 type ContentsEvent struct {
 	Wrong    *WrongContent   `json:"wrong,omitempty"`    // an object that failed the check
 	Progress *ContentsAnswer `json:"progress,omitempty"` // the totals so far
 }
 
-// WrongContent is an object whose bytes are not what is told of them.
+// WrongContent is an object whose data cannot be read, or does not match its ETag, checksum or
+// size.
 type WrongContent struct {
 	Bucket  string `json:"bucket"`  // bucket name
 	Key     string `json:"key"`     // object key
 	Version string `json:"version"` // version ID
-	Kind    string `json:"kind"`    // one of etag, checksum, "part etag", "part checksum", size and unread
+	Kind    string `json:"kind"`    // the check that failed: etag, checksum, "part etag", "part checksum", size or unread
 	Text    string `json:"text"`    // description of the problem
 }
 
-// ContentsAnswer is what was compared.
+// ContentsAnswer has the totals of verify/contents.
 type ContentsAnswer struct {
 	Buckets int64 `json:"buckets"`    // buckets checked
 	Objects int64 `json:"objects"`    // objects checked
@@ -121,26 +122,26 @@ type ContentsAnswer struct {
 	Sealed  int64 `json:"sealed"`     // objects skipped because they are encrypted with customer keys (SSE-C)
 }
 
-// RepairRequest says whether to do it.
+// RepairRequest has the options of a repair.
 type RepairRequest struct {
 	DryRun bool `json:"dry_run"` // list the replicas to repair, without repairing them
 }
 
-// RepairEvent is one line of a repair: one of its fields is set.
+// RepairEvent is one event of a repair. Exactly one of its fields is set.
 type RepairEvent struct {
 	Missing  *RepairMissing `json:"missing,omitempty"`  // a replica to repair
 	Progress *RepairAnswer  `json:"progress,omitempty"` // the totals so far
 }
 
-// RepairMissing is a replica that is to be made.
+// RepairMissing is a replica that needs repair.
 type RepairMissing struct {
 	Blob    string `json:"blob"`     // blob ID
 	Volume  uint32 `json:"volume"`   // volume number
-	Reason  string `json:"reason"`   // unconfirmed, damaged or lost
-	SinceMs int64  `json:"since_ms"` // when it was found, in Unix milliseconds
+	Reason  string `json:"reason"`   // why the replica needs repair: unconfirmed, damaged or lost
+	SinceMs int64  `json:"since_ms"` // when the problem was found, in Unix milliseconds
 }
 
-// RepairAnswer is how repair stands.
+// RepairAnswer reports the progress of a repair.
 type RepairAnswer struct {
 	Missing      uint64 `json:"missing"`      // replicas left to repair
 	Copied       int64  `json:"copied"`       // replicas restored since the operation started
@@ -150,14 +151,14 @@ type RepairAnswer struct {
 	Unreadable   int    `json:"unreadable"`   // shards and erasure-coded groups with too few reachable volumes to be read or repaired
 }
 
-// CompactRequest says what is rewritten.
+// CompactRequest selects the segments that a compaction rewrites.
 type CompactRequest struct {
 	Dead    float64 `json:"dead"`              // minimum fraction of deleted data in a segment, up to 1; 0 means 0.2
 	Volume  uint32  `json:"volume"`            // compact only this volume; 0 means all
 	Unnamed bool    `json:"unnamed,omitempty"` // let volumes delete the unreferenced blobs that are kept after a restore
 }
 
-// Check refuses shares that are none.
+// Check refuses a fraction of deleted data that is not between 0 and 1.
 func (r *CompactRequest) Check() error {
 	if !(r.Dead >= 0 && r.Dead <= 1) {
 		return errs.E(Compact.Name, errs.Invalid, "dead is %v; allowed are 0 to 1", r.Dead)
@@ -165,16 +166,16 @@ func (r *CompactRequest) Check() error {
 	return nil
 }
 
-// CompactAnswer tells of each volume.
+// CompactAnswer has the result of a compaction on each volume.
 type CompactAnswer struct {
 	Volumes     []CompactVolume `json:"volumes"`              // the result for each volume
-	QueuedBytes uint64          `json:"queued_bytes"`         // deleted bytes, of one replica, that are still kept for readers
+	QueuedBytes uint64          `json:"queued_bytes"`         // deleted bytes that are still kept for readers, counting one replica
 	KeptBytes   uint64          `json:"kept_bytes,omitempty"` // bytes of deleted and overwritten objects that soft delete keeps
-	QueuedDueMs int64           `json:"queued_due_ms"`        // when those bytes are gone at the latest, in Unix milliseconds
+	QueuedDueMs int64           `json:"queued_due_ms"`        // latest time by which the queued bytes are removed, in Unix milliseconds
 }
 
-// CompactVolume is what a compaction did on a volume. It is also the event of a volume that is
-// done.
+// CompactVolume is the result of a compaction on one volume. It is also sent as an event when that
+// volume is done.
 type CompactVolume struct {
 	Volume      uint32 `json:"volume"`          // volume number
 	Segments    int64  `json:"segments"`        // segments deleted

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// BytesText is a number of bytes for people: "1.5 GiB".
+// BytesText formats a size for display, such as "1.5 GiB".
 func BytesText(n uint64) string {
 	const units = "KMGTPE"
 	if n < 1024 {
@@ -18,8 +18,8 @@ func BytesText(n uint64) string {
 	return fmt.Sprintf("%.1f %ciB", f, units[i])
 }
 
-// ComesBack says how much of what was deleted makes room, and when, while space is short.
-// Empty: nothing does.
+// ComesBack returns the notice, shown while a disk is full, that the given amount of deleted data
+// will be reclaimed by the time latest. It returns "" if bytes is 0.
 func ComesBack(bytes uint64, latest time.Time) string {
 	if bytes == 0 {
 		return ""

@@ -8,7 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A bucket and its standby in another store. Each operation acts on the site that is asked.
+// Operations on a pair: a primary bucket and its standby in another store. Each operation acts on
+// the site that receives the request.
 var (
 	ReplicateStandby = newOp[RemoteAddRequest, PairAnswer](Spec{
 		Name: "replicate/standby", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
@@ -46,21 +47,21 @@ const (
 	RoleNone     = "none"
 )
 
-// Pair is the part of a bucket in a pair of a primary and a standby.
+// Pair describes the role of a bucket in a pair of a primary and a standby.
 type Pair struct {
 	Bucket     string `json:"bucket"`                // name of the bucket
 	Role       string `json:"role"`                  // primary, leaving, standby or diverged; none after replicate/unpair
-	Term       uint32 `json:"term"`                  // rises whenever another site becomes the primary
-	SinceMs    int64  `json:"since_ms"`              // when it got the role, in Unix milliseconds
-	Waiting    bool   `json:"waiting,omitempty"`     // it is a new standby that no primary has contacted
-	Incomplete bool   `json:"incomplete,omitempty"`  // the standby has not yet got all existing objects
-	Handover   bool   `json:"handover,omitempty"`    // the other site has not yet confirmed that it is the primary
+	Term       uint32 `json:"term"`                  // a counter that increases whenever another site becomes the primary
+	SinceMs    int64  `json:"since_ms"`              // when the bucket got its role, in Unix milliseconds
+	Waiting    bool   `json:"waiting,omitempty"`     // whether the bucket is a new standby that no primary has contacted
+	Incomplete bool   `json:"incomplete,omitempty"`  // whether the standby has yet to receive some existing objects
+	Handover   bool   `json:"handover,omitempty"`    // whether the other site has yet to confirm that it has become the primary
 	SavedIn    string `json:"saved_in,omitempty"`    // bucket in which the last rejoin saved writes
-	RolledBack bool   `json:"rolled_back,omitempty"` // it is diverged or incomplete because this site was rolled back
-	CompleteMs int64  `json:"complete_ms,omitempty"` // of a standby, also when it is promoted: it has all writes that were acknowledged by then, in Unix milliseconds of the primary's clock
+	RolledBack bool   `json:"rolled_back,omitempty"` // whether the bucket is diverged or incomplete because this site was rolled back
+	CompleteMs int64  `json:"complete_ms,omitempty"` // for a standby, also after its promotion, the time up to which it has all acknowledged writes, in Unix milliseconds of the primary's clock
 }
 
-// PairOf describes the part of a bucket in its pair. p is nil if it is in none.
+// PairOf describes the role of a bucket in its pair. p is nil if the bucket is not part of a pair.
 func PairOf(bucket string, p *metapb.StandbyPair) *Pair {
 	s := p.GetState()
 	return &Pair{
@@ -72,7 +73,8 @@ func PairOf(bucket string, p *metapb.StandbyPair) *Pair {
 // Stuck reports whether the bucket needs an operator to be part of a working pair again.
 func (p *Pair) Stuck() bool { return p.Role == RoleDiverged || p.Role == RoleLeaving || p.Handover }
 
-// Note says what is special about the role; "" if nothing is.
+// Note returns an explanation for the operator if the bucket's role is incomplete or needs action,
+// and "" otherwise.
 func (p *Pair) Note() string {
 	switch {
 	case p.Role == RoleDiverged && p.RolledBack:
@@ -95,14 +97,14 @@ func (p *Pair) Note() string {
 type PairAnswer struct {
 	Pair
 	URL        string   `json:"url"`                    // URL of the bucket at the other site
-	Changed    bool     `json:"changed"`                // false if the bucket already had this role
+	Changed    bool     `json:"changed"`                // whether the role changed; false if the bucket already had this role
 	Created    bool     `json:"created,omitempty"`      // whether the bucket was created
 	PeerRole   string   `json:"peer_role,omitempty"`    // role of the other site; none if it is not part of the pair; absent if it has not answered
 	ReadOnlyMs int64    `json:"read_only_ms,omitempty"` // how long neither site accepted writes during the switch
-	Notes      []string `json:"notes,omitempty"`        // of primary and switch: differences in the configuration, users and keys
+	Notes      []string `json:"notes,omitempty"`        // differences in the configuration, users and keys; only from replicate/primary and replicate/switch
 }
 
-// PrimaryRequest makes a bucket the primary of a standby that waits for one.
+// PrimaryRequest makes a bucket the primary of a new standby.
 type PrimaryRequest struct {
 	RemoteAddRequest
 	EnableVersioning bool `json:"enable_versioning,omitempty"` // enable versioning if the bucket does not have it
@@ -111,8 +113,8 @@ type PrimaryRequest struct {
 // SwitchRequest makes the standby the primary, without losing a write.
 type SwitchRequest struct {
 	Bucket    string `json:"bucket"`               // name of the bucket
-	TimeoutMs int64  `json:"timeout_ms,omitempty"` // give up and accept writes again after so long; 60000 if absent
-	Cancel    bool   `json:"cancel,omitempty"`     // instead, let a bucket that an interrupted switch has left read-only accept writes again
+	TimeoutMs int64  `json:"timeout_ms,omitempty"` // milliseconds after which the switch gives up and the bucket accepts writes again; 60000 if absent
+	Cancel    bool   `json:"cancel,omitempty"`     // instead of switching, make a bucket writable again that an interrupted switch has left read-only
 }
 
 // Check refuses a negative timeout.
@@ -126,10 +128,10 @@ func (r *SwitchRequest) Check() error {
 // PromoteRequest makes a standby the primary without the other site.
 type PromoteRequest struct {
 	Bucket string `json:"bucket"`          // name of the bucket
-	Force  bool   `json:"force,omitempty"` // also if the primary answers, or the bucket is incomplete or diverged
+	Force  bool   `json:"force,omitempty"` // promote even if the primary responds, or if the bucket is incomplete or diverged
 }
 
-// UnpairRequest makes a bucket an ordinary one.
+// UnpairRequest makes a primary or a standby an ordinary bucket.
 type UnpairRequest struct {
 	Bucket string `json:"bucket"` // name of the bucket
 }
@@ -138,7 +140,7 @@ type UnpairRequest struct {
 type RejoinRequest struct {
 	Bucket string `json:"bucket"`            // name of the bucket
 	DryRun bool   `json:"dry_run,omitempty"` // only list the writes that the other site lacks
-	SaveIn string `json:"save_in,omitempty"` // bucket for those writes; BUCKET-diverged-TERM if absent
+	SaveIn string `json:"save_in,omitempty"` // bucket in which to save the writes that the other site lacks; BUCKET-diverged-TERM if absent
 
 	IfDiverged bool `json:"if_diverged,omitempty"` // succeed without a change if the bucket is the primary
 }
@@ -154,18 +156,18 @@ const (
 
 // LostWrite is a write that did not reach the other site.
 type LostWrite struct {
-	Key        string `json:"key"`                  // the key
-	Version    string `json:"version"`              // version id
+	Key        string `json:"key"`                  // object key
+	Version    string `json:"version"`              // version ID
 	Kind       string `json:"kind"`                 // put, delete, delete-version, tags or lock
-	Size       uint64 `json:"size"`                 // of the version, in bytes
+	Size       uint64 `json:"size"`                 // size of the version in bytes
 	ModifiedMs int64  `json:"modified_ms"`          // when the version was written, in Unix milliseconds
-	Superseded bool   `json:"superseded,omitempty"` // the key has been written or deleted at the new primary since
-	Stays      bool   `json:"stays,omitempty"`      // the version is locked or encrypted with SSE-C, and stays in the bucket too
+	Superseded bool   `json:"superseded,omitempty"` // whether the key has since been written or deleted at the new primary
+	Stays      bool   `json:"stays,omitempty"`      // whether the version also stays in the bucket, because it is locked or encrypted with SSE-C
 }
 
 // RejoinEvent is an event of replicate/rejoin.
 type RejoinEvent struct {
-	Write    *LostWrite `json:"write,omitempty"` // a write that did not arrive
+	Write    *LostWrite `json:"write,omitempty"` // a write that did not reach the other site
 	Examined uint64     `json:"examined"`        // versions compared so far
 }
 
@@ -173,7 +175,7 @@ type RejoinEvent struct {
 type RejoinAnswer struct {
 	PairAnswer
 	Examined uint64      `json:"examined"`         // versions compared
-	Lost     uint64      `json:"lost"`             // writes that did not arrive
-	Writes   []LostWrite `json:"writes"`           // the first 1,000 of them; events and the report have all; never null
-	Unsure   bool        `json:"unsure,omitempty"` // they may include versions that arrived and were removed at the new primary
+	Lost     uint64      `json:"lost"`             // number of writes that did not reach the other site
+	Writes   []LostWrite `json:"writes"`           // the first 1,000 lost writes; the events and the report list all; never null
+	Unsure   bool        `json:"unsure,omitempty"` // whether the lost writes may include versions that did reach the new primary and were removed there
 }

@@ -2,21 +2,22 @@ package ops
 
 import "time"
 
-// Status asks the node for the state of the whole store, as it sees it. It answers
-// without a leader too.
+// Status returns the state of the whole store as the receiving node sees it. It also works without
+// a leader.
 var Status = newOp[None, StatusAnswer](Spec{
 	Name: "status", Kind: Ask, Place: Here, Timeout: 10 * time.Second, Right: RightServerInfo,
 	Description: "Returns the health of the store and the state of its nodes, coordinators and volumes. It also works " +
 		"while there is no leader.",
 })
 
-// Health is a verdict.
+// Health is the overall condition of a store, or the effect of one problem on it.
 type Health string
 
-// Verdicts, from good to bad.
+// The values of Health, from best to worst.
 const (
-	Healthy     Health = "healthy"
-	Degraded    Health = "degraded"    // all requests are served; something is down, missing or nearly full
+	Healthy Health = "healthy"
+	// Degraded means that all requests are served, but something is down, missing or nearly full.
+	Degraded    Health = "degraded"
 	Unavailable Health = "unavailable" // some or all requests fail
 )
 
@@ -62,44 +63,44 @@ type StatusAnswer struct {
 
 	Rebalance *RebalanceAnswer `json:"rebalance,omitempty"` // shard moves; absent for a single process, or if there is no leader
 
-	SoftDelete *StatusSoftDelete `json:"soft_delete,omitempty"` // what soft delete keeps; absent if there is no leader
+	SoftDelete *StatusSoftDelete `json:"soft_delete,omitempty"` // the data that soft delete keeps; absent if there is no leader
 
-	Damage *StatusDamage `json:"damage,omitempty"` // what the missing replicas mean; absent if there are none
+	Damage *StatusDamage `json:"damage,omitempty"` // the effect of the missing replicas on their blobs; absent if none are missing
 
 	Staging        bool           `json:"staging"`                   // whether the answering node's settings stage small objects in this store
 	FailingWorkers []StatusWorker `json:"failing_workers,omitempty"` // background workers whose last attempt failed
 
 	BucketWorkers  []BucketWorker `json:"bucket_workers,omitempty"`  // the 500 notification and replication workers that most need attention
-	WithoutStandby []string       `json:"without_standby,omitempty"` // once a bucket has a standby: the buckets that are not part of a pair
+	WithoutStandby []string       `json:"without_standby,omitempty"` // the buckets that are neither a primary nor a standby; only if some bucket has a standby
 }
 
-// StatusDamage is what the missing and damaged replicas mean for their blobs. The pieces of an
-// erasure-coded blob count as its replicas.
+// StatusDamage describes the effect of missing and damaged replicas on their blobs. The pieces of
+// an erasure-coded blob count as its replicas.
 type StatusDamage struct {
-	Repairable     uint64             `json:"repairable"`        // replicas of blobs that can still be read
-	Volumes        []uint32           `json:"volumes,omitempty"` // numbers of the volumes that lack them
-	Pools          []StatusPoolDamage `json:"pools,omitempty"`   // the pools of those blobs
+	Repairable     uint64             `json:"repairable"`        // missing or damaged replicas of blobs that can still be read
+	Volumes        []uint32           `json:"volumes,omitempty"` // numbers of the volumes that lack the repairable replicas
+	Pools          []StatusPoolDamage `json:"pools,omitempty"`   // the pools that have repairable damage
 	Unreadable     uint64             `json:"unreadable"`        // blobs with too few intact replicas on reachable volumes
-	UnreadableKept uint64             `json:"unreadable_kept"`   // further such blobs, which only soft delete keeps
-	RepairFailed   bool               `json:"repair_failed"`     // whether repair has looked for a source in vain
+	UnreadableKept uint64             `json:"unreadable_kept"`   // further unreadable blobs, which only soft delete keeps
+	RepairFailed   bool               `json:"repair_failed"`     // whether repair has searched for a source and found none
 	Refused        bool               `json:"refused,omitempty"` // whether a volume refuses a replica that it has deleted
-	Partial        bool               `json:"partial,omitempty"` // whether there were too many replicas to look at all
+	Partial        bool               `json:"partial,omitempty"` // whether there were too many missing replicas to examine them all
 }
 
 // StatusPoolDamage is the worst repairable damage in a pool.
 type StatusPoolDamage struct {
-	Pool     uint32 `json:"pool"`     // 0 for replicas, or 16 times K plus M
-	Survives int    `json:"survives"` // how many more disks its most damaged blob can lose
+	Pool     uint32 `json:"pool"`     // pool number: 0 for replicas, or 16 times K plus M for an erasure code
+	Survives int    `json:"survives"` // how many more disks the pool's most damaged blob can lose
 }
 
 // StatusWorker is a background worker that makes no progress.
 type StatusWorker struct {
 	Name  string `json:"name"`  // name of the worker; mover moves staged objects to volumes
-	Node  string `json:"node"`  // gateway that runs it; empty if none does
-	Error string `json:"error"` // why its last attempt failed
+	Node  string `json:"node"`  // gateway that runs the worker; empty if none does
+	Error string `json:"error"` // why the worker's last attempt failed
 }
 
-// StatusCounts are those of the metadata.
+// StatusCounts has the totals that the metadata keeps.
 type StatusCounts struct {
 	Buckets         uint64 `json:"buckets"`             // number of buckets
 	Objects         uint64 `json:"objects"`             // number of objects
@@ -112,15 +113,15 @@ type StatusCounts struct {
 	UnderReplicated uint64 `json:"under_replicated"`    // missing replicas waiting for repair
 	Queued          uint64 `json:"queued"`              // entries in the deletion queue
 	Sessions        uint64 `json:"sessions"`            // open gateway sessions
-	QueuedBytes     uint64 `json:"queued_bytes"`        // deleted bytes, of one replica, waiting for garbage collection
-	QueuedDueMs     int64  `json:"queued_due_ms"`       // when those bytes are gone at the latest, in Unix milliseconds; 0 if there are none
+	QueuedBytes     uint64 `json:"queued_bytes"`        // deleted bytes waiting for garbage collection, counting one replica
+	QueuedDueMs     int64  `json:"queued_due_ms"`       // latest time by which the queued bytes are removed, in Unix milliseconds; 0 if there are none
 	UploadBytes     uint64 `json:"upload_bytes"`        // total size of the parts of incomplete uploads
 	UploadOldestMs  int64  `json:"upload_oldest_ms"`    // start of the oldest incomplete upload, in Unix milliseconds; 0 if there is none
 	HeldMore        bool   `json:"held_more,omitempty"` // whether queued_bytes and upload_bytes are only lower bounds
 }
 
-// StatusLifecycle is what has expired, and how far the leader has looked for more. Times are Unix
-// milliseconds.
+// StatusLifecycle counts what has expired, and reports the progress of the leader's lifecycle scan.
+// Times are Unix milliseconds.
 type StatusLifecycle struct {
 	Bucket    string        `json:"bucket,omitempty"`   // the bucket being scanned; absent if today's scan has finished
 	StartedMs int64         `json:"started_ms"`         // start of the scan, in Unix milliseconds
@@ -129,7 +130,7 @@ type StatusLifecycle struct {
 	All       StatusExpired `json:"all"`                // all expirations so far
 }
 
-// StatusExpired counts what went by itself.
+// StatusExpired counts the objects, versions, delete markers and uploads that have expired.
 type StatusExpired struct {
 	Objects  uint64 `json:"objects"`  // expired objects
 	Versions uint64 `json:"versions"` // expired noncurrent versions
@@ -139,25 +140,25 @@ type StatusExpired struct {
 	Kept     uint64 `json:"kept"`     // expirations skipped because the object had changed or was locked
 }
 
-// StatusDifference is a setting with the groups of nodes that have the same value of
-// it, the largest first.
+// StatusDifference is a setting whose value differs between nodes, with the nodes grouped by value.
 type StatusDifference struct {
 	Setting string     `json:"setting"` // name of the setting
 	Groups  [][]string `json:"groups"`  // node names, grouped by equal value, largest group first
 }
 
-// StatusCopies are two processes, by name and addresses; the second is refused.
+// StatusCopies names two processes that run on copies of one data directory. The cluster refuses
+// the second.
 type StatusCopies struct {
 	First  string `json:"first"`  // name and addresses of the accepted process
 	Second string `json:"second"` // name and addresses of the rejected process
 }
 
-// StatusInDoubt is what is not decided or of which the outcome is not known, as far as it was
-// heard.
+// StatusInDoubt counts the writes that are undecided or whose outcome is unknown, as far as the
+// nodes have reported them.
 type StatusInDoubt struct {
 	Blobs      uint64 `json:"blobs"`                  // blobs on reachable volumes that are written but not known to be committed
-	Epoch      uint64 `json:"oldest_epoch,omitempty"` // epoch of the oldest of those blobs
-	Epochs     uint64 `json:"oldest_age_epochs"`      // its age in epochs
+	Epoch      uint64 `json:"oldest_epoch,omitempty"` // epoch of the oldest blob in doubt
+	Epochs     uint64 `json:"oldest_age_epochs"`      // age of the oldest blob in doubt, in epochs
 	Queued     uint64 `json:"proposals_queued"`       // commands at the leader that wait for a log entry
 	InFlight   uint64 `json:"proposals_in_flight"`    // commands at the leader that are not committed yet
 	Unknown    uint64 `json:"proposals_unknown"`      // commands that ended with an unknown outcome since the leader started
@@ -170,53 +171,53 @@ type StatusCoordinator struct {
 	Address       string `json:"address"`                  // RPC address
 	Incarnation   string `json:"incarnation"`              // ID of this coordinator's data directory
 	State         string `json:"state"`                    // leader, follower, candidate or down
-	Voter         bool   `json:"voter"`                    // whether it votes in Raft
-	Up            bool   `json:"up"`                       // whether it is reachable
+	Voter         bool   `json:"voter"`                    // whether the coordinator votes in Raft
+	Up            bool   `json:"up"`                       // whether the coordinator is reachable
 	Term          uint64 `json:"term"`                     // Raft term
 	CommitIndex   uint64 `json:"commit_index"`             // index of the last committed log entry
 	AppliedIndex  uint64 `json:"applied_index"`            // index of the last applied log entry
 	LastIndex     uint64 `json:"last_index"`               // index of the last log entry
 	SnapshotIndex uint64 `json:"snapshot_index"`           // log index of the latest snapshot
-	StorageFull   bool   `json:"storage_full"`             // whether it rejects writes because its disk is full
-	SpaceLacking  uint64 `json:"space_lacking,omitempty"`  // bytes that must become free before it accepts writes
+	StorageFull   bool   `json:"storage_full"`             // whether the coordinator rejects writes because its disk is full
+	SpaceLacking  uint64 `json:"space_lacking,omitempty"`  // bytes that must become free before the coordinator accepts writes
 	Version       string `json:"version,omitempty"`        // minikv version
 	Metadata      string `json:"metadata,omitempty"`       // result of the comparison with the other coordinators: same, differs or "not compared"
 	ComparedIndex uint64 `json:"compared_index,omitempty"` // log index at which the metadata was compared
 	Remedy        string `json:"remedy,omitempty"`         // what to do if the metadata differs
-	Cause         string `json:"cause,omitempty"`          // why it is unreachable
-	KeptFrom      uint64 `json:"kept_from,omitempty"`      // log index from which it has acknowledged writes that the leader lacks
+	Cause         string `json:"cause,omitempty"`          // why the coordinator is unreachable
+	KeptFrom      uint64 `json:"kept_from,omitempty"`      // log index from which the coordinator has acknowledged writes that the leader lacks
 	LostEntries   uint64 `json:"lost_entries,omitempty"`   // log entries with acknowledged writes that the leader was found to have lost
-	Damage        string `json:"damage,omitempty"`         // the files of its metadata that the last scrub has left damaged
-	RepairFailed  bool   `json:"repair_failed,omitempty"`  // whether it has tried to repair them
+	Damage        string `json:"damage,omitempty"`         // the metadata files that were still damaged after the last scrub
+	RepairFailed  bool   `json:"repair_failed,omitempty"`  // whether an attempt to repair the damaged files has failed
 }
 
-// StatusVolume is a volume.
+// StatusVolume is the state of one volume.
 type StatusVolume struct {
 	Number         uint32  `json:"number"`                          // volume number
 	ID             string  `json:"id"`                              // unique ID of the volume
 	Node           string  `json:"node"`                            // node name
 	Zone           string  `json:"zone,omitempty"`                  // failure domain of the node
 	Address        string  `json:"address,omitempty"`               // RPC address
-	Up             bool    `json:"up"`                              // whether it is reachable
+	Up             bool    `json:"up"`                              // whether the volume is reachable
 	State          string  `json:"state"`                           // up, down or full
-	Shards         uint32  `json:"shards"`                          // shards that it holds
+	Shards         uint32  `json:"shards"`                          // number of shards that the volume holds
 	Blobs          uint64  `json:"blobs"`                           // number of live blobs
 	Bytes          uint64  `json:"bytes"`                           // total size of live blobs
 	Used           uint64  `json:"used"`                            // bytes of segment files
 	Free           uint64  `json:"free"`                            // free bytes of the file system
 	Capacity       uint64  `json:"capacity"`                        // size of the file system when the volume joined
-	Full           bool    `json:"full"`                            // whether it rejects writes because its disk is full
-	Slow           bool    `json:"slow,omitempty"`                  // whether requests avoid it because it is much slower than the others
-	SpaceLacking   uint64  `json:"space_lacking,omitempty"`         // bytes that must become free before it accepts writes
+	Full           bool    `json:"full"`                            // whether the volume rejects writes because its disk is full
+	Slow           bool    `json:"slow,omitempty"`                  // whether requests avoid the volume because it is much slower than the others
+	SpaceLacking   uint64  `json:"space_lacking,omitempty"`         // bytes that must become free before the volume accepts writes
 	Damaged        uint64  `json:"damaged"`                         // unreadable regions in segment files
 	InDoubt        uint64  `json:"in_doubt"`                        // blobs that are written but not known to be committed, as last counted
-	InDoubtEpoch   uint64  `json:"in_doubt_oldest_epoch,omitempty"` // epoch of the oldest of those blobs
-	InDoubtSeconds float64 `json:"in_doubt_counted_seconds_ago"`    // age of that count; negative if there is none yet
-	Cause          string  `json:"cause,omitempty"`                 // why it is unreachable
+	InDoubtEpoch   uint64  `json:"in_doubt_oldest_epoch,omitempty"` // epoch of the oldest blob in doubt
+	InDoubtSeconds float64 `json:"in_doubt_counted_seconds_ago"`    // seconds since the blobs in doubt were counted; negative if they have not been counted yet
+	Cause          string  `json:"cause,omitempty"`                 // why the volume is unreachable
 }
 
-// StatusNode is a node with its roles. What it told the leader of itself is missing while nobody
-// leads.
+// StatusNode is a node with its roles. The fields that nodes report to the leader are missing while
+// there is no leader.
 type StatusNode struct {
 	Node       string   `json:"node"`                          // node name
 	Zone       string   `json:"zone,omitempty"`                // failure domain of the node
@@ -224,22 +225,22 @@ type StatusNode struct {
 	S3         string   `json:"s3,omitempty"`                  // listen address of the S3 API
 	REST       string   `json:"rest,omitempty"`                // listen address of the REST API
 	Roles      []string `json:"roles"`                         // any of gateway, coordinator and volume
-	Up         bool     `json:"up"`                            // whether it is reachable
+	Up         bool     `json:"up"`                            // whether the node is reachable
 	Version    string   `json:"version,omitempty"`             // minikv version
 	Uptime     float64  `json:"uptime_seconds,omitempty"`      // time since the process started
-	Silent     float64  `json:"silent_seconds,omitempty"`      // time since its last heartbeat
+	Silent     float64  `json:"silent_seconds,omitempty"`      // time since the node's last heartbeat
 	Notes      []string `json:"notes,omitempty"`               // information for the operator
-	ClockAhead float64  `json:"clock_ahead_seconds,omitempty"` // how far its clock is ahead of most other nodes
+	ClockAhead float64  `json:"clock_ahead_seconds,omitempty"` // how far the node's clock is ahead of most other nodes
 
-	Certificates []StatusCertificate `json:"certificates,omitempty"` // its TLS certificates
-	Keyring      string              `json:"keyring,omitempty"`      // why its gateway cannot decrypt stored secrets, now or after a restart
+	Certificates []StatusCertificate `json:"certificates,omitempty"` // the node's TLS certificates
+	Keyring      string              `json:"keyring,omitempty"`      // why the node's gateway cannot decrypt stored secrets, now or after a restart
 
-	MetadataCopiesWanted int `json:"metadata_copies_wanted,omitempty"` // how many of its disks should have the metadata; absent with one disk
+	MetadataCopiesWanted int `json:"metadata_copies_wanted,omitempty"` // how many of the node's disks should have the metadata; absent with one disk
 }
 
-// StatusCertificate is a file of a node whose certificate ends one day.
+// StatusCertificate is a TLS certificate file of a node, with its expiration time.
 type StatusCertificate struct {
 	File     string    `json:"file"`      // path of the certificate
 	NotAfter time.Time `json:"not_after"` // expiration time
-	Soon     bool      `json:"soon"`      // whether it has expired or expires soon
+	Soon     bool      `json:"soon"`      // whether the certificate has expired or expires soon
 }

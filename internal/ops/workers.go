@@ -36,36 +36,37 @@ type WorkerRequest struct {
 
 // WorkersAnswer lists workers of buckets.
 type WorkersAnswer struct {
-	Workers []BucketWorker `json:"workers"`           // by bucket and name; never null
+	Workers []BucketWorker `json:"workers"`           // the workers, sorted by bucket and name; never null
 	Changes uint64         `json:"changes,omitempty"` // changes that the operation skipped, or whose loss it acknowledged
 
-	Oldest []PendingChange `json:"oldest,omitempty"` // of each failing worker, or the first that worker/skip has skipped; only for root's own buckets
+	Oldest []PendingChange `json:"oldest,omitempty"` // the oldest pending change of each failing worker, or the first change that worker/skip skipped; only for root's own buckets
 }
 
 // PendingChange is a change that a worker has not delivered.
 type PendingChange struct {
 	Bucket string `json:"bucket"`  // name of the bucket
 	Worker string `json:"worker"`  // name of the worker
-	Key    string `json:"key"`     // the key
-	TimeMs int64  `json:"time_ms"` // of the change, in Unix milliseconds
+	Key    string `json:"key"`     // object key
+	TimeMs int64  `json:"time_ms"` // time of the change, in Unix milliseconds
 }
 
-// BucketWorker delivers the changes of one bucket to one target.
+// BucketWorker is the state of a worker that delivers the changes of one bucket to one target.
 type BucketWorker struct {
 	Bucket     string  `json:"bucket"`            // name of the bucket
-	Worker     string  `json:"worker"`            // the kind of the worker, a slash, and its target
-	Node       string  `json:"node"`              // gateway that runs it; empty if none does
+	Worker     string  `json:"worker"`            // name of the worker: its kind, a slash, and its target
+	Node       string  `json:"node"`              // gateway that runs the worker; empty if none does
 	LagChanges uint64  `json:"lag_changes"`       // changes from the oldest undelivered one to the newest
 	LagSeconds float64 `json:"lag_seconds"`       // age of the oldest undelivered change; 0 if there is none
 	Error      string  `json:"error,omitempty"`   // why deliveries fail; absent if they do not
-	Lost       uint64  `json:"lost"`              // changes that were dropped before delivery, until that is acknowledged
+	Lost       uint64  `json:"lost"`              // changes that were dropped before delivery, until the loss is acknowledged
 	Skipped    uint64  `json:"skipped"`           // changes that an operator has skipped
-	Parked     uint64  `json:"parked,omitempty"`  // of replication: changes that are retried apart from the others
-	Omitted    uint64  `json:"omitted,omitempty"` // of replication: objects that were left out
+	Parked     uint64  `json:"parked,omitempty"`  // for replication, changes that are retried separately from the others
+	Omitted    uint64  `json:"omitted,omitempty"` // for replication, objects that were left out
 	Pair       *Pair   `json:"pair,omitempty"`    // the role of the bucket, if the worker sends to the other site of its pair
 }
 
-// DescribeWorkers describes the workers of buckets, by bucket and name.
+// DescribeWorkers converts the metadata rows of bucket workers, and sorts the result by bucket and
+// name.
 func DescribeWorkers(rows []*metapb.WorkerRow) []BucketWorker {
 	all := make([]BucketWorker, len(rows))
 	for i, w := range rows {
