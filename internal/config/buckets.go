@@ -7,21 +7,24 @@ import (
 	"minikv/internal/object"
 )
 
-// Bucket is one that is made at the start, with what it is to have.
+// Bucket is an entry of the setting default-buckets: a bucket to create at startup, with its
+// options.
 type Bucket struct {
 	Name      string
 	Versioned bool
-	Locked    bool   // objects can be locked, which takes versions
-	Anonymous string // what everybody may do: download, upload or public, which is both; "": nothing
+	Locked    bool // enables object lock, which requires versioning
+	// Anonymous is the access of anonymous clients: download, upload, or public for both. If it is
+	// empty, they have no access.
+	Anonymous string
 }
 
 const allowedBuckets = "bucket names of 3 to 63 characters, separated by commas; each may be followed by :versioned, :locked and one anonymous access mode (:download, :upload or :public)"
 
-// Anonymous are the words for what everybody may do in a bucket. They are those of
-// `mc anonymous set`.
+// Anonymous lists the modes of anonymous access to a bucket. They have the same names as in `mc
+// anonymous set`.
 var Anonymous = []string{"download", "upload", "public"}
 
-// ParseBucket reads a name with options: photos:versioned:download.
+// ParseBucket parses a bucket name with options, such as photos:versioned:download.
 func ParseBucket(s string) (Bucket, error) {
 	name, options, hasOptions := strings.Cut(s, ":")
 	b := Bucket{Name: name}
@@ -37,14 +40,15 @@ func ParseBucket(s string) (Bucket, error) {
 			b.Versioned, b.Locked = true, true
 		case b.Anonymous == "" && slices.Contains(Anonymous, option):
 			b.Anonymous = option
-		case option != "none" && option != "private": // mc's words for what holds anyway
+		case option != "none" && option != "private": // mc's names for the default access
 			return b, errValue
 		}
 	}
 	return b, nil
 }
 
-// setDefaultBuckets sets the names and, apart from them, what is to be special about the buckets.
+// setDefaultBuckets parses the setting default-buckets. It stores all names in c.DefaultBuckets,
+// and the buckets that have options in c.SpecialBuckets.
 func setDefaultBuckets(c *Config, s string) error {
 	var names []string
 	var special []Bucket

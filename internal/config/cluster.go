@@ -16,15 +16,15 @@ const (
 	RoleVolume      = "volume"
 )
 
-// rolesAuto are all roles on a node that cluster lists, and gateway and volume on others: nodes
-// with the same settings found a cluster and join it later.
+// rolesAuto selects all roles on a node that the setting cluster lists, and gateway and volume on
+// any other node. The founding nodes and those that join later can then share the same settings.
 const rolesAuto = "auto"
 
-// ClusterTLSAuto in place of a folder: each node makes its certificate for itself, and the
-// cluster's secret says who belongs to it.
+// ClusterTLSAuto is the value of cluster-tls with which each node generates its own certificate,
+// and the cluster secret authenticates the nodes.
 const ClusterTLSAuto = "auto"
 
-// clusterSecretMin is the shortest cluster secret in bytes.
+// clusterSecretMin is the minimum length of the cluster secret, in bytes.
 const clusterSecretMin = 16
 
 const (
@@ -34,7 +34,7 @@ const (
 	allowedAdvertise = "a host:port that other nodes can connect to, or empty"
 )
 
-// Peer is a node of the cluster by its name and the address of its RPC.
+// Peer is an entry of the setting cluster: the name and RPC address of a founding coordinator.
 type Peer struct{ Name, Address string }
 
 var clusterSettings = []*setting{
@@ -117,13 +117,13 @@ var clusterSettings = []*setting{
 
 func init() { settings = append(settings, clusterSettings...) }
 
-// Clustered says that the process is a node of a cluster.
+// Clustered reports whether the process is a node of a cluster.
 func (c *Config) Clustered() bool { return c.Node != "" }
 
-// Has says that the node has a role. A process alone has all.
+// Has reports whether the node has a role. A single process has all roles.
 func (c *Config) Has(role string) bool { return slices.Contains(c.Roles, role) }
 
-// Coordinators are the RPC addresses that the node knows of.
+// Coordinators returns the RPC addresses of the coordinators in the settings join and cluster.
 func (c *Config) Coordinators() []string {
 	all := slices.Clone(c.Join)
 	for _, p := range c.Cluster {
@@ -132,7 +132,8 @@ func (c *Config) Coordinators() []string {
 	return all
 }
 
-// Founding is this node's own entry in the list of those that found the cluster.
+// Founding returns this node's entry in the setting cluster, and reports whether the node is one of
+// those founding coordinators.
 func (c *Config) Founding() (Peer, bool) {
 	for _, p := range c.Cluster {
 		if p.Name == c.Node {
@@ -230,7 +231,8 @@ func parseAddrs(s string) ([]string, error) {
 	return all, nil
 }
 
-// checkReachable refuses what can be listened on but not called.
+// checkReachable refuses an address that other nodes cannot connect to, such as one with a wildcard
+// host or port 0.
 func checkReachable(addr string) error {
 	if _, err := parseAddr(addr); err != nil {
 		return err
@@ -242,7 +244,7 @@ func checkReachable(addr string) error {
 	return nil
 }
 
-// resolveAutoRoles says what auto means for this node.
+// resolveAutoRoles replaces the value auto of the setting roles with this node's actual roles.
 func (c *Config) resolveAutoRoles() {
 	if !slices.Equal(c.Roles, []string{rolesAuto}) {
 		return
@@ -284,7 +286,7 @@ func parseReachableOrNone(s string) (string, error) {
 	return s, checkReachable(s)
 }
 
-// ParseWeight reads a volume's weight: auto, which is nil, a number, or a size.
+// ParseWeight parses a volume's weight, which is a number or a size. It returns nil for "auto".
 func ParseWeight(s string) (*uint64, error) {
 	if strings.EqualFold(s, "auto") {
 		return nil, nil

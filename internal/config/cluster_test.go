@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// memberFlags are the flags of a node that may be started.
+// memberFlags returns valid flags for a founding node of a cluster, followed by more.
 func memberFlags(more ...string) []string {
 	return append([]string{"--node", "n1", "--cluster", "n1=10.0.0.1:5001,n2=10.0.0.2:5001"}, more...)
 }
 
-// secretEnv come by the environment.
+// secretEnv has the secrets that a cluster node needs, which cannot be set with flags.
 var secretEnv = []string{"MINIKV_CLUSTER_SECRET=0123456789abcdef", "MINIKV_ROOT_USER=rootkey", "MINIKV_ROOT_PASSWORD=root-secret-key-01"}
 
 func TestClusterNodeSettings(t *testing.T) {
@@ -40,8 +40,8 @@ func TestClusterNodeSettings(t *testing.T) {
 	}
 }
 
-// TestAutoRolesFollowClusterList found a cluster and join it later: with roles auto, cluster says
-// who is a coordinator, and rpc-advertise may repeat what it says.
+// With roles auto, founding and joining nodes can share their settings: the setting cluster decides
+// which nodes are coordinators, and rpc-advertise may repeat the address listed there.
 func TestAutoRolesFollowClusterList(t *testing.T) {
 	for node, want := range map[string][]string{"n1": {RoleGateway, RoleCoordinator, RoleVolume}, "n3": {RoleGateway, RoleVolume}} {
 		address := map[string]string{"n1": "10.0.0.1:5001", "n3": "10.0.0.3:5001"}[node]
@@ -58,7 +58,7 @@ func TestAutoRolesFollowClusterList(t *testing.T) {
 	}
 }
 
-// TestInvalidClusterSettingsAreRefused name the setting and what is allowed.
+// Each refusal of invalid cluster settings names the setting, and never shows the cluster secret.
 func TestInvalidClusterSettingsAreRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		args []string
@@ -91,8 +91,7 @@ func TestInvalidClusterSettingsAreRefused(t *testing.T) {
 	}
 }
 
-// TestMissingOrShortClusterSecretIsRefused is needed, and long enough; what is wrong with it does
-// not show it.
+// A cluster node needs a secret of sufficient length, and the error does not show the secret.
 func TestMissingOrShortClusterSecretIsRefused(t *testing.T) {
 	for _, environ := range [][]string{secretEnv[1:], append([]string{"MINIKV_CLUSTER_SECRET=tooshort"}, secretEnv[1:]...)} {
 		_, err := load(t, "", environ, memberFlags())
@@ -102,7 +101,8 @@ func TestMissingOrShortClusterSecretIsRefused(t *testing.T) {
 	}
 }
 
-// TestVolumeWeightIsParsed is unset, by capacity, unless it is a number; 0 is one.
+// The weight "auto" is parsed as nil, which means the disk's capacity. A weight of 0 is distinct
+// from it.
 func TestVolumeWeightIsParsed(t *testing.T) {
 	for text, want := range map[string]any{"auto": nil, "0": uint64(0), "7": uint64(7), "4TiB": uint64(4 << 40)} {
 		c, err := load(t, "", secretEnv, memberFlags("--volume-weight", text))

@@ -1,10 +1,16 @@
-// Package config loads the configuration of `minikv serve`: one table of settings (settings.go)
+// Package config loads the configuration of `minikv serve` into a [Config]. One table of settings
 // defines the flags, environment variables, file keys, defaults, validation and documentation.
+// Begin with that table in settings.go, which cluster.go and disks.go extend, and with [Load].
 //
-//	C1 Sources in rising order: defaults, file, environment, flags. A later source wins key by key.
-//	C2 An unknown key, in the file or as MINIKV_*, and a bad value are refused; the error names the key, the value, where
-//	   it came from and what is allowed. Values of secret settings are never shown.
-//	C3 A Config that Load returned is valid as a whole: Validate ran, after all defaults were applied.
+// Invariants:
+//
+//	C1 The sources, from lowest to highest precedence, are the defaults, the file, the environment
+//	   and the flags. Precedence applies to each key separately.
+//	C2 An invalid value is refused, and so is an unknown key in the file or among the MINIKV_*
+//	   variables. The error names the key, the value, its source and the allowed values. The values
+//	   of secret settings are never shown.
+//	C3 A Config that Load returns without an error is valid as a whole, because Validate runs after
+//	   all defaults are applied.
 package config
 
 import (
@@ -18,15 +24,17 @@ import (
 	"minikv/internal/notifyconfig"
 )
 
-// The known credentials of --dev. They are refused off loopback.
+// The well-known credentials of --dev. They are refused unless the server listens only on loopback
+// addresses.
 const (
 	DevAccessKey = "minikv"
 	DevSecretKey = "minikvdev"
 )
 
-// Config is everything `minikv serve` can be told. Sizes are in bytes.
+// Config holds all settings of `minikv serve`. Sizes are in bytes. The table in settings.go has the
+// description of each setting.
 type Config struct {
-	File string // the configuration file that was read; empty: none
+	File string // the configuration file that was read; empty if there is none
 	Data string // the data directory, or the first of several
 
 	Disks Disks
@@ -34,94 +42,103 @@ type Config struct {
 	S3     string // listen address, host:port
 	REST   string // listen address, host:port
 	Region string
-	// AnyRegion says that none was set: requests may be signed for any.
+	// AnyRegion is true if no region was configured. Requests may then be signed for any region.
 	AnyRegion bool
 	Domains   []string // virtual-host suffixes, lower case
-	// TrustedProxies say whom they speak for.
+	// TrustedProxies are the reverse proxies whose X-Forwarded-* headers are trusted.
 	TrustedProxies []netip.Prefix
-	// WebsiteDomains are those below which buckets are websites, lower case.
+	// WebsiteDomains are the domains, in lower case, under which buckets are served as websites.
 	WebsiteDomains []string
 	TLSCert        string
 	TLSKey         string
-	S3URL          string // the public URL of the S3 API, without a final slash; empty: unknown
+	S3URL          string // public URL of the S3 API, without a final slash; empty if unknown
 	Console        Console
 
-	RootUser        string // empty, with RootPassword: stored or made at first start
-	RootPassword    string
-	RootUserOld     string // empty, with RootPasswordOld: none
+	// RootUser and RootPassword are empty if they are not configured. The server then uses the
+	// credentials that it generated and stored at its first start.
+	RootUser     string
+	RootPassword string
+	// RootUserOld and RootPasswordOld are the previous root credentials, which are still accepted
+	// during a rotation. Both may be empty.
+	RootUserOld     string
 	RootPasswordOld string
 	Users           []User
 	Dev             bool
-	CORS            []string       // origins; empty: off
-	ReachAllow      []netip.Prefix // that may be called though they are not public
+	CORS            []string       // allowed origins for buckets without CORS rules; may be empty
+	ReachAllow      []netip.Prefix // non-public networks that the server may connect to
 	DefaultBuckets  []string
-	SpecialBuckets  []Bucket // those of them that are to have more than a name
-	Setup           string   // a path, or the YAML itself; empty: none
+	SpecialBuckets  []Bucket // the default buckets that have options, such as versioning
+	Setup           string   // path of the setup file, or its YAML text; may be empty
 	RESTBucket      string
-	// RESTBucketOnDemand: the first request for RESTBucket creates it, not the start.
+	// RESTBucketOnDemand defers the creation of RESTBucket from startup to its first request.
 	RESTBucketOnDemand bool
 	Former             Former
-	Warnings           []string // about what was read; for the log
+	Warnings           []string // problems found while loading, to be logged
 
 	Fsync         string // always, interval, never
 	FsyncInterval time.Duration
 
-	Node             string // empty: a process alone
-	Cluster          []Peer
-	Join             []string
-	Roles            []string
-	RolesAuto        bool   // Roles follow from Cluster
-	RPC, Raft        string // listen addresses; empty: from Cluster
-	RPCAdvertise     string // that other nodes are told; empty: from Cluster or RPC
-	RaftAdvertise    string // empty: from RPCAdvertise and Raft
+	Node      string // name of the node; empty for a single process
+	Cluster   []Peer
+	Join      []string
+	Roles     []string
+	RolesAuto bool   // whether Roles was derived from Cluster (roles: auto)
+	RPC, Raft string // listen addresses; if empty, they are derived from Cluster
+	// RPCAdvertise is the RPC address that other nodes connect to. If it is empty, the address comes
+	// from Cluster or RPC.
+	RPCAdvertise     string
+	RaftAdvertise    string // if empty, it is derived from RPCAdvertise and Raft
 	Zone             string
 	ClusterSecret    string
-	ClusterSecretOld string // valid too; empty: none
+	ClusterSecretOld string // previous secret, still accepted during a rotation; may be empty
 	ClusterPlaintext bool
-	ClusterTLS       string // folder, or ClusterTLSAuto
+	ClusterTLS       string // certificate directory, or ClusterTLSAuto
 	Replication      int
-	VolumeWeight     *uint64       // nil: by capacity
-	ClusterVolumes   int           // 0: as many as the founding nodes
-	DownAfter        time.Duration // silence of a volume
-	OutAfter         time.Duration
-	CompareInterval  time.Duration
-	LifecycleDay     time.Duration
-	RepairRate       int64 // bytes per second; 0: no bound
-	RebalanceAuto    bool  // shards are spread without being asked
+	VolumeWeight     *uint64 // nil means the capacity of the disk
+	// ClusterVolumes is the number of volumes that a new cluster waits for. Zero means the larger of
+	// Replication and the number of nodes in Cluster.
+	ClusterVolumes  int
+	DownAfter       time.Duration // time without a heartbeat until a volume counts as down
+	OutAfter        time.Duration
+	CompareInterval time.Duration
+	LifecycleDay    time.Duration
+	RepairRate      int64 // in bytes per second; 0 means no limit
+	RebalanceAuto   bool  // whether the leader rebalances shards automatically
 
-	RebalanceLoad       bool // overloaded volumes give up shards
+	RebalanceLoad       bool // whether shards move off overloaded volumes
 	RebalanceDelay      time.Duration
 	RebalanceSlowWindow time.Duration
 	RebalanceLoadWindow time.Duration
 
 	LogLevel          string
 	LogFormat         string // console, json
-	AuditFile         string // empty: none
-	AuditBucket       string // BUCKET or BUCKET/PREFIX; empty: none
-	AuditWebhook      string // URL; empty: none
-	AuditWebhookToken string // empty: none
+	AuditFile         string // path of the audit log; empty disables the file
+	AuditBucket       string // BUCKET or BUCKET/PREFIX for the audit log; may be empty
+	AuditWebhook      string // URL that receives the audit log; may be empty
+	AuditWebhookToken string // token for AuditWebhook; may be empty
 
 	Rates []Rate
 
-	NotifyTargets []notifyconfig.Target // of notify.targets and of MinIO's variables
+	NotifyTargets []notifyconfig.Target // from notify.targets and the MINIO_NOTIFY_* variables
 
-	Encrypt               bool // what nobody says anything of
+	// Encrypt applies SSE-S3 to objects for which neither the request nor the bucket sets encryption.
+	Encrypt               bool
 	CustomerKeysPlaintext bool
-	VaultAddress          string // empty: none
+	VaultAddress          string // empty if Vault is not used
 	VaultTokenFile        string
 	VaultMount            string
 
-	ConnectionsPerAddress int            // 0: no bound
-	ConnectionsExempt     []netip.Prefix // from that
+	ConnectionsPerAddress int            // 0 means no limit
+	ConnectionsExempt     []netip.Prefix // networks that ConnectionsPerAddress does not limit
 
-	IdleTimeout     time.Duration // no byte for this long ends a request
-	ShutdownDelay   time.Duration // between SIGTERM and closing the ports
-	ShutdownTimeout time.Duration // bound on draining
+	IdleTimeout     time.Duration // aborts a request that transfers no data for this long
+	ShutdownDelay   time.Duration // time between SIGTERM and closing the ports
+	ShutdownTimeout time.Duration // maximum wait for running requests at shutdown
 	Pprof           bool
-	PublicMetrics   bool // metrics without authentication off loopback
-	PlaintextBasic  bool // accept Basic over plaintext off loopback
+	PublicMetrics   bool // serve metrics to other machines without authentication
+	PlaintextBasic  bool // accept HTTP Basic without TLS from other machines
 
-	MemoryLimit     int64 // soft limit of the Go heap; 0: from the cgroup
+	MemoryLimit     int64 // soft limit of the Go heap; 0 derives it from the cgroup's limit
 	BodyBudget      int64
 	BlobSize        int64
 	InlineMax       int
@@ -130,26 +147,29 @@ type Config struct {
 	StagingMode     string // auto, on or off
 	StagingMax      int
 	StagingBacklog  int64
-	SoftDelete      time.Duration // of a new store; 0: off
-	SoftDeleteLimit int64         // 0: auto
+	SoftDelete      time.Duration // soft delete period of a new store; 0 means off
+	SoftDeleteLimit int64         // 0 means a tenth of what the volumes can hold
 	ChangesKeep     time.Duration
 	ChangesUnsent   time.Duration
-	ChangesLimit    int64 // 0: auto
+	ChangesLimit    int64 // 0 means a tenth of the coordinator's disk
 	Shards          int
 	EpochInterval   time.Duration
-	HorizonLag      int // epochs
+	HorizonLag      int // in epochs
 	QueueDelay      time.Duration
 	CollectInterval time.Duration
-	// AccessLogsInterval is how often access logs are brought into their buckets.
+	// AccessLogsInterval is the time between deliveries of access logs to their target buckets.
 	AccessLogsInterval time.Duration
-	VolumeReserve      int64 // free space below which writes are refused; 0: max(1 GiB, 3 %)
-	Ballast            int64
+	// VolumeReserve is the free space below which writes are refused. Zero means the larger of 1 GiB
+	// and 3 % of the disk.
+	VolumeReserve int64
+	Ballast       int64
 
-	texts   map[string]string // of all settings, by key
-	sources map[string]string // names of their sources
+	texts   map[string]string // the value of each setting as text, by key
+	sources map[string]string // the name of each setting's source, by key
 }
 
-// Changed lists the settings that old has otherwise, in the order of their table.
+// Changed returns the keys of the settings whose values differ in old, in the order of the settings
+// table.
 func (c *Config) Changed(old *Config) []string {
 	var keys []string
 	for _, s := range settings {
@@ -163,27 +183,33 @@ func (c *Config) Changed(old *Config) []string {
 	return keys
 }
 
-// Former is what earlier versions made of unquoted texts of the file that look like numbers (0123
-// was 83), by the text as it is written. What a store has by these names stays.
+// Former maps names as they are written in the configuration file to the names that earlier
+// releases read. Those releases parsed unquoted text that looks like a number as one, so 0123
+// became 83. Buckets and owners that exist under such a former name keep it.
 type Former struct {
-	Owners  map[string]string // canonical ids
-	Buckets map[string]string // of rest-bucket and default-buckets
+	Owners  map[string]string // canonical IDs of users
+	Buckets map[string]string // bucket names in rest-bucket and default-buckets
 }
 
 // User is an account from the configuration file.
 type User struct {
-	AccessKey   string `yaml:"access_key"`
-	SecretKey   string `yaml:"secret_key"`
-	CanonicalID string `yaml:"canonical_id"` // any string; by default 64 hexadecimal digits made of the access key
-	AccountID   string `yaml:"account_id"`   // 12 digits; by default made of the access key
+	AccessKey string `yaml:"access_key"`
+	SecretKey string `yaml:"secret_key"`
+	// CanonicalID may be any string. It defaults to 64 hexadecimal digits that are derived from the
+	// access key.
+	CanonicalID string `yaml:"canonical_id"`
+	AccountID   string `yaml:"account_id"`   // 12 digits; by default derived from the access key
 	DisplayName string `yaml:"display_name"` // by default the access key
 	Email       string `yaml:"email"`
 
-	OldAccessKey string `yaml:"old_access_key"` // with its secret: a second key, while clients change to the first
+	// OldAccessKey and OldSecretKey are previous credentials, which are still accepted while clients
+	// change to the new ones.
+	OldAccessKey string `yaml:"old_access_key"`
 	OldSecretKey string `yaml:"old_secret_key"`
 }
 
-// RequiredRegion is the region that requests must be signed for; "" for any.
+// RequiredRegion returns the region that requests must be signed for, or "" if any region is
+// accepted.
 func (c *Config) RequiredRegion() string {
 	if c.AnyRegion {
 		return ""
@@ -191,14 +217,14 @@ func (c *Config) RequiredRegion() string {
 	return c.Region
 }
 
-// TLS says that both listeners speak TLS.
+// TLS reports whether the S3 and REST listeners use TLS.
 func (c *Config) TLS() bool { return c.TLSCert != "" }
 
-// Loopback says that neither listener can be reached from another machine.
+// Loopback reports whether both the S3 and the REST listener are bound to loopback addresses.
 func (c *Config) Loopback() bool { return LoopbackAddress(c.S3) && LoopbackAddress(c.REST) }
 
-// LoopbackAddress says that a listen address is bound to loopback only: an address of 127.0.0.0/8,
-// ::1 or the name localhost. An empty host means every interface.
+// LoopbackAddress reports whether a listen address is bound to loopback only: its host is in
+// 127.0.0.0/8, ::1 or the name localhost. An empty host means every interface.
 func LoopbackAddress(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {

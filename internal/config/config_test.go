@@ -37,7 +37,7 @@ func TestDefaultsAreValid(t *testing.T) {
 	require.Equal(t, "[127.0.0.0/8 ::1/128]", fmt.Sprint(c.ConnectionsExempt))
 }
 
-// C1
+// Flags override the environment, which overrides the file, key by key (C1).
 func TestLaterSourcesWin(t *testing.T) {
 	file := "s3: 127.0.0.1:1\nrest: 127.0.0.1:2\nregion: file-1\nblob:\n  size: 1MiB\ndefault-buckets: [aaa, bbb]\nshards: 16\n"
 	environ := []string{"PATH=/bin", "MINIKV_REST=127.0.0.1:3", "MINIKV_REGION=env-1", "MINIKV_FSYNC="}
@@ -72,13 +72,14 @@ func TestConfigFileFromEnvironment(t *testing.T) {
 	require.Equal(t, 2*time.Second, c.EpochInterval)
 }
 
-// C2
+// An error names the key, the value, its source and the allowed values, but never shows a secret
+// (C2).
 func TestInvalidSettingsAreRefused(t *testing.T) {
 	for name, tc := range map[string]struct {
 		file    string
 		environ []string
 		args    []string
-		want    []string // parts of the error
+		want    []string // substrings that the error must contain
 		hidden  string
 	}{
 		"unknown key":          {file: "s33: x\n", want: []string{"s33", `"x"`, "unknown key", "did you mean s3?"}},
@@ -198,7 +199,7 @@ func TestKeysAreUniqueAndDefaultsAllowed(t *testing.T) {
 	}
 }
 
-// The manifest for Kubernetes sets only what exists.
+// Every MINIKV_* variable in the Kubernetes manifest must be a setting.
 func TestKubernetesManifestUsesKnownSettings(t *testing.T) {
 	b, err := os.ReadFile("../../deploy/kubernetes.yaml")
 	require.NoError(t, err)
@@ -209,8 +210,8 @@ func TestKubernetesManifestUsesKnownSettings(t *testing.T) {
 	}
 }
 
-// Options stand behind the names of default buckets; those of MinIO's images that mean
-// nothing are taken, too.
+// Options follow the names of default buckets. The option "none" of MinIO's images is accepted, and
+// has no effect.
 func TestDefaultBucketsHaveOptions(t *testing.T) {
 	c := new(Config)
 	require.NoError(t, setDefaultBuckets(c, "plain, logs:versioned,site:download:versioned,old:none,records:locked"))

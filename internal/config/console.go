@@ -11,17 +11,20 @@ import (
 // ConsoleOff is the value of console.address that turns the console off.
 const ConsoleOff = "off"
 
-// ConsoleSessionMax is the longest console.session-duration.
+// ConsoleSessionMax is the maximum of the setting console.session-duration.
 const ConsoleSessionMax = 720 * time.Hour
 
 // Console has the settings of the web console.
 type Console struct {
-	Address         string // of a port of its own; empty: none; or ConsoleOff
-	URL             string // without a final slash; empty: unknown
+	// Address is the listen address of a separate port for the console. It is empty if there is no
+	// such port, and ConsoleOff if the console is disabled.
+	Address         string
+	URL             string // public URL without a final slash; empty if unknown
 	Plaintext       bool
 	Redirect        bool
 	SessionDuration time.Duration
 
+	// of the OpenID Connect provider for single sign-on
 	Issuer, ClientID, ClientSecret, Label string
 	Scopes, Roles                         []string
 }
@@ -49,7 +52,8 @@ func ParseBaseURL(s string) (string, error) {
 	return strings.TrimRight(s, "/"), nil
 }
 
-// parseIssuer keeps a final slash, which is a part of an issuer's name.
+// parseIssuer checks the URL of an OpenID Connect issuer. It keeps a final slash, which is part of
+// the issuer's identifier.
 func parseIssuer(s string) (string, error) {
 	if _, err := ParseBaseURL(s); err != nil || s == "" {
 		return "", err

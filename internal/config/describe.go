@@ -9,12 +9,12 @@ type Setting struct {
 	Type    string
 	Default string
 	Usage   string
-	Allowed string // the accepted values; empty if Type says it all
+	Allowed string // the accepted values; empty if Type is description enough
 	Group   string
 	Secret  bool
 }
 
-// Help is the usage text followed by the accepted values.
+// Help returns the usage text followed by the accepted values.
 func (s Setting) Help() string {
 	if s.Allowed == "" {
 		return s.Usage

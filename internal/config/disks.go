@@ -16,7 +16,7 @@ const (
 	pathsKey = "disks.paths"
 )
 
-// Values of the setting code, besides K+M.
+// The values of the setting "code" other than an erasure code K+M.
 const (
 	CodeAuto = "auto"
 	CodeOff  = "off"
@@ -25,10 +25,10 @@ const (
 // Disks are the settings of a process with several data directories.
 type Disks struct {
 	Paths   []string // all data directories if there are several; Config.Data is the first
-	Shared  bool     // they may be on the same file system
-	Lost    []string // ids or paths of disks that the start does not wait for
+	Shared  bool     // allows several data directories on one file system
+	Lost    []string // IDs or paths of lost disks, which startup does not wait for
 	Timeout time.Duration
-	Code    string // of a new store: CodeAuto, CodeOff or K+M
+	Code    string // erasure code of a new store: CodeAuto, CodeOff or K+M
 }
 
 var diskSettings = []*setting{
@@ -78,7 +78,8 @@ func parseCode(s string) (string, error) {
 	return s, nil
 }
 
-// pathsFlag is --data, which can be repeated. A path is never split.
+// pathsFlag is the value of --data, which can be repeated. Unlike a list flag, it never splits a
+// path at commas.
 type pathsFlag struct {
 	def   string
 	paths []any
@@ -94,7 +95,7 @@ func (p *pathsFlag) String() string {
 	return p.paths[0].(string)
 }
 
-// flagValue is the text of a flag, or the list of a repeated --data.
+// flagValue returns the text of a flag, or the list of paths if --data was repeated.
 func flagValue(f *pflag.Flag) any {
 	if p, ok := f.Value.(*pathsFlag); ok && len(p.paths) > 1 {
 		return p.paths
@@ -102,7 +103,8 @@ func flagValue(f *pflag.Flag) any {
 	return f.Value.String()
 }
 
-// dataList returns the paths if the value of data is a list of them.
+// dataList returns the paths in the value of the setting data, or nil unless that value is a list
+// of non-empty strings.
 func dataList(value any) (paths []string) {
 	list, _ := value.([]any)
 	for _, v := range list {
@@ -115,8 +117,10 @@ func dataList(value any) (paths []string) {
 	return paths
 }
 
-// resolveDataPaths chooses between data, whose list is given, and disks.paths. The later source
-// wins, and disks.paths within one source, because container images set MINIKV_DATA.
+// resolveDataPaths chooses the data directories from the settings data and disks.paths. The
+// argument data has the paths of the former if it is a list. The setting from the source with the
+// higher precedence wins. Within one source disks.paths wins, because container images set
+// MINIKV_DATA.
 func (c *Config) resolveDataPaths(data []string, sources []source) {
 	lastSource := func(key string) (n int) {
 		for i, s := range sources {

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Hidden stands for a secret in Effective.Value.
+// Hidden replaces a secret in Effective.Value.
 const Hidden = "(hidden)"
 
-// Effective is a setting with its value.
+// Effective is a setting with the value that is in effect, and the source of that value.
 type Effective struct {
 	Setting
 	Value  string // without secrets

@@ -10,18 +10,19 @@ import (
 	"github.com/knadh/koanf/v2"
 )
 
-// fileSizeMax bounds a configuration file, in bytes.
+// fileSizeMax is the maximum size of a configuration file, in bytes.
 const fileSizeMax = 1 << 20
 
-// file is a configuration file, in which every value is a text as it is written: YAML would make of
-// a key 0123456789 the number 123456789. That reading is typed.
+// file is a parsed configuration file. The embedded Koanf has every value as the text that was
+// written, because YAML would turn an access key 0123456789 into the number 123456789. The field
+// typed has the values with YAML's usual types.
 type file struct {
 	*koanf.Koanf
 	typed *koanf.Koanf
 	empty bool
 }
 
-// readFile reads a configuration file; "" is none.
+// readFile reads a configuration file. If name is empty, it returns a file without values.
 func readFile(name string) (*file, error) {
 	f := &file{Koanf: koanf.New("."), typed: koanf.New(".")}
 	if name == "" {
@@ -41,7 +42,7 @@ func readFile(name string) (*file, error) {
 	return f, nil
 }
 
-// ReadAll reads a file of settings.
+// ReadAll reads a file of settings, and refuses one that is larger than 1 MiB.
 func ReadAll(name string) ([]byte, error) {
 	r, err := os.Open(name)
 	if err != nil {
@@ -55,15 +56,15 @@ func ReadAll(name string) ([]byte, error) {
 	return b, err
 }
 
-// decoder is a koanf.Parser that only reads.
+// decoder is a koanf.Parser that can only unmarshal.
 type decoder func(b []byte) (map[string]any, error)
 
 func (d decoder) Unmarshal(b []byte) (map[string]any, error) { return d(b) }
 
 func (d decoder) Marshal(map[string]any) ([]byte, error) { return nil, errors.ErrUnsupported }
 
-// FileValues returns the settings of a configuration file by the names of their environment
-// variables. The name "" is no file.
+// FileValues returns the settings in a configuration file, keyed by the names of their environment
+// variables. If name is empty, there are no settings.
 func FileValues(name string) (map[string]string, error) {
 	f, err := readFile(name)
 	if err != nil {
@@ -72,7 +73,7 @@ func FileValues(name string) (map[string]string, error) {
 	values := map[string]string{}
 	for _, s := range settings {
 		if f.Exists(s.key) {
-			values[s.Env()], _ = valueText(f.Get(s.key)) // Load reports what is no text
+			values[s.Env()], _ = valueText(f.Get(s.key)) // Load reports values that are not text
 		}
 	}
 	return values, nil

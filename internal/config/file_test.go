@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What looks like a number to YAML is meant as it is written, where a text is wanted.
+// A text setting gets its value as written, even if YAML would parse it as a number, a date or a
+// boolean.
 func TestStringSettingsAreReadAsWritten(t *testing.T) {
 	for _, typed := range []string{"0123456789", "12345678901234567890123", "1234_5678", "12345678e3", "0x1234abcd", "0123456701", "2026-01-02", "True"} {
 		c, err := load(t, "root-user: "+typed+"\nroot-password: "+typed+typed+"\nusers:\n- access_key: "+typed+"-\n  secret_key: "+typed+"12345678\n  display_name: "+typed+"\n", nil, nil)
@@ -23,7 +24,7 @@ func TestStringSettingsAreReadAsWritten(t *testing.T) {
 	require.Empty(t, c.Warnings)
 }
 
-// Numbers stay what they were.
+// A numeric setting accepts YAML's number formats, such as hexadecimal, octal and exponents.
 func TestNumericSettingsAcceptYAMLNumbers(t *testing.T) {
 	c, err := load(t, "shards: 0x10\nbody.budget: 1_000_000_000\nvolume:\n  reserve: 1e9\nconnections.per-address: 017\ndev: True\n", nil, nil)
 	require.NoError(t, err)
@@ -35,7 +36,8 @@ func TestNumericSettingsAcceptYAMLNumbers(t *testing.T) {
 	require.Empty(t, c.Warnings)
 }
 
-// The store may have buckets and owners by what earlier versions read.
+// A store may have buckets and owners under the names that earlier releases read as numbers, so
+// Load records those names in Config.Former.
 func TestFormerNumericNamesAreRecorded(t *testing.T) {
 	c, err := load(t, `
 rest-bucket: 0123456
@@ -57,7 +59,7 @@ users:
 	}
 	require.Equal(t, 1, strings.Count(all, "0123456789"), "the secret is the same text")
 
-	c, err = load(t, "default-buckets: [2024_01]\n", nil, nil) // no name of a bucket as it is written
+	c, err = load(t, "default-buckets: [2024_01]\n", nil, nil) // as written, this is not a valid bucket name
 	require.NoError(t, err)
 	require.Equal(t, []string{"202401"}, c.DefaultBuckets)
 	require.Contains(t, c.Warnings[0], "quotes")
@@ -71,7 +73,8 @@ users:
 	require.Equal(t, "07", c.Node)
 }
 
-// What an environment file or a template left in a value is told, and secrets are not shown.
+// Quotes and unexpanded variables that an environment file or a template left in a value cause a
+// warning, as do other likely mistakes. The warning never shows a secret.
 func TestSuspiciousValuesWarn(t *testing.T) {
 	for _, c := range []struct {
 		file    string
@@ -95,7 +98,8 @@ func TestSuspiciousValuesWarn(t *testing.T) {
 	}
 }
 
-// TestFlagHint: what is proposed for a flag that does not exist can be done.
+// The hint for an unknown flag must be usable: for a secret, which has no flag, it names the
+// environment variable.
 func TestFlagHint(t *testing.T) {
 	for typed, want := range map[string]string{
 		"address":   "did you mean --s3?",

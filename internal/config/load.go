@@ -20,19 +20,19 @@ const (
 	usersKey  = "users"
 )
 
-// clientEnv are the names that the other commands of minikv read.
+// clientEnv lists the environment variables of the client commands, which the server ignores.
 var clientEnv = []string{
 	"MINIKV_ENDPOINT", "MINIKV_S3_ENDPOINT", "MINIKV_ACCESS_KEY", "MINIKV_SECRET_KEY", "MINIKV_SESSION_TOKEN", "MINIKV_CA_CERT",
 	"MINIKV_REMOTE_ACCESS_KEY", "MINIKV_REMOTE_SECRET_KEY",
 }
 
-// foreignEnv are names that others put into the environment: Kubernetes and Docker links for a
-// service called minikv or minikv-something, and tests.
+// foreignEnv matches the MINIKV_* variables that are not settings. Tests set some of them, and
+// Kubernetes and Docker links set the others for a service named minikv or minikv-something.
 var foreignEnv = regexp.MustCompile(`^MINIKV_(BIN|TEST_.*|([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?))$`)
 
-// isForeignEnv says whether a variable is of others. Theirs that end in _PORT, but for
-// _SERVICE_PORT and links' parts, are URLs, so that a port alone is what somebody took for a
-// setting.
+// isForeignEnv reports whether Kubernetes, Docker or a test has set a variable. Their variables
+// that end in _PORT hold URLs, except for _SERVICE_PORT and those that linkPart matches. Any other
+// _PORT variable without a URL is a user's mistaken attempt at a setting.
 func isForeignEnv(name, value string) bool {
 	if !foreignEnv.MatchString(name) {
 		return false
@@ -58,8 +58,9 @@ func AddFlags(fs *pflag.FlagSet) {
 	}
 }
 
-// Load merges defaults, the file that --config or MINIKV_CONFIG names, environ (lines NAME=value)
-// and the flags that were set, and validates the whole. The error joins everything that is wrong.
+// Load merges the defaults, the file that --config or MINIKV_CONFIG names, environ (entries of the
+// form NAME=value) and the flags that were set, and validates the result. The error joins all
+// problems that it finds.
 func Load(fs *pflag.FlagSet, environ []string) (*Config, error) {
 	c := &Config{File: fileName(fs, environ)}
 	file, err := readFile(c.File)
@@ -82,7 +83,7 @@ func Load(fs *pflag.FlagSet, environ []string) (*Config, error) {
 		source{"the file " + c.File, file.Koanf, file.typed}, source{"the environment", vars, nil}, source{"a flag", flags, nil}))
 	c.Users, err = users, errors.Join(err, c.loadNotifyTargets(environ))
 	if err != nil {
-		for _, w := range c.Warnings { // they may be the cause
+		for _, w := range c.Warnings { // a warning may explain the error
 			err = errors.Join(err, errors.New(w))
 		}
 		return nil, err
@@ -94,24 +95,24 @@ func Load(fs *pflag.FlagSet, environ []string) (*Config, error) {
 	return c, c.Validate()
 }
 
-// Default is the configuration without file, environment and flags.
+// Default returns the configuration that has the default of every setting.
 func Default() *Config {
 	c := new(Config)
 	if err := c.apply(); err != nil {
-		panic(err) // the table itself is wrong
+		panic(err) // a default in the settings table is invalid
 	}
 	return c
 }
 
-// source is where values come from, with its name for errors.
+// source is the file, the environment or the flags, with a name for error messages.
 type source struct {
 	name   string
 	values *koanf.Koanf
-	typed  *koanf.Koanf // of the file: see file; else nil
+	typed  *koanf.Koanf // the values of file.typed; nil for other sources
 }
 
-// apply sets every setting from the last source that has it, or from its default. Whether a region
-// was set makes a difference.
+// apply sets every setting from the last source that has it, or else from its default. It also
+// records in AnyRegion that no source has set the region.
 func (c *Config) apply(sources ...source) error {
 	var all []error
 	var data []string
@@ -133,7 +134,7 @@ func (c *Config) apply(sources ...source) error {
 			}
 		}
 		t, ok := valueText(value)
-		if _, list := value.([]any); list && s.key == dataKey { // with an entry that is no path
+		if _, list := value.([]any); list && s.key == dataKey { // the list has an entry that is not a path
 			ok, typed = false, nil
 		}
 		if typed != nil {
@@ -159,7 +160,8 @@ func (c *Config) apply(sources ...source) error {
 	return errors.Join(all...)
 }
 
-// Check reports whether the setting of this key accepts a value. The error does not show a secret.
+// Check returns an error if the setting with the given key does not accept value. The error does
+// not show the value of a secret setting.
 func Check(key, value string) error {
 	s := findSetting(key)
 	if err := s.set.put(new(Config), value); err != nil {
@@ -196,7 +198,7 @@ func fileName(fs *pflag.FlagSet, environ []string) string {
 	return ""
 }
 
-// checkKeys refuses keys of the file that no setting has.
+// checkKeys refuses unknown keys in the configuration file.
 func checkKeys(file *koanf.Koanf, name string) error {
 	var all []error
 	for _, key := range file.Keys() {
@@ -211,8 +213,8 @@ func checkKeys(file *koanf.Koanf, name string) error {
 	return errors.Join(all...)
 }
 
-// envSource takes the MINIKV_* variables. An empty one counts as unset, as compose files leave
-// them.
+// envSource collects the settings from the MINIKV_* variables, and refuses unknown variables. An
+// empty variable counts as unset, because compose files leave variables empty.
 func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 	byEnv := make(map[string]*setting, len(settings))
 	for _, s := range settings {
@@ -221,14 +223,16 @@ func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 	var all []error
 	known := func(name, value string) (string, any) {
 		s, ok := byEnv[name]
-		if ok && (s.key != notifyKey || value == "") { // YAML may end in white space and have comments
+		// The YAML text of notify.targets may end in white space and contain comments, so it gets no
+		// warnings about them.
+		if ok && (s.key != notifyKey || value == "") {
 			c.warnOfValue(name, value, s.secret)
 		}
 		switch {
 		case ok && value != "":
 			return s.key, value
 		case ok, name == envPrefix+"CONFIG", slices.Contains(clientEnv, name), isForeignEnv(name, value):
-		case value != "": // an unknown one that is empty counts as unset, too
+		case value != "": // an empty unknown variable also counts as unset
 			shown := ""
 			if !mayHoldSecret(name) {
 				shown = fmt.Sprintf(" (value %q)", value)
@@ -244,7 +248,8 @@ func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 	return k, errors.Join(append(all, err)...)
 }
 
-// mayHoldSecret says that a misspelt name may well hold a secret.
+// mayHoldSecret reports whether an unknown key or variable may be a misspelled secret, whose value
+// must not appear in an error.
 func mayHoldSecret(name string) bool {
 	n := strings.ToLower(name)
 	return strings.Contains(n, "pass") || strings.Contains(n, "secret") || strings.Contains(n, "key") || strings.Contains(n, "token") || strings.Contains(n, "audit") || strings.Contains(n, "notif") || strings.Contains(n, "root")

@@ -14,8 +14,8 @@ import (
 
 const notifyKey = "notify.targets"
 
-// notifyAsText turns the list of targets in a file into YAML text, the form that the environment
-// variable has.
+// notifyAsText converts the list of notification targets in a file to YAML text, so that it has the
+// same form as the value of the environment variable.
 func notifyAsText(f *file) error {
 	list, ok := f.Get(notifyKey).([]any)
 	if !ok {
@@ -31,7 +31,8 @@ func notifyAsText(f *file) error {
 	return err
 }
 
-// loadNotifyTargets reads the targets of notify.targets and of MinIO's variables.
+// loadNotifyTargets sets c.NotifyTargets from the setting notify.targets and MinIO's MINIO_NOTIFY_*
+// variables.
 func (c *Config) loadNotifyTargets(environ []string) error {
 	targets, warnings := notifyconfig.FromMinIO(environ)
 	c.NotifyTargets, c.Warnings = targets, append(c.Warnings, warnings...)
@@ -45,7 +46,8 @@ func (c *Config) loadNotifyTargets(environ []string) error {
 	return err
 }
 
-// parseNotifyTargets reads a list in YAML or JSON, or the file that has one.
+// parseNotifyTargets parses a list of targets. text is YAML or JSON, or the path of a file with the
+// list.
 func parseNotifyTargets(text string) ([]notifyconfig.Target, error) {
 	b := []byte(text)
 	if text != "" && !strings.ContainsAny(text, ":[{=\n") {
@@ -63,7 +65,7 @@ func parseNotifyTargets(text string) ([]notifyconfig.Target, error) {
 	}
 	tagAsStrings(root)
 	var list any
-	if root.Decode(&list) != nil { // its errors may quote a value
+	if root.Decode(&list) != nil { // the decoder's error may quote a secret
 		return nil, fmt.Errorf("%s: not a valid list; check that no target has a key twice", notifyKey)
 	}
 	return notifyconfig.FromList(list)

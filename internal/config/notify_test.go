@@ -35,13 +35,13 @@ func TestNotifyTargets(t *testing.T) {
 	}
 }
 
-// FuzzNotifyTargets: a target that is accepted has a name and an address.
+// FuzzNotifyTargets checks that every accepted target has a name and an address.
 func FuzzNotifyTargets(f *testing.F) {
 	f.Add(`{name: a, type: webhook, url: "http://a", accounts: ["*"]}`)
 	f.Add(`{name: a, type: kafka, servers: "a:1", topic: t, sasl: plain, username: u, password: p}`)
 	f.Add(`{name: a, type: amqp, url: "amqps://u:p@a", routing_key: q}`)
 	f.Fuzz(func(t *testing.T, entry string) {
-		targets, _ := parseNotifyTargets("[" + entry + "]") // never a path
+		targets, _ := parseNotifyTargets("[" + entry + "]") // the bracket keeps the text from being read as a path
 		for _, target := range targets {
 			require.NotEmpty(t, target.Name)
 			require.NotEmpty(t, target.Address())

@@ -7,17 +7,18 @@ import (
 	"minikv/internal/units"
 )
 
-// Rate bounds what a caller or bucket may have in a second.
+// Rate is a limit on the requests and bytes per second of a caller or a bucket.
 type Rate struct {
-	Bucket   bool   // else a caller
-	Name     string // empty: each that has no rate of its own
-	Requests int64  // 0: no bound
-	Bytes    int64  // 0: no bound
+	Bucket   bool   // whether the limit is for buckets instead of callers
+	Name     string // empty for every caller or bucket without a rate of its own
+	Requests int64  // per second; 0 means no limit
+	Bytes    int64  // per second; 0 means no limit
 }
 
 const allowedRates = "WHO=REQUESTS/BYTES, separated by commas; WHO is caller, bucket, bucket:NAME, caller:ARN, or caller:KEY for an access key in the settings; 0 means no limit, and BYTES is otherwise at least 64KiB"
 
-// rateBytesMin: transfers that are slower are taken for clients that stand still.
+// rateBytesMin is the lowest byte rate that may be configured, because slower transfers would be
+// mistaken for stalled clients.
 const rateBytesMin = 64 << 10
 
 func parseRates(s string) ([]Rate, error) {

@@ -11,28 +11,35 @@ import (
 	"minikv/internal/object"
 )
 
-// DefaultRESTBucket is the bucket of the native API, unless the setting rest-bucket names another.
+// DefaultRESTBucket is the bucket of the REST API, unless the setting rest-bucket names another.
 const DefaultRESTBucket = "minikv"
 
-// setting is one row of the table: a key with everything that follows from it.
+// setting is one row of the settings table.
 type setting struct {
-	key     string // flag --key, file key, environment MINIKV_KEY (upper case, '-' and '.' as '_')
-	typ     string // as the help shows it: bool, int, size, duration, path, address, url, list or string
+	// key is the key in the file and the name of the flag. Env derives the environment variable from
+	// it.
+	key string
+	// typ is the type that the help shows: bool, int, size, duration, path, address, url, list or
+	// string.
+	typ     string
 	def     string
 	usage   string
 	allowed string
 	group   string
-	secret  bool // no flag (command lines are public) and never shown
-	set     setter
+	// secret marks a setting whose value is never shown. It has no flag, because other users of the
+	// machine can read command lines.
+	secret bool
+	set    setter
 }
 
-// setter puts a text into a field.
+// setter parses the text of a setting and stores the result in a Config.
 type setter struct {
 	put    func(c *Config, s string) error
-	isText bool // what it means is the text, not a number, a size or a duration
+	isText bool // whether the value is text, and not a number, size or duration
 }
 
-// Env is the name of the setting's environment variable.
+// Env returns the name of the setting's environment variable: MINIKV_ and the key in upper case,
+// with '_' for '-' and '.'.
 func (s *setting) Env() string {
 	return envPrefix + strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToUpper(s.key))
 }
@@ -51,6 +58,7 @@ const (
 	groupAdvanced   = "Advanced"
 )
 
+// settings is the table of all settings. The init functions of cluster.go and disks.go add to it.
 var settings = []*setting{
 	{key: "data", typ: "path", def: "./data", group: groupCommon, allowed: "a path",
 		usage: "data directory; for several disks, repeat the flag or give a list in the file",
@@ -159,7 +167,7 @@ var settings = []*setting{
 		set:   fieldSetter(func(c *Config) *bool { return &c.RESTBucketOnDemand }, parseBool)},
 	{key: notifyKey, typ: "list", def: "", group: groupBuckets, secret: true, allowed: "a list of targets in YAML or JSON, or the path of a file with one",
 		usage: "webhooks, SQS queues and NATS, Kafka and AMQP brokers that can receive bucket notifications",
-		set:   setter{func(*Config, string) error { return nil }, true}}, // see Config.loadNotifyTargets
+		set:   setter{func(*Config, string) error { return nil }, true}}, // Config.loadNotifyTargets parses the value
 
 	{key: "fsync", typ: "string", def: "always", group: groupStore, allowed: "always, interval or never",
 		usage: "when writes are synced to disk; always syncs before acknowledging, while interval and never can lose acknowledged writes on power loss",
@@ -293,7 +301,7 @@ var settings = []*setting{
 		set:   fieldSetter(func(c *Config) *time.Duration { return &c.QueueDelay }, durationIn(0, 720*time.Hour))},
 }
 
-// What is allowed, where several settings share it.
+// Descriptions of allowed values that several settings share.
 const (
 	allowedAddr      = "host:port; an empty host means all interfaces, and port 0 picks a free port"
 	allowedBool      = "true or false"
@@ -303,7 +311,7 @@ const (
 	allowedSecretKey = "8 to 1024 bytes of text without control characters"
 )
 
-// fieldSetter makes the setter of a field.
+// fieldSetter returns a setter that parses a value with parse and stores it in the given field.
 func fieldSetter[T any](field func(*Config) *T, parse func(string) (T, error)) setter {
 	put := func(c *Config, s string) error {
 		v, err := parse(s)
@@ -347,8 +355,8 @@ func parseDomains(s string) ([]string, error) {
 	return out, nil
 }
 
-// parseOrigins makes each what browsers send: in lower case, without the usual port. A slash at the
-// end would fit no page.
+// parseOrigins normalizes CORS origins to the form that browsers send: in lower case and without
+// the default port. It refuses a final slash, with which the origin would never match.
 func parseOrigins(s string) ([]string, error) {
 	s = strings.ToLower(s)
 	if s == "off" {
@@ -372,12 +380,12 @@ func parseBucket(s string) (string, error) {
 	return string(b), err
 }
 
-// parseAccessKey refuses what would be ambiguous in a credential scope ('/', ','), a Basic header
-// (':') or a shell line.
+// parseAccessKey refuses characters that would be ambiguous in a credential scope ('/', ','), an
+// HTTP Basic header (':') or a shell command.
 func parseAccessKey(s string) (string, error) { return accessKeyWith("._@+-", s) }
 
-// parseRootUser also takes the punctuation that people have in MINIO_ROOT_USER, as far as a
-// signature can carry it.
+// parseRootUser is like parseAccessKey, but also accepts the punctuation that people use in
+// MINIO_ROOT_USER, as far as a signed request can carry it.
 func parseRootUser(s string) (string, error) { return accessKeyWith("._@+-!#$%&*=?^~", s) }
 
 func accessKeyWith(punctuation, s string) (string, error) {
@@ -393,10 +401,11 @@ func accessKeyWith(punctuation, s string) (string, error) {
 	return s, checkLength(s, 3, 128)
 }
 
-// secretKeyMax bounds a secret key, in bytes.
+// secretKeyMax is the maximum length of a secret key, in bytes.
 const secretKeyMax = 1024
 
-// parseSecretKey takes spaces and any letters: a secret key only goes into an HMAC.
+// parseSecretKey accepts spaces and non-ASCII characters, because a secret key is only the input of
+// an HMAC.
 func parseSecretKey(s string) (string, error) {
 	switch {
 	case s == "":

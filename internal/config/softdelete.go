@@ -6,7 +6,8 @@ import (
 	"minikv/internal/object"
 )
 
-// ParseSoftDelete reads a soft delete period, in whole seconds. It is 0 for "off".
+// ParseSoftDelete parses a soft delete period and truncates it to whole seconds. It returns 0 for
+// "off".
 func ParseSoftDelete(s string) (time.Duration, error) {
 	if s == "off" {
 		return 0, nil

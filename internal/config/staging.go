@@ -6,8 +6,9 @@ import (
 	"minikv/internal/object"
 )
 
-// inlineAuto is inline.max while staging is on. Moving a smaller object would save little: its rows
-// about the blob take more than 100 bytes of metadata.
+// inlineAuto is the automatic value of inline.max while staging is on. Moving a smaller object to
+// volumes would save little, because the rows that describe its blob take more than 100 bytes of
+// metadata.
 const inlineAuto = 512
 
 func setInlineMax(c *Config, s string) (err error) {
@@ -23,7 +24,7 @@ func (c *Config) StagesNewStores() bool {
 	return c.StagingMode == "on" || c.StagingMode == "auto" && (c.InlineAuto || c.InlineMax > 0)
 }
 
-// InlineMaxWhileStaging is inline.max in a store in which staging is on.
+// InlineMaxWhileStaging returns the value of inline.max for a store in which staging is on.
 func (c *Config) InlineMaxWhileStaging() int {
 	if c.InlineAuto {
 		return inlineAuto

@@ -2,9 +2,10 @@ package config
 
 import "strings"
 
-// FlagHint says what to do instead of a flag that does not exist, "" for nothing better than help.
+// FlagHint suggests a flag or a variable in place of an unknown flag. It returns "" if it has no
+// suggestion.
 func FlagHint(name string) string {
-	switch name { // what other servers call it
+	switch name { // other servers' names for the listen address
 	case "address", "listen", "port":
 		name = "s3"
 	}
@@ -20,7 +21,8 @@ func FlagHint(name string) string {
 	return "did you mean --" + best + "?"
 }
 
-// DidYouMean names what was probably meant, else it lists all.
+// DidYouMean returns a hint for an unknown name: the most similar name in all or, if none is
+// similar, the whole list.
 func DidYouMean(name string, all []string) string {
 	if best := closestName(name, all); best != "" {
 		return "did you mean " + best + "?"
@@ -28,9 +30,11 @@ func DidYouMean(name string, all []string) string {
 	return "allowed: " + strings.Join(all, ", ")
 }
 
-// closestName is a name with few other letters, or one that goes on in the given one, else "".
+// closestName returns the name in all that name most likely misspells, or "". A known name
+// qualifies if its edit distance is small, or if name extends it after an underscore.
 func closestName(name string, all []string) string {
-	best, least := "", min(3, (len(name)+1)/2) // letters: a name of which half differs is another one
+	// The edit distance must be below 3, and below half of the name's length.
+	best, least := "", min(3, (len(name)+1)/2)
 	for _, known := range all {
 		d := editDistance(name, known)
 		if strings.HasPrefix(name, known+"_") {
@@ -43,7 +47,8 @@ func closestName(name string, all []string) string {
 	return best
 }
 
-// editDistance is Levenshtein's: how many letters have to be put in, left out or replaced.
+// editDistance returns the Levenshtein distance of a and b: the number of bytes that must be
+// inserted, deleted or replaced.
 func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// parseURL takes the URL of a server that is called.
+// parseURL accepts an empty value, or the http or https URL of a server, without a fragment.
 func parseURL(s string) (string, error) {
 	if s == "" {
 		return "", nil
@@ -17,7 +17,7 @@ func parseURL(s string) (string, error) {
 	return s, nil
 }
 
-// parseToken takes what can stand in a header.
+// parseToken accepts text that is safe as the value of an HTTP header.
 func parseToken(s string) (string, error) {
 	if len(s) > 8<<10 || strings.TrimSpace(s) != s || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", errValue

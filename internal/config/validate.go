@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// usersMax bounds the list of users.
+// usersMax is the maximum number of users in the configuration file.
 const usersMax = 10000
 
-// Validate checks what no setting can check alone.
+// Validate checks the rules that involve more than one setting.
 func (c *Config) Validate() error {
 	return errors.Join(c.validateTLS(), c.validateVault(), c.validateDomains(), c.validateRoot(), c.validateDev(), c.validateUsers(), c.validateListeners(), c.validateConsole(), c.validateCluster(), c.validateDisks())
 }
@@ -113,7 +113,8 @@ func (c *Config) validateUsers() error {
 	return errors.Join(all...)
 }
 
-// userFields says what the fields of a user may hold, and where they go.
+// userFields describes the keys of an entry in the list of users: their allowed values, and how
+// each is stored in a User.
 var userFields = []struct {
 	name, allowed string
 	secret        bool
@@ -147,7 +148,7 @@ func userText(field func(*User) *string, parse func(string) (string, error)) fun
 	}
 }
 
-// loadUsers reads the list of users of the file and fills in what they leave out.
+// loadUsers parses the list of users in the file, and fills in the defaults of omitted fields.
 func (c *Config) loadUsers(file *file) ([]User, error) {
 	if !file.Exists(usersKey) {
 		return nil, nil
@@ -231,7 +232,8 @@ func unknownFields(i int, m map[string]any) error {
 	return errors.Join(all...)
 }
 
-// setDefaults makes what a user left out from the access key, the same at every start.
+// setDefaults derives the omitted fields of a user from its access key, so that they are the same
+// at every start.
 func (u *User) setDefaults() {
 	id, account := DefaultIDs(u.AccessKey)
 	if u.CanonicalID == "" {
@@ -245,7 +247,7 @@ func (u *User) setDefaults() {
 	}
 }
 
-// DefaultIDs gives the canonical id (64 hexadecimal digits) and the account id (12 digits) of a
+// DefaultIDs derives a canonical ID (64 hexadecimal digits) and an account ID (12 digits) from a
 // name.
 func DefaultIDs(name string) (canonicalID, accountID string) {
 	h := sha256.Sum256([]byte("minikv account " + name))

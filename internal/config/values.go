@@ -11,15 +11,16 @@ import (
 	"minikv/internal/units"
 )
 
-// A parser turns text into a value, or says no; what is allowed is told by the setting.
+// errValue is returned by a parser that refuses a value without a specific reason. The setting's
+// description of its allowed values completes the message.
 var errValue = errors.New("not allowed")
 
-// reason is an error of a parser that says what is wrong with the value, without showing it.
+// reason is a parser's error that explains what is wrong with a value, without showing the value.
 type reason string
 
 func (r reason) Error() string { return string(r) }
 
-// reasonOf gives the reason in the error of a parser, or "" if it has none.
+// reasonOf returns the reason in a parser's error, or "" if it has none.
 func reasonOf(err error) reason {
 	if u, ok := errors.AsType[*units.Error](err); ok {
 		return reason(u.Reason)
@@ -28,7 +29,8 @@ func reasonOf(err error) reason {
 	return r
 }
 
-// reasonSuffix gives what the error of a parser adds to "is not allowed", or "".
+// reasonSuffix returns the reason in a parser's error in parentheses, to follow "is not allowed".
+// It returns "" if the error has no reason.
 func reasonSuffix(err error) string {
 	if r := reasonOf(err); r != "" {
 		return " (" + string(r) + ")"
@@ -99,7 +101,7 @@ func intIn(lo, hi int) func(string) (int, error) {
 	}
 }
 
-// sizeIn reads a size in bytes; with auto, the word "auto" is 0.
+// sizeIn returns a parser for a size from lo to hi bytes. If auto is true, it parses "auto" as 0.
 func sizeIn(lo, hi int64, auto bool) func(string) (int64, error) {
 	return func(s string) (int64, error) {
 		if auto && strings.EqualFold(s, "auto") {
@@ -113,7 +115,7 @@ func sizeIn(lo, hi int64, auto bool) func(string) (int64, error) {
 	}
 }
 
-// smallSizeIn is sizeIn for what is counted in an int.
+// smallSizeIn is like sizeIn for a setting of type int.
 func smallSizeIn(lo, hi int64) func(string) (int, error) {
 	parse := sizeIn(lo, hi, false)
 	return func(s string) (int, error) {
@@ -138,10 +140,10 @@ func parsePrefixes(s string) ([]netip.Prefix, error) {
 	return all, nil
 }
 
-// ParseSize is units.ParseSize.
+// ParseSize calls units.ParseSize.
 func ParseSize(s string) (int64, error) { return units.ParseSize(s) }
 
-// parseList splits at commas and drops blanks.
+// parseList splits s at commas, trims spaces and drops empty elements.
 func parseList(s string) []string {
 	var out []string
 	for p := range strings.SplitSeq(s, ",") {
@@ -152,7 +154,8 @@ func parseList(s string) []string {
 	return out
 }
 
-// valueText is a file value as a flag would have given it; lists become comma-separated.
+// valueText converts a value from the file to the text that a flag would have, joining lists with
+// commas. It reports false for a value that has no such form, such as a mapping.
 func valueText(v any) (string, bool) {
 	switch v := v.(type) {
 	case nil:

@@ -20,8 +20,9 @@ func (c *Config) warnOfValue(name, value string, secret bool) {
 	}
 }
 
-// Remark tells what a value has left of the file or template that it came from, "" for nothing.
-// Tools differ in whether they take quotes off and fill in variables.
+// Remark returns a warning if a value seems to contain leftovers of an environment file or a
+// template, such as quotes or an unexpanded variable, and "" otherwise. Tools differ in whether
+// they strip quotes and expand variables.
 func Remark(name, value string, secret bool) string {
 	switch {
 	case secret && value == "" && strings.HasPrefix(name, envPrefix):
@@ -38,7 +39,8 @@ func Remark(name, value string, secret bool) string {
 	return ""
 }
 
-// warnIfWorldReadable warns of a file with secrets that every user of the machine can read.
+// warnIfWorldReadable warns if the configuration file has secrets and every user of the machine can
+// read it.
 func (c *Config) warnIfWorldReadable(file *koanf.Koanf) {
 	secret := file.Exists(usersKey)
 	for _, s := range settings {
@@ -51,8 +53,8 @@ func (c *Config) warnIfWorldReadable(file *koanf.Koanf) {
 	}
 }
 
-// warnOfMinIOCredentials warns who brought the credentials of a MinIO server, which count for
-// nothing here.
+// warnOfMinIOCredentials warns if the environment has MinIO's root credentials, which are ignored,
+// and no root user is configured.
 func (c *Config) warnOfMinIOCredentials(environ []string) {
 	for _, line := range environ {
 		name, value, _ := strings.Cut(line, "=")
@@ -66,8 +68,10 @@ func quoted(s string) bool {
 	return len(s) > 1 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0]
 }
 
-// resolveFileValue decides what a value of the file means that YAML may take for a number: written
-// is the text in the file, typed what YAML makes of it, as earlier versions did.
+// resolveFileValue chooses the text of a value in the file that YAML may parse as a number. written
+// is the text in the file, and ok reports whether it is usable. typed is the value with YAML's
+// type, which earlier releases used. A numeric setting gets the typed value, and a text setting
+// gets the written one if that is valid.
 func (c *Config) resolveFileValue(s *setting, written string, ok bool, typed any) (string, bool) {
 	if s.secret && s.key != notifyKey {
 		c.warnOfValue(s.key, written, true)
@@ -76,7 +80,7 @@ func (c *Config) resolveFileValue(s *setting, written string, ok bool, typed any
 	if !wasText || former == written || s.key == nodeKey {
 		return written, ok
 	}
-	if !s.set.isText { // 1_000, 0x10 and 1e6 are numbers
+	if !s.set.isText { // numeric settings accept 1_000, 0x10 and 1e6
 		return former, true
 	}
 	if !ok || s.set.put(new(Config), written) != nil {
@@ -89,7 +93,8 @@ func (c *Config) resolveFileValue(s *setting, written string, ok bool, typed any
 	return written, true
 }
 
-// recordFormerValue remembers how earlier versions read a text, and says that it changed.
+// recordFormerValue warns that earlier releases read a value differently. If the value has bucket
+// names, it also records their former names in c.Former.
 func (c *Config) recordFormerValue(key, written, former string, secret bool) {
 	if key == "rest-bucket" || key == "default-buckets" {
 		was := parseList(former)
@@ -106,8 +111,9 @@ func (c *Config) recordFormerValue(key, written, former string, secret bool) {
 	c.warn("%s: used as written, not as the number that earlier versions read%s; put it in quotes to remove this warning", key, values)
 }
 
-// keepFormerNodeName keeps the name of a node that joined a cluster by what earlier versions read.
-// One of those that found it is in cluster as it is written.
+// keepFormerNodeName restores the numeric name that earlier releases read for the setting node,
+// because a node may have joined its cluster under that name. A founding node keeps the written
+// name, which is how the setting cluster lists it.
 func (c *Config) keepFormerNodeName(f *file) {
 	written, _ := valueText(f.Get(nodeKey))
 	former, _ := valueText(f.typed.Get(nodeKey))
@@ -118,7 +124,8 @@ func (c *Config) keepFormerNodeName(f *file) {
 	c.warn("%s: %s is read as a number, %s, because the cluster may already know the node by that name; put it in quotes to use it as written", nodeKey, written, former)
 }
 
-// recordFormerUser does the same for a user.
+// recordFormerUser warns if earlier releases read a user's keys differently, and records the user's
+// former canonical ID in c.Former.
 func (c *Config) recordFormerUser(i int, u, former User) {
 	if u.AccessKey != former.AccessKey {
 		c.recordFormerValue(fmt.Sprintf("users[%d].access_key", i), u.AccessKey, former.AccessKey, false)

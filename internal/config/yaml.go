@@ -16,7 +16,7 @@ import (
 
 // ParseYAML parses a file that holds one YAML document, and returns the document's root node, or
 // nil if the file has no content. It refuses a second document, which a plain parser would drop
-// without a word. Errors name the line and never quote it, since it may hold a secret.
+// silently. Errors name the line and never quote it, because it may hold a secret.
 func ParseYAML(b []byte) (*yaml.Node, error) {
 	b = saved.Text(b)
 	if err := findOddSpace(b); err != nil {
@@ -30,7 +30,7 @@ func ParseYAML(b []byte) (*yaml.Node, error) {
 			return root, nil
 		case err != nil:
 			return nil, explainYAML(b, err)
-		case len(doc.Content) == 0 || doc.Content[0].Tag == "!!null": // as after a final "---"
+		case len(doc.Content) == 0 || doc.Content[0].Tag == "!!null": // an empty document, as after a final "---"
 		case root != nil:
 			return nil, fmt.Errorf(`line %d: "---" starts a second YAML document, but only one is read; remove that line and merge both parts`, doc.Line)
 		default:
@@ -39,9 +39,9 @@ func ParseYAML(b []byte) (*yaml.Node, error) {
 	}
 }
 
-// oddSpace finds a character that looks like a space, or like nothing, where YAML needs a real
-// space: in the indentation, after a dash, or around the colon of a key. Text that is copied from
-// a web page has them.
+// oddSpace matches an invisible or unusual space character where YAML needs an ordinary space: in
+// the indentation, after a dash, or around the colon of a key. Text that is copied from a web page
+// often has such characters.
 var oddSpace = regexp.MustCompile(`^[ \t]*(?:- *)*(?:[\w.-]+:?)?([^\P{Zs} ]|\p{Cf})`)
 
 func findOddSpace(b []byte) error {
@@ -54,7 +54,7 @@ func findOddSpace(b []byte) error {
 		}
 		before, char, after := line[:at[2]], []rune(line[at[2]:])[0], line[at[3]:]
 		if strings.Trim(before, " \t-") != "" && !strings.HasSuffix(before, ":") && !strings.HasPrefix(after, ":") {
-			continue // within a word of a list or of a text
+			continue // the character is inside a value, where it is harmless
 		}
 		name := "an invisible or unusual space"
 		if char == '\u00a0' {
@@ -70,11 +70,12 @@ var (
 	tabIndent = regexp.MustCompile(`^[ -]*\t[ \t]*[^\s]`)
 )
 
-// explainYAML adds the usual cause to an error of the parser, whose own text is about tokens.
+// explainYAML adds the most likely cause to an error of the YAML parser, whose messages are about
+// tokens.
 func explainYAML(b []byte, err error) error {
-	reported := 1 // the parser leaves out the number of the first line
+	reported := 1 // the parser omits the line number for the first line
 	if m := errorLine.FindStringSubmatch(err.Error()); m != nil {
-		reported, _ = strconv.Atoi(m[1]) // digits
+		reported, _ = strconv.Atoi(m[1]) // errorLine matches only digits
 	}
 	text := err.Error()
 	if strings.Contains(text, "cannot start any token") || strings.Contains(text, "tab character") {
@@ -89,7 +90,7 @@ func explainYAML(b []byte, err error) error {
 		return fmt.Errorf("%w; put a value that starts with @, %% or ` in quotes", err)
 	case strings.Contains(text, "mapping values are not allowed"):
 		return fmt.Errorf(`%w; check the indentation of this line and the space after the colon in the line above, and put a value that contains ": " in quotes`, err)
-	case strings.Contains(text, "unknown anchor"): // the parser's text has the value, which may be a secret
+	case strings.Contains(text, "unknown anchor"): // the parser's message quotes the value, which may be a secret
 		return errors.New("yaml: unknown anchor; put a value that starts with * or & in quotes")
 	case strings.Contains(text, "alphabetic or numeric character"):
 		return fmt.Errorf("%w; put a value that starts with * or & in quotes", err)
@@ -99,7 +100,8 @@ func explainYAML(b []byte, err error) error {
 	return err
 }
 
-// decodeYAML reads a file of keys and values. prepare may change the nodes first.
+// decodeYAML parses a YAML mapping. It calls prepare, which may change the nodes, before it decodes
+// them.
 func decodeYAML(b []byte, prepare func(*yaml.Node)) (out map[string]any, err error) {
 	root, err := ParseYAML(b)
 	if root == nil {
@@ -115,10 +117,11 @@ func decodeYAML(b []byte, prepare func(*yaml.Node)) (out map[string]any, err err
 
 func decodeTyped(b []byte) (map[string]any, error) { return decodeYAML(b, func(*yaml.Node) {}) }
 
-// Texts reads YAML in which every value is meant as it is written.
+// Texts parses a YAML mapping, and returns numbers, booleans and dates as the strings that were
+// written.
 func Texts(b []byte) (map[string]any, error) { return decodeYAML(b, tagAsStrings) }
 
-// tagAsStrings makes texts of what YAML takes for numbers, booleans and dates.
+// tagAsStrings retags all numbers, booleans and dates below n as strings.
 func tagAsStrings(n *yaml.Node) {
 	switch n.Tag {
 	case "!!int", "!!float", "!!bool", "!!timestamp":
