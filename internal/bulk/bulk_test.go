@@ -53,7 +53,7 @@ func FuzzSearch(f *testing.F) {
 	})
 }
 
-func named(base string, keys ...string) (names []string) {
+func entryNames(base string, keys ...string) (names []string) {
 	entries := make([]Entry, len(keys))
 	for i, key := range keys {
 		entries[i] = Entry{Key: key, Empty: true}
@@ -67,7 +67,7 @@ func named(base string, keys ...string) (names []string) {
 
 func TestEntryNames(t *testing.T) {
 	assert.Equal(t, []string{"", "__/x (2).txt", "__/x.txt", "_/etc", "a (2)", "a/b", "C_/w_", "dir/"},
-		named("p/", "p/", "p/../x.txt", "p/__/x.txt", "p//etc", "p/a", "p/a/b", "p/C:/w\\", "p/dir/"))
+		entryNames("p/", "p/", "p/../x.txt", "p/__/x.txt", "p//etc", "p/a", "p/a/b", "p/C:/w\\", "p/dir/"))
 }
 
 func FuzzEntryNames(f *testing.F) {
@@ -78,7 +78,7 @@ func FuzzEntryNames(f *testing.F) {
 			return
 		}
 		all := slices.DeleteFunc(slices.Compact(slices.Sorted(strings.SplitSeq(keys, "|"))), func(k string) bool { return k == "" })
-		names := slices.DeleteFunc(named(base, all...), func(n string) bool { return n == "" })
+		names := slices.DeleteFunc(entryNames(base, all...), func(n string) bool { return n == "" })
 		for i, name := range names {
 			require.True(t, filepath.IsLocal(name) && !strings.Contains(name, `\`), name)
 			require.Equal(t, strings.TrimSuffix(name, "/"), filepath.Clean(name))

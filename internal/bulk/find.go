@@ -67,19 +67,19 @@ type Search struct {
 	// After is the key that the search continues after.
 	After string
 
-	q       FindRequest
-	part    string         // in lower case
-	pattern *regexp.Regexp // nil: the name has no wildcards
-	order   func(a, b FoundObject) int
-	cut     bool // found.Objects begins with the best Limit of those offered until it was last sorted
-	found   FindResponse
+	q         FindRequest
+	lowerName string         // in lower case
+	pattern   *regexp.Regexp // nil: the name has no wildcards
+	order     func(a, b FoundObject) int
+	trimmed   bool // found.Objects begins with the best Limit of those offered until it was last sorted
+	found     FindResponse
 }
 
 // NewSearch checks a request.
 func NewSearch(q FindRequest) (*Search, error) {
 	q.Limit = cmp.Or(q.Limit, FindLimitMax)
 	after, err := base64.RawURLEncoding.DecodeString(q.Cursor)
-	s := &Search{q: q, After: string(after), part: strings.ToLower(q.Name), order: orders[q.Sort]}
+	s := &Search{q: q, After: string(after), lowerName: strings.ToLower(q.Name), order: orders[q.Sort]}
 	switch {
 	case q.Bucket == "":
 		return nil, errors.New("bucket is required")
@@ -95,7 +95,7 @@ func NewSearch(q FindRequest) (*Search, error) {
 		return nil, errors.New("the cursor does not belong to this search; start again without it")
 	}
 	if strings.ContainsAny(q.Name, "*?") {
-		expr := strings.NewReplacer(`\\`, `\\`, `\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(s.part))
+		expr := strings.NewReplacer(`\\`, `\\`, `\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(s.lowerName))
 		if s.pattern, err = regexp.Compile("(?s)^" + expr + "$"); err != nil {
 			return nil, fmt.Errorf("name: %w", err)
 		}
@@ -113,12 +113,12 @@ func (s *Search) Offer(o FoundObject, etag func() string) {
 	}
 	s.found.Matched++
 	s.found.MatchedBytes += o.Size
-	if s.q.SumOnly || s.cut && s.order(o, s.found.Objects[s.q.Limit-1]) >= 0 {
+	if s.q.SumOnly || s.trimmed && s.order(o, s.found.Objects[s.q.Limit-1]) >= 0 {
 		return
 	}
 	o.ETag = etag()
 	if s.found.Objects = append(s.found.Objects, o); s.order != nil && len(s.found.Objects) == 2*s.q.Limit {
-		s.found.Objects, s.cut = Best(s.found.Objects, s.q.Sort, s.q.Limit), true
+		s.found.Objects, s.trimmed = Best(s.found.Objects, s.q.Sort, s.q.Limit), true
 	}
 }
 
@@ -133,7 +133,7 @@ func (s *Search) matches(o *FoundObject) bool {
 	}
 	name := strings.TrimPrefix(o.Key, q.Prefix)
 	if s.pattern == nil {
-		return strings.Contains(strings.ToLower(name), s.part)
+		return strings.Contains(strings.ToLower(name), s.lowerName)
 	}
 	if !strings.Contains(q.Name, "/") {
 		name = o.Key[strings.LastIndexByte(o.Key, '/')+1:]
