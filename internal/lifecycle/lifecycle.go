@@ -103,7 +103,7 @@ type Due struct {
 	Rule string
 }
 
-func (d *Due) sooner(at time.Time, rule string) {
+func (d *Due) keepEarliest(at time.Time, rule string) {
 	if d.At.IsZero() || at.Before(d.At) {
 		d.At, d.Rule = at, rule
 	}
@@ -113,13 +113,13 @@ func (d *Due) sooner(at time.Time, rule string) {
 func (r *Rules) Object(day Day, o Object, modified time.Time) (due Due) {
 	for rule := range r.enabled() {
 		e := rule.Expiration
-		if e == nil || !rule.fits(o) {
+		if e == nil || !rule.matches(o) {
 			continue
 		}
 		if e.Days > 0 {
-			due.sooner(day.After(modified, e.Days), rule.ID)
+			due.keepEarliest(day.After(modified, e.Days), rule.ID)
 		} else if at, err := time.Parse(DateFormat, e.Date); err == nil {
-			due.sooner(at, rule.ID)
+			due.keepEarliest(at, rule.ID)
 		}
 	}
 	return due
@@ -129,13 +129,13 @@ func (r *Rules) Object(day Day, o Object, modified time.Time) (due Due) {
 func (r *Rules) Alone(day Day, key string, modified time.Time) (due Due) {
 	for rule := range r.enabled() {
 		e := rule.Expiration
-		if e == nil || !rule.fits(Object{Key: key, Marker: true}) {
+		if e == nil || !rule.matches(Object{Key: key, Marker: true}) {
 			continue
 		}
 		if e.Marker != nil && *e.Marker {
-			due.sooner(modified, rule.ID)
+			due.keepEarliest(modified, rule.ID)
 		} else if e.Days > 0 {
-			due.sooner(day.After(modified, e.Days), rule.ID)
+			due.keepEarliest(day.After(modified, e.Days), rule.ID)
 		}
 	}
 	return due
@@ -145,7 +145,7 @@ func (r *Rules) Alone(day Day, key string, modified time.Time) (due Due) {
 func (r *Rules) Older(day Day, o Object, replaced, now time.Time) (due bool, keep int) {
 	for rule := range r.enabled() {
 		n := rule.Noncurrent
-		if n == nil || !rule.fits(o) || day.After(replaced, n.Days).After(now) {
+		if n == nil || !rule.matches(o) || day.After(replaced, n.Days).After(now) {
 			continue
 		}
 		if !due || n.Newer < keep {
@@ -158,8 +158,8 @@ func (r *Rules) Older(day Day, o Object, replaced, now time.Time) (due bool, kee
 // Upload says when one is given up.
 func (r *Rules) Upload(day Day, key string, initiated time.Time) (due Due) {
 	for rule := range r.enabled() {
-		if rule.Abort != nil && rule.fits(Object{Key: key, Marker: true}) {
-			due.sooner(day.After(initiated, rule.Abort.Days), rule.ID)
+		if rule.Abort != nil && rule.matches(Object{Key: key, Marker: true}) {
+			due.keepEarliest(day.After(initiated, rule.Abort.Days), rule.ID)
 		}
 	}
 	return due
@@ -181,14 +181,14 @@ func (r *Rules) enabled() func(yield func(*Rule) bool) {
 	}
 }
 
-func (r *Rule) fits(o Object) bool {
+func (r *Rule) matches(o Object) bool {
 	if r.Prefix != nil && !strings.HasPrefix(o.Key, *r.Prefix) {
 		return false
 	}
-	return r.Filter.fits(o)
+	return r.Filter.matches(o)
 }
 
-func (f *Filter) fits(o Object) bool {
+func (f *Filter) matches(o Object) bool {
 	switch {
 	case f == nil:
 		return true
@@ -197,7 +197,7 @@ func (f *Filter) fits(o Object) bool {
 	case f.Above != nil && o.Size <= uint64(*f.Above), f.Below != nil && o.Size >= uint64(*f.Below):
 		return false
 	}
-	return !slices.ContainsFunc(f.Tags, func(t Tag) bool { return !o.has(t) }) && f.And.fits(o)
+	return !slices.ContainsFunc(f.Tags, func(t Tag) bool { return !o.hasTag(t) }) && f.And.matches(o)
 }
 
 // Choosy says whether it looks at more than the key.
@@ -205,7 +205,7 @@ func (f *Filter) Choosy() bool {
 	return f != nil && (len(f.Tags) > 0 || f.Above != nil || f.Below != nil || f.And.Choosy())
 }
 
-func (o *Object) has(t Tag) bool {
+func (o *Object) hasTag(t Tag) bool {
 	if o.Tags != nil {
 		for k, v := range o.Tags {
 			if k == t.Key {

@@ -34,7 +34,7 @@ func TestAfter(t *testing.T) {
 func TestFilters(t *testing.T) {
 	tags := maps.All(map[string]string{"a": "1", "b": "2"})
 	o := Object{Key: "logs/x", Size: 100, Tags: tags}
-	for filter, fits := range map[string]bool{
+	for filter, matches := range map[string]bool{
 		"<Prefix>logs/</Prefix>":                                              true,
 		"<Prefix>log</Prefix>":                                                true,
 		"<Prefix>x</Prefix>":                                                  false,
@@ -52,7 +52,7 @@ func TestFilters(t *testing.T) {
 		"<Filter><And><Prefix>l</Prefix><Tag><Key>a</Key><Value>1</Value></Tag><Tag><Key>b</Key><Value>3</Value></Tag></And></Filter>": false,
 	} {
 		r := rules(t, "<Rule><ID>r</ID><Status>Enabled</Status>"+filter+"<Expiration><Days>1</Days></Expiration></Rule>")
-		require.Equal(t, fits, !r.Object(day, o, at("2020-01-01T01:00:00Z")).At.IsZero(), filter)
+		require.Equal(t, matches, !r.Object(day, o, at("2020-01-01T01:00:00Z")).At.IsZero(), filter)
 	}
 }
 

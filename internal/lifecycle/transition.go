@@ -46,19 +46,19 @@ func (r *Rule) HasTransitions() bool { return len(r.Transitions)+len(r.Noncurren
 // "" if it keeps its class.
 func (r *Rules) Transition(day Day, o Object, class string, age Age, now time.Time) (to string) {
 	rank := slices.Index(Classes, class)
-	reach := func(class string, at time.Time) {
+	consider := func(class string, at time.Time) {
 		if i := slices.Index(Classes, class); i > rank && !at.After(now) {
 			rank, to = i, class
 		}
 	}
 	for rule := range r.enabled() {
-		if !rule.HasTransitions() || o.Marker || !rule.fits(o) || o.Size < transitionBytesMin && !rule.Filter.sized() {
+		if !rule.HasTransitions() || o.Marker || !rule.matches(o) || o.Size < transitionBytesMin && !rule.Filter.hasSizeLimit() {
 			continue
 		}
 		if age.Noncurrent {
 			for _, t := range rule.NoncurrentTransitions {
 				if age.Newer >= t.Newer {
-					reach(t.StorageClass, day.After(age.Since, t.Days))
+					consider(t.StorageClass, day.After(age.Since, t.Days))
 				}
 			}
 			continue
@@ -68,13 +68,13 @@ func (r *Rules) Transition(day Day, o Object, class string, age Age, now time.Ti
 			if err != nil {
 				at = day.After(age.Since, t.Days)
 			}
-			reach(t.StorageClass, at)
+			consider(t.StorageClass, at)
 		}
 	}
 	return to
 }
 
-// sized reports whether the filter names an object size.
-func (f *Filter) sized() bool {
-	return f != nil && (f.Above != nil || f.Below != nil || f.And.sized())
+// hasSizeLimit reports whether the filter names an object size.
+func (f *Filter) hasSizeLimit() bool {
+	return f != nil && (f.Above != nil || f.Below != nil || f.And.hasSizeLimit())
 }
