@@ -25,8 +25,8 @@ const (
 // textBytesMax keeps the text of a finding within the limit of a worker's row.
 const textBytesMax = 1500
 
-// recordMax bounds the time to record the findings.
-const recordMax = 10 * time.Second
+// recordTimeout bounds the time to record the findings.
+const recordTimeout = 10 * time.Second
 
 // Set is what one verification has found, by the name of their row.
 type Set map[string]*finding
@@ -61,7 +61,7 @@ type Store struct {
 // a store without workers, whose format level it would raise.
 func (f Set) Record(ctx context.Context, s Store, passed func(name string) bool) error {
 	// What an interrupted verification has found counts too.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordMax)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
 	if err != nil || a.GetLayout().GetCluster().GetLevel() < object.LevelWorkers {
