@@ -25,23 +25,23 @@ type Clock interface {
 type Pace struct {
 	clock Clock
 
-	mu   sync.Mutex
-	rate int64     // bytes per second; 0 or less: no limit
-	free time.Time // when what was let through so far has had its time
+	mu        sync.Mutex
+	rate      int64     // bytes per second; 0 or less: no limit
+	busyUntil time.Time // when what was let through so far has had its time
 }
 
 // New is a pace of so many bytes per second; 0 or less: no limit. clock may be nil: the system's.
 func New(clock Clock, rate int64) *Pace {
 	if clock == nil {
-		clock = system{}
+		clock = systemClock{}
 	}
 	return &Pace{clock: clock, rate: rate}
 }
 
-type system struct{}
+type systemClock struct{}
 
-func (system) Now() time.Time                         { return time.Now() }
-func (system) After(d time.Duration) <-chan time.Time { return time.After(d) }
+func (systemClock) Now() time.Time                         { return time.Now() }
+func (systemClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
 // Set changes the rate for what is let through from now on. With a higher one, what was let
 // through takes no longer than it would have at that one: after a very low rate, all would wait
@@ -50,12 +50,12 @@ func (p *Pace) Set(rate int64) {
 	now := p.clock.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch left := p.free.Sub(now); {
+	switch left := p.busyUntil.Sub(now); {
 	case left <= 0 || p.rate <= 0:
 	case rate <= 0:
-		p.free = now
+		p.busyUntil = now
 	case rate > p.rate:
-		p.free = now.Add(time.Duration(float64(left) * float64(p.rate) / float64(rate)))
+		p.busyUntil = now.Add(time.Duration(float64(left) * float64(p.rate) / float64(rate)))
 	}
 	p.rate = rate
 }
@@ -68,13 +68,13 @@ func (p *Pace) take(n int64) time.Duration {
 	if p.rate <= 0 {
 		return 0
 	}
-	if wait := p.free.Sub(now); wait > 0 {
+	if wait := p.busyUntil.Sub(now); wait > 0 {
 		return wait
 	}
-	if p.free.Before(now) {
-		p.free = now
+	if p.busyUntil.Before(now) {
+		p.busyUntil = now
 	}
-	p.free = p.free.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
+	p.busyUntil = p.busyUntil.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
 	return 0
 }
 

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// TestPace: all who share it get the rate together; another rate is heeded by those who wait.
-func TestPace(t *testing.T) {
+// TestRateIsSharedAndCanChange: all who share it get the rate together; another rate is heeded by
+// those who wait.
+func TestRateIsSharedAndCanChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := New(nil, 100), time.Now()
 		var wg sync.WaitGroup
@@ -37,8 +38,8 @@ func TestPace(t *testing.T) {
 	})
 }
 
-// TestPaceEnds with the context, and when it is told to stop.
-func TestPaceEnds(t *testing.T) {
+// TestWaitEndsOnContextOrStop with the context, and when it is told to stop.
+func TestWaitEndsOnContextOrStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(nil, 1)
 		if err := p.Wait(t.Context(), 1000, nil); err != nil {
@@ -62,9 +63,9 @@ func TestPaceEnds(t *testing.T) {
 	})
 }
 
-// TestARaisedRateCountsAtOnce: what went at a low rate keeps nobody waiting for as long as that
-// rate would have; a lowered one counts for what follows only.
-func TestARaisedRateCountsAtOnce(t *testing.T) {
+// TestRaisedRateShortensPendingWait: what went at a low rate keeps nobody waiting for as long as
+// that rate would have; a lowered one counts for what follows only.
+func TestRaisedRateShortensPendingWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(nil, 1)
 		took := func(n int64) time.Duration {
@@ -91,8 +92,8 @@ func TestARaisedRateCountsAtOnce(t *testing.T) {
 	})
 }
 
-// TestWhatWentHasItsTime before anything else goes, also the last of it.
-func TestWhatWentHasItsTime(t *testing.T) {
+// TestDidWaitsForTransferredBytes before anything else goes, also the last of it.
+func TestDidWaitsForTransferredBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := New(nil, 100), time.Now()
 		for range 3 {
