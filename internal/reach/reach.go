@@ -21,12 +21,12 @@ import (
 
 const (
 	// timeoutDefault is for a whole request.
-	timeoutDefault = 10 * time.Second
-	dialTimeout    = 3 * time.Second // for one address of a name
-	addressesMax   = 8               // of one name that are tried
-	silenceMax     = time.Minute     // within a body that is streamed
-	headerBytesMax = 64 << 10
-	idleDefault    = 4
+	timeoutDefault   = 10 * time.Second
+	dialTimeout      = 3 * time.Second // for one address of a name
+	addressesMax     = 8               // of one name that are tried
+	bodyIdleTimeout  = time.Minute     // within a body that is streamed
+	headerBytesMax   = 64 << 10
+	idleConnsDefault = 4
 )
 
 // Dialer opens a network connection, as net.Dialer.DialContext does.
@@ -71,7 +71,7 @@ func New(o Options) *Client {
 		Transport: &http.Transport{
 			DialContext: c.Dial, ForceAttemptHTTP2: true, DisableCompression: true,
 			TLSHandshakeTimeout: o.Timeout, ResponseHeaderTimeout: o.Timeout, IdleConnTimeout: time.Minute,
-			MaxIdleConnsPerHost: cmp.Or(o.Idle, idleDefault), MaxResponseHeaderBytes: headerBytesMax,
+			MaxIdleConnsPerHost: cmp.Or(o.Idle, idleConnsDefault), MaxResponseHeaderBytes: headerBytesMax,
 		},
 	}
 	c.http = c.stream
@@ -92,7 +92,7 @@ type Answer struct {
 
 // Do makes a request, and reads an answer whose body has at most so many bytes.
 func (c *Client) Do(r *http.Request, bytesMax int64) (*Answer, error) {
-	a, err := begin(&c.http, r)
+	a, err := send(&c.http, r)
 	if err != nil {
 		return nil, err
 	}
@@ -111,46 +111,46 @@ func (c *Client) Do(r *http.Request, bytesMax int64) (*Answer, error) {
 // close, and breaks off when nothing comes for a minute.
 func (c *Client) Stream(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
-	a, err := begin(&c.stream, r.WithContext(ctx))
+	a, err := send(&c.stream, r.WithContext(ctx))
 	if err != nil {
 		cancel(nil)
 		return nil, err
 	}
-	end := time.AfterFunc(silenceMax, func() { cancel(errSilent) })
-	end.Stop() // until somebody reads
-	a.Body = &moving{ReadCloser: a.Body, ctx: ctx, cancel: cancel, end: end}
+	timer := time.AfterFunc(bodyIdleTimeout, func() { cancel(errBodyIdle) })
+	timer.Stop() // until somebody reads
+	a.Body = &idleTimeoutBody{ReadCloser: a.Body, ctx: ctx, cancel: cancel, timer: timer}
 	return a, nil
 }
 
-var errSilent = fmt.Errorf("no data received for %v", silenceMax)
+var errBodyIdle = fmt.Errorf("no data received for %v", bodyIdleTimeout)
 
-// moving is a body that ends when it stands still.
-type moving struct {
+// idleTimeoutBody is a body that ends when it stands still.
+type idleTimeoutBody struct {
 	io.ReadCloser
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	end    *time.Timer
+	timer  *time.Timer
 }
 
-func (m *moving) Read(p []byte) (int, error) {
-	m.end.Reset(silenceMax)
+func (m *idleTimeoutBody) Read(p []byte) (int, error) {
+	m.timer.Reset(bodyIdleTimeout)
 	n, err := m.ReadCloser.Read(p)
-	m.end.Stop() // the reader may take its time
-	if err != nil && err != io.EOF && context.Cause(m.ctx) == errSilent {
-		err = errSilent
+	m.timer.Stop() // the reader may take its time
+	if err != nil && err != io.EOF && context.Cause(m.ctx) == errBodyIdle {
+		err = errBodyIdle
 	}
 	return n, err
 }
 
 // Close implements io.Closer.
-func (m *moving) Close() error {
-	m.end.Stop()
+func (m *idleTimeoutBody) Close() error {
+	m.timer.Stop()
 	m.cancel(nil)
 	return m.ReadCloser.Close()
 }
 
-func begin(by *http.Client, r *http.Request) (*http.Response, error) {
-	a, err := by.Do(r)
+func send(client *http.Client, r *http.Request) (*http.Response, error) {
+	a, err := client.Do(r)
 	if err == nil && a.StatusCode >= 300 && a.StatusCode < 400 {
 		a.Body.Close()
 		return nil, fmt.Errorf("%s %s: the server responded with a redirect, which is not followed", r.Method, r.URL.Redacted())
@@ -161,8 +161,8 @@ func begin(by *http.Client, r *http.Request) (*http.Response, error) {
 // Close ends the connections that wait for another request.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-func (c *Client) may(a netip.Addr) bool {
-	return Public(a) || within(plain(a), c.o.Allowed) || c.o.Private && unicast(a)
+func (c *Client) isAllowed(a netip.Addr) bool {
+	return Public(a) || inAny(unwrapIPv4(a), c.o.Allowed) || c.o.Private && isOrdinaryUnicast(a)
 }
 
 // Dial connects to the first address of a name that may be called and answers.
@@ -180,7 +180,7 @@ func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, e
 	err = fmt.Errorf("%s has no address", host)
 	tried := 0
 	for _, a := range all {
-		if !c.may(a) {
+		if !c.isAllowed(a) {
 			if tried == 0 {
 				err = fmt.Errorf("%s: %w", host, ErrForbidden)
 			}
@@ -189,11 +189,11 @@ func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, e
 		if tried++; tried > addressesMax {
 			break
 		}
-		conn, failed := c.connect(ctx, network, net.JoinHostPort(a.String(), port))
-		if failed == nil {
+		conn, dialErr := c.connect(ctx, network, net.JoinHostPort(a.String(), port))
+		if dialErr == nil {
 			return conn, nil
 		}
-		err = failed
+		err = dialErr
 	}
 	return nil, err
 }

@@ -27,15 +27,15 @@ func TestPublic(t *testing.T) {
 	require.False(t, Public(netip.Addr{}))
 }
 
-// network is one of the test's own: names have the addresses that it says, and each address is that
-// of one server on loopback.
-type network struct {
+// fakeNetwork is one of the test's own: names have the addresses that it says, and each address is
+// that of one server on loopback.
+type fakeNetwork struct {
 	names  map[string][][]string // the answers to one question after another
 	server string
 	dialed []string
 }
 
-func (n *network) client(allowed ...string) *Client {
+func (n *fakeNetwork) client(allowed ...string) *Client {
 	return New(Options{
 		Allowed: prefixes(allowed...),
 		Lookup: func(_ context.Context, host string) (all []netip.Addr, _ error) {
@@ -98,7 +98,7 @@ func TestClient(t *testing.T) {
 		"localhost by a name": {url: "http://a.example/", answers: [][]string{{"::1", "127.0.0.1"}}, says: "reach.allow"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &network{names: map[string][][]string{"a.example": c.answers}, server: s.Listener.Addr().String()}
+			n := &fakeNetwork{names: map[string][][]string{"a.example": c.answers}, server: s.Listener.Addr().String()}
 			a, err := get(t, n.client(c.allowed...), c.url)
 			require.Equal(t, c.dialed, n.dialed)
 			if c.says != "" {
@@ -111,11 +111,11 @@ func TestClient(t *testing.T) {
 	}
 }
 
-// TestANameThatChangesItsMind is checked whenever it is dialed.
-func TestANameThatChangesItsMind(t *testing.T) {
+// TestDNSRebindingIsRefused is checked whenever it is dialed.
+func TestDNSRebindingIsRefused(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer s.Close()
-	n := &network{names: map[string][][]string{"a.example": {{"1.1.1.1"}, {"127.0.0.1"}}}, server: s.Listener.Addr().String()}
+	n := &fakeNetwork{names: map[string][][]string{"a.example": {{"1.1.1.1"}, {"127.0.0.1"}}}, server: s.Listener.Addr().String()}
 	c := n.client()
 	_, err := get(t, c, "http://a.example/")
 	require.NoError(t, err)
@@ -131,6 +131,6 @@ func TestPrivateExcludesMetadataServices(t *testing.T) {
 		"169.254.169.254": false, "::ffff:169.254.169.254": false, "64:ff9b::a9fe:a9fe": false, "fe80::1": false,
 		"fd00:ec2::254": false, "100.100.100.200": false, "168.63.129.16": false, "224.0.0.1": false,
 	} {
-		require.Equal(t, want, c.may(netip.MustParseAddr(address)), address)
+		require.Equal(t, want, c.isAllowed(netip.MustParseAddr(address)), address)
 	}
 }
