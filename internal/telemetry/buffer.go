@@ -15,26 +15,26 @@ const (
 	bufferTimeMax  = 50 * time.Millisecond
 )
 
-// buffered is a core whose lines below warnings are written together, within bufferTimeMax: a write
-// for each access line took 3 % of a small GET. Warnings and worse are written at once, with what
-// waits before them, so that the lines of a process that ends itself are all there.
-type buffered struct {
+// bufferedCore is a core whose lines below warnings are written together, within bufferTimeMax: a
+// write for each access line took 3 % of a small GET. Warnings and worse are written at once, with
+// what waits before them, so that the lines of a process that ends itself are all there.
+type bufferedCore struct {
 	zapcore.Core
 	out *lineBuffer
 }
 
-func newBuffered(enc zapcore.Encoder, w io.Writer, level zapcore.LevelEnabler) zapcore.Core {
+func newBufferedCore(enc zapcore.Encoder, w io.Writer, level zapcore.LevelEnabler) zapcore.Core {
 	out := &lineBuffer{w: w}
-	return &buffered{zapcore.NewCore(enc, out, level), out}
+	return &bufferedCore{zapcore.NewCore(enc, out, level), out}
 }
 
 // With implements zapcore.Core.
-func (b *buffered) With(fields []zapcore.Field) zapcore.Core {
-	return &buffered{b.Core.With(fields), b.out}
+func (b *bufferedCore) With(fields []zapcore.Field) zapcore.Core {
+	return &bufferedCore{b.Core.With(fields), b.out}
 }
 
 // Check implements zapcore.Core.
-func (b *buffered) Check(e zapcore.Entry, c *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (b *bufferedCore) Check(e zapcore.Entry, c *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if b.Enabled(e.Level) {
 		return c.AddCore(e, b)
 	}
@@ -42,7 +42,7 @@ func (b *buffered) Check(e zapcore.Entry, c *zapcore.CheckedEntry) *zapcore.Chec
 }
 
 // Write implements zapcore.Core.
-func (b *buffered) Write(e zapcore.Entry, fields []zapcore.Field) error {
+func (b *bufferedCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	err := b.Core.Write(e, fields)
 	if e.Level >= zapcore.WarnLevel {
 		err = errors.Join(err, b.out.Sync())

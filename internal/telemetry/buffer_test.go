@@ -35,9 +35,9 @@ func (w *countingWriter) take() (text string, writes int) {
 	return text, writes
 }
 
-// TestLinesWaitForCompanyButNotForLong: lines are written together, within bufferTimeMax, in order;
+// TestLogLinesAreBufferedWithinLimits: lines are written together, within bufferTimeMax, in order;
 // a warning takes those before it along at once; much is written before it is too much.
-func TestLinesWaitForCompanyButNotForLong(t *testing.T) {
+func TestLogLinesAreBufferedWithinLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &countingWriter{}
 		l, err := NewLogger(w, zap.InfoLevel, "json")

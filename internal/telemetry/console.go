@@ -10,26 +10,27 @@ const (
 	separator  = "\t"
 )
 
-// console writes the lines of zap's console encoder, byte for byte, for the settings of NewLogger.
-// zap takes the head of a line from a list of interfaces and prints each by fmt, which is most of
-// what an access line costs: a GET of 1 KiB took 5 % more processor time with zap's own encoder.
-type console struct {
+// consoleEncoder writes the lines of zap's console encoder, byte for byte, for the settings of
+// NewLogger. zap takes the head of a line from a list of interfaces and prints each by fmt, which
+// is most of what an access line costs: a GET of 1 KiB took 5 % more processor time with zap's own
+// encoder.
+type consoleEncoder struct {
 	zapcore.Encoder // zap's: of the fields only
 }
 
 var consoleLines = buffer.NewPool()
 
-func newConsole(ec zapcore.EncoderConfig) zapcore.Encoder {
+func newConsoleEncoder(ec zapcore.EncoderConfig) zapcore.Encoder {
 	ec.TimeKey, ec.LevelKey, ec.NameKey, ec.CallerKey, ec.MessageKey, ec.StacktraceKey = "", "", "", "", "", ""
 	ec.SkipLineEnding = true
-	return console{zapcore.NewConsoleEncoder(ec)}
+	return consoleEncoder{zapcore.NewConsoleEncoder(ec)}
 }
 
 // Clone implements zapcore.Encoder.
-func (c console) Clone() zapcore.Encoder { return console{c.Encoder.Clone()} }
+func (c consoleEncoder) Clone() zapcore.Encoder { return consoleEncoder{c.Encoder.Clone()} }
 
 // EncodeEntry implements zapcore.Encoder.
-func (c console) EncodeEntry(e zapcore.Entry, fields []zapcore.Field) (*buffer.Buffer, error) {
+func (c consoleEncoder) EncodeEntry(e zapcore.Entry, fields []zapcore.Field) (*buffer.Buffer, error) {
 	in, err := c.Encoder.EncodeEntry(e, fields)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ func consoleConfig() zapcore.EncoderConfig {
 	return ec
 }
 
-// TestConsoleLinesAreZaps compares every kind of entry with what zap's own encoder writes.
-func TestConsoleLinesAreZaps(t *testing.T) {
+// TestConsoleEncoderMatchesZap compares every kind of entry with what zap's own encoder writes.
+func TestConsoleEncoderMatchesZap(t *testing.T) {
 	at := time.Date(2026, 11, 23, 1, 2, 3, 4_567_890, time.FixedZone("", 5400))
 	entries := map[string]zapcore.Entry{
 		"plain":    {Level: zapcore.InfoLevel, Time: at, Message: "request"},
@@ -37,7 +37,7 @@ func TestConsoleLinesAreZaps(t *testing.T) {
 	for name, e := range entries {
 		for which, fs := range fields {
 			for _, with := range []bool{false, true} {
-				ours, zaps := newConsole(encoderConfig()), zapcore.NewConsoleEncoder(consoleConfig())
+				ours, zaps := newConsoleEncoder(encoderConfig()), zapcore.NewConsoleEncoder(consoleConfig())
 				if with {
 					ours, zaps = ours.Clone(), zaps.Clone()
 					ours.AddString("node", "n1")
@@ -60,7 +60,7 @@ func BenchmarkAccessLine(b *testing.B) {
 	fields := []zapcore.Field{zap.String("request_id", "0123456789ABCDEF"), zap.String("operation", "PutObject"), zap.String("method", "PUT"),
 		zap.String("remote", "127.0.0.1:12345"), zap.String("bucket", "bench"), zap.String("key", "s1024/00001"), zap.Int("status", 200),
 		zap.Duration("took", 2*time.Millisecond), zap.Int64("in", 1024), zap.Int64("out", 0), zap.String("access_key", "benchkey")}
-	for name, enc := range map[string]zapcore.Encoder{"ours": newConsole(encoderConfig()), "zaps": zapcore.NewConsoleEncoder(consoleConfig())} {
+	for name, enc := range map[string]zapcore.Encoder{"ours": newConsoleEncoder(encoderConfig()), "zaps": zapcore.NewConsoleEncoder(consoleConfig())} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

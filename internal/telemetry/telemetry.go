@@ -30,11 +30,11 @@ func NewLogger(w io.Writer, level zapcore.LevelEnabler, format string) (*zap.Log
 	case "json":
 		enc = zapcore.NewJSONEncoder(encoderConfig())
 	case "console":
-		enc = newConsole(encoderConfig())
+		enc = newConsoleEncoder(encoderConfig())
 	default:
 		return nil, fmt.Errorf("log-format: %q is not console or json", format)
 	}
-	return zap.New(newBuffered(enc, w, level)), nil
+	return zap.New(newBufferedCore(enc, w, level)), nil
 }
 
 func encoderConfig() zapcore.EncoderConfig {
