@@ -10,8 +10,8 @@ import (
 // and each has about twelve spans.
 const blobsMax = 64
 
-// blobs tracks the blobs that one request reads and writes.
-type blobs struct {
+// blobBudget tracks the blobs that one request reads and writes.
+type blobBudget struct {
 	mu           sync.Mutex
 	traced       [][16]byte
 	calls, bytes int64 // of the blobs that are not traced
@@ -31,7 +31,7 @@ func StartBlob(ctx context.Context, name string, id [16]byte, volume uint32, byt
 	return ctx, span.Int("minikv.volume", int64(volume)).Int("minikv.bytes", int64(bytes))
 }
 
-func (b *blobs) admit(id [16]byte, bytes int) bool {
+func (b *blobBudget) admit(id [16]byte, bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -46,7 +46,7 @@ func (b *blobs) admit(id [16]byte, bytes int) bool {
 	return true
 }
 
-func (b *blobs) report(s Span) {
+func (b *blobBudget) report(s Span) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.calls > 0 {

@@ -28,17 +28,17 @@ func newSampler(s Sampling) *sampler {
 	return &sampler{s, rate.NewLimiter(forcedPerSecond, forcedPerSecond)}
 }
 
-// root decides about a trace that begins in this process.
-func (s *sampler) root() bool { return rand.Float64() < s.Ratio }
+// sampleRoot decides about a trace that begins in this process.
+func (s *sampler) sampleRoot() bool { return rand.Float64() < s.Ratio }
 
-// continued decides about a client's trace. The client chooses both the flag and the id, so past
-// the limit its request is sampled like one without a header.
-func (s *sampler) continued(p traceparent) bool {
+// sampleClientTrace decides about a client's trace. The client chooses both the flag and the id, so
+// past the limit its request is sampled like one without a header.
+func (s *sampler) sampleClientTrace(p traceparent) bool {
 	wanted := p.sampled
 	if !s.ParentBased { // as OpenTelemetry's TraceIDRatioBased, so that all services agree
 		wanted = binary.BigEndian.Uint64(p.traceID[8:])>>1 < uint64(s.Ratio*(1<<63))
 	}
-	return wanted && (s.root() || s.forced.Allow())
+	return wanted && (s.sampleRoot() || s.forced.Allow())
 }
 
 // StartRequest starts the span of an HTTP request, if the sampler selects it. headers are the
@@ -51,11 +51,11 @@ func StartRequest(ctx context.Context, headers []string) (_ context.Context, _ S
 	}
 	var parent trace.SpanContext
 	if p, ok := parseTraceparent(headers); ok {
-		if !r.sampler.continued(p) {
+		if !r.sampler.sampleClientTrace(p) {
 			return ctx, Span{}, p.traceIDText
 		}
-		parent = remote(p.traceID, p.spanID)
-	} else if !r.sampler.root() {
+		parent = remoteSpanContext(p.traceID, p.spanID)
+	} else if !r.sampler.sampleRoot() {
 		return ctx, Span{}, ""
 	}
 	ctx, span := startRoot(ctx, parent, "HTTP", trace.SpanKindServer)

@@ -50,7 +50,7 @@ type scope struct {
 // budget counts the spans of one request in this process.
 type budget struct {
 	spans atomic.Int64
-	blobs blobs
+	blobs blobBudget
 }
 
 type scopeKey struct{}
@@ -97,7 +97,7 @@ func (s *scope) start(ctx context.Context, name string) (context.Context, Span) 
 
 // StartRoot starts a trace for a piece of background work, if the sampler selects it.
 func StartRoot(ctx context.Context, name string) (context.Context, Span) {
-	if r := current.Load(); r == nil || !r.sampler.root() {
+	if r := current.Load(); r == nil || !r.sampler.sampleRoot() {
 		return Detach(ctx), Span{}
 	}
 	return startRoot(ctx, trace.SpanContext{}, name, trace.SpanKindInternal)
@@ -156,9 +156,9 @@ func WithRemote(ctx context.Context, r Ref) context.Context {
 	if !r.Valid() || !Enabled() {
 		return Detach(ctx)
 	}
-	return &scope{Context: ctx, parent: remote(trace.TraceID(r[:16]), trace.SpanID(r[16:])), budget: new(budget)}
+	return &scope{Context: ctx, parent: remoteSpanContext(trace.TraceID(r[:16]), trace.SpanID(r[16:])), budget: new(budget)}
 }
 
-func remote(traceID trace.TraceID, spanID trace.SpanID) trace.SpanContext {
+func remoteSpanContext(traceID trace.TraceID, spanID trace.SpanID) trace.SpanContext {
 	return trace.NewSpanContext(trace.SpanContextConfig{TraceID: traceID, SpanID: spanID, TraceFlags: trace.FlagsSampled, Remote: true})
 }

@@ -86,7 +86,7 @@ func TestSampling(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { // time stands still
 			s, n := newSampler(c.sampling), 0
 			for range 10000 {
-				if p, ok := parseTraceparent(c.headers); ok && s.continued(p) || !ok && s.root() {
+				if p, ok := parseTraceparent(c.headers); ok && s.sampleClientTrace(p) || !ok && s.sampleRoot() {
 					n++
 				}
 			}
@@ -95,7 +95,7 @@ func TestSampling(t *testing.T) {
 	}
 }
 
-func TestARequestThatIsNotSampledKeepsTheClientsTraceID(t *testing.T) {
+func TestUnsampledRequestKeepsClientTraceID(t *testing.T) {
 	_, _, id := StartRequest(t.Context(), []string{notSampled})
 	require.Empty(t, id, "tracing is off")
 	record(t, Sampling{1, true})
