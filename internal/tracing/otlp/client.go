@@ -85,19 +85,19 @@ func (c *client) Stop(context.Context) error {
 	return nil
 }
 
-// temporary is a failure after which the export may be repeated.
-type temporary struct {
+// temporaryError is a failure after which the export may be repeated.
+type temporaryError struct {
 	error
 	after time.Duration // as the collector asked; 0: it did not
 }
 
-// rejected is the error of an export of which the collector took only a part.
-type rejected struct {
+// rejectedError is the error of an export of which the collector took only a part.
+type rejectedError struct {
 	spans   int64
 	message string
 }
 
-func (r rejected) Error() string {
+func (r rejectedError) Error() string {
 	return fmt.Sprintf("the collector rejected %d spans: %q", r.spans, r.message)
 }
 
@@ -116,7 +116,7 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 		if err == nil {
 			return partialSuccess(response)
 		}
-		var t temporary
+		var t temporaryError
 		pause := retry.After(attempt)
 		if !errors.As(err, &t) || attempt == attemptsMax || pace.Sleep(ctx, max(t.after, pause+rand.N(pause/4))) != nil {
 			return err
@@ -147,7 +147,7 @@ func (c *client) sendHTTP(ctx context.Context, batch *tracepb.TracesData) ([]byt
 	req.Header, req.Host = header, header.Get("Host")
 	resp, err := c.web.Do(req)
 	if err != nil {
-		return nil, temporary{error: err}
+		return nil, temporaryError{error: err}
 	}
 	defer resp.Body.Close()
 	response, _ := io.ReadAll(io.LimitReader(resp.Body, responseMax)) // the status decides
@@ -158,7 +158,7 @@ func (c *client) sendHTTP(ctx context.Context, batch *tracepb.TracesData) ([]byt
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // else the usual backoff
-		return nil, temporary{err, time.Duration(seconds) * time.Second}
+		return nil, temporaryError{err, time.Duration(seconds) * time.Second}
 	}
 	return nil, err
 }
@@ -168,7 +168,7 @@ func (c *client) sendGRPC(ctx context.Context, batch *tracepb.TracesData) ([]byt
 	err := c.conn.Invoke(metadata.NewOutgoingContext(ctx, metadata.New(c.headers)), exportMethod, batch, &response, grpc.MaxCallRecvMsgSize(responseMax))
 	switch status.Code(err) {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
-		return nil, temporary{error: err}
+		return nil, temporaryError{error: err}
 	}
 	return response.ProtoReflect().GetUnknown(), err
 }
@@ -181,7 +181,7 @@ func partialSuccess(response []byte) error {
 	if int64(spans) <= 0 {
 		return nil
 	}
-	return rejected{int64(spans), message}
+	return rejectedError{int64(spans), message}
 }
 
 // field returns the encoded value of a field of a protobuf message, or nil.

@@ -57,7 +57,7 @@ func FuzzPartialSuccess(f *testing.F) {
 	f.Add([]byte("\x10\x01\x0a\x00"))
 	f.Fuzz(func(t *testing.T, response []byte) {
 		if err := partialSuccess(response); err != nil {
-			require.Positive(t, err.(rejected).spans)
+			require.Positive(t, err.(rejectedError).spans)
 		}
 	})
 }

@@ -47,7 +47,7 @@ type settings struct {
 // variables are the OTEL_* variables that have not been read yet. An empty one counts as unset.
 type variables struct {
 	values map[string]string
-	faults []error
+	errs   []error
 }
 
 // take returns a variable and marks it as read.
@@ -68,7 +68,7 @@ func (v *variables) exporter(option string) (name, value string) {
 }
 
 func (v *variables) refuse(name, format string, args ...any) {
-	v.faults = append(v.faults, fmt.Errorf("%s: %s", name, fmt.Sprintf(format, args...)))
+	v.errs = append(v.errs, fmt.Errorf("%s: %s", name, fmt.Sprintf(format, args...)))
 }
 
 // choice checks a value against a list, whose first entry is the default.
@@ -118,7 +118,7 @@ func readEnvironment(environ []string) (settings, error) {
 	s.readSampler(v)
 	s.readLimits(v)
 	s.readRest(v)
-	return s, errors.Join(v.faults...)
+	return s, errors.Join(v.errs...)
 }
 
 func (s *settings) readExporter(v *variables, endpointName, endpoint string) {

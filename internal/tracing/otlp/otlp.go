@@ -27,8 +27,8 @@ import (
 	"minikv/internal/tracing"
 )
 
-// flushMax is how long a shutdown waits for the collector to take the last spans.
-const flushMax = 2 * time.Second
+// flushTimeout is how long a shutdown waits for the collector to take the last spans.
+const flushTimeout = 2 * time.Second
 
 // Process describes the node in the resource of its spans.
 type Process struct {
@@ -64,7 +64,7 @@ func Start(p Process, log *zap.Logger) (*Exporter, error) {
 	if q.client, err = otlptrace.New(context.Background(), &client{settings: s}); err != nil {
 		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_ENDPOINT: %w", err)
 	}
-	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(counted{q})
+	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(countingExporter{q})
 	sampler := sdktrace.AlwaysSample() // package tracing has decided before it starts a span
 	if s.sampling == (tracing.Sampling{}) {
 		sampler = sdktrace.NeverSample() // always_off also refuses the traces of other nodes
@@ -98,7 +98,7 @@ func (e *Exporter) Close() {
 		return
 	}
 	tracing.Disable()
-	ctx, cancel := context.WithTimeout(context.Background(), flushMax)
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	if err := e.provider.Shutdown(ctx); err != nil {
 		e.queue.log.Warn("the collector did not take the last spans", zap.Int64("spans", e.queue.waiting.Load()), zap.Error(err))
@@ -140,11 +140,11 @@ func (q *queue) OnEnd(s sdktrace.ReadOnlySpan) {
 	q.SpanProcessor.OnEnd(s)
 }
 
-// counted is the queue's client, as the batch processor calls it.
-type counted struct{ *queue }
+// countingExporter is the queue's client, as the batch processor calls it.
+type countingExporter struct{ *queue }
 
 // ExportSpans implements sdktrace.SpanExporter.
-func (c counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+func (c countingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	n := int64(len(spans))
 	err := c.client.ExportSpans(ctx, spans)
 	c.waiting.Add(-n)
@@ -153,7 +153,7 @@ func (c counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 		return nil
 	}
 	lost := n
-	if part := (rejected{}); errors.As(err, &part) {
+	if part := (rejectedError{}); errors.As(err, &part) {
 		lost = min(part.spans, n)
 	}
 	c.exported.Add(n - lost)
@@ -165,4 +165,4 @@ func (c counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 }
 
 // Shutdown implements sdktrace.SpanExporter.
-func (c counted) Shutdown(ctx context.Context) error { return c.client.Shutdown(ctx) }
+func (c countingExporter) Shutdown(ctx context.Context) error { return c.client.Shutdown(ctx) }
