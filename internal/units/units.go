@@ -139,8 +139,8 @@ func ParseDuration(text string) (time.Duration, error) {
 		return 0, nil
 	}
 	var (
-		sum           big.Rat
-		upperM, clock bool
+		sum                       big.Rat
+		upperM, hasHoursOrSeconds bool
 	)
 	for s != "" {
 		number, unit, rest := cutTerm(s)
@@ -153,13 +153,13 @@ func ParseDuration(text string) (time.Duration, error) {
 		case !known:
 			return fail("the unit %q is unknown; use ms, s, m (minutes), h, d, w or y", unit)
 		}
-		upperM, clock = upperM || unit == "M", clock || factor == time.Hour || factor == time.Second
+		upperM, hasHoursOrSeconds = upperM || unit == "M", hasHoursOrSeconds || factor == time.Hour || factor == time.Second
 		sum.Add(&sum, number.Mul(number, big.NewRat(int64(factor), 1)))
 		s = rest
 	}
 	n, fits := floor(&sum)
 	switch {
-	case upperM && !clock:
+	case upperM && !hasHoursOrSeconds:
 		return fail("M could mean minutes or months; write m for minutes, or days such as 30d")
 	case !fits:
 		return fail("it is longer than 292 years")
