@@ -63,24 +63,24 @@ func (c check) run(decided string) (string, error) {
 		return "", fmt.Errorf("check the Go API of %s: %w", c.release, err)
 	}
 	names := slices.Sorted(maps.Keys(broken))
-	var faults []string
+	var problems []string
 	for _, name := range names {
 		if !isExcused(excused, name) {
-			faults = append(faults, fmt.Sprintf("- %s api %s\n    %s", c.release, name, broken[name]))
+			problems = append(problems, fmt.Sprintf("- %s api %s\n    %s", c.release, name, broken[name]))
 		}
 	}
-	if len(faults) > 0 {
+	if len(problems) > 0 {
 		return "", fmt.Errorf("programs that use these exports of %s no longer compile. Restore them, "+
-			"with a \"Deprecated:\" comment if they are obsolete:\n%s", c.release, strings.Join(faults, "\n"))
+			"with a \"Deprecated:\" comment if they are obsolete:\n%s", c.release, strings.Join(problems, "\n"))
 	}
 	for _, excuse := range excused {
 		if !slices.ContainsFunc(names, func(name string) bool { return covers(excuse, name) }) {
-			faults = append(faults, fmt.Sprintf("- %s api %s", c.release, excuse))
+			problems = append(problems, fmt.Sprintf("- %s api %s", c.release, excuse))
 		}
 	}
-	if len(faults) > 0 {
+	if len(problems) > 0 {
 		return "", fmt.Errorf("these decisions excuse no broken export of %s; remove them:\n%s",
-			c.release, strings.Join(faults, "\n"))
+			c.release, strings.Join(problems, "\n"))
 	}
 	return fmt.Sprintf("Go API of %s: %d exports, %d changed on purpose", c.release, total, len(broken)), nil
 }
