@@ -40,17 +40,17 @@ func (r *release) archive(t target) error {
 		if err != nil {
 			return err
 		}
-		tape := tar.NewWriter(zip)
-		for _, name := range sorted(files) {
-			if err := r.add(tape, r.archiveName(t)+"/"+name, files[name]); err != nil {
+		tw := tar.NewWriter(zip)
+		for _, name := range sortedKeys(files) {
+			if err := r.add(tw, r.archiveName(t)+"/"+name, files[name]); err != nil {
 				return err
 			}
 		}
-		return errors.Join(tape.Close(), zip.Close())
+		return errors.Join(tw.Close(), zip.Close())
 	})
 }
 
-func (r *release) add(tape *tar.Writer, name, path string) error {
+func (r *release) add(tw *tar.Writer, name, path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -59,9 +59,9 @@ func (r *release) add(tape *tar.Writer, name, path string) error {
 	if filepath.Base(name) == "minikv" && filepath.Ext(path) == "" && !strings.Contains(name, "/share/") {
 		mode = 0o755
 	}
-	err = tape.WriteHeader(&tar.Header{Name: name, Mode: mode, Size: int64(len(b)), ModTime: r.made, Format: tar.FormatPAX})
+	err = tw.WriteHeader(&tar.Header{Name: name, Mode: mode, Size: int64(len(b)), ModTime: r.commitTime, Format: tar.FormatPAX})
 	if err == nil {
-		_, err = tape.Write(b)
+		_, err = tw.Write(b)
 	}
 	return err
 }

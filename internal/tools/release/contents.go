@@ -18,7 +18,7 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 )
 
-func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // modulesOf are the modules that the binaries were linked from, by their paths. Go
 // writes them into each.
@@ -44,11 +44,11 @@ func modulesOf(all []target) (map[string]*debug.Module, error) {
 func (r *release) writeBOM(modules map[string]*debug.Module) error {
 	bom := cdx.NewBOM()
 	bom.Metadata = &cdx.Metadata{
-		Timestamp: r.made.Format("2006-01-02T15:04:05Z07:00"),
+		Timestamp: r.commitTime.Format("2006-01-02T15:04:05Z07:00"),
 		Component: &cdx.Component{BOMRef: "minikv", Type: cdx.ComponentTypeApplication, Name: "minikv", Version: r.number},
 	}
 	var parts []cdx.Component
-	for _, path := range sorted(modules) {
+	for _, path := range sortedKeys(modules) {
 		m := modules[path]
 		url := "pkg:golang/" + m.Path + "@" + m.Version
 		part := cdx.Component{BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: m.Path, Version: m.Version, PackageURL: url}
@@ -66,29 +66,29 @@ func (r *release) writeBOM(modules map[string]*debug.Module) error {
 // writeNotices puts their licenses into one file, which most of them ask of those who give away
 // binaries.
 func writeNotices(modules map[string]*debug.Module) error {
-	goroot, err := output("env", "GOROOT")
+	goroot, err := goOutput("env", "GOROOT")
 	if err != nil {
 		return err
 	}
-	folders := map[string]string{"std": strings.TrimSpace(goroot)}
+	dirs := map[string]string{"std": strings.TrimSpace(goroot)}
 	list := []string{"list", "-m", "-f", "{{.Path}} {{.Dir}}"}
-	for _, path := range sorted(modules) {
+	for _, path := range sortedKeys(modules) {
 		if path != "std" {
 			list = append(list, path)
 		}
 	}
-	lines, err := output(list...)
+	lines, err := goOutput(list...)
 	if err != nil {
 		return err
 	}
 	for line := range strings.Lines(lines) {
 		path, dir, _ := strings.Cut(strings.TrimSpace(line), " ")
-		folders[path] = dir
+		dirs[path] = dir
 	}
 	var text bytes.Buffer
-	for _, path := range sorted(modules) {
+	for _, path := range sortedKeys(modules) {
 		found := false
-		entries, err := os.ReadDir(folders[path])
+		entries, err := os.ReadDir(dirs[path])
 		if err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func writeNotices(modules map[string]*debug.Module) error {
 			if e.IsDir() || !slices.ContainsFunc([]string{"LICENSE", "LICENCE", "COPYING", "NOTICE"}, func(p string) bool { return strings.HasPrefix(name, p) }) {
 				continue
 			}
-			b, err := os.ReadFile(filepath.Join(folders[path], e.Name()))
+			b, err := os.ReadFile(filepath.Join(dirs[path], e.Name()))
 			if err != nil {
 				return err
 			}
@@ -111,8 +111,8 @@ func writeNotices(modules map[string]*debug.Module) error {
 	return os.WriteFile(notices, text.Bytes(), 0o644)
 }
 
-// output is what the go command says.
-func output(args ...string) (string, error) {
+// goOutput is what the go command says.
+func goOutput(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Stderr = os.Stderr
 	b, err := cmd.Output()

@@ -10,7 +10,7 @@ import (
 var formula string
 
 // What Homebrew calls systems and processors.
-var on = map[string]string{"darwin": "on_macos", "linux": "on_linux", "arm64": "on_arm", "amd64": "on_intel"}
+var brewBlocks = map[string]string{"darwin": "on_macos", "linux": "on_linux", "arm64": "on_arm", "amd64": "on_intel"}
 
 type (
 	brewArchive struct{ On, URL, SHA256 string }
@@ -28,17 +28,17 @@ func (r *release) formula(all []target) error {
 	}
 	var systems []brewSystem
 	for _, os := range []string{"darwin", "linux"} {
-		s := brewSystem{On: on[os]}
+		s := brewSystem{On: brewBlocks[os]}
 		for _, t := range all {
 			if t.os != os {
 				continue
 			}
 			name := r.archiveName(t) + ".tar.gz"
-			checksum, err := sum(name)
+			checksum, err := fileSHA256(name)
 			if err != nil {
 				return err
 			}
-			s.Archives = append(s.Archives, brewArchive{on[t.arch], r.from + "/" + name, checksum})
+			s.Archives = append(s.Archives, brewArchive{brewBlocks[t.arch], r.downloadURL + "/" + name, checksum})
 		}
 		if s.Archives != nil {
 			systems = append(systems, s)

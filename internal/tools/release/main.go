@@ -21,12 +21,12 @@ import (
 
 // release is what all files of one run have in common.
 type release struct {
-	version string    // as `minikv version` tells it
-	number  string    // as packages have it
-	made    time.Time // of the commit
-	ldflags string
-	from    string // the URL of the folder that will hold the files
-	home    string
+	version     string    // as `minikv version` tells it
+	number      string    // as packages have it
+	commitTime  time.Time // of the commit
+	ldflags     string
+	downloadURL string // the URL of the folder that will hold the files
+	home        string
 }
 
 const (
@@ -46,7 +46,7 @@ func main() {
 	var r release
 	flag.StringVar(&r.version, "version", "", "what git describe says")
 	flag.StringVar(&r.ldflags, "ldflags", "", "of go build")
-	flag.StringVar(&r.from, "from", "", "URL of the folder that will hold the files, for the formula")
+	flag.StringVar(&r.downloadURL, "from", "", "URL of the folder that will hold the files, for the formula")
 	flag.StringVar(&r.home, "home", "", "URL of the project")
 	targets := flag.String("targets", "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64", "for which systems")
 	flag.Parse()
@@ -61,8 +61,8 @@ func (r *release) make(targets []string) error {
 	if err != nil {
 		return fmt.Errorf("SOURCE_DATE_EPOCH: %w", err)
 	}
-	r.made = time.Unix(seconds, 0).UTC()
-	if r.number, err = packageVersion(r.version, r.made); err != nil {
+	r.commitTime = time.Unix(seconds, 0).UTC()
+	if r.number, err = packageVersion(r.version, r.commitTime); err != nil {
 		return err
 	}
 	if err := errors.Join(os.RemoveAll(out), os.MkdirAll(out, 0o755)); err != nil {
@@ -96,7 +96,7 @@ func (r *release) make(targets []string) error {
 	if err := r.formula(all); err != nil {
 		return err
 	}
-	return sums()
+	return writeChecksums()
 }
 
 func (r *release) build(t target) error {
@@ -116,7 +116,7 @@ func create(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-func sum(name string) (string, error) {
+func fileSHA256(name string) (string, error) {
 	f, err := os.Open(filepath.Join(out, name))
 	if err != nil {
 		return "", err
@@ -127,15 +127,15 @@ func sum(name string) (string, error) {
 	return fmt.Sprintf("%x", h.Sum(nil)), err
 }
 
-// sums writes SHA256SUMS, for sha256sum -c.
-func sums() error {
+// writeChecksums writes SHA256SUMS, for sha256sum -c.
+func writeChecksums() error {
 	entries, err := os.ReadDir(out)
 	if err != nil {
 		return err
 	}
 	var lines []string
 	for _, e := range entries {
-		s, err := sum(e.Name())
+		s, err := fileSHA256(e.Name())
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ var (
 
 // packageVersion makes of what `git describe` says a version that dpkg and rpm order as time went:
 // candidates before their release, commits after it, and what never had a tag before all that has.
-func packageVersion(described string, made time.Time) (string, error) {
+func packageVersion(described string, commitTime time.Time) (string, error) {
 	if m := tagged.FindStringSubmatch(described); m != nil && !untagged.MatchString(described) {
 		v := m[1]
 		if m[2] != "" {
@@ -26,7 +26,7 @@ func packageVersion(described string, made time.Time) (string, error) {
 		return v + strings.Replace(m[5], "-", "+", 1), nil
 	}
 	if m := untagged.FindStringSubmatch(described); m != nil {
-		return "0~" + made.Format("20060102.150405") + "." + m[1] + strings.Replace(m[2], "-", "+", 1), nil
+		return "0~" + commitTime.Format("20060102.150405") + "." + m[1] + strings.Replace(m[2], "-", "+", 1), nil
 	}
 	return "", fmt.Errorf("version %q: allowed: v1.2.3, v1.2.3-rc.1, or what git describe makes of them", described)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func TestPackageVersion(t *testing.T) {
-	made := time.Date(2026, 3, 1, 9, 30, 0, 0, time.UTC)
+	commitTime := time.Date(2026, 3, 1, 9, 30, 0, 0, time.UTC)
 	for described, want := range map[string]string{
 		"v1.2.3":                            "1.2.3",
 		"1.2.3":                             "1.2.3",
@@ -20,7 +20,7 @@ func TestPackageVersion(t *testing.T) {
 		"latest":                            "",
 		"":                                  "",
 	} {
-		got, err := packageVersion(described, made)
+		got, err := packageVersion(described, commitTime)
 		if got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, %v; want %q", described, got, err, want)
 		}
