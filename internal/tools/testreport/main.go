@@ -37,15 +37,15 @@ func run(args []string) error {
 	}
 	var skips bytes.Buffer
 	err = report(events, os.Stdout, &skips)
-	list(os.Stdout, skips.String())
+	printSkips(os.Stdout, skips.String())
 	return errors.Join(err, cmd.Wait())
 }
 
 // event is a line of go test -json.
 type event struct{ Action, Package, Test, Output string }
 
-// logged matches the line of t.Skip, and captures its text.
-var logged = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: (.*)$`)
+// logLine matches the line of t.Skip, and captures its text.
+var logLine = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: (.*)$`)
 
 // report prints the output of failed tests and the result of each package to out, and a line
 // "REASON<tab>TEST" for each skipped test to skips.
@@ -91,7 +91,7 @@ func finish(e event, tests map[string][]byte, out, skips io.Writer) {
 		fmt.Fprintf(out, "%s", text)
 	case e.Action == "skip":
 		reason := []byte("no reason given")
-		if all := logged.FindAllSubmatch(text, -1); all != nil {
+		if all := logLine.FindAllSubmatch(text, -1); all != nil {
 			reason = all[len(all)-1][1]
 		}
 		fmt.Fprintf(skips, "%s\t%s\n", reason, e.Test)
@@ -101,8 +101,8 @@ func finish(e event, tests map[string][]byte, out, skips io.Writer) {
 // namesMax is how many tests are named for one reason.
 const namesMax = 4
 
-// list prints the skips of report, grouped by their reason.
-func list(out io.Writer, skips string) {
+// printSkips prints the skips of report, grouped by their reason.
+func printSkips(out io.Writer, skips string) {
 	tests := map[string][]string{} // by reason
 	for line := range strings.Lines(skips) {
 		reason, test, _ := strings.Cut(strings.TrimSpace(line), "\t")

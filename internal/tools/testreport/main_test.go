@@ -34,6 +34,6 @@ func TestCrashes(t *testing.T) { go panic("crash"); select {} }
 	require.NotContains(t, out.String(), "noise")
 
 	out.Reset()
-	list(&out, skips.String())
+	printSkips(&out, skips.String())
 	require.Equal(t, "\nSkipped tests, by reason:\n  needs curl\n      TestSkips\n", out.String())
 }
