@@ -43,7 +43,7 @@ func loadSource() (*source, error) {
 		case "identity":
 			s.identity = pkg
 		}
-		each(pkg, func(f *ast.Field) {
+		forEachNode(pkg, func(f *ast.Field) {
 			for _, name := range f.Names {
 				s.comments[name.Pos()] = strings.Join(strings.Fields(f.Doc.Text()+f.Comment.Text()), " ")
 			}
@@ -52,8 +52,8 @@ func loadSource() (*source, error) {
 	return s, err
 }
 
-// each visits all syntax nodes of one type in a package.
-func each[N ast.Node](pkg *packages.Package, visit func(N)) {
+// forEachNode visits all syntax nodes of one type in a package.
+func forEachNode[N ast.Node](pkg *packages.Package, visit func(N)) {
 	for _, file := range pkg.Syntax {
 		for node := range ast.Preorder(file) {
 			if n, ok := node.(N); ok {
@@ -65,7 +65,7 @@ func each[N ast.Node](pkg *packages.Package, visit func(N)) {
 
 // operation finds the call newOp[Request, Response](Spec{Name: name}) in package ops.
 func (s *source) operation(name string) (found signature, ok bool) {
-	each(s.ops, func(call *ast.CallExpr) {
+	forEachNode(s.ops, func(call *ast.CallExpr) {
 		generic, isGeneric := call.Fun.(*ast.IndexListExpr)
 		if !isGeneric || types.ExprString(generic.X) != "newOp" {
 			return
@@ -87,7 +87,7 @@ func (s *source) event(op ops.Spec) types.Type {
 // "List"+noun+"Policies", so the call with the longest matching name pattern wins.
 func (s *source) verb(name string) (found signature, ok bool) {
 	longest := 0
-	each(s.identity, func(call *ast.CallExpr) {
+	forEachNode(s.identity, func(call *ast.CallExpr) {
 		if types.ExprString(call.Fun) != "newAction" {
 			return
 		}
@@ -125,7 +125,7 @@ func (s *source) response(e ast.Expr) (found types.Type) {
 	case *ast.SelectorExpr:
 		return s.response(e.Sel)
 	case *ast.Ident:
-		each(s.identity, func(f *ast.FuncDecl) {
+		forEachNode(s.identity, func(f *ast.FuncDecl) {
 			if info.Defs[f.Name] == info.Uses[e] {
 				body = f.Body
 			}
