@@ -20,18 +20,18 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-type about struct {
+type buildInfo struct {
 	version, commit string
-	made            time.Time
+	commitTime      time.Time
 }
 
 // build makes an image of two layers: what seldom changes, and the binary.
-func build(s spec, a about, arch, binary string) (v1.Image, error) {
+func build(s spec, a buildInfo, arch, binary string) (v1.Image, error) {
 	program, err := os.ReadFile(binary)
 	if err != nil {
 		return nil, err
 	}
-	files := slices.Concat(base(), []file{{path: "usr/", mode: 0o755}, {path: "usr/bin/", mode: 0o755}})
+	files := slices.Concat(baseFiles(), []file{{path: "usr/", mode: 0o755}, {path: "usr/bin/", mode: 0o755}})
 	if s.files != nil {
 		more, err := s.files(arch)
 		if err != nil {
@@ -44,7 +44,7 @@ func build(s spec, a about, arch, binary string) (v1.Image, error) {
 		files []file
 		links map[string]string
 	}{{files, nil}, {[]file{{path: s.binary, mode: 0o755, data: program}}, s.links}} {
-		text, err := layerOf(layer.files, layer.links, a.made)
+		text, err := layerOf(layer.files, layer.links, a.commitTime)
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +52,7 @@ func build(s spec, a about, arch, binary string) (v1.Image, error) {
 		if err != nil {
 			return nil, err
 		}
-		if img, err = mutate.Append(img, mutate.Addendum{Layer: l, History: v1.History{Created: v1.Time{Time: a.made}, CreatedBy: "minikv/deploy/image"}}); err != nil {
+		if img, err = mutate.Append(img, mutate.Addendum{Layer: l, History: v1.History{Created: v1.Time{Time: a.commitTime}, CreatedBy: "minikv/deploy/image"}}); err != nil {
 			return nil, err
 		}
 	}
@@ -61,20 +61,21 @@ func build(s spec, a about, arch, binary string) (v1.Image, error) {
 		return nil, err
 	}
 	c = c.DeepCopy()
-	c.OS, c.Architecture, c.Created, c.Config = "linux", arch, v1.Time{Time: a.made}, s.config
+	c.OS, c.Architecture, c.Created, c.Config = "linux", arch, v1.Time{Time: a.commitTime}, s.config
 	c.Config.Labels = map[string]string{
 		"org.opencontainers.image.title":       "minikv",
 		"org.opencontainers.image.description": "An S3-compatible object store in one binary",
 		"org.opencontainers.image.licenses":    "Apache-2.0",
 		"org.opencontainers.image.version":     a.version,
 		"org.opencontainers.image.revision":    a.commit,
-		"org.opencontainers.image.created":     a.made.Format(time.RFC3339),
+		"org.opencontainers.image.created":     a.commitTime.Format(time.RFC3339),
 	}
 	return mutate.ConfigFile(img, c)
 }
 
-// base is what the binary expects of a machine. A new volume at /data gets the owner of the folder.
-func base() []file {
+// baseFiles is what the binary expects of a machine. A new volume at /data gets the owner of the
+// folder.
+func baseFiles() []file {
 	return []file{
 		{path: "data/", mode: 0o1777, owner: user}, // for other users, too (docker run --user)
 		{path: "etc/", mode: 0o755},
@@ -82,13 +83,13 @@ func base() []file {
 		{path: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "root:x:0:\nminikv:x:%d:\n", user)},
 		{path: "etc/ssl/", mode: 0o755},
 		{path: "etc/ssl/certs/", mode: 0o755},
-		{path: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities()},
+		{path: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: rootCertificates()},
 		{path: "tmp/", mode: 0o1777},
 	}
 }
 
-// authorities are Mozilla's, without those that may only sign for some.
-func authorities() []byte {
+// rootCertificates are Mozilla's, without those that may only sign for some.
+func rootCertificates() []byte {
 	var b bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
@@ -99,11 +100,11 @@ func authorities() []byte {
 }
 
 // layerOf is a tar in which all files are of one time.
-func layerOf(files []file, links map[string]string, made time.Time) ([]byte, error) {
+func layerOf(files []file, links map[string]string, modTime time.Time) ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, f := range files {
-		h := &tar.Header{Name: f.path, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data)), ModTime: made, Typeflag: tar.TypeReg}
+		h := &tar.Header{Name: f.path, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data)), ModTime: modTime, Typeflag: tar.TypeReg}
 		if strings.HasSuffix(f.path, "/") {
 			h.Typeflag = tar.TypeDir
 		}
@@ -115,7 +116,7 @@ func layerOf(files []file, links map[string]string, made time.Time) ([]byte, err
 		}
 	}
 	for _, from := range slices.Sorted(maps.Keys(links)) {
-		if err := w.WriteHeader(&tar.Header{Name: path.Clean(from), Linkname: links[from], Mode: 0o777, ModTime: made, Typeflag: tar.TypeSymlink}); err != nil {
+		if err := w.WriteHeader(&tar.Header{Name: path.Clean(from), Linkname: links[from], Mode: 0o777, ModTime: modTime, Typeflag: tar.TypeSymlink}); err != nil {
 			return nil, err
 		}
 	}

@@ -13,10 +13,10 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestDockerRunsIt where there is a Docker engine.
+// TestImageRunsInDocker where there is a Docker engine.
 //
 //ci:part image
-func TestDockerRunsIt(t *testing.T) {
+func TestImageRunsInDocker(t *testing.T) {
 	binary := harness.Binary(t)
 	docker := func(args ...string) (string, error) {
 		out, err := exec.CommandContext(t.Context(), "docker", args...).CombinedOutput()
@@ -25,7 +25,7 @@ func TestDockerRunsIt(t *testing.T) {
 	if _, err := docker("info"); err != nil {
 		t.Skip("needs access to a Docker engine; .ci/run full docker tests the images in its own")
 	}
-	_, img := made(t, binary)
+	_, img := buildImage(t, binary)
 	file := filepath.Join(t.TempDir(), "image.tar")
 	if err := save(file, img, "minikv-test:v1", "minikv-test:latest"); err != nil {
 		t.Fatal(err)
@@ -33,7 +33,7 @@ func TestDockerRunsIt(t *testing.T) {
 	if out, err := docker("load", "-i", file); err != nil || !strings.Contains(out, "minikv-test:v1") {
 		t.Fatal(err, out)
 	}
-	s3, rest := ports(t)
+	s3, rest := freePorts(t)
 	name := fmt.Sprint("minikv-test-", os.Getpid())
 	t.Cleanup(func() {
 		_ = exec.Command("docker", "rm", "-f", name).Run() // of a test that failed

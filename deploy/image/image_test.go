@@ -37,8 +37,8 @@ func must[T any](t *testing.T) func(T, error) T {
 	}
 }
 
-// made builds the image as a user does, and reads it as a container engine does.
-func made(t *testing.T, binary string) (file string, img v1.Image) {
+// buildImage builds the image as a user does, and reads it as a container engine does.
+func buildImage(t *testing.T, binary string) (file string, img v1.Image) {
 	dir := t.TempDir()
 	if err := run([]string{"-out", dir, "-version", "v1.2+3", "-time", "1700000000", runtime.GOARCH + "=" + binary}); err != nil {
 		t.Fatal(err)
@@ -54,15 +54,15 @@ func TestEqualBinariesGiveEqualImages(t *testing.T) {
 	if err := os.WriteFile(binary, []byte("a program"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a, _ := made(t, binary)
-	b, _ := made(t, binary)
+	a, _ := buildImage(t, binary)
+	b, _ := buildImage(t, binary)
 	if string(must[[]byte](t)(os.ReadFile(a))) != string(must[[]byte](t)(os.ReadFile(b))) {
 		t.Error("two images of one binary differ")
 	}
 }
 
-// TestARegistryGetsOneImageForAllProcessors, and a release is its latest one.
-func TestARegistryGetsOneImageForAllProcessors(t *testing.T) {
+// TestPushUploadsMultiArchImage, and a release is its latest one.
+func TestPushUploadsMultiArchImage(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "minikv")
 	if err := os.WriteFile(binary, []byte("a program"), 0o600); err != nil {
 		t.Fatal(err)
@@ -85,8 +85,8 @@ func TestARegistryGetsOneImageForAllProcessors(t *testing.T) {
 	}
 }
 
-// ports are free ones for S3 and REST.
-func ports(t *testing.T) (s3, rest string) {
+// freePorts are free ones for S3 and REST.
+func freePorts(t *testing.T) (s3, rest string) {
 	var all []string
 	for range 2 {
 		l := must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
@@ -117,11 +117,11 @@ func TestStartsInAnEmptyRoot(t *testing.T) {
 		t.Skip("needs root, to change the root directory: run .ci/run full image")
 	}
 	binary := harness.Binary(t)
-	_, img := made(t, binary)
+	_, img := buildImage(t, binary)
 	root := filepath.Join(t.TempDir(), "root")
 	unpack(t, img, root)
 	c := must[*v1.ConfigFile](t)(img.ConfigFile()).Config
-	s3, rest := ports(t)
+	s3, rest := freePorts(t)
 	command := func(args ...string) *exec.Cmd {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		t.Cleanup(cancel)

@@ -21,7 +21,7 @@ func TestNoLayerHasAPathTwice(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(name), 0o644))
 	}
 	for kind, s := range specs {
-		img, err := build(s, about{}, "amd64", filepath.Join(dir, "minikv"))
+		img, err := build(s, buildInfo{}, "amd64", filepath.Join(dir, "minikv"))
 		require.NoError(t, err)
 		layers, err := img.Layers()
 		require.NoError(t, err)

@@ -46,14 +46,14 @@ func run(args []string) error {
 	if !ok || fs.NArg() == 0 {
 		return fmt.Errorf("usage: image [-image %s] [-out DIR] ARCH=BINARY ..., one for each", strings.Join(kinds(), "|"))
 	}
-	about := about{version: *version, commit: *commit, made: time.Unix(*seconds, 0).UTC()}
+	info := buildInfo{version: *version, commit: *commit, commitTime: time.Unix(*seconds, 0).UTC()}
 	index := v1.ImageIndex(empty.Index)
 	for _, arg := range fs.Args() {
 		arch, binary, ok := strings.Cut(arg, "=")
 		if !ok {
 			return fmt.Errorf("%q is not ARCH=BINARY", arg)
 		}
-		img, err := build(s, about, arch, binary)
+		img, err := build(s, info, arch, binary)
 		if err != nil {
 			return fmt.Errorf("%s: %w", arch, err)
 		}
@@ -67,16 +67,16 @@ func run(args []string) error {
 	if *push == "" {
 		return nil
 	}
-	return send(index, *push, *version)
+	return pushIndex(index, *push, *version)
 }
 
-// release is what may be the latest: no version of a commit, and no candidate.
-var release = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+$`)
+// releaseVersion is what may be the latest: no version of a commit, and no candidate.
+var releaseVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+$`)
 
-// send brings the image for all processors into a registry, under its version.
-func send(index v1.ImageIndex, repository, version string) error {
+// pushIndex brings the image for all processors into a registry, under its version.
+func pushIndex(index v1.ImageIndex, repository, version string) error {
 	tags := []string{tag(version)}
-	if release.MatchString(version) {
+	if releaseVersion.MatchString(version) {
 		tags = append(tags, "latest")
 	}
 	for _, t := range tags {

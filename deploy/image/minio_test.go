@@ -20,10 +20,11 @@ import (
 	"minikv/internal/testenv"
 )
 
-// TestTakesMinIOsPlace runs what a compose file has for MinIO with nothing but the image's files.
+// TestMinIOImageRunsMinIOCommands runs what a compose file has for MinIO with nothing but the
+// image's files.
 //
 //ci:part image
-func TestTakesMinIOsPlace(t *testing.T) {
+func TestMinIOImageRunsMinIOCommands(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to change the root directory")
 	}
@@ -55,7 +56,7 @@ func TestTakesMinIOsPlace(t *testing.T) {
 	if err := os.Chmod(root+"/dev/null", 0o666); err != nil {
 		t.Fatal(err)
 	}
-	address, page := ports(t)
+	address, page := freePorts(t)
 	_, port, _ := net.SplitHostPort(address)
 	in := func(args ...string) *exec.Cmd {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

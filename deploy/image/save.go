@@ -76,16 +76,16 @@ func (a *archive) image(img v1.Image, names []string) {
 	}
 	data, err := img.RawConfigFile()
 	list.Config = a.write(blobName(config), data, err)
-	about, err := partial.Descriptor(img)
+	descriptor, err := partial.Descriptor(img)
 	if err != nil {
 		a.err = err
 		return
 	}
 	data, err = img.RawManifest()
-	a.write(blobName(about.Digest), data, err)
+	a.write(blobName(descriptor.Digest), data, err)
 	index := v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex}
 	for _, name := range names {
-		d := *about
+		d := *descriptor
 		d.Annotations = map[string]string{"io.containerd.image.name": "docker.io/library/" + name, "org.opencontainers.image.ref.name": name}
 		index.Manifests = append(index.Manifests, d)
 	}
