@@ -22,22 +22,25 @@ import (
 	"minikv/internal/ops"
 )
 
-// This file makes a probe of every operation in the product's tables. An operation without a row
-// fails TestAccessControl: add one that says who may call it.
+// This file builds a probe for every operation in the server's operation tables. An operation
+// without a row fails TestAccessControl, so add a row that specifies which callers may use it.
 
-// audience says who gets no refusal although they have no right to the victim's data. Whatever they
-// get, it must reveal and change nothing of it.
+// audience is a set of callers who may send a probe without being refused, although they have no
+// right to the victim's data. Each audience includes the ones before it. The request must still
+// neither reveal nor change that data.
 type audience int
 
 const (
-	nobody      audience = iota
-	ownAccount           // the root of another account, for whom it concerns that account
-	ownBuckets           // also those with rights on other buckets, to whom it shows these
-	anyIdentity          // everybody who is authenticated
+	nobody audience = iota
+	// ownAccount is the root of another account, whose request applies to its own account.
+	ownAccount
+	// ownBuckets adds the users with rights on other buckets or prefixes, who see only those.
+	ownBuckets
+	anyIdentity // every authenticated caller
 	everyone
 )
 
-// api says where a probe goes, and how it is authenticated.
+// api selects the API that a probe is sent to, and how the probe is authenticated.
 type api int
 
 const (
@@ -49,21 +52,23 @@ const (
 	viaConsole
 )
 
-// probe is one request for the victim's data. In its target and body, OUTSIDE stands for the URL of
-// a server that must get no request.
+// probe is one request for the victim's data. In its body, OUTSIDE and HOST stand for the URL and
+// the address of a test server that must not receive any request.
 type probe struct {
 	name                 string
 	via                  api
 	method, target, body string
 	header               []string
 	audience             audience
-	// refusal is a further response that counts as one.
+	// refusal is an additional status and error code that counts as a refusal.
 	refusal string
-	// checkAllowed marks a request that a user with all rights sends at the end, to show that the
-	// others were refused for their rights.
+	// checkAllowed marks a request that a user with all rights repeats at the end of the test, to show
+	// that the other callers were refused for lack of rights and not for a malformed request.
 	checkAllowed bool
 }
 
+// adminRow is the JSON request of an admin operation, and the callers who may send it without being
+// refused.
 type adminRow struct {
 	request  string
 	audience audience
@@ -128,8 +133,8 @@ var adminRows = map[string][]adminRow{
 	"replicate/unpair":  {{request: victimBucket}},
 }
 
-// extensionRows has the requests for each name of gateway.Extensions, but for the calls of
-// minioRows and the standby's.
+// extensionRows has the requests for each name in gateway.Extensions, except for the calls in
+// minioRows and the operations of the standby protocol.
 var extensionRows = map[string][]probe{
 	"minio-s3 GetBucketReplicationMetrics": {{method: "GET", target: "/bkt?replication-metrics", checkAllowed: true}},
 	"minio-s3 GetBucketReplicationResync":  {{method: "GET", target: "/bkt?replication-reset-status", checkAllowed: true}},
@@ -163,16 +168,18 @@ var extensionRows = map[string][]probe{
 	"console POST /oidc/start":   {{audience: everyone}},
 	"console GET /oidc/callback": {{audience: everyone}},
 	"console POST /ticket":       {{body: `{"bucket":"bkt","key":"k","mode":"save"}`, checkAllowed: true}},
-	"console /download": { // the body is that of the request for a ticket
+	// The body of a download probe is the request for the download's ticket.
+	"console /download": {
 		{body: `{"bucket":"bkt","zip":{"keys":["k"]}}`, checkAllowed: true}, {body: `{"bucket":"bkt","zip":{"prefixes":[""]}}`}, {body: `{"backup":{"name":"b"}}`},
 	},
-	"console /api/": {}, "console /s3/": {}, // see throughConsole
+	// throughConsole derives the probes for these two routes from the other probes.
+	"console /api/": {}, "console /s3/": {},
 }
 
 // probes returns the requests for all operations.
 func (v *victim) probes() []probe {
 	all := slices.Concat(v.s3Probes(), v.restProbes(), v.adminProbes(), v.extensionProbes())
-	for _, p := range all { // only those that are there by now
+	for _, p := range all { // The range does not include the probes that this loop appends.
 		if p, ok := throughConsole(p); ok {
 			all = append(all, p)
 		}
@@ -201,7 +208,7 @@ func (v *victim) s3Probes() (all []probe) {
 			p.audience = ownAccount
 		case op.Name == "ListBuckets":
 			p.audience = ownBuckets
-		case op.Name == "DeleteObjects": // which refuses each key
+		case op.Name == "DeleteObjects": // DeleteObjects returns 200 with an error for each key.
 			p.refusal = "200 AccessDenied"
 		}
 		all = append(all, p)
@@ -250,7 +257,8 @@ func (v *victim) restProbes() (all []probe) {
 	return all
 }
 
-// actionProbes makes the requests of IAM, STS, KMS and their like, in each protocol that has them.
+// actionProbes returns the probes for the actions of a service such as IAM, STS or KMS. Each IAM
+// action gets one probe for the REST API and one for the AWS query protocol.
 func (v *victim) actionProbes(service string) (all []probe) {
 	names := strings.NewReplacer("111111111111", v.account, "222222222222", v.account, "KEY", v.key, "NEW", "new")
 	for _, verb := range identity.Names(service) {
@@ -284,7 +292,8 @@ func (v *victim) actionProbes(service string) (all []probe) {
 	return all
 }
 
-// asJSON rewrites those parameters of a query that are text, which is enough to name the resource.
+// asJSON converts the string parameters of a query to a JSON object. It drops the lists, numbers
+// and booleans, because the strings are enough to name the resource.
 func (v *victim) asJSON(query string) string {
 	params, err := url.ParseQuery(query)
 	require.NoError(v.T, err)
@@ -340,8 +349,8 @@ func (v *victim) extensionProbes() (all []probe) {
 	return all
 }
 
-// standbyProbe makes a request of the protocol between two sites, which is the same for all of its
-// operations.
+// standbyProbe returns a probe for an operation of the protocol between a primary and its standby.
+// All operations of that protocol use the same message type.
 func (v *victim) standbyProbe(operation string) probe {
 	kind, err := protoregistry.GlobalTypes.FindMessageByName("minikv.standby.v1.Request")
 	require.NoError(v.T, err)
@@ -358,7 +367,8 @@ func (v *victim) standbyProbe(operation string) probe {
 	}
 }
 
-// throughConsole returns the request by which the console's page would send a probe.
+// throughConsole returns the request that the web console would send for p. It reports false if the
+// console does not forward that kind of request.
 func throughConsole(p probe) (probe, bool) {
 	switch name, admin := strings.CutPrefix(p.target, "/admin/v1/"); {
 	case p.via == viaREST && admin:

@@ -30,9 +30,9 @@ import (
 	"minikv/sigv4"
 )
 
-// TestAccessControl sends every operation of every API to the binary, as callers who have no right
-// to the data that it names. Each must be refused, reveal nothing, change nothing, and make the
-// server call nobody.
+// TestAccessControl sends every operation of every API to the real binary, as callers who have no
+// right to the data that the request names. Each request must be refused, must reveal and change
+// nothing, and must not cause the server to contact another server.
 func TestAccessControl(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
@@ -40,7 +40,9 @@ func TestAccessControl(t *testing.T) {
 	admin := v.signIn(v.user("admin", allowAll))
 	state := v.state()
 	require.Equal(t, state, v.state(), "the state changes by itself")
-	for batch := range slices.Chunk(probes, 16) { // reading the state takes longer than a probe
+	// Reading the store's state takes longer than a probe, so the state is compared once for each
+	// batch.
+	for batch := range slices.Chunk(probes, 16) {
 		var names []string
 		for _, p := range batch {
 			names = append(names, p.name)
@@ -53,7 +55,8 @@ func TestAccessControl(t *testing.T) {
 		require.Equal(t, before, state, "one of these has changed something: %q", names)
 	}
 
-	// What only reads goes first, and what removes something last.
+	// Repeat the requests as an administrator, to show that they succeed with enough rights. Reads go
+	// first and deletions last, so that each request still finds its data.
 	slices.SortStableFunc(probes, func(a, b probe) int { return destructiveness(a) - destructiveness(b) })
 	for _, p := range probes {
 		if p.checkAllowed && p.refusal != inproc.Unsupported {
@@ -70,7 +73,9 @@ func (v *victim) checkRefusal(p probe, who testCaller) {
 	if p.audience < who.audience && !got.isRefusal(p, who) {
 		v.T.Errorf("%s as %s is not refused: %s", p.name, who.Name, got)
 	}
-	onLoopback := p.target == "/metrics" // which needs no credentials there; the tests of gateway/rest come from elsewhere
+	// The metrics endpoint needs no credentials on loopback. The tests of gateway/rest check that it
+	// refuses other addresses.
+	onLoopback := p.target == "/metrics"
 	if leak := secretPattern.FindString(got.text); leak != "" && !strings.Contains(p.target+p.body, leak) && !onLoopback {
 		v.T.Errorf("%s as %s reveals %s: %s", p.name, who.Name, leak, got)
 	}
@@ -79,6 +84,8 @@ func (v *victim) checkRefusal(p probe, who testCaller) {
 
 var removalPattern = regexp.MustCompile(`(?i)delete|remove|purge|rename|"move"`)
 
+// destructiveness ranks a probe: 0 for a read, 2 for a request that removes something, and 1 for
+// any other write.
 func destructiveness(p probe) int {
 	switch {
 	case p.method == http.MethodGet || p.method == http.MethodHead:
@@ -89,27 +96,30 @@ func destructiveness(p probe) int {
 	return 2
 }
 
-// secretPattern matches the names and contents that only the victim's owner may learn.
+// secretPattern matches the names and contents that only the victim's root account may see.
 var secretPattern = regexp.MustCompile(`secret-(content|deleted|name|bucket|tag|user|remote|key-name|copy)`)
 
-// victim is a store whose root account has one of everything.
+// victim is a running server whose root account has a resource of every kind, for the probes to
+// target.
 type victim struct {
 	*inproc.Sender
-	root         testCaller
-	account      string // root's
-	version      string // of bkt/k
-	key          string // an access key of the user u
-	job          string // the id of a restore
-	outside      string // the URL of a server that counts its calls
+	root    testCaller
+	account string // the ID of root's account
+	version string // the version ID of bkt/k
+	key     string // an access key of the user u
+	job     string // the ID of a restore job
+	// outside is the URL of a test server that counts its requests in outsideCalls.
+	outside      string
 	outsideCalls atomic.Int64
 }
 
-// testCaller is a caller of the test.
+// testCaller is an identity that sends probes, with its credentials for all APIs.
 type testCaller struct {
 	inproc.Caller
+	// the STS session token, if any
 	token    string
-	cookie   string   // of its session in the console
-	audience audience // the narrowest one that includes it
+	cookie   string   // the cookie of the caller's console session
+	audience audience // the narrowest audience that includes this caller
 }
 
 const (
@@ -117,7 +127,8 @@ const (
 	denyAll  = `{"Effect":"Deny","Action":"*","Resource":"*"}`
 	// bucketActions are all actions that can be limited to a bucket.
 	bucketActions = `["*","undo:*","admin:*BucketTarget","admin:*BucketQuota"]`
-	consoleProof  = "0123456789012345678901234567890123456789012"
+	// consoleProof is the value of the X-Minikv-Proof header, to which the console binds a session.
+	consoleProof = "0123456789012345678901234567890123456789012"
 )
 
 func policyOf(statements ...string) string {
@@ -152,7 +163,7 @@ func startVictim(t *testing.T) *victim {
 
 	const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 	for _, bucket := range []string{"/bkt", "/empty", "/gone", "/theirs", "/secret-bucket", "/secret-copy"} {
-		v.send(probe{method: "PUT", target: bucket}, v.root) // the server may have created bkt
+		v.send(probe{method: "PUT", target: bucket}, v.root) // The status is ignored because the server may have created bkt.
 	}
 	v.s3("PUT", "/bkt?versioning", versioning)
 	v.s3("PUT", "/secret-copy?versioning", versioning)
@@ -220,8 +231,9 @@ func (v *victim) user(name string, statements ...string) testCaller {
 	return testCaller{Caller: v.CreateUser(v.root.Caller, name, policy), audience: anyIdentity}
 }
 
-// revokedSession returns a session of a role that may do everything, which is revoked as the manual
-// says. Its cookie is that of an access key that was disabled after the sign-in.
+// revokedSession returns a session of a role with all rights, revoked by a Deny on
+// aws:TokenIssueTime as the manual describes. Its console cookie belongs to an access key that was
+// disabled after the sign-in.
 func (v *victim) revokedSession() testCaller {
 	user := v.signIn(v.user("former-admin", allowAll))
 	putPolicy := func(statements ...string) {
@@ -264,11 +276,13 @@ func (v *victim) admin(name, request string) string {
 	return v.asRoot(probe{via: viaREST, method: "POST", target: "/admin/v1/" + name, body: request}).body
 }
 
-// volatileFields matches the fields of the state that change without a write. An export makes up a
-// secret for each user who has no access key of the same name.
+// volatileFields matches the fields of the store's state that change without a write. These include
+// secret keys, because an export generates a random one for each user who has no access key with
+// the user's name.
 var volatileFields = regexp.MustCompile(`"(oldest|oldest_ms|lag_seconds|node|secretKey|Secrets)":[^,}]*`)
 
-// state describes everything that root's account and the store's operator have.
+// state returns a dump of the buckets, identities, jobs and settings that root can see. Comparing
+// two dumps shows whether a request changed anything.
 func (v *victim) state() []string {
 	var all []string
 	for _, target := range []string{"/", "/bkt?versions", "/empty?versions", "/theirs?versions", "/bkt?uploads", "/bkt/k?uploadId=" + v.Upload, "/bkt/k?tagging", "/bkt/k?acl"} {
@@ -285,13 +299,15 @@ func (v *victim) state() []string {
 	return slices.Concat(all, v.exportedFiles("export-iam"), v.exportedFiles("export-bucket-metadata"))
 }
 
-// exportedFiles returns the files of an archive of MinIO's admin API.
+// exportedFiles calls an export of MinIO's admin API and returns the name and content of each file
+// in the archive.
 func (v *victim) exportedFiles(call string) (files []string) {
 	body := v.asRoot(probe{via: viaMinIO, target: "/minio/admin/v3/" + call}).body
 	archive, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
 	require.NoError(v.T, err)
 	for _, f := range archive.File {
-		if f.Name == "iam-assets/minikv.json" { // it names the same policies and users, in any order
+		// This file repeats the policies and users of the other files, in an order that varies.
+		if f.Name == "iam-assets/minikv.json" {
 			continue
 		}
 		text, err := fs.ReadFile(archive, f.Name)
@@ -301,7 +317,7 @@ func (v *victim) exportedFiles(call string) (files []string) {
 	return files
 }
 
-// response is what a probe has got.
+// response is the HTTP response to a probe.
 type response struct {
 	status int
 	header http.Header
@@ -313,7 +329,7 @@ func (r response) String() string { return fmt.Sprintf("%d %.300q", r.status, r.
 
 var errorCode = regexp.MustCompile(`(?i)(?:<Code>|"code":")([\w.]+)`)
 
-// summary returns the status, and the code of an error.
+// summary returns the HTTP status, followed by the error code if the body has one.
 func (r response) summary() string {
 	if code := errorCode.FindStringSubmatch(r.body); code != nil {
 		return fmt.Sprint(r.status, " ", code[1])
@@ -321,7 +337,8 @@ func (r response) summary() string {
 	return fmt.Sprint(r.status)
 }
 
-// isRefusal does not count a wrong signature, which would say nothing about the caller's rights.
+// isRefusal reports whether the response refuses the caller for lack of rights or credentials. A
+// signature error does not count, because it says nothing about the caller's rights.
 func (r response) isRefusal(p probe, who testCaller) bool {
 	switch summary := r.summary(); {
 	case summary == p.refusal, summary == inproc.Denied, summary == "403" && p.method == http.MethodHead:
@@ -342,7 +359,7 @@ func (v *victim) send(p probe, who testCaller) response {
 		}
 		p.method, p.target, p.body = "GET", "/"+link.URL, ""
 	}
-	// A stream that was allowed by mistake ends with the deadline, and its status fails the test.
+	// If a streaming request is wrongly allowed, the deadline ends it and its status fails the test.
 	ctx, cancel := context.WithTimeout(v.T.Context(), 30*time.Second)
 	defer cancel()
 	resp, err := http.DefaultTransport.RoundTrip(v.request(ctx, p, who))

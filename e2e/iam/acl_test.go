@@ -13,7 +13,8 @@ import (
 
 const allUsers = "http://acs.amazonaws.com/groups/global/AllUsers"
 
-// TestObjectACLs: canned ACL x caller x ownership x access block.
+// TestObjectACLs checks reads and writes for every combination of canned ACL, caller, object
+// ownership and public access block setting.
 func TestObjectACLs(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner := inproc.Callers[0]
@@ -30,7 +31,8 @@ func TestObjectACLs(t *testing.T) {
 		body := "<PublicAccessBlockConfiguration><" + name + ">true</" + name + "></PublicAccessBlockConfiguration>"
 		require.Equal(t, "200", x.Send(x.URL, owner, "PUT", "/bkt?publicAccessBlock", body))
 	}
-	// Who may read: the owner, another account, anybody.
+	// Each array records whether the owner, another account and an anonymous caller may read the
+	// object.
 	private, keys, all := [3]bool{true}, [3]bool{true, true}, [3]bool{true, true, true}
 	readers := map[string][3]bool{
 		"private": private, "public-read": all, "public-read-write": all, "authenticated-read": keys,
@@ -67,7 +69,8 @@ func TestObjectACLs(t *testing.T) {
 	}
 }
 
-// TestACLRequests: how ACLs come, come back and are refused, and what else they let others do.
+// TestACLRequests checks how ACLs are set, returned and refused, and which operations they grant to
+// other callers.
 func TestACLRequests(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, other, anonymous, root := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2], inproc.Callers[3]
@@ -102,7 +105,8 @@ func TestACLRequests(t *testing.T) {
 	}
 	full := ownerID + " FULL_CONTROL\n"
 
-	// Each write begins at private.
+	// A PUT or a copy makes the object private unless it sets an ACL. Renaming and tagging keep the
+	// ACL.
 	want("200", owner, "PUT", "/bkt/k", "text", "x-amz-acl", "public-read")
 	require.Equal(t, full+allUsers+" READ\n", grants(owner, "/bkt/k"))
 	want("200", anonymous, "HEAD", "/bkt/k", "")
@@ -123,14 +127,14 @@ func TestACLRequests(t *testing.T) {
 	want(inproc.Denied, anonymous, "GET", "/bkt/k", "")
 	require.Equal(t, full, grants(owner, "/bkt/k"))
 
-	// Another account copies what it may read, also when nothing of the source is kept but its bytes.
+	// Another account can copy only objects that it may read, even if the copy replaces the metadata.
 	want("200", other, "PUT", "/hers", "")
 	for _, directive := range []string{"COPY", "REPLACE"} {
 		want(inproc.Denied, other, "PUT", "/hers/k", "", "x-amz-copy-source", "/bkt/k", "x-amz-metadata-directive", directive)
 		want("200", other, "PUT", "/hers/k", "", "x-amz-copy-source", "/bkt/moved", "x-amz-metadata-directive", directive)
 	}
 
-	// Who may rewrite an ACL may not take it from its owner.
+	// A grantee with WRITE_ACP may replace the ACL, but may not change the object's owner.
 	want("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-grant-write-acp", `id="`+otherID+`", uri=`+allUsers, "x-amz-grant-read-acp", "id="+otherID)
 	require.Equal(t, otherID+" READ_ACP\n"+otherID+" WRITE_ACP\n"+allUsers+" WRITE_ACP\n", grants(other, "/bkt/k"))
 	want("200", owner, "GET", "/bkt/k", "")
@@ -149,7 +153,7 @@ func TestACLRequests(t *testing.T) {
 	require.Empty(t, grants(owner, "/bkt/k"))
 	want(inproc.Denied, other, "PUT", "/bkt/k?acl", "", "x-amz-acl", "private")
 
-	// A bucket's own.
+	// Bucket ACLs grant listing and writing, but not the reading of objects.
 	want("404 NoSuchKey", owner, "GET", "/bkt/none", "")
 	want("200", owner, "PUT", "/bkt?acl", "", "x-amz-acl", "public-read")
 	require.Equal(t, full+allUsers+" READ\n", grants(owner, "/bkt"))
@@ -175,7 +179,9 @@ func TestACLRequests(t *testing.T) {
 	want("200", anonymous, "PUT", "/open/k", "x")
 	want("400 InvalidBucketAclWithObjectOwnership", other, "PUT", "/not", "", "x-amz-acl", "public-read", "x-amz-object-ownership", "BucketOwnerEnforced")
 	want("200", other, "PUT", "/closed", "", "x-amz-acl", "private", "x-amz-object-ownership", "BucketOwnerEnforced")
-	for _, target := range []string{"/closed/k", "/closed/k?acl", "/closed?acl"} { // which take what holds anyway, in any form
+	// With BucketOwnerEnforced, full control for the owner is still accepted, whether it is sent as a
+	// grant, a canned ACL or a body.
+	for _, target := range []string{"/closed/k", "/closed/k?acl", "/closed?acl"} {
 		want("200", other, "PUT", target, "", "x-amz-grant-full-control", `id="`+otherID+`"`)
 		want("200", other, "PUT", target, "", "x-amz-acl", "bucket-owner-full-control")
 		want("400 AccessControlListNotSupported", other, "PUT", target, "", "x-amz-grant-read", "id="+otherID)
@@ -185,8 +191,7 @@ func TestACLRequests(t *testing.T) {
 		}
 	}
 
-	// A Deny counts more than any ACL, and who restricts a public bucket keeps others out of all of
-	// it.
+	// A Deny overrides any ACL. RestrictPublicBuckets keeps all other callers out of a public bucket.
 	policy := `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:%s","Resource":"arn:aws:s3:::%s"}}`
 	want("200", other, "PUT", "/open/k", "x", "x-amz-acl", "public-read")
 	want("204", other, "PUT", "/open?policy", fmt.Sprintf(policy, "GetObject", "open/k"))
@@ -198,7 +203,8 @@ func TestACLRequests(t *testing.T) {
 	want(inproc.Denied, anonymous, "GET", "/open/k", "")
 	want(inproc.Denied, owner, "GET", "/open", "")
 
-	// An upload completes to what it asked for, if the bucket takes that still.
+	// A completed upload gets the ACL that it was created with. The completion is refused if the
+	// bucket has blocked that ACL in the meantime.
 	for _, blocked := range []bool{false, true} {
 		_, body := x.Do(x.URL, owner, "POST", "/bkt/parts?uploads", "", "x-amz-acl", "public-read")
 		_, id, _ := strings.Cut(string(body), "<UploadId>")
@@ -227,7 +233,7 @@ func TestACLRequests(t *testing.T) {
 	want("204", owner, "DELETE", "/bkt?publicAccessBlock", "")
 	want("200", owner, "PUT", "/bkt/k?acl", acl(ownerID))
 
-	// What nobody can mean.
+	// Malformed, contradictory and unsupported ACL requests are refused.
 	for _, c := range []struct {
 		want, body string
 		header     []string

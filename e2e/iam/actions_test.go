@@ -14,12 +14,17 @@ import (
 	"minikv/gateway/identity"
 )
 
-// who asks a verb: the account's root, a user who may do all in IAM, one who may do nothing,
-// the root of another account, a key that a policy limits though it allows all, and a role's
-// session that may do all.
+// iamActionRow is a request for an IAM action, and the result that each kind of caller should get.
+// The callers are:
+//   - root: the account's root
+//   - admin: a user with all rights
+//   - plain: a user without rights
+//   - others: the root of another account, acting on its own account
+//   - limited: an access key of root that has a policy, although the policy allows everything
+//   - session: a session of a role with all rights
 type iamActionRow struct {
-	query string // parameters
-	// The answers: "" is success. others are those of another account's root, on its own account.
+	query string // the URL-encoded parameters
+	// These fields are the expected error codes. An empty string means success.
 	root, admin, plain, others, limited, session string
 }
 
@@ -28,16 +33,18 @@ const (
 	noAccess = "AccessDenied"
 )
 
-// readRow and changes are done by who may; a limited key changes nothing, since what it
-// makes could do more.
+// readRow returns the row of a read-only action, which every caller with the permission may use.
 func readRow(query string, others string) iamActionRow {
 	return iamActionRow{query: query, plain: noAccess, others: others}
 }
 
+// writeRow returns the row of an action that changes something. An access key with a policy is
+// refused, because it could create an identity with more rights than its own.
 func writeRow(query string, others string) iamActionRow {
 	return iamActionRow{query: query, plain: noAccess, others: others, limited: noAccess}
 }
 
+// operatorRow returns the row of an action that only the store's root may use.
 func operatorRow(query, root string) iamActionRow {
 	return iamActionRow{query, root, noAccess, noAccess, noAccess, noAccess, noAccess}
 }
@@ -50,7 +57,7 @@ const (
 	wrongARN  = "InvalidInput"
 )
 
-// iamRows has a row for each verb of IAM.
+// iamRows has a row for each IAM action.
 var iamRows = map[string]iamActionRow{
 	"AddClientIDToOpenIDConnectProvider":      writeRow(provider+"&ClientID=x", wrongARN),
 	"AddUserToGroup":                          writeRow("GroupName=g&UserName=u2", noEntity),
@@ -149,8 +156,8 @@ var iamRows = map[string]iamActionRow{
 	"UpdateUserStatus":                        writeRow("UserName=u&Status=Inactive", noEntity),
 }
 
-// TestIAMActionPermissions asks each verb of IAM as each kind of caller. A verb without a row fails
-// it: say there who may.
+// TestIAMActionPermissions calls each IAM action as each kind of caller. It fails for an action
+// without a row in iamRows, so add a row that specifies which callers may use the action.
 func TestIAMActionPermissions(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -189,7 +196,8 @@ func TestIAMActionPermissions(t *testing.T) {
 	}
 }
 
-// iamRestoreActions puts back what a verb has removed.
+// iamRestoreActions maps each IAM action that removes something to the action and parameters that
+// recreate it.
 var iamRestoreActions = map[string][]string{
 	"DeleteAccessKey":                         {"CreateAccessKey", "UserName=u"},
 	"DeleteAccount":                           {"CreateAccount", "AccountName=acme"},
@@ -209,14 +217,17 @@ var iamRestoreActions = map[string][]string{
 	"RemoveUserFromGroup":                     {"AddUserToGroup", "GroupName=g&UserName=u"},
 }
 
-// iamFixture is an account with one of everything.
+// iamFixture calls IAM actions in an account that has users, groups, roles, policies and an OpenID
+// Connect provider.
 type iamFixture struct {
 	*inproc.Store
 	root        inproc.Caller
-	lastKey     string // that was made last
+	lastKey     string // the ID of the most recently created access key
 	nameCounter int
 }
 
+// call sends an IAM action and returns its error code. In the query, it replaces KEY with the most
+// recently created access key, and NEW with an unused name.
 func (x *iamFixture) call(who inproc.Caller, verb, query string) string {
 	q, err := url.ParseQuery(query)
 	require.NoError(x.T, err)
@@ -239,7 +250,7 @@ func (x *iamFixture) mustCall(verb, query string) {
 	require.Empty(x.T, x.call(x.root, verb, query), "%s %s", verb, query)
 }
 
-// createEntities makes what the rows name.
+// createEntities creates the IAM entities that the requests in iamRows refer to.
 func (x *iamFixture) createEntities() {
 	for _, made := range [][2]string{
 		{"CreateAccount", "AccountName=acme"},

@@ -20,8 +20,8 @@ import (
 	"minikv/internal/bulk"
 )
 
-// adminAPI is a store whose owner has the buckets bkt and empty, and a user of the folder
-// bkt/home/ann/.
+// adminAPI is a fixture for the admin operations of the REST API. The account owner has the buckets
+// bkt and empty, and its user ann may use the prefix bkt/home/ann/.
 type adminAPI struct {
 	*inproc.Sender
 	owner, other, ann inproc.Caller
@@ -305,7 +305,7 @@ func TestZipAndRangeEvaluateUnreadableTags(t *testing.T) {
 
 func TestZipAbortsWhenAccessIsRevoked(t *testing.T) {
 	x := startAdminAPI(t)
-	x.put("home/ann/a", strings.Repeat("x", 24<<20)) // more than the connection buffers
+	x.put("home/ann/a", strings.Repeat("x", 24<<20)) // more than the connection's buffers can hold
 	x.put("home/ann/b", "b")
 	request, err := http.NewRequestWithContext(t.Context(), "POST", x.REST+"/admin/v1/objects/zip", strings.NewReader(`{"bucket":"bkt","prefixes":["home/ann/"]}`))
 	require.NoError(t, err)

@@ -19,7 +19,8 @@ import (
 	"minikv/gateway"
 )
 
-// TestTrustedProxy: a policy sees the client behind a trusted proxy, not the proxy.
+// TestTrustedProxy checks that policy conditions see the address and protocol of the client behind
+// a trusted proxy, and not those of the proxy.
 func TestTrustedProxy(t *testing.T) {
 	p := inproc.Start(t, func(c *gateway.Options) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} })
 	x := &inproc.Sender{Store: p, T: t}
@@ -33,7 +34,8 @@ func TestTrustedProxy(t *testing.T) {
 	require.Equal(t, inproc.Denied, get("X-Forwarded-For", "192.0.2.7"))
 }
 
-// TestBucketPolicy sets one policy after the other; each counts from the next request on.
+// TestBucketPolicy sets a series of bucket policies, and checks that each takes effect with the
+// next request.
 func TestBucketPolicy(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	p := inproc.Start(t, func(c *gateway.Options) { c.Log = zap.New(core) })
@@ -86,7 +88,9 @@ func TestBucketPolicy(t *testing.T) {
 		request{anonymous, "HEAD", "/bkt/dir/a", "200", nil},
 		request{other, "GET", "/bkt/k", "200", nil},
 		request{anonymous, "GET", "/bkt/k?response-content-type=a", "400 InvalidRequest", nil},
-		request{anonymous, "GET", "/bkt/none", inproc.Denied, nil}, // who may not list is not told what is there
+		// A caller who may not list the bucket gets 403 for a missing key, and so cannot learn which keys
+		// exist.
+		request{anonymous, "GET", "/bkt/none", inproc.Denied, nil},
 		request{anonymous, "GET", "/bkt", inproc.Denied, nil},
 		request{anonymous, "PUT", "/bkt/k", inproc.Denied, nil},
 		request{anonymous, "DELETE", "/bkt/k", inproc.Denied, nil},
@@ -116,7 +120,8 @@ func TestBucketPolicy(t *testing.T) {
 		request{other, "PUT", "/bkt/hers", inproc.Denied, h("x-amz-tagging", "a=b")},
 		request{other, "PUT", "/bkt/secret", inproc.Denied, h("If-Match", "x")},
 		request{other, "PUT", "/bkt/copy", inproc.Denied, h("x-amz-copy-source", "/bkt/secret")},
-		request{other, "PUT", "/bkt/hers?renameObject", inproc.Denied, h("x-amz-rename-source", "dir/b")}, // it would be a way to read it
+		// A rename would let the caller read the source, so it needs s3:GetObject.
+		request{other, "PUT", "/bkt/hers?renameObject", inproc.Denied, h("x-amz-rename-source", "dir/b")},
 		request{root, "PUT", "/bkt/hers", inproc.Denied, nil},
 		request{anonymous, "PUT", "/bkt/hers", inproc.Denied, nil},
 	)
@@ -138,7 +143,7 @@ func TestBucketPolicy(t *testing.T) {
 		request{owner, "GET", "/bkt/k", "200", nil},
 		request{owner, "GET", "/bkt", inproc.Denied, nil},
 		request{owner, "PUT", "/bkt/copy", inproc.Denied, h("x-amz-copy-source", "/bkt/secret")},
-		request{owner, "GET", "/bkt?policy", "200", nil}, // nobody locks himself out
+		request{owner, "GET", "/bkt?policy", "200", nil}, // The account's root cannot lock itself out of the policy.
 	)
 	require.Eventually(t, func() bool { return logs.FilterField(zap.String("denied_by", "hide")).Len() > 0 }, time.Minute, 10*time.Millisecond)
 
@@ -172,7 +177,7 @@ func TestBucketPolicy(t *testing.T) {
 	block("RestrictPublicBuckets")
 	try(request{anonymous, "GET", "/bkt/k", inproc.Denied, nil}, request{other, "GET", "/bkt/k", inproc.Denied, nil}, request{owner, "GET", "/bkt/k", "200", nil})
 	block("BlockPublicPolicy")
-	try(request{anonymous, "GET", "/bkt/k", "200", nil}) // the one that was there stays
+	try(request{anonymous, "GET", "/bkt/k", "200", nil}) // BlockPublicPolicy does not affect the existing policy.
 	require.Equal(t, inproc.Denied, x.Send(x.URL, owner, "PUT", "/bkt?policy", `{"Statement":`+public+`}`))
 	set(statement("Allow", account, "s3:GetObject", "bkt/*", ""))
 	require.Equal(t, "204", x.Send(x.URL, owner, "DELETE", "/bkt?publicAccessBlock", ""))
@@ -190,8 +195,9 @@ func TestBucketPolicy(t *testing.T) {
 	try(request{anonymous, "PUT", "/bkt/anyone", inproc.Denied, nil}, request{owner, "GET", "/bkt?policy", "404 NoSuchBucketPolicy", nil})
 }
 
-// TestPolicyConditionsApplyAtUploadCreation: what a policy wants of an object's headers counts when
-// the upload begins; clients do not say it again with each part.
+// TestPolicyConditionsApplyAtUploadCreation checks that conditions on an object's headers are
+// evaluated when a multipart upload is created, because clients do not repeat the headers with each
+// part.
 func TestPolicyConditionsApplyAtUploadCreation(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}

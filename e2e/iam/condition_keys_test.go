@@ -11,6 +11,8 @@ import (
 	"minikv/gateway"
 )
 
+// startPolicyFixture starts a store with the bucket bkt, a REST port, and the user ann, who has no
+// policy yet.
 func startPolicyFixture(t *testing.T, change ...func(*gateway.Options)) *inproc.PolicyFixture {
 	x := &inproc.PolicyFixture{Sender: &inproc.Sender{Store: inproc.Start(t, change...), T: t}, Owner: inproc.Callers[0]}
 	x.Reset()
@@ -19,7 +21,7 @@ func startPolicyFixture(t *testing.T, change ...func(*gateway.Options)) *inproc.
 	return x
 }
 
-// A parameter or header satisfies a condition only in the operations that act on it.
+// A parameter or header satisfies a policy condition only in the operations that use it.
 func TestConditionKeysBelongToActions(t *testing.T) {
 	x := startPolicyFixture(t)
 	const form = "multipart/form-data; boundary=x"
@@ -152,7 +154,7 @@ func TestAnonymousCallersHaveAnAccountName(t *testing.T) {
 	x.Expect(inproc.Caller{}, inproc.Denied, "GET /bkt/anonymous")
 }
 
-// A move needs the rights that a PUT with the object's ACL and tags would need at the new key.
+// A move needs the same rights as a PUT of the object, with its ACL and tags, to the new key.
 func TestMovesAuthorizeACLAndTags(t *testing.T) {
 	x := startPolicyFixture(t)
 	x.Expect(x.Owner, "200", "PUT /bkt/public x", "x-amz-acl", "public-read", "x-amz-tagging", "open=yes")

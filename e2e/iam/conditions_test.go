@@ -12,7 +12,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestIAMTagKeysIgnoreCase: conditions see the tags that a request sets, whatever their case.
+// TestIAMTagKeysIgnoreCase checks that conditions match the tag keys of IAM and STS requests
+// regardless of case, and that a request cannot set two values for one key.
 func TestIAMTagKeysIgnoreCase(t *testing.T) {
 	x := newDenyFixture(t)
 	s3 := &inproc.Sender{Store: x.Store, T: t}
@@ -43,7 +44,8 @@ func TestIAMTagKeysIgnoreCase(t *testing.T) {
 	require.Equal(t, noAccess, x.call(x.user, "UntagUser", "UserName=u&TagKeys.member.1=TEAM"))
 }
 
-// TestClaimsInPolicies: azp names the client as on AWS, and a claim in a policy has a value.
+// TestClaimsInPolicies checks conditions on the claims of a web identity token. As on AWS, the azp
+// claim identifies the client. A policy variable for a claim that sessions do not carry is refused.
 func TestClaimsInPolicies(t *testing.T) {
 	x := newDenyFixture(t)
 	i := newIssuer(t)
@@ -74,7 +76,8 @@ func TestClaimsInPolicies(t *testing.T) {
 		"PolicyDocument", inproc.Allows("s3:*", "arn:aws:s3:::bucket/${"+host+":email}/*")))
 }
 
-// TestMcPoliciesKeepMinIOSemantics has answers that a MinIO server gives.
+// TestMcPoliciesKeepMinIOSemantics checks that a policy that was created with `mc admin` allows and
+// denies the same requests as on a MinIO server.
 func TestMcPoliciesKeepMinIOSemantics(t *testing.T) {
 	x := newDenyFixture(t)
 	s3 := &inproc.Sender{Store: x.Store, T: t}

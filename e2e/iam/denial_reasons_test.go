@@ -14,8 +14,8 @@ import (
 	"minikv/gateway"
 )
 
-// TestAccessLogNamesDenyingStatement: the access log names the policy and the statement that
-// refused a user, a session or a verb.
+// TestAccessLogNamesDenyingStatement checks that the access log names the policy and the statement
+// that refused an S3 or IAM request of a user or a session.
 func TestAccessLogNamesDenyingStatement(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	p := inproc.Start(t, func(cfg *gateway.Options) { cfg.Log = zap.New(core) })

@@ -12,8 +12,8 @@ import (
 	"minikv/gateway/identity"
 )
 
-// equivalentActions has a row for each call of `mc admin`: its admin action, and the verbs of the
-// IAM and REST APIs that do the same. A call without a row fails TestDenyAppliesToEveryAPI.
+// equivalentActions maps each call of `mc admin` to its MinIO admin action and to the IAM and REST
+// actions that have the same effect. A call without a row fails TestDenyAppliesToEveryAPI.
 var equivalentActions = map[string]struct{ admin, verbs string }{
 	"add-canned-policy":           {"CreatePolicy", "iam:CreatePolicy iam:CreatePolicyVersion iam:SetDefaultPolicyVersion iam:PutPolicy"},
 	"add-service-account":         {"CreateServiceAccount", "iam:CreateAccessKey"},
@@ -45,14 +45,15 @@ var equivalentActions = map[string]struct{ admin, verbs string }{
 	"user-info":                   {"GetUser", "iam:GetUser iam:ListGroupsForUser iam:ListAttachedUserPolicies"},
 }
 
-// restOnlyActions has a request for each verb that only the REST API has.
+// restOnlyActions has a request body for each usage and KMS action, which only the REST API offers.
 var restOnlyActions = map[string]string{
 	"usage:ListUsage": `{}`, "usage:PutQuota": `{"BucketName":"bucket"}`,
 	"kms:CreateKey": `{"Name":"k"}`, "kms:DescribeKey": `{"KeyId":"k"}`, "kms:ListKeys": `{}`,
 	"kms:EnableKey": `{"KeyId":"k"}`, "kms:DisableKey": `{"KeyId":"k"}`,
 }
 
-// denyFixture is a user who may do everything but what deny names.
+// denyFixture is an iamFixture with an additional user, whose policy the tests replace with deny or
+// setPolicy.
 type denyFixture struct {
 	*iamFixture
 	user inproc.Caller
@@ -67,6 +68,7 @@ func newDenyFixtureIn(p *inproc.Store) *denyFixture {
 	return &denyFixture{x, p.CreateUser(x.root, "denier", "")}
 }
 
+// deny gives the user a policy that allows everything except action on resource.
 func (x *denyFixture) deny(action, resource string) {
 	x.setPolicy(fmt.Sprintf(`{"Effect":"Allow","Action":["*","admin:*"],"Resource":"*"},{"Effect":"Deny","Action":%q,"Resource":%q}`, action, resource))
 }
@@ -76,8 +78,8 @@ func (x *denyFixture) setPolicy(statements string) {
 		"PolicyDocument", `{"Version":"2012-10-17","Statement":[`+statements+`]}`))
 }
 
-// callDirectly does a verb as the REST API and the admin API do, without the cost of encrypted
-// bodies.
+// callDirectly executes an action as the user and returns its error code. It calls the identity
+// directory as the REST API and MinIO's admin API do, which avoids the cost of encrypting the body.
 func (x *denyFixture) callDirectly(service, name, body string) string {
 	found, err := x.Gateway.Callers.Find(x.T.Context(), x.user.Key)
 	require.NoError(x.T, err)
@@ -104,13 +106,14 @@ func (x *denyFixture) mc(call, query, body string) string {
 	return minioAdmin(x.Store, x.URL, x.user, minioRows[call].method, call+query, body, nil)
 }
 
-// TestDenyAppliesToEveryAPI: a Deny refuses an operation under each of its names.
+// TestDenyAppliesToEveryAPI checks that a Deny of an action also refuses the equivalent actions of
+// the other APIs.
 func TestDenyAppliesToEveryAPI(t *testing.T) {
 	x := newDenyFixture(t)
 	x.deny("admin:*", "*")
 	for _, service := range []string{identity.IAM, identity.Usage, identity.KMS} {
 		for _, name := range identity.Names(service) {
-			if row, ofIAM := iamRows[name]; ofIAM && row.plain == "" { // it needs no permission
+			if row, ofIAM := iamRows[name]; ofIAM && row.plain == "" { // This action needs no permission.
 				continue
 			}
 			assert.Equal(t, noAccess, x.callAction(service+":"+name), "%s under a Deny of admin:*", name)
@@ -123,7 +126,7 @@ func TestDenyAppliesToEveryAPI(t *testing.T) {
 			continue
 		}
 		for _, verb := range strings.Fields(same.verbs) {
-			if verb != "iam:UpdateGroupStatus" { // only mc does it
+			if verb != "iam:UpdateGroupStatus" { // Only MinIO's admin API can change a group's status.
 				x.deny("admin:"+same.admin, "*")
 				assert.Equal(t, noAccess, x.callAction(verb), "%s under a Deny of admin:%s", verb, same.admin)
 			}
@@ -140,8 +143,8 @@ func TestDenyAppliesToEveryAPI(t *testing.T) {
 	require.Equal(t, noAccess, x.callAction("iam:CreateUser"), "an Allow is for mc only")
 }
 
-// TestAdminCallsAuthorizeSideEffects: a call of mc does nothing on the side that its caller may not
-// do.
+// TestAdminCallsAuthorizeSideEffects checks that a call of `mc admin` is authorized for each of its
+// side effects, such as deleting the access keys of a removed user.
 func TestAdminCallsAuthorizeSideEffects(t *testing.T) {
 	x := newDenyFixture(t)
 	const account = "arn:aws:iam::111111111111:"
@@ -167,8 +170,8 @@ func TestAdminCallsAuthorizeSideEffects(t *testing.T) {
 	require.Equal(t, noAccess, x.callDirectly(identity.MinIO, "add-user", `{"accessKey":"tom","secretKey":"long-secret","status":"enabled"}`))
 }
 
-// TestSessionsWithoutRoleCannotChangeIAM: temporary credentials of a caller's own rights cannot be
-// turned into lasting ones.
+// TestSessionsWithoutRoleCannotChangeIAM checks that temporary credentials with the caller's own
+// rights cannot change identities, so that they cannot be turned into permanent credentials.
 func TestSessionsWithoutRoleCannotChangeIAM(t *testing.T) {
 	x := newDenyFixture(t)
 	for _, action := range []string{"GetSessionToken", "AssumeRole"} {

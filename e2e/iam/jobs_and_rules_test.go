@@ -10,7 +10,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// expectAdmin calls an admin operation, and compares the status and the error's code.
+// expectAdmin calls an admin operation, requires that the status and error code equal want, and
+// returns the response body.
 func (v *victim) expectAdmin(who testCaller, want, name, request string) string {
 	v.T.Helper()
 	got := v.send(probe{via: viaREST, method: "POST", target: "/admin/v1/" + name, body: request}, who)
@@ -22,7 +23,7 @@ func statement(effect, actions, resource string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Action":[%s],"Resource":"arn:aws:s3:::%s"}`, effect, actions, resource)
 }
 
-// A restore is authorized for all that it may write or delete.
+// A point-in-time restore needs the permissions for every key that it could write or delete.
 func TestRestoresAreAuthorizedForTheirKeys(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
@@ -53,8 +54,8 @@ func TestRestoresAreAuthorizedForTheirKeys(t *testing.T) {
 	v.s3("GET", "/bkt/hr/new", "")
 }
 
-// The store's root manages the space of other accounts, but learns and changes nothing of their
-// objects without saying so.
+// The store's root manages the storage of other accounts, but cannot see their keys. It restores
+// their objects only if the request sets all_accounts.
 func TestRootAndTheBucketsOfOtherAccounts(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
@@ -83,8 +84,8 @@ func TestRootAndTheBucketsOfOtherAccounts(t *testing.T) {
 	require.Equal(t, "200", v.send(probe{target: "/tenants/deleted"}, tenant).summary())
 }
 
-// A replication rule is authorized for all that it will send or delete, when it is added or
-// widened.
+// Adding or widening a replication rule needs the permissions for every object that the rule will
+// send or delete.
 func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
@@ -108,7 +109,8 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 	v.expectAdmin(notHR, inproc.Denied, "replicate/primary", `{"bucket":"bkt",`+outsideKeys+`}`)
 	putRule(notHR, "200", "public/", "Enabled")
 
-	// What root has set up keeps running, but the user cannot have more of it sent.
+	// A rule that root has added keeps running, but the restricted user cannot start a resync or a
+	// verification, or add a remote.
 	putRule(v.root, "200", "", "Disabled")
 	putRule(notHR, "200", "", "Disabled")
 	v.expectAdmin(notHR, inproc.Denied, "replicate/resync", victimBucket)
@@ -120,7 +122,8 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 	require.Zero(t, v.outsideCalls.Load())
 }
 
-// A Deny binds each effect of a rule or a job, also those that need no Allow.
+// A Deny applies to each effect of a replication rule, a notification rule or a job, even to
+// effects that need no Allow.
 func TestDenyAppliesToEffectsOfRulesAndJobs(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)
@@ -152,7 +155,8 @@ func TestDenyAppliesToEffectsOfRulesAndJobs(t *testing.T) {
 	require.Equal(t, inproc.Denied, v.send(probe{target: "/theirs/page"}, testCaller{}).summary())
 }
 
-// Another primary cannot claim a new standby, although its credentials there have s3:*.
+// A new standby accepts only the primary that it was created for, even if another bucket has
+// credentials with all rights at the standby's site.
 func TestAStandbyAcceptsOnlyItsOwnPrimary(t *testing.T) {
 	t.Parallel()
 	v := startVictim(t)

@@ -10,7 +10,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestKMSAPIRespondsInJSON: clients of AWS's KMS can read why their call is refused.
+// TestKMSAPIRespondsInJSON checks that a request for the unsupported AWS KMS API gets its error in
+// JSON, which KMS clients can parse.
 func TestKMSAPIRespondsInJSON(t *testing.T) {
 	p := inproc.Start(t)
 	res, body := p.Visit(http.MethodPost, p.URL+"/", "X-Amz-Target", "TrentService.CreateKey", "Content-Type", "application/x-amz-json-1.1")

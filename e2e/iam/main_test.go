@@ -1,6 +1,9 @@
-// Package iam tests access control: IAM, STS, bucket policies, ACLs, and MinIO's admin API. The
-// tests of the access_control files run the binary, and the others a store in the test's own
-// process.
+// Package iam tests access control: IAM, STS, bucket policies, ACLs and MinIO's admin API.
+//
+// The tests that call startVictim run the real binary. The others use package inproc to run a store
+// in the test's own process. Start with TestPermissions, which lists the expected response to each
+// S3 and REST operation for each kind of caller, and TestAccessControl, which checks that no
+// operation of any API is open to unauthorized callers.
 package iam
 
 import (

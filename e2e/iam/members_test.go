@@ -11,10 +11,11 @@ import (
 	"minikv/internal/object"
 )
 
-// TestMembersOfGroupsAndPolicies: members are listed, counted and removed with their group, below
-// format level 10 and in a store that reaches it halfway.
+// TestMembersOfGroupsAndPolicies checks that group members and policy attachments are listed,
+// counted and removed correctly, both below format level 10 and in a store that reaches that level
+// while members are being added.
 func TestMembersOfGroupsAndPolicies(t *testing.T) {
-	const n = 110 // more than one change removes
+	const n = 110 // more members than one commit removes (100)
 	for _, raiseAt := range []int{-1, n / 2} {
 		x := newDenyFixtureIn(inproc.StartAtLevel(t, object.LevelSealed, nil, 0))
 		for i := range n {
@@ -46,7 +47,7 @@ func TestMembersOfGroupsAndPolicies(t *testing.T) {
 			if i%10 == 0 {
 				x.mustCall("DetachUserPolicy", name+"&PolicyArn=p2")
 			}
-			x.mustCall("DeleteUser", name) // refused if it still had the group
+			x.mustCall("DeleteUser", name) // This would fail if the user were still in the group.
 		}
 		x.mustCall("DeletePolicy", "PolicyArn=p2")
 		require.Equal(t, raiseAt >= 0, x.Meta.Layout().GetCluster().GetLevel() == object.LevelLimits)

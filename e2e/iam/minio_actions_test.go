@@ -12,9 +12,9 @@ import (
 	"minikv/gateway/identity"
 )
 
-// minioRow is a request of MinIO's admin API, and what it is answered: "" is success. The account's
-// root and a user who may do all of MinIO's actions may; others is the root of another account,
-// which finds nothing.
+// minioRow is a request for MinIO's admin API. It must succeed for the account's root and for a
+// user with admin:*. The field others is the error code for the root of another account, who cannot
+// see this account's resources. An empty code means success.
 type minioRow struct{ method, path, body, others string }
 
 const (
@@ -55,7 +55,7 @@ var minioRows = map[string]minioRow{
 	"user-info":                   {"GET", "?accessKey=uma", "", noMinIOUser},
 }
 
-// minioRestoreCalls puts back what a call has changed.
+// minioRestoreCalls maps a call of MinIO's admin API to the call and body that undo it.
 var minioRestoreCalls = map[string][2]string{
 	"delete-service-account":    {"add-service-account", `{"targetUser":"uma","accessKey":"key-of-uma","secretKey":"long-secret"}`},
 	"idp/builtin/policy/attach": {"idp/builtin/policy/detach", `{"policies":["spare"],"user":"uma"}`},
@@ -64,8 +64,9 @@ var minioRestoreCalls = map[string][2]string{
 	"remove-user":               {"add-user?accessKey=tom", `{"secretKey":"long-secret"}`},
 }
 
-// TestMinIOAdminCallPermissions asks each call of MinIO's admin API as each kind of caller. A call
-// without a row fails it: say there who may.
+// TestMinIOAdminCallPermissions sends each call of MinIO's admin API as each kind of caller. It
+// fails for a call without a row in minioRows, so add a row that specifies which callers may use
+// the call.
 func TestMinIOAdminCallPermissions(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()

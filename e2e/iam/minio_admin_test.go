@@ -18,7 +18,7 @@ import (
 	"minikv/sigv4"
 )
 
-// minioKeys are kept for the tests, since each costs time.
+// minioKeys caches the encryption key for each secret key, because deriving one is slow.
 var minioKeys sync.Map
 
 func minioKey(t testing.TB, secret string) *minioadmin.Key {
@@ -31,8 +31,9 @@ func minioKey(t testing.TB, secret string) *minioadmin.Key {
 	return k.(*minioadmin.Key)
 }
 
-// minioAdmin asks MinIO's admin API as mc does: signed for no region, and what holds secrets is
-// sealed. It gives the code of an error.
+// minioAdmin calls MinIO's admin API as mc does: it signs the request without a region, and
+// encrypts bodies that may contain secrets. It returns the error code, or "" on success. If into is
+// not nil, it receives the decoded response.
 func minioAdmin(p *inproc.Store, at string, who inproc.Caller, method, path, body string, into any) string {
 	p.T.Helper()
 	sent := []byte(body)
@@ -67,8 +68,8 @@ func minioAdmin(p *inproc.Store, at string, who inproc.Caller, method, path, bod
 	return ""
 }
 
-// TestMinIOAdmin: users, groups, policies and keys that `mc admin` makes are those of IAM, and what
-// is changed counts at once.
+// TestMinIOAdmin checks that the users, groups, policies and access keys of `mc admin` are the same
+// as those of IAM, and that changes take effect immediately.
 func TestMinIOAdmin(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -106,14 +107,15 @@ func TestMinIOAdmin(t *testing.T) {
 	can("403", alice)
 	alice.Secret = "alice-secret2"
 	can("200", alice)
-	do("", "PUT", "add-user?accessKey=alice", `{"secretKey":"alice-secret2","status":"enabled"}`) // as start scripts do each time
+	do("", "PUT", "add-user?accessKey=alice", `{"secretKey":"alice-secret2","status":"enabled"}`) // Startup scripts repeat this call on every run.
 	can("200", alice)
 	do("", "POST", "idp/builtin/policy/detach", `{"policies":["readonly"],"user":"alice"}`)
 	can(inproc.Denied, alice)
 
 	do("MalformedPolicy", "PUT", "add-canned-policy?name=get", `{"Version":`)
 	do("", "PUT", "add-canned-policy?name=get", inproc.Allows("s3:GetObject", "arn:aws:s3:::*"))
-	// mc find sees metadata and tags only of what its user may read.
+	// A listing with metadata, as `mc find` requests it, includes the metadata only of objects that
+	// the caller may read.
 	do("", "PUT", "add-canned-policy?name=list", inproc.Allows("s3:ListBucket", "arn:aws:s3:::bucket"))
 	do("", "POST", "idp/builtin/policy/attach", `{"policies":["list"],"user":"alice"}`)
 	for who, sees := range map[inproc.Caller]bool{root: true, alice: false} {
@@ -194,8 +196,8 @@ func TestMinIOAdmin(t *testing.T) {
 	do("MethodNotAllowed", "GET", "remove-user?accessKey=alice", "")
 }
 
-// TestMinIOAdminRights: who may do what by MinIO's API is decided by its actions and those of IAM,
-// and nobody gets at the keys of root.
+// TestMinIOAdminRights checks that both MinIO's admin actions and IAM actions control access to
+// MinIO's admin API, and that no user can read or change the access keys of root.
 func TestMinIOAdminRights(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root

@@ -15,8 +15,8 @@ func sendArchive(p *inproc.Store, who inproc.Caller, method, path string, body [
 	return c.Do(p.T.Context(), minioadmin.Call{Method: method, Path: path, Body: body}, into)
 }
 
-// TestArchiveImportGrantsNoExtraRights: what this store saved means the same when it takes it back,
-// and nobody becomes root by an archive.
+// TestArchiveImportGrantsNoExtraRights checks that exported identities have the same rights after
+// an import, and that an archive cannot give root's rights to the access key of another user.
 func TestArchiveImportGrantsNoExtraRights(t *testing.T) {
 	p, other := inproc.Start(t), inproc.Start(t)
 	root := inproc.Root
@@ -33,7 +33,8 @@ func TestArchiveImportGrantsNoExtraRights(t *testing.T) {
 	type taken struct {
 		Taken []struct{ Kind, Name, Why string }
 	}
-	for _, to := range []*inproc.Store{p, other} { // where they are removed, and where they never were
+	// Import into the store from which the users were deleted, and into one that never had them.
+	for _, to := range []*inproc.Store{p, other} {
 		c, b := to.Bucket()
 		_ = c
 		x := &inproc.Sender{Store: to, T: t}
@@ -76,8 +77,8 @@ func TestArchiveImportGrantsNoExtraRights(t *testing.T) {
 	require.Equal(t, "200", x.Send(p.URL, inproc.Caller{Name: "", Key: "roots-key", Secret: "former-secret"}, "GET", "/", ""))
 }
 
-// TestReusedRootAccessKeyHasNoRootRights: who gets a key that root had, with its secret, is not
-// root anywhere.
+// TestReusedRootAccessKeyHasNoRootRights checks that a user cannot export archives with an access
+// key and secret that previously belonged to root.
 func TestReusedRootAccessKeyHasNoRootRights(t *testing.T) {
 	p := inproc.Start(t)
 	root, bot := inproc.Root, inproc.Caller{Name: "bot", Key: "bot", Secret: "bots-secret"}
@@ -92,8 +93,8 @@ func TestReusedRootAccessKeyHasNoRootRights(t *testing.T) {
 	}
 }
 
-// TestBucketArchives: each bucket gets its own settings, closed ones stay closed, and names are
-// checked.
+// TestBucketArchives checks that an import of bucket metadata gives each bucket its own settings,
+// including its public access block, and refuses invalid bucket names.
 func TestBucketArchives(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -108,7 +109,9 @@ func TestBucketArchives(t *testing.T) {
 	require.NoError(t, sendArchive(p, root, "GET", "export-bucket-metadata", nil, &saved))
 	require.ErrorContains(t, sendArchive(p, root, "PUT", "import-bucket-metadata?bucket=third", saved, nil), "2 buckets")
 	require.Equal(t, "204", x.Send(p.URL, root, "DELETE", "/first", ""))
-	for range 5 { // in whichever order the files come
+	// Repeat the import, because the result must not depend on the order in which the archive's files
+	// are processed.
+	for range 5 {
 		require.NoError(t, sendArchive(p, root, "PUT", "import-bucket-metadata?bucket=first", saved, nil))
 		_, tags := x.Do(p.URL, root, "GET", "/first?tagging", "")
 		require.Contains(t, string(tags), "<Value>first</Value>")
@@ -125,8 +128,8 @@ func TestBucketArchives(t *testing.T) {
 	require.NotContains(t, string(all), "My_Bucket")
 }
 
-// TestImportRenamesMinIOReadonlyPolicy comes over beside the policy that is called so here, which
-// allows to list, too.
+// TestImportRenamesMinIOReadonlyPolicy checks that MinIO's readonly policy is imported as
+// minio-readonly, because minikv's built-in policy named readonly also allows listing.
 func TestImportRenamesMinIOReadonlyPolicy(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root

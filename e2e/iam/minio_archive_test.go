@@ -10,8 +10,9 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// TestMinIOArchives: what `mc admin cluster` saves makes the same again. Only the store's root may
-// do it, by a key that nothing limits.
+// TestMinIOArchives checks that importing an export of `mc admin cluster` restores a deleted user
+// and its rights. Only the store's root may export and import, and only with an access key that has
+// no policy.
 func TestMinIOArchives(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()

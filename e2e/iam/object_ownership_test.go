@@ -13,13 +13,14 @@ import (
 
 const bucketOwnerFull = "bucket-owner-full-control"
 
-// otherAccountWritePolicy is a policy by which the account of askers[1] may write into bkt and list
-// it.
+// otherAccountWritePolicy is a bucket policy that lets the account of inproc.Callers[1] write to
+// bkt and list it.
 const otherAccountWritePolicy = `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"333333333333"},
 	"Action":["s3:PutObject","s3:ListBucket","s3:ListBucketVersions"],"Resource":["arn:aws:s3:::bkt","arn:aws:s3:::bkt/*"]}]}`
 
-// TestObjectOwnership: ownership x way to write x ACL: who owns what another account writes, what
-// both may do with it, and what listings say.
+// TestObjectOwnership writes objects as another account, with every combination of object
+// ownership, write operation and ACL. It checks which account owns each object, which accounts may
+// read it, and which owner the listings show.
 func TestObjectOwnership(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, writer := inproc.Callers[0], inproc.Callers[1]
@@ -36,7 +37,7 @@ func TestObjectOwnership(t *testing.T) {
 		"parts": func(acl ...string) string {
 			return x.CompleteUpload(writer, "/bkt/parts", x.BeginUpload(writer, "/bkt/parts", acl...))
 		},
-		"k": func(acl ...string) string { // a form
+		"k": func(acl ...string) string { // A form upload always writes the key k.
 			if len(acl) > 0 {
 				acl[0] = "acl"
 			}
@@ -50,7 +51,7 @@ func TestObjectOwnership(t *testing.T) {
 	for _, o := range []string{"", "BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"} {
 		x.SetOwnership("/bkt", o)
 		for _, acl := range []string{"", bucketOwnerFull} {
-			var owners []string // of the keys, in order
+			var owners []string // the expected owner of each key, in listing order
 			for _, key := range []string{"batch", "copy", "k", "parts", "put", "rest"} {
 				var header []string
 				rest := key == "batch" || key == "rest"
@@ -94,7 +95,7 @@ func TestObjectOwnership(t *testing.T) {
 			}
 		}
 	}
-	// What he wrote is his unless the bucket has BucketOwnerEnforced.
+	// An existing object belongs to its writer, except while the bucket has BucketOwnerEnforced.
 	for _, o := range []string{"BucketOwnerEnforced", "ObjectWriter", ""} {
 		x.SetOwnership("/bkt", o)
 		want := map[bool]string{true: "200", false: inproc.Denied}
@@ -103,8 +104,8 @@ func TestObjectOwnership(t *testing.T) {
 	}
 }
 
-// TestAccessToObjectsOfAnotherAccount: what else its owner, the bucket's owner and everybody may do
-// with an object that another account owns.
+// TestAccessToObjectsOfAnotherAccount checks what the object's owner, the bucket's owner and
+// anonymous callers may do with an object that does not belong to the bucket's owner.
 func TestAccessToObjectsOfAnotherAccount(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, writer, anonymous := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2]
@@ -122,10 +123,12 @@ func TestAccessToObjectsOfAnotherAccount(t *testing.T) {
 	want("204", owner, "PUT", "/bkt?policy", everybody)
 	want("200", writer, "PUT", "/bkt/his", "text")
 	want("200", anonymous, "GET", "/bkt/k", "")
-	want(inproc.Denied, anonymous, "GET", "/bkt/his", "") // a policy opens what is the bucket owner's
+	// A bucket policy grants access only to objects that the bucket's owner owns.
+	want(inproc.Denied, anonymous, "GET", "/bkt/his", "")
 	want("200", writer, "HEAD", "/bkt/his", "")
 
-	// The bucket's owner can't read it in another way, either.
+	// The bucket's owner cannot read the object through a copy, a rename, an ACL change or the REST
+	// API either.
 	for _, directive := range []string{"COPY", "REPLACE"} {
 		want(inproc.Denied, owner, "PUT", "/bkt/copy", "", "x-amz-copy-source", "/bkt/his", "x-amz-metadata-directive", directive)
 	}
@@ -142,7 +145,8 @@ func TestAccessToObjectsOfAnotherAccount(t *testing.T) {
 	want("200", writer, "PUT", "/his", "")
 	want("200", writer, "PUT", "/his/copy", "", "x-amz-copy-source", "/bkt/his")
 
-	// Its owner opens it, and writes its ACL; a Deny of the bucket's owner binds him.
+	// The object's owner can grant access with an ACL, but is still subject to a Deny in the bucket
+	// policy.
 	want("200", writer, "PUT", "/bkt/his?acl", "", "x-amz-acl", "bucket-owner-read")
 	want("200", owner, "GET", "/bkt/his", "")
 	want(inproc.Denied, owner, "GET", "/bkt/his?acl", "")
@@ -154,7 +158,8 @@ func TestAccessToObjectsOfAnotherAccount(t *testing.T) {
 	want("204", owner, "PUT", "/bkt?policy", otherAccountWritePolicy)
 	want("204", owner, "DELETE", "/bkt/his", "")
 
-	// Who began an upload sees to it, whoever will own the object.
+	// The account that started an upload may list and abort it, regardless of which account will own
+	// the object.
 	for _, o := range []string{"ObjectWriter", "BucketOwnerPreferred"} {
 		x.SetOwnership("/bkt", o)
 		id := x.BeginUpload(writer, "/bkt/up", "x-amz-acl", bucketOwnerFull)
@@ -169,7 +174,7 @@ func TestAccessToObjectsOfAnotherAccount(t *testing.T) {
 		want(inproc.Denied, writer, "DELETE", "/bkt/up?uploadId="+id, "")
 	}
 
-	// Nobody's object is the bucket owner's.
+	// An object that an anonymous caller wrote belongs to the bucket's owner.
 	want("200", owner, "PUT", "/open?acl", "", "x-amz-acl", "public-read-write")
 	want("200", anonymous, "PUT", "/open/k", "text")
 	want("200", owner, "GET", "/open/k", "")

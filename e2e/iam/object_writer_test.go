@@ -13,13 +13,15 @@ import (
 	"minikv/internal/object"
 )
 
-// publicWritePolicy is a policy by which everybody may write into bkt; more are further statements.
+// publicWritePolicy returns a bucket policy that lets anyone write to bkt. The string more holds
+// additional statements, each preceded by a comma.
 func publicWritePolicy(more string) string {
 	return `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::bkt/*"}` + more + `]}`
 }
 
-// TestNewBucketsAreObjectWriter: without ownership controls, another account owns what it writes,
-// whether an ACL or a policy lets it in, and the bucket's owner can delete it or take it over.
+// TestNewBucketsAreObjectWriter checks that in a bucket without ownership controls, another account
+// owns the objects that it writes, whether an ACL or a policy allowed the write. The bucket's owner
+// can still delete them or take them over.
 func TestNewBucketsAreObjectWriter(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, writer, anonymous, root := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2], inproc.Callers[3]
@@ -36,7 +38,8 @@ func TestNewBucketsAreObjectWriter(t *testing.T) {
 		x.Expect(inproc.Denied, owner, "GET", b+"/private?acl", "")
 		x.Expect(inproc.Denied, root, "GET", b+"/private", "")
 
-		// Closing the bucket does not hand the objects to its owner; BucketOwnerEnforced does.
+		// Making the bucket private does not transfer the objects to the bucket's owner, but
+		// BucketOwnerEnforced does.
 		x.Expect("200", owner, "PUT", b+"?acl", "", "x-amz-acl", "private")
 		x.Expect("204", owner, "DELETE", b+"?policy", "")
 		x.Expect(inproc.Denied, owner, "GET", b+"/private", "")
@@ -54,8 +57,8 @@ func TestNewBucketsAreObjectWriter(t *testing.T) {
 	}
 }
 
-// TestAnonymousWritesWithACL: an anonymous writer may choose the ACL, and the bucket's owner still
-// owns the object. A Deny and the public access block refuse the ACL.
+// TestAnonymousWritesWithACL checks that an anonymous writer may set the ACL, while the bucket's
+// owner still owns the object. A Deny or a public access block refuses the ACL.
 func TestAnonymousWritesWithACL(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, anonymous := inproc.Callers[0], inproc.Callers[2]
@@ -91,8 +94,9 @@ func TestAnonymousWritesWithACL(t *testing.T) {
 	require.Equal(t, inproc.Denied, form("public-read"))
 }
 
-// TestLevel9BucketsKeepAccessAfterUpgrade: raising the format level changes nobody's access to an
-// existing bucket, and no request that a store of level 9 serves raises it.
+// TestLevel9BucketsKeepAccessAfterUpgrade checks that raising the format level from 9 does not
+// change access to an existing bucket, and that the requests do not raise the level as a side
+// effect.
 func TestLevel9BucketsKeepAccessAfterUpgrade(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.StartAtLevel(t, object.LevelSealed, nil, 0), T: t}
 	owner, writer, anonymous := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2]
@@ -133,7 +137,8 @@ func TestLevel9BucketsKeepAccessAfterUpgrade(t *testing.T) {
 	x.Expect("200", writer, "PUT", "/new/k", "text", "x-amz-acl", "public-read")
 }
 
-// TestUploadInitiator: both listings name the account, user or session that started an upload.
+// TestUploadInitiator checks that ListParts and ListMultipartUploads name the account, user or
+// session that started an upload.
 func TestUploadInitiator(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner := inproc.Callers[0]

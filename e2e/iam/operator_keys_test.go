@@ -8,8 +8,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestAdditionalRootKeysLoseRightsImmediately: a further key of the store's root operates the store
-// until it is removed or limited, also where nothing else reads the metadata.
+// TestAdditionalRootKeysLoseRightsImmediately checks that an additional access key of the store's
+// root loses its administrative rights as soon as it is deleted or given a policy, even for
+// requests that do not otherwise read the metadata.
 func TestAdditionalRootKeysLoseRightsImmediately(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root

@@ -16,16 +16,19 @@ import (
 	"minikv/gateway/s3"
 )
 
-// wantResponses are what callers get: a status, with the code of an error. A user of the owner's
-// account whose policy allows all, and a session of that user, get what the owner gets.
+// wantResponses holds the expected response for each kind of caller: an HTTP status, followed by
+// the code if it is an error. A user with all rights in the owner's account, and a session of that
+// user, must get the same response as the owner.
 type wantResponses struct{ owner, other, anonymous, root string }
 
-// ownerOnly answers the owner of the bucket only. Root is another account here.
+// ownerOnly returns the responses of an S3 operation that only the bucket's owner may use. The
+// store's root is denied like any other account.
 func ownerOnly(owner string) wantResponses {
 	return wantResponses{owner, inproc.Denied, inproc.Denied, inproc.Denied}
 }
 
-// notImplemented is not implemented, whoever asks; only strangers are told less.
+// notImplemented holds the responses of an unsupported operation: 501 for every authenticated
+// caller, and 403 for an anonymous one.
 var notImplemented = wantResponses{inproc.Unsupported, inproc.Unsupported, inproc.Denied, inproc.Unsupported}
 
 // s3Permissions has a row for each operation of gateway/s3's table.
@@ -152,7 +155,7 @@ var restPermissions = map[string]wantResponses{
 	"HEAD /health/live":           openToAll,
 	"GET /health/ready":           openToAll,
 	"HEAD /health/ready":          openToAll,
-	"GET /metrics":                openToAll, // from this machine
+	"GET /metrics":                openToAll, // only from loopback
 	"HEAD /metrics":               openToAll,
 	"GET /admin/status":           rootOnly("200"),
 	"HEAD /admin/status":          rootOnly("200"),
@@ -174,8 +177,8 @@ var restPermissions = map[string]wantResponses{
 	"DELETE /{key}":               restOwnerOnly("204"),
 }
 
-// restVariants are requests that one route takes and that do different things: one after the other,
-// so that the refusal of one does not hide that another is done.
+// restVariants lists the different queries or bodies that one REST route accepts. Each is sent in
+// its own request, so that the refusal of one cannot hide that another is allowed.
 var restVariants = map[string][]string{
 	"GET /range":                  {"?include_values=true", "?versions=true"},
 	"GET /watch":                  {"?follow=false"},
@@ -189,18 +192,22 @@ var restVariants = map[string][]string{
 	"DELETE /{key}": {"", "?version=null"},
 }
 
-// openToAll answers all, operators root only, and signed the owner of the bucket only.
+// openToAll holds the responses of a REST route that needs no credentials.
 var openToAll = wantResponses{"200", "200", "200", "200"}
 
+// rootOnly returns the responses of a REST route that only the store's root may use.
 func rootOnly(root string) wantResponses {
 	return wantResponses{inproc.Denied, inproc.Denied, inproc.Unsigned, root}
 }
+
+// restOwnerOnly returns the responses of a REST route that only the bucket's owner may use.
 func restOwnerOnly(owner string) wantResponses {
 	return wantResponses{owner, inproc.Denied, inproc.Unsigned, inproc.Denied}
 }
 
-// TestPermissions asks each operation of S3 and each route of the REST API as each kind of caller.
-// An operation without a row fails it: say there who may do it.
+// TestPermissions sends each S3 operation and each REST route as each kind of caller. It fails for
+// an operation without a row in s3Permissions or restPermissions, so add a row that specifies which
+// callers may use it.
 func TestPermissions(t *testing.T) {
 	p := inproc.Start(t, func(c *gateway.Options) { c.Websites = []string{"web.test"} })
 	x := &inproc.Sender{Store: p, T: t}
@@ -213,7 +220,7 @@ func TestPermissions(t *testing.T) {
 		want, known := s3Permissions[op.Name]
 		require.True(t, known, "%s has no row", op.Name)
 		checkAllCallers(x, op.Name, want, func(who inproc.Caller) string { return x.SendOperation(&op, who) })
-		if op.Name != "PostObject" { // which has its signature in the form
+		if op.Name != "PostObject" { // A form upload cannot be presigned: its signature is in the form.
 			x.Presigns = true
 			checkAllCallers(x, op.Name+" by URL", want, func(who inproc.Caller) string { return x.SendOperation(&op, who) })
 			x.Presigns = false
@@ -245,7 +252,8 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-// checkWebsite asks for a private object at its bucket's website, where everybody is anonymous.
+// checkWebsite requests a private object from its bucket's website endpoint, which treats every
+// caller as anonymous.
 func checkWebsite(x *inproc.Sender) {
 	op := inproc.FindOperation("PutBucketWebsite")
 	require.Equal(x.T, "200", x.SendOperation(op, inproc.Callers[0]))
@@ -259,15 +267,19 @@ func checkWebsite(x *inproc.Sender) {
 	}
 }
 
-// checkAllCallers asks as each caller. What is refused changes nothing.
+// checkAllCallers sends a request as each kind of caller and compares the responses with want. It
+// also checks that a refused request leaves the object unchanged.
 func checkAllCallers(x *inproc.Sender, name string, want wantResponses, send func(who inproc.Caller) string) {
 	for i, expected := range []string{want.owner, want.other, want.anonymous, want.root, want.owner, want.owner} {
 		who := append(inproc.Callers[:len(inproc.Callers):len(inproc.Callers)], x.User, x.Session)[i]
 		if x.Presigns && who.Key == "" || who == x.Session && (strings.HasSuffix(name, " /") || name == "sts/GetSessionToken") {
-			continue // there is nothing to sign; who signs for the REST API's root looks for S3; and no session gets another
+			// Skip the combinations that do not apply. An anonymous caller cannot presign, a SigV4 request
+			// for "/" on the REST port is taken for a misdirected S3 request, and a session cannot get
+			// another session token.
+			continue
 		}
 		got := send(who)
-		if strings.HasPrefix(name, "HEAD ") { // which has no body to name the error
+		if strings.HasPrefix(name, "HEAD ") { // A HEAD response has no body with an error code.
 			expected, _, _ = strings.Cut(expected, " ")
 		}
 		assert.Equal(x.T, expected, got, "%s as %s", name, who.Name)
@@ -283,11 +295,11 @@ func checkAllCallers(x *inproc.Sender, name string, want wantResponses, send fun
 	}
 }
 
-// destructiveNames are names of operations and routes after which the object or the upload is
-// another.
+// destructiveNames matches the operations and routes that can change the test's object, upload or
+// bucket, so that the fixture must be reset.
 var destructiveNames = regexp.MustCompile(`^(Abort|Copy|Rename|Post|(Put|Delete)Objects?\b|DeleteBucket\b|PUT|POST|DELETE)`)
 
-// sendRoute sends the simplest request that takes the route.
+// sendRoute sends the simplest request that matches a REST route.
 func sendRoute(x *inproc.Sender, method, path, variant string, who inproc.Caller) string {
 	path = strings.NewReplacer("{key}", "k", "{operation}", "none", "{profile}", "none").Replace(path)
 	if path == "/batch" || strings.HasPrefix(path, "/admin/v1/objects/") {

@@ -12,7 +12,8 @@ import (
 	"minikv/gateway/s3"
 )
 
-// TestPolicyHasNoGaps sets policies that deny the owner something, and looks for other ways to it.
+// TestPolicyHasNoGaps denies the bucket's owner an action, and checks that no other S3 or REST
+// request achieves the same effect.
 func TestPolicyHasNoGaps(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
@@ -136,14 +137,16 @@ func TestPolicyHasNoGaps(t *testing.T) {
 	}
 }
 
-// TestBucketPolicyControlsEachOperation: a policy can deny each operation to the owner, and allow
-// it to another, by the action that the table of operations has for it.
+// TestBucketPolicyControlsEachOperation checks that a bucket policy can deny each S3 operation to
+// the owner and allow it to another account, using the action that the operation table lists for
+// it.
 func TestBucketPolicyControlsEachOperation(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()
 	owner, other := inproc.Callers[0], inproc.Callers[1]
-	more := map[string]bool{"CopyObject": true, "UploadPartCopy": true, "RenameObject": true, "GetObjectAttributes": true} // to read takes another
+	// These operations also read an object, which needs a second permission.
+	more := map[string]bool{"CopyObject": true, "UploadPartCopy": true, "RenameObject": true, "GetObjectAttributes": true}
 	for _, op := range s3.Operations() {
 		if op.Action == "" || op.Level == s3.LevelService || op.Name == "CreateBucket" || op.Query == "policy" { // see TestAccessToBucketPolicy
 			continue
@@ -160,21 +163,22 @@ func TestBucketPolicyControlsEachOperation(t *testing.T) {
 			x.Reset()
 			return got
 		}
-		if op.Name != "DeleteObjects" { // which answers for each key
+		if op.Name != "DeleteObjects" { // DeleteObjects returns 200 with an error for each key.
 			require.Equal(t, inproc.Denied, as("Deny", owner), op.Name)
 		}
 		want := s3Permissions[op.Name].owner
 		if more[op.Name] {
 			want = inproc.Denied
 		}
-		if op.Name != "GetBucketPolicyStatus" { // there is a policy now
+		if op.Name != "GetBucketPolicyStatus" { // The expected 404 does not apply while the bucket has a policy.
 			require.Equal(t, want, as("Allow", other), op.Name)
 		}
 	}
 }
 
-// TestAccessToBucketPolicy: a bucket's policy rules who of the owner's account may read and change
-// it. The account's root always may, and no other account.
+// TestAccessToBucketPolicy checks that a bucket policy controls which users of the owner's account
+// may read and change the policy itself. The account's root always may, and other accounts never
+// may.
 func TestAccessToBucketPolicy(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
@@ -203,7 +207,8 @@ func TestAccessToBucketPolicy(t *testing.T) {
 	require.Equal(t, "400 InvalidArgument", x.Send(x.URL, owner, "PUT", "/bkt?policy", "{}", "x-amz-confirm-remove-self-bucket-access", "x"))
 }
 
-// TestLocationConstraintCondition: a policy can say for which regions buckets are made.
+// TestLocationConstraintCondition checks that a policy can restrict the regions in which a user
+// creates buckets.
 func TestLocationConstraintCondition(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
@@ -217,8 +222,8 @@ func TestLocationConstraintCondition(t *testing.T) {
 	require.Equal(t, inproc.Denied, x.Send(p.URL, ann, "PUT", "/anywhere", ""))
 }
 
-// TestBucketConfigChecksOwnerAndDigestHeaders: what a request says of the bucket's owner and of its
-// body counts for each operation on a bucket's configuration.
+// TestBucketConfigChecksOwnerAndDigestHeaders checks that each operation on a bucket's
+// configuration verifies x-amz-expected-bucket-owner and the checksums of its body.
 func TestBucketConfigChecksOwnerAndDigestHeaders(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}

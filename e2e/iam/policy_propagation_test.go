@@ -13,8 +13,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestPolicyChangeAppliesAtOtherGateways: what begins after a policy was changed at one gateway
-// goes by it at another, which remembers buckets and policies.
+// TestPolicyChangeAppliesAtOtherGateways checks that a request that starts after a policy change
+// obeys the new policy, even at another gateway that has cached the bucket and its policy.
 func TestPolicyChangeAppliesAtOtherGateways(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
@@ -23,7 +23,9 @@ func TestPolicyChangeAppliesAtOtherGateways(t *testing.T) {
 
 	owner := inproc.Callers[0]
 	deny := `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::bkt/*"}}`
-	var phase atomic.Int64 // of four: allowed, changing, denied, changing
+	// phase modulo 4 is the state of the policy: allowing, changing, denying, changing. A negative
+	// value stops the clients.
+	var phase atomic.Int64
 	var wg sync.WaitGroup
 	for _, r := range [][]string{{"GET", "/bkt/k"}, {"PUT", "/bkt/new"}, {"PUT", "/bkt/copy", "x-amz-copy-source", "/bkt/k"}} {
 		wg.Go(func() {
@@ -57,8 +59,8 @@ func TestPolicyChangeAppliesAtOtherGateways(t *testing.T) {
 	wg.Wait()
 }
 
-// TestRelaxedRulesApplyAtOtherGateways: what a bucket takes since a moment ago another gateway does
-// not refuse.
+// TestRelaxedRulesApplyAtOtherGateways checks that a gateway with a stale cached bucket does not
+// refuse a request that the bucket's new configuration allows.
 func TestRelaxedRulesApplyAtOtherGateways(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
@@ -77,7 +79,7 @@ func TestRelaxedRulesApplyAtOtherGateways(t *testing.T) {
 		{"policy", fmt.Sprintf(policy, ""), fmt.Sprintf(policy, `"s3:PutObjectTagging",`), other, []string{"x-amz-tagging", "a=b"}},
 	} {
 		for _, r := range [][]string{{"PUT", "/bkt/new"}, {"POST", "/bkt/new?uploads"}, {"PUT", "/bkt/new", "x-amz-copy-source", "/bkt/k", "x-amz-tagging-directive", "REPLACE"}} {
-			if c.who != owner && len(r) > 2 { // who may not read the source
+			if c.who != owner && len(r) > 2 { // The other account may not read the source of the copy.
 				continue
 			}
 			require.Contains(t, []string{"200", "204"}, x.Send(p.URL, owner, "PUT", "/bkt?"+c.query, c.refuses))

@@ -15,8 +15,8 @@ import (
 	"minikv/gateway/iam"
 )
 
-// TestNoPrivilegeEscalation: what is limited, removed or somebody else's gives nobody more than its
-// owner meant.
+// TestNoPrivilegeEscalation checks that callers cannot gain rights through restricted keys,
+// sessions, reused names, letter case or the resources of other accounts.
 func TestNoPrivilegeEscalation(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -175,8 +175,8 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 	})
 }
 
-// TestAccountIsDeletedOnlyExplicitlyAndEmpty: an account is removed on purpose only, and only when
-// it has nothing.
+// TestAccountIsDeletedOnlyExplicitlyAndEmpty checks that user actions without a user name do not
+// apply to the account's root, and that DeleteAccount succeeds only if the account has no buckets.
 func TestAccountIsDeletedOnlyExplicitlyAndEmpty(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -199,7 +199,7 @@ func TestAccountIsDeletedOnlyExplicitlyAndEmpty(t *testing.T) {
 	require.Equal(t, "DeleteConflict", p.IAM(root, nil, "DeleteAccount", "AccountName", "acme"))
 	require.Equal(t, "204", x.Send(p.URL, acme, "DELETE", "/hers", ""))
 
-	for range 20 { // buckets are made while the account goes
+	for range 20 { // Race CreateBucket against DeleteAccount.
 		var wg sync.WaitGroup
 		made := "204"
 		wg.Go(func() { made = x.Send(p.URL, acme, "PUT", "/hers", "") })
@@ -214,14 +214,14 @@ func TestAccountIsDeletedOnlyExplicitlyAndEmpty(t *testing.T) {
 	}
 }
 
-// TestConcurrentUserCreationAndLargeGroupDeletion: many change an account at once, and who has much
-// goes with all of it.
+// TestConcurrentUserCreationAndLargeGroupDeletion creates many users concurrently, and checks that
+// the forced deletion of a large group removes every membership.
 func TestConcurrentUserCreationAndLargeGroupDeletion(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
 	require.Empty(t, p.IAM(root, nil, "CreateUser", "UserName", "u"))
 	var wg sync.WaitGroup
-	for i := range 101 { // one more than goes at once
+	for i := range 101 { // one more member than a single commit removes
 		wg.Go(func() {
 			name := "u" + strconv.Itoa(i)
 			assert.Empty(t, p.IAM(root, nil, "CreateUser", "UserName", name))
@@ -241,7 +241,8 @@ func TestConcurrentUserCreationAndLargeGroupDeletion(t *testing.T) {
 	}
 }
 
-// newAccessKey makes a key, with parameters as name and value.
+// newAccessKey calls CreateAccessKey and returns the new key as a caller. params alternates names
+// and values.
 func newAccessKey(p *inproc.Store, of inproc.Caller, params ...string) inproc.Caller {
 	p.T.Helper()
 	var made struct {

@@ -10,9 +10,10 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestReplayTerraformIdentity sends what the AWS provider of Terraform sends for aws_iam_user,
-// _group, _group_membership, _policy, _role, _access_key, _user_policy_attachment and _user_policy:
-// create, read, change and destroy. Each read has what was written, so that the next plan is empty.
+// TestReplayTerraformIdentity sends the requests with which Terraform's AWS provider creates,
+// reads, updates and destroys aws_iam_user, _group, _group_membership, _policy, _role, _access_key,
+// _user_policy_attachment and _user_policy. Each read must return what was written, so that the
+// next plan is empty.
 func TestReplayTerraformIdentity(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -22,7 +23,8 @@ func TestReplayTerraformIdentity(t *testing.T) {
 	arn := "arn:aws:iam::111111111111:policy/p"
 	const managed = "PolicyArn=arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
 	key := ""
-	for _, step := range []struct{ verb, query, has string }{ // has: what the answer has, or the code of an error
+	// The field has is a substring of the expected response, or the expected error code.
+	for _, step := range []struct{ verb, query, has string }{
 		{"CreateUser", "UserName=u&Path=/tf/&Tags.member.1.Key=env&Tags.member.1.Value=a b", "<Arn>arn:aws:iam::111111111111:user/tf/u</Arn>"},
 		{"GetUser", "UserName=u", "<Path>/tf/</Path>"},
 		{"GetUser", "UserName=u", "<Tags><member><Key>env</Key><Value>a b</Value></member></Tags>"},
@@ -74,7 +76,7 @@ func TestReplayTerraformIdentity(t *testing.T) {
 		{"RemoveUserFromGroup", "GroupName=g&UserName=u", ""},
 		{"DeleteGroup", "GroupName=g", ""},
 		{"DeleteAccessKey", "UserName=u&AccessKeyId=KEY", ""},
-		{"ListSSHPublicKeys", "UserName=u", "<SSHPublicKeys></SSHPublicKeys>"}, // for force_destroy
+		{"ListSSHPublicKeys", "UserName=u", "<SSHPublicKeys></SSHPublicKeys>"}, // The provider sends these for force_destroy.
 		{"ListVirtualMFADevices", "AssignmentStatus=Assigned", "<VirtualMFADevices></VirtualMFADevices>"},
 		{"ListMFADevices", "UserName=u", "<MFADevices></MFADevices>"},
 		{"DeleteLoginProfile", "UserName=u", noEntity},

@@ -11,8 +11,9 @@ import (
 	"minikv/gateway/identity"
 )
 
-// actionPermissions has a row for each verb below /admin/v1/: a request, and what it is answered.
-// Those of IAM stand in iamRows; these show that REST asks the same rules.
+// actionPermissions has a request and the expected responses for each identity action under
+// /admin/v1/. The IAM actions are covered by iamRows, so only a few are repeated here, to show that
+// the REST API applies the same rules.
 var actionPermissions = map[string]struct {
 	request string
 	wantResponses
@@ -39,22 +40,25 @@ var actionPermissions = map[string]struct {
 	"usage/PutQuota":                {`{"BucketName":"bkt","Bytes":1000000000}`, wantResponses{"200", inproc.Denied, inproc.Unsigned, "200"}},
 }
 
-// anyAccount who signs is answered for the own account.
+// anyAccount returns the responses of an action that every authenticated caller may use on its own
+// account.
 func anyAccount(all string) wantResponses { return wantResponses{all, all, inproc.Unsigned, all} }
 
-// ownAccountOnly answers who finds the thing in the own account.
+// ownAccountOnly returns the responses of an action on a resource of the owner's account, which
+// other accounts cannot see.
 func ownAccountOnly(owner string) wantResponses {
 	return wantResponses{owner, "404 NoSuchEntity", inproc.Unsigned, "404 NoSuchEntity"}
 }
 
-// createActionEntities makes what the rows name.
+// createActionEntities creates the role and the KMS key that the requests in actionPermissions
+// refer to.
 func createActionEntities(x *inproc.Sender) {
 	trust := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"222222222222"}}}`
 	require.Empty(x.T, x.IAM(inproc.Callers[0], nil, "CreateRole", "RoleName", "hers", "AssumeRolePolicyDocument", trust))
 	require.Equal(x.T, "200", x.Send(x.REST, inproc.Callers[0], "POST", "/admin/v1/kms/CreateKey", `{"Name":"hers"}`))
 }
 
-// checkActions asks each verb of a service as each caller.
+// checkActions calls each action of a service over the REST API as each kind of caller.
 func checkActions(x *inproc.Sender, service string) {
 	made := 0
 	for _, verb := range identity.Names(service) {

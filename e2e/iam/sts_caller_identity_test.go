@@ -17,7 +17,8 @@ import (
 	"minikv/sigv4"
 )
 
-// TestCallerIdentity: who signs for STS, as Terraform does first of all, hears who he is.
+// TestCallerIdentity checks GetCallerIdentity, which is Terraform's first request, and the errors
+// for bad signatures and unsupported actions.
 func TestCallerIdentity(t *testing.T) {
 	p := inproc.Start(t)
 	ask := func(service, secret, body, sent string) (int, string) {
@@ -56,8 +57,8 @@ func TestCallerIdentity(t *testing.T) {
 	}
 }
 
-// TestIAMRefusesUnsignedPayload: what a request asks of IAM is in its body, so that its signature
-// covers that.
+// TestIAMRefusesUnsignedPayload checks that an IAM request with UNSIGNED-PAYLOAD is refused. The
+// action and its parameters are in the body, so the signature must cover the body.
 func TestIAMRefusesUnsignedPayload(t *testing.T) {
 	p := inproc.Start(t)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, p.URL+"/", strings.NewReader("Action=ListUsers"))

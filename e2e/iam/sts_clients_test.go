@@ -19,8 +19,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestSDKCredentialProviders: AWS's and MinIO's SDKs get credentials for a while by themselves, and
-// use them.
+// TestSDKCredentialProviders checks that the credential providers of the AWS SDK and minio-go
+// obtain working temporary credentials from STS.
 func TestSDKCredentialProviders(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root

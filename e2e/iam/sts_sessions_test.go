@@ -10,8 +10,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestSessionsInPolicies: the policy of a bucket may name the session, its role, or the account,
-// and conditions see when the token was issued.
+// TestSessionsInPolicies checks that a bucket policy can name a session, its role or its account as
+// the principal, and that conditions see when the token was issued.
 func TestSessionsInPolicies(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -33,7 +33,7 @@ func TestSessionsInPolicies(t *testing.T) {
 	hour := func(d time.Duration) string { return time.Now().Add(d).UTC().Format(time.RFC3339) }
 	for _, c := range []struct {
 		effect, who, condition string
-		own                    string // what the role's own policy allows
+		own                    string // the action that the role's own policy allows
 		s1, s2, limited        bool
 	}{
 		{"Allow", session, ``, none, true, false, true},
@@ -63,8 +63,8 @@ func TestSessionsInPolicies(t *testing.T) {
 	}
 }
 
-// TestManagedPoliciesLimitSessions: a session may do no more than the policies of its
-// account that it names.
+// TestManagedPoliciesLimitSessions checks that a session may do no more than the managed policies
+// in PolicyArns allow, and that these policies must belong to its account.
 func TestManagedPoliciesLimitSessions(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -89,8 +89,9 @@ func TestManagedPoliciesLimitSessions(t *testing.T) {
 	require.Equal(t, "ValidationError", assume("arn:aws:iam::222222222222:policy/lists"))
 }
 
-// TestSessionsAreNotStoredAndEndWithTheirKey in the metadata, and end with the key or the user that
-// asked for them.
+// TestSessionsAreNotStoredAndEndWithTheirKey checks that creating an STS session writes no
+// metadata, and that a session stops working when its access key is disabled or its user is
+// deleted.
 func TestSessionsAreNotStoredAndEndWithTheirKey(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root

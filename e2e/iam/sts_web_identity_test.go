@@ -28,7 +28,7 @@ import (
 	"minikv/gateway/audit"
 )
 
-// issuer is one of OpenID Connect, on loopback.
+// issuer is a fake OpenID Connect provider on a loopback port.
 type issuer struct {
 	t   *testing.T
 	URL string
@@ -53,7 +53,7 @@ func newIssuer(t *testing.T) *issuer {
 	return i
 }
 
-// key makes one for ES256, and publishes it.
+// key generates an ES256 signing key and adds it to the issuer's published key set.
 func (i *issuer) key(id string) crypto.Signer {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(i.t, err)
@@ -63,7 +63,8 @@ func (i *issuer) key(id string) crypto.Signer {
 	return key
 }
 
-// token says who somebody is. change makes it another one than the usual.
+// token returns a signed ID token for a Kubernetes service account. The change functions modify its
+// default claims.
 func (i *issuer) token(key any, id string, change ...func(map[string]any)) string {
 	now := time.Now()
 	claims := map[string]any{"iss": i.URL, "sub": "system:serviceaccount:shop:web", "aud": []string{"minikv"}, "exp": now.Add(time.Hour).Unix(), "iat": now.Unix()}
@@ -77,7 +78,8 @@ func (i *issuer) token(key any, id string, change ...func(map[string]any)) strin
 	return text
 }
 
-// assumeWithToken trades a token for credentials, without a signature.
+// assumeWithToken sends an unsigned AssumeRoleWithWebIdentity request, and returns the credentials,
+// the session token and the error code.
 func assumeWithToken(p *inproc.Store, at, token string, params ...string) (who inproc.Caller, session, code string) {
 	p.T.Helper()
 	form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "Version": {"2011-06-15"}, "RoleSessionName": {"pod-1"}, "WebIdentityToken": {token}}
@@ -104,8 +106,8 @@ func assumeWithToken(p *inproc.Store, at, token string, params ...string) (who i
 	return inproc.Caller{Name: "web", Key: c.AccessKeyId, Secret: c.SecretAccessKey}, c.SessionToken, answer.Error.Code
 }
 
-// TestWebIdentity: who has a token of an issuer that the role trusts gets the role's rights for a
-// while, at every gateway.
+// TestWebIdentity checks that a token from an issuer that a role trusts can be exchanged for
+// temporary credentials with the role's rights, which work at every gateway.
 func TestWebIdentity(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit")
 	log, err := audit.Open(audit.Options{File: file, Log: zap.NewNop()})

@@ -10,8 +10,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestTagConditions: policies decide by the tags that an object has, and by those that a request
-// gives.
+// TestTagConditions checks policy conditions on the existing tags of an object and on the tags that
+// a request sets.
 func TestTagConditions(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
@@ -74,7 +74,9 @@ func TestTagConditions(t *testing.T) {
 	try(other, "200", "PUT", "/bkt/new?tagging", tags("team", "a"))
 	try(other, inproc.Denied, "PUT", "/bkt/taken", "", "x-amz-copy-source", "/own/copy", "x-amz-tagging", "team=a")
 
-	try(owner, "200", "PUT", "/bkt/new", "x") // its writer could read it without a policy
+	// Overwrite the object as the bucket's owner, because its previous writer could read it without a
+	// policy.
+	try(owner, "200", "PUT", "/bkt/new", "x")
 	policy(allow(`'s3:GetObject'`, `'StringEquals':{'s3:ResourceAccount':'222222222222','aws:ResourceAccount':'222222222222'}`))
 	try(other, "200", "GET", "/bkt/new", "")
 	policy(allow(`'s3:GetObject'`, `'StringEquals':{'aws:ResourceAccount':'333333333333'}`))
@@ -85,8 +87,8 @@ func TestTagConditions(t *testing.T) {
 	try(owner, "204", "PUT", "/bkt?tagging", tags("a", "b", "team", "x"))
 }
 
-// TestPrincipalNameAndTagsInPolicies: what policies of users say by names and tags holds for who
-// has them.
+// TestPrincipalNameAndTagsInPolicies checks that policy variables and conditions are evaluated with
+// the caller's user name and tags.
 func TestPrincipalNameAndTagsInPolicies(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -106,7 +108,9 @@ func TestPrincipalNameAndTagsInPolicies(t *testing.T) {
 	require.Empty(t, p.IAM(root, nil, "TagUser", "UserName", "ann", "Tags.member.1.Key", "team", "Tags.member.1.Value", "a"))
 	require.Equal(t, "200", x.Send(p.URL, ann, "GET", "/bucket/team/a/k", ""))
 	require.Equal(t, "200", x.Send(p.URL, ann, "GET", "/bucket/team/a/k?tagging", ""))
-	for statement, want := range map[string]string{ // a Deny that never holds would be none
+	// S3 requests have no aws:ResourceTag. A Deny that tests this key for S3 actions would have no
+	// effect, so the policy is refused.
+	for statement, want := range map[string]string{
 		`"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"aws:ResourceTag/a":"b"}}`:          "NotImplemented",
 		`"Effect":"Deny","Action":"iam:*","Resource":"*","Condition":{"StringEquals":{"aws:ResourceTag/a":"b"}}`:         "",
 		`"Effect":"Deny","NotAction":"ec2:*","Resource":"*","Condition":{"StringEquals":{"aws:ResourceTag/a":"b"}}`:      "NotImplemented",

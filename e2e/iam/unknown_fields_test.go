@@ -23,8 +23,8 @@ func TestAdminAPIRefusesUnknownFields(t *testing.T) {
 	keys := mustPost[struct{ AccessKeyMetadata []identity.AccessKey }](x, x.owner, "iam/ListAccessKeys", fields{"UserName": "ann"})
 	assert.Len(t, keys.AccessKeyMetadata, 1)
 
-	// Names in another case, parameters of AWS that change nothing here, and what the command line
-	// and the console send.
+	// The API still accepts field names in another letter case, AWS parameters that minikv ignores,
+	// and the requests that the command line and the console send.
 	for _, q := range []struct {
 		name string
 		body fields

@@ -12,8 +12,8 @@ import (
 	"minikv/gateway/callers"
 )
 
-// TestUsers: users of an account may do what their policies say, and a change counts at
-// once at every gateway.
+// TestUsers checks that IAM users may do what their policies allow, and that a change takes effect
+// immediately at every gateway.
 func TestUsers(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -51,8 +51,8 @@ func TestUsers(t *testing.T) {
 	require.Equal(t, "v", string(got), "what was refused changed nothing")
 }
 
-// TestSessions: who may assume a role gets credentials for a while, which may do what the role
-// may, and end with it.
+// TestSessions checks that a caller who may assume a role gets temporary credentials with the
+// role's rights, and that they stop working when the role is deleted or they expire.
 func TestSessions(t *testing.T) {
 	p := inproc.Start(t)
 	root := inproc.Root
@@ -112,7 +112,8 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// TestSimulatePrincipalPolicy: what a user may do can be asked before he tries.
+// TestSimulatePrincipalPolicy checks the decisions that SimulatePrincipalPolicy returns, and that
+// it does not reveal the statements of another account's policy.
 func TestSimulatePrincipalPolicy(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()
@@ -142,8 +143,8 @@ func TestSimulatePrincipalPolicy(t *testing.T) {
 	require.Empty(t, a.Results[0].Sid, "it is another account's policy")
 }
 
-// TestAccessDeniedMessageNamesPolicyType: the users of the account whose bucket it is are told
-// which kind of policy refuses them, and nobody else is.
+// TestAccessDeniedMessageNamesPolicyType checks that the error message names the kind of policy
+// that refused a request, but only for users of the bucket owner's account.
 func TestAccessDeniedMessageNamesPolicyType(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()

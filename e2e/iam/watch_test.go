@@ -16,7 +16,8 @@ import (
 	"minikv/internal/object"
 )
 
-// changesAfter returns what a caller sees of bkt after a position, and the position at its end.
+// changesAfter reads the change feed of bkt as who, with query appended to the URL. It returns the
+// visible changes and the feed position at the end of the stream.
 func changesAfter(x *inproc.PolicyFixture, who inproc.Caller, query string) (changes []changestream.Change, end string) {
 	x.T.Helper()
 	resp, body := x.Do(x.REST, who, "GET", "/watch?bucket=bkt&follow=false"+query, "")
@@ -32,7 +33,7 @@ func changesAfter(x *inproc.PolicyFixture, who inproc.Caller, query string) (cha
 	return changes, end
 }
 
-// openWatch opens a stream that follows bkt.
+// openWatch opens a stream that follows the change feed of bkt until the test ends.
 func openWatch(x *inproc.PolicyFixture, who inproc.Caller) *http.Response {
 	r, err := http.NewRequestWithContext(x.T.Context(), "GET", x.REST+"/watch", nil)
 	require.NoError(x.T, err)
@@ -106,7 +107,7 @@ func TestOnlyRootRaisesTheLevelByWatching(t *testing.T) {
 	require.EqualValues(t, object.LevelSoftDelete, x.Meta.Layout().GetCluster().GetLevel())
 }
 
-// No change that follows a revocation reaches an open stream.
+// An open watch stream delivers no change that happens after the watcher's rights are revoked.
 func TestRevokedRightsEndAWatch(t *testing.T) {
 	x := startPolicyFixture(t)
 	for _, revoke := range []func(){

@@ -13,7 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The further permissions that an upload or a new bucket needs are decided with its condition keys.
+// An upload or a CreateBucket can need additional permissions, such as s3:PutObjectTagging. They
+// are evaluated with the condition keys of the whole request.
 func TestExtraPermissionsUseConditionKeysOfWrite(t *testing.T) {
 	x := startPolicyFixture(t)
 	header := []string{
@@ -50,7 +51,8 @@ func TestNewPolicyAllowsCreateBucketImmediately(t *testing.T) {
 	x.Expect(x.Ann, "200", "PUT /fresh")
 }
 
-// AWS documents this Deny as a way to refuse presigned uploads, which do not send the header.
+// AWS documents a Deny on an s3:x-amz-content-sha256 of UNSIGNED-PAYLOAD as the way to refuse
+// presigned uploads, although they do not send that header.
 func TestPresignedURLsHaveAnUnsignedPayload(t *testing.T) {
 	x := startPolicyFixture(t)
 	x.Give(inproc.AllowsAll, inproc.Statement("Deny", "s3:PutObject", "*", `'StringEquals':{'s3:x-amz-content-sha256':'UNSIGNED-PAYLOAD'}`))
@@ -72,7 +74,8 @@ func TestDenyAppliesToAssumeRoleWithoutRole(t *testing.T) {
 	}
 }
 
-// racingMetadata runs a function once, between the authorization of a move and its commit.
+// racingMetadata calls the function in before once, between the authorization of a rename or batch
+// and its commit.
 type racingMetadata struct {
 	objects.Metadata
 	before atomic.Pointer[func()]
@@ -87,7 +90,8 @@ func (m *racingMetadata) Do(ctx context.Context, cmd *metapb.Command) (*metapb.R
 	return m.Metadata.Do(ctx, cmd)
 }
 
-// A move commits only with the ACL and tags that it was authorized for.
+// A move commits only if the source still has the ACL and tags that were authorized. Otherwise it
+// is authorized again.
 func TestMovesAreAuthorizedAgainIfTheSourceChanges(t *testing.T) {
 	meta := new(racingMetadata)
 	x := startPolicyFixture(t, func(o *gateway.Options) {
