@@ -13,8 +13,8 @@ import (
 	"minikv/gateway/accesslog"
 )
 
-// TestAccessLogsSurviveRequestsToOtherBuckets: however many requests name buckets that do not
-// exist, a refusal at a bucket with logs is logged.
+// TestAccessLogsSurviveRequestsToOtherBuckets checks that a flood of requests for nonexistent
+// buckets does not prevent the logging of a refused request to a bucket with access logging.
 func TestAccessLogsSurviveRequestsToOtherBuckets(t *testing.T) {
 	x := &inproc.Sender{T: t, Store: inproc.Start(t, func(c *gateway.Options) { c.LogInterval = time.Hour })}
 	logs := x.Gateway.AccessLogs

@@ -15,11 +15,13 @@ import (
 	"minikv/gateway/accesslog"
 )
 
-// logLine is the expression that AWS documents for Athena.
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-s3-access-logs-to-identify-requests.html
+// logLine is the regular expression that AWS documents for parsing server access logs with Athena.
+// Source:
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-s3-access-logs-to-identify-requests.html
 var logLine = regexp.MustCompile(`^([^ ]*) ([^ ]*) \[(.*?)\] ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ("[^"]*"|-) (-|[0-9]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ("[^"]*"|-) ([^ ]*)(?: ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*))?.*$`)
 
-// loggedLines waits for as many lines in the bucket's objects, and gives the fields of each.
+// loggedLines waits until the log objects under prefix contain at least n lines, and returns the
+// fields of each line.
 func loggedLines(x *inproc.Sender, who inproc.Caller, bucket, prefix string, n int) (lines [][]string) {
 	x.T.Helper()
 	require.Eventually(x.T, func() bool {
@@ -52,8 +54,8 @@ func loggingTo(bucket, more string) string {
 	return "<BucketLoggingStatus><LoggingEnabled><TargetBucket>" + bucket + "</TargetBucket><TargetPrefix>log/</TargetPrefix>" + more + "</LoggingEnabled></BucketLoggingStatus>"
 }
 
-// TestAccessLogs: requests come into the bucket that theirs names, once that lets them in, and what
-// clients send can't make another field or line.
+// TestAccessLogs checks that requests are logged to the target bucket whose policy allows log
+// delivery, and that a client cannot inject fields or lines into the log.
 func TestAccessLogs(t *testing.T) {
 	x, _ := startLogging(t)
 	owner, other, anonymous := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2]
@@ -72,7 +74,8 @@ func TestAccessLogs(t *testing.T) {
 	simple := "<TargetObjectKeyFormat><SimplePrefix/></TargetObjectKeyFormat>"
 	partitioned := "<TargetObjectKeyFormat><PartitionedPrefix><PartitionDateSource>EventTime</PartitionDateSource></PartitionedPrefix></TargetObjectKeyFormat>"
 	require.Equal(t, "400 MalformedXML", x.Send(x.URL, owner, "PUT", "/bkt?logging", loggingTo("logs", strings.Replace(partitioned, "</T", "<SimplePrefix/></T", 1))))
-	for _, format := range []string{partitioned, simple, ""} { // Terraform reads until it sees what it sent
+	// Terraform polls the logging configuration until it equals the one that it sent.
+	for _, format := range []string{partitioned, simple, ""} {
 		require.Equal(t, "200", x.Send(x.URL, owner, "PUT", "/bkt?logging", loggingTo("logs", format)))
 		_, now := x.Do(x.URL, owner, "GET", "/bkt?logging", "")
 		require.Contains(t, string(now), "<LoggingEnabled><TargetBucket>logs</TargetBucket><TargetPrefix>log/</TargetPrefix>"+format+"</LoggingEnabled>")
@@ -115,8 +118,8 @@ func TestAccessLogs(t *testing.T) {
 	require.NotContains(t, string(now), "LoggingEnabled")
 }
 
-// TestBucketCanLogToItself: a bucket may keep its own logs, and bringing them there is no
-// request.
+// TestBucketCanLogToItself checks that a bucket can be its own logging target, and that the
+// delivery of log objects is not logged.
 func TestBucketCanLogToItself(t *testing.T) {
 	x, logs := startLogging(t)
 	owner := inproc.Callers[0]
@@ -131,7 +134,8 @@ func TestBucketCanLogToItself(t *testing.T) {
 	require.Eventually(t, func() bool { return logs.Samples()[1].Value > 0 }, time.Minute, 10*time.Millisecond, "lines that are refused are counted")
 }
 
-// TestRESTAccessLogHasVersionID: a line of the REST API names the version that was written.
+// TestRESTAccessLogHasVersionID checks that the access log line of a REST PUT has the ID of the
+// version that it wrote.
 func TestRESTAccessLogHasVersionID(t *testing.T) {
 	x, _ := startLogging(t)
 	x.ServeREST()
@@ -142,7 +146,8 @@ func TestRESTAccessLogHasVersionID(t *testing.T) {
 	r, _ := x.Do(x.REST, owner, "PUT", "/v", "x")
 	versions := map[string]string{}
 	require.Eventually(t, func() bool {
-		for _, f := range loggedLines(x, owner, "logs", "log/", 1) { // it may be one about the making of the bucket
+		// The first line may be about the setup of the bucket, so poll until the PUT appears.
+		for _, f := range loggedLines(x, owner, "logs", "log/", 1) {
 			versions[f[7]] = f[17]
 		}
 		return versions["v"] != ""
@@ -150,7 +155,8 @@ func TestRESTAccessLogHasVersionID(t *testing.T) {
 	require.Equal(t, r.Header.Get("x-amz-version-id"), versions["v"])
 }
 
-// TestRequesterPays: others must say that they pay, and nobody anonymous can.
+// TestRequesterPays checks that other accounts must send x-amz-request-payer to a Requester Pays
+// bucket, and that anonymous requests are refused even with that header.
 func TestRequesterPays(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}

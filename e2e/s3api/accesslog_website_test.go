@@ -18,8 +18,9 @@ import (
 	"minikv/gateway/rates"
 )
 
-// TestWebsiteRequestsAreLoggedAndRateLimited stand in all logs, with what refused them, are bound
-// by the bucket's rates, and can't pay for themselves.
+// TestWebsiteRequestsAreLoggedAndRateLimited checks that website requests appear in the server's
+// log, the audit log and the bucket's access log, with the reason for a refusal. They are subject
+// to the bucket's rate limit, and a Requester Pays bucket refuses them.
 func TestWebsiteRequestsAreLoggedAndRateLimited(t *testing.T) {
 	core, lines := observer.New(zap.InfoLevel)
 	file := filepath.Join(t.TempDir(), "audit")

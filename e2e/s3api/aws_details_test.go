@@ -24,8 +24,8 @@ func (x *sseFixture) setDefault(sse types.ServerSideEncryption, bucketKey bool) 
 	require.NoError(x.T, err)
 }
 
-// TestCopyInPlaceTakesDefaultEncryption: a copy onto itself that names no encryption is valid if a
-// default applies or the source has a customer key.
+// TestCopyInPlaceTakesDefaultEncryption checks that copying an object onto itself without
+// encryption headers is valid if a default encryption applies or the source uses SSE-C.
 func TestCopyInPlaceTakesDefaultEncryption(t *testing.T) {
 	x := startSSEFixture(t)
 	plain, store, kms, customer, another := x.modes[0], x.modes[1], x.modes[2], x.modes[4], x.modes[5]
@@ -47,14 +47,15 @@ func TestCopyInPlaceTakesDefaultEncryption(t *testing.T) {
 	require.NoError(t, copyInPlace(x.c, "customer", customer))
 	x.requireObject("customer", body, store)
 
-	// The default of the whole store counts for an object that is not encrypted yet.
+	// The store-wide default encryption makes the copy valid only if the object is not encrypted yet.
 	encrypting := x.AnotherGateway(func(o *gateway.Options) { o.Encrypt = true })
 	x.put("old", body, plain)
 	require.NoError(t, copyInPlace(at(encrypting), "old", plain))
 	x.requireObject("old", body, store)
 	requireStatus(t, copyInPlace(at(encrypting), "old", plain), 400, "InvalidRequest")
 
-	// Another gateway has cached the bucket from before each change of its default.
+	// The copies go through another gateway, whose cached bucket predates each change of the default
+	// encryption.
 	other := at(x.AnotherGateway())
 	requireStatus(t, copyInPlace(other, "plain", plain), 400, "InvalidRequest")
 	x.setDefault(types.ServerSideEncryptionAes256, false)
@@ -68,7 +69,8 @@ func TestCopyInPlaceTakesDefaultEncryption(t *testing.T) {
 	x.requireObject("copy", body, kms)
 }
 
-// TestBucketKeyDefault: the request's header decides, else the bucket's default.
+// TestBucketKeyDefault checks that BucketKeyEnabled comes from the request's header if there is
+// one, and otherwise from the bucket's default.
 func TestBucketKeyDefault(t *testing.T) {
 	x := startSSEFixture(t)
 	ctx, key := t.Context(), aws.String("k")
@@ -94,8 +96,8 @@ func TestBucketKeyDefault(t *testing.T) {
 	}
 }
 
-// TestPartsOfFullObjectChecksum: no answer has the checksum of a part unless the upload asked for
-// an algorithm, and none calls it that of the object.
+// TestPartsOfFullObjectChecksum checks that responses omit the checksums of parts if the upload did
+// not specify an algorithm, and never present a part's checksum as that of the whole object.
 func TestPartsOfFullObjectChecksum(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner := inproc.Callers[0]
@@ -248,8 +250,8 @@ func TestFormUploadErrors(t *testing.T) {
 	require.Contains(t, string(body), "<ProposedSize>100000</ProposedSize><MaxSizeAllowed>10</MaxSizeAllowed>")
 }
 
-// TestWebsiteRedirects: a path of the same site is sent without a host, and an error document can
-// be a redirect.
+// TestWebsiteRedirects checks that a redirect within the same site has a Location without a host,
+// and that an error document can be a redirect.
 func TestWebsiteRedirects(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t, func(c *gateway.Options) { c.Websites = []string{"web.test"} }), T: t}
 	owner := inproc.Callers[0]

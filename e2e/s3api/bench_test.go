@@ -19,9 +19,9 @@ import (
 	"minikv/sigv4"
 )
 
-// BenchmarkGet is a GET of 1 KiB, from the parsed head to the end of the answer. For a
-// thousand users in turn, each with a policy of 20 KB, and for one of the settings: the
-// difference is what users cost.
+// BenchmarkGet measures a GET of 1 KiB, from the parsed request to the end of the response. It runs
+// once for 1,000 IAM users in turn, each with a 20 KB policy, and once for root, which is defined
+// in the settings. The difference is the cost of IAM users.
 func BenchmarkGet(b *testing.B) {
 	p := inproc.Start(b)
 	root := inproc.Root
@@ -44,7 +44,8 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
-// benchGet sends the requests straight to the gateway.
+// benchGet calls the gateway's HTTP handler directly, without sending the requests over the
+// network.
 func benchGet(p *inproc.Store, b *testing.B, callers []inproc.Caller) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
@@ -72,7 +73,7 @@ func benchGet(p *inproc.Store, b *testing.B, callers []inproc.Caller) {
 		}
 	}
 	for _, r := range requests {
-		send(r) // the first time reads who it is
+		send(r) // The first request loads the caller into the gateway's cache.
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
@@ -80,7 +81,7 @@ func benchGet(p *inproc.Store, b *testing.B, callers []inproc.Caller) {
 	}
 }
 
-// discardWriter is a ResponseWriter without a connection.
+// discardWriter is an http.ResponseWriter that discards the body.
 type discardWriter struct {
 	h      http.Header
 	status int

@@ -13,8 +13,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestBucketSettings: the small documents of a bucket come back as they were sent, and one that
-// nothing enforces is refused by name.
+// TestBucketSettings checks that a bucket's ownership controls, public access block, acceleration
+// and request payment are returned as they were set, and that invalid values are refused and change
+// nothing.
 func TestBucketSettings(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner := inproc.Callers[0]
@@ -68,7 +69,9 @@ func TestBucketSettings(t *testing.T) {
 	}
 	const enabled = "<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>"
 	assert.Equal(t, "400 InvalidRequest", x.Send(x.URL, owner, "PUT", "/with.dot?accelerate", enabled))
-	_, upper := x.Do(x.URL, owner, "PUT", "/bkt?publicAccessBlock", // as in AWS's examples; botocore reads only "true" as true
+	// AWS's examples send TRUE, but botocore parses only "true" as true, so the response must be in
+	// lower case.
+	_, upper := x.Do(x.URL, owner, "PUT", "/bkt?publicAccessBlock",
 		"<PublicAccessBlockConfiguration><BlockPublicAcls>TRUE</BlockPublicAcls></PublicAccessBlockConfiguration>")
 	assert.Empty(t, upper)
 	_, got := x.Do(x.URL, owner, "GET", "/bkt?publicAccessBlock", "")
@@ -76,13 +79,15 @@ func TestBucketSettings(t *testing.T) {
 		"<BlockPublicPolicy>false</BlockPublicPolicy><RestrictPublicBuckets>false</RestrictPublicBuckets>")
 }
 
-// withoutID leaves out what differs between two answers that say the same.
+// withoutID truncates a response body at its request ID, so that two error responses can be
+// compared.
 func withoutID(body []byte) string {
 	before, _, _ := strings.Cut(string(body), "<RequestId>")
 	return before
 }
 
-// TestBucketOwnerEnforced: such a bucket takes no ACLs but the one that says what holds anyway.
+// TestBucketOwnerEnforced checks that a bucket with BucketOwnerEnforced refuses all canned ACLs on
+// writes except bucket-owner-full-control.
 func TestBucketOwnerEnforced(t *testing.T) {
 	p := inproc.Start(t)
 	c := p.Client(inproc.RootKey, inproc.RootSecret)

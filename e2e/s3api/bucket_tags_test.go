@@ -14,7 +14,7 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// awsTags are pairs of keys and values.
+// awsTags converts alternating keys and values to the SDK's tags.
 func awsTags(pairs ...string) (tags []types.Tag) {
 	for i := 0; i < len(pairs); i += 2 {
 		tags = append(tags, types.Tag{Key: &pairs[i], Value: &pairs[i+1]})
@@ -30,7 +30,8 @@ func requireAPIError(t *testing.T, err error, code, text string) {
 	require.Contains(t, e.ErrorMessage(), text)
 }
 
-// TestBucketTags: what AWS takes is given back as it was sent, what it refuses is refused alike.
+// TestBucketTags checks that valid bucket tags are returned as they were set, and that invalid ones
+// get the same errors as on AWS.
 func TestBucketTags(t *testing.T) {
 	p := inproc.Start(t)
 	c, bucket := p.Bucket()
@@ -85,7 +86,8 @@ func TestBucketTags(t *testing.T) {
 	_, err = get(bucket)
 	requireAPIError(t, err, "NoSuchTagSet", "")
 
-	// A bucket has its tags from the beginning, or is not made; one that is made anew has none.
+	// CreateBucket with tags is atomic: an invalid tag prevents the creation. A recreated bucket does
+	// not inherit the old tags.
 	tagged := aws.String("tagged")
 	create := func(tags []types.Tag) error {
 		_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: tagged, CreateBucketConfiguration: &types.CreateBucketConfiguration{Tags: tags}})

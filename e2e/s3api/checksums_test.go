@@ -15,13 +15,15 @@ import (
 	"minikv/internal/digest"
 )
 
-// checksumOf is the field of an SDK's struct that holds the checksum of an algorithm.
+// checksumOf returns the address of the checksum field for algorithm a in an input or output struct
+// of the SDK.
 func checksumOf(of any, a types.ChecksumAlgorithm) **string {
 	return reflect.ValueOf(of).Elem().FieldByName("Checksum" + string(a)).Addr().Interface().(**string)
 }
 
-// TestS3APICallerSuppliedChecksums: the SDK computes no MD5 and no XXHASH, but sends those that it
-// is given, with single objects, parts and completions, and finds them in every answer.
+// TestS3APICallerSuppliedChecksums checks MD5, SHA-512 and XXHASH checksums that the caller
+// supplies, since the SDK cannot compute MD5 and XXHASH. They are sent with objects, parts and
+// completions, and must appear in every response.
 func TestS3APICallerSuppliedChecksums(t *testing.T) {
 	t.Parallel()
 	p := inproc.Start(t)
@@ -78,7 +80,7 @@ func TestS3APICallerSuppliedChecksums(t *testing.T) {
 		require.Equal(t, (*whole)[:len(*whole)-2], **checksumOf(attrs.Checksum, a))
 		require.Equal(t, sum(first), *checksumOf(&attrs.ObjectParts.Parts[0], a))
 
-		// A copy that asks for it has that of the whole.
+		// A copy that specifies the algorithm gets a full-object checksum.
 		_, err = c.CopyObject(ctx, &s3.CopyObjectInput{Bucket: b, Key: key, CopySource: aws.String(*b + "/" + u.Key), ChecksumAlgorithm: a})
 		require.NoError(t, err)
 		head, err := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: b, Key: key, ChecksumMode: types.ChecksumModeEnabled})

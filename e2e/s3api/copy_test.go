@@ -64,7 +64,7 @@ func TestS3APICopyObject(t *testing.T) {
 	require.NotEmpty(t, aws.ToString(head("sha").ChecksumSHA256))
 	require.Equal(t, written, p.Blobs.Prepared.Load(), "a copy moves no bytes")
 
-	// Conditions on both sides; those on the source are 412, never 304.
+	// A failed condition on the source or the destination returns 412. A copy never returns 304.
 	for i, change := range []func(*s3.CopyObjectInput){
 		func(in *s3.CopyObjectInput) { in.CopySourceIfMatch = aws.String(`"x"`) },
 		func(in *s3.CopyObjectInput) { in.CopySourceIfNoneMatch = put.ETag },
@@ -104,7 +104,7 @@ func TestS3APICopyObject(t *testing.T) {
 	_, err = copyTo("x")
 	require.Error(t, err)
 
-	// The source may go: the copies keep the bytes.
+	// The copies keep their data when the source is deleted.
 	_, err = c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: b, Key: src})
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(body, get(t, c, *b, "same")))
@@ -206,11 +206,12 @@ func TestS3APIDeleteConditions(t *testing.T) {
 	_, err = c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: b, Key: aws.String("b"), IfMatch: bb.ETag})
 	require.NoError(t, err)
 
-	// If-Match on "*" and on a key that was never there.
+	// If-Match: * on a key that never existed returns 404.
 	_, err = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: aws.String("c"), Body: strings.NewReader("x"), IfMatch: aws.String("*")})
 	requireStatus(t, err, 404, "NoSuchKey")
 
-	// Of any number of puts, copies and completes on one key exactly one wins.
+	// Of concurrent PUTs, copies and completions with If-None-Match: * on one key, exactly one
+	// succeeds.
 	put("source", "copied")
 	results := make(chan error, 12)
 	for i := range 12 {

@@ -14,7 +14,8 @@ import (
 	"minikv/gateway"
 )
 
-// TestCORSRules: what AWS takes is given back as it was sent, what it refuses is refused alike.
+// TestCORSRules checks that valid CORS rules are returned as they were set, and that invalid ones
+// get the same errors as on AWS.
 func TestCORSRules(t *testing.T) {
 	p := inproc.Start(t)
 	c, bucket := p.Bucket()
@@ -33,7 +34,7 @@ func TestCORSRules(t *testing.T) {
 	requireAPIError(t, err, "NoSuchCORSConfiguration", "")
 
 	any, gets := []string{"*"}, []string{"GET"}
-	// Terraform sends a MaxAgeSeconds of 0 where it has none, and wants it back.
+	// Terraform sends a MaxAgeSeconds of 0 if the attribute is unset, and expects to read it back.
 	want := []types.CORSRule{
 		{ID: aws.String("a & b"), AllowedOrigins: []string{"https://b.example", "http://*.a.example"}, AllowedMethods: []string{"PUT", "DELETE", "GET"},
 			AllowedHeaders: []string{"x-amz-*", "Content-Type"}, ExposeHeaders: []string{"ETag", "x-amz-id-2"}, MaxAgeSeconds: aws.Int32(0)},
@@ -72,7 +73,8 @@ func TestCORSRules(t *testing.T) {
 	requireAPIError(t, err, "NoSuchCORSConfiguration", "")
 }
 
-// exceedRuleLimit is a hundred times one rule, and another.
+// exceedRuleLimit returns 100 copies of rule followed by last, which is one rule more than a bucket
+// may have.
 func exceedRuleLimit(rule, last types.CORSRule) (rules []types.CORSRule) {
 	for range 100 {
 		rules = append(rules, rule)
@@ -88,7 +90,8 @@ const corsRules = `<CORSConfiguration>
 <CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>HEAD</AllowedMethod></CORSRule>
 </CORSConfiguration>`
 
-// corsHeaders is the CORS part of an answer.
+// corsHeaders formats the CORS headers of a response as one string. It includes Vary only if that
+// header is missing or unexpected.
 func corsHeaders(h http.Header) string {
 	var parts []string
 	for _, name := range []string{"Allow-Origin", "Allow-Credentials", "Allow-Methods", "Allow-Headers", "Expose-Headers", "Max-Age"} {
@@ -102,7 +105,8 @@ func corsHeaders(h http.Header) string {
 	return strings.Join(parts, "; ")
 }
 
-// TestPreflight asks as browsers do before they send what a page wants.
+// TestPreflight checks the responses to the OPTIONS requests that browsers send before a
+// cross-origin request.
 func TestPreflight(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	x.Reset()
@@ -152,7 +156,8 @@ func TestPreflight(t *testing.T) {
 	}
 }
 
-// TestCORSResponseHeaders: a page reads what its bucket's rules let it read, errors too.
+// TestCORSResponseHeaders checks that responses, including errors, have the CORS headers of the
+// bucket's matching rule.
 func TestCORSResponseHeaders(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t, func(c *gateway.Options) { c.Domains = []string{"s3.test"} }), T: t}
 	x.Reset()
@@ -189,7 +194,8 @@ func TestCORSResponseHeaders(t *testing.T) {
 		require.Equal(t, c.want, corsHeaders(a.Header), "%+v", c)
 	}
 
-	// The bucket in the host name, by the setting domain and below localhost; the URL has expired.
+	// The rules also apply to virtual-hosted requests, under the configured domain and under
+	// localhost. The presigned URL has expired, so the GET fails with 403.
 	for _, host := range []string{"bkt.s3.test", "bkt.localhost:9000"} {
 		for _, method := range []string{"GET", "OPTIONS"} {
 			req, err := http.NewRequestWithContext(t.Context(), method, x.URL+"/k?AWSAccessKeyId="+inproc.OtherKey+"&Expires=1&Signature=x", nil)
@@ -206,7 +212,8 @@ func TestCORSResponseHeaders(t *testing.T) {
 	}
 }
 
-// TestCORSSetting: the setting holds for what has no rules of its own.
+// TestCORSSetting checks that the server's cors setting applies to every request except those for a
+// bucket with its own CORS rules.
 func TestCORSSetting(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t, func(c *gateway.Options) { c.CORS = []string{"*"} }), T: t}
 	x.Reset()

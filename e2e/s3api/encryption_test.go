@@ -28,7 +28,7 @@ import (
 	"minikv/internal/object"
 )
 
-// sseMode is a way to encrypt an object, in the words of the SDK.
+// sseMode is a server-side encryption mode, as the SDK's request parameters express it.
 type sseMode struct {
 	name        string
 	sse         types.ServerSideEncryption
@@ -36,6 +36,7 @@ type sseMode struct {
 	customerKey []byte
 }
 
+// customerKeyParams returns the SSE-C parameters of a request, or nils if the mode is not SSE-C.
 func (s *sseMode) customerKeyParams() (algorithm, key, sum *string) {
 	if s.customerKey == nil {
 		return nil, nil, nil
@@ -44,7 +45,9 @@ func (s *sseMode) customerKeyParams() (algorithm, key, sum *string) {
 	return aws.String("AES256"), aws.String(base64.StdEncoding.EncodeToString(s.customerKey)), aws.String(base64.StdEncoding.EncodeToString(m[:]))
 }
 
-// sseFixture is a bucket, and the ways to encrypt.
+// sseFixture is a store with one bucket and a list of encryption modes. In order, the modes are no
+// encryption, SSE-S3, SSE-KMS with the default key, SSE-KMS with a named key, and SSE-C with two
+// different keys.
 type sseFixture struct {
 	*inproc.Store
 	c      *s3.Client
@@ -64,7 +67,7 @@ func startSSEFixture(t *testing.T) *sseFixture {
 	return x
 }
 
-// do does a verb of the KMS for root.
+// callKMS executes a KMS action as root. If into is not nil, it receives the decoded result.
 func callKMS(p *inproc.Store, name string, request string, into any) error {
 	a, err := p.Gateway.Identities.Do(p.T.Context(), identity.KMS, name, identity.Ask{
 		Who: p.Directory.ByKey(inproc.RootKey), Key: inproc.RootKey, Decode: func(q any) error { return identity.FillJSON([]byte(request), q) },
@@ -94,7 +97,7 @@ func (x *sseFixture) put(key string, body []byte, way *sseMode) *s3.PutObjectOut
 	return out
 }
 
-// get reads a range, or all.
+// get reads the byte range span of an object, or the whole object if span is empty.
 func (x *sseFixture) get(key, span string, way *sseMode) ([]byte, *s3.GetObjectOutput, error) {
 	algorithm, customer, sum := way.customerKeyParams()
 	in := &s3.GetObjectInput{Bucket: x.bucket, Key: &key, SSECustomerAlgorithm: algorithm, SSECustomerKey: customer, SSECustomerKeyMD5: sum}
@@ -110,6 +113,8 @@ func (x *sseFixture) get(key, span string, way *sseMode) ([]byte, *s3.GetObjectO
 	return b, out, err
 }
 
+// requireObject requires that the object has the content want and reports the given encryption
+// mode.
 func (x *sseFixture) requireObject(key string, want []byte, way *sseMode) {
 	x.T.Helper()
 	got, out, err := x.get(key, "", way)
@@ -125,8 +130,8 @@ func (x *sseFixture) requireObject(key string, want []byte, way *sseMode) {
 	}
 }
 
-// TestEncryptedObjectsRoundTrip: whatever the size and the way, what comes back is what was sent,
-// from any offset around the borders of blocks and blobs on.
+// TestEncryptedObjectsRoundTrip checks that encrypted objects of many sizes are read back unchanged
+// in each mode, both whole and in ranges that begin near the boundaries of blocks and blobs.
 func TestEncryptedObjectsRoundTrip(t *testing.T) {
 	x := startSSEFixture(t)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -154,8 +159,8 @@ func TestEncryptedObjectsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEncryptedRangesAtBlockBoundaries: every range that begins and ends near the borders of
-// blocks, where one blob ends and the next begins, too.
+// TestEncryptedRangesAtBlockBoundaries reads every range that begins and ends near a boundary of an
+// encrypted block, including the boundary between two blobs.
 func TestEncryptedRangesAtBlockBoundaries(t *testing.T) {
 	x := startSSEFixture(t)
 	const block, blob = object.SealedBlockBytes, 4 << 20 / 65536 * object.SealedBlockBytes
@@ -176,8 +181,8 @@ func TestEncryptedRangesAtBlockBoundaries(t *testing.T) {
 	}
 }
 
-// TestEncryptedMultipartUploads: each part is sealed like its upload, and joins with parts that
-// were copied.
+// TestEncryptedMultipartUploads checks that each part gets the encryption of its upload, including
+// parts that are copied from sources in any other mode.
 func TestEncryptedMultipartUploads(t *testing.T) {
 	x := startSSEFixture(t)
 	ctx, key := t.Context(), aws.String("parts")
@@ -224,8 +229,8 @@ func TestEncryptedMultipartUploads(t *testing.T) {
 	}
 }
 
-// TestCopyBetweenEncryptionModes: each way to each, and the copy stays when its source goes. Alike,
-// no bytes are written.
+// TestCopyBetweenEncryptionModes copies an object from each encryption mode to each mode, and
+// checks that the copy outlives its source. A copy within the same mode writes no data.
 func TestCopyBetweenEncryptionModes(t *testing.T) {
 	x := startSSEFixture(t)
 	ctx, body := t.Context(), noise(5, 200_000)
@@ -241,7 +246,7 @@ func TestCopyBetweenEncryptionModes(t *testing.T) {
 				CopySourceSSECustomerAlgorithm: fromAlgorithm, CopySourceSSECustomerKey: fromCustomer, CopySourceSSECustomerKeyMD5: fromSum,
 			})
 			require.NoError(t, err, "%s to %s", from.name, to.name)
-			if to.name == "plain" && from.name != "plain" { // what was sealed does not become plain
+			if to.name == "plain" && from.name != "plain" { // A copy of an encrypted object stays encrypted, with SSE-S3.
 				to = x.modes[1]
 			}
 			require.Equal(t, from.name == to.name, before == x.Blobs.Prepared.Load(), "%s to %s", from.name, to.name)
@@ -252,8 +257,8 @@ func TestCopyBetweenEncryptionModes(t *testing.T) {
 	}
 }
 
-// TestDefaultEncryption counts from the next request on, at a gateway that remembers the bucket,
-// too.
+// TestDefaultEncryption checks that a bucket's default encryption applies from the next request on,
+// even at a gateway that has cached the bucket.
 func TestDefaultEncryption(t *testing.T) {
 	x := startSSEFixture(t)
 	ctx := t.Context()
@@ -280,7 +285,7 @@ func TestDefaultEncryption(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, way.kmsKeyID, got.ServerSideEncryptionConfiguration.Rules[0].ApplyServerSideEncryptionByDefault.KMSMasterKeyID)
 	}
-	// A row that the gateway remembers says less than the bucket's documents do now.
+	// Change the default through another gateway, so that the first gateway's cached bucket is stale.
 	x.put("k", body, x.modes[0])
 	doc := `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`
 	perm := &inproc.Sender{Store: x.Store, T: t}
@@ -303,7 +308,8 @@ func TestDefaultEncryption(t *testing.T) {
 	x.requireObject("k", body, x.modes[0])
 }
 
-// TestEncryptionErrors: what S3 says to keys and headers that do not fit.
+// TestEncryptionErrors checks the S3 errors for wrong, missing or disabled keys and for invalid
+// encryption headers.
 func TestEncryptionErrors(t *testing.T) {
 	x := startSSEFixture(t)
 	root := inproc.Root
@@ -346,7 +352,7 @@ func TestEncryptionErrors(t *testing.T) {
 	require.NoError(t, callKMS(x.Store, "EnableKey", `{"KeyId":"invoices"}`, nil))
 	require.Equal(t, "200", sendAs(x.Store, root, "GET", "/bucket/n", ""))
 
-	// To read takes the right to decrypt.
+	// Reading an SSE-KMS object also needs the kms:Decrypt permission.
 	ann := x.CreateUser(root, "ann", inproc.Allows("s3:GetObject", "arn:aws:s3:::bucket/*"))
 	require.Equal(t, inproc.Denied, sendAs(x.Store, ann, "GET", "/bucket/n", ""))
 	_, why := (&inproc.Sender{Store: x.Store, T: t}).Do(x.URL, ann, "GET", "/bucket/n", "")
@@ -356,8 +362,9 @@ func TestEncryptionErrors(t *testing.T) {
 	require.Equal(t, "200", sendAs(x.Store, bob, "GET", "/bucket/n", ""))
 }
 
-// TestKMSKeyAccessByServicesAndOtherAccounts: a service that writes by a bucket's default uses the
-// keys of the bucket's owner. Who may not use a key does not learn whether it is there.
+// TestKMSKeyAccessByServicesAndOtherAccounts checks that an internal service, such as log delivery,
+// can use the KMS keys of the bucket's owner. A caller who may not use a key cannot learn whether
+// the key exists.
 func TestKMSKeyAccessByServicesAndOtherAccounts(t *testing.T) {
 	x := startSSEFixture(t)
 	owner := x.Directory.ByKey(inproc.RootKey)
@@ -377,8 +384,9 @@ func sendAs(p *inproc.Store, who inproc.Caller, method, target, body string, hea
 	return x.Send(p.URL, who, method, target, body, header...)
 }
 
-// TestTamperedEncryptedBlocksAreNeverServed: what somebody has exchanged on the disk of a volume,
-// checksums and all, is never sent.
+// TestTamperedEncryptedBlocksAreNeverServed checks that encrypted blocks that were swapped,
+// repeated, changed or cut off on a volume are never sent to a client, even though the volume's
+// checksums are valid.
 func TestTamperedEncryptedBlocksAreNeverServed(t *testing.T) {
 	x := startSSEFixture(t)
 	const stored = object.SealedBlockBytes + object.SealTagBytes
@@ -399,14 +407,17 @@ func TestTamperedEncryptedBlocksAreNeverServed(t *testing.T) {
 	}
 }
 
-// TestKeyRingRotationKeepsObjectsReadable: a new master key opens what was there, and seals what
-// comes by new keys.
+// TestKeyRingRotationKeepsObjectsReadable checks that after a rotation of the key ring, the
+// existing data keys are re-encrypted, old objects stay readable, and new objects use a new data
+// key.
 func TestKeyRingRotationKeepsObjectsReadable(t *testing.T) {
 	x := startSSEFixture(t)
 	x.put("k", []byte("text"), x.modes[1])
 	before, err := x.Keys.Newest(t.Context(), "")
 	require.NoError(t, err)
-	made := time.Now().UnixMilli() // the times of keys are compared in milliseconds
+	// The creation times of keys are compared in milliseconds, so wait for the next millisecond before
+	// rotating.
+	made := time.Now().UnixMilli()
 	require.Eventually(t, func() bool { return time.Now().UnixMilli() > made }, time.Minute, time.Millisecond)
 	ring := x.Ring
 	require.NoError(t, ring.Rotate(t.Context(), false))

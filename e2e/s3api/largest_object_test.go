@@ -29,13 +29,13 @@ import (
 	"minikv/sigv4"
 )
 
-// discardingVolume keeps the lengths of blobs and nothing else. Every blob's bytes are those of
-// pattern, which it checks when they come and gives when they are asked for.
+// discardingVolume is a volume that stores only the length of each blob. It verifies that every
+// blob that it receives is a prefix of pattern, and serves reads from pattern.
 type discardingVolume struct {
-	pattern []byte // one blob
+	pattern []byte // the content of one full blob
 	mu      sync.Mutex
 	lengths map[object.BlobID]int
-	read    atomic.Int64 // bytes
+	read    atomic.Int64 // the number of bytes read
 }
 
 func (v *discardingVolume) Prepare(_ context.Context, id object.BlobID, _ object.Epochs, data [][]byte) (bool, error) {
@@ -66,7 +66,8 @@ func (v *discardingVolume) ReadAt(_ context.Context, id object.BlobID, dst []byt
 func (v *discardingVolume) Commit(context.Context, ...object.BlobID) error { return nil }
 func (v *discardingVolume) Abort(context.Context, ...object.BlobID) error  { return nil }
 
-// signedHead is the head of a request, signed for a body that is not: it can be sent without one.
+// signedHead returns a request that is signed without its payload, and its request line and headers
+// in wire format. The headers can therefore be sent without the body.
 func signedHead(p *inproc.Store, method, target string, length int64, header ...string) (*http.Request, []byte) {
 	p.T.Helper()
 	req, err := http.NewRequest(method, p.URL+target, http.NoBody)
@@ -88,8 +89,8 @@ func signedHead(p *inproc.Store, method, target string, length int64, header ...
 	return req, head.Bytes()
 }
 
-// requireRefusedBeforeBody sends a head alone and wants an error at once, without a 100 Continue
-// before it.
+// requireRefusedBeforeBody sends only the headers of a request, and requires an error response
+// without a preceding 100 Continue.
 func requireRefusedBeforeBody(p *inproc.Store, status int, code, method, target string, length int64, header ...string) {
 	p.T.Helper()
 	req, head := signedHead(p, method, target, length, append(header, "Expect", "100-continue")...)
@@ -107,7 +108,7 @@ func requireRefusedBeforeBody(p *inproc.Store, status int, code, method, target 
 	require.Contains(p.T, string(body), "<Code>"+code+"</Code>")
 }
 
-// putPattern streams a part of size bytes of the pattern.
+// putPattern uploads size bytes of the repeated pattern to target, and returns the ETag.
 func putPattern(p *inproc.Store, target string, size int64, pattern []byte) string {
 	p.T.Helper()
 	req, _ := signedHead(p, http.MethodPut, target, size)
@@ -127,8 +128,8 @@ const (
 	blobBytes = 4 << 20
 )
 
-// checkUnsizedTooLarge: a body without a length is refused at the first byte too many, and
-// nothing of it is stored.
+// checkUnsizedTooLarge checks that a body without a Content-Length is refused when it exceeds the
+// size limit by one byte, and that no object is stored.
 func checkUnsizedTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string, pattern []byte) {
 	t.Helper()
 	req, _ := signedHead(p, http.MethodPut, "/bucket/unsized", -1)
@@ -144,7 +145,7 @@ func checkUnsizedTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string
 	requireStatus(t, err, 404, "NotFound")
 }
 
-// copyAllParts makes all the parts of an upload of the object src.
+// copyAllParts creates all 10,000 parts of u as copies of the object src.
 func copyAllParts(t *testing.T, u *harness.Upload, etag string) {
 	t.Helper()
 	const workers = 8
@@ -173,7 +174,8 @@ func copyAllParts(t *testing.T, u *harness.Upload, etag string) {
 	}
 }
 
-// checkLargest looks at the object from all sides.
+// checkLargest checks the size, ETag and content of the largest object with HEAD, a listing, range
+// requests, a part request and GetObjectAttributes.
 func checkLargest(t *testing.T, c *s3.Client, b *string, pattern []byte, etag string) {
 	t.Helper()
 	key := aws.String("largest")
@@ -224,8 +226,8 @@ func checkLargest(t *testing.T, c *s3.Client, b *string, pattern []byte, etag st
 
 func span(first, last int64) string { return fmt.Sprintf("bytes=%d-%d", first, last) }
 
-// checkTooLarge: what is beyond the bounds is refused before a byte of a body is read,
-// be it sent or copied.
+// checkTooLarge checks that uploads and copies beyond the limits on size and part number are
+// refused before any data is read.
 func checkTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string, pattern []byte) {
 	t.Helper()
 	u := harness.NewUpload(t, c, b, "bounds")
@@ -246,7 +248,7 @@ func checkTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string, patte
 	require.Less(t, time.Since(before), 10*time.Second, "nothing was read")
 	_, err := c.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: b, Key: aws.String("copy"), CopySource: aws.String("bucket/largest"),
 		ChecksumAlgorithm: types.ChecksumAlgorithmSha256})
-	requireStatus(t, err, 400, "InvalidRequest") // it would have to be read
+	requireStatus(t, err, 400, "InvalidRequest") // A new checksum would require reading the whole object.
 	_, err = c.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: b, Key: aws.String("copy"), CopySource: aws.String("bucket/largest")})
 	require.NoError(t, err)
 	copied, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: b, Key: aws.String("copy")})
@@ -262,9 +264,9 @@ func checkTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string, patte
 	requireStatus(t, err, 400, "EntityTooSmall")
 }
 
-// TestLargestObject: 10,000 parts of 5 GiB become one object of 48.8 TiB, through the front door,
-// the coordinator and a volume that discards. One part's bytes are really sent; the others are
-// copies of it, which move none.
+// TestLargestObject assembles an object of 48.8 TiB from 10,000 parts of 5 GiB, through the S3 API,
+// the coordinator and a volume that discards the data. Only one part is uploaded. The others are
+// copies of it, which move no data.
 //
 //ci:part limits
 func TestLargestObject(t *testing.T) {

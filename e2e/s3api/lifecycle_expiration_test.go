@@ -13,7 +13,7 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// shortDay is how long a day is in tests that wait for rules to be carried out.
+// shortDay is the length of a lifecycle day in tests that wait for lifecycle rules to be applied.
 const shortDay = 300 * time.Millisecond
 
 func putAll(t *testing.T, c *s3.Client, b *string, keys ...string) {
@@ -24,8 +24,8 @@ func putAll(t *testing.T, c *s3.Client, b *string, keys ...string) {
 	}
 }
 
-// listVersions is what a bucket has: "key" for an object, "key-" for a delete marker, older ones in
-// brackets.
+// listVersions returns a bucket's versions as "key", followed by its delete markers as "key-".
+// Noncurrent entries are in parentheses.
 func listVersions(t *testing.T, c *s3.Client, b *string) (all []string) {
 	t.Helper()
 	r, err := c.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: b})
@@ -45,6 +45,7 @@ func listVersions(t *testing.T, c *s3.Client, b *string) (all []string) {
 	return all
 }
 
+// awaitVersions waits until listVersions returns want.
 func awaitVersions(t *testing.T, c *s3.Client, b *string, want ...string) {
 	t.Helper()
 	var got []string
@@ -54,7 +55,8 @@ func awaitVersions(t *testing.T, c *s3.Client, b *string, want ...string) {
 	}, time.Minute, 20*time.Millisecond, "want %v", want)
 }
 
-// TestExpiration: what rules name goes, and nothing else, in buckets without versions.
+// TestExpiration checks that in an unversioned bucket, lifecycle rules remove exactly the objects
+// and uploads that they match.
 func TestExpiration(t *testing.T) {
 	p := inproc.StartWithDay(t, nil, shortDay)
 	c, b := p.Bucket()
@@ -75,7 +77,7 @@ func TestExpiration(t *testing.T) {
 	past.Expiration = &types.LifecycleExpiration{Date: aws.Time(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC))}
 	require.NoError(t, setRules(t, c, b, days, off, tag, past))
 	awaitVersions(t, c, b, "off/1", "stays", "tag/2")
-	putAll(t, c, b, "date/1") // a past date is for later objects, too
+	putAll(t, c, b, "date/1") // A rule with a past date also expires objects written later.
 	awaitVersions(t, c, b, "off/1", "stays", "tag/2")
 	require.Eventually(t, func() bool {
 		r, err := c.ListMultipartUploads(t.Context(), &s3.ListMultipartUploadsInput{Bucket: b})
@@ -84,8 +86,9 @@ func TestExpiration(t *testing.T) {
 	}, time.Minute, 20*time.Millisecond)
 }
 
-// TestVersionsExpire: objects get delete markers, older versions go, and then the markers that
-// cover nothing. As many older ones stay as the rule says.
+// TestVersionsExpire checks that in a versioned bucket, lifecycle rules add delete markers, remove
+// noncurrent versions, and then remove the markers that have no versions left.
+// NewerNoncurrentVersions keeps that many noncurrent versions.
 func TestVersionsExpire(t *testing.T) {
 	p := inproc.StartWithDay(t, nil, shortDay)
 	c, b := p.Bucket()
@@ -100,7 +103,7 @@ func TestVersionsExpire(t *testing.T) {
 	keep := expirationRule("keep", 1)
 	keep.Expiration, keep.NoncurrentVersionExpiration = nil, &types.NoncurrentVersionExpiration{NoncurrentDays: aws.Int32(1), NewerNoncurrentVersions: aws.Int32(2)}
 	require.NoError(t, setRules(t, c, b, marker, keep))
-	awaitVersions(t, c, b, "keep", "(keep)", "(keep)", "(null)", "x", "(x)", "null-") // a marker with a version below stays
+	awaitVersions(t, c, b, "keep", "(keep)", "(keep)", "(null)", "x", "(x)", "null-") // A delete marker stays while its key has a noncurrent version.
 
 	all := expirationRule("", 1)
 	all.NoncurrentVersionExpiration = &types.NoncurrentVersionExpiration{NoncurrentDays: aws.Int32(1)}
@@ -109,12 +112,15 @@ func TestVersionsExpire(t *testing.T) {
 
 	version(types.BucketVersioningStatusSuspended)
 	putAll(t, c, b, "y")
-	awaitVersions(t, c, b) // its null marker is alone then, and goes, too
+	// Expiration replaces the object with a null delete marker, which has no versions left and is
+	// removed too.
+	awaitVersions(t, c, b)
 	_, err := c.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: b})
 	require.NoError(t, err)
 }
 
-// TestTTL: an object of the REST API goes in its time, unless it is another one by then.
+// TestTTL checks that an object that was written through the REST API with a TTL expires, unless it
+// is overwritten first.
 func TestTTL(t *testing.T) {
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}

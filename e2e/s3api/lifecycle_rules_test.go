@@ -23,7 +23,7 @@ func setRules(t *testing.T, c *s3.Client, bucket *string, rules ...types.Lifecyc
 	return err
 }
 
-// expirationRule is a rule for a prefix.
+// expirationRule returns a lifecycle rule that expires the objects under prefix after n days.
 func expirationRule(prefix string, n int32) types.LifecycleRule {
 	return types.LifecycleRule{
 		ID: aws.String("of " + prefix), Status: types.ExpirationStatusEnabled, Filter: &types.LifecycleRuleFilter{Prefix: aws.String(prefix)},
@@ -35,8 +35,8 @@ func newTag(key, value string) *types.Tag {
 	return &types.Tag{Key: aws.String(key), Value: aws.String(value)}
 }
 
-// TestLifecycleRules: what is refused, with which code, and that all else is read as it was
-// written.
+// TestLifecycleRules checks the error codes for invalid lifecycle rules, and that valid rules are
+// returned as they were set.
 func TestLifecycleRules(t *testing.T) {
 	p := inproc.Start(t)
 	c, b := p.Bucket()
@@ -127,7 +127,8 @@ func TestLifecycleRules(t *testing.T) {
 	requireAPIError(t, err, "NoSuchLifecycleConfiguration", "")
 }
 
-// TestExpirationHeaders: each answer about an object names the earliest rule that matches then.
+// TestExpirationHeaders checks that the x-amz-expiration header of each response names the
+// currently matching rule that expires the object first.
 func TestExpirationHeaders(t *testing.T) {
 	p := inproc.Start(t)
 	c, b := p.Bucket()
@@ -140,7 +141,7 @@ func TestExpirationHeaders(t *testing.T) {
 		if rule == "" {
 			return ""
 		}
-		day := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, days+1) // midnight while this runs would be one more
+		day := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, days+1) // This is off by a day if the test runs across midnight UTC.
 		return fmt.Sprintf("expiry-date=%q, rule-id=%q", day.Format(http.TimeFormat), rule)
 	}
 	put := func(key, tags string) string {

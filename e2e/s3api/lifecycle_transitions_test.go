@@ -15,7 +15,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestLifecycleTransitions: versions get the last class that is due, and keep everything else.
+// TestLifecycleTransitions checks that each version gets the storage class of the latest transition
+// that is due, and keeps its version ID, ETag and metadata.
 func TestLifecycleTransitions(t *testing.T) {
 	p := inproc.StartWithDay(t, nil, shortDay)
 	c, b := p.Bucket()

@@ -121,7 +121,7 @@ func TestS3APIListDetails(t *testing.T) {
 	require.Equal(t, "sp%20", *page.CommonPrefixes[0].Prefix)
 	require.Equal(t, "%20", *page.Delimiter)
 
-	// Times in headers and in listings are the same instant.
+	// HeadObject and listings report the same modification time and ETag.
 	head, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: b, Key: aws.String("a")})
 	require.NoError(t, err)
 	for _, o := range v1.Contents {
@@ -132,8 +132,8 @@ func TestS3APIListDetails(t *testing.T) {
 	}
 }
 
-// Clients delete each page before they ask for the next: no key is left out, whichever listing it
-// was.
+// Some clients delete the keys of each page before they request the next page. None of the three
+// listing operations may skip a key in that case.
 func TestS3APIListWhileDeleting(t *testing.T) {
 	t.Parallel()
 	p := inproc.Start(t)
@@ -165,7 +165,7 @@ func TestS3APIListWhileDeleting(t *testing.T) {
 			return keys, out.NextKeyMarker
 		},
 	} {
-		for _, k := range slices.Backward(keys) { // a/b is there before a
+		for _, k := range slices.Backward(keys) { // Write in reverse order, so that a/b exists before a.
 			_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: &k, Body: strings.NewReader(k)})
 			require.NoError(t, err)
 		}

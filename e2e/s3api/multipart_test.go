@@ -19,7 +19,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestS3APIMultipartErrors (I8).
+// TestS3APIMultipartErrors checks that a refused completion leaves the upload open, and that a
+// completed or aborted upload accepts no more requests (I8).
 func TestS3APIMultipartErrors(t *testing.T) {
 	t.Parallel()
 	p := inproc.Start(t)
@@ -58,7 +59,7 @@ func TestS3APIMultipartErrors(t *testing.T) {
 	require.NoError(t, err)
 	_, err = u.Complete(with(u.Parts[0], u.Parts[2]), func(in *s3.CompleteMultipartUploadInput) { in.IfNoneMatch = aws.String("*") })
 	requireStatus(t, err, 412, "PreconditionFailed")
-	// Nothing of that closed the upload.
+	// None of the refused completions closed the upload.
 	out, err := u.Complete(with(u.Parts[0], u.Parts[2]))
 	require.NoError(t, err)
 	require.True(t, strings.HasSuffix(*out.ETag, `-2"`))
@@ -92,7 +93,7 @@ func TestS3APIPartsAndUploadsLists(t *testing.T) {
 	p := inproc.Start(t)
 	c, b := p.Bucket()
 	u := harness.NewUpload(t, c, b, "dir/k")
-	for _, n := range []int32{7, 1, 3, 10000, 3} { // in any order, overwritten
+	for _, n := range []int32{7, 1, 3, 10000, 3} { // The parts arrive out of order, and part 3 is overwritten.
 		u.Must(n, []byte(fmt.Sprint("part ", n)))
 	}
 	var numbers []int32
@@ -149,7 +150,8 @@ func TestS3APIMultipartChecksums(t *testing.T) {
 	first, last := noise(1, partMin), noise(2, 1000)
 	whole := append(bytes.Clone(first), last...)
 
-	// Without an algorithm: CRC64NVME of the whole, equal to that of a single PUT.
+	// The CRC64NVME of a multipart upload covers the whole object, so it must equal that of a single
+	// PUT.
 	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: b, Key: aws.String("single"), Body: bytes.NewReader(whole), ChecksumAlgorithm: types.ChecksumAlgorithmCrc64nvme})
 	require.NoError(t, err)
 	single, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: b, Key: aws.String("single"), ChecksumMode: types.ChecksumModeEnabled})
@@ -196,13 +198,15 @@ func TestS3APIMultipartChecksums(t *testing.T) {
 		}
 	}
 
-	// FULL_OBJECT CRC32, given and computed.
+	// A FULL_OBJECT CRC32 that the client sends with the completion must match the one that the server
+	// computes.
 	u := harness.NewUpload(t, c, b, "full", func(in *s3.CreateMultipartUploadInput) {
 		in.ChecksumAlgorithm, in.ChecksumType = types.ChecksumAlgorithmCrc32, types.ChecksumTypeFullObject
 	})
 	u.Must(1, first)
 	u.Must(2, last)
-	for i := range u.Parts { // the SDK's default algorithm may not be the upload's
+	// The SDK's default checksum algorithm may differ from that of the upload.
+	for i := range u.Parts {
 		u.Parts[i].ChecksumCRC64NVME = nil
 	}
 	_, err = u.Complete(func(in *s3.CompleteMultipartUploadInput) {
@@ -217,15 +221,16 @@ func TestS3APIMultipartChecksums(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, crc32Base64(whole), *full.ChecksumCRC32)
 
-	// Only the number of its parts is returned.
+	// For an object with a FULL_OBJECT checksum, GetObjectAttributes returns the number of parts but
+	// does not list them.
 	attrs, err := c.GetObjectAttributes(t.Context(), &s3.GetObjectAttributesInput{Bucket: b, Key: aws.String("full"),
 		ObjectAttributes: []types.ObjectAttributes{types.ObjectAttributesChecksum, types.ObjectAttributesObjectParts}})
 	require.NoError(t, err)
 	require.Equal(t, types.ChecksumTypeFullObject, attrs.Checksum.ChecksumType)
 	require.EqualValues(t, 2, *attrs.ObjectParts.TotalPartsCount)
 	require.Empty(t, attrs.ObjectParts.Parts)
-	// A part without a checksum: fine for FULL_OBJECT, where it is computed, but not where the
-	// object's is made of the parts'.
+	// A part without a checksum is accepted in a FULL_OBJECT upload, where the server computes the
+	// checksum, but refused in a COMPOSITE upload.
 	for typ, algorithm := range map[types.ChecksumType]types.ChecksumAlgorithm{types.ChecksumTypeFullObject: types.ChecksumAlgorithmCrc32, types.ChecksumTypeComposite: types.ChecksumAlgorithmSha256} {
 		u := harness.NewUpload(t, c, b, "bare", func(in *s3.CreateMultipartUploadInput) { in.ChecksumAlgorithm, in.ChecksumType = algorithm, typ })
 		_, err := c.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: b, Key: &u.Key, UploadId: u.ID, PartNumber: aws.Int32(1), Body: bytes.NewReader(last)},
@@ -242,7 +247,8 @@ func TestS3APIMultipartChecksums(t *testing.T) {
 		require.Equal(t, crc32Base64(last), *list.Parts[0].ChecksumCRC32)
 	}
 
-	// Pairs that cannot be, and a part of another algorithm.
+	// Invalid combinations of algorithm and checksum type are refused, and so is a part with a
+	// different algorithm or a wrong checksum.
 	_, err = c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: b, Key: aws.String("x"), ChecksumAlgorithm: types.ChecksumAlgorithmSha256, ChecksumType: types.ChecksumTypeFullObject})
 	requireStatus(t, err, 400, "InvalidRequest")
 	_, err = c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: b, Key: aws.String("x"), ChecksumAlgorithm: types.ChecksumAlgorithmCrc64nvme, ChecksumType: types.ChecksumTypeComposite})

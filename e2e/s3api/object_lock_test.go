@@ -14,7 +14,7 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// lockSuite is a bucket with object lock and one key in it.
+// lockSuite sends object lock requests for one key in a bucket that has object lock enabled.
 type lockSuite struct {
 	*testing.T
 	c      *s3.Client
@@ -59,7 +59,7 @@ func startLocks(t *testing.T, c *s3.Client, name string) *lockSuite {
 	return &lockSuite{T: t, c: c, bucket: &name, key: aws.String("k")}
 }
 
-// TestObjectLock has the statements of the documentation, as the SDK sees them.
+// TestObjectLock checks the documented behavior of object lock through the AWS SDK.
 func TestObjectLock(t *testing.T) {
 	p := inproc.Start(t)
 	c, plain := p.Bucket()
@@ -73,7 +73,7 @@ func TestObjectLock(t *testing.T) {
 	_, err = c.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{Bucket: s.bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: "Suspended"}})
 	require.ErrorContains(t, err, "InvalidBucketState")
 
-	// A retention and a hold on one version.
+	// One version has both a GOVERNANCE retention and a legal hold.
 	one := s.put(s3.PutObjectInput{ObjectLockMode: "GOVERNANCE", ObjectLockRetainUntilDate: &later, ObjectLockLegalHoldStatus: "ON"})
 	head, err := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: s.bucket, Key: s.key})
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestObjectLock(t *testing.T) {
 	require.Equal(t, "AccessDenied", *out.Errors[0].Code)
 	require.NoError(t, s.remove(one, true))
 
-	// COMPLIANCE opens to nobody.
+	// A COMPLIANCE retention cannot be bypassed or downgraded.
 	two := s.put(s3.PutObjectInput{})
 	_, err = c.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: s.bucket, Key: s.key})
 	require.ErrorContains(t, err, "NoSuchObjectLockConfiguration")
@@ -114,7 +114,7 @@ func TestObjectLock(t *testing.T) {
 
 	s.checkDefaultRetention(ctx)
 
-	// Buckets without locks.
+	// A bucket without object lock refuses all lock requests.
 	s.bucket = plain
 	s.put(s3.PutObjectInput{})
 	require.ErrorContains(t, s.retain(nil, "GOVERNANCE", later, false), "InvalidRequest")
@@ -129,7 +129,8 @@ func TestObjectLock(t *testing.T) {
 	require.ErrorContains(t, err, "InvalidBucketState")
 }
 
-// checkDefaultRetention: what new objects get, by each way in which they are made.
+// checkDefaultRetention checks that the bucket's default retention applies to objects that are
+// created by PUT, copy and multipart upload.
 func (s *lockSuite) checkDefaultRetention(ctx context.Context) {
 	c := s.c
 	set := func(d *types.DefaultRetention) error {
@@ -173,8 +174,8 @@ func (s *lockSuite) checkDefaultRetention(ctx context.Context) {
 	require.NoError(s, set(nil))
 }
 
-// TestGovernanceBypassNeedsPermission: the header alone opens nothing, and policies may bound how
-// long is locked.
+// TestGovernanceBypassNeedsPermission checks that the bypass header has no effect without
+// s3:BypassGovernanceRetention, and that a policy can limit the retention period.
 func TestGovernanceBypassNeedsPermission(t *testing.T) {
 	p := inproc.Start(t)
 	root, _ := p.Bucket()

@@ -16,7 +16,8 @@ import (
 	"minikv/gateway/origin"
 )
 
-// migration has the bucket bkt in two stores, with requests of root to each.
+// migration is a storePair in which both stores have the bucket bkt. The fields from and to send
+// requests to the source and the destination.
 type migration struct {
 	*storePair
 	from, to *inproc.PolicyFixture
@@ -32,11 +33,13 @@ func startMigration(t *testing.T, bucketHeader ...string) *migration {
 	return m
 }
 
+// readThrough makes the bucket bkt at endpoint the origin of the destination's bucket.
 func (m *migration) readThrough(endpoint string, as inproc.Caller) {
 	require.NoError(m.t, m.dest.Origins.Set(m.t.Context(), "bkt", origin.Origin{Endpoint: endpoint, Bucket: "bkt", AccessKey: as.Key}, as.Secret))
 }
 
-// copy copies all objects, and returns the properties that are lost.
+// copy copies all objects from the origin, and returns the names of the object properties that
+// could not be copied.
 func (m *migration) copy() (properties []string) {
 	did, lost, err := m.dest.Origins.CopyReporting(m.t.Context(), "bkt", func(origin.Copied) error { return nil })
 	require.NoError(m.t, err)
@@ -79,11 +82,12 @@ func TestOriginCopyReportsLostProperties(t *testing.T) {
 	m.from.Ann = m.source.CreateUser(m.root, "ann", "")
 	m.from.Give(inproc.AllowsAll, inproc.Statement("Deny", "s3:GetObjectTagging", "*", ""), inproc.Statement("Deny", "s3:GetObjectLegalHold", "*", ""))
 	m.readThrough(m.source.URL, m.from.Ann)
-	m.to.Expect(m.root, "200", "PUT /bkt/a?tagging "+inproc.S3Bodies["PutObjectTagging"]) // a client's request copies it
+	m.to.Expect(m.root, "200", "PUT /bkt/a?tagging "+inproc.S3Bodies["PutObjectTagging"]) // This request copies the object from the origin.
 	lost := []string{"tags", "legal-hold", "acl", "versions"}
 	require.Equal(t, lost, m.copy())
 
-	m.readThrough(m.source.URL, m.root) // better credentials do not repair the copies
+	// Switching to credentials with more rights does not repair the objects that were already copied.
+	m.readThrough(m.source.URL, m.root)
 	m.from.Expect(m.root, "200", "PUT /bkt/b text")
 	require.Equal(t, lost, m.copy())
 	m.from.Expect(m.root, "200", "PUT /bkt/b replaced")
@@ -94,7 +98,8 @@ func TestOriginCopyReportsLostProperties(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// The origin announces tags with GET only, and its lists never have them.
+// Policy conditions see the tags of an object that is still at the origin, even if the origin's
+// responses lack X-Amz-Tagging-Count and its listings have no tags.
 func TestOriginTagsApplyToPolicyConditions(t *testing.T) {
 	m := startMigration(t)
 	m.from.Expect(m.root, "200", "PUT /bkt/a classified", "x-amz-tagging", "secret=yes")
@@ -123,7 +128,8 @@ func TestOriginTagsApplyToPolicyConditions(t *testing.T) {
 	}
 }
 
-// The origin lists folder by folder, and a page ends with a folder.
+// The copy is complete even if the origin lists its keys directory by directory instead of in byte
+// order, and a page ends with the last key of a directory.
 func TestOriginIsCopiedInAnyOrder(t *testing.T) {
 	m := startMigration(t)
 	pages := map[string][]string{"": {"logs/1", "logs/2"}, "next": {"logs.txt", "z"}}

@@ -33,7 +33,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// storePair is two stores: clients have moved from the one to the other, and the objects not yet.
+// storePair is the two stores of a read-through migration. Clients already use dest, while the
+// objects are still in source.
 type storePair struct {
 	t                        *testing.T
 	source, dest             *inproc.Store
@@ -46,7 +47,8 @@ func startStorePair(t *testing.T) *storePair {
 	return m
 }
 
-// createBucket makes one there and one here, whose origin it is once fill has filled it.
+// createBucket creates a bucket in both stores, calls fill, and then makes the source's bucket the
+// origin of the destination's.
 func (m *storePair) createBucket(name string, fill func(bucket *string)) *string {
 	m.t.Helper()
 	for _, c := range []*s3.Client{m.sourceClient, m.destClient} {
@@ -69,8 +71,8 @@ func getString(t *testing.T, c *s3.Client, in *s3.GetObjectInput) (string, *s3.G
 	return string(b), out
 }
 
-// TestOriginObjectsLookLocal: what is not copied yet looks as if it were here, and so it does once
-// it is.
+// TestOriginObjectsLookLocal checks that clients get the same responses for an object while it is
+// only at the origin, after it is copied, and after the migration ends.
 func TestOriginObjectsLookLocal(t *testing.T) {
 	m := startStorePair(t)
 	ctx := t.Context()
@@ -119,7 +121,7 @@ func TestOriginObjectsLookLocal(t *testing.T) {
 			l, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: b})
 			require.NoError(t, err)
 			for _, o := range l.Contents {
-				o.ChecksumAlgorithm, o.ChecksumType = nil, "" // lists of few stores have them
+				o.ChecksumAlgorithm, o.ChecksumType = nil, "" // Few S3 servers list checksums, so they are not compared.
 				lists[i] = append(lists[i], o)
 			}
 		}
@@ -127,7 +129,7 @@ func TestOriginObjectsLookLocal(t *testing.T) {
 	}
 	check("at the origin")
 	_, err := m.destClient.PutObject(ctx, &s3.PutObjectInput{Bucket: b, Key: aws.String("big"), IfNoneMatch: aws.String("*")})
-	requireStatus(t, err, 412, "PreconditionFailed") // and nothing is copied for that
+	requireStatus(t, err, 412, "PreconditionFailed") // The refused PUT does not copy the object from the origin.
 	require.ErrorContains(t, m.dest.Origins.End(ctx, *b, false), "only at the origin")
 	did, err := m.dest.Origins.Copy(ctx, *b, func(origin.Copied) error { return nil })
 	require.NoError(t, err)
@@ -137,7 +139,8 @@ func TestOriginObjectsLookLocal(t *testing.T) {
 	check("without an origin")
 }
 
-// TestOriginUnavailable: what is here is served, and nothing else is taken for all there is.
+// TestOriginUnavailable checks that while the origin is down, local objects are still served.
+// Requests that need the origin get 503 instead of an incomplete result.
 func TestOriginUnavailable(t *testing.T) {
 	m := startStorePair(t)
 	ctx := t.Context()
@@ -169,7 +172,8 @@ func TestOriginUnavailable(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestOriginCopyRetriesTransientErrors: a copy of hours goes on when the origin fails now and then.
+// TestOriginCopyRetriesTransientErrors checks that a copy from the origin, which can take hours,
+// continues when the origin occasionally returns 503.
 func TestOriginCopyRetriesTransientErrors(t *testing.T) {
 	m := startStorePair(t)
 	ctx := t.Context()
@@ -198,8 +202,8 @@ func TestOriginCopyRetriesTransientErrors(t *testing.T) {
 	require.Equal(t, origin.Copied{Objects: 1, Bytes: 3}, did)
 }
 
-// TestOriginCopyKeepsConcurrentWrites: whatever a client does to a key while it is copied holds
-// afterwards.
+// TestOriginCopyKeepsConcurrentWrites checks that copying from the origin never undoes a client's
+// concurrent write or delete.
 func TestOriginCopyKeepsConcurrentWrites(t *testing.T) {
 	m := startStorePair(t)
 	ctx := t.Context()
@@ -256,8 +260,8 @@ func TestOriginCopyKeepsConcurrentWrites(t *testing.T) {
 	}
 }
 
-// TestOriginModel does random things to a bucket with an origin, and to a map that is both stores
-// in one.
+// TestOriginModel applies random operations to a bucket with an origin, and compares the bucket
+// with a map that models the merged contents of both stores.
 func TestOriginModel(t *testing.T) {
 	m := startStorePair(t)
 	for seed := range uint64(12) {
@@ -356,7 +360,8 @@ func (x *originModel) step() {
 	}
 }
 
-// compare lists the bucket page by page, in one of many ways.
+// compare lists the bucket with a random prefix, delimiter and page size, and compares the result
+// with the model.
 func (x *originModel) compare() {
 	prefix := []string{"", "a", "a/", "b/", "ü"}[x.r.IntN(5)]
 	delimiter := []string{"", "/"}[x.r.IntN(2)]
@@ -381,7 +386,8 @@ func (x *originModel) compare() {
 	}
 }
 
-// TestInvalidOriginIsRefused: what can be no origin is refused with its reason.
+// TestInvalidOriginIsRefused checks that an invalid or unusable origin is refused with an error
+// that gives the reason.
 func TestInvalidOriginIsRefused(t *testing.T) {
 	p := inproc.Start(t)
 	p.Bucket()
@@ -406,8 +412,8 @@ func TestInvalidOriginIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "reach.allow", "the address is not public")
 }
 
-// TestOriginSecretIsReencryptedAfterRotation when the key ring has another key: the old one goes
-// some day.
+// TestOriginSecretIsReencryptedAfterRotation checks that the origin's secret key is re-encrypted
+// after a rotation of the key ring, because the ring's old key is eventually removed.
 func TestOriginSecretIsReencryptedAfterRotation(t *testing.T) {
 	m := startStorePair(t)
 	b := m.createBucket("bkt", func(*string) {})
@@ -429,8 +435,8 @@ func TestOriginSecretIsReencryptedAfterRotation(t *testing.T) {
 	require.NoError(t, err, "the origin is asked with the same secret")
 }
 
-// TestOriginThroughRESTAPI: ranges and batches see both stores, and nobody reads there what he may
-// not read here.
+// TestOriginThroughRESTAPI checks that REST ranges and batches see the objects of both stores, and
+// that a caller without access to the bucket cannot read the origin's objects through it.
 func TestOriginThroughRESTAPI(t *testing.T) {
 	m := startStorePair(t)
 	b := m.createBucket("bkt", func(b *string) {

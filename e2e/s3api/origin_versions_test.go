@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOriginNullVersion: what lists show as the null version of a key is that one once it is here,
-// too.
+// TestOriginNullVersion checks that an object at the origin acts as the null version of its key in
+// a versioned bucket. It can be read and deleted by that version ID, even after an overwrite.
 func TestOriginNullVersion(t *testing.T) {
 	m := startStorePair(t)
 	ctx, null := t.Context(), aws.String("null")

@@ -15,8 +15,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestPartCopiesOfFragmentedObjects succeed: a part that may not reference so many pieces gets its
-// own bytes.
+// TestPartCopiesOfFragmentedObjects checks that UploadPartCopy succeeds when the source range has
+// more fragments than a part may reference. The part then gets its own copy of the data.
 func TestPartCopiesOfFragmentedObjects(t *testing.T) {
 	t.Parallel()
 	c, b := inproc.Start(t).Bucket()
@@ -36,7 +36,7 @@ func TestPartCopiesOfFragmentedObjects(t *testing.T) {
 		}
 		return err
 	}
-	for range 3 { // each round doubles the pieces at the end
+	for range 3 { // Each round doubles the number of fragments at the object's end.
 		u = harness.NewUpload(t, c, b, "src")
 		require.NoError(t, copyTail(1, 0, nil))
 		require.NoError(t, copyTail(2, harness.PartMin, nil))
@@ -46,7 +46,7 @@ func TestPartCopiesOfFragmentedObjects(t *testing.T) {
 	}
 	u = harness.NewUpload(t, c, b, "dst")
 	require.ErrorContains(t, copyTail(10000, harness.PartMin, aws.String(`"other"`)), "PreconditionFailed")
-	require.NoError(t, copyTail(10000, harness.PartMin, nil)) // 8 pieces, where 3 are allowed
+	require.NoError(t, copyTail(10000, harness.PartMin, nil)) // The range has 8 fragments, but this part may reference only 3.
 	_, err = u.Complete()
 	require.NoError(t, err)
 	out, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: b, Key: &u.Key})

@@ -15,8 +15,8 @@ import (
 	"minikv/sigv4"
 )
 
-// TestQuotaIsCheckedBeforeBodyIsRead: a body that is larger than the whole quota is refused before
-// it comes.
+// TestQuotaIsCheckedBeforeBodyIsRead checks that a PUT that is larger than the whole quota is
+// refused before its body is sent.
 func TestQuotaIsCheckedBeforeBodyIsRead(t *testing.T) {
 	p := inproc.Start(t)
 	_, _ = p.Bucket()
@@ -46,8 +46,9 @@ func TestQuotaIsCheckedBeforeBodyIsRead(t *testing.T) {
 	}
 }
 
-// TestUsageIsMarkedUntilInitialCountEnds: a bucket from before there were counts is marked until
-// its count is exact, and so is the sum of its account, whichever buckets are asked for.
+// TestUsageIsMarkedUntilInitialCountEnds uses a bucket at a format level without usage counts. The
+// usage of the bucket and of its account must be marked as Counting until the initial count ends,
+// regardless of which buckets the request selects.
 func TestUsageIsMarkedUntilInitialCountEnds(t *testing.T) {
 	p := inproc.StartAtLevel(t, 1, nil, 0)
 	_, _ = p.Bucket()
@@ -73,7 +74,9 @@ func TestUsageIsMarkedUntilInitialCountEnds(t *testing.T) {
 
 	a, err := p.Meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}})
 	require.NoError(t, err)
-	for u.Buckets[0].Counting { // as the coordinators do by themselves every second
+	// Advance the count one key at a time, with the command that the leader proposes in the background
+	// every second.
+	for u.Buckets[0].Counting {
 		_, err := p.Meta.Do(t.Context(), &metapb.Command{Op: &metapb.Command_CountUsage{CountUsage: &metapb.CountUsage{Bucket: "bucket", Id: a.GetBucket().Id, Limit: 1}}})
 		require.NoError(t, err)
 		before := u.Buckets[0].Objects

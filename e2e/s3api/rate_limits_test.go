@@ -11,7 +11,8 @@ import (
 	"minikv/gateway/rates"
 )
 
-// TestRateLimits: a caller past its rate is told when to come back, and the others go on.
+// TestRateLimits checks that a caller who exceeds its request rate gets 503 with Retry-After, while
+// other callers are unaffected. A transfer with a bandwidth limit arrives intact.
 func TestRateLimits(t *testing.T) {
 	p := inproc.Start(t, func(cfg *gateway.Options) {
 		cfg.Rates = rates.New(rates.Rate{Name: inproc.OtherKey, Requests: 1}, rates.Rate{Name: inproc.ThirdKey, Bytes: 64 << 20})
@@ -32,7 +33,7 @@ func TestRateLimits(t *testing.T) {
 		}
 	}
 	require.Equal(t, 3, refused)
-	big := string(noise(1, 5<<20)) // in pieces
+	big := string(noise(1, 5<<20)) // large enough to be throttled in several pieces
 	require.Equal(t, "200", x.Send(p.URL, third, "PUT", "/thirds", ""))
 	require.Equal(t, "200", x.Send(p.URL, third, "PUT", "/thirds/big", big))
 	_, got := x.Do(p.URL, third, "GET", "/thirds/big", "")

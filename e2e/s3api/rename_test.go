@@ -54,7 +54,8 @@ func TestS3APIRenameObject(t *testing.T) {
 	requireStatus(t, err, 404, "NotFound")
 	require.True(t, bytes.Equal(body, get(t, c, *b, "new")))
 
-	// As the SDK repeats a request whose answer was lost, though the old name is in use again.
+	// The SDK retries a request with the same client token if the response was lost. The retry must
+	// have no effect, even if the source key exists again.
 	again := func(in *s3.RenameObjectInput) { in.ClientToken = aws.String("token") }
 	require.NoError(t, rename("new", "newer", again))
 	put("new", []byte("next"))
@@ -86,7 +87,9 @@ func TestS3APIRenameObject(t *testing.T) {
 	_, err = head("new")
 	requireStatus(t, err, 404, "NotFound")
 
-	// Done once more, it takes no other object for the source, and that in place of the first.
+	// A rename source can have two readings: with or without the bucket name, and with "+" as a space
+	// or a plus. A repeated rename must not fall back to the second reading and overwrite the
+	// destination with another object.
 	for source, other := range map[string]string{*b + "/x": "x", "x+y": "x+y"} {
 		put(strings.ReplaceAll(source, "+", " "), []byte("meant"))
 		put(other, []byte("other"))

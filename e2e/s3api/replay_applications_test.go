@@ -19,10 +19,12 @@ import (
 	"minikv/gateway"
 )
 
-// Applications with public files: each test sets a bucket up as the application's manual says, and
-// sends what the application does with its default settings.
+// The tests in this file cover applications that serve public files. Each test sets up a bucket as
+// the application's manual describes, and sends the requests that the application sends with its
+// default settings.
 
-// upload stores a file as SDKs do, in parts if it is long.
+// upload stores a file with the SDK's transfer manager, which uses a multipart upload for large
+// files.
 func upload(t *testing.T, c *s3.Client, in *transfermanager.UploadObjectInput, body []byte) {
 	t.Helper()
 	in.Body = bytes.NewReader(body)
@@ -32,9 +34,9 @@ func upload(t *testing.T, c *s3.Client, in *transfermanager.UploadObjectInput, b
 	require.NoError(t, err)
 }
 
-// TestReplayMastodon. Source: https://docs.joinmastodon.org/admin/optional/object-storage/ for
-// the bucket's policy and the user's; the requests are those of kt-paperclip and of
-// Mastodon's suspensions.
+// TestReplayMastodon sends the requests of Mastodon's storage library kt-paperclip and of its
+// account suspensions. The bucket policy and the user's policy are from
+// https://docs.joinmastodon.org/admin/optional/object-storage/.
 func TestReplayMastodon(t *testing.T) {
 	p := inproc.Start(t)
 	owner, bucket := p.Bucket()
@@ -62,8 +64,8 @@ func TestReplayMastodon(t *testing.T) {
 	a, _ := p.Visit("GET", p.URL+"/bucket/")
 	require.Equal(t, 403, a.StatusCode, "nobody may list the files")
 
-	// Without that policy, as with other providers, the ACLs alone open files and close those
-	// of a suspended user.
+	// Without the bucket policy, which is the setup for other providers, ACLs alone make the files
+	// public and hide those of a suspended user.
 	_, err = owner.DeleteBucketPolicy(t.Context(), &s3.DeleteBucketPolicyInput{Bucket: bucket})
 	require.NoError(t, err)
 	for _, acl := range []types.ObjectCannedACL{types.ObjectCannedACLPublicRead, types.ObjectCannedACLPrivate, types.ObjectCannedACLPublicRead} {
@@ -82,8 +84,9 @@ func TestReplayMastodon(t *testing.T) {
 	require.Empty(t, left.Contents)
 }
 
-// TestReplayPeerTube. Sources: https://docs.joinpeertube.org/admin/remote-storage for the bucket,
-// and PeerTube's server/core/lib/object-storage. It has buckets in host names only.
+// TestReplayPeerTube sends the requests of PeerTube, which uses only virtual-hosted URLs. The
+// bucket setup is from https://docs.joinpeertube.org/admin/remote-storage, and the requests are
+// from PeerTube's server/core/lib/object-storage.
 func TestReplayPeerTube(t *testing.T) {
 	p := inproc.Start(t, func(c *gateway.Options) { c.Domains = []string{"s3.test"} })
 	_, bucket := p.Bucket()
@@ -113,7 +116,8 @@ func TestReplayPeerTube(t *testing.T) {
 	require.Equal(t, 206, a.StatusCode)
 	require.Equal(t, string(video[1000:2000]), body)
 
-	// The video becomes private: PeerTube reads it for its users, or gives them a URL.
+	// When the video becomes private, PeerTube either proxies it to its users or gives them a
+	// presigned URL.
 	listed, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: bucket, Prefix: aws.String(prefix)})
 	require.NoError(t, err)
 	require.Len(t, listed.Contents, 2)
@@ -141,8 +145,8 @@ func TestReplayPeerTube(t *testing.T) {
 	}
 }
 
-// TestReplayKeyvS3. Source: keyv-s3's README and index.js. It writes by the API, and reads by the
-// bucket's name as that of a host.
+// TestReplayKeyvS3 sends the requests of keyv-s3, according to its README and index.js. The library
+// writes through the S3 API, and reads anonymously with the bucket's name as the host name.
 func TestReplayKeyvS3(t *testing.T) {
 	p := inproc.Start(t)
 	c, bucket := p.Client(inproc.RootKey, inproc.RootSecret), aws.String("cache.example.com")
@@ -169,7 +173,7 @@ func TestReplayKeyvS3(t *testing.T) {
 	a, _ = get("foo")
 	require.Equal(t, 403, a.StatusCode)
 
-	// A path that begins with a bucket is path style.
+	// If the path begins with the name of an existing bucket, the request is treated as path-style.
 	p.Bucket()
 	_, err = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("bucket"), Key: aws.String("foo.json"), ACL: types.ObjectCannedACLPublicRead})
 	require.NoError(t, err)

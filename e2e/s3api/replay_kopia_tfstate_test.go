@@ -16,8 +16,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestReplayKopia asks what kopia does of a bucket with object lock, by the same library: it writes
-// locked blobs, makes their retention longer, and finds what was deleted as it was at a time.
+// TestReplayKopia sends the requests that Kopia sends to a bucket with object lock, using minio-go
+// as Kopia does. It writes a locked object, extends its retention, and reads the old version after
+// a delete.
 func TestReplayKopia(t *testing.T) {
 	p, ctx, bucket, key := inproc.Start(t), t.Context(), "kopia", "p0123"
 	c, err := minio.New(strings.TrimPrefix(p.URL, "http://"), &minio.Options{Creds: credentials.NewStaticV4(inproc.OtherKey, inproc.OtherSecret, ""), Region: "us-east-1"})
@@ -51,8 +52,8 @@ func TestReplayKopia(t *testing.T) {
 	require.ErrorContains(t, c.RemoveObject(ctx, bucket, key, minio.RemoveObjectOptions{VersionID: put.VersionID, GovernanceBypass: true}), "Denied")
 }
 
-// TestReplayTerraformState keeps a state as Terraform's s3 backend does with use_lockfile: who
-// creates the lock has it.
+// TestReplayTerraformState stores a state as Terraform's s3 backend does with use_lockfile. The
+// client whose conditional PUT creates the lock object holds the lock.
 func TestReplayTerraformState(t *testing.T) {
 	p, ctx := inproc.Start(t), t.Context()
 	c, bucket := p.Bucket()
@@ -65,7 +66,9 @@ func TestReplayTerraformState(t *testing.T) {
 		return err
 	}
 	for _, serial := range []string{"1", "2"} {
-		require.NoError(t, take()) // again after it was let go: a delete marker is no lock
+		// The second round takes the released lock again, which shows that a delete marker does not count
+		// as a lock.
+		require.NoError(t, take())
 		require.ErrorContains(t, take(), "PreconditionFailed")
 		_, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: state, Body: strings.NewReader(serial), ChecksumAlgorithm: types.ChecksumAlgorithmSha256})
 		require.NoError(t, err)

@@ -13,8 +13,9 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// terraform sends what the AWS provider of Terraform 6 sends for aws_s3_bucket and the resources
-// beside it, in its order and with its SDK. (See internal/service/s3 of that provider.)
+// terraform sends the requests that version 6 of Terraform's AWS provider sends for aws_s3_bucket
+// and related resources, in the same order and with the same SDK. See internal/service/s3 in the
+// provider's source.
 type terraform struct {
 	t       *testing.T
 	c       *s3.Client
@@ -22,8 +23,9 @@ type terraform struct {
 	bucket  *string
 }
 
-// TestReplayTerraform creates, reads, changes and destroys. The provider reads after each write
-// until it sees what it wrote, for minutes: here the first answer must be right.
+// TestReplayTerraform creates, reads, updates and destroys a bucket as Terraform does. After each
+// write, the provider polls for minutes until it reads what it wrote. This test requires the first
+// read to be correct.
 func TestReplayTerraform(t *testing.T) {
 	p := inproc.Start(t)
 	tf := &terraform{t: t, c: p.Client(inproc.OtherKey, inproc.OtherSecret), control: &inproc.Sender{Store: p, T: t}, bucket: aws.String("terraform")}
@@ -58,7 +60,7 @@ func TestReplayTerraform(t *testing.T) {
 	tf.requireSettingsDeleted()
 }
 
-// create is aws_s3_bucket. Without tags the body is an empty CreateBucketConfiguration.
+// create creates an aws_s3_bucket. Without tags, the body is an empty CreateBucketConfiguration.
 func (tf *terraform) create(tags ...string) {
 	_, err := tf.c.CreateBucket(tf.t.Context(), &s3.CreateBucketInput{
 		Bucket: tf.bucket, ACL: types.BucketCannedACLPrivate,
@@ -67,7 +69,8 @@ func (tf *terraform) create(tags ...string) {
 	require.NoError(tf.t, err)
 }
 
-// read gives what the provider keeps of the bucket. It tolerates the errors that say "none".
+// read refreshes an aws_s3_bucket and returns the attributes that the provider keeps in its state.
+// For unset configurations, it requires the error codes that the provider tolerates.
 func (tf *terraform) read() map[string]any {
 	ctx, got := tf.t.Context(), map[string]any{}
 	head, err := tf.c.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: tf.bucket})
@@ -108,7 +111,8 @@ func (tf *terraform) read() map[string]any {
 	return got
 }
 
-// tags asks S3 Control first. Only with this code, in this form, the provider goes on with S3.
+// tags reads the bucket's tags. The provider tries the S3 Control API first, and falls back to S3
+// only if it gets MethodNotAllowed in an ErrorResponse element.
 func (tf *terraform) tags() (tags []string) {
 	a, body := tf.control.Do(tf.control.URL, inproc.Callers[0], "GET", "/v20180820/tags/arn%3Aaws%3As3%3A%3A%3A"+*tf.bucket, "", "x-amz-account-id", "222222222222")
 	require.Equal(tf.t, 405, a.StatusCode)
@@ -130,7 +134,7 @@ func (tf *terraform) tag(tags ...string) {
 	require.NoError(tf.t, err)
 }
 
-// blockPublicAccess is aws_s3_bucket_public_access_block.
+// blockPublicAccess applies an aws_s3_bucket_public_access_block resource.
 func (tf *terraform) blockPublicAccess(want *types.PublicAccessBlockConfiguration) {
 	_, err := tf.c.PutPublicAccessBlock(tf.t.Context(), &s3.PutPublicAccessBlockInput{Bucket: tf.bucket, PublicAccessBlockConfiguration: want})
 	require.NoError(tf.t, err)
@@ -139,7 +143,7 @@ func (tf *terraform) blockPublicAccess(want *types.PublicAccessBlockConfiguratio
 	require.Equal(tf.t, want, got.PublicAccessBlockConfiguration)
 }
 
-// setOwnership is aws_s3_bucket_ownership_controls.
+// setOwnership applies an aws_s3_bucket_ownership_controls resource.
 func (tf *terraform) setOwnership(o types.ObjectOwnership) {
 	want := &types.OwnershipControls{Rules: []types.OwnershipControlsRule{{ObjectOwnership: o}}}
 	_, err := tf.c.PutBucketOwnershipControls(tf.t.Context(), &s3.PutBucketOwnershipControlsInput{Bucket: tf.bucket, OwnershipControls: want})
@@ -149,7 +153,8 @@ func (tf *terraform) setOwnership(o types.ObjectOwnership) {
 	require.Equal(tf.t, want, got.OwnershipControls)
 }
 
-// privateACL is aws_s3_bucket_acl, by name and then with the policy that was read.
+// privateACL applies an aws_s3_bucket_acl resource, first as a canned ACL and then as the access
+// control policy that it read back.
 func (tf *terraform) privateACL() {
 	_, err := tf.c.PutBucketAcl(tf.t.Context(), &s3.PutBucketAclInput{Bucket: tf.bucket, ACL: types.BucketCannedACLPrivate})
 	require.NoError(tf.t, err)
@@ -161,7 +166,7 @@ func (tf *terraform) privateACL() {
 	require.NoError(tf.t, err)
 }
 
-// setPayer is aws_s3_bucket_request_payment_configuration.
+// setPayer applies an aws_s3_bucket_request_payment_configuration resource.
 func (tf *terraform) setPayer(payer types.Payer) {
 	_, err := tf.c.PutBucketRequestPayment(tf.t.Context(), &s3.PutBucketRequestPaymentInput{
 		Bucket: tf.bucket, RequestPaymentConfiguration: &types.RequestPaymentConfiguration{Payer: payer},
@@ -169,7 +174,7 @@ func (tf *terraform) setPayer(payer types.Payer) {
 	require.NoError(tf.t, err)
 }
 
-// accelerate is aws_s3_bucket_accelerate_configuration.
+// accelerate applies an aws_s3_bucket_accelerate_configuration resource.
 func (tf *terraform) accelerate(status types.BucketAccelerateStatus) {
 	_, err := tf.c.PutBucketAccelerateConfiguration(tf.t.Context(), &s3.PutBucketAccelerateConfigurationInput{
 		Bucket: tf.bucket, AccelerateConfiguration: &types.AccelerateConfiguration{Status: status},
@@ -177,7 +182,7 @@ func (tf *terraform) accelerate(status types.BucketAccelerateStatus) {
 	require.NoError(tf.t, err)
 }
 
-// putObject is aws_s3_object with a tag.
+// putObject applies an aws_s3_object resource with one tag.
 func (tf *terraform) putObject(key, tag, value string) {
 	ctx, body := tf.t.Context(), "content of "+value
 	_, err := tf.c.PutObject(ctx, &s3.PutObjectInput{
@@ -194,7 +199,8 @@ func (tf *terraform) putObject(key, tag, value string) {
 	require.Equal(tf.t, awsTags(tag, value), got.TagSet)
 }
 
-// destroy removes the resources in turn; objects that are left over fall to force_destroy.
+// destroy removes the resources one by one, and deletes the remaining objects as force_destroy
+// does.
 func (tf *terraform) destroy() {
 	ctx := tf.t.Context()
 	_, err := tf.c.DeletePublicAccessBlock(ctx, &s3.DeletePublicAccessBlockInput{Bucket: tf.bucket})
@@ -225,8 +231,8 @@ func (tf *terraform) destroy() {
 	requireAPIError(tf.t, err, "NotFound", "")
 }
 
-// requireSettingsDeleted wants the errors by which the provider knows that ownership controls and
-// public access block are no more.
+// requireSettingsDeleted requires the error codes from which the provider learns that the bucket
+// has no ownership controls and no public access block.
 func (tf *terraform) requireSettingsDeleted() {
 	_, err := tf.c.GetBucketOwnershipControls(tf.t.Context(), &s3.GetBucketOwnershipControlsInput{Bucket: tf.bucket})
 	requireAPIError(tf.t, err, "OwnershipControlsNotFoundError", "")

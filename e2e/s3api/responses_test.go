@@ -14,8 +14,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestS3APIResponseDetails has what clients read in answers: of errors the elements that name the
-// cause, of the rest elements and headers.
+// TestS3APIResponseDetails checks the response headers and XML elements that clients depend on,
+// including the elements that name the cause of an error.
 func TestS3APIResponseDetails(t *testing.T) {
 	t.Parallel()
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
@@ -41,7 +41,9 @@ func TestS3APIResponseDetails(t *testing.T) {
 		method, target, body string
 		header               []string
 		status               int
-		want                 string // parts of header and body, by space; after "!" what is in neither
+		// want is a space-separated list of strings that the headers or the body must contain. A leading
+		// "!" marks a string that must be absent.
+		want string
 	}{
 		{"PUT", upload + "&partNumber=1", "a", nil, 200, `ETag:"` + a + `"`},
 		{"PUT", upload + "&partNumber=2", "b", nil, 200, `ETag:"` + b + `"`},
@@ -61,7 +63,7 @@ func TestS3APIResponseDetails(t *testing.T) {
 		{"PUT", "/bkt/cached", "a", []string{"cache-control", "no-cache", "expires", "never"}, 200, ""},
 		{"GET", "/bkt/cached", "", []string{"if-none-match", a}, 304, `ETag:"` + a + `" Last-Modified: Cache-Control:no-cache Expires:never`},
 		{"GET", "/bkt/cached?response-cache-control=private", "", nil, 200, "Cache-Control:private Expires:never"},
-		// A bucket without versions has each object as the version null.
+		// In an unversioned bucket, each object has the version ID null.
 		{"PUT", "/bkt/null", "", []string{"x-amz-copy-source", "/bkt/k?versionId=null"}, 200, "<CopyObjectResult"},
 		{"GET", "/bkt/null?tagging&versionId=null", "", nil, 200, "<TagSet"},
 		{"POST", "/bkt?delete", quiet, md5Header(quiet), 200, "<DeleteResult"},
@@ -75,7 +77,8 @@ func TestS3APIResponseDetails(t *testing.T) {
 		{"PUT", upload + "&partNumber=3", "a", []string{"x-amz-copy-source", "/bkt/k"}, 400, "<Code>InvalidRequest</Code>"},
 		{"GET", "/bkt/k?response-etag=x", "", nil, 400, "<ArgumentName>response-etag</ArgumentName> <ArgumentValue>x</ArgumentValue>"},
 		{"PUT", "/bkt/never?tagging&versionId=null", tagging, nil, 404, "<Code>NoSuchVersion</Code> <Key>never</Key> <VersionId>null</VersionId>"},
-		// While versions are suspended, uploads name no version, and the rest names null.
+		// While versioning is suspended, the responses to uploads have no version ID, and the other
+		// responses have the ID null.
 		{"PUT", "/bkt?versioning", "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>", nil, 200, ""},
 		{"PUT", "/bkt/null", "a", nil, 200, "!x-amz-version-id"},
 		{"PUT", "/bkt/copy", "", []string{"x-amz-copy-source", "/bkt/null"}, 200, "x-amz-copy-source-version-id:null x-amz-version-id:null"},

@@ -23,7 +23,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// stagingStore stages objects, but moves none until move is called.
+// stagingStore starts a store that stages small objects in the metadata. They stay there until the
+// test calls move, which runs the mover until all are on volumes.
 func stagingStore(t *testing.T) (p *inproc.Store, move func()) {
 	p = inproc.Start(t, func(o *gateway.Options) {
 		o.Staging, o.CustomerKeysPlain = objects.Staging{NewStores: true, Max: object.InlineMax}, true
@@ -38,8 +39,8 @@ func stagingStore(t *testing.T) (p *inproc.Store, move func()) {
 	}
 }
 
-// A client sees the same before and after a move, whatever the encryption, also of locked and
-// noncurrent versions, of copies, and in a bucket that is at its quota.
+// Moving staged objects to volumes does not change any response. The test covers each encryption
+// mode, locked and noncurrent versions, a copy, and a bucket that is over its quota.
 func TestMoveChangesNothingThatClientsSee(t *testing.T) {
 	t.Parallel()
 	p, move := stagingStore(t)
@@ -95,8 +96,8 @@ func TestMoveChangesNothingThatClientsSee(t *testing.T) {
 	require.Equal(t, before, read())
 }
 
-// A reader that has found a staged object's row gets its bytes, although the object was moved and
-// then replaced before it asked for them.
+// A reader that has read a staged object's row still gets that object's data, even if the object is
+// moved to a volume and overwritten before the reader fetches the data.
 func TestReaderRacesAMove(t *testing.T) {
 	t.Parallel()
 	p, move := stagingStore(t)
@@ -127,7 +128,8 @@ func TestReaderRacesAMove(t *testing.T) {
 	}
 }
 
-// A batch of only gets adds no entry to the log, and has all inline bytes before any value is read.
+// A batch that has only gets adds no entry to the Raft log. The result of a batch already contains
+// the inline data of all its objects.
 func TestBatchOfGetsIsARead(t *testing.T) {
 	t.Parallel()
 	p, _ := stagingStore(t)
@@ -141,7 +143,7 @@ func TestBatchOfGetsIsARead(t *testing.T) {
 		require.NoError(t, err)
 		return a.Index
 	}
-	ops := make([]objects.BatchOp, 600) // more than two answers have room for
+	ops := make([]objects.BatchOp, 600) // more inline data than two metadata responses can hold
 	for i := range ops {
 		ops[i] = objects.BatchOp{Key: "key", Get: true}
 	}
@@ -169,8 +171,8 @@ func (v *fullVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Ep
 	return v.Volume.Prepare(ctx, id, ep, data)
 }
 
-// Once the mover finds the volumes full, small writes get 507 like all others, and what is staged
-// stays readable. Both go on when there is space again (I11).
+// Once the mover finds the volumes full, small writes get 507 like all others, and staged objects
+// stay readable. Writes and the mover resume when there is space again (I11).
 func TestStagingStopsWhileVolumesAreFull(t *testing.T) {
 	t.Parallel()
 	v := new(fullVolume)

@@ -14,7 +14,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// stateOf returns the state of the replication to the other site, or to a remote.
+// stateOf returns the status of the replication to the named remote, or to the other site of the
+// pair if remote is empty.
 func (s *pairSite) stateOf(remote string) ops.Replication {
 	s.t.Helper()
 	for _, r := range mustOperate(s, ops.ReplicateStatus, &pairScope).Replications {
@@ -42,7 +43,8 @@ func withKMSKey(name string) []string {
 	return []string{"X-Amz-Server-Side-Encryption", "aws:kms", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", name}
 }
 
-// I19
+// A standby reports its primary's backlog and the time up to which it has all writes, also when it
+// is promoted by force (I19).
 func TestStandbyShowsTheBacklogOfItsPrimary(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)
@@ -105,7 +107,9 @@ func TestStandbyUsesItsKMSKeyOfTheSameName(t *testing.T) {
 
 	legal := createMasterKey(b.Store, "legal")
 	var missing atomic.Bool
-	watch := proxyFault(func(deliver func() *http.Response, _ int) *http.Response { // the replacement is atomic
+	// Check after each replication request that the standby still has the object, because its
+	// replacement must be atomic.
+	watch := proxyFault(func(deliver func() *http.Response, _ int) *http.Response {
 		defer func() { missing.CompareAndSwap(false, keyOf("contract") == "") }()
 		return deliver()
 	})
@@ -116,7 +120,8 @@ func TestStandbyUsesItsKMSKeyOfTheSameName(t *testing.T) {
 	require.False(t, missing.Load())
 	require.Equal(t, legal, keyOf("contract"))
 
-	// A key that is disabled there must not be replaced by one that more callers may use.
+	// If the KMS key is disabled at the standby, the object is not replicated, because a fallback key
+	// might be usable by more callers.
 	require.NoError(t, callKMS(b.Store, "DisableKey", `{"KeyId":"payroll"}`, nil))
 	a.write("PUT", "/bonus", "x", withKMSKey("payroll")...)
 	require.Eventually(t, func() bool { return a.stateOf("").Parked == 1 }, time.Minute, 50*time.Millisecond)
@@ -178,7 +183,8 @@ func TestNotesNameWhatTheStandbyLacks(t *testing.T) {
 	require.Len(t, notes, 2, "the tags and the access keys: %q", notes)
 }
 
-// I18
+// When a bucket becomes the primary again, its replication rules send the writes that it received
+// as a standby. A delete that they left out is reported (I18).
 func TestRulesCatchUpWhenTheBucketIsThePrimaryAgain(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)

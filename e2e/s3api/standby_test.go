@@ -30,18 +30,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// pairSite is one store of a pair. The other site reaches it through a proxy that can fail.
+// pairSite is one of the two stores of a primary and standby pair. The other site reaches it
+// through a proxy that can inject faults.
 type pairSite struct {
 	*inproc.Sender
 	t      *testing.T
 	client *awss3.Client
 	peer   *pairSite
-	user   inproc.Caller // of the other site
+	user   inproc.Caller // the user with which the other site signs its requests
 	proxy  string
 	fault  atomic.Pointer[proxyFault]
 }
 
-// proxyFault decides what becomes of a request. It returns nil to lose the response.
+// proxyFault handles a request of size bytes at a site's proxy. It calls deliver to forward the
+// request, and returns the response for the sender, or nil to drop the connection.
 type proxyFault func(deliver func() *http.Response, size int) *http.Response
 
 var (
@@ -49,7 +51,8 @@ var (
 	unreachable proxyFault = func(func() *http.Response, int) *http.Response { return nil }
 )
 
-// standbyPolicy is the policy of docs/guides/disaster-recovery.md.
+// standbyPolicy is the user policy that docs/guides/disaster-recovery.md recommends for the other
+// site.
 const standbyPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:ReplicateObject","s3:ReplicateDelete",
 	"s3:ReplicateTags","s3:ListBucketVersions","s3:GetObjectVersion","s3:BypassGovernanceRetention"],
 	"Resource":["arn:aws:s3:::bkt","arn:aws:s3:::bkt/*"]}]}`
@@ -98,7 +101,7 @@ func (s *pairSite) forward(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(w, a.Body)
 }
 
-// startPairSites starts two stores, of which the first has the bucket.
+// startPairSites starts two stores, and creates the bucket bkt in the first one.
 func startPairSites(t *testing.T) (a, b *pairSite) {
 	a, b = startPairSite(t), startPairSite(t)
 	a.peer, b.peer = b, a
@@ -112,7 +115,7 @@ func (s *pairSite) remote() ops.RemoteAddRequest {
 	}}
 }
 
-// pair makes this site the primary.
+// pair makes this site the primary and its peer the standby.
 func (s *pairSite) pair() {
 	q := s.remote()
 	standby := s.peer.remote()
@@ -142,7 +145,7 @@ func (s *pairSite) role() string {
 	return mustOperate(s, ops.ReplicateStatus, &pairScope).Replications[0].Pair.Role
 }
 
-// write sends a request that must succeed, and returns the version id of its response.
+// write sends a request for bkt that must succeed, and returns the version ID in the response.
 func (s *pairSite) write(method, target, body string, header ...string) string {
 	s.t.Helper()
 	a, text := s.Do(s.URL, inproc.Root, method, "/bkt"+target, body, header...)
@@ -150,7 +153,8 @@ func (s *pairSite) write(method, target, body string, header ...string) string {
 	return a.Header.Get("X-Amz-Version-Id")
 }
 
-// versions describes all versions of a bucket, as clients see them.
+// versions describes each version and delete marker of a bucket as clients see it, so that two
+// sites can be compared.
 func (s *pairSite) versions(bucket string) (all []string) {
 	s.t.Helper()
 	l, err := s.client.ListObjectVersions(s.t.Context(), &awss3.ListObjectVersionsInput{Bucket: &bucket})
@@ -181,7 +185,8 @@ func tagging(value string) string {
 	return "<Tagging><TagSet><Tag><Key>t</Key><Value>" + value + "</Value></Tag></TagSet></Tagging>"
 }
 
-// I19
+// A standby gets every kind of version with the same ID and metadata, refuses writes, and takes
+// over in a switch (I19).
 func TestStandbyHasEveryKindOfVersion(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)
@@ -228,7 +233,7 @@ func TestStandbyHasEveryKindOfVersion(t *testing.T) {
 	}
 	require.Equal(t, "200", b.Send(b.REST, inproc.Root, "POST", "/batch", `[{"op":"get","key":"kms"}]`))
 	a.Expect("409 InvalidBucketState", inproc.Root, "DELETE", "/bkt", "")
-	a.Expect("204", inproc.Root, "DELETE", "/bkt?replication", "") // it has no say over a standby
+	a.Expect("204", inproc.Root, "DELETE", "/bkt?replication", "") // Deleting the replication rules does not affect the standby.
 
 	mustOperate(a, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"})
 	a.Expect(inproc.Denied, inproc.Root, "PUT", "/bkt/k", "x")
@@ -292,7 +297,9 @@ func TestWaitFailsIfTheOtherSiteHasLeftThePair(t *testing.T) {
 	}, 30*time.Second, 100*time.Millisecond)
 }
 
-// dyingMeta is the metadata of a gateway that dies right after so many changes of a role.
+// dyingMeta simulates a gateway that crashes during a change of roles. It applies the next
+// remaining SetPair commands, and calls die instead of returning the result of the last one. If
+// remaining is 0, it calls die without applying the command.
 type dyingMeta struct {
 	objects.Metadata
 	remaining atomic.Int32
@@ -313,8 +320,9 @@ func (m *dyingMeta) Do(ctx context.Context, c *metapb.Command) (*metapb.Result, 
 	return nil, errs.E("dyingMeta", errs.IndeterminateResult, "the gateway has died")
 }
 
-// I19: requests are lost, lose their responses, and come again much later, also after the sites
-// have changed places. The switch is interrupted after each of its steps, and run again.
+// The two sites end up with the same versions although requests and responses are lost, and
+// requests are replayed much later, even after the sites have swapped roles (I19). The switch is
+// interrupted after each of its steps, and then run again.
 func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 	t.Parallel()
 	primary, standby := startPairSites(t)
@@ -379,7 +387,8 @@ func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 	primary.requireEqual()
 }
 
-// I19
+// When a former primary rejoins after a promotion, it lists the writes that never reached the other
+// site, and saves them before it removes them (I19).
 func TestRejoinListsAndSavesUnreplicatedWrites(t *testing.T) {
 	t.Parallel()
 	a, b := startPairSites(t)
@@ -406,7 +415,8 @@ func TestRejoinListsAndSavesUnreplicatedWrites(t *testing.T) {
 	a.fault.Store(nil)
 	b.fault.Store(nil)
 
-	// Saved versions must not cover other objects, become public, or expire.
+	// The rejoin refuses to save the writes in a bucket where they would hide other objects, become
+	// public or expire.
 	for name, setup := range map[string][]string{
 		"in-use":   {"/both", "mine"},
 		"shared":   {"?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::shared/*"}]}`},
@@ -424,7 +434,7 @@ func TestRejoinListsAndSavesUnreplicatedWrites(t *testing.T) {
 		require.Equal(t, before, a.versions(name))
 	}
 
-	// A run that ends after it has saved the writes can be repeated.
+	// A rejoin that is interrupted after it has saved the writes can be repeated.
 	dead := &dyingMeta{Metadata: a.Meta, die: func() {}}
 	dying := a.OpenGateway(func(o *gateway.Options) { o.Node, o.Connect = "", gateway.Connected(dead, a.Store) })
 	_, err := operateAt(t, dying, ops.ReplicateRejoin, &ops.RejoinRequest{Bucket: "bkt"})

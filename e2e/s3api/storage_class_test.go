@@ -14,7 +14,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestS3APIStorageClasses: a class is kept as a name that every answer about the object has.
+// TestS3APIStorageClasses checks that an object's storage class is stored as a label, and returned
+// by every operation that describes the object.
 func TestS3APIStorageClasses(t *testing.T) {
 	t.Parallel()
 	p := inproc.Start(t)
@@ -75,7 +76,7 @@ func TestS3APIStorageClasses(t *testing.T) {
 		_, err := c.CopyObject(ctx, in)
 		require.NoError(t, err)
 	}
-	copied("STANDARD_IA", "copy", "") // a copy has the class that it asks for, not its source's
+	copied("STANDARD_IA", "copy", "") // A copy does not inherit the storage class of its source.
 	wants("copy", types.StorageClassStandard)
 	copied("copy", "copy", types.StorageClassGlacierIr)
 	wants("copy", types.StorageClassGlacierIr)

@@ -11,7 +11,8 @@ import (
 	"minikv/gateway/objects"
 )
 
-// TestVerifyReadsVersions: wrong bytes of an older version are told, whether it is sealed or not.
+// TestVerifyReadsVersions checks that VerifyContents reports corrupt data in a noncurrent version,
+// whether or not the version is encrypted.
 func TestVerifyReadsVersions(t *testing.T) {
 	x := startSSEFixture(t)
 	_, err := x.c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{

@@ -16,7 +16,8 @@ import (
 	"minikv/e2e/internal/inproc"
 )
 
-// TestVersioning follows an object through versions, markers and back, as the SDK sees it.
+// TestVersioning uses the AWS SDK to create versions and delete markers of one key, restore an old
+// version, suspend versioning and empty the bucket.
 func TestVersioning(t *testing.T) {
 	p := inproc.Start(t)
 	c, bucket := p.Bucket()
@@ -61,7 +62,7 @@ func TestVersioning(t *testing.T) {
 	require.True(t, *del.DeleteMarker)
 	_, err = get(nil)
 	require.ErrorContains(t, err, "NoSuchKey")
-	_, err = c.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: bucket}) // listings show nothing
+	_, err = c.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: bucket}) // The bucket has only noncurrent versions and a delete marker.
 	require.ErrorContains(t, err, "delete all versions")
 	_, err = get(del.VersionId)
 	require.ErrorContains(t, err, "MethodNotAllowed")
@@ -82,13 +83,13 @@ func TestVersioning(t *testing.T) {
 	got, err = get(cp.VersionId)
 	require.NoError(t, err)
 	require.Equal(t, "one", got)
-	after := *l.Versions[2].VersionId // as clients page that go by the last version they saw
+	after := *l.Versions[2].VersionId // Some clients use the last version that they saw as the marker.
 	rest, err := c.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: bucket, KeyMarker: key, VersionIdMarker: &after})
 	require.NoError(t, err)
 	require.Empty(t, rest.Versions)
 	status(types.BucketVersioningStatusSuspended)
 	require.Nil(t, put("null again"), "S3 names no version while they are suspended")
-	for { // as clients empty a bucket: a page, its deletion, the next page
+	for { // Empty the bucket as clients do: list a page, delete it, and repeat.
 		l, err := c.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: bucket, MaxKeys: aws.Int32(2)})
 		require.NoError(t, err)
 		var all []types.ObjectIdentifier
@@ -106,7 +107,7 @@ func TestVersioning(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestRESTVersions: the REST API reads and deletes versions by their ids.
+// TestRESTVersions checks that the REST API reads, lists and deletes versions by their IDs.
 func TestRESTVersions(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	x.Reset()
@@ -152,8 +153,9 @@ func TestRESTVersions(t *testing.T) {
 	}
 }
 
-// requireRESTVersions compares the versions of v, page by page, with ids and whether they are the
-// latest or a delete marker.
+// requireRESTVersions lists the versions of the key v through the REST API, one per page, and
+// compares them with want. Each element of want is the version ID, "latest" or "", and "deleted" or
+// "".
 func requireRESTVersions(x *inproc.Sender, who inproc.Caller, want [][3]string) {
 	x.T.Helper()
 	var got [][3]string
@@ -183,7 +185,8 @@ func requireRESTVersions(x *inproc.Sender, who inproc.Caller, want [][3]string) 
 
 const versionsOn = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
-// TestVersionsInPolicies: a policy that names a version holds whichever way a request asks for it.
+// TestVersionsInPolicies checks that a condition on s3:VersionId applies to every S3 and REST
+// request that can name a version.
 func TestVersionsInPolicies(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	x.Reset()
@@ -214,7 +217,8 @@ func TestVersionsInPolicies(t *testing.T) {
 	require.Equal(t, inproc.Denied, x.Send(x.REST, owner, "POST", "/batch", `[{"op":"delete","key":"v","version":"`+kept+`"}]`))
 }
 
-// TestBatchesKeepLocks: a batch removes no version that is held, and then nothing else either.
+// TestBatchesKeepLocks checks that a batch that deletes a version under legal hold is refused as a
+// whole.
 func TestBatchesKeepLocks(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	x.Reset()
@@ -236,7 +240,8 @@ func TestBatchesKeepLocks(t *testing.T) {
 	require.Equal(t, "200", x.Send(x.REST, owner, "POST", "/batch", "["+remove("v")+`,{"op":"put","key":"v","value":"y"}]`))
 }
 
-// TestResponsesIncludeVersionID: an answer about a version says which it is.
+// TestResponsesIncludeVersionID checks that each response about an object version includes its
+// version ID.
 func TestResponsesIncludeVersionID(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	x.Reset()

@@ -12,7 +12,8 @@ import (
 	"minikv/gateway"
 )
 
-// TestWebsite asks a bucket's website as a browser does.
+// TestWebsite sends a browser's requests to a bucket's website endpoint, and checks index and error
+// documents, redirects and invalid configurations.
 func TestWebsite(t *testing.T) {
 	p := inproc.Start(t, func(c *gateway.Options) { c.Websites = []string{"web.test"} })
 	x := &inproc.Sender{Store: p, T: t}
@@ -93,7 +94,7 @@ func TestWebsite(t *testing.T) {
 		{"GET", "/lost/x", 302, "", "https://example.org/found"},
 		{"GET", "/none", 404, "sorry", ""},
 		{"GET", "//other.example/..", 404, "sorry", ""},
-		{"GET", "/?acl", 200, "<p>home", ""}, // there is no API here
+		{"GET", "/?acl", 200, "<p>home", ""}, // The website endpoint does not serve the S3 API.
 		{"PUT", "/k", 405, "", ""},
 		{"POST", "/?delete", 405, "", ""},
 	} {
@@ -104,7 +105,8 @@ func TestWebsite(t *testing.T) {
 			require.Equal(t, c.body, body, c)
 		}
 	}
-	// Links have spaces as '+' too, which a signed key never has.
+	// Links may encode a space as '+', so anonymous requests also find a key that way. In a signed
+	// request, '+' never means a space.
 	put("a b/x%2By", "plus")
 	for path, want := range map[string]string{"/a+b/": "space", "/a+b/index.html": "space", "/a+b/x%2By": "plus", "/a%20b/x+y": "plus", "/a%2Bb/": "sorry"} {
 		_, body := site("GET", path)
@@ -154,8 +156,8 @@ func TestWebsite(t *testing.T) {
 	require.Equal(t, 404, a.StatusCode)
 }
 
-// TestNestedWebsiteAndAPIDomains: the API keeps its own names below a domain for
-// websites, and above one.
+// TestNestedWebsiteAndAPIDomains checks that requests reach the right endpoint when the S3 API's
+// domain is a subdomain of a website domain, and the other way around.
 func TestNestedWebsiteAndAPIDomains(t *testing.T) {
 	p := inproc.Start(t, func(c *gateway.Options) {
 		c.Domains, c.Websites = []string{"s3.lan.test", "example.test"}, []string{"lan.test", "web.example.test"}
