@@ -28,7 +28,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// bothTransports runs a suite over http and over TLS: SDKs send trailer checksums only over TLS.
+// bothTransports runs suite once over HTTP and once over TLS, because SDKs send trailing checksums
+// only over TLS.
 func bothTransports(t *testing.T, suite func(t *testing.T, n *harness.Node)) {
 	for _, tls := range []bool{false, true} {
 		t.Run(map[bool]string{false: "http", true: "tls"}[tls], func(t *testing.T) {
@@ -92,7 +93,7 @@ func TestAWSSDKLargeOverTLS(t *testing.T) {
 	n := harness.Start(t, harness.Options{TLS: true})
 	c, bucket := n.AWS(), n.Bucket(t)
 	body := harness.Noise(1, 100<<20)
-	// Over TLS the Go SDK sends the whole body as one aws-chunk with a trailer.
+	// Over TLS, the Go SDK sends the whole body as a single aws-chunked chunk with a trailer.
 	out, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("big"), Body: bytes.NewReader(body),
 		ChecksumAlgorithm: types.ChecksumAlgorithmCrc32c})
 	require.NoError(t, err)
@@ -129,7 +130,7 @@ func TestAWSSDKChecksums(t *testing.T) {
 			require.NoError(t, err, alg)
 			out, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled})
 			require.NoError(t, err, alg)
-			got, err := io.ReadAll(out.Body) // the SDK verifies while reading
+			got, err := io.ReadAll(out.Body) // The SDK verifies the checksum while it reads.
 			require.NoError(t, err, alg)
 			require.True(t, bytes.Equal(body, got))
 			require.Equal(t, types.ChecksumTypeFullObject, out.ChecksumType)
@@ -172,7 +173,7 @@ func TestAWSSDKConditions(t *testing.T) {
 	_, err = c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: aws.String("k"), IfNoneMatch: harness.ETagOf("two")})
 	harness.RequireStatus(t, err, 304, "")
 
-	// Of any number of racers exactly one wins.
+	// Of concurrent PUTs with If-None-Match: * on one key, exactly one succeeds.
 	results := make(chan error, 16)
 	for i := range 16 {
 		go func() {
@@ -239,7 +240,7 @@ func TestAWSSDKMultipart(t *testing.T) {
 		require.Equal(t, "blue", rng.Metadata["color"])
 		require.Equal(t, "text/x-test", aws.ToString(rng.ContentType))
 
-		// A copy of a part's range and a copy of the whole move no bytes and read back the same.
+		// A copy of a multipart object keeps the ETag, and stays readable after its source is deleted.
 		cp, err := c.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: &bucket, Key: aws.String("copy"), CopySource: aws.String(bucket + "/" + key)})
 		require.NoError(t, err)
 		require.Equal(t, want, aws.ToString(cp.CopyObjectResult.ETag))
@@ -326,7 +327,7 @@ func TestPresignedURLs(t *testing.T) {
 		key := "presigned key+%ü"
 		put, err := p.PresignPutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key})
 		require.NoError(t, err)
-		// The URLs are used by curl, which knows nothing of S3.
+		// Send the presigned requests with curl, as a plain HTTP client that does no S3 signing.
 		testenv.Need(t, "curl")
 		do := func(method, url, body string) (int, string) {
 			args := []string{"-sS", "-w", "\n%{http_code}", "-X", method}
@@ -368,7 +369,7 @@ func TestPresignedURLs(t *testing.T) {
 	})
 }
 
-// unescapeListed undoes encoding-type=url.
+// unescapeListed decodes a key from a listing that was requested with encoding-type=url.
 func unescapeListed(t *testing.T, s string) string {
 	t.Helper()
 	k, err := url.PathUnescape(s)

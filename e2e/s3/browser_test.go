@@ -24,23 +24,25 @@ import (
 	"minikv/internal/testenv"
 )
 
-// browserLimit ends a browser that never reports.
+// browserLimit is how long the test waits for the page's report before it kills the browser.
 const browserLimit = 2 * time.Minute
 
 // chromium returns the path of the browser.
 func chromium(t *testing.T) string {
 	t.Helper()
-	// Ubuntu lets a browser have its sandbox only if it knows the package, as it knows Google's.
+	// Ubuntu allows a browser to use its sandbox only if it knows the package, as it does for Google
+	// Chrome.
 	return testenv.Need(t, "chromium", "google-chrome", "chromium-browser")
 }
 
-// browse opens a page, which reaches nothing but this machine, until report has a value.
+// browse opens url in a headless browser that can reach only 127.0.0.1. It returns the first value
+// from report, and then kills the browser.
 func browse[T any](t *testing.T, browser, url string, report <-chan T) T {
 	t.Helper()
 	args := []string{"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--disable-sync", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 		"--user-data-dir=" + t.TempDir()}
-	if os.Geteuid() == 0 { // it does not start as root otherwise
+	if os.Geteuid() == 0 { // Chromium refuses to run as root with its sandbox.
 		args = append(args, "--no-sandbox")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), browserLimit)
@@ -51,7 +53,9 @@ func browse[T any](t *testing.T, browser, url string, report <-chan T) T {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(t, cmd.Start())
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }() // when all of its processes have ended: each holds the log
+	// Wait returns only after all of the browser's processes have exited, because each holds the log's
+	// pipe open.
+	go func() { ended <- cmd.Wait() }()
 	var got T
 	select {
 	case got = <-report:
@@ -59,7 +63,7 @@ func browse[T any](t *testing.T, browser, url string, report <-chan T) T {
 		t.Fatalf("Chromium ended before the page had reported: %v\n%s", err, log.Bytes())
 	case <-ctx.Done():
 	}
-	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group is its own
+	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // Setpgid gave the browser its own process group.
 	<-ended
 	if ctx.Err() != nil {
 		t.Fatalf("the page did not report\n%s", log.Bytes())
@@ -67,8 +71,8 @@ func browse[T any](t *testing.T, browser, url string, report <-chan T) T {
 	return got
 }
 
-// TestPageUploads: a page of another origin uploads in every way that browsers have, and reads back
-// what it sent.
+// TestPageUploads checks that a web page from another origin can upload with a presigned PUT, a
+// multipart upload and a form, and read the objects back.
 func TestPageUploads(t *testing.T) {
 	t.Parallel()
 	browser := chromium(t)
@@ -120,7 +124,8 @@ func TestPageUploads(t *testing.T) {
 		parts = append(parts, url(signer.PresignUploadPart(t.Context(), &s3.UploadPartInput{Bucket: &bucket, Key: key, UploadId: up.UploadId, PartNumber: aws.Int32(i + 1)})))
 	}
 	plan["parts"], plan["getParts"] = parts, get(bucket, *key)
-	mux.HandleFunc("POST /complete", func(w http.ResponseWriter, r *http.Request) { // as a site's own server does
+	// The site's own server completes the multipart upload, as it would in a real application.
+	mux.HandleFunc("POST /complete", func(w http.ResponseWriter, r *http.Request) {
 		var done types.CompletedMultipartUpload
 		err := json.NewDecoder(r.Body).Decode(&done)
 		if err == nil {

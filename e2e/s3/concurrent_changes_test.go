@@ -17,7 +17,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// slowBody is size times fill; something happens when half of it was read.
+// slowBody is a request body of size bytes with the value fill. It calls halfway once, after half
+// of the body has been read.
 type slowBody struct {
 	size, at int64
 	fill     byte
@@ -40,8 +41,8 @@ func (b *slowBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// unsignedStreamingPut makes the SDK send a body that it cannot read twice, without a checksum of
-// it.
+// unsignedStreamingPut configures the SDK to send a body without a checksum or payload hash, so
+// that it accepts a reader that it cannot rewind.
 func unsignedStreamingPut(o *s3.Options) {
 	o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
@@ -49,8 +50,8 @@ func unsignedStreamingPut(o *s3.Options) {
 
 const slowSize = 6 << 20
 
-// What happens to a bucket, an upload or a part while a body is under way decides about
-// the write when it ends.
+// The outcome of an upload depends on the state of its bucket, multipart upload and part when the
+// body ends, and not when it begins.
 //
 //ci:part tiers
 func TestS3APIConcurrentChangesDuringUpload(t *testing.T) {
@@ -79,7 +80,7 @@ func TestS3APIConcurrentChangesDuringUpload(t *testing.T) {
 		}}}, unsignedStreamingPut)
 	harness.RequireStatus(t, err, 404, "NoSuchUpload")
 
-	// A part is sent twice; the first to begin is the last to end, and counts.
+	// Two requests upload the same part. The one that begins first ends last, and so it wins.
 	twice := harness.NewUpload(t, c, b, "twice")
 	last, err := c.UploadPart(ctx, &s3.UploadPartInput{Bucket: b, Key: aws.String("twice"), UploadId: twice.ID, PartNumber: aws.Int32(1), ContentLength: aws.Int64(slowSize),
 		Body: &slowBody{size: slowSize, fill: 'a', halfway: func() { twice.Must(1, bytes.Repeat([]byte("b"), slowSize)) }}}, unsignedStreamingPut)
@@ -92,7 +93,8 @@ func TestS3APIConcurrentChangesDuringUpload(t *testing.T) {
 	require.True(t, strings.Repeat("a", slowSize) == string(harness.Get(t, c, bucket, "twice")))
 }
 
-// A read that has begun gives the object as it was, whatever becomes of its key.
+// A GET that has begun returns the original object, even if the key is overwritten or deleted
+// during the transfer.
 //
 //ci:part tiers
 func TestS3APIReadSurvivesOverwriteAndDelete(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// A copy in place must change something, or name a storage class (be it the one there is), or a
-// checksum.
+// Copying an object onto itself is valid only if the request replaces the metadata or tags, or
+// specifies a checksum algorithm or a storage class, even the current one.
 //
 //ci:part tiers
 func TestS3APICopyInPlace(t *testing.T) {
@@ -32,7 +32,7 @@ func TestS3APICopyInPlace(t *testing.T) {
 	}
 	_, err = c.CopyObject(t.Context(), in(func(*s3.CopyObjectInput) {}))
 	harness.RequireStatus(t, err, 400, "InvalidRequest")
-	_, err = c.CopyObject(t.Context(), in(func(in *s3.CopyObjectInput) { in.Metadata = map[string]string{"a": "2"} })) // without the directive: no change
+	_, err = c.CopyObject(t.Context(), in(func(in *s3.CopyObjectInput) { in.Metadata = map[string]string{"a": "2"} })) // Without the REPLACE directive, the new metadata is ignored.
 	harness.RequireStatus(t, err, 400, "InvalidRequest")
 	for _, change := range []func(*s3.CopyObjectInput){
 		func(in *s3.CopyObjectInput) { in.StorageClass = types.StorageClassStandard },
@@ -56,8 +56,8 @@ func TestS3APICopyInPlace(t *testing.T) {
 	require.Equal(t, "v", string(harness.Get(t, c, bucket, "k")))
 }
 
-// The SDK sends a CRC32 with every part and gives it back to the caller, who may name it in the
-// complete of an upload that was created without an algorithm.
+// The SDK sends a CRC32 with every part and returns it to the caller, who may include it in
+// CompleteMultipartUpload even if the upload was created without a checksum algorithm.
 //
 //ci:part tiers
 func TestS3APICompleteWithUnrequestedChecksums(t *testing.T) {
@@ -79,7 +79,8 @@ func TestS3APICompleteWithUnrequestedChecksums(t *testing.T) {
 	require.NotEmpty(t, out.ChecksumCRC64NVME)
 }
 
-// Clients that begin with an empty continuation token get the first page, and their token back.
+// ListObjectsV2 with an empty continuation token returns the first page, because some clients begin
+// that way.
 //
 //ci:part tiers
 func TestS3APIEmptyContinuationToken(t *testing.T) {
@@ -103,8 +104,8 @@ func TestS3APIEmptyContinuationToken(t *testing.T) {
 	harness.RequireStatus(t, err, 403, "AccessDenied")
 }
 
-// A part whose checksum is of another algorithm than its upload's is refused; an upload that named
-// none takes what SDKs send of their own accord.
+// A part is refused if its checksum algorithm differs from that of its upload. An upload without an
+// algorithm accepts any algorithm, because SDKs add checksums by default.
 //
 //ci:part tiers
 func TestS3APIChecksumOfAPart(t *testing.T) {

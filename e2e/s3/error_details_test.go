@@ -21,7 +21,8 @@ import (
 	"minikv/sigv4"
 )
 
-// sendAsRoot sends a request of root's as it stands; header is of names and values.
+// sendAsRoot signs a raw S3 request as root, sends it, and returns the response and its body.
+// header alternates names and values.
 func sendAsRoot(t *testing.T, n *harness.Node, method, target, body string, header ...string) (*http.Response, string) {
 	t.Helper()
 	req, err := http.NewRequest(method, n.S3+target, strings.NewReader(body))
@@ -39,7 +40,8 @@ func sendAsRoot(t *testing.T, n *harness.Node, method, target, body string, head
 	return resp, string(text)
 }
 
-// A 412 names the condition that is false, also when there are some on both sides of a copy.
+// A 412 response names the condition that failed, even if a copy has conditions on both its source
+// and its destination.
 //
 //ci:part tiers
 func TestS3APIFalseConditionIsNamed(t *testing.T) {
@@ -76,11 +78,12 @@ func TestS3APIFalseConditionIsNamed(t *testing.T) {
 	}
 }
 
-// Whoever asks a copy for a checksum gets one of all the bytes, also of the algorithm that the
-// parts' were of; without, the copy keeps the source's. GetObjectAttributes gives a COMPOSITE one
-// without the number of parts.
+// A copy that specifies a checksum algorithm gets a full-object checksum, even if the source's
+// parts used the same algorithm. Otherwise, the copy keeps the source's checksum.
+// GetObjectAttributes returns a COMPOSITE checksum without the suffix for the number of parts.
 //
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity-upload.html
+// Source:
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity-upload.html
 //
 //ci:part tiers
 func TestS3APIChecksumOfACopyOfParts(t *testing.T) {
@@ -125,7 +128,7 @@ func TestS3APIChecksumOfACopyOfParts(t *testing.T) {
 	require.Equal(t, types.ChecksumTypeFullObject, head.ChecksumType)
 }
 
-// A complete that is refused for one of its parts says which, as S3 does.
+// If CompleteMultipartUpload is refused because of one part, the error names that part, as on AWS.
 //
 //ci:part tiers
 func TestS3APIRefusedPartIsNamed(t *testing.T) {

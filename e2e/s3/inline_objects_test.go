@@ -18,8 +18,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// awaitInline writes until small objects go into the metadata: the first makes its gateway ask the
-// coordinators whether all know how.
+// awaitInline writes a small object until it is stored inline. The first write can make the gateway
+// raise the format level in the background, which succeeds only if all coordinators support inline
+// data.
 func awaitInline(t *testing.T, n *harness.Node, bucket string) {
 	t.Helper()
 	harness.Eventually(t, time.Minute, "a small object goes into the metadata", func() error {
@@ -33,8 +34,8 @@ func awaitInline(t *testing.T, n *harness.Node, bucket string) {
 	})
 }
 
-// TestInlineObjects: objects of at most inline.max need no volume and are otherwise like all
-// others, across kill -9 and settings.
+// TestInlineObjects checks that objects of up to inline.max bytes are stored in the metadata and
+// behave like other objects, also after kill -9 and after inline.max is set to 0.
 func TestInlineObjects(t *testing.T) {
 	t.Parallel()
 	const inlineMax = 4 << 10
@@ -58,7 +59,7 @@ func TestInlineObjects(t *testing.T) {
 	_, err = c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("gone")})
 	require.NoError(t, err)
 
-	// A multipart upload whose last part is a range of a small object.
+	// The last part of this multipart upload is copied from a range of an inline object.
 	u := harness.NewUpload(t, c, &bucket, "joined")
 	u.Must(1, harness.Noise(4, harness.PartMin))
 	part, err := c.UploadPartCopy(t.Context(), &s3.UploadPartCopyInput{Bucket: &bucket, Key: aws.String("joined"), UploadId: u.ID, PartNumber: aws.Int32(2),
@@ -95,7 +96,8 @@ func TestInlineObjects(t *testing.T) {
 		require.True(t, a.Sound)
 	}
 	check()
-	require.EqualValues(t, 8, harness.Metric(t, n, "minikv_meta_inline_objects")) // first, 1, 100, 4095, 4096, copy, overwritten, b
+	// The inline objects are first, copy, overwritten, b, and those of 1, 100, 4095 and 4096 bytes.
+	require.EqualValues(t, 8, harness.Metric(t, n, "minikv_meta_inline_objects"))
 	require.Contains(t, n.CLI(t, "status").Out, "8 of them (12.2 KiB) in the metadata")
 	harness.Eventually(t, time.Minute, "deleted bytes are collected", func() error {
 		if q := harness.Metric(t, n, "minikv_meta_queued_runs"); q > 0 {
@@ -116,8 +118,8 @@ func TestInlineObjects(t *testing.T) {
 	require.EqualValues(t, 7, harness.Metric(t, n, "minikv_meta_inline_objects"))
 }
 
-// TestInlineNeedsNoVolume: in a cluster whose volumes are gone, small objects are written and read;
-// others say that they cannot be.
+// TestInlineNeedsNoVolume checks that a cluster whose volumes are all down can still write and read
+// inline objects, while larger writes get 503.
 func TestInlineNeedsNoVolume(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Args: []string{"--inline.max", "4KiB", "--shards", "24"}})

@@ -23,8 +23,8 @@ func putAll(t *testing.T, c *s3.Client, bucket string, keys ...string) {
 	}
 }
 
-// versionRows pages through a listing of versions and shows it as rows; every page has
-// at most size of them.
+// versionRows reads all pages of ListObjectVersions for an unversioned bucket, and returns the rows
+// and the number of pages. It checks the size and the next markers of each page.
 func versionRows(t *testing.T, c *s3.Client, in *s3.ListObjectVersionsInput) (out []harness.Row, pages int) {
 	t.Helper()
 	p := s3.NewListObjectVersionsPaginator(c, in)
@@ -69,7 +69,9 @@ func TestS3APIVersionsPaging(t *testing.T) {
 					if marker == "" {
 						continue
 					}
-					in.VersionIdMarker = aws.String("null") // after the key's only version is after the key
+					// Each key has only the null version, so listing after that version is the same as listing
+					// after the key.
+					in.VersionIdMarker = aws.String("null")
 					got, _ = versionRows(t, c, in)
 					require.Equal(t, want, got)
 				}
@@ -83,7 +85,7 @@ func TestS3APIVersionsDetails(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c, bucket := n.AWS(), n.Bucket(t)
-	putAll(t, c, bucket, "k", "k", "sp ace") // the first k was replaced: no version of it is left
+	putAll(t, c, bucket, "k", "k", "sp ace") // The second k replaces the first, because the bucket is unversioned.
 	list := func(in s3.ListObjectVersionsInput) (*s3.ListObjectVersionsOutput, error) {
 		in.Bucket = &bucket
 		return c.ListObjectVersions(t.Context(), &in)
@@ -100,7 +102,7 @@ func TestS3APIVersionsDetails(t *testing.T) {
 	require.True(t, head.LastModified.Equal(*v.LastModified))
 	require.EqualValues(t, 1, *v.Size)
 	require.NotEmpty(t, *v.Owner.ID)
-	require.Len(t, v.ChecksumAlgorithm, 1) // the SDK sent one
+	require.Len(t, v.ChecksumAlgorithm, 1) // The SDK sent a checksum by default.
 	require.Equal(t, types.ObjectVersionStorageClassStandard, v.StorageClass)
 
 	out, err = list(s3.ListObjectVersionsInput{EncodingType: types.EncodingTypeUrl, Prefix: aws.String("sp "), KeyMarker: aws.String("a b")})
@@ -126,8 +128,8 @@ func TestS3APIVersionsDetails(t *testing.T) {
 	harness.RequireStatus(t, err, 403, "AccessDenied")
 }
 
-// Clean-up tools list versions and delete what they saw, page by page, with the version
-// ids they were given.
+// Cleanup tools empty a bucket by listing its versions page by page, and deleting each version by
+// the ID in the listing.
 //
 //ci:part tiers
 func TestS3APIVersionsEmptyBucket(t *testing.T) {
@@ -151,7 +153,7 @@ func TestS3APIVersionsEmptyBucket(t *testing.T) {
 	}
 	require.Equal(t, len(awkwardKeys), deleted)
 
-	// One by one, as others do; and minio-go's listing of versions.
+	// Other tools delete one version at a time. This part also covers minio-go's listing of versions.
 	putAll(t, c, bucket, "x", "y/z")
 	var seen []string
 	for o := range n.Minio(t).ListObjects(t.Context(), bucket, minio.ListObjectsOptions{WithVersions: true, Recursive: true, MaxKeys: 1}) {

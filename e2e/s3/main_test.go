@@ -1,7 +1,8 @@
 //go:build e2e
 
-// Package s3 tests the S3 API of the real binary with real clients: SDKs, curl, a browser and
-// OpenTofu.
+// Package s3 tests the S3 API of the real binary with real clients: the AWS SDK, minio-go, curl, a
+// browser and OpenTofu. The tests need the build tag e2e, and start the server with package
+// harness. Start with awssdk_test.go.
 package s3
 
 import (

@@ -74,12 +74,12 @@ func TestMinioGo(t *testing.T) {
 			require.True(t, bytes.Equal(body, got), seal.Type())
 		}
 		require.NoError(t, c.RemoveObject(ctx, bucket, "sealed", minio.RemoveObjectOptions{}))
-		// A stream of unknown length goes up in parts.
+		// minio-go sends a stream of unknown length as a multipart upload.
 		body := harness.Noise(77, 11<<20)
 		_, err = c.PutObject(ctx, bucket, "stream", io.MultiReader(bytes.NewReader(body)), -1, minio.PutObjectOptions{PartSize: 5 << 20})
 		require.NoError(t, err)
 		var keys []string
-		for o := range c.ListObjects(ctx, bucket, minio.ListObjectsOptions{Recursive: true, MaxKeys: 2, WithMetadata: true}) { // as `mc find` does
+		for o := range c.ListObjects(ctx, bucket, minio.ListObjectsOptions{Recursive: true, MaxKeys: 2, WithMetadata: true}) { // `mc find` lists with metadata in the same way.
 			require.NoError(t, o.Err)
 			keys = append(keys, o.Key)
 			if strings.HasPrefix(o.Key, "m/") {
@@ -120,7 +120,8 @@ func TestMinioGo(t *testing.T) {
 	})
 }
 
-// postByPolicy uploads as a page in a browser does, with fields that a server has signed.
+// postByPolicy uploads files as a browser does with an HTML form, using a POST policy that minio-go
+// has signed.
 func postByPolicy(t *testing.T, n *harness.Node, c *minio.Client, bucket string) {
 	p := minio.NewPostPolicy()
 	require.NoError(t, p.SetBucket(bucket))
@@ -141,7 +142,7 @@ func postByPolicy(t *testing.T, n *harness.Node, c *minio.Client, bucket string)
 		}
 		part, err := w.CreateFormFile("file", "ü.png")
 		require.NoError(t, err)
-		_, _ = part.Write(file) // into memory
+		_, _ = part.Write(file) // A write to a bytes.Buffer cannot fail.
 		require.NoError(t, w.Close())
 		a, err := n.HTTPClient().Post(to.String(), w.FormDataContentType(), &body)
 		require.NoError(t, err)

@@ -15,8 +15,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestObjectWriterOwnershipSurvivesRestart: what another account uploads into a bucket of
-// ObjectWriter is its own, also after kill -9.
+// TestObjectWriterOwnershipSurvivesRestart checks that another account owns the object that it
+// uploads to an ObjectWriter bucket, also after kill -9.
 func TestObjectWriterOwnershipSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

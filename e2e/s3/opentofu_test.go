@@ -26,7 +26,8 @@ import (
 )
 
 // TestOpenTofu applies a bucket module with the real AWS provider, configured as
-// docs/guides/terraform.md says. A second plan is empty, and destroy leaves nothing.
+// docs/guides/terraform.md describes. It checks that the next plan is empty, and that destroy
+// removes the buckets and the user.
 //
 //ci:part terraform
 func TestOpenTofu(t *testing.T) {
@@ -63,7 +64,8 @@ func TestOpenTofu(t *testing.T) {
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	// Go sends requests for loopback addresses past a proxy, so this one gets all others.
+	// Go does not use a proxy for loopback addresses, so this proxy receives only requests for hosts
+	// other than the store.
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a request for another host than the store: %s %s", r.Method, r.Host)
 		w.WriteHeader(http.StatusForbidden)

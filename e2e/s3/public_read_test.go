@@ -18,8 +18,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestPublicRead: what an SDK uploads as public-read, whole or in parts, is there for everybody,
-// also after kill -9, and as long as its ACL says so.
+// TestPublicRead checks that objects uploaded as public-read, whole or in parts, can be read
+// anonymously, also after kill -9, until the grant is removed from their ACL.
 func TestPublicRead(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -14,8 +14,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestSignatureV2InHeaders: a client that signs with version 2 uploads in parts, lists and reads,
-// and a bucket policy can forbid that version.
+// TestSignatureV2InHeaders checks that a client that uses Signature Version 2 can upload in parts,
+// list and read, and that a bucket policy can deny that signature version.
 func TestSignatureV2InHeaders(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

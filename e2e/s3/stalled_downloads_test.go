@@ -22,8 +22,7 @@ import (
 	"minikv/sigv4"
 )
 
-// stalledGet asks for an object, reads the head of the answer, and then nothing, with as
-// small a buffer as can be.
+// stalledGet sends a GET on a connection with a small receive buffer, and never reads the response.
 func stalledGet(t *testing.T, n *harness.Node, bucket, key string) net.Conn {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodGet, n.S3+"/"+bucket+"/"+key, http.NoBody)
@@ -49,10 +48,10 @@ func stalledGet(t *testing.T, n *harness.Node, bucket, key string) net.Conn {
 	return c
 }
 
-// TestStalledDownloadsDoNotDelayOthers: hundreds of clients ask for a large object and read
-// nothing, until they hold all the memory for answers. Small GETs of the same account are answered
-// at once, on both ports, and a large one of another account soon; then those that stand still are
-// ended.
+// TestStalledDownloadsDoNotDelayOthers starts hundreds of downloads that read nothing, until they
+// hold the gateway's memory budget for responses. Small GETs of the same account must still be fast
+// on the S3 and REST ports, and a large GET of another account must finish soon. The gateway must
+// then end stalled downloads.
 func TestStalledDownloadsDoNotDelayOthers(t *testing.T) {
 	config := harness.WriteConfig(t, "users:\n  - access_key: otherkey\n    secret_key: other-secret-key\n")
 	n := harness.Start(t, harness.Options{Args: []string{"--config", config}, Env: map[string]string{"MINIKV_BODY_BUDGET": "32MiB", "MINIKV_IDLE_TIMEOUT": "5m"}})
@@ -67,8 +66,8 @@ func TestStalledDownloadsDoNotDelayOthers(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), c, "minikv", "small", small))
 	require.NoError(t, harness.PutKey(t.Context(), other, "theirs", "large", large))
 
-	// Less than the 5 s after which a client that stands still is ended. The machine itself may stand
-	// still for a while: best of three.
+	// maxLatency is below the 5 s after which the gateway ends a stalled transfer. The test takes the
+	// best of three attempts, because the machine itself may pause.
 	const maxLatency, attempts = 4 * time.Second, 3
 	var stalled []net.Conn
 	for attempt := 1; ; attempt++ {
@@ -98,7 +97,8 @@ func TestStalledDownloadsDoNotDelayOthers(t *testing.T) {
 	closeStalled(t, n, "out", stalled)
 }
 
-// stalledGets are as many downloads that stand still as take all the memory for answers.
+// stalledGets starts enough stalled downloads to use up the gateway's memory budget for responses,
+// and waits until they hold that memory.
 func stalledGets(t *testing.T, n *harness.Node, bucket, key string) []net.Conn {
 	t.Helper()
 	stalled := make([]net.Conn, 400)
@@ -114,7 +114,8 @@ func stalledGets(t *testing.T, n *harness.Node, bucket, key string) []net.Conn {
 	return stalled
 }
 
-// closeStalled hangs up; the memory of bodies in a direction ("in", "out") comes back.
+// closeStalled closes the stalled connections, and waits until the gateway has released all body
+// memory for direction, which is "in" or "out".
 func closeStalled(t *testing.T, n *harness.Node, direction string, stalled []net.Conn) {
 	t.Helper()
 	for _, conn := range stalled {
@@ -128,7 +129,8 @@ func closeStalled(t *testing.T, n *harness.Node, direction string, stalled []net
 	})
 }
 
-// smallGets reads small objects on both ports, and gives the longest time that one took.
+// smallGets reads small objects on the S3 and REST ports, and returns the duration of the slowest
+// request.
 func smallGets(t *testing.T, n *harness.Node, c *s3.Client, bucket string, small []byte) (slowest time.Duration) {
 	t.Helper()
 	for range 5 {

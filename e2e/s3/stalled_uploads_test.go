@@ -22,7 +22,8 @@ import (
 	"minikv/sigv4"
 )
 
-// stalledPut sends the head of an upload and a part of its body, and then nothing.
+// stalledPut sends the headers of a PUT of size bytes and the first sent bytes of its body, and
+// then stalls.
 func stalledPut(t *testing.T, n *harness.Node, bucket, key string, size, sent int64) net.Conn {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodPut, n.S3+"/"+bucket+"/"+key, http.NoBody)
@@ -39,11 +40,13 @@ func stalledPut(t *testing.T, n *harness.Node, bucket, key string, size, sent in
 	t.Cleanup(func() { _ = c.Close() })
 	_, err = c.Write(head.Bytes())
 	require.NoError(t, err)
-	go func() { _, _ = c.Write(make([]byte, sent)) }() // as much as the server takes; the end of the test closes it
+	// The write may block if the server stops reading. It ends when the test closes the connection.
+	go func() { _, _ = c.Write(make([]byte, sent)) }()
 	return c
 }
 
-// requireWithin does something that must end in time, and gives the time it took.
+// requireWithin calls do with a timeout of limit, requires that it succeeds, and returns how long
+// it took.
 func requireWithin(t *testing.T, limit time.Duration, what string, do func(ctx context.Context) error) time.Duration {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -55,9 +58,10 @@ func requireWithin(t *testing.T, limit time.Duration, what string, do func(ctx c
 	return took
 }
 
-// TestStalledUploadsDoNotDelayOthers: hundreds of authenticated uploads stand still and hold all
-// the memory for bodies. A small PUT of the same account is answered at once, on both ports, and so
-// is a large one of another account; then the stalled ones are ended.
+// TestStalledUploadsDoNotDelayOthers starts hundreds of authenticated uploads that stall and hold
+// the gateway's memory budget for request bodies. Small PUTs of the same account on the S3 and REST
+// ports, and a large PUT of another account, must still finish promptly. The gateway must then end
+// stalled uploads.
 func TestStalledUploadsDoNotDelayOthers(t *testing.T) {
 	config := harness.WriteConfig(t, "users:\n  - access_key: otherkey\n    secret_key: other-secret-key\n")
 	n := harness.Start(t, harness.Options{Args: []string{"--config", config}, Env: map[string]string{"MINIKV_BODY_BUDGET": "32MiB", "MINIKV_IDLE_TIMEOUT": "5m"}})
@@ -107,7 +111,7 @@ func TestStalledUploadsDoNotDelayOthers(t *testing.T) {
 		}
 		return nil
 	})
-	// A stalled upload was told why it was ended.
+	// The gateway sends an error response to a stalled upload before it closes the connection.
 	responses := make(chan string, len(stalled))
 	for _, conn := range stalled {
 		go func() {

@@ -21,15 +21,15 @@ import (
 	"minikv/internal/testenv"
 )
 
-// TestUploadsOfUnknownLength: what a program writes into curl is stored whole on both
-// ports, or not at all.
+// TestUploadsOfUnknownLength checks that a body without a Content-Length, such as one piped into
+// curl, is stored completely or not at all, on both the S3 and REST ports.
 func TestUploadsOfUnknownLength(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "curl")
 	const blob = 4 << 20
 	n := harness.Start(t, harness.Options{})
 	c, bucket := n.AWS(), n.Bucket(t)
-	rest := "minikv" // the bucket of the REST port
+	rest := "minikv" // the bucket that the REST port serves
 	curl := func(body []byte, args ...string) {
 		t.Helper()
 		cmd := exec.Command("curl", append(args, "-sS", "--fail-with-body", "-H", "Expect: 100-continue", "-T", "-")...)
